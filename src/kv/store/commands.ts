@@ -155,7 +155,7 @@ export class Commands {
   /** The result of a transaction, and its writes at the next revision. */
   plan(txn: TxnOperation, { timeMs, rules, origin }: CommandContext, maxAnswerBytes: number): PlannedResult {
     const moment = { revision: this.parts.meta.revision + 1, timeMs };
-    const plan = planTxn(this.parts, txn, moment, maxAnswerBytes, rules);
+    const plan = planTxn(this.parts, txn, moment, maxAnswerBytes, { rules, origin });
     if ("reason" in plan) return { result: { status: "refused", refusal: plan }, plan: null };
     const quota = origin?.quota ?? null;
     const refusal = quota === null ? null : refuseQuota(this.parts.usages, plan.effects, quota);

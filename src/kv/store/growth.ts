@@ -16,6 +16,7 @@ import { detailBytesOf, indexRowBytes, tableRowBytes } from "./sizes.ts";
 import { rowFrameBytes } from "./history.ts";
 import { itemFrameBytes } from "./items.ts";
 import { type Content, exists, valueBytesOf } from "./key-state.ts";
+import { wholeKeyRange } from "./key-text.ts";
 import type { Lease } from "./leases.ts";
 import { statesOf } from "./range.ts";
 import type { StoreParts } from "./store-parts.ts";
@@ -191,10 +192,10 @@ export class Growth {
     const { leases, index } = this.parts;
     const lease = leases.find(id);
     if (lease === undefined) return nothing;
-    const states = function* (): Generator<DeletedKey, void> {
-      for (const key of leases.keysOf(lease)) yield { key, valueBytes: index.get(key)?.valueBytes ?? 0 };
-    };
-    return { ...nothing, ...deletionOf(states(), leases.countUpTo(lease, Number.MAX_SAFE_INTEGER)) };
+    // Keys that a pending deletion has deleted count too, because it can take minutes to find others behind them.
+    const keys = lease.ownKey === null ? leases.keysIn(id, wholeKeyRange, sampledKeys) : [lease.ownKey];
+    const states = keys.map((key) => ({ key, valueBytes: index.get(key)?.valueBytes ?? 0 }));
+    return { ...nothing, ...deletionOf(states, leases.countUpTo(lease, Number.MAX_SAFE_INTEGER)) };
   }
 
   private forecastWrites(effects: TxnPlan["effects"]): Forecast {

@@ -221,7 +221,8 @@ export class Leases {
     return row && leaseOf(row);
   }
 
-  private keysIn(id: LeaseId, { from, to }: KeyRange, limit: number): KeyText[] {
+  /** The first keys of a granted lease in a range, with those that a pending deletion has deleted. */
+  keysIn(id: LeaseId, { from, to }: KeyRange, limit: number): KeyText[] {
     const bounds = [bytesFromLatin1(from), bytesFromLatin1(to)];
     const [row] = this.sql
       .exec<{ lengths: string; keys: ArrayBuffer | null }>(keysStatement, id, ...bounds, limit)

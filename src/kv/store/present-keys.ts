@@ -67,7 +67,7 @@ export class PresentKeys {
         most === 0 ? -1 : most,
       );
       const inMemory = [...recent.filter((state) => exists(state) && !drafted.has(state.key)), ...draftsOfPart];
-      yield [...rows.toArray().map(keyStateOf), ...inMemory.filter((state) => passes(state, selector))];
+      yield [...Array.from(rows, keyStateOf), ...inMemory.filter((state) => passes(state, selector))];
     }
   }
 

@@ -27,12 +27,19 @@ interface Session {
 }
 
 /** The number of a session's old commands, and the bytes of their results. */
-export interface SettledSession extends SqlRow {
+export interface SettledSession {
   readonly id: string;
   readonly commands: number;
   readonly bytes: number;
-  /** 1 if it has no others. */
-  readonly isIdle: number;
+  /** True if it has no others. */
+  readonly isIdle: boolean;
+}
+
+interface SettledRow extends SqlRow {
+  id: string;
+  commands: number;
+  bytes: number;
+  last: number;
 }
 
 interface StoredCommands {
@@ -171,11 +178,17 @@ export class Sessions {
   settled(nowMs: number): { readonly upTo: number; readonly sessions: SettledSession[] } {
     const settledMs = nowMs - repetitionWindowMs;
     const upTo = Math.max(1, settledMs * sequencesPerMs);
-    const statement = `SELECT s.id AS id, count(c.key) AS commands, ifnull(sum(length(c.result)), 0) AS bytes,
-        s.used_ms <= ?2 AND NOT EXISTS (SELECT 1 FROM kv_session_commands WHERE session = s.id AND sequence > ?1) AS isIdle
-      FROM kv_sessions AS s LEFT JOIN kv_session_commands AS c ON c.session = s.id AND c.sequence <= ?1
-      GROUP BY s.id ORDER BY s.used_ms`;
-    return { upTo, sessions: this.sql.exec<SettledSession>(statement, upTo, settledMs).toArray() };
+    // A search for a session would read each row that it passes in full, with its result. A scan reads only the beginnings.
+    const statement = `SELECT session AS id, total(sequence <= ?1) AS commands, max(sequence) AS last,
+      total(iif(sequence <= ?1, length(result), 0)) AS bytes FROM kv_session_commands GROUP BY session`;
+    const rows = this.sql.exec<SettledRow>(statement, upTo).toArray();
+    const stored = new Map(rows.map((row) => [row.id, row]));
+    const byUse = [...this.sessions.values()].sort((one, other) => one.usedMs - other.usedMs);
+    const sessions = byUse.map(({ id, usedMs }) => {
+      const { commands = 0, bytes = 0, last = 0 } = stored.get(id) ?? {};
+      return { id, commands, bytes, isIdle: usedMs <= settledMs && last <= upTo };
+    });
+    return { upTo, sessions };
   }
 
   /** See the command `trimSessions`. The keys stay or the session ends, so no command runs twice. */

@@ -26,9 +26,12 @@ export function detailBytesAt(sql: Sql, position: number): number {
   return sql.exec<{ bytes: number }>(statement, position).toArray()[0]?.bytes ?? 0;
 }
 
+/** To read a row anywhere in the history takes as long as to pass over so many in the order of the index. */
+const passedPerRead = 4;
+
 /**
  * The sum for the keys in the table `kv_keys AS k` that meet a condition. The index has their whole history, so it is only used
- * if it has fewer rows than there are keys.
+ * if it has few rows for each key.
  *
  * @param bindings the first key and the end of the range, and those of the condition
  * @param keys how many keys meet the condition
@@ -40,7 +43,7 @@ export function detailBytesIn(
   keys: number,
 ): number {
   const beyond = `SELECT 1 FROM kv_revisions WHERE ${areLarge} AND key >= ? AND key < ? LIMIT 1 OFFSET ?`;
-  const hasMoreRows = sql.exec(beyond, ...bindings.slice(0, 2), keys).toArray().length > 0;
+  const hasMoreRows = sql.exec(beyond, ...bindings.slice(0, 2), passedPerRead * keys).toArray().length > 0;
   const rows = hasMoreRows
     ? "kv_keys AS k CROSS JOIN kv_revisions AS r ON r.position = k.position WHERE k.key >= ? AND k.key < ?"
     : `kv_revisions AS r CROSS JOIN kv_keys AS k ON k.key = r.key AND k.position = r.position

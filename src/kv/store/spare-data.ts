@@ -80,7 +80,7 @@ export class SpareData {
       Math.max(minBytes, smallPart * this.parts.meta.sizeBytes);
     const withResults = sessions.filter((session) => session.bytes > rowBytesOf(session));
     if (withResults.length > 0 && isMuch(sessions)) return { kind: "trimSessions", ids: firstOf(withResults), upTo };
-    const idle = sessions.filter(({ isIdle }) => isIdle === 1);
+    const idle = sessions.filter(({ isIdle }) => isIdle);
     return isMuch(idle, minEndedBytes) ? { kind: "trimSessions", ids: firstOf(idle), upTo: 0 } : null;
   }
 }

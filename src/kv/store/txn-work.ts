@@ -1,10 +1,10 @@
 /** Limits how many keys a command reads, because it is applied in one turn, and no node may skip it. */
 
-import { maxStoredValueBytes } from "../limits.ts";
+import { maxKeyBytes, maxStoredValueBytes } from "../limits.ts";
 import type { Compare, RangeOperation, StoreRefusal, TxnOperation } from "../model.ts";
 import { exactRules, follows, limitedReadRules } from "../rules.ts";
 import type { DraftView } from "./draft-view.ts";
-import type { KeyIndex } from "./key-index.ts";
+import { bytesPerKey, type KeyIndex } from "./key-index.ts";
 import { type KeyRange, keyRange, latin1FromBytes } from "./key-text.ts";
 import { isDisjoint, type PendingDeletion } from "./pending-deletions.ts";
 import { countSpan, isArrangedLater, isSelective } from "./range.ts";
@@ -32,8 +32,14 @@ const workOfStep = 1 / 2;
 const workOfCut = 48;
 /** To pass over a key of a lease. */
 const workOfLeaseKey = 1 / 2;
+/** A pass over a deletion with more rows than this multiple of the limit leaves no time for other work. */
+const maxPassFactor = 32;
 /** To read an item at once, and not after the transaction. */
 const workOfItem = 48;
+/** To hold `bytesPerKey` of a long key in memory. So a range holds 16 MB of them, and twice that for its next part. */
+const workOfHeld = 8;
+/** So many keys take little memory, however long they are. */
+const fewHeldKeys = 1024;
 /** So many bytes of a stored value take as long to compare or to copy as a key. */
 const valueBytesPerKey = 256;
 
@@ -127,10 +133,13 @@ export class TxnWork {
     const { index, leases, meta, maxReadKeys, deletedRows } = this.parts;
     const ranges = [...partsOf(this.txn)].filter(isRange).map(keyRange);
     // To find the reserved row of its key, each such put counts a block. To find the block, a node may have to pass over the
-    // range or the lease of the deletion. One pass is free, so that a single put is never refused.
+    // range or the lease of the deletion. One pass is free, so that a put after a deletion is rarely refused.
     const deletions = this.deletionsOfPuts();
     yield Math.max(deletions.length - 1, 0) * deletedRows;
     const different = new Set(deletions);
+    const isLong = (one: PendingDeletion): boolean =>
+      one.lastPosition - one.firstPosition >= maxPassFactor * maxReadKeys;
+    if (deletions.some(isLong)) yield Number.POSITIVE_INFINITY;
     for (const { lease, range } of different.size > 1 ? different : []) {
       if (lease === null) ranges.push(range);
       else yield leases.countKnown(lease, maxReadKeys / workOfLeaseKey + 1) * workOfLeaseKey;
@@ -183,8 +192,15 @@ export class TxnWork {
     return (
       (isPast ? this.ofPast(step, present) : 0) +
       present * (isSelective(step) ? workOfSelected : 1 / countedPerKey) +
-      (isReadAtOnce ? returned * workOfItem : 0)
+      (isReadAtOnce ? returned * workOfItem + this.ofHeldKeys(step, present) : 0)
     );
+  }
+
+  /** Later keys can replace the first ones by shorter ones, so the limit of the result does not end such a range early. */
+  private ofHeldKeys(step: RangeOperation, present: number): number {
+    if (!this.isExact || !isSelective(step) || step.limit <= fewHeldKeys) return 0;
+    const most = Math.min((step.limit * maxKeyBytes) / bytesPerKey, this.parts.maxReadKeys);
+    return (this.parts.index.countKnown(keyRange(step), present + most) - present) * workOfHeld;
   }
 
   private ofPastKey({ key, revision }: RangeOperation): number {

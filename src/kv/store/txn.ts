@@ -17,6 +17,7 @@ import {
   type TxnResult,
 } from "../model.ts";
 import { exactRules, follows, limitedReadRules } from "../rules.ts";
+import type { CommandContext } from "./deduplicator.ts";
 import { DraftView } from "./draft-view.ts";
 import { itemFrameBytes, itemOf, readItems } from "./items.ts";
 import { type Content, exists, type KeyState, noContent, valueBytesOf } from "./key-state.ts";
@@ -57,10 +58,12 @@ export function planTxn(
   txn: TxnOperation,
   at: WriteContext,
   maxAnswerBytes: number,
-  rules: number | undefined,
+  { rules, origin }: Pick<CommandContext, "rules" | "origin">,
 ): TxnPlan | StoreRefusal {
   const isExact = follows(rules, exactRules);
-  const isPlain = isOneKey(txn);
+  // To count for a quota can take one pass over the keys, and a put under a pending deletion another.
+  const mayPassTwice = isExact && (origin?.quota ?? null) !== null && !parts.pending.isEmpty;
+  const isPlain = isOneKey(txn) && !mayPassTwice;
   const invalid = (isExact && !isPlain ? refuseShape(txn, parts.maxReadKeys) : null) ?? refuseTxn(txn);
   if (invalid !== null) return invalid;
   const draft = new DraftView(parts);

@@ -5,7 +5,7 @@ import { decodeCommand, encodeCommand } from "../../../src/kv/command-codec.ts";
 import { IdempotencyTable, deletedResult } from "../../../src/kv/store/idempotency-table.ts";
 import { openStore } from "../../../src/kv/store/schema.ts";
 import { type CommandBody, type Compare, fingerprintBytes, type Operation } from "../../../src/kv/model.ts";
-import { trimRules } from "../../../src/kv/rules.ts";
+import { newestRules, trimRules } from "../../../src/kv/rules.ts";
 import { defaultIndexLimits } from "../../../src/kv/store/key-index.ts";
 import { maxPendingDeletions } from "../../../src/kv/store/writer.ts";
 import type { SqlCursor, SqlRow, SqlValue } from "../../../src/state-machine.ts";
@@ -325,10 +325,13 @@ test("a read at an old revision does not look at each pending deletion for each 
   expect(look.mock.calls.length).toBeLessThan(5000);
 });
 
-test("the usage of a prefix is found without passing over the history of its keys", () => {
+test.each([
+  ["without passing over a long history of its keys", 50, false],
+  ["without reading the row of each key if the history is short", 3, true],
+])("the usage of a prefix is found %s", (_, versions, usesIndex) => {
   const store = new TestStore();
   const metadata = JSON.stringify("m".repeat(98));
-  for (let count = 0; count < 50; count += 1) store.run(txn([put("q/a", "", { metadata }), put("q/b", "")]));
+  for (let at = 0; at < versions; at += 1) store.run(txn([put("q/a", "", { metadata }), put("q/b", "")]));
   store.machine.trimCache(0);
   const exec = vi.spyOn(store.sql, "exec");
   expect(store.query({ kind: "usage", prefixes: [bytes("q/")] })).toMatchObject({ keys: 2, bytes: 106 });
@@ -337,7 +340,7 @@ test("the usage of a prefix is found without passing over the history of its key
     store.sql.exec(`EXPLAIN QUERY PLAN ${statement}`, ...bindings).toArray(),
   );
   expect(plans).toHaveLength(1);
-  expect(JSON.stringify(plans)).not.toContain("kv_large_details");
+  expect(JSON.stringify(plans).includes("kv_large_details")).toBe(usesIndex);
 });
 
 test("a large result replaces an old one in few statements, however many keys without results come first", () => {
@@ -365,4 +368,73 @@ test.each([100, 10_000])("a large result replaces old ones in few statements, ac
   expect(sql.workOf(() => insert("large", 1900)).statements).toBeLessThan(100);
   const sizes = ["job 1799", "job 1801", "job 0"].map((key) => table.lookup({ ...once, key }, 0)?.length);
   expect([sizes, meta.rememberedBytes]).toEqual([[0, 1, 1], 3000]);
+});
+
+test("a sorted range with a high limit is refused before it holds many long keys", () => {
+  const store = new TestStore({ maxReadKeys: 20_000 });
+  const fill = (prefix: string, length: number): void =>
+    runAll(
+      store,
+      times(128, (at) => put(`${prefix}${at}`.padEnd(length, "x"), "")),
+    );
+  fill("long/", 2048);
+  fill("short/", 127);
+  const { revision } = store.run(txn([put("other", "")]));
+  const sort = (prefix: string, limit: number, at = 0): unknown => {
+    const sorted = range(`${prefix}/`, `${prefix}0`, { limit, revision: at, sortTarget: "mod", sortOrder: "descend" });
+    return store.run(txn([put("other", ""), sorted]));
+  };
+  const served = { status: "txn" };
+  expect([sort("long", 2000), sort("long", 1024), sort("short", 2000)]).toMatchObject([tooMuch, served, served]);
+  store.run(txn([remove("long/", "long0")]));
+  expect([sort("long", 2000, revision), sort("long", 1024, revision)]).toMatchObject([tooMuch, served]);
+  store.rules = trimRules;
+  expect(sort("long", 2000, revision)).toMatchObject(served);
+});
+
+test("a full store measures its sessions without a search for each, which would read their results", () => {
+  const store = new TestStore();
+  const opened = store.run({ kind: "sessionOpen", ttlMs: 1e6 });
+  const session = opened.status === "session" ? opened.id : "";
+  store.run(txn([put("a", "v".repeat(1000)), range("a")]), 0, { ...once, session });
+  store.run({ kind: "reclaim" });
+  const exec = vi.spyOn(store.sql, "exec");
+  const command = store.machine.spaceCommand(true, { timeMs: store.nowMs + 200_000, rules: newestRules });
+  expect(decodeCommand(command!)?.body).toMatchObject({ kind: "trimSessions", ids: [session] });
+  const plans = exec.mock.calls
+    .filter(([statement]) => statement.includes("kv_session_commands"))
+    .flatMap(([statement, ...bindings]) => store.sql.exec(`EXPLAIN QUERY PLAN ${statement}`, ...bindings).toArray());
+  expect(plans.map(({ detail }) => detail)).toEqual(["SCAN kv_session_commands"]);
+});
+
+test("the leader estimates a revocation from few keys, also if a pending deletion has deleted them all", () => {
+  const sql = new MeteredSql();
+  const store = new TestStore({}, sql);
+  store.run({ kind: "leaseGrant", id: "7", ttlMs: 1e6 });
+  runAll(
+    store,
+    times(1500, (at) => put(`q/${at}`, "", { lease: "7" })),
+  );
+  store.run(clear);
+  const view = { timeMs: store.nowMs, rules: newestRules };
+  const work = sql.workOf(() => store.machine.addedBytes(encode({ kind: "leaseRevoke", id: "7" }), true, view));
+  expect(work.statements).toBeLessThan(600);
+});
+
+test("only a put alone may pass over a very long deletion", () => {
+  const store = new TestStore({ ...deferring, maxReadKeys: 10 });
+  store.run({ kind: "leaseGrant", id: "7", ttlMs: 1e6 });
+  runAll(
+    store,
+    numbered(0, 321).map((operation) => ({ ...operation, lease: "7" })),
+  );
+  store.run({ kind: "leaseRevoke", id: "7" });
+  const [alone, beside] = [txn(numbered(320, 321)), txn([...numbered(319, 320), put("other", "")])];
+  const origin = { author: "token", quota: { prefixes: [], maxKeys: 1000, maxBytes: 0 } };
+  const withQuota = (body: CommandBody): unknown =>
+    store.apply([{ command: { body, idempotency: null, origin }, timeMs: store.nowMs }])[0];
+  const served = { status: "txn" };
+  expect([withQuota(alone), store.run(beside), store.run(alone)]).toMatchObject([tooMuch, tooMuch, served]);
+  store.run({ kind: "timer" });
+  expect([withQuota(txn(numbered(318, 319))), store.run(beside)]).toMatchObject([served, served]);
 });
