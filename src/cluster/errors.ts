@@ -2,7 +2,15 @@
 
 import { maxReadOperations } from "../kv/codec.ts";
 import type { MembershipRefusalCode } from "../protocol/membership.ts";
-import { maxLeases, maxOperations, maxReadKeys, maxResponseBytes, maxSessions, maxTxnDepth } from "../kv/limits.ts";
+import {
+  maxLeases,
+  maxOperations,
+  maxReadKeys,
+  maxRememberedResultBytes,
+  maxResponseBytes,
+  maxSessions,
+  maxTxnDepth,
+} from "../kv/limits.ts";
 import type { StoreRefusal } from "../kv/model.ts";
 import { logAccess } from "./access/log.ts";
 import type { Position } from "./routing/node-call.ts";
@@ -261,7 +269,7 @@ const sentences = {
   malformed: "The nodes run another version, which does not support this request.",
   duplicate_key: "A transaction can put a key only once, and cannot delete it as well.",
   too_many_operations: `Transaction too large. Limits: ${maxOperations} compares or operations per list (nested ones count), ${maxTxnDepth} levels, ${maxReadOperations} in total; ${maxReadKeys} keys to compare, filter or sort if it also writes.`,
-  answer_too_large: `The response would exceed ${answerMegabytes} MiB. Request fewer keys, or omit their values. In a transaction that also writes, a range sorted by value counts in full.`,
+  answer_too_large: `The response would exceed ${answerMegabytes} MiB, or ${maxRememberedResultBytes / 2 ** 20} MiB for a write with an idempotency key. Request fewer keys, or omit their values. In a transaction that also writes, a range sorted by value counts in full.`,
   future_revision: "This revision is in the future.",
   lease_not_found: "No such lease. It has expired, was revoked or never existed.",
   lease_exists: "A lease with this id already exists. Choose another id, or omit it.",
