@@ -4,9 +4,9 @@ import { toBytes } from "../bytes.ts";
 import { type FileChoices, type FileRecord, OpenQuestion, wrongFile } from "./record.ts";
 
 const blank = /(?:[^\S\n]*(?:#[^\n]*)?\n)*/y;
-/** The value is in quotes, which can span lines, or ends with its line. */
+/** The value is in quotes, which can span lines, or ends with its line. The first quote of `"#fff"` ends no value. */
 const assignment =
-  /[^\S\n]*(?:export[^\S\n]+)?([\w.-]+)[^\S\n]*=[^\S\n]*(?:("(?:[^"\\]|\\[^])*"|"[^"\n]*"|'[^']*'|`[^`]*`)[^\S\n]*(?:#[^\n]*)?|([^\n]*))(?:\n|$)/y;
+  /[^\S\n]*(?:export[^\S\n]+)?([\w.-]+)[^\S\n]*=[^\S\n]*(?:("(?:[^"\\]|\\[^])*"|"[^"\n]*"|'[^']*'|`[^`]*`)(?!#[^\n]*["'`](?!\S))[^\S\n]*(?:#[^\n]*)?|([^\n]*))(?:\n|$)/y;
 const letters: Readonly<Record<string, string>> = { n: "\n", r: "\r", t: "\t" };
 
 export function readEnv(given: string, choices: FileChoices): FileRecord[] {

@@ -28,10 +28,13 @@ const storeFields = new Set([
   "updated_by",
 ]);
 
+/** The fields that describe a key in the HTTP API. An entry of another program can mean something else by them. */
+const details = new Set(["key_encoding", "encoding", "content_type", "metadata", "ttl", "expires_at", "deleted"]);
+
 /** Programs name both kinds of file `.json`. */
 export function readJson(text: string, choices: FileChoices): FileRecord[] {
   const values = isJson(text) ? undefined : splitValues(text);
-  return values === undefined ? readWhole(text, choices) : values.flatMap((value) => itemOf(value, choices));
+  return values === undefined ? readWhole(text, choices) : readEntries(values, choices);
 }
 
 export function readJsonLines(text: string, choices: FileChoices): FileRecord[] {
@@ -42,6 +45,7 @@ export function readJsonLines(text: string, choices: FileChoices): FileRecord[] 
     .filter(({ json }) => json !== "");
   // `jq` prints an object over several lines.
   const values = lines.every(({ json }) => isJson(json)) ? lines : (splitValues(text) ?? lines);
+  refuseRearrangedEtcd(values, choices);
   return values.flatMap((value) => {
     checkJson(value.json, value.line);
     const parts = value.json.includes('"items"') ? (splitJson(value.json, value.line) ?? []) : [];
@@ -55,7 +59,7 @@ function readWhole(text: string, choices: FileChoices): FileRecord[] {
   const parts = splitJson(text);
   if (parts === undefined) throw wrongFile(1, "The JSON must be an object or a list.");
   const isList = text.trimStart().startsWith("[");
-  if (isList) return parts.flatMap((part) => itemOf(part, choices));
+  if (isList) return readEntries(parts, choices);
   const items = itemsOf(parts);
   if (items !== undefined) {
     const isChosen = choices.key !== undefined && parts.every(({ name }) => pageFields.has(name));
@@ -64,13 +68,24 @@ function readWhole(text: string, choices: FileChoices): FileRecord[] {
   }
   const names = new Set(parts.map(({ name }) => name));
   if (names.has("header") && names.has("kvs")) throw dumpRefused("output of etcdctl", asMembers);
-  if (parts.length > 0 && parts.every(({ json }) => isBulkValue(json)) && choices.isFormatNamed !== true) {
-    throw dumpRefused("a dump of Workers KV", asMembers);
+  if (parts.length > 0 && parts.every(({ json }) => isBulkValue(json))) {
+    refuseOrWarn(dumpRefused("a dump of Workers KV", asMembers), choices);
   }
-  if (names.has("key") && names.has("value") && choices.isFormatNamed !== true) {
-    throw ambiguous("one entry", "--format ndjson for one entry");
+  if (names.has("key") && names.has("value")) {
+    refuseOrWarn(ambiguous("one entry", "--format ndjson for one entry"), choices);
   }
   return readJsonObject(text, choices);
+}
+
+function readEntries(entries: readonly JsonPart[], choices: FileChoices): FileRecord[] {
+  refuseRearrangedEtcd(entries, choices);
+  return entries.flatMap((entry) => itemOf(entry, choices));
+}
+
+/** Scripts choose the members with `--format json`. But standard input needs that flag for any JSON. */
+function refuseOrWarn(doubt: CliError, { isFormatNamed, warn }: FileChoices): void {
+  if (isFormatNamed !== true) throw doubt;
+  warn?.(`${doubt.message} With --format json each member becomes a key. ${doubt.hint}`);
 }
 
 const asMembers = "--format object for a key with the name of each member";
@@ -182,6 +197,10 @@ function itemOf({ json, line }: JsonPart, choices: FileChoices): FileRecord | []
   }
   const value = withoutNull(find(others, choices.value ?? "value", "value", line), line, choices.nulls);
   if (value === null) return [];
+  for (const { name, json: content } of others) {
+    const isUsed = name === value.name || (isItem && isOfItem(name));
+    if (!isUsed && details.has(name) && content !== "null") choices.warn?.(`The field ${name} is ignored.`);
+  }
   if (isItem) return storedItem(fields, key, value, line);
   const ttl = others.find((field) => field.name !== value.name && field.name === "ttl_ms" && field.json !== "null");
   const lifetime = ttl !== undefined && { ttlMs: parseTtl(ttl.json, line) };
@@ -206,6 +225,24 @@ function refuseDump(fields: readonly JsonPart[], { key }: FileChoices): void {
     ? ["a dump of etcd"]
     : names.flatMap((name) => (Object.hasOwn(dumps, name) ? [dumps[name]] : []));
   if (dump !== undefined && key === undefined) throw dumpRefused(dump, "the field of the keys with --key");
+}
+
+const base64Text = /^"[A-Za-z\d+/]*={0,2}"$/;
+
+/** After `jq -S`, only the base64 in all entries distinguishes a dump of etcd from a backup. */
+function refuseRearrangedEtcd(entries: readonly JsonPart[], { key }: FileChoices): void {
+  const isBase64 = ({ json }: JsonPart): boolean => (json.length - 2) % 4 === 0 && base64Text.test(json);
+  const mayBeOfEtcd = ({ json, line }: JsonPart): boolean => {
+    const fields = json.startsWith("{") ? (splitJson(json, line) ?? []) : [];
+    const names = fields.map(({ name }) => name);
+    const isOurs = /encoding|content_type|metadata|ttl_ms|^key,value,(?:lease,)?create_revision,/.test(names.join());
+    const hasRevision = names.some((name) => /^(?:create|mod)(?:_r|R)evision$/.test(name));
+    return hasRevision && !isOurs && fields.filter((field) => field.name === "key" || isValue(field)).every(isBase64);
+  };
+  if (key !== undefined || entries.length === 0 || !entries.every(mayBeOfEtcd)) return;
+  const hint =
+    "`raftctl restore` reads the unchanged output of `etcdctl get -w json`. If the keys and values are text, add --key key.";
+  throw new CliError("This seems to be a dump of etcd, whose keys and values are base64.", exitCode.usage, hint);
 }
 
 function dumpRefused(dump: string, choice: string): CliError {

@@ -120,10 +120,9 @@ function titled(tables: readonly Table[], choices: FileChoices): Reading {
   const isNamed = choices.key !== undefined || findColumn(header.cells, "value") !== -1;
   if (above !== undefined && !isNamed) throw openHeader(above, header);
   const columns = columnsOf(header, choices, key);
-  // A row of an export fills few cells. Sorting or joining puts such rows above the header.
-  const isExportedAbove =
-    columns.isExport && rows.slice(0, first - 1).some(({ cells }) => countFull(cells) > 0 && isExported(cells));
-  if (isExportedAbove || (above !== undefined && choices.key === undefined)) {
+  // Sorting or joining puts rows above the header. One of an export may have only its key.
+  const mayHaveData = ({ cells }: Row): boolean => countFull(cells) > (columns.isExport && isExported(cells) ? 0 : 1);
+  if (rows.slice(0, first - 1).some(mayHaveData)) {
     choices.warn?.(
       `Line ${header.line} is the header, and the rows above it are skipped. If they have keys, add --no-header.`,
     );

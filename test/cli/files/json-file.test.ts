@@ -21,6 +21,12 @@ function refusal(text: string, format: Format): string {
   throw new Error("the file was read");
 }
 
+function warningsOf(text: string, format: Format, choices: FileChoices = {}): string[] {
+  const warnings: string[] = [];
+  read(text, format, { ...choices, warn: (sentence) => warnings.push(sentence) });
+  return warnings;
+}
+
 describe("JSON", () => {
   test("refuses metadata with a number that would become null", () => {
     expect(refusal('[{"key":"a","value":"b","metadata":{"n":1e400}}]', "json")).toContain("number beyond");
@@ -57,6 +63,35 @@ describe("JSON", () => {
 
   test("does not take the base64 of etcd for text", () => {
     expect(refusal('{"key":"YQ==","create_revision":1,"value":"Yg=="}', "ndjson")).toContain("a dump of etcd");
+  });
+
+  test.each([
+    '{"create_revision":1,"key":"YQ==","lease":7,"mod_revision":1,"value":"Yg==","version":1}',
+    '{"key":"YQ==","createRevision":"1","modRevision":"1","version":"1","value":"Yg=="}',
+    '{"key":"YQ==","value":"Yg==","mod_revision":1}',
+  ])("recognizes etcd's fields in any order: %s", (entry) => {
+    expect(refusal(entry, "ndjson")).toContain("a dump of etcd");
+    for (const text of [`[${entry}]`, `${entry}\n${entry}`]) expect(refusal(text, "json")).toContain("a dump of etcd");
+    expect(read(entry, "ndjson", { key: "key" })).toEqual([["YQ==", "Yg=="]]);
+  });
+
+  test("does not take the lines of a backup for those of etcd", () => {
+    const sorted = (key: string): string => `{"create_revision":1,"key":"${key}","value":"test"}\n`;
+    expect(read(sorted("name") + sorted("a"), "ndjson")).toHaveLength(2);
+    expect(read('{"key":"name","value":"test","create_revision":1,"mod_revision":1}', "ndjson")).toHaveLength(1);
+  });
+
+  test.each(['{"key":"a","value":"b"}', '{"a":{"value":"b"}}'])("warns if --format json divides %s", (text) => {
+    expect(warningsOf(text, "json", { isFormatNamed: true })).toEqual([expect.stringContaining("--format object")]);
+    expect(warningsOf(text, "object", { isFormatNamed: true })).toEqual([]);
+  });
+
+  test("names the details of a key that it does not store", () => {
+    const entry = '"key":"a","value":"b","metadata":{"by":"me"},"content_type":null';
+    expect(warningsOf(`{${entry}}`, "ndjson")).toEqual([]);
+    expect(warningsOf(`{${entry},"note":1}`, "ndjson")).toEqual(["The field metadata is ignored."]);
+    expect(warningsOf(`{${entry},"encoding":"utf8","ttl":"1h"}`, "ndjson")).toEqual(["The field ttl is ignored."]);
+    expect(warningsOf(`{${entry},"note":1}`, "ndjson", { value: "metadata" })).toEqual([]);
   });
 
   test("has what the HTTP API says of a key, and still its encoding", () => {
@@ -145,6 +180,15 @@ test("the rows above a key named key are not dropped in silence", () => {
   expect(warnings).toEqual([expect.stringContaining("--no-header")]);
 });
 
+test("the rows above a header that the user names are not dropped in silence", () => {
+  const choices = { key: "name", value: "price" };
+  for (const row of ["apple,1,red", "apple,1,"]) {
+    const warnings = warningsOf(`${row}\nname,price,note\npear,3,\n`, "csv", choices);
+    expect(warnings).toEqual([expect.stringContaining("--no-header")]);
+  }
+  expect(warningsOf("Prices,,\nname,price,note\npear,3,\n", "csv", choices)).toEqual([]);
+});
+
 test("a lifetime that the store would refuse is refused before any write", () => {
   expect(refusal('{"key":"a","value":"b","ttl_ms":90000000000000}', "ndjson")).toMatch(/^Line 1: ttl_ms must be/);
 });
@@ -177,6 +221,15 @@ describe(".env", () => {
       ["A", "C:\\dir\\"],
       ["B", "b"],
     ]);
+  });
+
+  test("does not take the rest of a quoted value for a comment", () => {
+    expect(read('A="C:\\dir\\"\nB="#fff"\nC="c"#it\'s new\n', "env", { escapes: "keep" })).toEqual([
+      ["A", "C:\\dir\\"],
+      ["B", "#fff"],
+      ["C", "c"],
+    ]);
+    expect(refusal('A="ab"#cd"\n', "env")).toContain("text after the quoted value");
   });
 
   test("expands the escapes that the user chooses", () => {
