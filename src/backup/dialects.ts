@@ -14,6 +14,8 @@ export type Dialect = (typeof dialects)[number];
 
 /** The names of the keys in a dump of Workers KV can be those of any other format's fields. */
 export const bulkAdvice = "If each member is a key of Workers KV, add format=workers-kv.";
+export const etcdAdvice =
+  "Add format=etcd if its key and value are base64, and format=lines if they are as in an export.";
 
 /** A value of a dump in one of these dialects. `entry` is null for a value that is not a key. */
 export interface Dialectal {
@@ -67,8 +69,7 @@ function dialectOf(json: Json, path: string): Dialect {
   if ("mod_revision" in json) {
     // An export has the same fields in another order, and its text can look like base64.
     if (Object.keys(json)[1] === "create_revision") return "etcd";
-    const advice = "Add format=etcd if its key and value are base64, and format=lines if they are as in an export.";
-    throw new ApiError("invalid_body", `${path} can be a key of etcd or of an export. ${advice}`);
+    throw new ApiError("invalid_body", `${path} can be a key of etcd or of an export. ${etcdAdvice}`);
   }
   if ("key" in json && "value" in json) return "workers-kv";
   const isList = "name" in json && !("value" in json);

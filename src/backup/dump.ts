@@ -1,12 +1,15 @@
 /** Reads the keys of an export or of another store's dump, and checks that it is whole. */
 
 import { Fields, parseJsonText } from "../api/body/json-fields.ts";
+import { decodeBase64 } from "../bytes/base64.ts";
 import { ApiError } from "../cluster/errors.ts";
+import { maxKeyBytes } from "../kv/limits.ts";
 import type { LeaseId } from "../kv/model.ts";
 import { Checksum } from "../kv/store/checksum.ts";
+import { latin1FromBytes } from "../kv/store/key-text.ts";
 import { isObject } from "../protocol/json.ts";
 import { YieldPoints, pause } from "../support/time.ts";
-import { bulkAdvice, type Dialect, listsOfKeys, mayBeBulk, readDialect } from "./dialects.ts";
+import { bulkAdvice, type Dialect, etcdAdvice, listsOfKeys, mayBeBulk, readDialect } from "./dialects.ts";
 import { ContentChecksum, type Entry, hexOf, readEntry } from "./entry.ts";
 import { archiveFormat, exportFormat } from "./export.ts";
 import { Lines, maxPartLength, type TextDivider, type TextPart, Values } from "./text-parts.ts";
@@ -34,6 +37,8 @@ const indentedLine =
   /^\{[^\S\n]*\n\s*(?:"export"\s*:\s*\{\s*"format"|"key"\s*:\s*"(?:[^"\\]|\\.)*",\s*"(?:key_encoding|value|deleted)"\s*:|"value"\s*:\s*"(?:[^"\\]|\\.)*",\s*"key"\s*:)/;
 /** A key of etcd, as in the snapshots of this store's etcd API or from `jq -c '.kvs[]'`. An export has the value second. */
 const startOfEtcdLine = /^\{ *"key": *"[^"]*", *"create_revision":/;
+/** The same after jq has sorted or picked the fields. */
+const startOfEtcdFields = /^\{ *"(?:key|value|create_revision|mod_revision|version|lease)":/;
 /** The number of characters from which the format of a dump is detected. */
 const enoughLength = 1024;
 /** The number of characters that are read together. */
@@ -83,6 +88,8 @@ export class DumpReader {
   /** The number of entries since the last line that begins or ends an export. */
   private unframedKeys = 0;
   private hasUncheckedLines = false;
+  /** Whether all entries so far look like those of etcd, and were read as text. */
+  private seemsEncoded = true;
   /** Whether the dump has the lines of an export, and not the values of a dialect. */
   private isOfLines = false;
   /** Whether the exports so far have different prefixes. */
@@ -152,9 +159,12 @@ export class DumpReader {
     const start = whole.trimStart();
     if (start === "") throw new ApiError("invalid_body", `The body is empty. It must be ${accepted}.`);
     const { named } = this;
-    if ((named ?? "etcd") === "etcd" && startOfEtcdLine.test(start)) {
+    if (named === undefined ? startOfEtcdLine.test(start) : named === "etcd" && startOfEtcdFields.test(start)) {
       this.format = "etcd";
       return new Lines(blankLines);
+    }
+    if (named === undefined && /^\{ *"(?:create|mod)_revision": *"?\d+"?, *"key":/.test(start)) {
+      throw new ApiError("invalid_body", `Line 1 can be a key of etcd or of an export. ${etcdAdvice}`);
     }
     if (named !== "workers-kv" && indentedLine.test(start)) {
       const advice = `Write each entry on one line, as \`jq -c\` does. ${bulkAdvice}`;
@@ -181,6 +191,7 @@ export class DumpReader {
       if (entry === null) return before;
       this.keys += 1;
       this.content.add(entry);
+      this.seemsEncoded &&= this.named === undefined && isOfText(this.format) && seemsEncoded(entry);
       const { prefixBytes = 0, source } = this.section ?? {};
       const asEmpty = this.acceptsLoss && { lacksValue: false };
       return [...before, ...this.unlessHeld({ ...entry, ...asEmpty, prefixBytes, ...(source && { source }) })];
@@ -316,6 +327,9 @@ export class DumpReader {
   }
 
   private checkEnd(): void {
+    if (this.keys > 0 && this.seemsEncoded) {
+      this.lose("All keys and values look like base64, and were stored as text. format=etcd decodes them.", true);
+    }
     if (this.count > this.keys) this.lose(`The dump has ${this.keys} keys, but its count is ${this.count}.`, true);
     if (this.section === null) return;
     throw new ApiError(
@@ -323,6 +337,18 @@ export class DumpReader {
       `The export is truncated: line ${this.lastNumber} must be followed by more, up to a last line with "end".`,
     );
   }
+}
+
+function isOfText(format: DumpFormat | null): boolean {
+  return format === "lines" || format === "workers-kv";
+}
+
+/** Whether the key is printable text in base64, and the value begins like base64. Few words are. */
+function seemsEncoded({ key, value }: Entry): boolean {
+  const isBase64 = (bytes: Uint8Array): boolean =>
+    bytes.length % 4 === 0 && /^[A-Za-z\d+/]*={0,2}$/.test(latin1FromBytes(bytes.subarray(0, maxKeyBytes)));
+  const isText = (bytes?: Uint8Array): boolean => bytes?.every((byte) => byte >= 0x20 && byte < 0x7f) === true;
+  return value !== null && isBase64(key) && isBase64(value) && isText(decodeBase64(latin1FromBytes(key)));
 }
 
 /** Yields to other requests of this isolate between the pieces, because much of a dump may have arrived already. */

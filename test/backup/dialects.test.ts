@@ -111,6 +111,7 @@ test.each([
   ['{"a":"1","kvs":[{"key":"YQ==","value":"YQ=="}]}', 'is in a list "kvs"'],
   ['{"a":{"value":null,"unit":"ms"}}', "unknown field unit"],
   ['[{"key":"user","value":"root","create_revision":1,"mod_revision":1}]', "format=etcd"],
+  ['{"create_revision":2,"key":"L2E=","mod_revision":2,"value":"eA=="}', "format=etcd"],
   ['["a"]', "Value 1 must be an object with a key and its value."],
   ['{"put":{"key":"a","value":"1"}}', "Value 1 must be a key with its value."],
   ['[{"key":"a","flags":0,"value":"?"}]', "Value 1.value must be base64."],
@@ -120,6 +121,16 @@ test.each([
   expect(error.message).toContain(message);
   expect(await failure(response)).toMatchObject({ status: 400, code: "invalid_body" });
 });
+
+test.each(['{"key":"L2FwcA==","value":"eA=="}', '[{"key":"L2FwcA==","value":"eA=="}]'])(
+  "the picked fields of etcd in %s are text with a warning, unless the format is named",
+  async (dump) => {
+    expect((await new BackupClient().imported(dump)).losses).toEqual([expect.stringContaining("format=etcd")]);
+    const client = new BackupClient();
+    expect((await client.imported(dump, "?format=etcd")).losses).toBeUndefined();
+    expect(await client.pairs("copy")).toEqual(["/app=x"]);
+  },
+);
 
 const keysOnly = etcd.replaceAll(/,"value":"[^"]*"/g, "");
 
