@@ -1,5 +1,6 @@
 /** Writes a state from an archive to a group, and compares the group with it. */
 
+import { equalBytes } from "../bytes/compare.ts";
 import { ApiError } from "../cluster/errors.ts";
 import type { Position } from "../cluster/routing/node-call.ts";
 import type { StoreClient } from "../cluster/store/store.ts";
@@ -73,16 +74,25 @@ export class Restore {
     return this.importer.position;
   }
 
+  /** Whether all keys of the state are to take the place of those below a prefix. */
+  private get nestsAllKeys(): boolean {
+    const { exact, only, prefix } = this.options;
+    return exact && only.length === 0 && prefix.length > 0;
+  }
+
   /** Reads the whole state, and throws if it is damaged or can't be written. Call it before a step that destroys something. */
   async check(): Promise<void> {
     if (this.isChecked) return;
-    const { signal, exact, allowsEmpty, only } = this.options;
+    const { signal, exact, allowsEmpty, only, prefix } = this.options;
+    const isBelowPrefix = ({ key }: Entry): boolean => equalBytes(key.subarray(0, prefix.length), prefix);
     let hasKeys = false;
     for (const object of this.state.objects) {
       requireClient(signal);
       for await (const entries of this.state.entriesOf(object)) {
         this.importer.check(entries);
-        hasKeys ||= entries.some(({ value }) => value !== null);
+        const keys = entries.filter(({ value }) => value !== null);
+        hasKeys ||= keys.length > 0;
+        if (this.nestsAllKeys && keys.some(isBelowPrefix)) throw selectingPrefix();
       }
     }
     if (exact && !hasKeys && !allowsEmpty) {
@@ -97,6 +107,7 @@ export class Restore {
     const { importer, options } = this;
     this.targetRevision = begun.targetRevision;
     Object.assign(importer.counts, begun.counts);
+    if (this.nestsAllKeys) await this.check();
     // The keys that will be deleted may have filled the group.
     if (options.exact) importer.counts.deleted += await this.deleteExtra();
     await this.write(begun);
@@ -222,6 +233,13 @@ export class Restore {
     }
     return deleted;
   }
+}
+
+/** On most routes `prefix` selects keys. Here it would delete the very keys that were to be rolled back. */
+function selectingPrefix(): ApiError {
+  const cause = "prefix renames all keys of the backup, so exact would delete those that already begin with it.";
+  const advice = "To roll these keys back, use only in place of prefix. To rename all keys, leave out exact.";
+  return new ApiError("invalid_parameter", `${cause} ${advice}`);
 }
 
 function deletionOf({ key, modRevision }: Item): TxnOperation {

@@ -352,6 +352,22 @@ test.each([
   expect(await client.pairs("live")).toEqual(["a/mine=1"]);
 });
 
+test("exact refuses a prefix that was meant to select keys", async () => {
+  const { client } = await backedUp();
+  await client.put("/v1/groups/live/kv/a/1", "mine");
+  await client.delete("/v1/kv/b/1");
+  for (const query of ["default&prefix=a/", "default&prefix=b", "live&prefix=a/", "live&prefix=a/&dry_run=true"]) {
+    expect(await client.post(`/v1/restore?exact=true&into=${query}`)).toMatchObject({
+      error: { code: "invalid_parameter", message: expect.stringContaining("use only") as unknown },
+    });
+  }
+  expect([await client.pairs(), await client.pairs("live")]).toEqual([["a/1=old", "a/2=old"], ["a/1=mine"]]);
+  for (const query of ["prefix=x/", "only=b/&prefix=a/"]) {
+    expect(await client.post(`/v1/restore?exact=true&into=live&${query}`)).toMatchObject({ verified: true });
+  }
+  expect(await client.pairs("live")).toEqual(["a/1=old", "x/a/1=old", "x/a/2=old", "x/b/1=old"]);
+});
+
 test("an empty backup empties a group only on request", async () => {
   const { client } = await backedUp();
   await client.post("/v1/groups/typo/backups");
