@@ -57,6 +57,8 @@ test.each([
   ["--group other --into other --exact --yes --only ''", "--only is empty"],
   ["--group default --into other --exact --yes --prefix ''", "--prefix is empty"],
   ["--into other --only a/ --prefix ''", "--prefix is empty"],
+  ["--into other < raftctl", "Standard input would be ignored"],
+  ["--group default --into other --exact --only a/ --prefix b/", 'replaces .*"b/" of group other .* by .*"a/" in the'],
   ["--group default --into other --exact", "of group other at .*, unless the backup of default has them"],
 ])("restore %s does not guess", async (options, sentence) => {
   const { code, errors } = await raftctl.run(`raftctl restore ${options}`);

@@ -1,6 +1,7 @@
 /** `backup` and `restore`: save a group to a file or to the bucket of its server, and write it back. */
 
 import { randomUUID } from "node:crypto";
+import { fstatSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Command, Option } from "commander";
 import { isTransient } from "../../client/errors.ts";
@@ -76,10 +77,9 @@ export function addBackupCommands(program: Command): void {
         throw new CliError(`${empty} is empty.`, exitCode.usage, "Give a prefix, or omit the option.");
       }
       const [source, target] = [contextOf(restore), contextOf(restore, flags.into)];
-      if (flags.exact === true && flags.into !== undefined) {
-        const isNamed = restore.optsWithGlobals<{ readonly group?: string }>().group !== undefined;
-        await confirmExact(flags, source, target, isNamed);
-      }
+      const isNamed = restore.optsWithGlobals<{ readonly group?: string }>().group !== undefined;
+      if (flags.exact === true && flags.into !== undefined) await confirmExact(flags, source, target, isNamed);
+      if (path === undefined && flags.into !== undefined && !isNamed) checkUnnamedSource(source, target);
       const id = flags.continue ?? randomUUID();
       const isDry = flags.dryRun === true;
       const result =
@@ -92,6 +92,15 @@ export function addBackupCommands(program: Command): void {
     });
 }
 
+/** With neither a file nor `--group`, the user may have forgotten the `-` for standard input. */
+function checkUnnamedSource({ connection: { group }, output }: Context, target: Context): void {
+  const advice = `Add - to restore standard input, or --group ${group} for its backup in the bucket.`;
+  const input = fstatSync(0);
+  if (input.isFile() && input.size > 0) throw new CliError("Standard input would be ignored.", exitCode.usage, advice);
+  if (group === target.connection.group) return;
+  output.note(`The source is the backup of ${group} in the bucket, since no file and no --group is named.`, "yellow");
+}
+
 /** @param isNamed whether the command line names the source */
 async function confirmExact(flags: RestoreFlags, source: Context, target: Context, isNamed: boolean): Promise<void> {
   const { only, prefix = only ?? "", yes, dryRun } = flags;
@@ -102,7 +111,13 @@ async function confirmExact(flags: RestoreFlags, source: Context, target: Contex
   }
   if (dryRun === true) return;
   const keys = prefix === "" ? "all keys" : `the keys that begin with ${JSON.stringify(prefix)}`;
-  await confirm(`This deletes ${keys} of ${target.connection.name}, unless the backup of ${from} has them.`, yes);
+  const isMoved = prefix !== (only ?? "");
+  const backup = `${only === undefined ? "all keys" : `the keys that begin with ${JSON.stringify(only)}`} in the backup of ${from}`;
+  const { name } = target.connection;
+  const sentence = isMoved
+    ? `This replaces ${keys} of ${name} by ${backup}.`
+    : `This deletes ${keys} of ${name}, unless the backup of ${from} has them.`;
+  await confirm(sentence, yes);
 }
 
 async function reportRestore(result: ImportResult, flags: RestoreFlags, target: Context): Promise<void> {
@@ -123,7 +138,8 @@ async function reportRestore(result: ImportResult, flags: RestoreFlags, target: 
     if (isEmpty) output.note(`The backup of ${result.from} has no such keys at that time.`, "yellow");
     else if (!output.isJson) output.note(`from the backup of ${result.from}`);
   }
-  if (Date.parse(result.time ?? "") < Date.parse(flags.time ?? "")) {
+  const wantedMs = /^\d{11,}$/.test(flags.time ?? "") ? Number(flags.time) : Date.parse(flags.time ?? "");
+  if (Date.parse(result.time ?? "") < wantedMs) {
     output.note(`No backup has the state at ${flags.time}. This is the last one before it.`, "yellow");
   }
   if (result.revoked !== undefined) output.note(`Skipped ${plural(result.revoked, "revoked token")}.`, "yellow");
