@@ -86,6 +86,31 @@ test("a recovery goes on with a survivor that only the server has found", async 
   expect([await run("recover --yes"), writes]).toEqual([exitCode.done, ["default n2"]]);
 });
 
+test("a majority that responds only now and then is not recovered", async () => {
+  let looks = 0;
+  vi.stubGlobal("fetch", async (url: string, init: RequestInit) => {
+    responding = { default: (looks += 1) % 5 === 0 ? ["n2", "n3"] : ["n3"] };
+    return respond(url, init);
+  });
+  expect([await run("recover --yes"), writes]).toEqual([exitCode.done, []]);
+});
+
+test.each([
+  [null, ["default n2"]],
+  ["n1", []],
+])("a change of members with a silent voter and the leader %s causes the recoveries %j", async (leader, expected) => {
+  responding = { default: ["n1", "n2"] };
+  vi.stubGlobal("fetch", async (url: string, init: RequestInit) => {
+    if (init.method !== "POST") {
+      return Response.json({ ...(await respond(url, init).json<object>()), joint: true, leader });
+    }
+    // The server has this limit while most voters respond.
+    const timeoutMs = Number(new URL(url).searchParams.get("timeout")?.replace("ms", ""));
+    return timeoutMs >= 24_000 ? respond(url, init) : refuse("group_alive");
+  });
+  expect([await run("recover --yes"), writes]).toEqual([exitCode.done, expected]);
+});
+
 test("a group that fails does not stop the others", async () => {
   responding = { default: [], a: ["n2"] };
   expect([await run("recover --all-groups --yes"), writes]).toEqual([exitCode.ambiguous, ["a n2"]]);

@@ -1,7 +1,7 @@
 /** `recover`: restarts groups that have lost their majority, and gives them new nodes. */
 
 import type { Command } from "commander";
-import { type GroupState, RaftError, type Recovery } from "../../client/index.ts";
+import { type ForceOptions, type GroupState, RaftError, type Recovery } from "../../client/index.ts";
 import { recoveryOf } from "../../support/group-id.ts";
 import { type Context, contextOf, reportChange } from "../context.ts";
 import { CliError, exitCode } from "../exit.ts";
@@ -17,6 +17,10 @@ interface RecoverFlags extends GroupFlags {
 }
 
 const nothingToRecover = "a majority responds, so there is nothing to recover";
+/** In a sick region about every second call for a status fails or is late. */
+const maxLooks = 8;
+/** With less, the server refuses a recovery while most voters respond. */
+const jointTimeoutMs = 30_000;
 
 export function addRecoverCommand(program: Command): void {
   const command = addGroupFlags(program.command("recover"))
@@ -43,23 +47,37 @@ export function addRecoverCommand(program: Command): void {
       if (node === undefined || allGroups || dryRun || add !== undefined) {
         return await forEachGroup(command, (own) => recoverGroup(own, node, flags));
       }
-      const result = await showElapsed("recovering", recoverFrom(context, [node], flags));
+      const result = await showElapsed("recovering", recoverFrom(context, [node], { force: flags.force }));
       await reportChange(context, result, `recovered from ${node}`);
       if (!output.isJson) output.note(`${result.warning}\n\`raftctl members add\` adds nodes.`.trim(), "yellow");
     });
 }
 
 /** The members that respond, the longest log first. Null if they include a majority of the voters. */
-export function survivorsOf({ nodes }: Pick<GroupState, "nodes">): string[] | null {
+export function survivorsOf(
+  state: Pick<GroupState, "nodes"> & Partial<Pick<GroupState, "joint" | "leader">>,
+): string[] | null {
+  const { nodes, joint = false, leader } = state;
   const alive = nodes.filter(({ reachable, standing }) => reachable && standing === "member");
   const voters = nodes.filter(({ member }) => member === "voter");
-  if (2 * voters.filter((voter) => alive.includes(voter)).length > voters.length) return null;
+  const responding = voters.filter((voter) => alive.includes(voter)).length;
+  // A change of members needs majorities of the old and of the new voters, and the status does not tell them apart.
+  const isStalled = joint && leader === null && responding < voters.length;
+  if (2 * responding > voters.length && !isStalled) return null;
   return alive.toSorted((one, other) => (other.log?.last_index ?? 0) - (one.log?.last_index ?? 0)).map(({ id }) => id);
+}
+
+/** Returns the first status that shows a majority, or else the last one. */
+async function lookForMajority({ connection }: Context): Promise<GroupState> {
+  for (let looks = 1; ; looks += 1) {
+    const state = await connection.administer((admin) => admin.status());
+    if (looks === maxLooks || survivorsOf(state) === null) return state;
+  }
 }
 
 async function recoverGroup(context: Context, node: string | undefined, flags: RecoverFlags): Promise<void> {
   const { connection, output } = context;
-  const state = await connection.administer((admin) => admin.status());
+  const state = await lookForMajority(context);
   const survivors = survivorsOf(state);
   if (survivors === null) {
     // An earlier command may have been interrupted after the recovery.
@@ -82,7 +100,9 @@ async function recoverGroup(context: Context, node: string | undefined, flags: R
     return await reportStep(context, { step: "planned", node: first, dropped, regions: flags.add ?? [] }, line);
   }
   // The status waits only briefly for each node. The server then looks for a majority again.
-  const recovery = node === undefined ? recoverFromBest(context, candidates) : recoverFrom(context, candidates, flags);
+  const timeoutMs = state.joint ? Math.max(connection.timeoutMs, jointTimeoutMs) : undefined;
+  const recover = node === undefined ? recoverFromBest : recoverFrom;
+  const recovery = recover(context, candidates, { force: flags.force, timeoutMs });
   const result = await recovery.catch((error: unknown) => {
     if (error instanceof RaftError && error.code === "group_alive") return null;
     throw error;
@@ -94,26 +114,30 @@ async function recoverGroup(context: Context, node: string | undefined, flags: R
 }
 
 /** The server may find later members than the status has shown. The next status then shows them. */
-async function recoverFromBest(context: Context, candidates: readonly string[]): Promise<Recovery> {
+async function recoverFromBest(
+  context: Context,
+  candidates: readonly string[],
+  options: ForceOptions,
+): Promise<Recovery> {
   try {
-    return await recoverFrom(context, candidates, {});
+    return await recoverFrom(context, candidates, options);
   } catch (error) {
     if (!(error instanceof RaftError && ["newer_survivor", "node_unreachable"].includes(error.code))) throw error;
     const survivors = survivorsOf(await context.connection.administer((admin) => admin.status())) ?? [];
     const later = survivors.filter((id) => !candidates.includes(id));
     if (later.length === 0) throw error;
-    return await recoverFrom(context, later, {});
+    return await recoverFrom(context, later, options);
   }
 }
 
 /** The longest log need not be the newest. The server knows the terms, and refuses all survivors but the right one. */
-async function recoverFrom(context: Context, candidates: readonly string[], flags: RecoverFlags): Promise<Recovery> {
+async function recoverFrom(context: Context, candidates: readonly string[], options: ForceOptions): Promise<Recovery> {
   const [node = "", ...others] = candidates;
   try {
-    return await context.connection.administer((admin) => admin.recover(node, { force: flags.force }));
+    return await context.connection.administer((admin) => admin.recover(node, options));
   } catch (error) {
     if (others.length === 0 || !(error instanceof RaftError && error.code === "newer_survivor")) throw error;
-    return await recoverFrom(context, others, flags);
+    return await recoverFrom(context, others, options);
   }
 }
 

@@ -244,7 +244,8 @@ function storageIn(nodes: readonly NodeState[]): Finding[] {
 function setupIn(state: GroupState): Finding[] {
   const found: Finding[] = [];
   if (state.joint) {
-    const advice = "It ends by itself once a majority of both the old and the new voters responds.";
+    const advice =
+      "It ends by itself once a majority of both the old and the new voters responds. If either majority is permanently lost, `raftctl recover` restarts the group.";
     found.push(finding("members_changing", [], "A change of members is under way.", advice));
   }
   if (votersIn(state).length === 1 && recoveryOf(state.group_id) !== null) {
