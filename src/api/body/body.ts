@@ -88,6 +88,9 @@ export function readStream(
   return gather(chunksOf(stream, cause, memory), valueLimit, memory);
 }
 
+/** A chunk takes about 200 bytes of heap even if it has a single byte. So this many become one. */
+const maxLooseChunks = 64;
+
 /**
  * Joins chunks, up to a limit. Takes memory only when the first bytes have arrived, so a client cannot hold any by a header alone.
  *
@@ -100,11 +103,13 @@ export async function gather(
   declaredBytes?: number,
 ): Promise<Uint8Array> {
   const all: Uint8Array[] = [];
-  let [length, reserved] = [0, smallBytes];
+  let [length, reserved, count] = [0, smallBytes, 0];
   for await (const chunk of chunks) {
     length += chunk.length;
     if (length > limit.maxBytes) throw tooLarge(limit);
     all.push(chunk);
+    count += 1;
+    if (count % maxLooseChunks === 0) all.push(concatenate(all.splice(-maxLooseChunks)));
     if (length <= reserved) continue;
     reserved = Math.min(Math.max(length, declaredBytes ?? 2 * length), limit.maxBytes);
     await memory?.reserve(bodyCopies * reserved).catch(async (error: unknown) => {

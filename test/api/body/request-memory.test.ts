@@ -3,7 +3,7 @@
 import { gzipSync } from "node:zlib";
 import { afterEach, expect, test, vi } from "vitest";
 import { decompress } from "../../../src/api/body/decompress.ts";
-import { readBody } from "../../../src/api/body/body.ts";
+import { gather, readBody } from "../../../src/api/body/body.ts";
 import { memoryOf, RequestMemory } from "../../../src/api/body/request-memory.ts";
 import { useBudget } from "../../support/use-budget.ts";
 import { failure, TestClient } from "../client.ts";
@@ -147,4 +147,16 @@ test("the memory of an export counts until its response has been read", async ()
   expect(budget.usedBytes("exports")).toBe(1000);
   await response.text();
   expect(budget.usedBytes("exports")).toBe(0);
+});
+
+test("a body that arrives byte by byte is not kept as one object for each", async () => {
+  const bytes = Uint8Array.from({ length: 1000 }, (_, at) => at % 251);
+  async function* drops(): AsyncGenerator<Uint8Array> {
+    const first = bytes.slice(0, 1);
+    yield first;
+    for (let at = 1; at < bytes.length; at += 1) yield bytes.slice(at, at + 1);
+    // It shows in the result if the chunk is still held.
+    first.fill(255);
+  }
+  expect(await gather(drops(), { maxBytes: 1000, message: "" })).toEqual(bytes);
 });
