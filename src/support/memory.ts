@@ -27,6 +27,8 @@ const maxParts = {
   surveys: 0.3,
   /** The values that observers of elections have seen last. They never wait. */
   observers: 0.5,
+  /** The open watches of etcd's streams that have many. They never wait. */
+  watches: 0.5,
   /** Commands that a node has received and not answered. */
   commands: 0.3,
   /** Answers that a node is reading, or has not sent yet. */

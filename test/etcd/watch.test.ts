@@ -569,3 +569,23 @@ describe("a stream", () => {
     expect(lines.at(-1)).toMatchObject({ cancel_reason: "etcdserver: too many watches on one stream" });
   });
 });
+
+test("a stream gets only a few watches while those of others fill the memory, and gives its own back", async () => {
+  const budget = useBudget(1_000_000);
+  const other = budget.share("watches");
+  other.hold(500_000, Number.POSITIVE_INFINITY);
+  const long = create({ key: base64("a".repeat(2048)) });
+  const client = new Client(...Array<object>(22).fill(long));
+  const reasons = (await client.next(22)).map((line) => line["cancel_reason"]);
+  expect(reasons).toEqual([...Array<undefined>(21).fill(undefined), "etcdserver: no memory for more watches"]);
+  other.release();
+  client.send(long, long);
+  await client.next(2);
+  expect(budget.usedBytes("watches")).toBe(23 * 6144);
+  client.send({ cancel_request: { watch_id: 0 } });
+  await client.next(1);
+  expect(budget.usedBytes("watches")).toBe(22 * 6144);
+  client.controller.abort();
+  await client.ended;
+  expect(budget.usedBytes("watches")).toBe(0);
+});

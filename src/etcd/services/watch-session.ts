@@ -19,6 +19,10 @@ import { ProgressRound } from "./watch-progress.ts";
 import { WatchTurns } from "./watch-turns.ts";
 
 export const maxWatches = 10_000;
+/** The heap of an open watch without its keys. */
+const watchBytes = 2048;
+/** The watches of a stream take no share up to this size, so that a client with a few is never refused. */
+const freeBytes = 128 * 1024;
 /** How many requests a stream reads ahead of its responses. */
 const maxOpenRequests = 1000;
 /** How many watches a round of progress asks about at a time. */
@@ -43,6 +47,8 @@ interface Creation {
   readonly chosenId: bigint;
   /** 0 for the next change. */
   readonly start: number;
+  /** The memory of the open watch. */
+  readonly bytes: number;
   readonly options: WatchOptions;
   readonly takesFragments: boolean;
   readonly takesProgress: boolean;
@@ -63,6 +69,8 @@ export class WatchSession {
   private readonly pool: WatchPool;
   private readonly output: WatchOutput;
   private readonly watchers = new Map<bigint, Watcher>();
+  private readonly share = isolate.memory().share("watches");
+  private watcherBytes = 0;
   /** Open watches whose `created` has not been sent. */
   private readonly unannounced = new Set<PooledWatch>();
   private readonly turns = new WatchTurns();
@@ -113,6 +121,7 @@ export class WatchSession {
     for (const { watch } of this.watchers.values()) watch.close();
     for (const watch of this.unannounced) watch.close();
     this.watchers.clear();
+    this.share.release();
     this.round?.end(false);
     this.output.close();
   }
@@ -154,12 +163,13 @@ export class WatchSession {
     // The progress that is being found does not cover this watch.
     while (this.round !== null) await this.round.outcome;
     if (this.closed) return;
-    const { start, takesFragments, takesProgress } = creation;
+    const { start, bytes, takesFragments, takesProgress } = creation;
     const revision = start === 0 ? watch.revision : Math.min(start - 1, watch.revision);
     const heldShare = isolate.memory().share("backlogs");
-    const watcher: Watcher = { start, takesFragments, takesProgress, id, watch, revision, held: [], heldShare };
+    const watcher: Watcher = { start, bytes, takesFragments, takesProgress, id, watch, revision, held: [], heldShare };
     this.unannounced.delete(watch);
     this.watchers.set(id, watcher);
+    this.count(bytes);
     this.see(watch.revision, watch.position);
     await this.sendResponse(watcher, watch.revision, { created: true });
     void this.follow(watcher).catch(this.fail);
@@ -177,9 +187,18 @@ export class WatchSession {
     watch.close();
   }
 
-  private conflictOf({ chosenId: id }: Creation): string | undefined {
+  private conflictOf({ chosenId: id, bytes }: Creation): string | undefined {
     if (this.watchers.has(id) && id !== 0n) return "mvcc: duplicate watch ID provided on the WatchStream";
-    return this.watchers.size >= maxWatches ? "etcdserver: too many watches on one stream" : undefined;
+    if (this.watchers.size >= maxWatches) return "etcdserver: too many watches on one stream";
+    const total = this.watcherBytes + bytes;
+    return total <= freeBytes || this.share.fits(total) ? undefined : "etcdserver: no memory for more watches";
+  }
+
+  private count(bytes: number): void {
+    this.watcherBytes += bytes;
+    if (this.watcherBytes <= freeBytes) return this.share.release();
+    if (this.share.bytes === 0) this.share.keep();
+    this.share.hold(this.watcherBytes);
   }
 
   private idFor({ chosenId }: Creation): bigint {
@@ -389,6 +408,7 @@ export class WatchSession {
   private remove(watcher: Watcher): boolean {
     if (!this.has(watcher)) return false;
     this.watchers.delete(watcher.id);
+    this.count(-watcher.bytes);
     this.round?.drop(watcher);
     watcher.watch.close();
     return true;
@@ -432,7 +452,9 @@ function creationOf({ key, range_end: end, filters, ...request }: WatchCreateReq
     progressMs: request.progress_notify ? notifyMs : progressMs,
   };
   const takes = { takesFragments: request.fragment, takesProgress: request.progress_notify };
-  return { chosenId: request.watch_id, start, options, ...takes };
+  // Keys are kept as bytes and as text.
+  const bytes = watchBytes + 2 * (key.length + end.length);
+  return { chosenId: request.watch_id, start, bytes, options, ...takes };
 }
 
 /** True for a range that cannot contain a key. One key and an open range are not empty. */
