@@ -3,6 +3,7 @@
 import { describe, expect, test } from "vitest";
 import { failure, TestClient } from "./client.ts";
 import { type Fault, faults, on } from "../cluster/faults.ts";
+import { maxBatchOperations } from "../../src/api/routes/batch.ts";
 import { internalPath } from "../../src/protocol/calls.ts";
 
 type Line = Record<string, Record<string, unknown>> & { readonly revision?: number };
@@ -120,6 +121,15 @@ describe("a batch", () => {
     const more = await post(client, [...all, put("more")].join("\n"));
     expect(await failure(more)).toEqual({ status: 413, code: "too_large", ambiguous: false });
     expect((await client.get("/v1/kv/more")).status).toBe(404);
+  });
+
+  test("with too many operations in all its lines is refused before any write", async () => {
+    const client = new TestClient();
+    const nested = `{"txn":{"then":[${Array<string>(125).fill('{"txn":{}}').join(",")}]}}`;
+    const line = `{"txn":{"then":[${nested}],"else":[${nested}]}}`;
+    const body = [put("a"), ...Array<string>(Math.ceil(maxBatchOperations / 253)).fill(line)].join("\n");
+    expect(await failure(await post(client, body))).toEqual({ status: 413, code: "too_large", ambiguous: false });
+    expect((await client.get("/v1/kv/a")).status).toBe(404);
   });
 
   test.each([

@@ -3,6 +3,7 @@
 import { objectBytes } from "../../bytes/json-limits.ts";
 import { maxBatchBytes, maxBatchCommands } from "../../protocol/batch.ts";
 import { isHeaderText, maxIdempotencyKeyLength } from "../../kv/limits.ts";
+import type { TxnOperation } from "../../kv/model.ts";
 import { mapYielding } from "../../support/time.ts";
 import type { GroupRequest } from "../group-request.ts";
 import { linesOf, type NumberedLine, readText } from "../body/body-text.ts";
@@ -18,7 +19,9 @@ import { inGroup, resource, streamResource } from "./resource.ts";
 
 /** JSON takes more bytes than the encoded commands. */
 const maxBodyBytes = 2 * maxBatchBytes;
-const limits = `A batch must have at most ${maxBatchCommands} lines and ${maxBodyBytes} bytes.`;
+/** All operations and compares of a batch are objects in the Worker and at the leader at once, however short their JSON is. */
+export const maxBatchOperations = 200_000;
+const limits = `A batch must have at most ${maxBatchCommands} lines, ${maxBatchOperations} operations and ${maxBodyBytes} bytes.`;
 /** What a line holds until the response, however short it is: its operation, its command and its result. */
 const lineBytes = 2048;
 /** Leaves space for the number of the line, which is appended to the batch's key. */
@@ -60,7 +63,20 @@ async function readLines(request: Request): Promise<readonly Line[]> {
   if (given[0]?.line.trimStart().startsWith("[") === true) {
     throw new ApiError("invalid_body", "The body must have one operation per line, not a list.");
   }
-  return await mapYielding(given, checkedLine, ({ length }) => length);
+  let operations = 0;
+  const counted = (numbered: NumberedLine): Line => {
+    const line = checkedLine(numbered);
+    // Throws for a line that is invalid at any time.
+    operations += operationsIn(line.build(0));
+    if (operations > maxBatchOperations) throw new ApiError("too_large", limits);
+    return line;
+  };
+  return await mapYielding(given, counted, ({ length }) => length);
+}
+
+function operationsIn({ compares, success, failure }: TxnOperation): number {
+  const operations = [...success, ...failure];
+  return operations.reduce((sum, one) => sum + 1 + (one.kind === "txn" ? operationsIn(one) : 0), compares.length);
 }
 
 function split(text: string): NumberedLine[] | undefined {
@@ -70,10 +86,7 @@ function split(text: string): NumberedLine[] | undefined {
 function checkedLine({ line: given, number }: NumberedLine): Line {
   // Each of several joined files may have a mark.
   const line = given.replace(/^\uFEFF/, "");
-  const build = readLine(parseLine(line, number), line, `Line ${number}`);
-  // Throws for a line that is invalid at any time.
-  build(0);
-  return { length: line.length, build };
+  return { length: line.length, build: readLine(parseLine(line, number), line, `Line ${number}`) };
 }
 
 function parseLine(line: string, number: number): unknown {
