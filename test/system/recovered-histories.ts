@@ -60,8 +60,15 @@ export class RecoveredHistories {
     );
     if ("recovered" in machine) {
       const remember = patchMethod(machine, "recovered", (self, _, original) => {
-        this.latest = historyOf(self as unknown as KeyValueMachine);
-        return original();
+        const store = self as unknown as KeyValueMachine;
+        const { meta } = store["parts"];
+        const [changes, before, certain] = [historyOf(store), meta.revision, store["committed"]?.revision];
+        original();
+        // The history begins one revision after the last of them.
+        const by = meta.revision - 1 - before;
+        this.latest = changes.map((change) =>
+          change.created > (certain ?? before) ? { ...change, renumbered: change.created + by } : change,
+        );
       });
       undo.push(remember);
     }

@@ -4,6 +4,7 @@ import { Breach, demand } from "../breach.ts";
 import { type RecordedRequest, type RequestOf, requestsOf, describe, isDenied, isDone, type Reply } from "../record.ts";
 import { mayBeLost } from "./answers.ts";
 import type { CommittedHistory } from "./committed-history.ts";
+import type { Change } from "./store-changes.ts";
 
 /** How long the next client may wait after a lock was released. */
 const turnMs = 40_000;
@@ -23,9 +24,10 @@ function checkAcquire(asked: RequestOf<"acquire">, committed: CommittedHistory):
   const { token, revision } = asked.reply.body;
   const [first] = committed.thereAt(`${place}/`, Number(revision));
   const holder = `${first?.value ?? "no client"} with token ${first?.created}`;
-  demand(first?.created === token, "a lock has one holder", () => `${describe(asked)}, when ${holder} had it`);
+  const hasToken = (change?: Change): boolean => (change?.renumbered ?? change?.created) === token;
+  demand(hasToken(first), "a lock has one holder", () => `${describe(asked)}, when ${holder} had it`);
   // Other clients must see the holder's value.
-  const isSeen = committed.puts(marker).some(({ created }) => created === token);
+  const isSeen = committed.puts(marker).some(hasToken);
   demand(isSeen, "a lock has one holder", () => `${describe(asked)}, and others never see that it has it`);
 }
 

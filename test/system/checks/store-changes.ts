@@ -12,6 +12,8 @@ export interface Change {
   readonly value: string;
   /** The revision at which the key was created; 0 for a delete. */
   readonly created: number;
+  /** What a recovery has made of `created`, if its node did not know the creation to be committed. */
+  readonly renumbered?: number;
   readonly lease: string | null;
 }
 
