@@ -51,16 +51,28 @@ export function rebuilding(name: string): string {
   return `INSERT INTO ${quoted(name)} (${quoted(name)}) VALUES ('rebuild')`;
 }
 
+const creatingSequences = [
+  'CREATE TABLE "raft_staged_ (counter)" (id INTEGER PRIMARY KEY AUTOINCREMENT)',
+  'DROP TABLE "raft_staged_ (counter)"',
+];
+
 export function readDefinitions(sql: Sql, tables: readonly string[], schema = readSchema(sql)): readonly Definition[] {
   const rest = [
-    ...schema.filter(isVirtual).flatMap((entry) => [entry.sql, rebuilding(entry.name)]),
     ...["view", "trigger"].flatMap((kind) => schema.filter(({ type }) => type === kind).map((entry) => entry.sql)),
+    // Once a full-text index `x` exists, SQLite refuses a view or trigger with a name such as `x_content`.
+    ...schema.filter(isVirtual).flatMap((entry) => [entry.sql, rebuilding(entry.name)]),
+    ...(hasSequences(sql) && countingTables(schema).length === 0 ? creatingSequences : []),
     ...[...readSequences(sql, countingTables(schema))].flatMap(([table, last]) => settingSequence(table, last)),
   ];
   return tables.map((table, at) => {
     const { definition, indexes } = readShape(sql, table);
     return { table, definition, indexes: at === tables.length - 1 ? [...indexes, ...rest] : indexes };
   });
+}
+
+/** Whether there is `sqlite_sequence`. It outlasts the last table with `AUTOINCREMENT`, and triggers and views can still use it. */
+export function hasSequences(sql: Sql): boolean {
+  return sql.exec("SELECT 1 FROM sqlite_schema WHERE name = 'sqlite_sequence'").toArray().length > 0;
 }
 
 /** The tables with `AUTOINCREMENT`. */

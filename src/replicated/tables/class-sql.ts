@@ -1,5 +1,6 @@
 /** The database as the code of a class sees it during one call. */
 
+import { hasSequences } from "../../node/snapshot/definitions.ts";
 import { isOwnName } from "../../node/snapshot/own-names.ts";
 import { quoted } from "../../node/snapshot/table-shape.ts";
 import type { Value } from "../../sql/insert-rows.ts";
@@ -215,7 +216,7 @@ export class ClassSql implements Sql {
   private refuseOtherSequences(): void {
     const { counting } = this.capture.watch();
     const select = "SELECT ifnull(name, '') || '' AS name FROM sqlite_sequence";
-    const rows = counting.length === 0 ? [] : this.sql.exec<{ name: string }>(select).toArray();
+    const rows = hasSequences(this.sql) ? this.sql.exec<{ name: string }>(select).toArray() : [];
     const other = rows.find(({ name }) => !counting.includes(name) && !isOwnName(name));
     if (other === undefined) return;
     this.spoiled ??= `sqlite_sequence can't have a row for ${other.name}, which is not a table with AUTOINCREMENT.`;

@@ -87,6 +87,15 @@ export function requireContent({ entries, tables }: WatchedSchema): void {
       `The index ${index.name} can't be copied to other nodes, because ${index.tbl_name} belongs to a virtual table.`,
     );
   }
+  const parents = new Set(tables.flatMap((table) => table.parents));
+  const parent = entries.find(
+    ({ type, name }) => type === "table" && parents.has(folded(name)) && !names.has(folded(name)),
+  );
+  if (parent !== undefined) {
+    throw new Error(
+      `A foreign key can't refer to ${parent.name}, which belongs to a virtual table. Refer to its content table.`,
+    );
+  }
   for (const entry of entries.filter(isVirtual)) {
     const isSearch = tokensOf(entry.sql).some(({ value }, at, all) => value === "fts5" && all[at - 1]?.key === "using");
     if (isSearch && tables.some(({ name }) => folded(name) === optionOf(entry, "content"))) continue;

@@ -37,6 +37,11 @@ export interface WatchedTable extends TableShape {
   readonly setsDefault: boolean;
   /** Whether a trigger of the class runs between the search for rows in the way of an update, and that update. */
   readonly hasLateTrigger: boolean;
+  /**
+   * Whether a trigger before an update names a generated column. SQLite computes it there from those columns only that any trigger
+   * mentions, and a node that sends a snapshot has more triggers.
+   */
+  readonly readsGeneratedEarly: boolean;
   readonly generated: readonly { readonly name: string; readonly type: string }[];
 }
 
@@ -61,6 +66,12 @@ export interface WatchedSchema {
 
 /** What has happened to a key. An update in place has a digit for each loose column instead: 1 if it has changed. */
 export const noted = { added: "+", removed: "-", inTheWay: "?" } as const;
+
+/**
+ * SQLite can undo a single statement only if that might abort. Otherwise running out of rowids would undo the node's transaction,
+ * and an error in a cascade or in `RETURNING` would leave rows changed whose triggers have not noted them yet.
+ */
+const undoable = "SELECT RAISE(ABORT, '') WHERE 0;";
 
 /** A migration reads all tables after each change of one. Their definitions determine them. */
 const knownTables = new BoundedMap<string, Omit<WatchedTable, "number">>(1000);
@@ -89,6 +100,7 @@ export function readWatchedSchema(sql: Sql): WatchedSchema {
       tables.some(({ hasComputedKey, generated }) => hasComputedKey || generated.length > 0),
     hasVaryingCode:
       entries.some((entry) => ["trigger", "view"].includes(entry.type) && mayVary(tokensOf(entry.sql))) ||
+      tables.some(({ readsGeneratedEarly }) => readsGeneratedEarly) ||
       (hasIndirectDefaults && tables.some(({ varyingDefaults }) => varyingDefaults.length > 0)),
     counting: countingTables(entries),
     searches: searches.map(({ name }) => name),
@@ -103,15 +115,13 @@ export function readWatchedSchema(sql: Sql): WatchedSchema {
 export function triggersOn(
   sql: Sql,
   table: WatchedTable,
-  { entries, counting }: WatchedSchema,
+  { entries }: WatchedSchema,
   notes: boolean,
 ): readonly string[] {
   const searches = entries.filter((entry) => isVirtual(entry) && optionOf(entry, "content") === folded(table.name));
   const triggers = [
     ...(notes ? noting(table) : []),
     ...guarding(table),
-    ...(notes && counting.includes(table.name) ? [undoable(table, "INSERT")] : []),
-    ...(notes && table.parents.length > 0 ? [undoable(table, "DELETE")] : []),
     ...searches.flatMap((search) => indexing(sql, search, table)),
   ];
   return triggers.map((trigger, at) => `CREATE TRIGGER ${triggerPrefix}${table.number}_${at} ${trigger}`);
@@ -147,7 +157,11 @@ function readTable(sql: Sql, name: string): Omit<WatchedTable, "number"> {
   const shape = readShape(sql, name);
   const select = "SELECT name, dflt_value AS text FROM pragma_table_xinfo(?) WHERE dflt_value IS NOT NULL";
   const defaults = sql.exec<{ name: string; text: string }>(select, name).toArray();
-  const generated = "SELECT name, type FROM pragma_table_xinfo(?) WHERE hidden > 1";
+  const generated = sql
+    .exec<{ name: string; type: string }>("SELECT name, type FROM pragma_table_xinfo(?) WHERE hidden > 1", name)
+    .toArray();
+  const early = readSchema(sql, name).filter(runsBeforeUpdate);
+  const namedEarly = new Set(early.flatMap((trigger) => tokensOf(trigger.sql)).map(({ value }) => value));
   const computedKeys = `SELECT 1 FROM pragma_index_list(?) AS i, pragma_index_xinfo(i.name) AS c
     WHERE i."unique" AND (i.partial OR c.cid = -2)`;
   const used = new Set(expressionsOf(shape).map(({ value }) => value));
@@ -161,8 +175,9 @@ function readTable(sql: Sql, name: string): Omit<WatchedTable, "number"> {
     hasJsonDefault: defaults.some(({ text }) => makesJson(tokensOf(text))),
     hasComputedKey: sql.exec(computedKeys, name).toArray().length > 0,
     setsDefault: tokensOf(shape.definition).some(({ key }, at, all) => key === "set" && all[at + 1]?.key === "default"),
-    hasLateTrigger: shape.conflicts.length > 1 && readSchema(sql, name).some(runsBeforeUpdate),
-    generated: sql.exec<{ name: string; type: string }>(generated, name).toArray(),
+    hasLateTrigger: shape.conflicts.length > 1 && early.length > 0,
+    readsGeneratedEarly: generated.some((column) => namedEarly.has(folded(column.name))),
+    generated,
   };
 }
 
@@ -210,19 +225,11 @@ function noting({ name, number, key, columns, looseColumns, conflicts }: Watched
       `BEFORE UPDATE OF ${listed([...new Set([...unique, ...["rowid", "_rowid_", "oid"].filter((alias) => !columns.some((column) => folded(column) === alias))])])}`,
       inTheWay,
     ),
-    on("AFTER INSERT", [note(`'${noted.added}'`, "NEW.")]),
-    on("AFTER DELETE", [note(`'${noted.removed}'`, "OLD.")]),
+    on("AFTER INSERT", [note(`'${noted.added}'`, "NEW."), undoable]),
+    on("AFTER DELETE", [note(`'${noted.removed}'`, "OLD."), undoable]),
     on("AFTER UPDATE", [note(`'${noted.removed}'`, "OLD."), note(`'${noted.added}'`, "NEW.")], ` AND (${moves})`),
-    on("AFTER UPDATE", [note(digits, "NEW.")], ` AND NOT (${moves})`),
+    on("AFTER UPDATE", [note(digits, "NEW."), undoable], ` AND NOT (${moves})`),
   ];
-}
-
-/**
- * SQLite can undo a single statement only if that might abort. Otherwise running out of rowids would undo the node's transaction,
- * and a cascade that fails would leave rows deleted whose triggers have not noted them yet.
- */
-function undoable({ name }: WatchedTable, event: "INSERT" | "DELETE"): string {
-  return `BEFORE ${event} ON ${quoted(name)} WHEN 0 BEGIN SELECT RAISE(ABORT, ''); END`;
 }
 
 function differs(column: string): string {

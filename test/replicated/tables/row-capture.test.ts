@@ -2,6 +2,7 @@
 
 import { expect, test, vi } from "vitest";
 import { DefinedSnapshots } from "../../../src/node/snapshot/defined-snapshots.ts";
+import { simpleConfiguration } from "../../../src/raft/configuration.ts";
 import { shareRowids } from "../../../src/replicated/tables/common-rowids.ts";
 import { readWatchedSchema } from "../../../src/replicated/tables/watched-schema.ts";
 import { exportRanges } from "../../../src/replicated/transfer/table-export.ts";
@@ -635,6 +636,61 @@ test("a table with a name that SQLite reserves for a full-text index is refused"
   expect(failureOf("CREATE TABLE d (body)", "CREATE TABLE s_content (v)", search)).toContain(
     "reserves the name s_content",
   );
+});
+
+test.each(["DELETE FROM t", "REPLACE INTO t VALUES (2, 'new')", "UPDATE OR IGNORE t SET id = 2"])(
+  "a statement whose RETURNING fails changes no row, even if the method goes on: %s",
+  (statement) => {
+    const schema = ["CREATE TABLE t (id INTEGER PRIMARY KEY, v)", "INSERT INTO t VALUES (1, 'old')"];
+    const [leader, other] = [new ClassNode(new Any(schema)), new ClassNode(new Any(schema))];
+    const overflow = "(SELECT sum(column1) FROM (VALUES (9223372036854775807), (1)))";
+    const inserts = [1, 2].map((id) => `INSERT INTO t VALUES (${id}, 'later')`);
+    expect(leader.apply(write("run", `${statement} RETURNING ${overflow}`, ...inserts), {}, [other])).toMatchObject({
+      value: [expect.stringContaining("overflow"), expect.stringContaining("UNIQUE"), "done"],
+    });
+    expect(other.sql.exec("SELECT v FROM t").toArray()).toEqual([{ v: "old" }, { v: "later" }]);
+  },
+);
+
+test("a node that joins by a snapshot has sqlite_sequence, although the last table that counted is gone", () => {
+  const schema = [
+    "CREATE TABLE old (id INTEGER PRIMARY KEY AUTOINCREMENT); CREATE TABLE t (v); INSERT INTO t VALUES (1)",
+    "CREATE TRIGGER resets AFTER DELETE ON t BEGIN DELETE FROM sqlite_sequence; END",
+    "DROP TABLE old",
+  ];
+  const leader = new ClassNode(new Any(schema));
+  const other = bySnapshot(leader, new Any(schema));
+  expect(leader.apply(write("run", "DELETE FROM t"), {}, [other])).toMatchObject({ value: ["done"] });
+  expect(exactRows(other.sql)).toEqual([]);
+  expect(leader.apply(write("run", "INSERT INTO sqlite_sequence VALUES ('old', 1)")).kind).toBe("threw");
+});
+
+test("tables that are too large to rehearse whole get the same answer about the names of a full-text index", () => {
+  const search = "CREATE VIRTUAL TABLE s USING fts5(body, content = 'd')";
+  const large = `CREATE TABLE d (body); ${series(1100)} INSERT INTO d SELECT 'word' FROM s`;
+  expect(failureOf(large, search, "CREATE TABLE c (id REFERENCES s_docsize)")).toContain("can't refer to s_docsize");
+  const schema = [
+    large,
+    "CREATE VIEW s_content AS SELECT body FROM d",
+    "CREATE TRIGGER s_data AFTER DELETE ON d BEGIN SELECT 1; END",
+    search,
+  ];
+  const { sql } = bySnapshot(new ClassNode(new Any(schema)), new Any(schema));
+  expect(sql.exec("SELECT count(*) AS found FROM s('word')").toArray()).toEqual([{ found: 1100 }]);
+});
+
+test("a trigger that reads a generated column before many updates writes the same on a node that sends a snapshot", () => {
+  const schema = [
+    "CREATE TABLE t (email TEXT UNIQUE, n, lowered AS (lower(email))); CREATE TABLE seen (email)",
+    "CREATE TRIGGER early BEFORE UPDATE ON t BEGIN INSERT INTO seen VALUES (NEW.lowered); END",
+    `${series(5001)} INSERT INTO t SELECT i, 0 FROM s`,
+  ];
+  const [leader, other] = [new ClassNode(new Any(schema)), new ClassNode(new Any(schema))];
+  const snapshot = { index: 7, term: 2, timeMs: 1000, configuration: simpleConfiguration(["n1", "n2"]) };
+  new DefinedSnapshots(leader.sql).openCut("cut", "n2", snapshot, leader.machine.tables);
+  expect(leader.apply(write("run", "UPDATE t SET n = 1"), {}, [other])).toMatchObject({ value: ["done"] });
+  const countOf = ({ sql }: ClassNode): unknown => sql.exec("SELECT count(email) FROM seen").toArray();
+  expect(countOf(other)).toEqual(countOf(leader));
 });
 
 test("a method can make sure of definitions that exist, and of no others", () => {
