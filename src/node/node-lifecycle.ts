@@ -5,7 +5,7 @@ import { objectName } from "../protocol/calls.ts";
 import { epochOf, type GroupSettings } from "../protocol/membership.ts";
 import { type MonitorCall, monitorObject } from "../protocol/monitor.ts";
 import { versionOf } from "../protocol/version.ts";
-import { members } from "../raft/configuration.ts";
+import { isMember, members } from "../raft/configuration.ts";
 import { defaultOptions, type RaftOptions } from "../raft/options.ts";
 import type { Sql, StateMachine } from "../state-machine.ts";
 import { isolate } from "../support/memory.ts";
@@ -262,6 +262,12 @@ export class NodeLifecycle {
       random: Math.random,
       membership,
       join: async ({ id, locationHint }, request) => {
+        // A former member loses its vote when it joins again. Voters that do not know of its removal still need that vote.
+        if (isMember(membership.first, id) || memberships.recording().joined.includes(id)) {
+          const nowMs = node.nowMs();
+          const confirmed = await node.driver.proposals.confirm(nowMs + callTimeoutMs, nowMs);
+          if (!confirmed.done) return confirmed;
+        }
         // Record the node before the log reaches it, so that a first voter without its storage finds it. Other groups
         // must be able to replace a node while the record is away.
         const recorded = recordMembers(this.limitedEnv, stored.identity, [id]);

@@ -196,3 +196,27 @@ test("a node that never became a member holds up no new group, and a member does
   setDown(false, "n4");
   expect([await recreate(), await ask(1, "PUT", "/kv/order")]).toEqual([200, 201]);
 });
+
+test("a removed node is not emptied while other voters may still need its vote", async () => {
+  const change = (body: object) => ask(0, "POST", "/cluster/members?timeout=1s", body);
+  expect(await change({ id: "n4", role: "learner" })).toBe(200);
+  expect(await ask(0, "POST", "/cluster/transfer", { to: "n2" })).toBe(200);
+  await system.pass(1000);
+  const { membership } = system.deployment.objectNamed("tenant/n2").node!;
+  // Only n1 hears that its removal is committed.
+  system.network.rules.add(({ from, to }) => {
+    const isCut = from === "tenant/n2" && ["tenant/n3", "tenant/n4"].includes(to) && membership.members.length === 3;
+    return isCut ? { kind: "lost", noticedAfterMs: 5 } : null;
+  });
+  const before = system.deployment.objectNamed("tenant/n1").node!.stored.identity;
+  const client = system.clientOf(0);
+  const send = (body: object) =>
+    client.ask({ kind: "other" }, "POST", "groups/tenant/cluster/members?timeout=1s", { body: JSON.stringify(body) });
+  void send({ changes: [{ promote: "n4" }, { remove: "n1" }] });
+  await system.until(() => membership.members.length === 3, 1000);
+  void send({ id: "n1", role: "learner" });
+  await system.pass(50);
+  setDown(true, "n2");
+  expect(system.deployment.objectNamed("tenant/n1").node!.stored.identity).toEqual(before);
+  expect(await ask(1, "GET", "/kv/order")).toBe(404);
+});
