@@ -5,7 +5,7 @@ import { objectName } from "../protocol/calls.ts";
 import { epochOf, type GroupSettings } from "../protocol/membership.ts";
 import { type MonitorCall, monitorObject } from "../protocol/monitor.ts";
 import { versionOf } from "../protocol/version.ts";
-import { isMember, members } from "../raft/configuration.ts";
+import { type Configuration, isJoint, isMember, members } from "../raft/configuration.ts";
 import { defaultOptions, type RaftOptions } from "../raft/options.ts";
 import type { Sql, StateMachine } from "../state-machine.ts";
 import { isolate } from "../support/memory.ts";
@@ -442,22 +442,39 @@ class NodeTables {
    * mark, fails to start a node here.
    */
   async erase(epoch: number): Promise<void> {
+    const last = this.existing() !== null && this.epoch() === epoch ? this.describeMembers() : null;
     const cleared = this.clear();
     // The platform commits both together, because no other event comes between them. The statement of a view takes no parameters.
-    this.storage.sql.exec(`CREATE VIEW raft_state AS SELECT ${Math.trunc(epoch)} AS deleted_epoch`);
+    const columns = `${Math.trunc(epoch)} AS deleted_epoch, ${last === null ? "NULL" : literal(last)} AS last_members`;
+    this.storage.sql.exec(`CREATE VIEW raft_state AS SELECT ${columns}`);
     this.deletedEpoch = epoch;
     await cleared;
+  }
+
+  /** The members that the deleted node knew last, as JSON. The deletion goes on with them, because the group may have moved. */
+  lastMembers(): string | null {
+    return (this.readView("raft_state", "last_members") ?? null) as string | null;
+  }
+
+  /** Reads the row directly, because a node that can't start must be deleted too. */
+  private describeMembers(): string | null {
+    const statement = "SELECT configuration AS text, applied_index AS applied FROM raft_state";
+    const [row] = this.storage.sql.exec<{ text: string; applied: number }>(statement).toArray();
+    if (row === undefined) return null;
+    const configuration = JSON.parse(row.text) as Configuration;
+    const voters = isJoint(configuration) ? undefined : configuration.voters;
+    return JSON.stringify({ index: row.applied, voters, members: members(configuration) });
   }
 
   private has(name: string): boolean {
     return this.storage.sql.exec("SELECT 1 FROM sqlite_schema WHERE name = ?", name).toArray().length > 0;
   }
 
-  /** Undefined if there is no such view. */
+  /** Undefined if there is no such view or column. */
   private readView(view: string, column: string): unknown {
     const { sql } = this.storage;
     const views = sql.exec("SELECT 1 FROM sqlite_schema WHERE type = 'view' AND name = ?", view).toArray();
-    return views.length === 0 ? undefined : sql.exec(`SELECT ${column} FROM ${view}`).toArray()[0]?.[column];
+    return views.length === 0 ? undefined : sql.exec(`SELECT * FROM ${view}`).toArray()[0]?.[column];
   }
 }
 

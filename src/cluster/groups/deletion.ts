@@ -6,7 +6,7 @@ import { parseJson } from "../../protocol/json.ts";
 import { epochOf, type EpochRequest, memberRecord, numbersPerMs } from "../../protocol/membership.ts";
 import { ClusterClient } from "../cluster-client.ts";
 import { ApiError, ignoring } from "../errors.ts";
-import { askStatus, idsOf, reportGroup, tellNodes } from "../routing/node-status.ts";
+import { askStatus, idsOf, reportGroup } from "../routing/node-status.ts";
 import { nameOfWrite } from "../store/idempotency.ts";
 import { defaultGroup, systemTarget, type Target, within } from "../target.ts";
 import { type DeletedGroup, GroupDirectory, type GroupEntry } from "./directory.ts";
@@ -48,7 +48,7 @@ export async function deleteGroup(
     } as const;
     const former = found.epoch === epoch ? found.voters : foundersOf(entry, target);
     const members = found.epoch === epoch && former !== null && { members: found.members };
-    const unfinished = { epoch, nodes, ...(former !== null && { voters: former }), ...members };
+    const unfinished = { epoch, nodes, ...(former !== null && { voters: former }), ...members, index: found.index };
     const next: GroupEntry = { present: null, deleted, unfinished };
     const isDecided = await directory
       .replace(target.group, entry, next, { idempotencyKey })
@@ -112,20 +112,47 @@ export async function finishDeletion(
   const { unfinished } = entry;
   if (unfinished === null) return [];
   const request: EpochRequest = { epoch: unfinished.epoch };
-  const missed = (nodes: readonly string[]): Promise<string[]> =>
-    tellNodes(cluster, target, nodes, internalPath.delete, request);
+  const told = new Set<string>();
+  let latest = unfinished;
+  const tell = async (id: string): Promise<string[]> => {
+    if (told.has(id)) return [];
+    told.add(id);
+    const result = await cluster.askNode(target, id, internalPath.delete, request);
+    if (result.kind !== "answer") return [id];
+    const last = parseJson(result.body) as LastMembers | null | undefined;
+    if (last?.index === undefined || last.index <= (latest.index ?? 0)) return [];
+    latest = withMembers(latest, last);
+    return await missed(last.members);
+  };
+  const missed = async (nodes: readonly string[]): Promise<string[]> => (await Promise.all(nodes.map(tell))).flat();
   const known = unfinished.nodes.filter((id) => id !== memberRecord.node);
   // The record names nodes that the first call has not seen, so it is read each time and deleted last. The nodes of a new group
   // of the same name keep their data, and that group uses the record.
   const [unreached, recorded] = await Promise.all([missed(known), readRecord(cluster, target)]);
-  const remaining = [...unreached, ...(await missed(recorded?.filter((id) => !known.includes(id)) ?? []))];
+  const remaining = [...unreached, ...(await missed(recorded ?? []))];
   const keepsRecord = remaining.length > 0 || entry.present !== null;
   if (recorded === null && remaining.length === 0) remaining.push(memberRecord.node);
   const nodes = keepsRecord || recorded === null ? remaining : await missed([memberRecord.node]);
-  const next = { ...entry, unfinished: nodes.length === 0 ? null : { ...unfinished, nodes } };
+  const next = { ...entry, unfinished: nodes.length === 0 ? null : { ...latest, nodes } };
   // If the entry has changed since, another call knows as much.
-  if (nodes.join() !== unfinished.nodes.join()) await directory.replace(target.group, entry, next);
+  const hasChanged = latest !== unfinished || nodes.join() !== unfinished.nodes.join();
+  if (hasChanged) await directory.replace(target.group, entry, next);
   return remaining;
+}
+
+type Unfinished = NonNullable<GroupEntry["unfinished"]>;
+
+/** The members that a node knew when it was deleted. A joint configuration has no `voters`. Earlier releases report nothing. */
+type LastMembers = Required<Pick<Unfinished, "index" | "members">> & Pick<Unfinished, "voters">;
+
+/** A group can move until the deletion reaches it. Only a majority of its last voters ends it. */
+function withMembers({ voters, members, ...unfinished }: Unfinished, last: LastMembers): Unfinished {
+  return {
+    ...unfinished,
+    index: last.index,
+    ...(voters && last.voters && { voters: last.voters }),
+    ...(members && { members: [...new Set([...members, ...last.members])] }),
+  };
 }
 
 /** The nodes that have ever joined a group. Null if the record does not respond. */
@@ -144,6 +171,8 @@ export async function findNodes(
     readonly voters: readonly string[] | null;
     /** The nodes that any responding member lists. */
     readonly members: readonly string[];
+    /** The highest applied index. */
+    readonly index: number;
   }
 > {
   const [recorded, report] = await Promise.all([
@@ -158,6 +187,7 @@ export async function findNodes(
     lastIndex: Math.max(0, ...statuses.map(({ log }) => log.lastIndex)),
     nodes: [...new Set([...members.map(({ id }) => id), ...(recorded ?? [])])],
     voters: confirmedVoters(statuses),
+    index: Math.max(0, ...statuses.map(({ log }) => log.appliedIndex)),
     members: [...new Set(statuses.flatMap((status) => status.members.map(({ id }) => id)))],
   };
 }

@@ -36,6 +36,8 @@ export interface GroupEntry {
     readonly voters?: readonly string[];
     /** Its voters and learners. Missing if they are unknown, as in entries of an earlier release. */
     readonly members?: readonly string[];
+    /** The applied index of the node that has named these. Missing: 0. */
+    readonly index?: number;
   } | null;
 }
 
