@@ -220,3 +220,33 @@ test("a removed node is not emptied while other voters may still need its vote",
   expect(system.deployment.objectNamed("tenant/n1").node!.stored.identity).toEqual(before);
   expect(await ask(1, "GET", "/kv/order")).toBe(404);
 });
+
+test.each([[["n4", "n5", "n6"]], [["n3"]]])("a deletion follows a group that moves to %s meanwhile", async (nodes) => {
+  expect(await ask(0, "PUT", "/kv/old")).toBe(201);
+  await system.pass(500);
+  // The deletion has the nodes' statuses, and waits for the record.
+  let isSlow = true;
+  system.network.rules.add(({ from, to }) =>
+    isSlow && from === "worker2" && to === "tenant/_members" ? { kind: "arrives", afterMs: 4000 } : null,
+  );
+  const removal = system.clientOf(1).ask({ kind: "other" }, "DELETE", "groups/tenant?confirm=tenant");
+  await system.pass(500);
+  isSlow = false;
+  expect(await move(...nodes)).toBe(200);
+  setDown(true, ...nodes);
+  await system.until(begin(removal), 60_000);
+  expect([(await removal)?.status, await recreate()]).toEqual([202, 503]);
+  setDown(false, ...nodes);
+  expect([await recreate(), await ask(0, "GET", "/kv/old")]).toEqual([200, 404]);
+});
+
+test("a deletion finds members that only the deleted nodes knew", async () => {
+  setDown(true, "_members");
+  expect([await move("n4", "n5", "n6"), await ask(0, "PUT", "/kv/old")]).toEqual([200, 201]);
+  setDown(true, ...ids, "n4", "n5", "n6");
+  expect(await ask(1, "DELETE", "?confirm=tenant")).toBe(202);
+  setDown(false, ...ids, "_members");
+  expect(await recreate()).toBe(503);
+  setDown(false, "n4", "n5", "n6");
+  expect([await recreate(), await ask(0, "GET", "/kv/old")]).toEqual([200, 404]);
+});

@@ -116,7 +116,7 @@ export class LifecycleCalls {
     const epoch = readEpoch(body);
     if (epoch === null) return badRequest("The body is not a valid request to delete.", null);
     if (this.lifecycle.tables.epoch() <= epoch) await this.lifecycle.erase(name, epoch);
-    return answer(null, nodeless(name.node));
+    return answer(this.lifecycle.tables.lastMembers(), nodeless(name.node));
   }
 
   /** Makes this object a founder of a group in place of deleted ones. A late or repeated call changes nothing. */
