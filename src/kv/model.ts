@@ -297,7 +297,7 @@ export type StoreRefusal =
   | { readonly reason: "too_many_sessions" }
   /** The command took effect when it was first sent, but its result is deleted. */
   | { readonly reason: "result_forgotten" }
-  /** Too many recent commands have idempotency keys. */
+  /** Too many recent commands have idempotency keys. For a revocation also: too many deleted keys have no rows yet. */
   | { readonly reason: "too_many_keys" }
   /** The command would enlarge what its quota limits, which uses `used` of `limit`. */
   | { readonly reason: "quota_exceeded"; readonly unit: QuotaUnit; readonly used: number; readonly limit: number };

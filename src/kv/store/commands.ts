@@ -29,7 +29,13 @@ import { defaultStepWork, Pace, type Steps } from "./steps.ts";
 import type { StoreParts } from "./store-parts.ts";
 import { performTxn, planTxn, type TxnPlan } from "./txn.ts";
 import type { UnreadItems } from "./unread-items.ts";
-import { deletionLimits, maxDeletedKeyBytes, maxPendingDeletions, type WriteContext } from "./writer.ts";
+import {
+  deletionLimits,
+  maxDeletedKeyBytes,
+  maxDeletionsAtRevocation,
+  maxPendingDeletions,
+  type WriteContext,
+} from "./writer.ts";
 
 /** `hasEffect` is true if the command changed anything. */
 interface CommandEffect {
@@ -183,6 +189,8 @@ export class Commands {
   private revoke(id: LeaseId, at: CommandContext): CommandEffect {
     const lease = this.parts.leases.find(id);
     if (lease === undefined) return refused({ reason: "lease_not_found" });
+    const isBacklogFull = follows(at.rules, exactRules) && this.parts.pending.count >= maxDeletionsAtRevocation;
+    if (isBacklogFull && this.keyBytesOf(lease) > maxDeletedKeyBytes) return refused({ reason: "too_many_keys" });
     this.end(lease, at);
     return { result: { status: "revoked" }, hasEffect: true };
   }

@@ -153,6 +153,11 @@ const passedPerRow = 32;
 
 /** While so many deletions are pending, the leader proposes no command that can begin more, and no large lease expires. */
 export const maxPendingDeletions = 64;
+/**
+ * The leader can't know how many keys a lease will have after the commands that are on their way. So while this many deletions
+ * are pending, the store refuses to revoke a large lease. A node reads all of them when it starts.
+ */
+export const maxDeletionsAtRevocation = 8 * maxPendingDeletions;
 
 export function deletionLimits(deletedRows: number, rules: number | undefined): DeletionLimits {
   return {

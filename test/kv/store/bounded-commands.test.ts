@@ -7,7 +7,7 @@ import { openStore } from "../../../src/kv/store/schema.ts";
 import { type CommandBody, type Compare, fingerprintBytes, type Operation } from "../../../src/kv/model.ts";
 import { newestRules, trimRules } from "../../../src/kv/rules.ts";
 import { defaultIndexLimits } from "../../../src/kv/store/key-index.ts";
-import { maxPendingDeletions } from "../../../src/kv/store/writer.ts";
+import { maxDeletionsAtRevocation, maxPendingDeletions } from "../../../src/kv/store/writer.ts";
 import type { SqlCursor, SqlRow, SqlValue } from "../../../src/state-machine.ts";
 import { NodeSql } from "../../support/node-sql.ts";
 import { countedStore } from "./counted-rows.ts";
@@ -88,6 +88,28 @@ test("while many deletions are pending, the leader holds back what could begin m
   expect(reopened.rows("kv_deletions")).toBeLessThan(maxPendingDeletions);
   settle(reopened);
   expect(reopened.query({ kind: "status" })).toMatchObject({ keys: 0, leases: 0 });
+});
+
+test("pending deletions stay few although the leader does not see the keys of the leases that it revokes", () => {
+  const store = new TestStore(deferring);
+  const cycle = (id: string, keys: number): CommandBody[] => [
+    { kind: "leaseGrant", id, ttlMs: 60_000 },
+    txn(times(keys, (at) => put(`${id}/${at}`, "", { lease: id }))),
+    { kind: "leaseRevoke", id },
+  ];
+  const together = (bodies: readonly CommandBody[]): unknown => {
+    expect(bodies.some((body) => store.machine.mustWait(encode(body)))).toBe(false);
+    return store.apply(bodies.map((body) => ({ command: { body, idempotency: null }, timeMs: store.nowMs }))).at(-1);
+  };
+  const revoked = { status: "revoked" };
+  expect(together(times(maxDeletionsAtRevocation, (at) => cycle(`${at + 10}`, 2)).flat())).toMatchObject(revoked);
+  expect(together(cycle("1", 2))).toMatchObject({ refusal: { reason: "too_many_keys" } });
+  expect(together(cycle("2", 1))).toMatchObject(revoked);
+  expect(store.rows("kv_deletions")).toBe(maxDeletionsAtRevocation);
+  expect(store.query({ kind: "status" })).toMatchObject({ keys: 2, leases: 1 });
+  // Logged commands keep their meaning.
+  store.rules = trimRules;
+  expect(together(cycle("3", 2))).toMatchObject(revoked);
 });
 
 test("a remembered result is measured in bytes, and one that earlier rules let pass is forgotten", () => {
