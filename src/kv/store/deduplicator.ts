@@ -78,13 +78,19 @@ export class Deduplicator {
     return earlier.length === 0 ? { reason: "result_forgotten" } : earlier;
   }
 
-  /** The lines of a sequence that the store has deleted although it knows a later one (`Command.laterKeys`). */
+  /**
+   * The lines of a sequence that the store has deleted although it knows a later one (`Command.laterKeys`). In a full table the
+   * later ones are the oldest keys, and to recall a line replaces one of them. Those count as deleted, too.
+   */
   forgottenLines({ idempotency: first, laterKeys }: Command, timeMs: number): Idempotency[] {
     if (first === null || laterKeys === undefined) return [];
     const lines = [first.key, ...laterKeys].map((key) => ({ ...first, key, fingerprint: anyFingerprint }));
     const unknown = this.unknownAmong(lines);
     const areKnown = lines.map((line) => !unknown.has(nameOf(line)) && this.findEarlier(line, timeMs) !== undefined);
-    return lines.slice(0, Math.max(0, areKnown.lastIndexOf(true))).filter((_, at) => areKnown[at] === false);
+    const decided = lines.slice(0, areKnown.lastIndexOf(true) + 1);
+    if (decided.every((_, at) => areKnown[at])) return [];
+    const replaced = this.table.keysReplacedBy(decided.length);
+    return decided.filter((line, at) => areKnown[at] === false || replaced.has(nameOf(line)));
   }
 
   /** Remembers the keys of these lines again, without results. */

@@ -112,7 +112,7 @@ export class IdempotencyTable {
       for (const command of commands) this.insert(command, nowMs, deletedResult);
       return;
     }
-    const slots = commands.map((_, at) => (meta.remembered + at) % limits.commands);
+    const slots = this.nextSlots(commands.length);
     const replaced = "slot IN (SELECT value FROM json_each(?)) OR key IN (SELECT value FROM json_each(?))";
     const keys = commands.map(({ key }) => key);
     meta.rememberedBytes -= this.bytesOf(replaced, JSON.stringify(slots), JSON.stringify(keys));
@@ -123,6 +123,13 @@ export class IdempotencyTable {
     rows.write();
     meta.remembered += commands.length;
     meta.rememberedFrom = Math.max(meta.rememberedFrom, meta.remembered - limits.commands);
+  }
+
+  /** The keys that so many further commands replace. */
+  keysReplacedBy(commands: number): ReadonlySet<string> {
+    const statement = "SELECT key FROM kv_remembered WHERE slot IN (SELECT value FROM json_each(?))";
+    const rows = this.sql.exec<{ key: string }>(statement, JSON.stringify(this.nextSlots(commands))).toArray();
+    return new Set(rows.map(({ key }) => key));
   }
 
   /** About how many bytes the commands take. 0 while the oldest one may still be repeated. */
@@ -148,6 +155,10 @@ export class IdempotencyTable {
     sql.exec("DELETE FROM kv_remembered WHERE slot >= ? AND slot <= ?", first.slot, last.slot);
     meta.rememberedBytes -= bytes;
     meta.rememberedFrom = Math.max(meta.rememberedFrom, this.sequenceOf(last.slot) + 1);
+  }
+
+  private nextSlots(count: number): number[] {
+    return Array.from({ length: count }, (_, at) => (this.meta.remembered + at) % this.limits.commands);
   }
 
   /** The oldest rows up to the end of the ring, in order. */

@@ -121,6 +121,22 @@ test("a forgotten line in the middle of a sequence does not run again, although 
   expect([reasonOf(line("middle", 0)), valueOf(store, "n")]).toEqual(["result_forgotten", "3"]);
 });
 
+test.each([1, 3, 5])("no line runs again after other keys have replaced the first %i of a sequence", (replaced) => {
+  // The table has 20 slots.
+  const store = new TestStore({ idempotencyKeys: 2 });
+  const keys = ["1", "2", "3", "4", "5", "6"];
+  const send = (): string[] =>
+    keys.map((key, at) => {
+      const laterKeys = at === 0 ? keys.slice(1) : [];
+      const command = { body: increase, idempotency: idempotency(key), isLine: true, laterKeys } as const;
+      return reasonOf(store.apply([{ command, timeMs: store.nowMs + 200_000 }])[0]!);
+    });
+  send();
+  for (let at = keys.length; at < 20 + replaced; at += 1) store.run(txn([put("a", "")]), 0, idempotency(`other ${at}`));
+  for (const reasons of [send(), send()]) expect(reasons).toEqual(keys.map(() => "result_forgotten"));
+  expect(valueOf(store, "n")).toBe("6");
+});
+
 describe("a session", () => {
   function opened(store: TestStore, ttlMs = 8000): string {
     const result = store.run({ kind: "sessionOpen", ttlMs });
