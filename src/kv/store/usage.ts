@@ -19,6 +19,8 @@ export const noUsage: Usage = { keys: 0, bytes: 0 };
 const maxCounted = 8192;
 /** The most prefixes whose usage is in memory. */
 const maxKnown = 16_384;
+/** No prefix of a token is longer. With longer ones, ranges could fill a quarter of the memory. */
+const maxPrefixBytes = 256;
 
 /**
  * The usage of a prefix follows from the stored keys. It is counted once, when a quota first needs it, and then kept up
@@ -47,9 +49,9 @@ export class Usages {
     return usage;
   }
 
-  /** The number of keys in a range. That of a prefix is known after the first time, unless it takes long to find. */
+  /** The number of keys in a range. That of a short prefix is known after the first time, unless it takes long to find. */
   count(range: KeyRange): number {
-    const isPrefix = range.from > firstKey && range.to === prefixEnd(range.from);
+    const isPrefix = range.from > firstKey && range.from.length <= maxPrefixBytes && range.to === prefixEnd(range.from);
     const known = isPrefix ? this.known.get(range.from) : undefined;
     if (known !== undefined) return known.keys;
     const isSmall = isPrefix && this.index.countUpTo(range, maxCounted) < maxCounted;

@@ -1,8 +1,9 @@
 /** What the keys of a prefix use of a quota. */
 
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
+import { Usages } from "../../../src/kv/store/usage.ts";
 import { TestStore, tinyIndex } from "./harness.ts";
-import { bytes, put, remove, txn } from "./requests.ts";
+import { bytes, put, range, remove, txn } from "./requests.ts";
 
 const metadata = JSON.stringify("x".repeat(98));
 
@@ -24,4 +25,16 @@ test("metadata counts in a store of an earlier release, and as it changes", () =
   expect(usedBytes(store)).toBe(3 * 5 + 100);
   store.run(txn([remove("a/2")]));
   expect(usedBytes(store)).toBe(2 * 5);
+});
+
+test("a transaction leaves no long prefix in memory", () => {
+  const store = new TestStore();
+  const ofPrefix = vi.spyOn(Usages.prototype, "ofPrefix");
+  const prefixes = ["a", "b".repeat(2000)];
+  for (const prefix of prefixes) {
+    const result = store.run(txn([put(`${prefix}/1`, ""), range(`${prefix}/`, `${prefix}0`, { countOnly: true })]));
+    expect(result).toMatchObject({ txn: { results: [{}, { count: 1 }] } });
+  }
+  expect(ofPrefix.mock.calls).toEqual([["a/"]]);
+  ofPrefix.mockRestore();
 });
