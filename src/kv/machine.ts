@@ -4,6 +4,7 @@ import type {
   CommittedCommand,
   DigestPart,
   FinishLater,
+  LateSteps,
   LeaderView,
   Sink,
   Sql,
@@ -72,8 +73,15 @@ const minRememberedBytes = 1024;
 /**
  * Once the results of a turn have so many bytes, a long one is kept only for a caller that waits. So a node that applies
  * its log again needs little memory, whatever the commands return. Only the first result of a turn can be long and predicted.
+ * `workOf` sees neither remembered results nor the values that are put in the same turn. So beyond `heldBytes` callers get no result.
  */
-const turnResults = { bytes: 4 * 1024 * 1024, shortBytes: 1024 } as const;
+const turnResults = { bytes: 4 * 1024 * 1024, shortBytes: 1024, heldBytes: 24 * 1024 * 1024 } as const;
+/** The caller learns that its command may have taken effect. */
+const droppedResult: LateSteps = {
+  next() {
+    throw new Error("the results of the turn take too much memory");
+  },
+};
 /** Unless the store is tiny, a timer command can write hundreds of rows, and a follower that catches up meets many in a row. */
 const timerWork = { rows: 128, minStoreBytes: 128 * 1024 } as const;
 
@@ -146,11 +154,16 @@ export class KeyValueMachine implements StateMachine {
       decoded.flatMap((command) => (command?.body.kind === "txn" ? namedKeys(command.body) : [])),
     );
     this.deduplicator.readMany(decoded.flatMap((command) => command?.idempotency ?? []));
-    let resultBytes = 0;
+    let [resultBytes, heldBytes] = [0, 0];
+    const hold = (result: Uint8Array): LateSteps => {
+      if (heldBytes >= turnResults.heldBytes) return droppedResult;
+      heldBytes += result.length;
+      return { next: () => ({ done: true, value: result }), heldBytes: result.length };
+    };
     const results = commands.map((committed, at) => {
       const result = this.applyOne(committed, decoded[at], finishLater);
       if (finishLater !== undefined && resultBytes >= turnResults.bytes && result.length > turnResults.shortBytes) {
-        finishLater(committed.index, () => ({ next: () => ({ done: true, value: result }), heldBytes: result.length }));
+        finishLater(committed.index, () => hold(result));
         return noResult;
       }
       resultBytes += result.length;

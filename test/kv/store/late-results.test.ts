@@ -5,6 +5,7 @@ import { describe, expect, test } from "vitest";
 import { encodeCommand } from "../../../src/kv/command-codec.ts";
 import type { CommandResult, Operation } from "../../../src/kv/model.ts";
 import { decodeResult } from "../../../src/kv/result-codec.ts";
+import type { LateSteps } from "../../../src/state-machine.ts";
 import { log } from "./arbitraries.ts";
 import { countedStore } from "./counted-rows.ts";
 import { Expectations } from "./expectations.ts";
@@ -134,4 +135,19 @@ test.each([false, true])("a turn keeps many long results only for callers that w
   expect(results.reduce((sum, { length }) => sum + length, 0)).toBeLessThan(6_000_000);
   const read = { items: [{ valueBytes: 1_000_000 }] };
   expect(completed(late!).result).toMatchObject({ revision: hasKeys ? 3 : 13, txn: { results: [{}, read] } });
+});
+
+test("a turn holds few long results even if all callers wait, and applies all commands", () => {
+  const store = new TestStore();
+  const large = txn([put("large", "", { value: new Uint8Array(1_000_000) })]);
+  const bodies = [large, ...Array.from({ length: 40 }, () => txn([put("other", ""), range("large")]))];
+  const commands = bodies.map((body, index) => {
+    return { index, term: 1, timeMs: store.nowMs, command: encodeCommand({ body, idempotency: null }) };
+  });
+  const late: LateSteps[] = [];
+  store.machine.apply(commands, (_index, begin) => void late.push(begin()));
+  expect(late.reduce((sum, { heldBytes = 0 }) => sum + heldBytes, 0)).toBeLessThan(27_000_000);
+  expect(completed(late[20]!).result).toMatchObject({ status: "txn" });
+  expect(() => late.at(-1)!.next()).toThrow("too much memory");
+  expect(store.query({ kind: "status" })).toMatchObject({ revision: 1 + bodies.length });
 });
