@@ -285,7 +285,8 @@ const sentences = {
   too_many_sessions: `The store has reached its limit of ${maxSessions} sessions. Reuse sessions, or open them with a shorter ttl.`,
   result_forgotten: (terms) =>
     `An earlier attempt with this ${terms.idempotencyKey} took effect. Its result is no longer stored: read the current state.`,
-  too_many_keys: (terms) => `Too many writes with an ${terms.idempotencyKey} within two minutes. Try again later.`,
+  too_many_keys: (terms) =>
+    `Too many writes with an ${terms.idempotencyKey} within two minutes, or too many unfinished deletions. Try again later.`,
 } as const satisfies Record<Exclude<StoreRefusal["reason"], "compacted" | "quota_exceeded">, Sentence>;
 
 /** Ends a node's reason with a period. The first letter stays as it is: it may belong to a node's id. */

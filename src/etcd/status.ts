@@ -100,6 +100,7 @@ const ownTextCodes: Partial<Record<ErrorCode, StatusCode>> = {
   answer_too_large: "resourceExhausted",
   group_not_found: "notFound",
   too_many_leases: "resourceExhausted",
+  too_many_keys: "resourceExhausted",
   quota_exceeded: "resourceExhausted",
   invalid_group: "invalidArgument",
   group_deleted: "notFound",
