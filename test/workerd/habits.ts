@@ -90,7 +90,13 @@ export class Habits extends Replicated {
   wrapSql(): readonly string[] {
     const { sql } = this.ctx.storage;
     const seen: string[] = [];
-    this.sql = { exec: (text) => (seen.push(text), sql.exec(text)), databaseSize: 0 };
+    this.sql = {
+      databaseSize: 0,
+      exec: (text) => {
+        seen.push(text);
+        return sql.exec(text);
+      },
+    };
     this.sql.exec("SELECT 1").toArray();
     return seen;
   }
