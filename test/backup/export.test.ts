@@ -36,6 +36,18 @@ describe("an export", () => {
     ]);
   });
 
+  test("has the lifetimes of a long page, so that its import has all keys", async () => {
+    const client = new BackupClient();
+    const lifetimes = [{}, { ttl_ms: 3_600_000 }, { ttl_ms: 3_600_000, lease: "7" }];
+    const lines = Array.from({ length: 300 }, (_, at) => {
+      return JSON.stringify({ key: `k${at}`, value: "a value", ...lifetimes[at % 3] });
+    });
+    await client.imported(lines.join("\n"), "", {}, "default");
+    const text = await client.export();
+    expect(linesOf(text).filter((line) => "ttl_ms" in line)).toHaveLength(200);
+    expect(await client.imported(text)).toMatchObject({ created: 300, expired: 0, verified: true });
+  });
+
   test("shows one revision, whatever is written meanwhile", async () => {
     const client = new BackupClient();
     await client.fill(2500);
