@@ -55,7 +55,7 @@ const ofBucket = [
 ];
 const importing = [...keys, "--format", "--prefix", "--dry-run", "--encoding", "--duplicates", "--keep-existing"];
 const columns = ["--key", "--value", "--rows", "--skip-without-key"];
-const cells = [...columns, "--separator", "--key-blanks", "--repeated-header"];
+const cells = [...columns, "--separator", "--key-blanks", "--quotes", "--repeated-header"];
 const exporting = [...store, "--format", "--prefix", "--revision"];
 
 const has =

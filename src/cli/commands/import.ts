@@ -55,6 +55,7 @@ export function addImportCommand(program: Command): void {
     .addOption(new Option("--repeated-header <choice>", "rows that equal the header").choices(["skip", "keep"]))
     .addOption(new Option("--duplicates <choice>", "which duplicate of a key to keep").choices(["first", "last"]))
     .addOption(new Option("--key-blanks <choice>", "whitespace around a key in a table").choices(["strip", "keep"]))
+    .addOption(new Option("--quotes <choice>", "quotes around a cell of a table").choices(["strip", "keep"]))
     .addOption(new Option("--nulls <choice>", "what to store for a JSON value null").choices(["skip", "empty", "text"]))
     .addOption(
       new Option("--columns <choice>", "with --no-header: whether the rows are from an export").choices([

@@ -198,8 +198,10 @@ function itemOf({ json, line }: JsonPart, choices: FileChoices): FileRecord | []
   const value = withoutNull(find(others, choices.value ?? "value", "value", line), line, choices.nulls);
   if (value === null) return [];
   for (const { name, json: content } of others) {
-    const isUsed = name === value.name || (isItem && isOfItem(name));
-    if (!isUsed && details.has(name) && content !== "null") choices.warn?.(`The field ${name} is ignored.`);
+    const isUsed = name === value.name || name === "ttl_ms" || (isItem && isOfItem(name));
+    // Other programs have their own names for lifetimes and encodings.
+    const mayMatter = details.has(name) || (choices.value === undefined && !storeFields.has(name));
+    if (!isUsed && mayMatter && content !== "null") choices.warn?.(`The field ${name} is ignored.`);
   }
   if (isItem) return storedItem(fields, key, value, line);
   const ttl = others.find((field) => field.name !== value.name && field.name === "ttl_ms" && field.json !== "null");

@@ -33,6 +33,7 @@ export interface FileChoices {
   readonly escapes?: "expand" | "keep" | "lines" | undefined;
   readonly repeatedHeader?: "skip" | "keep" | undefined;
   readonly keyBlanks?: "keep" | "strip" | undefined;
+  readonly quotes?: "keep" | "strip" | undefined;
   readonly nulls?: "skip" | "empty" | "text" | undefined;
   readonly columns?: "export" | "plain" | undefined;
   readonly skipWithoutKey?: boolean | undefined;

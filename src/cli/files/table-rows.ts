@@ -14,25 +14,32 @@ const form = { record_delimiter: ["\r\n", "\n", "\r"], relax_column_count: true 
 export interface Table {
   readonly separator: string;
   readonly rows: readonly Row[];
+  /** Whether the blanks at the start of its cells were removed. */
+  readonly isTrimmed?: boolean;
   /** Why the separator cannot be right. */
   readonly error?: CliError;
+}
+
+/** Reads a table in which a quote is a character like any other. */
+export function parseUnquoted(text: string, separator: string, skippedLines: number, to = -1): Table {
+  return { separator, rows: parseRows(text, separator, skippedLines, { to, quote: false }) };
 }
 
 export function parseTable(text: string, separator: string, skippedLines: number, to = -1): Table {
   try {
     const rows = parseRows(text, separator, skippedLines, { to });
     if (!isSpaced(rows, text, separator)) return { separator, rows };
-    return { separator, rows: parseRows(text, separator, skippedLines, { to, ltrim: true }) };
+    return { separator, rows: parseRows(text, separator, skippedLines, { to, ltrim: true }), isTrimmed: true };
   } catch (error) {
     if (!(error instanceof CsvError)) throw error;
     try {
       // Between a separator and a quote there may be a blank.
-      return { separator, rows: parseRows(text, separator, skippedLines, { to, ltrim: true }) };
+      return { separator, rows: parseRows(text, separator, skippedLines, { to, ltrim: true }), isTrimmed: true };
     } catch {
       const rows = withInnerQuotes(text, separator, (marked) => parseRows(marked, separator, skippedLines, { to }));
       if (rows !== undefined) return { separator, rows };
       const line = ((error as unknown as { readonly lines?: number }).lines ?? 0) + skippedLines;
-      const hint = "A cell with a quote has to be quoted as a whole, and the quote within it doubled.";
+      const hint = "Quote the whole cell and double the quotes within it, or store all quotes with --quotes keep.";
       return { separator, rows: [], error: wrongFile(line, "The table has a misplaced quote.", hint) };
     }
   }
@@ -62,7 +69,7 @@ function parseRows(
   text: string,
   separator: string,
   skippedLines: number,
-  options: { readonly to: number; readonly ltrim?: boolean },
+  options: { readonly to: number; readonly ltrim?: boolean; readonly quote?: false },
 ): Row[] {
   const records = parse(text, {
     ...form,

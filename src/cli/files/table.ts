@@ -12,7 +12,7 @@ import {
   wrongFile,
 } from "./record.ts";
 import { readCell } from "./safe-cell.ts";
-import { parseTable, type Row, type Table } from "./table-rows.ts";
+import { parseTable, parseUnquoted, type Row, type Table } from "./table-rows.ts";
 
 /** The header that `raftctl export` writes. A file with it means the same bytes. */
 export const exportHeader = ["key", "value", "key_encoding", "encoding", "content_type", "metadata", "ttl_ms"] as const;
@@ -31,9 +31,10 @@ export function readTable(text: string, choices: FileChoices): FileRecord[] {
   const skippedLines = declaration === "" ? 0 : 1;
   const given = choices.separator ?? declared;
   const candidates = given === undefined ? separators : [given === "tab" || given === "\\t" ? "\t" : given];
-  const heads = candidates.map((one) => parseTable(body, one, skippedLines, headRows));
+  const parse = choices.quotes === "keep" ? parseUnquoted : parseTable;
+  const heads = candidates.map((one) => parse(body, one, skippedLines, headRows));
   const reading = choices.header === false ? numbered(heads, choices) : titled(heads, choices);
-  const { rows, error } = parseTable(body, reading.separator, skippedLines);
+  const { rows, error, isTrimmed } = parse(body, reading.separator, skippedLines);
   if (error !== undefined) throw error;
   const columns = choices.header === false ? untitled(reading.columns, rows, choices) : reading.columns;
   if (columns.isExport && !/[\r\n]$/.test(body)) refuseCut(rows.at(-1), columns);
@@ -45,8 +46,38 @@ export function readTable(text: string, choices: FileChoices): FileRecord[] {
       ? records
       : records.filter((row) => !isSkippedHeader(row, columns, choices));
   const found = data.flatMap((row) => recordOf(row, columns, choices));
-  if (!columns.isExport) warnOfNotes(found, choices);
+  if (isTrimmed === true) {
+    choices.warn?.("Blanks at the start of a cell are removed. To keep them, put the cell in quotes.");
+  }
+  warnOfUnused(data, columns, choices);
+  if (!columns.isExport) {
+    warnOfQuotes(text, reading.separator, choices);
+    warnOfNotes(found, choices);
+  }
   return found;
+}
+
+/** Spreadsheets put cells in quotes. With these separators, the tools of databases write each value as it is. */
+function warnOfQuotes(text: string, separator: string, { quotes, header, warn }: FileChoices): void {
+  const hasQuotedHeader = header !== false && text.startsWith('"');
+  if (quotes !== undefined || hasQuotedHeader || !["\t", "|"].includes(separator)) return;
+  const at = text.search(new RegExp(`(?<=^|[\\r\\n${separator}])"`));
+  if (at === -1) return;
+  const line = text.slice(0, at).split(/\r\n|\n|\r/).length;
+  warn?.(`From line ${line} on, quotes enclose cells and are not stored. Choose with --quotes strip or --quotes keep.`);
+}
+
+/** Another column can have a lifetime, an encoding, or the rest of a value with a separator. */
+function warnOfUnused(rows: readonly Row[], { key, value, names, isExport }: Columns, choices: FileChoices): void {
+  for (const [position, name] of names.entries()) {
+    const isDetail = details.includes(name.toLowerCase());
+    const isStored = value === null ? name !== "" : position === value || (isExport && isDetail);
+    const isLeftOut = choices.value !== undefined && name !== "" && !isDetail;
+    if (position === key || isStored || isLeftOut) continue;
+    if (rows.some(({ cells }) => (cells[position] ?? "").trim() !== "")) {
+      choices.warn?.(`The column ${name === "" ? position + 1 : name} is ignored.`);
+    }
+  }
 }
 
 /** Some spreadsheets omit the last line end. Only an empty last cell then shows that nothing was cut off. */
@@ -143,9 +174,6 @@ function columnsOf({ cells, line }: Row, choices: FileChoices, keyName: string):
   }
   if (choices.rows === true) return { key, value: null, names, isExport: false };
   const value = findColumn(cells, choices.value ?? "value");
-  for (const name of isExport || value === -1 ? [] : found) {
-    if (![key, value].includes(findColumn(cells, name))) choices.warn?.(`The column ${name} is ignored.`);
-  }
   if (value !== -1) return { key, value, names, isExport };
   const others = names.flatMap((name, position) => (position === key || name === "" ? [] : [{ name, position }]));
   const [only] = others;

@@ -89,7 +89,12 @@ describe("JSON", () => {
   test("names the details of a key that it does not store", () => {
     const entry = '"key":"a","value":"b","metadata":{"by":"me"},"content_type":null';
     expect(warningsOf(`{${entry}}`, "ndjson")).toEqual([]);
-    expect(warningsOf(`{${entry},"note":1}`, "ndjson")).toEqual(["The field metadata is ignored."]);
+    expect(warningsOf(`{${entry},"note":1}`, "ndjson")).toEqual([
+      "The field metadata is ignored.",
+      "The field note is ignored.",
+    ]);
+    const foreign = '{"key":"a","value":"b","expirationTtl":60,"ttl_ms":5,"version":1}';
+    expect(warningsOf(foreign, "ndjson")).toEqual(["The field expirationTtl is ignored."]);
     expect(warningsOf(`{${entry},"encoding":"utf8","ttl":"1h"}`, "ndjson")).toEqual(["The field ttl is ignored."]);
     expect(warningsOf(`{${entry},"note":1}`, "ndjson", { value: "metadata" })).toEqual([]);
   });

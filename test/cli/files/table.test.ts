@@ -88,6 +88,42 @@ describe("a table", () => {
   });
 });
 
+describe("what a table loses", () => {
+  function warningsOf(file: string, choices: FileChoices = {}): string[] {
+    const warnings: string[] = [];
+    read(file, { ...choices, warn: (text) => void warnings.push(text) });
+    return warnings;
+  }
+
+  test.each(["\t", "|"])("with %j includes quotes, unless they are to be kept", (separator) => {
+    const values = { a: "1", b: '"dark"', c: '"open', d: '12"' };
+    const file = [["key", "value"], ...Object.entries(values)].map((cells) => cells.join(separator)).join("\n");
+    expect(warningsOf(file)).toEqual([expect.stringMatching(/^From line 3 on, .* --quotes keep/)]);
+    expect(warningsOf(file, { quotes: "strip" })).toEqual([]);
+    expect(read(file, { quotes: "keep" })).toEqual(values);
+  });
+
+  test.each<[string, FileChoices, string]>([
+    ["key,value,ttl\na,1,60\n", {}, "column ttl is"],
+    ["key,value,\na,1,20\n", { value: "value" }, "column 3 is"],
+    ["key,,b\na,1,2\n", { rows: true }, "column 2 is"],
+    ["a,1\nb,1,20\n", { header: false }, "column 3 is"],
+    ['key,value\na,  1\nb, "2"\n', {}, "Blanks"],
+    ["a, 1\n", { header: false }, "Blanks"],
+  ])("in %j gets a warning", (file, choices, words) => {
+    expect(warningsOf(file, choices)).toEqual([expect.stringContaining(words)]);
+  });
+
+  test.each<[string, FileChoices]>([
+    ['key,value,note\na,"1",\n', {}],
+    ['"key"\t"value"\n"a"\t"1"\n', {}],
+    ["key,value,note\na,1,x\n", { value: "value" }],
+    [`${csvLine(exportHeader)}a,MQ==,,base64,a/b,1,5\r\n`, {}],
+  ])("is nothing that its author would miss in %j", (file, choices) => {
+    expect(warningsOf(file, choices)).toEqual([]);
+  });
+});
+
 test("a workbook is no table", () => {
   expect(() => refuseBinary(toBytes("PK\u0003\u0004"))).toThrow("a spreadsheet");
 });
