@@ -66,8 +66,11 @@ export class BackupState {
 
   /** The entries of an object that no later one replaces. Over all objects, each key comes once. */
   async *entriesOf(object: string): AsyncGenerator<DumpedEntry[], void> {
-    const isLast = ({ key, revision }: DumpedEntry): boolean =>
-      (this.changed.get(latin1FromBytes(key))?.revision ?? revision) === revision;
+    const isLast = ({ key, value, revision }: DumpedEntry): boolean => {
+      const last = this.changed.get(latin1FromBytes(key));
+      // Nested transactions can put a key and then delete it, in one revision.
+      return last === undefined || (last.revision === revision && (last.content === null) === (value === null));
+    };
     for await (const entries of this.selected(object)) yield entries.filter(isLast).map((entry) => this.dated(entry));
   }
 

@@ -279,3 +279,15 @@ describe("a raise that ends the history of a group with a backup", () => {
     expect(await client.pairs("copy")).toEqual(["a=latest"]);
   });
 });
+
+test("a key that one transaction has put and deleted stays deleted", async () => {
+  const client = withBucket();
+  await client.put("/v1/kv/kept", "old");
+  await client.post("/v1/backups");
+  const body =
+    '{"then":[{"txn":{"then":[{"put":{"key":"a","value":"1"}}]}},{"txn":{"then":[{"delete":{"key":"a"}}]}}]}';
+  expect((await client.send("POST", "/v1/txn", { body })).status).toBe(200);
+  await client.post("/v1/backups");
+  expect(await client.post("/v1/restore?into=default")).toMatchObject({ revision: 3, verified: true });
+  expect(await client.pairs()).toEqual(["kept=old"]);
+});
