@@ -20,6 +20,8 @@ export interface Backup {
   readonly timeMs: number;
   /** Of its group. Null for a backup of an earlier release. */
   readonly epoch: number | null;
+  /** See `deploymentOf`. Null for a backup of an earlier release. */
+  readonly deployment: string | null;
   /** The cluster time of its revision, which distinguishes it from that of another group. 0 for none. Null if it is unknown. */
   readonly stampMs: number | null;
   /** The `Present.lagMs` in the times of its parts. Null for a backup of an earlier release. */
@@ -73,7 +75,7 @@ export interface Changes {
 /** The state of the copy at the end of a part, from the metadata of that part. */
 export type Progress = Pick<
   Backup,
-  "revision" | "timeMs" | "lagMs" | "stampMs" | "epoch" | "beginsHistory" | "keys" | "content" | "after"
+  "revision" | "timeMs" | "lagMs" | "stampMs" | "epoch" | "deployment" | "beginsHistory" | "keys" | "content" | "after"
 >;
 
 /** A state that can be restored. */
@@ -449,15 +451,16 @@ function readMs(text: string | undefined): number | null {
 }
 
 function writeProgress(progress: Progress): Record<string, string> {
-  const { revision, timeMs, lagMs, stampMs, epoch, beginsHistory, keys, content, after } = progress;
+  const { revision, timeMs, lagMs, stampMs, epoch, deployment, beginsHistory, keys, content, after } = progress;
   const numbers = { revision: String(revision), time: String(timeMs), keys: String(keys) };
   const known = { ...(epoch !== null && { epoch: String(epoch) }), ...(after && { after: encodeBase64Url(after) }) };
-  return { ...numbers, content, ...known, ...writeClock(lagMs, stampMs), ...(beginsHistory && { begins: "true" }) };
+  const origin = { ...(deployment !== null && { deployment }), ...(beginsHistory && { begins: "true" }) };
+  return { ...numbers, content, ...known, ...writeClock(lagMs, stampMs), ...origin };
 }
 
 /** Null for an object that is not part of a copy. */
 function readProgress(metadata: Record<string, string>): Progress | null {
-  const { revision, time, lag, stamp, epoch, begins, keys, content, after } = metadata;
+  const { revision, time, lag, stamp, epoch, deployment = null, begins, keys, content, after } = metadata;
   if (revision === undefined || content === undefined) return null;
   const rest = after === undefined ? null : (decodeBase64Url(after) ?? null);
   const numbers = { revision: Number(revision), timeMs: Number(time), stampMs: readMs(stamp), keys: Number(keys) };
@@ -465,6 +468,7 @@ function readProgress(metadata: Record<string, string>): Progress | null {
     ...numbers,
     lagMs: readMs(lag),
     epoch: epoch === undefined ? null : Number(epoch),
+    deployment,
     beginsHistory: begins === "true",
     content,
     after: rest,

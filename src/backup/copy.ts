@@ -15,6 +15,7 @@ export async function newCopy(
   archive: Archive,
   { revision, timeMs, lagMs, stampMs }: Present,
   beginsHistory: boolean,
+  deployment: string | null,
 ): Promise<Backup> {
   const empty = { keys: 0, content: "0", after: null, bytes: 0, parts: [], changes: [], renewals: [] };
   return {
@@ -23,6 +24,7 @@ export async function newCopy(
     timeMs,
     lagMs,
     stampMs,
+    deployment,
     beginsHistory,
     ...empty,
   };
@@ -39,7 +41,7 @@ export async function completeCopy(
   begun: Backup,
   present: Present,
 ): Promise<Backup> {
-  const { id, revision, timeMs, stampMs, epoch, beginsHistory } = begun;
+  const { id, revision, timeMs, stampMs, epoch, deployment, beginsHistory } = begun;
   const lagMs = begun.lagMs ?? present.lagMs;
   const reader = await RevisionReader.open(cluster, target, { prefix: noBytes, revision, atMs: timeMs - lagMs });
   const header = { group: target.group, revision, timeMs };
@@ -61,6 +63,7 @@ export async function completeCopy(
       lagMs,
       stampMs,
       epoch,
+      deployment,
       beginsHistory,
       keys,
       content: content.text,

@@ -14,11 +14,12 @@ import type { GroupRegistrar } from "../cluster/groups/registrar.ts";
 import { type IdempotencyKey, nameOfWrite } from "../cluster/store/idempotency.ts";
 import { StoreClient } from "../cluster/store/store.ts";
 import { storeTarget } from "../cluster/target.ts";
-import { systemGroup } from "../env.ts";
+import { type Env, systemGroup } from "../env.ts";
 import { idempotencyWindowMs } from "../kv/limits.ts";
 import { type Archive, type Backup, lastOf, type Moment, type Restored } from "./archive.ts";
 import { ArchiveMemory } from "./archive-memory.ts";
 import { BackupState } from "./backup-state.ts";
+import { isOfOtherDeployment, isOfRival } from "./deployment.ts";
 import { maxImportKeyLength } from "./import.ts";
 import { findMoment, isBeyond, type WantedMoment } from "./moment.ts";
 import { permittedArchive, readEpoch } from "./open-archive.ts";
@@ -88,6 +89,8 @@ export async function restoreGroup(call: GroupRequest, registrar: GroupRegistrar
     throw new ApiError("idempotency_key_reused", `${cause} To roll the new group back, use another Idempotency-Key.`);
   }
   const moment = earlier?.moment ?? (await requireMoment(source, store, archive, wanted, chosen.exact));
+  const isForeign = isOfOtherDeployment(moment.backup, c.env);
+  if (isForeign && into === target.group && earlier === null) await refuseRival(archive, moment, c.env);
   const state = await openState(archive, moment, options).catch((error: unknown) => {
     memory.release();
     throw error;
@@ -109,6 +112,7 @@ export async function restoreGroup(call: GroupRequest, registrar: GroupRegistrar
       ...(dryRun ? { dry_run: true } : { verified: differing + extra === 0, differing, extra }),
       ...system?.revokedJson,
       ...(remembered && { remembered }),
+      ...(isForeign && { other_deployment: true }),
       ...(!begun.isRaised && { revision_raised: false }),
     };
   };
@@ -145,6 +149,13 @@ async function openState(archive: Archive, moment: Moment, options: RestoreOptio
     }
   }
   return await BackupState.open(archive, moment, options);
+}
+
+async function refuseRival(archive: Archive, { backup }: Moment, env: Env): Promise<void> {
+  if (!isOfRival(backup, await archive.list(), env)) return;
+  const cause = `The backup ${backup.id} is of another deployment, which has used the bucket while this one did.`;
+  const advice = "Give the time or revision of a backup of this deployment, or restore into another group.";
+  throw new ApiError("invalid_parameter", `${cause} ${advice}`);
 }
 
 /** The archive was opened before the first answer of the group. */

@@ -13,6 +13,7 @@ import { encodeQuery } from "../kv/query-codec.ts";
 import type { MemberSpecification } from "../protocol/calls.ts";
 import { Archive, type Backup, isWhole, lastOf } from "./archive.ts";
 import { completeCopy, newCopy } from "./copy.ts";
+import { deploymentOf, isOfOtherDeployment } from "./deployment.ts";
 import { openArchive } from "./open-archive.ts";
 import { hasLastState, isOfLostGroup, nodeHasLastState } from "./own-state.ts";
 import { type BackupPlan, readBackupPlan } from "../cluster/backup-plan.ts";
@@ -162,13 +163,15 @@ export async function backUp(
     changedKeys > maxChangedKeys
   ) {
     const begins = copied !== undefined && !isRecorded && (await isOfLostGroup(cluster, target, archive, copied));
-    await completeCopy(cluster, target, archive, await newCopy(archive, present, begins), present);
+    const begun = await newCopy(archive, present, begins, deploymentOf(target.env));
+    await completeCopy(cluster, target, archive, begun, present);
   }
   const backups = await archive.list();
   const newest = backups.find(({ after }) => after === null) as Backup;
   await archive.putSetup(newest.id, await readSetup(cluster, target));
   const horizonMs = Date.now() - keepDays * dayMs;
-  for (const { id } of expired(backups, horizonMs)) await archive.delete(id);
+  const own = backups.filter((backup) => !isOfOtherDeployment(backup, target.env));
+  for (const { id } of expired(own, horizonMs)) await archive.delete(id);
   await archive.forgetRestores(horizonMs);
   return newest;
 }

@@ -418,6 +418,8 @@ export interface ImportResult {
   /** Whether an earlier attempt had already written keys. */
   readonly remembered?: boolean;
   readonly revision_raised?: boolean;
+  /** Whether another deployment has made the backup. */
+  readonly other_deployment?: boolean;
   /** The signs of data loss that `accept_loss` has accepted. */
   readonly losses?: readonly string[];
 }

@@ -369,3 +369,20 @@ test.each(["restore", "import"])(
     expect(await client.pairs("_system")).toContainEqual(expect.stringMatching(/^groups\/present\/shop=.*epoch/));
   },
 );
+
+test("deployments that share a bucket neither delete each other's backups nor take them for their own", async () => {
+  const [live, rehearsal] = [deploy(), deploy(withoutRetention)];
+  Object.assign(live.nodes, { idFromName: () => "live" });
+  Object.assign(rehearsal.nodes, { idFromName: () => "rehearsal" });
+  const restore = "/v1/groups/shop/restore?into=";
+  await backUp(live, "precious");
+  expect(await live.post(`${restore}shop`)).not.toHaveProperty("other_deployment");
+  expect(await rehearsal.post(`${restore}shop`)).toMatchObject({ verified: true, other_deployment: true });
+  await backUp(rehearsal, "test");
+  vi.setSystemTime(Date.now() + 60_000);
+  await rehearsal.post("/v1/groups/shop/backups");
+  expect(await live.post(`${restore}shop&exact=true`)).toHaveProperty("error.code", "invalid_parameter");
+  expect(await live.pairs("shop")).toEqual(["a=precious"]);
+  expect(await live.post(`${restore}copy`)).toHaveProperty("other_deployment", true);
+  expect(await live.post(`${restore}shop&revision=6`)).toHaveProperty("verified", true);
+});

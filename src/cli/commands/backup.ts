@@ -142,6 +142,7 @@ async function reportRestore(result: ImportResult, flags: RestoreFlags, target: 
   if (Date.parse(result.time ?? "") < wantedMs) {
     output.note(`No backup has the state at ${flags.time}. This is the last one before it.`, "yellow");
   }
+  if (result.other_deployment === true) output.note("Another deployment has made this backup.", "yellow");
   if (result.revoked !== undefined) output.note(`Skipped ${plural(result.revoked, "revoked token")}.`, "yellow");
   if (target.connection.group === "_system" && created + replaced > 0) {
     const cause =
