@@ -134,12 +134,7 @@ export class RevisionReader {
   /** All keys with a prefix after a key, each with its revisions and the lifetime that it had. */
   async *pages(prefix: Uint8Array, from: Uint8Array | null = null): AsyncGenerator<Page, void> {
     for (let after = from, isFirst = true; isFirst || after !== null; isFirst = false) {
-      const { items: listed, next }: Found<"list"> = foundIn(
-        "list",
-        await this.ask(pageOf(prefix, this.revision, after)),
-      );
-      // A long list decodes a new object at each access, and `readLeases` knows an item by its identity.
-      const items = [...listed];
+      const { items, next }: Found<"list"> = foundIn("list", await this.ask(pageOf(prefix, this.revision, after)));
       const leases = await readLeases(this.ask, items, this.revision);
       if (leases.some(Boolean)) this.atMs ??= await readTimeMs(this.ask, this.isPresent ? 0 : this.revision);
       const atMs = this.atMs ?? 0;

@@ -122,7 +122,10 @@ export function readItem(reader: ByteReader): Item {
 /** Decoded, the rest of a record of this size can take ten times as much. */
 const maxEagerBytes = 2048;
 
-/** As `reader.list`. In a long record it only validates the elements, and decodes them again at each access. */
+/**
+ * As `reader.list`, for lists that are not divided into pages. In a long record it only validates the elements, and decodes them
+ * again at each access. So they have no identity, and can't be keys of a map.
+ */
 export function readLongList<Element>(reader: ByteReader, read: (from: ByteReader) => Element): readonly Element[] {
   const length = reader.u32();
   if (length <= 2 || reader.remaining <= maxEagerBytes) return reader.list(read, length);

@@ -361,8 +361,8 @@ function readAnswer(reader: ByteReader): QueryAnswer {
     case "range":
       return { status, revision, range: readRangeResult(reader) };
     case "list": {
-      const items = readLongList(reader, readItem);
-      const commonPrefixes = readLongList(reader, readBytes);
+      const items = reader.list(readItem);
+      const commonPrefixes = reader.list(readBytes);
       return { status, revision, items, commonPrefixes, next: readOptionalBytes(reader, maxKeyBytes) };
     }
     case "many":
@@ -403,7 +403,7 @@ function readAnswer(reader: ByteReader): QueryAnswer {
       return { status, revision, results: reader.list(readEncodedResult) };
     case "history": {
       const more = reader.flag();
-      return { status, revision, items: readLongList(reader, readItem), more };
+      return { status, revision, items: reader.list(readItem), more };
     }
     case "usage":
       return { status, revision, keys: reader.u53(), bytes: reader.u53() };

@@ -47,14 +47,14 @@ export async function readLeases(ask: Ask, items: readonly Item[], revision?: nu
   const leased = items.filter(({ lease }) => lease !== noLease);
   const keys = leased.map(({ key, modRevision }) => ({ key, revision: revision ?? modRevision }));
   const past = await readPastLeases(ask, keys);
-  const found = new Map(leased.map((item, at) => [item, past[at] ?? null]));
-  const open = new Set(leased.flatMap((item) => (found.get(item) === null ? [item.lease] : [])));
+  const open = new Set(leased.flatMap(({ lease }, at) => ((past[at] ?? null) === null ? [lease] : [])));
   const nowMs = open.size === 0 ? 0 : await readTimeMs(ask, 0);
   const present = new Map<LeaseId, FoundLease | null>();
   for (const ids of splitByCount([...open], together)) {
     await Promise.all(ids.map(async (id) => present.set(id, await readPresentLease(ask, id, nowMs))));
   }
-  return items.map((item) => found.get(item) ?? present.get(item.lease) ?? null);
+  let at = 0;
+  return items.map(({ lease }) => (lease === noLease ? null : (past[at++] ?? present.get(lease) ?? null)));
 }
 
 /** The leases that the store has kept for keys at revisions, in their order. */
