@@ -63,9 +63,8 @@ const clockErrorMs = 1;
 /** A command of few rows takes as long as reading this many. */
 const minWork = 4;
 /**
- * The turns that apply the commands which were in the log at the start grow from one command to so many. The platform may have
- * ended the last instance in their turn, for its time or memory. That leaves no trace, and the same turn would end every
- * further instance. This way each instance gets further, unless a single command is too much.
+ * A turn applies so many of the commands that were in the log at the start. The platform may have ended the last instance
+ * in their turn, for its time or memory. That leaves no trace, and the same turn would end every further instance.
  */
 const maxFoundCommands = 16;
 /** So many bytes of a command take as long as a row. */
@@ -104,8 +103,6 @@ export class Applier {
   private heldSinceMs = 0;
   /** How much more work this turn may apply, so that a node with a long backlog does other things too. */
   private workLeft: number;
-  /** Each further command that was found at the start takes a smaller part of a turn: one in so many. */
-  private foundPerTurn = 1;
   /** The last prediction: entries are looked at when they are stored, and again when they are committed. */
   private predicted: {
     readonly entries: readonly Entry[];
@@ -162,13 +159,10 @@ export class Applier {
     let count = 0;
     for (const { kind, data, index } of entries) {
       if (this.workLeft <= 0 && this.workLeft < maxApplyWork) break;
-      count += 1;
-      if (kind !== "command") continue;
-      const isFound = index <= this.foundIndex;
-      const least = Math.max(minWork, isFound ? maxApplyWork / this.foundPerTurn : 0);
-      if (isFound) this.foundPerTurn = Math.min(this.foundPerTurn + 1, maxFoundCommands);
+      const least = Math.max(minWork, index <= this.foundIndex ? maxApplyWork / maxFoundCommands : 0);
       // The last command may exceed the rest. A further turn for it would cost another write to the disk.
-      this.workLeft -= Math.max(this.workOf(data), least) + data.length / bytesPerRow;
+      if (kind === "command") this.workLeft -= Math.max(this.workOf(data), least) + data.length / bytesPerRow;
+      count += 1;
     }
     return count;
   };

@@ -312,7 +312,6 @@ describe("a node that starts again", () => {
     const reborn = new TestNode(disk);
     expect(disk.words()).toEqual(["a", "b"]);
     reborn.receive(append(3, 3, ["d"], { commitIndex: 4 }));
-    reborn.continue();
     reborn.flush(reborn.nowMs + 50);
     expect(disk.words()).toEqual(["a", "b", "c", "d"]);
   });
@@ -405,7 +404,7 @@ describe("a long backlog", () => {
     node.receive(append(3, 0, many));
     node = new TestNode(disk);
     node.receive(append(3, 40, [], { commitIndex: 40 }));
-    for (const count of [1, 4, 12, 28, 40]) {
+    for (const count of [16, 32, 40]) {
       node.flush(node.nowMs + 50);
       expect(disk.words()).toHaveLength(count);
       if (count < 40) node.continue();
