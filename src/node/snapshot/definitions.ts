@@ -3,7 +3,16 @@
 import { folded, tokensOf } from "../../sql/tokens.ts";
 import type { Sql } from "../../state-machine.ts";
 import { isLocalName, triggerPrefix } from "./own-names.ts";
-import { dropAll, listed, literal, quoted, readSchema, readShape, type SchemaEntry } from "./table-shape.ts";
+import {
+  dropAll,
+  listed,
+  literal,
+  mentionOfRow,
+  quoted,
+  readSchema,
+  readShape,
+  type SchemaEntry,
+} from "./table-shape.ts";
 
 export interface Definition {
   readonly table: string;
@@ -177,7 +186,8 @@ export function dropDefinitions(sql: Sql, schema = readSchema(sql)): void {
   for (const { table } of ordered.filter(({ definition }) => parentsOf(definition).length > 0)) {
     for (const event of ["UPDATE", "DELETE"]) {
       const name = quoted(`raft_staged_${table}_${event}`);
-      sql.exec(`CREATE TRIGGER ${name} BEFORE ${event} ON ${quoted(table)} BEGIN SELECT RAISE(IGNORE); END`);
+      const body = `SELECT RAISE(IGNORE);${event === "UPDATE" ? mentionOfRow(sql, table) : ""}`;
+      sql.exec(`CREATE TRIGGER ${name} BEFORE ${event} ON ${quoted(table)} BEGIN ${body} END`);
     }
   }
   withKeyIndexes(sql, ordered, (keys) => {

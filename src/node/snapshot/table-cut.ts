@@ -4,7 +4,7 @@ import { type Exact, insertExact, joined, maxValues, readExact } from "../../sql
 import type { Value } from "../../sql/insert-rows.ts";
 import type { Sql } from "../../state-machine.ts";
 import { notesTable } from "./own-names.ts";
-import { compareKey, listed, quoted, type TableShape, toRead } from "./table-shape.ts";
+import { compareKey, listed, mentionOfRow, quoted, type TableShape, toRead } from "./table-shape.ts";
 
 export interface CutRows {
   readonly rows: readonly (readonly Exact[])[];
@@ -93,7 +93,9 @@ export class TableCut {
     const hasNotes = sql.exec("SELECT 1 FROM pragma_table_info(?)", notesTable).toArray().length > 0;
     const unless = hasNotes ? `WHEN NOT EXISTS (SELECT 1 FROM ${notesTable})` : "";
     for (const { name, when, body } of this.triggers()) {
-      sql.exec(`CREATE TRIGGER ${name} ${when} ON ${quoted(this.shape.name)} ${unless} BEGIN ${body} END`);
+      // The triggers of other state machines must see what they see without a cut. Their nodes drop a cut that causes an error.
+      const mention = hasNotes && when === "BEFORE UPDATE" ? mentionOfRow(sql, this.shape.name) : "";
+      sql.exec(`CREATE TRIGGER ${name} ${when} ON ${quoted(this.shape.name)} ${unless} BEGIN ${body}${mention} END`);
     }
     // The triggers can't find the rows that `OR REPLACE` deletes here, so all are saved now. A replicated class deletes them itself.
     for (const { table, columns } of this.shape.hasHiddenConflicts && !hasNotes ? this.sides : []) {

@@ -112,6 +112,15 @@ export function compareKey(
   return `(${listed(key, prefix)}) ${operator} (${placeholders.join(", ")})`;
 }
 
+/**
+ * Returns a statement that each trigger before an update needs, or nothing if the table has no generated column. With such a trigger
+ * SQLite computes those from null for each unchanged column that none mentions. That gives other values, and can fail.
+ */
+export function mentionOfRow(sql: Sql, table: string): string {
+  const all = sql.exec<Column>("SELECT name, hidden FROM pragma_table_xinfo(?)", table).toArray();
+  return all.some(({ hidden }) => hidden > 0) ? ` SELECT ${mentioning(all)};` : "";
+}
+
 /** Quotes any name as an SQL identifier. */
 export function quoted(name: string): string {
   return `"${name.replaceAll('"', '""')}"`;
@@ -228,18 +237,20 @@ function readConflicts(
   if (![...used].some(({ hidden }) => hidden > 0)) {
     return { conflicts, columns: [...used].map(({ name }) => name), computed, guards };
   }
-  // Before an update, SQLite computes a generated column from those columns only that a trigger mentions.
-  const columns = all.map(({ name }) => name);
-  const mention = joined(
-    columns.map((name) => `NEW.${quoted(name)} IS NEW.${quoted(name)}`),
-    "AND",
-  );
   return {
-    conflicts: conflicts.map((conflict) => `${conflict} AND (${mention})`),
-    columns,
+    conflicts: conflicts.map((conflict) => `${conflict} AND (${mentioning(all)})`),
+    columns: all.map(({ name }) => name),
     computed,
     guards,
   };
+}
+
+/** A condition that always holds. `mentionOfRow` says why a trigger needs it. */
+function mentioning(all: readonly Column[]): string {
+  return joined(
+    all.map(({ name }) => `NEW.${quoted(name)} IS NEW.${quoted(name)}`),
+    "AND",
+  );
 }
 
 /** With `OR REPLACE`, a column that can't be null gets its default instead. */

@@ -1,6 +1,6 @@
 /** Keeps the pragmas that a class sets to its call: on the node's connection they would stay, and reach no other node. */
 
-import { quoted } from "../../node/snapshot/table-shape.ts";
+import { mentionOfRow, quoted } from "../../node/snapshot/table-shape.ts";
 import { folded } from "../../sql/tokens.ts";
 import type { Sql } from "../../state-machine.ts";
 import { actingParents } from "./reach.ts";
@@ -72,11 +72,13 @@ export class ClassPragmas {
         ["UPDATE", "DELETE"].map((event) => ({
           trigger: `raft_watch_keep_${number}_${event}`,
           on: `${event} ON ${quoted(name)}`,
+          mention: event === "UPDATE" ? mentionOfRow(this.sql, name) : "",
         })),
       );
       return {
         before: guards.map(
-          ({ trigger, on }) => `CREATE TRIGGER ${trigger} BEFORE ${on} BEGIN SELECT RAISE(IGNORE); END`,
+          ({ trigger, on, mention }) =>
+            `CREATE TRIGGER ${trigger} BEFORE ${on} BEGIN SELECT RAISE(IGNORE);${mention} END`,
         ),
         after: guards.map(({ trigger }) => `DROP TRIGGER IF EXISTS ${trigger}`),
       };

@@ -4,6 +4,7 @@ import { countingTables, isVirtual, machineTables, optionOf, parentsOf } from ".
 import { isOwnName, notesTable, triggerPrefix } from "../../node/snapshot/own-names.ts";
 import {
   listed,
+  mentionOfRow,
   quoted,
   readSchema,
   readShape,
@@ -37,11 +38,6 @@ export interface WatchedTable extends TableShape {
   readonly setsDefault: boolean;
   /** Whether a trigger of the class runs between the search for rows in the way of an update, and that update. */
   readonly hasLateTrigger: boolean;
-  /**
-   * Whether a trigger before an update names a generated column. SQLite computes it there from those columns only that any trigger
-   * mentions, and a node that sends a snapshot has more triggers.
-   */
-  readonly readsGeneratedEarly: boolean;
   readonly generated: readonly { readonly name: string; readonly type: string }[];
 }
 
@@ -100,7 +96,6 @@ export function readWatchedSchema(sql: Sql): WatchedSchema {
       tables.some(({ hasComputedKey, generated }) => hasComputedKey || generated.length > 0),
     hasVaryingCode:
       entries.some((entry) => ["trigger", "view"].includes(entry.type) && mayVary(tokensOf(entry.sql))) ||
-      tables.some(({ readsGeneratedEarly }) => readsGeneratedEarly) ||
       (hasIndirectDefaults && tables.some(({ varyingDefaults }) => varyingDefaults.length > 0)),
     counting: countingTables(entries),
     searches: searches.map(({ name }) => name),
@@ -115,13 +110,14 @@ export function readWatchedSchema(sql: Sql): WatchedSchema {
 export function triggersOn(
   sql: Sql,
   table: WatchedTable,
-  { entries }: WatchedSchema,
+  { entries, hasReactions }: WatchedSchema,
   notes: boolean,
 ): readonly string[] {
   const searches = entries.filter((entry) => isVirtual(entry) && optionOf(entry, "content") === folded(table.name));
   const triggers = [
     ...(notes ? noting(table) : []),
     ...guarding(table),
+    ...(notes || hasReactions ? mentioning(sql, table) : []),
     ...searches.flatMap((search) => indexing(sql, search, table)),
   ];
   return triggers.map((trigger, at) => `CREATE TRIGGER ${triggerPrefix}${table.number}_${at} ${trigger}`);
@@ -157,11 +153,7 @@ function readTable(sql: Sql, name: string): Omit<WatchedTable, "number"> {
   const shape = readShape(sql, name);
   const select = "SELECT name, dflt_value AS text FROM pragma_table_xinfo(?) WHERE dflt_value IS NOT NULL";
   const defaults = sql.exec<{ name: string; text: string }>(select, name).toArray();
-  const generated = sql
-    .exec<{ name: string; type: string }>("SELECT name, type FROM pragma_table_xinfo(?) WHERE hidden > 1", name)
-    .toArray();
-  const early = readSchema(sql, name).filter(runsBeforeUpdate);
-  const namedEarly = new Set(early.flatMap((trigger) => tokensOf(trigger.sql)).map(({ value }) => value));
+  const generated = "SELECT name, type FROM pragma_table_xinfo(?) WHERE hidden > 1";
   const computedKeys = `SELECT 1 FROM pragma_index_list(?) AS i, pragma_index_xinfo(i.name) AS c
     WHERE i."unique" AND (i.partial OR c.cid = -2)`;
   const used = new Set(expressionsOf(shape).map(({ value }) => value));
@@ -175,9 +167,8 @@ function readTable(sql: Sql, name: string): Omit<WatchedTable, "number"> {
     hasJsonDefault: defaults.some(({ text }) => makesJson(tokensOf(text))),
     hasComputedKey: sql.exec(computedKeys, name).toArray().length > 0,
     setsDefault: tokensOf(shape.definition).some(({ key }, at, all) => key === "set" && all[at + 1]?.key === "default"),
-    hasLateTrigger: shape.conflicts.length > 1 && early.length > 0,
-    readsGeneratedEarly: generated.some((column) => namedEarly.has(folded(column.name))),
-    generated,
+    hasLateTrigger: shape.conflicts.length > 1 && readSchema(sql, name).some(runsBeforeUpdate),
+    generated: sql.exec<{ name: string; type: string }>(generated, name).toArray(),
   };
 }
 
@@ -251,6 +242,12 @@ function guarding(table: WatchedTable): readonly string[] {
     `BEFORE UPDATE ${on} BEGIN SELECT RAISE(IGNORE); END`,
     `BEFORE DELETE ${on} BEGIN SELECT RAISE(IGNORE) FROM ${modeTable} WHERE deleting <> ${table.number}; ${once} END`,
   ];
+}
+
+/** Gives generated columns the same values before an update, whichever other triggers a node has. */
+function mentioning(sql: Sql, { name, generated }: WatchedTable): readonly string[] {
+  if (generated.length === 0) return [];
+  return [`BEFORE UPDATE ON ${quoted(name)} WHEN 0 BEGIN${mentionOfRow(sql, name)} END`];
 }
 
 /** No trigger can watch a virtual table. So while `indexes` is 1, each node derives a full-text index from its content. */

@@ -693,6 +693,45 @@ test("a trigger that reads a generated column before many updates writes the sam
   expect(countOf(other)).toEqual(countOf(leader));
 });
 
+test.each([
+  ["alone", ""],
+  ["with a foreign key", "ALTER TABLE t ADD parent REFERENCES t"],
+  ["with a trigger", "CREATE TRIGGER early BEFORE UPDATE ON t BEGIN SELECT 1; END"],
+])("a generated column that would fail for nulls lets every node update its row: %s", (_, more) => {
+  const schema = [
+    "CREATE TABLE t (id INTEGER PRIMARY KEY, code UNIQUE, label NOT NULL, n, pair AS (json_object(label, n)))",
+    `INSERT INTO t VALUES (1, 1, 'a', 0); ${more}`,
+  ];
+  const leader = new ClassNode(new Any(schema));
+  const others = [bySnapshot(leader, new Any(schema)), bySnapshot(leader, new Any(schema))] as const;
+  const snapshot = { index: 7, term: 2, timeMs: 1000, configuration: simpleConfiguration(["n1", "n2"]) };
+  new DefinedSnapshots(others[0].sql).openCut("cut", "n2", snapshot, leader.machine.tables);
+  for (const update of ["UPDATE t SET n = 1", "UPDATE t SET code = 2"]) {
+    expect(leader.apply(write("run", update), {}, others)).toMatchObject({ value: ["done"] });
+  }
+  for (const { sql } of others) expect(sql.exec("SELECT pair FROM t").toArray()).toEqual([{ pair: '{"a":1}' }]);
+});
+
+test("a snapshot replaces rows that refer to each other, and whose generated column would fail for nulls", () => {
+  const schema = [
+    "CREATE TABLE t (id INTEGER PRIMARY KEY, up REFERENCES t ON DELETE SET NULL, label, pair AS (json_object(label, 1)))",
+  ];
+  const [leader, other] = [new ClassNode(new Any(schema)), new ClassNode(new Any(schema))];
+  leader.apply(write("run", "INSERT INTO t VALUES (1, NULL, 'a'), (2, 1, 'b')"), {}, [other]);
+  leader.apply(write("run", "INSERT INTO t VALUES (3, 2, 'c')"));
+  const { sql } = bySnapshot(leader, new Any(schema), undefined, other);
+  expect(sql.exec("SELECT group_concat(label) AS labels FROM t").toArray()).toEqual([{ labels: "a,b,c" }]);
+});
+
+test("a migration without foreign keys can drop the parent of rows whose generated column would fail for nulls", () => {
+  const failure = failureOf(
+    "CREATE TABLE p (id INTEGER PRIMARY KEY); INSERT INTO p VALUES (1)",
+    "CREATE TABLE c (p REFERENCES p ON DELETE SET NULL, label, pair AS (json_object(label, 1))); INSERT INTO c VALUES (1, 'a')",
+    "PRAGMA foreign_keys = OFF; DROP TABLE p; CREATE TABLE p (id INTEGER PRIMARY KEY); INSERT INTO p VALUES (1)",
+  );
+  expect(failure).toBe("undefined");
+});
+
 test("a method can make sure of definitions that exist, and of no others", () => {
   const node = new ClassNode(new Any(["CREATE TABLE t (v); CREATE INDEX i ON t (v)"]));
   const steps = [
