@@ -28,6 +28,8 @@ export class PeerProbes {
   private readonly removalCheck = new RemovalCheck();
   /** Members that are being asked for their storage. */
   private readonly peersBeingAsked = new Set<NodeId>();
+  /** Infinite while a search runs. */
+  private nextSearchMs = Number.NEGATIVE_INFINITY;
 
   constructor(host: PeerProbesHost) {
     this.host = host;
@@ -91,6 +93,21 @@ export class PeerProbes {
     }
   }
 
+  /**
+   * Called when a call to a peer has failed. The group may have been recovered from that peer while its majority was away. The
+   * nodes that have joined since send no notices while they are idle, and no client calls them as long as this leader responds.
+   */
+  async searchForRecovery(): Promise<void> {
+    const { driver, membership, environment, peers } = this.host;
+    if (!driver.isActive || driver.raft.leadership === null || this.host.nowMs() < this.nextSearchMs) return;
+    this.nextSearchMs = Number.POSITIVE_INFINITY;
+    const visited = environment.visitRecorded?.(async ({ id, groupId }) => {
+      if (driver.isActive && groupId !== membership.identity.groupId) await peers.probe(id);
+    });
+    await Promise.allSettled([visited]);
+    this.nextSearchMs = this.host.nowMs() + searchPauseMs;
+  }
+
   /** Returns whether all recorded nodes have responded. */
   private async askAllRecorded(): Promise<boolean> {
     const visited = this.host.environment.visitRecorded?.((member) => this.askRecorded(member));
@@ -116,6 +133,9 @@ export class PeerProbes {
     this.peersBeingAsked.delete(peer);
   }
 }
+
+/** A search costs a call to the record, and one to each node in it. */
+const searchPauseMs = 10_000;
 
 /**
  * A voter that missed its removal starts an election, and the leader's refusal notifies it. A learner and a quiescent
