@@ -66,6 +66,21 @@ test.each([
   expect([lines.toSorted(), writes]).toEqual([groups.map((group) => `${group}: ${plan}`), []]);
 });
 
+test.each([
+  ["oc,wnam", []],
+  ["oc,weur", ["default: Several voters would fail with weur."]],
+  ["oc,oc", ["default: Several voters would fail with oc."]],
+])("a recovery from a node in weur that adds %s warns %j", async (regions, expected) => {
+  const nodes = [
+    { id: "n1", member: "voter", reachable: true, standing: "member", location_hint: "weur" },
+    { id: "n2", member: "voter", reachable: false },
+  ];
+  vi.stubGlobal("fetch", async () => Response.json({ nodes }));
+  expect(await run(`recover --add ${regions} --dry-run`)).toBe(exitCode.done);
+  const notes = vi.mocked(Output.prototype).note.mock.calls.map(([text]) => text.split(" `")[0]);
+  expect(notes).toEqual(expected);
+});
+
 test("a recovery begins with the system group, and skips the groups whose majority responds", async () => {
   responding = { _system: ["n1"], a: ["n1"], b: ["n1"] };
   expect(await run("recover n1 --all-groups --yes")).toBe(exitCode.done);

@@ -93,6 +93,11 @@ async function recoverGroup(context: Context, node: string | undefined, flags: R
       node === undefined ? "No member responds." : `${node} is not responding, or is not a member.`,
     );
   }
+  const regions = [state.nodes.find(({ id }) => id === first)?.location_hint, ...(flags.add ?? [])];
+  const shared = regions.find((region, at) => regions.indexOf(region) < at);
+  if (shared !== undefined) {
+    reportWarning(context, `Several voters would fail with ${shared}. \`raftctl members replace\` moves one.`);
+  }
   if (flags.dryRun === true) {
     const adding = flags.add === undefined ? "" : `, and add voters in ${flags.add.join(", ")}`;
     const dropped = state.nodes.map(({ id }) => id).filter((id) => id !== first);
