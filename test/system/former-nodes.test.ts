@@ -250,3 +250,18 @@ test("a deletion finds members that only the deleted nodes knew", async () => {
   setDown(false, "n4", "n5", "n6");
   expect([await recreate(), await ask(0, "GET", "/kv/old")]).toEqual([200, 404]);
 });
+
+test("a former majority that returns while the survivor is away ends, although the recovered group is idle", async () => {
+  expect(await ask(0, "PUT", "/kv/old")).toBe(201);
+  setDown(true, "n1", "n2");
+  const changes = ["n4", "n5"].map((id) => ({ add: { id, promote: true } }));
+  const confirmed = { node: "n3", confirm: recoveryConfirmation };
+  expect(await ask(0, "POST", "/cluster/recover", confirmed)).toBe(200);
+  expect([await ask(0, "POST", "/cluster/members", { changes }), await ask(0, "PUT", "/kv/new")]).toEqual([200, 201]);
+  await system.pass(60_000);
+  setDown(true, "n3");
+  setDown(false, "n1", "n2");
+  await ask(1, "GET", "/cluster");
+  await system.pass(30_000);
+  expect(await ask(1, "GET", "/kv/new")).toBe(200);
+});

@@ -36,6 +36,7 @@ export interface PeersHost {
   nowMs(): number;
   readonly capacity: Pick<CapacityKeeper, "reclaim" | "hasFullerPeer">;
   readonly leaderPlacement: Pick<LeaderPlacement, "called">;
+  readonly probes: { searchForRecovery(): Promise<void> };
   readonly leaderSurvey: { readonly hasJustTakenOver: boolean };
 }
 
@@ -63,6 +64,7 @@ export class Peers {
         for (const observer of observers) {
           if (host.driver.isActive) observer.called(to, answer.result === "ok", host.nowMs() - startMs);
         }
+        if (answer.result !== "ok") void host.probes.searchForRecovery();
         return answer;
       },
       claimCapacityFor: (peer) => host.environment.claimCapacityFor(peer),
