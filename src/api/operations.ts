@@ -1,9 +1,10 @@
 /** Reads the operations of a transaction from JSON. */
 
+import { parseExactJson } from "../bytes/exact-json.ts";
 import { maxReadOperations } from "../kv/codec.ts";
 import { metadataOfJson } from "./headers.ts";
 import { Fields, type Wording } from "./body/json-fields.ts";
-import { storeRefusal } from "../cluster/errors.ts";
+import { ApiError, storeRefusal } from "../cluster/errors.ts";
 import {
   isHeaderText,
   maxContentTypeLength,
@@ -153,22 +154,43 @@ function readRange(fields: Fields): RangeOperation {
 
 const kinds = ["put", "get", "delete", "increment", "txn"] as const;
 
-/** Matches all JSON whose operations depend on the time. A name can have escapes. */
-const mayHaveExpiry = /expires_at|\\u/;
+/** Matches all JSON whose operations depend on the time. The characters of a name can be escapes. */
+const mayHaveExpiry = /expires_at|\\u00[5-7]/;
 
 /**
- * Reads a line of a batch or of a stream. The result builds its transaction, and reads the line again only if it depends on
- * the time.
+ * Reads a line of a batch or of a stream, and throws if it is invalid at any time. The result builds its transaction, and parses
+ * the text again only if it depends on the time: parsed metadata can take many times the memory of its text.
  *
- * @param text the line that `value` was parsed from
+ * @param text the line that `value` was parsed from. It can also have the `id` of a stream
  */
 export function readLine(value: unknown, text: string, path: string): (nowMs: number) => TxnOperation {
-  const build = (nowMs: number): TxnOperation => single(new OperationReader(nowMs).operation(value, path));
-  return mayHaveExpiry.test(text) ? build : always(build(0));
+  const txn = lineAt(0, value, path);
+  return mayHaveExpiry.test(text) ? parsingAgain(text, path) : always(txn);
 }
 
-/** A closure in `readLine` would keep the parsed JSON in memory. */
+function lineAt(nowMs: number, value: unknown, path: string): TxnOperation {
+  try {
+    return single(new OperationReader(nowMs).operation(value, path));
+  } catch (error) {
+    // A line keeps its error until the response, and the stack of this one keeps the parsed JSON.
+    throw error instanceof ApiError ? new ApiError(error.code, error.message, { facts: error.facts }) : error;
+  }
+}
+
+/** The number of operations and compares, with the nested ones. */
+export function operationsIn({ compares, success, failure }: TxnOperation): number {
+  const operations = [...success, ...failure];
+  return operations.reduce((sum, one) => sum + 1 + (one.kind === "txn" ? operationsIn(one) : 0), compares.length);
+}
+
+// A closure in `readLine` would keep the parsed JSON in memory.
 const always = (txn: TxnOperation) => (): TxnOperation => txn;
+const parsingAgain =
+  (text: string, path: string) =>
+  (nowMs: number): TxnOperation => {
+    const { id: _, ...operation } = parseExactJson(text) as Readonly<Record<string, unknown>>;
+    return lineAt(nowMs, operation, path);
+  };
 
 /** Reads the operations of one command. Moments of expiry become durations from `nowMs` on. */
 export class OperationReader {

@@ -1,13 +1,18 @@
 /** Answers to the messages of a stream of commands. */
 
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { readLine } from "../../src/api/operations.ts";
 import { StreamReader } from "../../src/api/streamed-commands.ts";
+import { txnLineOf } from "../../src/cluster/store/batch.ts";
 import { decodeCommand } from "../../src/kv/command-codec.ts";
 import type { CommandResult, Item } from "../../src/kv/model.ts";
 import { encodeAnswer } from "../../src/kv/query-codec.ts";
 import { encodeResult } from "../../src/kv/result-codec.ts";
 import type { CallOutcome } from "../../src/protocol/calls.ts";
 import type { StreamNode } from "../../src/protocol/stream.ts";
+import { pause } from "../../src/support/time.ts";
 
 const revision = 7;
 const done = (result: Uint8Array): CallOutcome => ({ done: true, index: 1, result });
@@ -69,4 +74,18 @@ test.for(["expires_at", "expires\\u005fat"])("a repeated write with %s has the s
   expect(first).toHaveLength(32);
   expect(await fingerprintAt("2029-06-01T00:00:00Z")).toEqual(first);
   expect(await fingerprintAt("2031-01-01T00:00:00Z")).toEqual(first);
+});
+
+test.for(["2030", "2020"])("a line that expires in %s keeps no parsed JSON in memory", async (year) => {
+  setFlagsFromString("--expose-gc");
+  const collect = runInNewContext("gc") as () => void;
+  const text = `{"put":{"key":"k","value":"1","expires_at":"${year}-01-01T00:00:00Z","metadata":[{}]}}`;
+  const read = (value: { put: object }) =>
+    [new WeakRef(value.put), txnLineOf(readLine(value, text, "Line 1"), Date.UTC(2025, 0))] as const;
+  const [parsed, line] = read(JSON.parse(text) as { put: object });
+  // A weak reference holds until the end of its turn.
+  await pause(0);
+  collect();
+  expect(parsed.deref()).toBeUndefined();
+  expect(line.expired?.message).toBe(year === "2020" ? "Line 1.put.expires_at is in the past." : undefined);
 });

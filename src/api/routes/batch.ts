@@ -3,7 +3,6 @@
 import { objectBytes } from "../../bytes/json-limits.ts";
 import { maxBatchBytes, maxBatchCommands } from "../../protocol/batch.ts";
 import { isHeaderText, maxIdempotencyKeyLength } from "../../kv/limits.ts";
-import type { TxnOperation } from "../../kv/model.ts";
 import { mapYielding } from "../../support/time.ts";
 import type { GroupRequest } from "../group-request.ts";
 import { linesOf, type NumberedLine, readText } from "../body/body-text.ts";
@@ -12,7 +11,7 @@ import { nameOfWrite } from "../../cluster/store/idempotency.ts";
 import { ApiError, errorJson } from "../../cluster/errors.ts";
 import { parseJsonText } from "../body/json-fields.ts";
 import { idempotencyOf } from "../headers.ts";
-import { readLine } from "../operations.ts";
+import { operationsIn, readLine } from "../operations.ts";
 import { lineJson } from "../operation-results.ts";
 import { headersWith, jsonLinesBody, uncached } from "../respond.ts";
 import { inGroup, resource, streamResource } from "./resource.ts";
@@ -66,17 +65,11 @@ async function readLines(request: Request): Promise<readonly Line[]> {
   let operations = 0;
   const counted = (numbered: NumberedLine): Line => {
     const line = checkedLine(numbered);
-    // Throws for a line that is invalid at any time.
     operations += operationsIn(line.build(0));
     if (operations > maxBatchOperations) throw new ApiError("too_large", limits);
     return line;
   };
   return await mapYielding(given, counted, ({ length }) => length);
-}
-
-function operationsIn({ compares, success, failure }: TxnOperation): number {
-  const operations = [...success, ...failure];
-  return operations.reduce((sum, one) => sum + 1 + (one.kind === "txn" ? operationsIn(one) : 0), compares.length);
 }
 
 function split(text: string): NumberedLine[] | undefined {
