@@ -27,10 +27,13 @@ import {
 import { linesOf } from "./body/body-text.ts";
 import { parseJsonText } from "./body/json-fields.ts";
 import { lineJson } from "./operation-results.ts";
-import { readLine } from "./operations.ts";
+import { operationsIn, readLine } from "./operations.ts";
 
 /** JSON can be six times as long as the text in it, and an isolate holds a message of a WebSocket several times. */
 const maxAnswerLength = 24 * 1024 * 1024;
+
+/** The memory of a line until its answer, and of each of its operations, however short their JSON is. */
+const [lineBytes, operationBytes] = [1024, 256];
 
 type Refused = Extract<CallOutcome, { readonly done: false }>;
 
@@ -198,6 +201,7 @@ interface Read {
 
 class MessageCommands implements StreamedCommands {
   readonly count: number;
+  readonly builtBytes: number;
   private readonly lines: readonly Line[];
   private readonly stream: StreamReader;
   private node: StreamNode | null = null;
@@ -209,6 +213,8 @@ class MessageCommands implements StreamedCommands {
 
   constructor(lines: readonly Line[], stream: StreamReader) {
     this.count = lines.length;
+    const operations = lines.reduce((sum, line) => sum + (line.kind === "mistake" ? 0 : operationsIn(line.txn)), 0);
+    this.builtBytes = lines.length * lineBytes + operations * operationBytes;
     this.lines = lines;
     this.stream = stream;
   }

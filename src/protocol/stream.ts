@@ -100,6 +100,8 @@ export interface MessageReader {
 /** The commands of one message. */
 export interface StreamedCommands {
   readonly count: number;
+  /** The memory of the commands that their length does not show. Missing: none. */
+  readonly builtBytes?: number;
   /** Proposes the commands. Call it for one message after the other. */
   start(node: StreamNode): Promise<void>;
   /** Returns the answers. Call it after `start`, and when all earlier messages are answered. */

@@ -51,6 +51,17 @@ test("a stream is closed before a long message that finds no memory, and after t
   expect(await socket.end()).toBe(1013);
 });
 
+test("a short message of a stream needs memory if it has many lines", async () => {
+  const budget = useBudget();
+  const group = new TestGroup(brisk);
+  await group.leader();
+  const { webSocket } = await new ApiClient(group).fetch("GET", "stream", { headers: { upgrade: "websocket" } });
+  const socket = new TestSocket(webSocket!);
+  budget.share("commands").hold(budget.limitBytes, Number.POSITIVE_INFINITY);
+  socket.send('{"get":{"key":"a"}}\n'.repeat(500));
+  expect(await socket.end()).toBe(1013);
+});
+
 test("a compressed body takes few timers, and each slice is expanded only when the last one has been taken", async () => {
   const plain = new Uint8Array(16_000_000);
   for (let at = 0; at < 400_000; at += 50_000) crypto.getRandomValues(plain.subarray(at, at + 50_000));

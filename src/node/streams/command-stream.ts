@@ -43,6 +43,10 @@ const maxUnreadBytes = 1024 * 1024;
 const maxBlockingMs = 2000;
 /** An open message is in memory as text, parsed, and as commands. */
 const messageCopies = 3;
+/** Open messages take no share up to this size, so that a client with a few commands is never refused. */
+const freeBytes = 4 * smallBytes;
+/** A stream whose open commands have more `builtBytes` takes no further message, even if it has the memory to itself. */
+const maxBuiltBytes = 16 * 1024 * 1024;
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: false });
@@ -59,8 +63,8 @@ export class CommandStream implements StreamNode {
   private readonly host: CommandStreamHost;
   private term: number;
   private answered: number;
-  /** The commands without an answer, and the characters of their messages. */
-  private open = { commands: 0, length: 0 };
+  /** The commands without an answer, the characters of their messages, and their `builtBytes`. */
+  private open = { commands: 0, length: 0, built: 0 };
   /** The messages whose commands are proposed and not answered. */
   private inFlight = 0;
   private sequence: CommandSequence;
@@ -171,13 +175,15 @@ export class CommandStream implements StreamNode {
     const length = open.length + text.length;
     if (length > maxOpenLength) return this.finish("too_many_commands");
     // A message that has arrived cannot wait for memory.
-    if (length > smallBytes && !this.share.fits(messageCopies * length)) return this.finish("overloaded");
+    if (open.built > maxBuiltBytes || !this.fits(length, open.built)) return this.finish("overloaded");
     const commands = this.host.reader.read(text);
     if (commands === null || open.commands + commands.count > maxOpenCommands) {
       return this.finish("too_many_commands");
     }
     if (commands.count === 0) return;
-    this.setOpen(open.commands + commands.count, length);
+    const built = open.built + (commands.builtBytes ?? 0);
+    if (!this.fits(length, built)) return this.finish("overloaded");
+    this.setOpen(open.commands + commands.count, length, built);
     if (open.commands === 0) this.keep();
     const started = this.started.then(() => this.start(commands));
     this.started = started;
@@ -224,7 +230,8 @@ export class CommandStream implements StreamNode {
     if (this.isClosed) return;
     if (text !== "") this.host.connection.write(typeof message === "string" ? text : encoder.encode(text));
     this.answered += count;
-    this.setOpen(this.open.commands - commands.count, this.open.length - length);
+    const { open } = this;
+    this.setOpen(open.commands - commands.count, open.length - length, open.built - (commands.builtBytes ?? 0));
     if (lost !== null) {
       return this.close(this.end?.code === "replaced" ? { ...this.end, ambiguous: lost.ambiguous } : lost);
     }
@@ -265,11 +272,17 @@ export class CommandStream implements StreamNode {
     this.host.onClosed();
   }
 
-  private setOpen(commands: number, length: number): void {
-    this.open = { commands, length };
-    if (length <= smallBytes) return this.share.release();
+  private fits(length: number, built: number): boolean {
+    const bytes = messageCopies * length + built;
+    return bytes <= freeBytes || this.share.fits(bytes);
+  }
+
+  private setOpen(commands: number, length: number, built: number): void {
+    this.open = { commands, length, built };
+    const bytes = messageCopies * length + built;
+    if (bytes <= freeBytes) return this.share.release();
     if (this.share.bytes === 0) this.share.keep();
-    this.share.hold(messageCopies * length);
+    this.share.hold(bytes);
   }
 }
 
