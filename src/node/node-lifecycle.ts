@@ -16,6 +16,7 @@ import { generationOf } from "./membership/identity.ts";
 import { MemberRecord, recordMembers, visitRecorded } from "./membership/member-record.ts";
 import { MemberRecorder } from "./membership/member-recorder.ts";
 import { MembershipStorage } from "./membership/membership-storage.ts";
+import { preventReplay } from "./membership/newcomer-state.ts";
 import { RecoveryNotices } from "./membership/peer-probes.ts";
 import { repairEnvironment } from "./membership/repairer.ts";
 import { messageOf } from "./refusals.ts";
@@ -232,7 +233,13 @@ export class NodeLifecycle {
     const membership: GroupMembership = new GroupMembership(memberships, stored, {
       view: () => node.view(),
       onRetired: (retirement) => node.retired(retirement),
-      onConfigured: (configuration) => recorder.configured(configuration, membership.first),
+      onConfigured: (configuration) => {
+        recorder.configured(configuration, membership.first);
+        // After the present turn. A turn that throws has ended the instance.
+        void Promise.resolve()
+          .then(() => preventReplay(node.driver, snapshots, machine.rules ?? 0, node.nowMs()))
+          .catch(() => undefined);
+      },
       onDeleted: (epoch) => void this.erase(stored.identity, epoch),
       invite: (id, founding) => {
         const { group, groupId } = stored.identity;
