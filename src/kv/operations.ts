@@ -134,12 +134,11 @@ export function hasLargeValue({ compares, success, failure }: TxnOperation): boo
 }
 
 /** Whether a transaction may return more than a few items. */
-export function returnsMany({ success, failure }: TxnOperation): boolean {
-  const operations = [...success, ...failure];
+export function returnsMany(txn: TxnOperation): boolean {
+  const operations = innermost(txn);
   return (
     operations.length > fewItems ||
     operations.some((operation) => {
-      if (operation.kind === "txn") return returnsMany(operation);
       const returnsSpan = operation.kind === "range" || (operation.kind === "delete" && operation.previous !== "none");
       return returnsSpan && operation.rangeEnd !== null;
     })
@@ -147,6 +146,11 @@ export function returnsMany({ success, failure }: TxnOperation): boolean {
 }
 
 const fewItems = 4;
+
+/** The operations of all branches, without the transactions around them. */
+function innermost(operation: Operation): Operation[] {
+  return operation.kind === "txn" ? [...operation.success, ...operation.failure].flatMap(innermost) : [operation];
+}
 
 /** Whether the operation has changed the store, and so its revision. */
 export function hasWritten(result: OperationResult): boolean {

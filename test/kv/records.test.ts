@@ -16,7 +16,7 @@ import {
   maxStoredValueBytes,
 } from "../../src/kv/limits.ts";
 import type { CommandBody, Operation, PutOperation, Query, TxnOperation } from "../../src/kv/model.ts";
-import { putOperation } from "../../src/kv/operations.ts";
+import { putOperation, returnsMany, single } from "../../src/kv/operations.ts";
 import { decodeResult, encodeResult } from "../../src/kv/result-codec.ts";
 import {
   decodeWatchMessage,
@@ -251,4 +251,13 @@ test("the items of a long result stay encoded, but are validated at once", () =>
   expect(decoded).toEqual(answered);
   expect(decoded?.status === "range" && isLazy(decoded.range.items)).toBe(true);
   expect(decodeAnswer(bytes.subarray(0, -1))).toBeUndefined();
+});
+
+test("the operations of nested transactions count together for the limit of a result", () => {
+  const three = (operation: Operation): TxnOperation => ({
+    ...single(operation),
+    success: [operation, operation, operation],
+  });
+  expect(returnsMany(single(three(put())))).toBe(false);
+  expect(returnsMany(three(three(put())))).toBe(true);
 });
