@@ -3,6 +3,7 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { internalPath } from "../../src/protocol/calls.ts";
 import type { Sent } from "./client.ts";
+import type { Passage } from "./network.ts";
 import { drawSettings } from "./settings.ts";
 import { SimulatedSystem } from "./simulated-system.ts";
 import { begin } from "./steps/step-kind.ts";
@@ -201,4 +202,25 @@ test("the last voter that can lead is not removed while the other one is being r
   expect(system.node(odd)?.driver.replica.isDivergent).toBe(true);
   expect(await ask("DELETE", `cluster/members/${other}?force=true`)).toMatchObject({ status: 200 });
   expect((await ask("DELETE", `cluster/members/${leader}?force=true`)).text).toContain("no_voters");
+});
+
+test("a leader that differs goes on serving if it finds that while the other voters are being removed", async () => {
+  const fail = system.timeline.fail.bind(system.timeline);
+  system.timeline.fail = (error) => (String(error).includes('"divergence"') ? undefined : fail(error));
+  await ask("PUT", "kv/a", { body: "right" });
+  await system.pass(200);
+  const leader = system.leader!;
+  const { driver } = system.node(leader)!;
+  const others = ids.filter((id) => id !== leader);
+  system.network.rules.add(({ what }) => (what === internalPath.snapshot ? { kind: "lost", noticedAfterMs: 5 } : null));
+  const isChecking = (): boolean => others.every((id) => driver.replica.noteFor(id).includes("check"));
+  await system.until(() => !isChecking(), 5000);
+  system.deployment.object(leader).sql.exec("UPDATE kv_revisions SET value = CAST('wrong' AS BLOB)");
+  // The reports are on their way when the change arrives, and the change is committed after them.
+  const isSlow = ({ from, to }: Passage): boolean => [from, to].every((name) => name.startsWith("default/"));
+  system.network.rules.add((passage) => (isSlow(passage) ? { kind: "arrives", afterMs: 25 } : null));
+  expect(await system.until(isChecking, 5000)).toBe(true);
+  await ask("POST", "cluster/members", { body: JSON.stringify({ changes: others.map((remove) => ({ remove })) }) });
+  await system.pass(1000);
+  expect(await ask("PUT", "kv/b")).toMatchObject({ status: 201 });
 });

@@ -108,6 +108,9 @@ export class CheckRounds {
   end(own: DigestPart | null, nowMs: number): Comparison | null {
     const { open: check } = this;
     if (check === null || !this.isComplete(nowMs)) return null;
+    // A pending change may remove the majority that has agreed. No node would then be left to lead, or to rebuild the others.
+    const { log } = this.raft;
+    if (log.unappliedChanges(log.lastIndex).length > 0) return null;
     this.open = null;
     this.checkedInRound = this.leader.round;
     const version = this.reports.get(this.raft.id)?.version ?? "";
