@@ -82,7 +82,7 @@ type Inspect = (machine: StateMachine | null) => void;
 export class Applier {
   /** The last entry that the state includes. The core also counts the commands that wait as applied. */
   stateIndex = 0;
-  /** The end of the log when this instance started. */
+  /** The end of the log when this instance started. For a follower, when it met its first committed command. */
   foundIndex = 0;
   /** While true, this node changes nothing and sends nothing. It answers stale reads. */
   isPaused = false;
@@ -103,6 +103,8 @@ export class Applier {
   private heldSinceMs = 0;
   /** How much more work this turn may apply, so that a node with a long backlog does other things too. */
   private workLeft: number;
+  /** True until this instance meets its first committed command. */
+  private isFresh = true;
   /** The last prediction: entries are looked at when they are stored, and again when they are committed. */
   private predicted: {
     readonly entries: readonly Entry[];
@@ -155,7 +157,11 @@ export class Applier {
 
   /** Returns how many of these entries the turn can still apply, from the first one on. */
   readonly countOf = (entries: readonly Entry[]): number => {
-    const { maxApplyWork } = this.driver.raft.options;
+    const { role, options, log } = this.driver.raft;
+    const { maxApplyWork } = options;
+    // A follower that catches up stores and applies entries in one turn. If that turn has ended it, it finds none of them.
+    if (this.isFresh && role !== "leader" && this.foundIndex > 0) this.foundIndex = log.lastIndex;
+    this.isFresh &&= !entries.some(({ kind }) => kind === "command");
     let count = 0;
     for (const { kind, data, index } of entries) {
       if (this.workLeft <= 0 && this.workLeft < maxApplyWork) break;

@@ -411,6 +411,16 @@ describe("a long backlog", () => {
     }
   });
 
+  test("that arrives after the start is stored in a short turn, in case a long one has ended the node", () => {
+    node.receive(append(3, 0, ["a"], { commitIndex: 1 }));
+    node = new TestNode(disk);
+    const many = Array.from({ length: 100 }, (_, at) => `word${at}`);
+    node.receive(append(3, 1, many, { commitIndex: 101 }));
+    expect(node.takeJournal()).toContain("save entries 2..101");
+    node.flush(node.nowMs + 50);
+    expect(disk.words()).toHaveLength(17);
+  });
+
   test("delays the answer to a read until its state is reached", async () => {
     node = new TestNode(disk, { maxApplyWork: 1 });
     node.receive(append(3, 0, words, { commitIndex: 3 }));
