@@ -211,9 +211,6 @@ export class RaftLog {
    * Returns committed entries to apply. From then on they count as applied. A batch ends with a configuration change,
    * because the entries after it are applied under the new configuration.
    *
-   * Up to a change, all are applied at once. A leader that has committed a change relies on the next acknowledgement of
-   * each voter: the change must then be in force there, even after a crash.
-   *
    * @param countOf returns how many of these entries can be applied now, from the first one on
    */
   takeCommitted(maxBytes: number, countOf: ApplyLimit = all): readonly Entry[] {
@@ -221,7 +218,7 @@ export class RaftLog {
     const read = this.read(this.applied + 1, this.commit, maxBytes);
     const change = read.findIndex((entry) => entry.kind === "configuration");
     const ready = change < 0 ? read : read.slice(0, change + 1);
-    const committed = this.hasUnappliedChange ? ready : ready.slice(0, countOf(ready));
+    const committed = ready.slice(0, countOf(ready));
     this.applied += committed.length;
     return committed;
   }

@@ -65,7 +65,7 @@ export class Raft implements Core {
   private readonly membership: Membership;
   private restoredSnapshot: Snapshot | null = null;
   private keepsLog = false;
-  private outbox: Message[] = [];
+  private readonly outbox: Message[] = [];
   private confirmedReads: ConfirmedRead[] = [];
 
   /**
@@ -365,8 +365,9 @@ export class Raft implements Core {
     this.restoredSnapshot = null;
     const entries = this.log.takeUnsaved();
     const committed = this.log.takeCommitted(this.options.maxApplyBytes, countOf);
-    const outbox = this.outbox;
-    this.outbox = [];
+    // A leader that has committed a change relies on the next acknowledgement of each voter: the change must then be in force
+    // there, even after a crash.
+    const outbox = this.log.hasUnappliedChange ? [] : this.outbox.splice(0);
     const early = earlyAllowed ? outbox.filter(mayLeaveEarly) : [];
     const later = earlyAllowed ? outbox.filter((message) => !mayLeaveEarly(message)) : outbox;
     const reads = this.takeConfirmedReads();

@@ -3,8 +3,8 @@
 import { FrameValidator } from "../../src/node/membership/group-membership.ts";
 import { Proposals } from "../../src/node/turn/proposals.ts";
 import { Leader } from "../../src/raft/leader.ts";
-import { RaftLog } from "../../src/raft/log.ts";
 import { Membership } from "../../src/raft/membership.ts";
+import { Raft } from "../../src/raft/raft.ts";
 import type { Mutant } from "./mutants.ts";
 import { type Insides, patchMethod } from "./patch.ts";
 import { nodeIds, type Settings } from "./settings.ts";
@@ -37,12 +37,13 @@ export const memberMutants: readonly Mutant[] = [
     withinSeeds: 50,
     adjust: withSlowReplacements,
     install: () =>
-      patchMethod(RaftLog.prototype, "takeCommitted", (self, inputs, original) => {
-        const change = self["committedChange"];
-        self["committedChange"] = 0;
-        const taken = original(...inputs);
-        self["committedChange"] = change;
-        return taken;
+      patchMethod(Raft.prototype, "ready", (self, inputs, original) => {
+        const log = self["log"] as Insides;
+        const change = log["committedChange"];
+        log["committedChange"] = 0;
+        const ready = original(...inputs);
+        log["committedChange"] = change;
+        return ready;
       }),
   },
   {

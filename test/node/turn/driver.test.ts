@@ -300,6 +300,19 @@ describe("a change of the configuration", () => {
     expect(new TestNode(disk).driver.raft.configuration.voters).toEqual(["n1", "n2", "n3", "n4"]);
   });
 
+  test("behind a long backlog takes several turns, and nothing is acknowledged until it is in force", () => {
+    node = new TestNode(disk, { maxApplyWork: 1 });
+    const entry = { index: 3, term: 3, kind: "configuration", timeMs: 500, data: new Uint8Array(0), change } as const;
+    node.receive(append(3, 0, ["a", "b"]));
+    node.takeJournal();
+    node.receive(append(3, 2, [], { entries: [entry], commitIndex: 3 }));
+    node.continue();
+    expect(node.driver.raft.configuration.voters).toEqual(["n1", "n2", "n3"]);
+    expect(node.takeJournal().filter((line) => line.startsWith("send"))).toEqual([]);
+    node.continue();
+    expect(node.takeJournal().slice(-3)).toEqual(["save voters n1 n2 n3 n4", "commit", "send n2 has 3"]);
+  });
+
   test("hazard-05 that is not committed does not survive a restart as one in force", () => {
     node.receive(appendChange(0));
     expect(new TestNode(disk).driver.raft.configuration.voters).toEqual(["n1", "n2", "n3"]);
