@@ -122,7 +122,9 @@ describe("a cluster", () => {
 
   test("that has lost its majority describes its nodes, and can be recovered", async () => {
     const objects = join(statePath, "do", "durable-raft-KeyValueNode");
-    const [survivor = ""] = readdirSync(objects).filter((name) => /^[0-9a-f]{64}\.sqlite$/.test(name));
+    // The record of members is an object too.
+    const ofNode = readdirSync(objects).find((name) => readFileSync(join(objects, name)).includes("greeting")) ?? "";
+    const survivor = ofNode.slice(0, 64);
     for (const name of readdirSync(objects)) {
       if (!name.startsWith(survivor) && !name.startsWith("metadata")) rmSync(join(objects, name));
     }

@@ -94,7 +94,7 @@ test("shares that grow while they hold memory all finish, and at most one exceed
       return true;
     };
     const finished = Promise.all(requests.map(run));
-    await vi.runAllTimersAsync();
+    await vi.advanceTimersByTimeAsync(10_000);
     expect(await finished).not.toContain(false);
     expect([peakBytes <= 500 + 900, budget.usedBytes("bodies")]).toEqual([true, 0]);
   });

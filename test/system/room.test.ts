@@ -30,7 +30,8 @@ test("a leader that is too full to send a snapshot says so, and sends it when th
   await group.system.pass(100);
   for (const id of ids) group.object(id).resize(group.object(id).sql.databaseSize + 30_000);
   await group.ask("POST", "cluster/members", addLearner);
-  await group.system.pass(2000);
+  // Later the leader frees enough by itself.
+  await group.system.pass(500);
   expect((await group.ask("GET", "cluster")).text).toContain("too full to send one");
   expect(await group.ask("DELETE", "kv?prefix=fill/")).toMatchObject({ status: 200 });
   await group.system.pass(4000);

@@ -157,7 +157,8 @@ describe("entries", () => {
     expect(await node.stored()).toMatchObject({ applied_index: 1, last_index: 1 });
     expect(await node.group.get("n1", "key", "stale")).toMatchObject({ done: "a" });
     await node.ask(append(1, words, { commitIndex: 66 }));
-    expect(await node.group.get("n1", "key", "stale")).toMatchObject({ done: "c" });
+    // A new instance applies them in short turns.
+    await expect.poll(() => node.group.get("n1", "key", "stale"), { timeout: 20_000 }).toMatchObject({ done: "c" });
     expect((await node.stored()).incarnation).toBeGreaterThan(incarnation);
   });
 

@@ -29,6 +29,11 @@ async function ask(group: TestGroup, method: string, query = "", body?: object):
 const remove = (group: TestGroup, more = ""): Promise<ApiAnswer> =>
   ask(group, "DELETE", `?confirm=${group.name}${more}`);
 
+/** A short timeout leaves no time for the first election of the system group. */
+async function startDirectory(): Promise<void> {
+  expect((await ask(new TestGroup(), "PUT", "?timeout=20s", {})).status).toBe(200);
+}
+
 async function codeOf(group: TestGroup): Promise<unknown> {
   return (await new ApiClient(group).call("PUT", "kv/key?timeout=5s", "value")).body["code"];
 }
@@ -139,6 +144,7 @@ describe("a deletion", () => {
     for (const missing of [["n3"], ["n1", "n2"], ["n1", "n2", "n3"]]) {
       const group = new TestGroup();
       await new ApiClient(group).put("key", "value");
+      await startDirectory();
       for (const id of missing) faults.silent.add(group.object(id));
       const begun = await remove(group, "&timeout=1s");
       expect(begun).toMatchObject({ status: 202, body: { state: "deleting", remaining: missing } });
@@ -151,6 +157,7 @@ describe("a deletion", () => {
   test("is completed by a cron trigger", async () => {
     const group = new TestGroup();
     await new ApiClient(group).put("key", "value");
+    await startDirectory();
     faults.silent.add(group.object("n3"));
     expect((await remove(group, "&timeout=1s")).status).toBe(202);
     faults.silent.clear();

@@ -181,7 +181,8 @@ test("an export has one moment's rows, and restores them into another object and
   await use((stub) => stub.$admin.delete());
   await use((stub) => stub.$admin.restore(exported));
   expect(await use((stub) => stub.count())).toBe(7);
-  await pass(70_000);
+  // The clocks of the nodes differ, and the new leader's may be behind that of the exported object.
+  await pass(120_000);
   expect([await use((stub) => stub.count()), await use((stub) => stub.count(), "b")]).toEqual([8, 8]);
   await use((stub) => stub.$admin.delete());
   await use((stub) => Promise.all([stub.$admin.create(), stub.$admin.create()]));
@@ -260,6 +261,8 @@ test("beside a node of the former release, which would serve its parts, a large 
   await use((stub) => stub.add(9));
   const { leader } = await use((stub) => stub.$admin.status());
   change(leader === "n3" ? "n2" : "n3", { nodeClass: ledgerOn(former.Replicated) });
+  // The leader learns of the release from the node's next response.
+  await pass(200);
   await use((stub) => stub.add(9));
   await pass(200);
   await expect(use((stub) => stub.$admin.restore(exported))).rejects.toThrow("when the deploy is over");
