@@ -33,7 +33,7 @@ test("a leader probes the recorded nodes of another group, and pauses between se
   expect(state.searches).toBe(2);
 });
 
-test("a node that does not lead calls nobody", async () => {
+test("a node that does not lead makes no call", async () => {
   const { state, probes } = nodeOf(null);
   await probes.searchForRecovery();
   expect(state.searches).toBe(0);
