@@ -79,8 +79,8 @@ export class Deduplicator {
   }
 
   /**
-   * The lines of a sequence that the store has deleted although it knows a later one (`Command.laterKeys`). In a full table the
-   * later ones are the oldest keys, and to recall a line replaces one of them. Those count as deleted, too.
+   * The lines of a sequence that the store has deleted although it knows a later one (`Command.laterKeys`). Those that it
+   * may delete before their repetitions arrive count as deleted, too.
    */
   forgottenLines({ idempotency: first, laterKeys }: Command, timeMs: number): Idempotency[] {
     if (first === null || laterKeys === undefined) return [];
@@ -88,9 +88,9 @@ export class Deduplicator {
     const unknown = this.unknownAmong(lines);
     const areKnown = lines.map((line) => !unknown.has(nameOf(line)) && this.findEarlier(line, timeMs) !== undefined);
     const decided = lines.slice(0, areKnown.lastIndexOf(true) + 1);
-    if (decided.every((_, at) => areKnown[at])) return [];
-    const replaced = this.table.keysReplacedBy(decided.length);
-    return decided.filter((line, at) => areKnown[at] === false || replaced.has(nameOf(line)));
+    if (decided.length === 0) return [];
+    const fading = this.table.fadingAmong(decided.map(nameOf), timeMs);
+    return decided.filter((line, at) => areKnown[at] === false || fading.has(nameOf(line)));
   }
 
   /** Remembers the keys of these lines again, without results. */

@@ -23,6 +23,8 @@ interface OldestRow extends SqlRow {
 const rowBytes = 150;
 /** How much one command trims, so that no turn takes long: no further row after so many bytes of results. */
 const trimLimits = { rows: 1024, bytes: 4 * 1024 * 1024 } as const;
+/** The part of the ring that other writes may replace while one request runs. */
+const fadingShare = 0.1;
 
 const emptyResults = "UPDATE kv_remembered SET result = x'' WHERE length(result) > 0 AND";
 const columns = ["slot", "key", "time_ms", "fingerprint", "result"];
@@ -125,10 +127,15 @@ export class IdempotencyTable {
     meta.rememberedFrom = Math.max(meta.rememberedFrom, meta.remembered - limits.commands);
   }
 
-  /** The keys that so many further commands replace. */
-  keysReplacedBy(commands: number): ReadonlySet<string> {
-    const statement = "SELECT key FROM kv_remembered WHERE slot IN (SELECT value FROM json_each(?))";
-    const rows = this.sql.exec<{ key: string }>(statement, JSON.stringify(this.nextSlots(commands))).toArray();
+  /** Those of these keys that may not outlast a request: they expire meanwhile, or are among the next to be replaced. */
+  fadingAmong(keys: readonly string[], nowMs: number): ReadonlySet<string> {
+    const ring = this.limits.commands;
+    const statement = `SELECT key FROM kv_remembered WHERE key IN (SELECT value FROM json_each(?))
+      AND (time_ms <= ? OR (slot + ?) % ? < ?)`;
+    const oldMs = nowMs - idempotencyWindowMs + repetitionWindowMs;
+    const slots = keys.length + Math.floor(ring * fadingShare);
+    const bindings = [JSON.stringify(keys), oldMs, ring - (this.meta.remembered % ring), ring, slots];
+    const rows = this.sql.exec<{ key: string }>(statement, ...bindings).toArray();
     return new Set(rows.map(({ key }) => key));
   }
 

@@ -137,6 +137,26 @@ test.each([1, 3, 5])("no line runs again after other keys have replaced the firs
   expect(valueOf(store, "n")).toBe("6");
 });
 
+test.each(["replaced", "expired"])("no line runs again that would be %s while its sequence is repeated", (end) => {
+  // The table has 40 slots.
+  const store = new TestStore({ idempotencyKeys: 4 });
+  const keys = ["1", "2", "3"];
+  const line = (at: number, afterMs: number): string => {
+    const laterKeys = at === 0 ? keys.slice(1) : [];
+    const command = { body: increase, idempotency: idempotency(keys[at]!), isLine: true, laterKeys } as const;
+    return reasonOf(store.apply([{ command, timeMs: store.nowMs + afterMs }])[0]!);
+  };
+  const writeOthers = (name: string, count: number): void => {
+    for (let at = 0; at < count; at += 1) store.run(txn([put("a", "")]), 0, idempotency(`${name} ${at}`));
+  };
+  for (const at of keys.keys()) line(at, 0);
+  if (end === "replaced") writeOthers("before", 37);
+  line(0, end === "expired" ? day - 1000 : 200_000);
+  writeOthers("between", 4);
+  expect([line(1, 2000), line(2, 0)]).toEqual(["result_forgotten", "result_forgotten"]);
+  expect(valueOf(store, "n")).toBe("3");
+});
+
 describe("a session", () => {
   function opened(store: TestStore, ttlMs = 8000): string {
     const result = store.run({ kind: "sessionOpen", ttlMs });
