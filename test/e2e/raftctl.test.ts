@@ -24,12 +24,14 @@ let program: string;
 let cluster: LocalCluster;
 let etcd: EtcdServer | undefined;
 
-/** `npm pack` compiles the whole package, beside other test files. */
+/** Some versions of `npm pack` compile the whole package in spite of `--ignore-scripts`. */
 const buildTimeoutMs = 240_000;
 
 beforeAll(async () => {
   const started = startLocalCluster({ statePath: join(folder, "state") });
-  const packed = execFileSync("npm", ["pack", "--silent", "--pack-destination", folder], { cwd: projectPath });
+  const npm = (...words: string[]): Buffer => execFileSync("npm", [...words, "--silent"], { cwd: projectPath });
+  npm("run", "build:raftctl");
+  const packed = npm("pack", "--ignore-scripts", "--pack-destination", folder);
   const file = packed.toString().trim().split("\n").at(-1) ?? "";
   mkdirSync(join(folder, "installed"));
   execFileSync("tar", ["-xzf", join(folder, file), "-C", join(folder, "installed")]);
