@@ -3,7 +3,7 @@
 import { refuseFields } from "../api/body/body.ts";
 import { writesOf } from "../api/auth/caller.ts";
 import { acceptsEvents, eventStreamResponse, outcomeEvents } from "../api/event-stream.ts";
-import { type GroupRequest, keepAliveOf, tieRepetition } from "../api/group-request.ts";
+import { type GroupRequest, keepAliveOf, rawPath, tieRepetition } from "../api/group-request.ts";
 import { idempotencyOf } from "../api/headers.ts";
 import type { Parameters } from "../api/parameters.ts";
 import { parseMomentMs } from "../api/parse.ts";
@@ -60,6 +60,7 @@ export async function restoreGroup(call: GroupRequest, registrar: GroupRegistrar
       `${systemGroup} can be restored only from its own backup, not from one of ${target.group}.`,
     );
   }
+  if (chosen.exact && into !== target.group && rawPath(request) === "/v1/restore") throw unnamedSource(into);
   tieRepetition(headers, written);
   // Only a retry has any yet. The generation that nodes report may be below the epoch of a restored directory.
   const firstAttempts = new Map(target.writes?.generations);
@@ -131,6 +132,12 @@ export async function restoreGroup(call: GroupRequest, registrar: GroupRegistrar
   );
 }
 
+/** The caller may have taken `into` for the name of both groups. */
+function unnamedSource(into: string): ApiError {
+  const advice = `To roll ${into} back, use /v1/groups/${into}/restore. To replace it, use /v1/groups/default/restore.`;
+  return new ApiError("invalid_parameter", `With exact=true, the path must name the source group. ${advice}`);
+}
+
 /** For the system group, also settles the directory. */
 async function openState(archive: Archive, moment: Moment, options: RestoreOptions): Promise<BackupState> {
   const { system, dryRun, ifAbsent } = options;
@@ -184,7 +191,9 @@ function wantedMomentOf(parameters: Parameters): WantedMoment {
   if (text === undefined) return revision === 0 ? {} : { revision };
   if (revision > 0) throw new ApiError("invalid_parameter", "time can't be combined with revision.");
   const timeMs = parseMomentMs(text);
-  if (timeMs !== undefined) return { timeMs };
+  // As milliseconds, a date such as 20300131180000 is centuries ahead and selects the newest state.
+  const isDate = /^20\d{12}$/.test(text.trim()) && parameters.firmFlag("exact");
+  if (timeMs !== undefined && !isDate) return { timeMs };
   throw new ApiError("invalid_parameter", "time must be in RFC 3339, such as 2030-01-31T18:00:00Z.");
 }
 

@@ -1,7 +1,7 @@
 /** The signed-in user: a token, and the clients that send it. */
 
 import { connect, RaftAdmin, type RaftClient, RaftError, type ReadOptions } from "../client/index.ts";
-import { allRights, defaultGroup, type Rights } from "./rights.ts";
+import { allRights, type Rights } from "./rights.ts";
 
 const storedToken = "durable-raft-token";
 
@@ -20,8 +20,7 @@ export class Session {
     this.group = group;
     this.rights = rights;
     const signed = token === "" ? {} : { token };
-    const grouped = group === defaultGroup ? {} : { group };
-    this.client = connect({ url: location.origin, ...signed, ...grouped });
+    this.client = connect({ url: location.origin, ...signed, group });
     this.admin = new RaftAdmin(this.client);
   }
 

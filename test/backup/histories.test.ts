@@ -207,7 +207,7 @@ test.each(seeds)(
       const wantedMs = state.timeMs + random.below(Math.max(1, endMs - state.timeMs));
       const moment = byTime ? `time=${new Date(wantedMs).toISOString()}` : `revision=${state.revision}`;
       // The target has the state that was restored before.
-      const answer = await client.post(`/v1/restore?into=copy&exact=true&allow_empty=true&${moment}`);
+      const answer = await client.post(`/v1/groups/default/restore?into=copy&exact=true&allow_empty=true&${moment}`);
       // A compaction may have come before the backup.
       if (history.isCompacted && (answer["error"] as Json | undefined)?.["code"] === "not_found") continue;
       expect(answer).toMatchObject({ revision: state.revision, expired: 0, verified: true });

@@ -106,7 +106,7 @@ test("a rollback to a damaged backup deletes nothing, and a restore of it raises
   for (const group of ["default", "other"]) {
     await client.put(`/v1/groups/${group}/kv/later`, "1");
     const { revision } = client.nodes.group(group);
-    expect(await client.post(`/v1/restore?into=${group}&exact=true`)).toHaveProperty("error");
+    expect(await client.post(`/v1/groups/default/restore?into=${group}&exact=true`)).toHaveProperty("error");
     expect(client.nodes.group(group).revision).toBe(revision);
   }
 });

@@ -60,12 +60,12 @@ async function backedUp(): Promise<{ readonly client: BackupClient; readonly buc
 describe("a repeated restore", () => {
   test("says that it is one, and what differs by now", async () => {
     const { client } = await backedUp();
-    const first = await client.post("/v1/restore?into=copy&exact=true", once);
+    const first = await client.post("/v1/groups/default/restore?into=copy&exact=true", once);
     expect(first).toMatchObject({ created: 3, verified: true });
     expect(first).not.toHaveProperty("remembered");
     await client.put("/v1/groups/copy/kv/a/1", "new");
     await client.put("/v1/groups/copy/kv/c", "new");
-    const again = await client.post("/v1/restore?into=copy&exact=true", once);
+    const again = await client.post("/v1/groups/default/restore?into=copy&exact=true", once);
     expect(again).toMatchObject({ created: 3, remembered: true, verified: false, differing: 1, extra: 1 });
     expect(await client.pairs("copy")).toEqual(["a/1=new", "a/2=old", "b/1=old", "c=new"]);
   });
@@ -125,7 +125,7 @@ describe("a restore", () => {
     await client.post("/v1/backups");
     for (const group of ["default", "copy"]) {
       await client.put(`/v1/groups/${group}/kv/a/1`, "own");
-      const restore = `/v1/restore?into=${group}`;
+      const restore = `/v1/groups/default/restore?into=${group}`;
       expect(await client.post(`${restore}&exact=true&dry_run=true`)).toMatchObject({ deleted: 1 });
       expect(await client.post(restore)).toMatchObject({ deleted: 0, verified: false, differing: 0, extra: 1 });
       expect(await client.pairs(group)).toContain("a/1=own");
@@ -348,8 +348,24 @@ test.each([
 ])("exact with %s deletes nothing", async (query, code) => {
   const { client } = await backedUp();
   await client.put("/v1/groups/live/kv/a/mine", "1");
-  expect(await client.post(`/v1/restore?into=live&exact=true&${query}`)).toMatchObject({ error: { code } });
+  expect(await client.post(`/v1/groups/default/restore?into=live&exact=true&${query}`)).toMatchObject({
+    error: { code },
+  });
   expect(await client.pairs("live")).toEqual(["a/mine=1"]);
+});
+
+test.each([
+  ["/v1/restore?into=live", "/v1/groups/live/restore"],
+  ["/v1/restore?into=live&dry_run=true", "/v1/groups/live/restore"],
+  ["/v1/groups/default/restore?into=live&time=20261227100000", "RFC 3339"],
+])("exact does not guess the state that %s means", async (path, advice) => {
+  const { client } = await backedUp();
+  await client.put("/v1/groups/live/kv/mine", "1");
+  expect(await client.post(`${path}&exact=true`)).toMatchObject({
+    error: { code: "invalid_parameter", message: expect.stringContaining(advice) as unknown },
+  });
+  expect(await client.pairs("live")).toEqual(["mine=1"]);
+  expect(await client.post(path)).toMatchObject({ from: "default" });
 });
 
 test("exact refuses a prefix that was meant to select keys", async () => {
@@ -357,13 +373,15 @@ test("exact refuses a prefix that was meant to select keys", async () => {
   await client.put("/v1/groups/live/kv/a/1", "mine");
   await client.delete("/v1/kv/b/1");
   for (const query of ["default&prefix=a/", "default&prefix=b", "live&prefix=a/", "live&prefix=a/&dry_run=true"]) {
-    expect(await client.post(`/v1/restore?exact=true&into=${query}`)).toMatchObject({
+    expect(await client.post(`/v1/groups/default/restore?exact=true&into=${query}`)).toMatchObject({
       error: { code: "invalid_parameter", message: expect.stringContaining("use only") as unknown },
     });
   }
   expect([await client.pairs(), await client.pairs("live")]).toEqual([["a/1=old", "a/2=old"], ["a/1=mine"]]);
   for (const query of ["prefix=x/", "only=b/&prefix=a/"]) {
-    expect(await client.post(`/v1/restore?exact=true&into=live&${query}`)).toMatchObject({ verified: true });
+    expect(await client.post(`/v1/groups/default/restore?exact=true&into=live&${query}`)).toMatchObject({
+      verified: true,
+    });
   }
   expect(await client.pairs("live")).toEqual(["a/1=old", "x/a/1=old", "x/a/2=old", "x/b/1=old"]);
 });
