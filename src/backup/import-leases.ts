@@ -2,7 +2,8 @@
 
 import { sha256 } from "../bytes/digest.ts";
 import type { ClusterClient } from "../cluster/cluster-client.ts";
-import type { IdempotencyKey } from "../cluster/store/idempotency.ts";
+import { ApiError } from "../cluster/errors.ts";
+import { emptyTxn, type IdempotencyKey, nameOfWrite } from "../cluster/store/idempotency.ts";
 import { outcomeIn, StoreClient } from "../cluster/store/store.ts";
 import type { Target } from "../cluster/target.ts";
 import { encodeCommand } from "../kv/command-codec.ts";
@@ -10,7 +11,7 @@ import type { LeaseId } from "../kv/model.ts";
 import { decodeResult } from "../kv/result-codec.ts";
 import { hasEnded } from "./entry.ts";
 import type { Chunk, ImportedEntry } from "./import-chunks.ts";
-import type { Retries } from "./retries.ts";
+import { Retries } from "./retries.ts";
 
 /**
  * The new ids follow from the idempotency key, so that a repeated import finds them. They differ from the old ones: a
@@ -22,6 +23,7 @@ export class ImportLeases {
   private readonly once: IdempotencyKey;
   /** The new ids by the old ones. */
   private readonly granted = new Map<LeaseId, LeaseId>();
+  private isTtlChecked = false;
 
   constructor(cluster: ClusterClient, target: Target, once: IdempotencyKey) {
     this.cluster = cluster;
@@ -32,6 +34,26 @@ export class ImportLeases {
   /** Returns the new id of a lease. */
   idOf(lease: LeaseId): LeaseId {
     return this.granted.get(lease) ?? lease;
+  }
+
+  /**
+   * Throws if an earlier request with this idempotency key had another `lease_ttl`. The fingerprints of the chunks lack it,
+   * and must stay those of earlier releases, so the store remembers it with an empty command.
+   */
+  async requireSameTtl(leaseTtlMs: number | null): Promise<void> {
+    if (this.isTtlChecked) return;
+    const once = { key: `${this.once.key}/lease_ttl`, session: this.once.session };
+    const idempotency = { ...once, fingerprint: await sha256(String(leaseTtlMs)) };
+    const [name, retries] = [await nameOfWrite(once), new Retries()];
+    await retries.run([encodeCommand({ body: emptyTxn, idempotency, isLine: true })], async (commands) => {
+      const answer = retries.answered((await this.cluster.proposeLines(this.target, commands, name)).answers[0]);
+      if (answer === null) return commands;
+      const result = decodeResult(answer.body);
+      if (result?.status !== "refused" || result.refusal.reason !== "idempotency_key_reused") return [];
+      const cause = "An earlier import with this Idempotency-Key had another lease_ttl, or none.";
+      throw new ApiError("idempotency_key_reused", `${cause} To change the lifetimes, use another Idempotency-Key.`);
+    });
+    this.isTtlChecked = true;
   }
 
   /** Grants the leases of these keys, unless that was done before. */

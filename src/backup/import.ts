@@ -67,6 +67,8 @@ export class Importer {
   private readonly window = new ChunkWindow();
   /** Whether an earlier request may have written the next chunks. */
   private mayBeWritten: boolean;
+  /** Whether the dump has a lifetime that depends on `leaseTtlMs`. */
+  private needsLeaseTtl = false;
 
   constructor(cluster: ClusterClient, target: Target, options: ImportOptions) {
     this.cluster = cluster;
@@ -85,6 +87,7 @@ export class Importer {
         added = this.window.add(entry);
       }
       if (added === "replaced") this.counts.replaced += 1;
+      this.needsLeaseTtl ||= dumped.lifetime?.leftMs === null;
     }
   }
 
@@ -107,6 +110,7 @@ export class Importer {
     else {
       const { remembered } = this;
       await this.options.prepare?.();
+      if (this.needsLeaseTtl && this.options.mayRepeat) await this.leases.requireSameTtl(this.options.leaseTtlMs);
       await this.write(chunks);
       const wanted = chunks.flatMap((chunk) => this.wantedOf(chunk));
       await this.options.settled?.(wanted, this.remembered > remembered);

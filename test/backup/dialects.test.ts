@@ -87,6 +87,19 @@ test("an entry with the lease 0 has no lease, and one with another lease takes l
   expect(await new BackupClient().imported(list, "?lease_ttl=10m")).toMatchObject({ created: 2, expired: 0 });
 });
 
+test.each(["", "?lease_ttl=1m"])("a repetition can't change the lease_ttl of the import %s", async (query) => {
+  const [client, once] = [new BackupClient(), { "idempotency-key": "1" }];
+  await client.imported(etcd, query, once);
+  const { revision } = client.nodes.group("copy");
+  const response = await client.import(etcd, "?lease_ttl=1h", once);
+  expect(await response.json()).toMatchObject({
+    error: { code: "idempotency_key_reused", message: expect.stringContaining("lease_ttl") as unknown },
+  });
+  expect(await client.imported(etcd, query, once)).toMatchObject({ remembered: true });
+  expect(client.nodes.group("copy").revision).toBe(revision);
+  expect(await client.imported(etcd, "?lease_ttl=1h", { "idempotency-key": "2" })).toMatchObject({ expired: 0 });
+});
+
 test("the leases of etcd get the lifetime that the request names", async () => {
   const client = new BackupClient();
   expect(await client.imported(etcd, "?lease_ttl=10m")).toMatchObject({ created: 2, expired: 0 });
