@@ -125,6 +125,15 @@ export async function reportChange({ connection, output }: Context, result: obje
   output.note(`in ${connection.name}`);
 }
 
+/** For a command that writes earlier values of keys. Those of the system group are tokens and users. */
+export function warnOfOldTokens({ connection, output }: Context): void {
+  if (connection.group !== "_system") return;
+  const cause =
+    "This can make tokens valid again that were revoked, rotated or narrowed, with their old secrets and rights.";
+  const groups = "Those of a deleted group may reach a new one of that name.";
+  output.note(`${cause} ${groups} Check \`raftctl token list\`.`, "yellow");
+}
+
 /** An unset variable of a script must not select the default. */
 export function parseName(text: string): string {
   if (text.trim() === "") throw new InvalidArgumentError("The name is empty.");

@@ -14,7 +14,7 @@ afterEach(() => {
 async function run(line: string, ...responses: readonly object[]): Promise<{ sent: unknown[]; printed: string[] }> {
   const [sent, printed] = [[] as unknown[], [] as string[]];
   vi.stubGlobal("fetch", async (_: string, { body }: RequestInit) => {
-    const json = responses[sent.push(JSON.parse(body as string)) - 1] ?? refusal("not_found");
+    const json = responses[sent.push(JSON.parse((body ?? "null") as string)) - 1] ?? refusal("not_found");
     return Response.json(json, { status: "error" in json ? 400 : 200 });
   });
   vi.spyOn(Output.prototype, "value").mockImplementation(
@@ -56,4 +56,14 @@ test.each(["cp", "mv"])("%s that stops after a page gives no advice for a single
   );
   expect(error).toBeInstanceOf(PartlyDone);
   expect(error).toMatchObject({ message: "invalid_key: Refused. Keys done so far: 250.", hint: "" });
+});
+
+test.each([
+  ["--group _system cp --prefix --revision 3 tokens/ tokens/", true],
+  ["--group _system revert tokens/a 3", true],
+  ["--group shop cp --prefix --revision 3 tokens/ tokens/", false],
+])("%s warns of revoked tokens: %s", async (line, warns) => {
+  // A command that fails may have written a part of the keys.
+  await expect(run(line, refusal("forbidden"))).rejects.toThrow("Refused.");
+  expect(vi.spyOn(Output.prototype, "note").mock.calls.join().includes("revoked")).toBe(warns);
 });

@@ -3,7 +3,7 @@
 import { type Command, Option } from "commander";
 import { type Json, type Operation, RaftError } from "../../client/index.ts";
 import { jsonOf, maxKeyBytes, maxStoredValueBytes, maxValueBytes, textOf, toBytes } from "../bytes.ts";
-import { type Context, contextOf, reportChange, show } from "../context.ts";
+import { type Context, contextOf, reportChange, show, warnOfOldTokens } from "../context.ts";
 import { CliError, exitCode, exitCodeOf, PartlyDone, sentenceOf } from "../exit.ts";
 import { refuseBinary } from "../files/decode-text.ts";
 import { type Format, formatOf, formats, readRecords } from "../files/read-file.ts";
@@ -80,6 +80,7 @@ export function addImportCommand(program: Command): void {
       const read = withoutDuplicates(await readWithAnswers(bytes, format, choices), flags);
       for (const text of warnings) context.output.note(text, "yellow");
       warnOfLoss(read, context.output);
+      warnOfOldTokens(context);
       const records = read.filter(({ ttlMs }) => ttlMs !== 0).map((record) => checked(record, flags.prefix));
       await (flags.dryRun === true ? preview(records, context) : store(records, flags, context));
     });
