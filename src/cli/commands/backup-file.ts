@@ -5,6 +5,7 @@ import { pipeline, Readable } from "node:stream";
 import { createGzip, gunzipSync } from "node:zlib";
 import { type ImportOptions, type ImportResult, RaftError } from "../../client/index.ts";
 import type { Context } from "../context.ts";
+import { crc32 } from "../files/crc32.ts";
 import { refuseEmptying, writePath } from "../files/paths.ts";
 import { contentBytesOf } from "../grpc/snapshot-file.ts";
 import { formatBytes } from "../terminal/format.ts";
@@ -39,9 +40,11 @@ export interface RestoreFlags {
 interface End {
   readonly keys: number;
   readonly content: string;
+  /** Of all lines before the last one. */
+  readonly checksum: string;
 }
 
-/** Replaces a file only when the backup is complete. Only its owner can read a new file. */
+/** Replaces a file only when the backup is complete and matches its checksum. Only its owner can read a new file. */
 export async function save(
   path: string,
   flags: BackupFlags,
@@ -49,14 +52,16 @@ export async function save(
 ): Promise<End & { bytes: number }> {
   const { prefix, revision } = flags;
   const progress = new Progress("saved", undefined, formatBytes);
-  let end: End = { keys: 0, content: "" };
+  let end: End = { keys: 0, content: "", checksum: "" };
   let bytes = 0;
   async function* received(): AsyncGenerator<Uint8Array, void> {
     const response = await connection.administer((admin) => admin.exportKeys({ prefix, revision }));
-    let tail = Buffer.alloc(0);
+    let [tail, checksum] = [Buffer.alloc(0), 0];
     try {
       for await (const chunk of response.body ?? []) {
-        tail = Buffer.concat([tail, chunk]).subarray(-tailBytes);
+        const unchecked = Buffer.concat([tail, chunk]);
+        checksum = crc32(unchecked.subarray(0, -tailBytes), checksum);
+        tail = unchecked.subarray(-tailBytes);
         yield chunk;
       }
     } catch (error) {
@@ -64,6 +69,10 @@ export async function save(
       if (!(error instanceof TypeError)) throw error;
     }
     end = endOf(tail.toString("utf8"));
+    checksum = crc32(tail.subarray(0, tail.lastIndexOf('{"end"')), checksum);
+    if (checksum !== Number.parseInt(end.checksum, 16)) {
+      throw new RaftError("unexpected_response", "The backup was damaged on its way: it does not match its checksum.");
+    }
     if (end.keys === 0 && flags.allowEmpty !== true) refuseEmptying(path, connection.name, isEmptyBackup);
   }
   async function* written(): AsyncGenerator<Uint8Array, void> {
