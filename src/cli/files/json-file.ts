@@ -28,9 +28,6 @@ const storeFields = new Set([
   "updated_by",
 ]);
 
-/** The fields that describe a key in the HTTP API. An entry of another program can mean something else by them. */
-const details = new Set(["key_encoding", "encoding", "content_type", "metadata", "ttl", "expires_at", "deleted"]);
-
 /** Programs name both kinds of file `.json`. */
 export function readJson(text: string, choices: FileChoices): FileRecord[] {
   const values = isJson(text) ? undefined : splitValues(text);
@@ -198,10 +195,9 @@ function itemOf({ json, line }: JsonPart, choices: FileChoices): FileRecord | []
   const value = withoutNull(find(others, choices.value ?? "value", "value", line), line, choices.nulls);
   if (value === null) return [];
   for (const { name, json: content } of others) {
-    const isUsed = name === value.name || name === "ttl_ms" || (isItem && isOfItem(name));
+    const isUsed = name === value.name || name === "ttl_ms" || (isItem && name !== "value" && isOfItem(name));
     // Other programs have their own names for lifetimes and encodings.
-    const mayMatter = details.has(name) || (choices.value === undefined && !storeFields.has(name));
-    if (!isUsed && mayMatter && content !== "null") choices.warn?.(`The field ${name} is ignored.`);
+    if (!isUsed && !storeFields.has(name) && content !== "null") choices.warn?.(`The field ${name} is ignored.`);
   }
   if (isItem) return storedItem(fields, key, value, line);
   const ttl = others.find((field) => field.name !== value.name && field.name === "ttl_ms" && field.json !== "null");

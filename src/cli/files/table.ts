@@ -72,8 +72,7 @@ function warnOfUnused(rows: readonly Row[], { key, value, names, isExport }: Col
   for (const [position, name] of names.entries()) {
     const isDetail = details.includes(name.toLowerCase());
     const isStored = value === null ? name !== "" : position === value || (isExport && isDetail);
-    const isLeftOut = choices.value !== undefined && name !== "" && !isDetail;
-    if (position === key || isStored || isLeftOut) continue;
+    if (position === key || isStored) continue;
     if (rows.some(({ cells }) => (cells[position] ?? "").trim() !== "")) {
       choices.warn?.(`The column ${name === "" ? position + 1 : name} is ignored.`);
     }

@@ -96,7 +96,10 @@ describe("JSON", () => {
     const foreign = '{"key":"a","value":"b","expirationTtl":60,"ttl_ms":5,"version":1}';
     expect(warningsOf(foreign, "ndjson")).toEqual(["The field expirationTtl is ignored."]);
     expect(warningsOf(`{${entry},"encoding":"utf8","ttl":"1h"}`, "ndjson")).toEqual(["The field ttl is ignored."]);
-    expect(warningsOf(`{${entry},"note":1}`, "ndjson", { value: "metadata" })).toEqual([]);
+    expect(warningsOf(`{${entry},"note":1}`, "ndjson", { value: "metadata" })).toEqual([
+      "The field value is ignored.",
+      "The field note is ignored.",
+    ]);
   });
 
   test("has what the HTTP API says of a key, and still its encoding", () => {

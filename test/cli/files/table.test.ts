@@ -106,6 +106,7 @@ describe("what a table loses", () => {
   test.each<[string, FileChoices, string]>([
     ["key,value,ttl\na,1,60\n", {}, "column ttl is"],
     ["key,value,\na,1,20\n", { value: "value" }, "column 3 is"],
+    ["key,price,ttl\na,1,60\n", { value: "price" }, "column ttl is"],
     ["key,,b\na,1,2\n", { rows: true }, "column 2 is"],
     ["a,1\nb,1,20\n", { header: false }, "column 3 is"],
     ['key,value\na,  1\nb, "2"\n', {}, "Blanks"],
@@ -117,7 +118,7 @@ describe("what a table loses", () => {
   test.each<[string, FileChoices]>([
     ['key,value,note\na,"1",\n', {}],
     ['"key"\t"value"\n"a"\t"1"\n', {}],
-    ["key,value,note\na,1,x\n", { value: "value" }],
+    ["key,value,note\na,1,\n", { value: "value" }],
     [`${csvLine(exportHeader)}a,MQ==,,base64,a/b,1,5\r\n`, {}],
   ])("is nothing that its author would miss in %j", (file, choices) => {
     expect(warningsOf(file, choices)).toEqual([]);
