@@ -3,6 +3,7 @@
 import { internalPath, type NodeStatus } from "../protocol/calls.ts";
 import { parseJson } from "../protocol/json.ts";
 import { type RecoverAnswer, recoveryConfirmation, type RecoverRequest } from "../protocol/membership.ts";
+import { Backoff } from "../support/time.ts";
 import type { ClusterClient, NodeAnswer } from "./cluster-client.ts";
 import { ApiError, ignoring, isMembershipRefusal, notUnderstood, sentenceOf } from "./errors.ts";
 import { readRecord } from "./groups/deletion.ts";
@@ -14,6 +15,9 @@ import type { Target } from "./target.ts";
 const maxProofMs = 12_000;
 /** The record of members may be lost as well. */
 const maxRecordMs = 2000;
+/** These pauses give about ten calls to each node within the default timeout. */
+const firstPauseMs = 100;
+const maxPauseMs = 800;
 
 export interface Recovery {
   /** The survivor. */
@@ -33,15 +37,17 @@ export async function recoverGroup(
   const proofMs = Math.min(target.timeoutMs / 2, maxProofMs);
   const read = cluster.query({ ...target, timeoutMs: proofMs }, probe);
   // Other errors, such as `overloaded`, come from a group that is alive.
-  const isAlive = (await read.catch(ignoring("no_leader", "timeout", "unavailable"))) !== undefined;
+  const proof = read.catch(ignoring("no_leader", "timeout", "unavailable"));
   // A short timeout must not make living nodes look lost.
   const patient = { ...target, timeoutMs: maxStatusMs };
-  const { recorded, everyone } = await askEveryone(cluster, patient, node);
-  const { statuses } = await reportGroup(cluster, patient);
+  const [proved, { recorded, seen, missed }] = await Promise.all([proof, askEveryone(cluster, patient, node, proof)]);
+  const { nodes, statuses: last } = await reportGroup(cluster, patient);
+  const latest = new Map([...seen, ...last.map((status) => [status.id, status] as const)]);
+  const statuses = nodes.flatMap(({ member }) => latest.get(member.id) ?? []);
   const survivor = statuses.find(({ id }) => id === node);
   // The response to an earlier request may have been lost: in that case the node repeats it.
   const isRecoveredAlone = survivor?.standing === "member" && survivor.generation > 0 && survivor.members.length === 1;
-  if (isAlive && !isRecoveredAlone) {
+  if (proved !== undefined && !isRecoveredAlone) {
     throw new ApiError(
       "group_alive",
       "A majority of this group is responding, so there is nothing to recover. Change its members instead.",
@@ -52,8 +58,13 @@ export async function recoverGroup(
     const advice = `If it stays without a leader, repeat the request with a timeout of ${(2 * maxProofMs) / 1000} s.`;
     throw new ApiError("group_alive", `${cause} ${advice}`);
   }
+  const steady = last.filter(({ id }) => !missed.has(id));
+  if (!force && !isRecoveredAlone && hasWorkingMajority(statuses) && !hasWorkingMajority(steady)) {
+    const cause = "A majority of this group is responding, but some calls to it fail.";
+    throw new ApiError("group_alive", `${cause} Wait for its regions, or use force=true to give it up.`);
+  }
   if (survivor === undefined) throw new ApiError("node_unreachable", `${node} is not responding, or is not a member.`);
-  const responding = [...statuses, ...everyone.filter(({ id }) => !statuses.some((status) => status.id === id))];
+  const responding = [...latest.values()];
   if (!force) {
     checkNewest(survivor, responding);
     checkStillMember(survivor, responding);
@@ -71,33 +82,60 @@ export async function recoverGroup(
   return { ...answer, position: attempt.position };
 }
 
+interface Search {
+  readonly recorded: readonly string[];
+  /** The last status of each node that has responded. */
+  readonly seen: ReadonlyMap<string, NodeStatus>;
+  /** The nodes that have missed a call. */
+  readonly missed: ReadonlySet<string>;
+}
+
 /**
  * Asks the survivor, the listed and the recorded nodes, and every node that a response names. The members that an isolate knows may all have been
- * removed, and a former member may be the only one that knows their successors.
+ * removed, and a former member may be the only one that knows their successors. A sick region fails part of its calls, so they are
+ * repeated until `end` settles.
  */
 async function askEveryone(
   cluster: ClusterClient,
   target: Target,
   survivor: string,
-): Promise<{ readonly recorded: readonly string[]; readonly everyone: readonly NodeStatus[] }> {
-  const asked = new Set<string>();
-  const everyone: NodeStatus[] = [];
-  const ask = async (id: string): Promise<void> => {
+  end: Promise<unknown>,
+): Promise<Search> {
+  const [asked, missed, seen] = [new Set<string>(), new Set<string>(), new Map<string, NodeStatus>()];
+  const ended = Promise.allSettled([end]).then(() => true);
+  const repeat = async (attempt: () => Promise<boolean>): Promise<void> => {
+    const backoff = new Backoff(firstPauseMs, maxPauseMs);
+    while (!(await attempt())) if (await Promise.race([ended, backoff.wait()])) return;
+  };
+  const searches: Promise<void>[] = [];
+  const start = (attempt: () => Promise<boolean>): void => {
+    const search = repeat(attempt);
+    // The loop below throws its error.
+    search.catch(() => undefined);
+    searches.push(search);
+  };
+  const ask = (id: string): void => {
     if (asked.has(id)) return;
     asked.add(id);
-    const status = await askStatus(cluster, target, id);
-    if (status === undefined) return;
-    everyone.push(status);
-    await Promise.all(status.members.map((member) => ask(member.id)));
+    start(async () => {
+      const status = await askStatus(cluster, target, id);
+      if (status === undefined) missed.add(id);
+      else seen.set(id, status);
+      for (const member of status?.members ?? []) ask(member.id);
+      return status !== undefined && status.standing !== "member";
+    });
   };
-  const known = [survivor, ...[...target.members, ...cluster.members(target)].map(({ id }) => id)];
-  const askRecorded = async (): Promise<readonly string[]> => {
-    const recorded = (await readRecord(cluster, { ...target, timeoutMs: maxRecordMs })) ?? [];
-    await Promise.all(recorded.map(ask));
-    return recorded;
-  };
-  const [recorded] = await Promise.all([askRecorded(), Promise.all(known.map(ask))]);
-  return { recorded, everyone };
+  let recorded: readonly string[] = [];
+  start(async () => {
+    const record = await readRecord(cluster, { ...target, timeoutMs: maxRecordMs });
+    recorded = record ?? [];
+    for (const id of recorded) ask(id);
+    return record !== null;
+  });
+  for (const { id } of [{ id: survivor }, ...target.members, ...cluster.members(target)]) ask(id);
+  // The list grows meanwhile.
+  for (const search of searches) await search;
+  return { recorded, seen, missed };
 }
 
 /** A node may have missed its removal, or a recovery. The writes since then are on other nodes, even if none of them responds. */
