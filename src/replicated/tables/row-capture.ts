@@ -6,19 +6,11 @@ import { cutPrefixes } from "../../node/snapshot/table-cut.ts";
 import { compareKey, listed, quoted, toRead } from "../../node/snapshot/table-shape.ts";
 import { type Exact, joined, maxValues, readExact, sizeOf } from "../../sql/exact.ts";
 import type { Value } from "../../sql/insert-rows.ts";
-import { folded } from "../../sql/tokens.ts";
 import type { Sql } from "../../state-machine.ts";
 import type { Frame } from "./class-pragmas.ts";
 import { createFence } from "./fence.ts";
 import { LastWrite } from "./last-write.ts";
-import {
-  changedBy,
-  mayCascadeInOtherOrder,
-  mayPassUnstored,
-  readsSearch,
-  replacedUnseen,
-  withTriggers,
-} from "./reach.ts";
+import { changedBy, replacedUnseen } from "./reach.ts";
 import {
   bytesPerChange,
   type Change,
@@ -30,17 +22,10 @@ import {
   tooManyRows,
   WroteTooMuch,
 } from "./recorder.ts";
+import { onlyDeletes, repeatable, statementsMark, type Written } from "./repeatable.ts";
 import { statementsOf, type TableEdits, withoutChecks, withoutTriggers } from "./row-edits.ts";
-import { mayVary, readStatements, replaces, type Statement, variesBesideDates, withoutClock } from "./statement.ts";
+import { mayVary, readStatements, replaces, type Statement } from "./statement.ts";
 import { noted, readWatchedSchema, triggersOn, type WatchedSchema, type WatchedTable } from "./watched-schema.ts";
-
-/** A statement that has written, with those before it. */
-interface Written {
-  readonly statement: Statement;
-  /** Null if it has failed after it had written something. */
-  readonly change: Change | null;
-  readonly before: Written | null;
-}
 
 /** What has happened since the last record of rows. */
 interface Open {
@@ -63,8 +48,6 @@ const fewNotes = 100;
 const maxRowid = String(2n ** 63n - 1n);
 /** One statement can count from here to the last rowid, with rows that it ignores or deletes again. */
 const highRowid = 2n ** 63n - 2n ** 32n;
-/** Begins statements of the class in the log. SQLite plans them by the triggers of their tables, so every node needs the leader's. */
-const statementsMark = "SELECT 'raft_statements'";
 const lastRowidMark = "raft_has_the_last_rowid";
 
 /**
@@ -492,14 +475,6 @@ export class RowCapture {
   }
 }
 
-/** The order in which they visit their rows does not matter. */
-function onlyDeletes(last: Written | null): boolean {
-  for (let written = last; written !== null; written = written.before) {
-    if (written.statement.tokens[0]?.key !== "delete") return false;
-  }
-  return true;
-}
-
 function tooManyRowsInDeploy(): RangeError {
   return new RangeError(
     "This call changes too many rows while a node may run an earlier release. Call again when the deploy is over.",
@@ -508,57 +483,4 @@ function tooManyRowsInDeploy(): RangeError {
 
 function keyColumns(key: readonly string[]): string {
   return key.map((_, at) => `k${at}`).join(", ");
-}
-
-/**
- * Returns these statements if they name nothing by which a node could get other rows, and null otherwise.
- *
- * @param takesDates whether they may pass a value to a function such as `date`. That is slower, so it is for rows that the log
- * can't take
- */
-function repeatable(last: Written | null, schema: WatchedSchema, takesDates: boolean): readonly Change[] | null {
-  const changes: Change[] = [];
-  for (let written = last; written !== null; written = written.before) {
-    const { statement, change } = written;
-    if (
-      change === null ||
-      // The log has statements as UTF-8, and the platform passes a lone surrogate on to SQLite.
-      !statement.text.isWellFormed() ||
-      schema.hasVaryingCode ||
-      (takesDates ? variesBesideDates : mayVary)(statement.tokens) ||
-      readsSearch(withTriggers(statement, schema).flat(), schema) ||
-      mayUseVaryingDefault(statement, schema) ||
-      mayCascadeInOtherOrder(statement, schema) ||
-      // A node that gets the rows by a snapshot would compute other values, or refuse them.
-      mayPassUnstored(statement, schema) ||
-      // A node that sends a snapshot would not see these rows go.
-      replacedUnseen(statement, schema).length > 0
-    ) {
-      return null;
-    }
-    changes.push({ ...change, statement: withoutClock(statement) });
-  }
-  // The triggers of the class expect their full-text indexes, which a migration otherwise builds at its end.
-  const builds = schema.hasTriggers ? schema.searches.map((search) => changeOf(rebuilding(search))) : [];
-  return withoutChecks([changeOf(statementsMark), ...builds, ...changes.toReversed()], schema);
-}
-
-function mayUseVaryingDefault({ tokens }: Statement, { tables }: WatchedSchema): boolean {
-  return tables.some(({ name, definition, varyingDefaults }) => {
-    const at = tokens.findIndex(
-      ({ value }, position) => value === folded(name) && tokens[position - 1]?.key === "into",
-    );
-    if (varyingDefaults.length === 0 || !tokens.some(({ value }) => value === folded(name))) return false;
-    // `REPLACE` puts the default in place of a null.
-    if (tokens.some(({ key }) => key === "replace") || /\bREPLACE\b/i.test(definition)) return true;
-    if (at < 0) return tokens.some(({ key }, position) => key === "into" && tokens[position + 2]?.key === ".");
-    const from = at + (tokens[at + 1]?.key === "as" ? 3 : 1);
-    if (["select", "values", "with"].includes(tokens[from]?.key ?? "")) return false;
-    if (tokens[from]?.key !== "(") return true;
-    const named = tokens.slice(
-      from,
-      tokens.findIndex(({ key }, position) => position > at && key === ")"),
-    );
-    return !varyingDefaults.every((column) => named.some(({ value }) => value === folded(column)));
-  });
 }

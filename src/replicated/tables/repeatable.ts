@@ -1,0 +1,81 @@
+/** Decides whether the log may have the statements of a class in place of the rows that they have changed. */
+
+import { rebuilding } from "../../node/snapshot/definitions.ts";
+import { folded } from "../../sql/tokens.ts";
+import { mayCascadeInOtherOrder, mayPassUnstored, readsSearch, replacedUnseen, withTriggers } from "./reach.ts";
+import { type Change, changeOf } from "./recorder.ts";
+import { withoutChecks } from "./row-edits.ts";
+import { mayVary, type Statement, variesBesideDates, withoutClock } from "./statement.ts";
+import type { WatchedSchema } from "./watched-schema.ts";
+
+/** A statement that has written, with those before it. */
+export interface Written {
+  readonly statement: Statement;
+  /** Null if it has failed after it had written something. */
+  readonly change: Change | null;
+  readonly before: Written | null;
+}
+
+/** Begins statements of the class in the log. SQLite plans them by the triggers of their tables, so every node needs the leader's. */
+export const statementsMark = "SELECT 'raft_statements'";
+
+/** The order in which they visit their rows does not matter. */
+export function onlyDeletes(last: Written | null): boolean {
+  for (let written = last; written !== null; written = written.before) {
+    if (written.statement.tokens[0]?.key !== "delete") return false;
+  }
+  return true;
+}
+
+/**
+ * Returns these statements if they name nothing by which a node could get other rows, and null otherwise.
+ *
+ * @param takesDates whether they may pass a value to a function such as `date`. That is slower, so it is for rows that the log
+ * can't take
+ */
+export function repeatable(last: Written | null, schema: WatchedSchema, takesDates: boolean): readonly Change[] | null {
+  const changes: Change[] = [];
+  for (let written = last; written !== null; written = written.before) {
+    const { statement, change } = written;
+    if (
+      change === null ||
+      // The log has statements as UTF-8, and the platform passes a lone surrogate on to SQLite.
+      !statement.text.isWellFormed() ||
+      schema.hasVaryingCode ||
+      (takesDates ? variesBesideDates : mayVary)(statement.tokens) ||
+      readsSearch(withTriggers(statement, schema).flat(), schema) ||
+      mayUseVaryingDefault(statement, schema) ||
+      mayCascadeInOtherOrder(statement, schema) ||
+      // A node that gets the rows by a snapshot would compute other values, or refuse them.
+      mayPassUnstored(statement, schema) ||
+      // A node that sends a snapshot would not see these rows go.
+      replacedUnseen(statement, schema).length > 0
+    ) {
+      return null;
+    }
+    changes.push({ ...change, statement: withoutClock(statement) });
+  }
+  // The triggers of the class expect their full-text indexes, which a migration otherwise builds at its end.
+  const builds = schema.hasTriggers ? schema.searches.map((search) => changeOf(rebuilding(search))) : [];
+  return withoutChecks([changeOf(statementsMark), ...builds, ...changes.toReversed()], schema);
+}
+
+function mayUseVaryingDefault({ tokens }: Statement, { tables }: WatchedSchema): boolean {
+  return tables.some(({ name, definition, varyingDefaults }) => {
+    const at = tokens.findIndex(
+      ({ value }, position) => value === folded(name) && tokens[position - 1]?.key === "into",
+    );
+    if (varyingDefaults.length === 0 || !tokens.some(({ value }) => value === folded(name))) return false;
+    // `REPLACE` puts the default in place of a null.
+    if (tokens.some(({ key }) => key === "replace") || /\bREPLACE\b/i.test(definition)) return true;
+    if (at < 0) return tokens.some(({ key }, position) => key === "into" && tokens[position + 2]?.key === ".");
+    const from = at + (tokens[at + 1]?.key === "as" ? 3 : 1);
+    if (["select", "values", "with"].includes(tokens[from]?.key ?? "")) return false;
+    if (tokens[from]?.key !== "(") return true;
+    const named = tokens.slice(
+      from,
+      tokens.findIndex(({ key }, position) => position > at && key === ")"),
+    );
+    return !varyingDefaults.every((column) => named.some(({ value }) => value === folded(column)));
+  });
+}
