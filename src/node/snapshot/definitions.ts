@@ -2,6 +2,7 @@
 
 import { folded, tokensOf } from "../../sql/tokens.ts";
 import type { Sql } from "../../state-machine.ts";
+import { deleteWithoutActions } from "./forced-deletion.ts";
 import { isLocalName, triggerPrefix } from "./own-names.ts";
 import {
   dropAll,
@@ -171,37 +172,60 @@ export function withoutForeignKeyChecks(sql: Sql, work: () => void): void {
   }
 }
 
-/** Drops all tables, views and triggers of the state machine. Foreign keys must not be checked meanwhile. */
-export function dropDefinitions(sql: Sql, schema = readSchema(sql)): void {
+/** Drops the triggers, views and virtual tables of the state machine. */
+export function dropDependents(sql: Sql, schema: readonly SchemaEntry[]): void {
   dropAll(sql, [triggerPrefix]);
   for (const entry of schema.toReversed()) {
     if (["trigger", "view"].includes(entry.type) || isVirtual(entry)) {
       sql.exec(`DROP ${entry.type} IF EXISTS ${quoted(entry.name)}`);
     }
   }
+}
+
+/** Drops all tables, views and triggers of the state machine. Foreign keys must not be checked meanwhile. */
+export function dropDefinitions(sql: Sql, schema = readSchema(sql)): void {
+  dropDependents(sql, schema);
   const names = new Set(machineTables(sql));
   const tables = schema.filter(({ type, name }) => type === "table" && names.has(name));
   const ordered = parentsFirst(tables.map(({ name, sql: definition }) => ({ table: name, definition })));
   // To drop a table deletes its rows, and the actions of foreign keys can fail or nest too deeply.
   for (const { table } of ordered.filter(({ definition }) => parentsOf(definition).length > 0)) {
     for (const event of ["UPDATE", "DELETE"]) {
-      const name = quoted(`raft_staged_${table}_${event}`);
       const body = `SELECT RAISE(IGNORE);${event === "UPDATE" ? mentionOfRow(sql, table) : ""}`;
-      sql.exec(`CREATE TRIGGER ${name} BEFORE ${event} ON ${quoted(table)} BEGIN ${body} END`);
+      sql.exec(`CREATE TRIGGER ${skipping(table, event)} BEFORE ${event} ON ${quoted(table)} BEGIN ${body} END`);
     }
   }
   withKeyIndexes(sql, ordered, (keys) => {
     const standIns: string[] = [];
     for (const { table } of ordered.toReversed()) {
-      sql.exec(`DROP TABLE ${quoted(table)}`);
+      const toTable = keys.filter(({ parent }) => parent === folded(table));
+      dropTable(sql, table, toTable);
       // SQLite can't compile the actions on a table whose parent is missing.
-      const referring = keys.filter(({ child, parent }) => parent === folded(table) && child !== table);
+      const referring = toTable.filter(({ child }) => child !== table);
       if (referring.length === 0) continue;
       sql.exec(`CREATE TABLE ${quoted(table)} (${standInFor(referring)})`);
       standIns.push(table);
     }
     for (const table of standIns) sql.exec(`DROP TABLE ${quoted(table)}`);
   });
+}
+
+/** The trigger that keeps the actions of foreign keys away from the rows of a table. */
+function skipping(table: string, event: string): string {
+  return quoted(`raft_staged_${table}_${event}`);
+}
+
+/** @param keys those that still refer to the table. SQLite computes the new row of `SET NULL` before a trigger can skip it */
+function dropTable(sql: Sql, table: string, keys: readonly ForeignKey[]): void {
+  try {
+    sql.exec(`DROP TABLE ${quoted(table)}`);
+  } catch (error) {
+    // Other errors may have ended the transaction.
+    if (keys.length === 0 || !/\bSQLITE_(?:ERROR|CONSTRAINT|MISMATCH|TOOBIG)/.test(String(error))) throw error;
+    sql.exec(`DROP TRIGGER IF EXISTS ${skipping(table, "DELETE")}`);
+    for (const { to } of keys) deleteWithoutActions(sql, table, to);
+    sql.exec(`DROP TABLE ${quoted(table)}`);
+  }
 }
 
 /** Defines a table to which these keys can refer, and which refers to none. */

@@ -1,8 +1,9 @@
 /** Refuses tables that not every node could keep, before they reach the log. */
 
-import { DefinedSnapshots } from "../../node/snapshot/defined-snapshots.ts";
-import { isVirtual, machineTables, optionOf } from "../../node/snapshot/definitions.ts";
+import { DefinedSnapshots, definitionsTable } from "../../node/snapshot/defined-snapshots.ts";
+import { dropDependents, isVirtual, machineTables, optionOf } from "../../node/snapshot/definitions.ts";
 import { refuseHidingNames } from "../../node/snapshot/own-names.ts";
+import { decodePage } from "../../node/snapshot/page-codec.ts";
 import { TableCut } from "../../node/snapshot/table-cut.ts";
 import { listed, quoted, readSchema, readShape, type SchemaEntry } from "../../node/snapshot/table-shape.ts";
 import { simpleConfiguration } from "../../raft/configuration.ts";
@@ -46,8 +47,9 @@ export function requireCopies(sql: Sql, capture: RowCapture, runner: Runner): vo
   rehearsed.set(definitions, true);
 }
 
-/** Sends a real snapshot from this node to itself. */
-function rehearse(sql: Sql, { tables }: WatchedSchema): void {
+/** Sends a real snapshot from this node to itself, and installs it. It ends with the first page that has rows. */
+function rehearse(sql: Sql, schema: WatchedSchema): void {
+  const { tables } = schema;
   const store = new DefinedSnapshots(sql);
   const snapshot = { index: 0, term: 0, timeMs: 0, configuration: simpleConfiguration([]) };
   store.openCut(
@@ -71,9 +73,26 @@ function rehearse(sql: Sql, { tables }: WatchedSchema): void {
     sql.exec(`DELETE FROM ${table} WHERE 0`);
   }
   store.beginStaging("", snapshot);
-  const page = store.readCut(rehearsedBytes);
-  store.stage(page, 0);
-  if (page.done) store.installStaging();
+  let page = store.readCut(rehearsedBytes);
+  while (!page.done && decodePage(page.bytes).every(({ table }) => table === definitionsTable)) {
+    store.stage(page, 0);
+    store.advanceCut(0);
+    page = store.readCut(rehearsedBytes);
+  }
+  store.stage({ bytes: page.bytes, done: true }, 0);
+  store.closeCut();
+  if (!page.done) setRowsAside(sql, schema);
+  store.installStaging();
+}
+
+/** Puts empty tables in the place of the class's. To drop many rows can take long, above all if they refer to each other. */
+function setRowsAside(sql: Sql, { entries, tables }: WatchedSchema): void {
+  dropDependents(sql, entries);
+  for (const { type, name } of entries) if (type === "index") sql.exec(`DROP INDEX ${quoted(name)}`);
+  for (const { name, number } of tables) sql.exec(`ALTER TABLE ${quoted(name)} RENAME TO raft_watch_aside_${number}`);
+  for (const { name, definition, indexes } of tables) {
+    for (const statement of [`CREATE TABLE ${quoted(name)} ${definition}`, ...indexes]) sql.exec(statement);
+  }
 }
 
 /** Throws an error for a virtual table that a node could not derive from an ordinary one. */
