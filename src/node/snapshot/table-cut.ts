@@ -4,7 +4,7 @@ import { type Exact, insertExact, joined, maxValues, readExact } from "../../sql
 import type { Value } from "../../sql/insert-rows.ts";
 import type { Sql } from "../../state-machine.ts";
 import { notesTable } from "./own-names.ts";
-import { compareKey, listed, mentionOfRow, quoted, type TableShape, toRead } from "./table-shape.ts";
+import { compareKey, differs, listed, mentionOfRow, quoted, type TableShape, toRead } from "./table-shape.ts";
 
 export interface CutRows {
   readonly rows: readonly (readonly Exact[])[];
@@ -92,7 +92,8 @@ export class TableCut {
     // The statements of a replicated class are undone, and their `rowsWritten` would count the saved rows.
     const hasNotes = sql.exec("SELECT 1 FROM pragma_table_info(?)", notesTable).toArray().length > 0;
     const unless = hasNotes ? `WHEN NOT EXISTS (SELECT 1 FROM ${notesTable})` : "";
-    for (const { name, when, body } of this.triggers()) {
+    for (const { name, when, body } of this.triggers(hasNotes)) {
+      if (body === "") continue;
       // The triggers of other state machines must see what they see without a cut. Their nodes drop a cut that causes an error.
       const mention = hasNotes && when === "BEFORE UPDATE" ? mentionOfRow(sql, this.shape.name) : "";
       sql.exec(`CREATE TRIGGER ${name} ${when} ON ${quoted(this.shape.name)} ${unless} BEGIN ${body}${mention} END`);
@@ -196,21 +197,24 @@ export class TableCut {
     return { statement, values: [...values, ...values] };
   }
 
-  private triggers(): { readonly name: string; readonly when: string; readonly body: string }[] {
+  private triggers(isOfClass = false): { readonly name: string; readonly when: string; readonly body: string }[] {
     const { shape } = this;
     const name = (event: string): string => quoted(`raft_cut_${shape.name}_${event}`);
     // With `OR REPLACE`, a new row may delete others that have an equal unique key.
-    const inTheWay = shape.conflicts
-      .map((conflict) => this.saveRow("t.", `FROM ${quoted(shape.name)} AS t WHERE ${conflict} AND`))
-      .join(" ");
+    const inTheWay = (condition = ""): string =>
+      shape.conflicts
+        .map((conflict) => this.saveRow("t.", `FROM ${quoted(shape.name)} AS t WHERE ${condition}${conflict} AND`))
+        .join(" ");
+    // That search can fail, and the leader of a class has made it only for updates of these columns.
+    const moves = isOfClass ? `(${joined([...shape.uniqueColumns].map(differs), "OR")}) AND ` : "";
     const save = `${this.saveRow("OLD.", "WHERE")} `;
     // A cascade can change the row under its new key before the triggers after the update run.
     const isKey = shape.key.map((column) => `NEW.${quoted(column)} IS NOT NULL AND `).join("");
     const markEarly = /\breferences\b/i.test(shape.definition) ? ` ${this.markNew(isKey)}` : "";
     return [
-      { name: name("before_insert"), when: "BEFORE INSERT", body: inTheWay },
+      { name: name("before_insert"), when: "BEFORE INSERT", body: shape.hasHiddenConflicts ? "" : inTheWay() },
       { name: name("after_insert"), when: "AFTER INSERT", body: this.markNew() },
-      { name: name("before_update"), when: "BEFORE UPDATE", body: save + inTheWay + markEarly },
+      { name: name("before_update"), when: "BEFORE UPDATE", body: save + inTheWay(moves) + markEarly },
       { name: name("after_update"), when: "AFTER UPDATE", body: this.markNew() },
       { name: name("before_delete"), when: "BEFORE DELETE", body: save },
     ];

@@ -22,7 +22,8 @@ export interface TableShape {
   readonly conflicts: readonly string[];
   /**
    * Whether those conditions can miss rows. `NEW` has neither its rowid yet nor the affinities of its columns, and a unique index
-   * can compute something from the one, or compare by the others.
+   * can compute something from the one, or compare by the others. Such a table gets no trigger before an insert, for which SQLite
+   * computes with the rowid -1. So one whose generated column could fail for that counts, too.
    */
   readonly hasHiddenConflicts: boolean;
   /** The columns on which those conditions depend. */
@@ -39,8 +40,8 @@ export type SchemaEntry = { type: string; name: string; tbl_name: string; sql: s
 
 /** A statement has 100 parameters, and some need each part of the key twice. */
 const maxKeyColumns = 32;
-/** The functions that throw errors for some values. */
-const mayFail = /->|\b(?:json\w*|abs)\W*\(/i;
+/** The operators and functions that throw errors for some values. */
+const mayFail = /->|\b(?:like|glob)\b|\b(?:json\w*|abs|hex|quote|unistr|zeroblob)\W*\(/i;
 const rowidNames = ["rowid", "_rowid_", "oid"];
 
 export function readShape(sql: Sql, name: string): TableShape {
@@ -80,7 +81,8 @@ export function readShape(sql: Sql, name: string): TableShape {
     hasHiddenConflicts:
       [...terms, ...unique.guards].some(compares) ||
       unique.guards.some((guard) => /\b(?:rowid|_rowid_|oid)\b/i.test(guard)) ||
-      unique.computed.some((column) => fromRowid.has(column)),
+      unique.computed.some((column) => fromRowid.has(column)) ||
+      [...fromRowid.values()].some((expression) => mayFail.test(expression)),
     uniqueColumns: new Set([...key, ...unique.columns]),
     definition: created.slice(tokens[2]?.end),
     indexes: entries.filter(({ type }) => type === "index").map((entry) => entry.sql),
@@ -119,6 +121,14 @@ export function compareKey(
 export function mentionOfRow(sql: Sql, table: string): string {
   const all = sql.exec<Column>("SELECT name, hidden FROM pragma_table_xinfo(?)", table).toArray();
   return all.some(({ hidden }) => hidden > 0) ? ` SELECT ${mentioning(all)};` : "";
+}
+
+/** For a trigger: the condition that an update changes this column. */
+export function differs(column: string): string {
+  const [before, after] = [`OLD.${quoted(column)}`, `NEW.${quoted(column)}`];
+  // No comparison tells 0.0 from -0.0.
+  const isZero = `typeof(${after}) = 'real' AND ${after} = 0`;
+  return `(${before} IS NOT ${after} COLLATE BINARY OR typeof(${before}) <> typeof(${after}) OR ${isZero})`;
 }
 
 /** Quotes any name as an SQL identifier. */
@@ -168,17 +178,22 @@ function compares(expression: string): boolean {
   return /[<=>]|\b(?:is|in|between|case|min|max|nullif)\b/.test(text);
 }
 
-/** Returns this column, and the generated columns that are computed from it. */
-function dependents(column: string | undefined, all: readonly Column[], tokens: readonly Token[]): ReadonlySet<string> {
+/** Returns this column, and the generated columns that are computed from it with the words of their definitions. */
+function dependents(
+  column: string | undefined,
+  all: readonly Column[],
+  tokens: readonly Token[],
+): ReadonlyMap<string, string> {
   const definitions: Token[][] = [];
   for (const token of tokens) {
     if ((token.key === "(" && token.depth === 0) || (token.key === "," && token.depth === 1)) definitions.push([]);
     else definitions.at(-1)?.push(token);
   }
-  const found = new Set(column === undefined ? [] : [column]);
-  for (const source of found) {
+  const found = new Map(column === undefined ? [] : [[column, ""]]);
+  for (const source of found.keys()) {
     for (const [at, { name, hidden }] of all.entries()) {
-      if (hidden > 0 && definitions[at]?.some(({ value }) => value === folded(source)) === true) found.add(name);
+      const words = definitions[at]?.map(({ value }) => value) ?? [];
+      if (hidden > 0 && words.includes(folded(source))) found.set(name, words.join(" ").replaceAll("- >", "->"));
     }
   }
   return found;

@@ -3,6 +3,7 @@
 import { countingTables, isVirtual, machineTables, optionOf, parentsOf } from "../../node/snapshot/definitions.ts";
 import { isOwnName, notesTable, triggerPrefix } from "../../node/snapshot/own-names.ts";
 import {
+  differs,
   listed,
   mentionOfRow,
   quoted,
@@ -195,7 +196,8 @@ export function expressionsOf(
  * `OR REPLACE` deletes rows without their triggers, so those in the way of a new row are noted before. SQLite runs the newest
  * trigger first, so no trigger of the class can skip these with `RAISE(IGNORE)`.
  */
-function noting({ name, number, key, columns, looseColumns, conflicts }: WatchedTable): readonly string[] {
+function noting(table: WatchedTable): readonly string[] {
+  const { name, number, key, columns, looseColumns, conflicts, hasHiddenConflicts } = table;
   const into = `INSERT INTO ${notesTable} (number, what, ${key.map((_, at) => `k${at}`).join(", ")})`;
   const note = (what: string, row: string, source = ""): string =>
     // SQLite passes the rows of a `SELECT` through a temporary table here.
@@ -211,7 +213,7 @@ function noting({ name, number, key, columns, looseColumns, conflicts }: Watched
   const moves = joined(unique.map(differs), "OR");
   const digits = joined(["''", ...looseColumns.map(differs)], "||");
   return [
-    on("BEFORE INSERT", inTheWay),
+    ...(hasHiddenConflicts ? [] : [on("BEFORE INSERT", inTheWay)]),
     on(
       `BEFORE UPDATE OF ${listed([...new Set([...unique, ...["rowid", "_rowid_", "oid"].filter((alias) => !columns.some((column) => folded(column) === alias))])])}`,
       inTheWay,
@@ -221,13 +223,6 @@ function noting({ name, number, key, columns, looseColumns, conflicts }: Watched
     on("AFTER UPDATE", [note(`'${noted.removed}'`, "OLD."), note(`'${noted.added}'`, "NEW.")], ` AND (${moves})`),
     on("AFTER UPDATE", [note(digits, "NEW."), undoable], ` AND NOT (${moves})`),
   ];
-}
-
-function differs(column: string): string {
-  const [before, after] = [`OLD.${quoted(column)}`, `NEW.${quoted(column)}`];
-  // No comparison tells 0.0 from -0.0.
-  const isZero = `typeof(${after}) = 'real' AND ${after} = 0`;
-  return `(${before} IS NOT ${after} COLLATE BINARY OR typeof(${before}) <> typeof(${after}) OR ${isZero})`;
 }
 
 /**

@@ -999,3 +999,117 @@ test("the nodes of an earlier release get common rowids although a table is name
   shareRowids(sql, readWatchedSchema(sql));
   expect(sql.exec("SELECT k FROM json_each ORDER BY rowid").toArray()).toEqual([{ k: "a" }, { k: "z" }]);
 });
+
+test.each([
+  [
+    "a generated column",
+    "CREATE TABLE t (id INTEGER PRIMARY KEY, up REFERENCES t ON DELETE SET NULL, g AS (json_object(up || '', 1)))",
+  ],
+  [
+    "a strict type",
+    "CREATE TABLE t (id INTEGER PRIMARY KEY, up INT DEFAULT 'none' REFERENCES t ON DELETE SET DEFAULT) STRICT",
+  ],
+  ["the rowid", "CREATE TABLE t (id UNIQUE, up INTEGER PRIMARY KEY REFERENCES t (id) ON DELETE SET NULL)"],
+  [
+    "a table with a key of two columns",
+    `CREATE TABLE t (id INT, up INT DEFAULT 'none', k INT AS (1), PRIMARY KEY (up, id), UNIQUE (id, k),
+      FOREIGN KEY (id, up) REFERENCES t ON DELETE SET DEFAULT, FOREIGN KEY (up, k) REFERENCES t (id, k)) STRICT, WITHOUT ROWID`,
+  ],
+  [
+    "the rowids of two tables",
+    `CREATE TABLE t (id INTEGER PRIMARY KEY REFERENCES u ON DELETE SET NULL DEFERRABLE INITIALLY DEFERRED, up);
+    CREATE TABLE u (id INTEGER PRIMARY KEY REFERENCES t ON DELETE SET NULL);
+    CREATE TRIGGER pairs AFTER INSERT ON t BEGIN INSERT INTO u VALUES (NEW.id); END`,
+  ],
+])("a snapshot replaces a cycle of rows, although %s can't take the action of their foreign key", (_, tables) => {
+  const [leader, other] = [new ClassNode(new Any([tables])), new ClassNode(new Any([tables]))];
+  const adding = (rows: string): Uint8Array => write("run", `INSERT INTO t (id, up) VALUES ${rows}`);
+  expect(leader.apply(adding("(1, 2), (2, 1), (3, 3)"), {}, [other])).toMatchObject({ value: ["done"] });
+  leader.apply(adding("(4, 4)"));
+  const { sql } = bySnapshot(leader, new Any([tables]), undefined, other);
+  expect(exactRows(sql)).toEqual(exactRows(leader.sql));
+  expect(sql.exec("SELECT name FROM sqlite_schema WHERE name GLOB 'raft_staged_*'").toArray()).toEqual([]);
+});
+
+test("a migration rehearses the install of a snapshot, however many rows the tables have", () => {
+  const install = vi.spyOn(DefinedSnapshots.prototype, "installStaging").mockImplementationOnce(() => {
+    throw new Error("no install");
+  });
+  const schema = [...ballast, "CREATE TABLE rehearsed (v)", "INSERT INTO rehearsed VALUES (1)"];
+  const failure = failureOf(...schema);
+  install.mockRestore();
+  expect(failure).toContain("can't be copied to other nodes: Error: no install");
+  expect(exactRows(new ClassNode(new Any(schema)).sql)).toHaveLength(5);
+});
+
+test("a rehearsal deletes no rows of large tables, for each of which SQLite may read all that refer to them", () => {
+  const sql = new NodeSql();
+  const exec = sql.exec.bind(sql);
+  const dropped: unknown[] = [];
+  vi.spyOn(sql, "exec").mockImplementation((text, ...values) => {
+    if (text === 'DROP TABLE "tree"') dropped.push(exec("SELECT count(*) AS count FROM tree").toArray());
+    return exec(text, ...values);
+  });
+  const schema = [
+    ...ordinarySchema,
+    "CREATE TABLE tree (id INTEGER PRIMARY KEY, up REFERENCES tree)",
+    `${series(1100)} INSERT INTO tree SELECT i, 1 FROM s`,
+  ];
+  expect(new ClassNode(new Any(schema), { sql }).apply(write("run"))).toEqual({ kind: "returned", value: [] });
+  expect(dropped).toEqual([[{ count: 0 }]]);
+});
+
+/** Runs the statements while a follower sends a snapshot. Returns the rows of a plain SQLite, and those of the three nodes. */
+function whileSending(schema: readonly string[], statements: readonly string[]): readonly (readonly string[])[] {
+  const [leader, other, plain] = [new ClassNode(new Any(schema)), new ClassNode(new Any(schema)), new NodeSql()];
+  for (const statement of [...schema, ...statements]) plain.exec(statement);
+  const left = [...statements];
+  const copy = bySnapshot(other, new Any(schema), () => {
+    for (const statement of left.splice(0)) {
+      expect(leader.apply(write("run", statement), {}, [other])).toMatchObject({ value: ["done"] });
+    }
+  });
+  return [plain, leader.sql, other.sql, copy.sql].map((sql) => exactRows(sql));
+}
+
+test.each([
+  ["a generated column", "ALTER TABLE t ADD g AS (v ->> ('$[' || id || ']'))"],
+  ["a unique index", "CREATE UNIQUE INDEX i ON t (v ->> ('$[' || id || ']'), code)"],
+])("a table takes rows although %s would fail for the rowid -1, which triggers see before an insert", (_, more) => {
+  const [plain, ...nodes] = whileSending(
+    [
+      ...ballast,
+      "CREATE TABLE t (id INTEGER PRIMARY KEY, code UNIQUE, v)",
+      more,
+      "INSERT INTO t VALUES (1, 1, '[]'), (2, 2, '[]')",
+    ],
+    [
+      "INSERT INTO t (code, v) VALUES (3, '[1]')",
+      "REPLACE INTO t (code, v) VALUES (1, '[2]')",
+      `${series(10_001)} REPLACE INTO t (code, v) SELECT 2, '[3]' FROM s`,
+    ],
+  );
+  expect(nodes).toEqual([plain, plain, plain]);
+});
+
+test("a node that sends a snapshot computes no unique value for an update of other columns", () => {
+  const rows = ["CREATE TABLE t (v, n)", "INSERT INTO t VALUES (hex(zeroblob(600000)), 0)"];
+  const index = "CREATE UNIQUE INDEX i ON t (v || v) WHERE length(v) < 10";
+  const [plain, ...nodes] = whileSending([...ballast, ...rows, index], ["UPDATE t SET n = 1"]);
+  expect(nodes).toEqual([plain, plain, plain]);
+});
+
+test("no node computes a partial index for a row that is outside of it", () => {
+  const schema = [
+    ...ballast,
+    "CREATE TABLE t (size, n)",
+    "INSERT INTO t VALUES (1, 0), (1e10, 0)",
+    "CREATE UNIQUE INDEX i ON t (zeroblob(size)) WHERE size < 10",
+  ];
+  const [plain, ...nodes] = whileSending(schema, [
+    "UPDATE t SET n = 1",
+    "INSERT INTO t VALUES (2e10, 0)",
+    "REPLACE INTO t VALUES (1, 2)",
+  ]);
+  expect(nodes).toEqual([plain, plain, plain]);
+});
