@@ -112,6 +112,8 @@ export function metadataOfHeaders(headers: Headers): string {
 /** The text to store for a value in a JSON body. Empty for undefined and null. */
 export function metadataOfJson(value: unknown, refuse: Refuse): string {
   if (value === undefined || value === null) return "";
+  // RPC passes these on, and their JSON is `{}`.
+  if (value instanceof Map || value instanceof Set) refuse("metadata", "must be JSON, not a Map or a Set");
   const json = writeExactJson(value) ?? refuse("metadata", "must be JSON");
   const text = json.length > maxMetadataBytes ? json : json.replaceAll(beyondAscii, escaped);
   return text.length <= maxMetadataBytes ? text : refuse("metadata", tooLong);

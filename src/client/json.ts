@@ -34,8 +34,8 @@ export function jsonText(value: unknown, replacer?: typeof checkOpaque): string 
 export function checkOpaque(name: string, value: unknown): unknown {
   if (isObject(value) && Symbol.toStringTag in value && Object.keys(value).length === 0) {
     // Nothing of the whole value would be stored. A field may be a cache that need not be stored.
-    if (name === "") throw new TypeError("unknown JSON");
-    warn("A promise, map or set is stored as {}.");
+    if (!name) return undefined;
+    warn("A promise or map is stored as {}.");
   }
   return value;
 }
@@ -74,7 +74,7 @@ function snakeCase(name: string): string {
 }
 
 function apiValue(name: string, value: unknown): unknown {
-  if (name === "metadata") return value;
+  if (name === "metadata") return jsonText(value, checkOpaque) && value;
   // The API would read digits without a unit as seconds.
   if (name === "ttlMs" && /^[\d.]+$/.test(String(value))) return `${value as number}ms`;
   // JSON would have null in their place, which the API takes for a missing field.

@@ -121,6 +121,7 @@ test.each<[string, readonly unknown[], string]>([
   ["move", ["a", "\uD800"], "unpaired surrogate"],
   ["putJson", ["a", Promise.resolve(1)], "serialized as JSON"],
   ["putJson", ["a", new Map([[1, 2]])], "serialized as JSON"],
+  ["put", ["a", "1", { metadata: new Map([[1, 2]]) }], "serialized as JSON"],
   ["batch", [["a"]], "An operation must be an object"],
   ["revert", ["a", 1, { ifRevision: 2, ifPresent: true }], "Use only one"],
   ["history", [".."], "invalid_key"],
