@@ -38,12 +38,7 @@ export function BackupsView({ session }: { readonly session: Session }): VNode {
           </Button>
         )}
       </div>
-      {!hasNoBucket && (
-        <p class="muted">
-          The Worker's cron trigger backs up the groups that <code>RAFT_BACKUP_PLAN</code> lists. This page can't see
-          whether that is set.
-        </p>
-      )}
+      {!hasNoBucket && <Schedule session={session} />}
       <Problem error={problem} />
       <Problem error={list.error} retry={hasNoBucket ? undefined : list.reload} />
       {list.value === undefined && list.error === undefined && <Waiting />}
@@ -70,6 +65,19 @@ export function BackupsView({ session }: { readonly session: Session }): VNode {
       )}
       {restored !== null && <Restore session={session} backup={restored} close={() => setRestored(null)} />}
     </section>
+  );
+}
+
+/** A Worker does not know its cron triggers, so only a finding shows that none runs. */
+function Schedule({ session }: { readonly session: Session }): VNode | null {
+  const { backup, health } = useLoaded(() => session.admin.status(), session.group).value ?? {};
+  if (!backup) return null;
+  const finding = health?.findings.find(({ code }) => code.startsWith("backup_") || code === "misconfigured");
+  return (
+    <p class="muted">
+      This group is {backup.planned ? "in" : "not in"} <code>RAFT_BACKUP_PLAN</code>, so the Worker's cron trigger{" "}
+      {backup.planned ? "backs it up" : "does not back it up"}. {finding?.text} {finding?.advice}
+    </p>
   );
 }
 
