@@ -35,8 +35,6 @@ const native = {
   experimental: { viteModuleRunner: false, nodeLoader: false },
   execArgv: ["--import", pathToFileURL(join(import.meta.dirname, "test/support/workerd-modules.ts")).href],
 };
-/** The Worker's code finds base64 built in, as in workerd, and most of what a simulation allocates dies young. */
-const simulationFlags = ["--js-base-64", "--min-semi-space-size=32"];
 
 export default defineConfig({
   test: {
@@ -65,7 +63,6 @@ export default defineConfig({
           isolate: true,
           include: simulated,
           ...native,
-          execArgv: [...simulationFlags, ...native.execArgv],
           testTimeout: 30_000,
         },
       },
