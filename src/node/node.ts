@@ -113,7 +113,14 @@ export class Node implements Cache {
         const { bytes, limit } = environment.storeSize();
         return bytes >= fullAt * limit;
       },
-      idleIndex: () => (this.driver.raft.quiescent ? this.driver.raft.log.lastIndex : null),
+      nowMs: () => this.nowMs(),
+      // The driver's first turn runs before the driver is known here.
+      isActive: () => (this.driver as Driver | undefined)?.isActive ?? false,
+      idle: () => {
+        const { quiescent, clusterTime, log } = this.driver.raft;
+        const state = quiescent && clusterTime.quiescentState;
+        return state === false ? null : { index: log.lastIndex, sinceMs: state.sinceMs };
+      },
       notifyMonitor: async () => (await environment.notifyMonitor?.()) ?? false,
     });
     this.capacity = new CapacityKeeper(this.capacityHost());
@@ -385,7 +392,8 @@ export class Node implements Cache {
       limits: fitLimits(environment.limits, () => this.capacity.limitBytes()),
       sendPart: (to, part) => void this.peers.sendPart(to, part),
       send: (to, messages) => this.peers.transport.send(to, messages),
-      arm: (deadlineMs) => environment.timer.arm(Math.min(deadlineMs, this.repairer?.deadlineMs ?? Infinity)),
+      arm: (deadlineMs) =>
+        environment.timer.arm(Math.min(deadlineMs, this.repairer?.deadlineMs ?? Infinity, this.monitoring.deadlineMs)),
       toSystemMs: (timeMs) => environment.clock.toSystemMs(timeMs),
       scheduler: this.scheduler,
       memory: isolate.memory(),

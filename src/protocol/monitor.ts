@@ -7,6 +7,9 @@
  */
 export const monitorObject = { group: "_system", node: "_monitor", path: "/monitor" } as const;
 
+/** An older report on an idle group is renewed without a notice, because an idle node can lose its storage. */
+export const maxIdleAgeMs = 24 * 3_600_000;
+
 /** What the Worker stores about a group. The monitor does not interpret it. */
 export const groupNotes = ["report", "backup", "backupFailed", "announced"] as const;
 export type GroupNotes = { readonly group: string } & Readonly<Partial<Record<(typeof groupNotes)[number], unknown>>>;

@@ -7,6 +7,7 @@ import type { DeploymentHealth } from "../../src/client/index.ts";
 import { announceHealth } from "../../src/cluster/health/alerts.ts";
 import { askMonitor } from "../../src/cluster/health/monitor.ts";
 import type { Env } from "../../src/env.ts";
+import { recoveryConfirmation } from "../../src/protocol/membership.ts";
 import { fakeBucket } from "../backup/fake-bucket.ts";
 import { isLong } from "../support/extent.ts";
 import { dollarsOf } from "./meter.ts";
@@ -75,6 +76,46 @@ test("a node that an idle group loses is found on request, and within a day", ()
     operator.stop("default/n2");
     await operator.world.sleep(24 * hourMs);
     expect(codesIn(await operator.health())).toEqual(["default node_down"]);
+  }));
+
+test.each(["removal", "recovery"])("a %s in an outage of the monitor is reported after it", (change) =>
+  monitored({}, async (operator) => {
+    const { world, user } = operator;
+    await world.sleep(restMs);
+    await operator.health();
+    operator.stop("_system/_monitor");
+    if (change === "removal") {
+      served(await user.ask("DELETE", "cluster/members/n2?force=true"));
+    } else {
+      for (const id of ["n1", "n2"]) operator.stop(`default/${id}`);
+      const body = JSON.stringify({ node: "n3", confirm: recoveryConfirmation });
+      served(await user.ask("POST", "cluster/recover", { body }));
+    }
+    await world.sleep(restMs);
+    const requests = (): number => world.object("default/n3").requests;
+    const before = requests();
+    await world.sleep(hourMs);
+    expect(requests() - before).toBeLessThan(40);
+    operator.resume("_system/_monitor");
+    await world.sleep(hourMs / 6);
+    const confirmed = requests();
+    await world.sleep(hourMs);
+    // One alarm was set before the confirmation.
+    expect(requests() - confirmed).toBeLessThanOrEqual(1);
+    expect(codesIn(await operator.health())).toEqual([`default ${change === "removal" ? "two_voters" : "one_voter"}`]);
+  }),
+);
+
+test("notices to a monitor that stays away end after a day", () =>
+  monitored({}, async (operator) => {
+    await operator.world.sleep(restMs);
+    await operator.health();
+    operator.stop("_system/_monitor");
+    await operator.write();
+    await operator.world.sleep(28 * hourMs);
+    const before = operator.requestsOf("default");
+    await operator.world.sleep(48 * hourMs);
+    expect(operator.requestsOf("default")).toBe(before);
   }));
 
 test("idle groups are asked when another one misses a node", () =>

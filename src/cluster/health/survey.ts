@@ -4,6 +4,7 @@ import { type Env, isIdentifier, systemGroup } from "../../env.ts";
 import { listQuery } from "../../kv/operations.ts";
 import { internalPath } from "../../protocol/calls.ts";
 import { parseJson } from "../../protocol/json.ts";
+import { maxIdleAgeMs } from "../../protocol/monitor.ts";
 import { versionOf } from "../../protocol/version.ts";
 import { plural } from "../../support/format.ts";
 import { Deadline } from "../../support/time.ts";
@@ -72,8 +73,6 @@ export interface SurveyOptions {
 const format = 1;
 /** A group that waits this long for its turn counts as unchecked. */
 const maxWaitMs = 15 * 60_000;
-/** An idle node can lose its storage, and a notice can be lost. */
-const maxIdleAgeMs = 24 * 3_600_000;
 /** While one group misses a node, idle groups have probably lost theirs in the same region. */
 const maxOutageAgeMs = 5 * 60_000;
 /** The platform queues a request's calls beyond six, and their timeouts would run meanwhile. */

@@ -1,6 +1,6 @@
 /** A node's part in the monitoring of its deployment, which needs no calls to idle groups. */
 
-import type { NodeUsage } from "../../protocol/monitor.ts";
+import { maxIdleAgeMs, type NodeUsage } from "../../protocol/monitor.ts";
 import type { SqlNodeStorage } from "../storage/sql-storage.ts";
 import type { StoredNode } from "../storage/storage.ts";
 import { type StoredUsage, type UsageCounts, UsageMeter } from "./usage-meter.ts";
@@ -9,8 +9,11 @@ export interface MonitoringHost {
   readonly storage: SqlNodeStorage;
   count(): UsageCounts;
   isFull(): boolean;
-  /** The last index of the log while the node is quiescent, and otherwise null. */
-  idleIndex(): number | null;
+  nowMs(): number;
+  /** False before the node runs, and after it has stopped. */
+  isActive(): boolean;
+  /** While the node is quiescent: the last index of its log, and since when. Otherwise null. */
+  idle(): { readonly index: number; readonly sinceMs: number } | null;
   /** Resolves to whether the monitor has confirmed it. */
   notifyMonitor(): Promise<boolean>;
 }
@@ -21,11 +24,13 @@ const format = 1;
 interface StoredMonitoring {
   readonly format: number;
   readonly usage: StoredUsage;
-  /** The `idleIndex` that a survey has seen. The monitor relies on it until this node notifies it. */
+  /** The idle index that a survey has seen. The monitor relies on it until this node notifies it. */
   readonly surveyedIndex?: number | undefined;
 }
 
 const retryMs = 30_000;
+/** An idle node pauses for this share of its idle time, if that is longer. */
+const pauseShare = 1 / 8;
 /** A restart of an awake node loses the counts of this time. */
 const saveEveryMs = 300_000;
 
@@ -59,10 +64,21 @@ export class NodeMonitoring {
     return this.meter.read();
   }
 
-  /** Promises to notify the monitor of the next waking. Returns false unless the node is quiescent at this index. */
+  /** When an idle node has to repeat a notice that the monitor has missed. An awake one has alarms anyway. */
+  get deadlineMs(): number {
+    const { host, surveyedIndex, notifiedAtMs } = this;
+    const idle = surveyedIndex !== undefined && host.isActive() ? host.idle() : null;
+    if (idle === null || idle.index === surveyedIndex) return Number.POSITIVE_INFINITY;
+    if (host.nowMs() - idle.sinceMs >= maxIdleAgeMs) return Number.POSITIVE_INFINITY;
+    return notifiedAtMs + Math.max(retryMs, pauseShare * (notifiedAtMs - idle.sinceMs));
+  }
+
+  /** Promises to notify the monitor of the next waking. Returns false unless the node is quiescent at this index, and owes no notice. */
   promiseNotice(index: unknown): boolean {
-    const idleIndex = this.host.idleIndex();
-    if (idleIndex === null || idleIndex !== index) return false;
+    const idleIndex = this.host.idle()?.index;
+    if (idleIndex === undefined || idleIndex !== index) return false;
+    // The survey may fail to store its report, and the former one would then count as current.
+    if (this.deadlineMs !== Number.POSITIVE_INFINITY) return false;
     // The confirmation of an earlier notice must not end this promise.
     this.notifiedAtMs = Number.NEGATIVE_INFINITY;
     if (this.surveyedIndex !== idleIndex) {
@@ -80,16 +96,21 @@ export class NodeMonitoring {
   /** Called before the work of each alarm. A node that wakes sets one, so no request of a client has to wait for this. */
   alarmFired(): void {
     const { host } = this;
-    const idleIndex = host.idleIndex();
+    const isAwake = host.idle() === null;
     this.called(1);
-    if (idleIndex === null && Date.now() - this.savedAtMs >= saveEveryMs) host.storage.saveMonitoring(true);
-    if (this.surveyedIndex === undefined || this.surveyedIndex === idleIndex) return;
-    if (Date.now() - this.notifiedAtMs >= retryMs) void this.notify();
+    if (isAwake && Date.now() - this.savedAtMs >= saveEveryMs) host.storage.saveMonitoring(true);
+    if (this.surveyedIndex === undefined) return;
+    // After a failure to save the confirmation, the notice is only repeated.
+    if (host.nowMs() >= (isAwake ? this.notifiedAtMs + retryMs : this.deadlineMs)) this.notify().catch(() => undefined);
   }
 
   private async notify(): Promise<void> {
-    const atMs = Date.now();
+    const { host } = this;
+    const atMs = host.nowMs();
     this.notifiedAtMs = atMs;
-    if ((await this.host.notifyMonitor()) && this.notifiedAtMs === atMs) this.surveyedIndex = undefined;
+    if (!(await host.notifyMonitor()) || this.notifiedAtMs !== atMs) return;
+    this.surveyedIndex = undefined;
+    // An awake node saves this when it becomes idle. Another node may be using the storage of a stopped one.
+    if (host.isActive() && host.idle() !== null) host.storage.saveMonitoring(false);
   }
 }
