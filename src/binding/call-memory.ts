@@ -2,11 +2,80 @@
 
 import { maxJsonBytes } from "../api/body/json-fields.ts";
 import { bodyCopies, outOfMemory, RequestMemory } from "../api/body/request-memory.ts";
-import type { StoreClient } from "../cluster/store/store.ts";
-import { isolate, smallBytes } from "../support/memory.ts";
+import { ApiError } from "../cluster/errors.ts";
+import { StoreClient } from "../cluster/store/store.ts";
+import type { Item, OperationResult } from "../kv/model.ts";
+import { isolate, memoryLimitBytes, smallBytes } from "../support/memory.ts";
 
 /** An object, or a member of one, without its content. */
 const valueBytes = 16;
+/** An item as an object with its own arrays, without their content. */
+const entryBytes = 600;
+/** A parsed object or list, with the reference to it. */
+const objectBytes = 64;
+/** A result takes no share up to this size, which is more than 100 keys have. */
+const freeBytes = 4 * smallBytes;
+
+/** Runs a call with a store whose large answers count until the call returns. */
+export async function holdingAnswers<Value>(
+  { cluster, target }: StoreClient,
+  work: (store: StoreClient) => Promise<Value>,
+): Promise<Value> {
+  const memory = new RequestMemory();
+  memory.waitMs = target.timeoutMs;
+  try {
+    return await work(new StoreClient(cluster, { ...target, memory }));
+  } finally {
+    memory.end();
+  }
+}
+
+/**
+ * Waits for the memory of a result, which RPC needs as objects all at once. Throws `overloaded` if a read has waited in vain. A
+ * write has taken effect, so it gets its result all the same, unless no isolate could hold that.
+ */
+export async function reserveResult({ target }: StoreClient, bytes: number, isWritten = false): Promise<void> {
+  if (bytes <= freeBytes || !(target.memory instanceof RequestMemory)) return;
+  if (bytes > memoryLimitBytes) {
+    const message = "The result has too many objects for the memory of a Worker. Read fewer keys at a time.";
+    throw new ApiError("answer_too_large", message, { ambiguous: isWritten });
+  }
+  if (!(await target.memory.growAnswer(bytes)) && !isWritten) throw outOfMemory();
+}
+
+/** The memory of stored JSON when it is parsed, to which no limit of shape applies. Brackets within strings count, too. */
+export function parsedBytes(json: string | Uint8Array): number {
+  let count = 0;
+  for (const bracket of "{[") {
+    const find = (from: number): number =>
+      typeof json === "string" ? json.indexOf(bracket, from) : json.indexOf(bracket.charCodeAt(0), from);
+    for (let at = find(0); at !== -1; at = find(at + 1)) count += 1;
+  }
+  return count * objectBytes;
+}
+
+/** The memory of these items as entries, with their parsed metadata. Their keys and values count with the answer. */
+export function entriesBytes(items: readonly (Item | null)[]): number {
+  let bytes = 0;
+  for (const item of items) if (item !== null) bytes += entryBytes + parsedBytes(item.metadata);
+  return bytes;
+}
+
+/** The same for the items of a result. */
+export function resultBytes(result: OperationResult): number {
+  switch (result.kind) {
+    case "txn":
+      return result.results.reduce((sum, one) => sum + resultBytes(one), 0);
+    case "range":
+      return entriesBytes(result.items);
+    case "delete":
+      return entriesBytes(result.previous);
+    case "put":
+      return entriesBytes([result.previous]);
+    case "increment":
+      return 0;
+  }
+}
 
 /**
  * Runs `work` when the isolate has memory for this argument. Throws `overloaded` if that takes too long.

@@ -3,7 +3,7 @@
 import { WorkerEntrypoint } from "cloudflare:workers";
 import type { StoreClient } from "../cluster/store/store.ts";
 import type { Env } from "../env.ts";
-import { withMemoryFor } from "./call-memory.ts";
+import { holdingAnswers, withMemoryFor } from "./call-memory.ts";
 import * as coordination from "./coordination.ts";
 import { withPublicErrors } from "./failure.ts";
 import { RaftObserver } from "./observer.ts";
@@ -187,6 +187,6 @@ export class Raft extends WorkerEntrypoint<Env, BindingProps> {
   }
 
   #call<Value>(work: (store: StoreClient) => Promise<Value>): Promise<Value> {
-    return withPublicErrors((writes) => work(openStore(this.env, this.ctx, writes)));
+    return withPublicErrors((writes) => holdingAnswers(openStore(this.env, this.ctx, writes), work));
   }
 }

@@ -8,7 +8,7 @@ import type { StoreClient } from "../cluster/store/store.ts";
 import type { Env } from "../env.ts";
 import type { Item } from "../kv/model.ts";
 import { deleteOperation, oneKey, putOperation, single } from "../kv/operations.ts";
-import { withMemoryFor } from "./call-memory.ts";
+import { entriesBytes, holdingAnswers, parsedBytes, reserveResult, withMemoryFor } from "./call-memory.ts";
 import { withPublicErrors, RaftError } from "./failure.ts";
 import {
   bulkType,
@@ -98,9 +98,9 @@ export class KvNamespace extends WorkerEntrypoint<Env, KvNamespaceProps> {
   }
 
   list(options: ListOptions | null = {}): Promise<unknown> {
-    return call("GET", async () => {
+    const list = async (store: StoreClient): Promise<unknown> => {
       const { prefix, limit, cursor } = options ?? {};
-      const { items, next } = await this.#store().query("list", {
+      const { items, next } = await store.query("list", {
         kind: "list",
         prefix: this.#keyOf(shortBytes("GET", textIn(prefix ?? ""))),
         start: null,
@@ -112,21 +112,24 @@ export class KvNamespace extends WorkerEntrypoint<Env, KvNamespaceProps> {
         keysOnly: true,
         revision: 0,
       });
+      await reserveResult(store, entriesBytes(items));
       const keys = items.map((item) => this.#listed(item));
       return next === null
         ? { keys, list_complete: true, cacheStatus: null }
         : { keys, list_complete: false, cursor: encodeCursor(next), cacheStatus: null };
-    });
+    };
+    return call("GET", () => holdingAnswers(this.#store(), list));
   }
 
   // RPC reaches every method that only TypeScript calls private.
   async #getOne(name: string, options: GetOptions): Promise<Single> {
     const key = this.#keyOf(nameBytes("GET", textIn(given("get", 1, name))));
     const type = typeIn(options);
-    const { items } = await this.#store().query("many", { kind: "getMany", keys: [key], withValues: true });
-    const item = items[0] ?? null;
-    if (item === null) return { value: null, metadata: null, cacheStatus: null };
-    return { value: valueAs(item, type), metadata: metadataIn(item), cacheStatus: null };
+    const [found] = await this.#read([key], type, (item) => ({
+      value: valueAs(item, type),
+      metadata: metadataIn(item),
+    }));
+    return { value: null, metadata: null, ...found, cacheStatus: null };
   }
 
   async #getMany(
@@ -137,13 +140,20 @@ export class KvNamespace extends WorkerEntrypoint<Env, KvNamespaceProps> {
     const wanted = [...new Set(manyNames(names.map(textIn)))];
     const type = bulkType(typeIn(options));
     const keys = wanted.map((name) => this.#keyOf(shortBytes("GET_BULK", name)));
-    const { items } = await this.#store().query("many", { kind: "getMany", keys, withValues: true });
-    return new Map(
-      wanted.map((name, at) => {
-        const item = items[at] ?? null;
-        return [name, item === null ? null : show(item, type)];
-      }),
-    );
+    const found = await this.#read(keys, type, (item) => show(item, type));
+    return new Map(wanted.map((name, at) => [name, found[at] ?? null]));
+  }
+
+  #read<Shown>(keys: readonly Uint8Array[], type: string, show: (item: Item) => Shown): Promise<(Shown | null)[]> {
+    return holdingAnswers(this.#store(), async (store) => {
+      const { items } = await store.query("many", { kind: "getMany", keys, withValues: true });
+      const parsed = type === "json" ? items.map((item) => parsedBytes(item?.value ?? nothing)) : [];
+      await reserveResult(
+        store,
+        parsed.reduce((sum, bytes) => sum + bytes, entriesBytes(items)),
+      );
+      return items.map((item) => item && show(item));
+    });
   }
 
   #store(writes?: SentWrites): StoreClient {

@@ -7,6 +7,7 @@ import type { ReadOptions as StoreReadOptions, StoreClient } from "../cluster/st
 import { maxGetKeys, maxKeyBytes, maxPageItems } from "../kv/limits.ts";
 import { parseCount } from "../api/parse.ts";
 import { bytesFrom } from "./bytes.ts";
+import { entriesBytes, parsedBytes, reserveResult } from "./call-memory.ts";
 import { entryOf, keyRevisionOf, optionalEntry, textFromUtf8 } from "./entries.ts";
 import type {
   Bytes,
@@ -44,6 +45,7 @@ export async function getMany(
   const read = readOptionsIn(argumentFields(options, readFields));
   const query = { kind: "getMany", keys: keys.map(keyOf), withValues: true } as const;
   const { items } = await store.query("many", query, read);
+  await reserveResult(store, entriesBytes(items));
   return items.map(optionalEntry);
 }
 
@@ -54,6 +56,7 @@ export async function getText(store: StoreClient, key: Bytes, options: ReadOptio
 
 export async function getJson(store: StoreClient, key: Bytes, options: ReadOptions): Promise<Json> {
   const text = await getText(store, key, options);
+  await reserveResult(store, parsedBytes(text ?? ""));
   try {
     // Windows saves files with a byte order mark.
     return text === null ? null : (JSON.parse(text.replace(/^\uFEFF/, "")) as Json);
@@ -90,6 +93,7 @@ export async function list(store: StoreClient, options: ListOptions): Promise<Li
     },
     readOptionsIn(fields),
   );
+  await reserveResult(store, entriesBytes(items));
   return {
     entries: items.map(entryOf),
     commonPrefixes: commonPrefixes.map(textFromUtf8),
@@ -106,6 +110,7 @@ export async function history(store: StoreClient, key: Bytes, options: HistoryOp
   const asked = { key: keyOf(key), before, limit: limitIn(fields), withValues: fields.flag("values") };
   const answer = await store.query("history", { kind: "history", ...asked }, readOptionsIn(fields));
   const { items, more, revision } = answer;
+  await reserveResult(store, entriesBytes(items));
   const last = more ? items.at(-1) : undefined;
   return { revisions: items.map(keyRevisionOf), cursor: last ? String(last.modRevision) : null, revision };
 }

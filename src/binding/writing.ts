@@ -12,9 +12,9 @@ import type { IdempotencyKey } from "../cluster/store/idempotency.ts";
 import type { KeyConditions, KeyOperation, KeyWrite, StoreClient } from "../cluster/store/store.ts";
 import { isHeaderText, maxIdempotencyKeyLength } from "../kv/limits.ts";
 import type { CommandBody } from "../kv/model.ts";
-import { single } from "../kv/operations.ts";
+import { hasWritten, single } from "../kv/operations.ts";
 import { bytesFrom, gatheredBytes, valueFrom } from "./bytes.ts";
-import { withMemoryFor } from "./call-memory.ts";
+import { reserveResult, resultBytes, withMemoryFor } from "./call-memory.ts";
 import { entryOf, resultOf, txnOf } from "./entries.ts";
 import { keyOf } from "./reading.ts";
 import type * as types from "./types.ts";
@@ -109,6 +109,7 @@ export async function removeMany(
   const build = (nowMs: number): CommandBody =>
     single(new OperationReader(nowMs, callerWording).ofKind("delete", operation, ""));
   const { txn, revision } = await store.command("txn", build, { idempotencyKey });
+  await reserveResult(store, resultBytes(txn), hasWritten(txn));
   const [result] = txn.results;
   if (result?.kind !== "delete") return { revision, deleted: 0, previous: [] };
   return { revision, deleted: result.deleted, previous: result.previous.map(entryOf) };
@@ -135,6 +136,7 @@ export async function transact(
     const restNames = toRestNames(txn);
     const build = (nowMs: number) => new OperationReader(nowMs, callerWording).txn(restNames, "");
     const written = await store.command("txn", build, { idempotencyKey });
+    await reserveResult(store, resultBytes(written.txn), hasWritten(written.txn));
     return txnOf(written.txn, written.revision);
   });
 }

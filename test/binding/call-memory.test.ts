@@ -1,6 +1,8 @@
 /** Tests that calls through a binding count in the memory of their isolate. */
 
 import { beforeEach, expect, test, vi } from "vitest";
+import { holdingAnswers, reserveResult } from "../../src/binding/call-memory.ts";
+import { list } from "../../src/binding/reading.ts";
 import { type BindingProps, openStore } from "../../src/binding/session.ts";
 import { put, transact } from "../../src/binding/writing.ts";
 import type { StoreClient } from "../../src/cluster/store/store.ts";
@@ -39,4 +41,31 @@ test("of a crowd of calls, those are refused whose arguments have no memory to w
   const store = storeOf(new FakeNamespace(), 60_000);
   const calls = await Promise.allSettled(Array.from({ length: 5 }, () => put(store, "a", large, {})));
   expect(calls.map(({ status }) => status).join()).toBe("fulfilled,fulfilled,fulfilled,rejected,rejected");
+});
+
+test("a wide result waits for memory: a read in vain, and a write gets it all the same", async () => {
+  const [budget, nodes] = [useBudget(), new FakeNamespace()];
+  const store = storeOf(nodes, 60_000);
+  const metadata = Array.from({ length: 300 }, () => ({}));
+  for (const key of "abcd") await put(store, key, "", { metadata });
+  const all = { get: { all: true } } as const;
+  const taken = budget.share("responses");
+  taken.hold(budget.limitBytes, Number.POSITIVE_INFINITY);
+  const hasty = <Value>(work: (held: StoreClient) => Promise<Value>) =>
+    holdingAnswers(store.withTimeout(20), (held) => work(held.withTimeout(60_000)));
+  const waiting = holdingAnswers(store, async (held) => [await list(held, {}), budget.usedBytes("responses")]);
+  await expect(hasty((held) => list(held, {}))).rejects.toMatchObject({ code: "overloaded" });
+  await expect(hasty((held) => transact(held, { success: [all] }, {}))).rejects.toMatchObject({ code: "overloaded" });
+  expect((await hasty((held) => list(held, { limit: 3 }))).entries).toHaveLength(3);
+  const write = { success: [{ put: { key: "e", value: "" } }, all] };
+  expect((await hasty((held) => transact(held, write, {}))).results[1]).toMatchObject({ count: 5 });
+  taken.release();
+  expect((await waiting)[1]).toBe(4 * (600 + 301 * 64));
+  expect(budget.usedBytes("responses")).toBe(0);
+});
+
+test.for([false, true])("a result that no isolate could hold is refused (written: %s)", async (ambiguous) => {
+  const bytes = useBudget().limitBytes + 1;
+  const reserved = holdingAnswers(storeOf(new FakeNamespace(), 1), (held) => reserveResult(held, bytes, ambiguous));
+  await expect(reserved).rejects.toMatchObject({ code: "answer_too_large", ambiguous });
 });

@@ -90,6 +90,16 @@ export class RequestMemory implements AnswerHolder {
     if (this.phase === "sending") dropCopies(share);
   }
 
+  /** Takes more memory, for what is built from the last answer. False if none becomes free in time: it counts all the same. */
+  async growAnswer(bytes: number): Promise<boolean> {
+    const share = (this.answer ??= this.kept(isolate.memory().share("responses")));
+    const total = share.bytes + bytes;
+    const isTaken = await share.take(total, this.waitMs);
+    if (share === this.answer) share.hold(total);
+    else share.release();
+    return isTaken;
+  }
+
   /** A response that was built from a large answer counts until its client has read it. */
   respond(response: Response, isHead: boolean): Response {
     const isForResponse = this.use === "exports" || this.use === "surveys";
@@ -137,7 +147,7 @@ export class RequestMemory implements AnswerHolder {
     return new ReadableStream({ pull, cancel, ...(length !== null && { expectedLength: Number(length) }) });
   }
 
-  private end(): void {
+  end(): void {
     this.phase = "ended";
     this.wait = null;
     this.releaseBody();
