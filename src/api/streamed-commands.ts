@@ -28,6 +28,7 @@ import { linesOf } from "./body/body-text.ts";
 import { parseJsonText } from "./body/json-fields.ts";
 import { lineJson } from "./operation-results.ts";
 import { operationsIn, readLine } from "./operations.ts";
+import { jsonWithin } from "./respond.ts";
 
 /** JSON can be six times as long as the text in it, and an isolate holds a message of a WebSocket several times. */
 const maxAnswerLength = 24 * 1024 * 1024;
@@ -172,12 +173,19 @@ export class StreamReader implements MessageReader {
     this.order.readIds = null;
   }
 
-  read(text: string): StreamedCommands | null {
+  read(text: string, fits: (builtBytes: number) => boolean = () => true): StreamedCommands | null {
+    const given = linesOf(text, maxOpenCommands);
+    if (given === undefined) return null;
     const nowMs = Date.now();
-    const lines = linesOf(text, maxOpenCommands)?.map(({ line, number }) =>
-      readCommand(line, `Line ${number}`, this.isRepeatable, nowMs),
-    );
-    return lines === undefined ? null : new MessageCommands(lines, this);
+    const lines: Line[] = [];
+    let builtBytes = 0;
+    for (const { line: json, number } of given) {
+      const line = readCommand(json, `Line ${number}`, this.isRepeatable, nowMs);
+      builtBytes += lineBytes + (line.kind === "mistake" ? 0 : operationsIn(line.txn)) * operationBytes;
+      if (!fits(builtBytes)) return null;
+      lines.push(line);
+    }
+    return new MessageCommands(lines, builtBytes, this);
   }
 
   /**
@@ -211,10 +219,9 @@ class MessageCommands implements StreamedCommands {
   /** See `confirmedRevision`. Null until a read needs it. */
   private confirmed: Promise<number | ApiError> | null = null;
 
-  constructor(lines: readonly Line[], stream: StreamReader) {
+  constructor(lines: readonly Line[], builtBytes: number, stream: StreamReader) {
     this.count = lines.length;
-    const operations = lines.reduce((sum, line) => sum + (line.kind === "mistake" ? 0 : operationsIn(line.txn)), 0);
-    this.builtBytes = lines.length * lineBytes + operations * operationBytes;
+    this.builtBytes = builtBytes;
     this.lines = lines;
     this.stream = stream;
   }
@@ -257,15 +264,22 @@ class MessageCommands implements StreamedCommands {
     }
     for (const [at, result] of await this.read(reads, steps)) answers[at] = result;
     order.open.shift();
-    return { text: this.textOf(answers), count: answers.length, lost };
+    const textOf = (): string => this.textOf(answers);
+    return {
+      get text() {
+        return textOf();
+      },
+      count: answers.length,
+      lost,
+    };
   }
 
   private textOf(answers: readonly (CommandResult | ApiError)[]): string {
     let left = maxAnswerLength;
     const texts = answers.map((answer, at) => {
       const line = this.lines[at] as Line;
-      const text = JSON.stringify(answerJson(answer, line));
-      if (text.length > left) return JSON.stringify(answerJson(tooLong(line), line));
+      const text = jsonWithin(answerJson(answer, line), left);
+      if (text === undefined) return JSON.stringify(answerJson(tooLong(line), line));
       left -= text.length;
       return text;
     });

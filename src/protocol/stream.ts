@@ -93,8 +93,12 @@ export interface MessageReader {
   readonly isRepeatable?: boolean;
   /** Called if an earlier reader has answered messages of the same connection, before its node left memory. */
   resumed?(): void;
-  /** Null for a message with more than `maxOpenCommands`, which need not be parsed. */
-  read(text: string): StreamedCommands | null;
+  /**
+   * Null for a message with more than `maxOpenCommands`, which need not be parsed.
+   *
+   * @param fits takes the `builtBytes` so far. If it returns false, the rest is not parsed, and the result is null
+   */
+  read(text: string, fits?: (builtBytes: number) => boolean): StreamedCommands | null;
 }
 
 /** The commands of one message. */
@@ -109,7 +113,7 @@ export interface StreamedCommands {
 }
 
 export interface StreamedAnswers {
-  /** Empty if there are none. */
+  /** Empty if there are none. It may be written only when it is read, because it can be far longer than the results. */
   readonly text: string;
   readonly count: number;
   /** Why the other commands have no answer. Later commands of the stream have none either. Null if all have one. */

@@ -29,7 +29,9 @@ const maxParts = {
   observers: 0.5,
   /** The open watches of etcd's streams that have many. They never wait. */
   watches: 0.5,
-  /** Commands that a node has received and not answered. */
+  /** The streams from nodes that serve single watches of etcd's API. They never wait: their connection has fewer at a time. */
+  streams: 0.2,
+  /** Commands that a node has received and not answered, and their results while they wait in a stream. */
   commands: 0.3,
   /** Answers that a node is reading, or has not sent yet. */
   answers: 0.2,
@@ -37,7 +39,7 @@ const maxParts = {
   responses: 0.5,
   /** Large messages of streams in the Worker, from their arrival until their client has them. */
   events: 0.2,
-  /** Decoded events that wait for the rest of their revision, or for a slow watch. Their owners keep less when it is full. */
+  /** Decoded events that wait for the rest of their revision or for a slow watch, and requests that were read ahead. Their owners keep less when it is full. */
   backlogs: 0.3,
   /** Messages of streams that a node has sent, and that the Worker or the client has not read. */
   unread: 0.5,
@@ -46,6 +48,9 @@ const maxParts = {
   /** Whatever can be read again. It never waits: its owner shrinks it (`Share.allowanceBytes`). */
   caches: 0.3,
 } as const;
+
+/** What the streams of commands share. One that has it to itself takes the rest from `bodies`, like a batch of its size. */
+export const maxCommandBytes = maxParts.commands * memoryLimitBytes;
 
 export type MemoryUse = keyof typeof maxParts;
 
@@ -210,6 +215,13 @@ export class Share {
       onRenewal?.();
     };
     setTimeout(renew, renewalMs);
+  }
+
+  /** Holds and keeps this amount, or nothing while it is within what is free. */
+  holdBeyond(freeBytes: number, bytes: number): void {
+    if (bytes <= freeBytes) return this.release();
+    if (this.bytes === 0) this.keep();
+    this.hold(bytes);
   }
 
   /** Whether this share may have this size now. One that has its use to itself may have any, so the largest request works. */

@@ -1,6 +1,6 @@
 /** JSON with long lists: the same text, in parts. */
 
-import { jsonBody, jsonLinesBody, jsonList, jsonValue } from "../../src/api/respond.ts";
+import { jsonBody, jsonLinesBody, jsonList, jsonValue, jsonWithin } from "../../src/api/respond.ts";
 import { lazyList } from "../../src/bytes/lazy-list.ts";
 
 import { expect, test } from "vitest";
@@ -78,4 +78,11 @@ test.each([
   expect(Math.max(...chunks.map(({ length }) => length))).toBeLessThan(7 * 300_000);
   const lines = chunks.join("").trimEnd().split("\n");
   expect(lines.flatMap((line): unknown => JSON.parse(line))).toEqual(values);
+});
+
+test("a text with a limit is not written far beyond it", () => {
+  let converted = 0;
+  const bodyOf = (): unknown => ({ items: jsonList(numbers(10_000), () => (converted += 1) % 10) });
+  expect([jsonWithin(bodyOf(), 100), converted]).toEqual([undefined, 256]);
+  expect([jsonWithin(bodyOf(), 20_011)?.length, jsonWithin(bodyOf(), 20_010)]).toEqual([20_011, undefined]);
 });

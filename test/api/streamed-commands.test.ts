@@ -89,3 +89,9 @@ test.for(["2030", "2020"])("a line that expires in %s keeps no parsed JSON in me
   expect(parsed.deref()).toBeUndefined();
   expect(line.expired?.message).toBe(year === "2020" ? "Line 1.put.expires_at is in the past." : undefined);
 });
+
+test("a message is parsed only as far as it has memory", () => {
+  const fits = vi.fn((builtBytes: number) => builtBytes < 3000);
+  expect(new StreamReader("").read('{"get":{"key":"a"}}\n'.repeat(1000), fits)).toBeNull();
+  expect(fits.mock.calls).toEqual([[1280], [2560], [3840]]);
+});

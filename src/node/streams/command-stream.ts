@@ -12,7 +12,7 @@ import {
   type StreamNode,
   streamEnds,
 } from "../../protocol/stream.ts";
-import { isolate, smallBytes } from "../../support/memory.ts";
+import { isolate, maxCommandBytes, smallBytes } from "../../support/memory.ts";
 import type { Node } from "../node.ts";
 import { notLeader } from "../refusals.ts";
 import type { CommandSequence } from "../turn/proposals.ts";
@@ -47,6 +47,21 @@ const messageCopies = 3;
 const freeBytes = 4 * smallBytes;
 /** A stream whose open commands have more `builtBytes` takes no further message, even if it has the memory to itself. */
 const maxBuiltBytes = 16 * 1024 * 1024;
+/** So much of a result counts with its line. */
+const shortResultBytes = 1024;
+/** The most results of writes that wait for earlier answers. It is more than a node applies together. */
+const maxResultBytes = 32 * 1024 * 1024;
+
+/** What messages without an answer hold. */
+interface Open {
+  commands: number;
+  /** Their characters. */
+  length: number;
+  /** Their `builtBytes`. */
+  built: number;
+  /** The long results of their writes. */
+  results: number;
+}
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: false });
@@ -63,8 +78,11 @@ export class CommandStream implements StreamNode {
   private readonly host: CommandStreamHost;
   private term: number;
   private answered: number;
-  /** The commands without an answer, the characters of their messages, and their `builtBytes`. */
-  private open = { commands: 0, length: 0, built: 0 };
+  private readonly open: Open = { commands: 0, length: 0, built: 0, results: 0 };
+  /** The part of the message that has started last. */
+  private starting: Open = { ...this.open };
+  /** What was read for the message that is being answered. */
+  private readBytes = 0;
   /** The messages whose commands are proposed and not answered. */
   private inFlight = 0;
   private sequence: CommandSequence;
@@ -75,6 +93,8 @@ export class CommandStream implements StreamNode {
   private isClosed = false;
   /** The memory of the open messages. */
   private readonly share = isolate.memory().share("commands");
+  /** See `maxCommandBytes`. */
+  private readonly excess = isolate.memory().share("bodies");
   /** Ends the wait for the client. */
   private stopWaiting: (() => void) | null = null;
 
@@ -134,9 +154,14 @@ export class CommandStream implements StreamNode {
   }
 
   async propose(commands: readonly Uint8Array[]): Promise<readonly CallOutcome[]> {
-    const { leader: node, sequence } = this;
-    if (node !== null) return await node.requests.proposeAll(commands, commandTimeoutMs, sequence);
-    sequence.refusal ??= notLeader;
+    const { leader: node, sequence, starting } = this;
+    if (node === null) sequence.refusal ??= notLeader;
+    else {
+      const outcomes = await node.requests.proposeAll(commands, commandTimeoutMs, sequence);
+      this.holdResults(starting, outcomes);
+      // A closed stream would keep the results until it has the last one.
+      if (!this.isClosed) return outcomes;
+    }
     return commands.map(() => notLeader);
   }
 
@@ -151,7 +176,9 @@ export class CommandStream implements StreamNode {
   }
 
   async query(query: Uint8Array): Promise<CallOutcome> {
-    return (await this.host.running()?.requests.query(query, present)) ?? notLeader;
+    const outcome = (await this.host.running()?.requests.query(query, present)) ?? notLeader;
+    if (outcome.done) this.readBytes += outcome.result.length;
+    return outcome;
   }
 
   /** This object's node, if it may propose commands of this stream. */
@@ -172,26 +199,26 @@ export class CommandStream implements StreamNode {
     if (text === undefined) return this.finish("invalid_text");
     if (text.length > maxMessageLength) return this.finish("too_large");
     const { open } = this;
-    const length = open.length + text.length;
-    if (length > maxOpenLength) return this.finish("too_many_commands");
+    if (open.length + text.length > maxOpenLength) return this.finish("too_many_commands");
     // A message that has arrived cannot wait for memory.
-    if (open.built > maxBuiltBytes || !this.fits(length, open.built)) return this.finish("overloaded");
-    const commands = this.host.reader.read(text);
+    let isFitting = open.built <= maxBuiltBytes;
+    const fits = (built: number): boolean => (isFitting &&= this.fits(messageCopies * text.length + built));
+    const commands = fits(0) ? this.host.reader.read(text, fits) : null;
+    if (!fits(commands?.builtBytes ?? 0)) return this.finish("overloaded");
     if (commands === null || open.commands + commands.count > maxOpenCommands) {
       return this.finish("too_many_commands");
     }
     if (commands.count === 0) return;
-    const built = open.built + (commands.builtBytes ?? 0);
-    if (!this.fits(length, built)) return this.finish("overloaded");
-    this.setOpen(open.commands + commands.count, length, built);
-    if (open.commands === 0) this.keep();
-    const started = this.started.then(() => this.start(commands));
+    const own: Open = { commands: commands.count, length: text.length, built: commands.builtBytes ?? 0, results: 0 };
+    this.add(own, 1);
+    if (open.commands === own.commands) this.keep();
+    const started = this.started.then(() => this.start(commands, own));
     this.started = started;
     const answered = this.answering.then(async () => {
       const isStarted = await started;
       // The reads of a closed stream would take memory for nothing.
       if (this.isClosed) return;
-      if (isStarted) await this.answer(commands, text.length, message);
+      if (isStarted) await this.answer(commands, own, message);
       else this.close(this.end ?? moved);
     });
     this.answering = answered;
@@ -199,11 +226,12 @@ export class CommandStream implements StreamNode {
   }
 
   /** Returns false if this node may not propose the commands. */
-  private async start(commands: StreamedCommands): Promise<boolean> {
+  private async start(commands: StreamedCommands, own: Open): Promise<boolean> {
     if (this.inFlight === 0) await this.rejoin();
     if (this.leader === null) this.end ??= moved;
     if (this.isOver) return false;
     this.inFlight += 1;
+    this.starting = own;
     await commands.start(this);
     return true;
   }
@@ -223,15 +251,18 @@ export class CommandStream implements StreamNode {
     if (leadsIn(node, this.term + 1)) this.term += 1;
   }
 
-  private async answer(commands: StreamedCommands, length: number, message: string | ArrayBuffer): Promise<void> {
-    const { text, count, lost } = await commands.answer();
+  private async answer(commands: StreamedCommands, own: Open, message: string | ArrayBuffer): Promise<void> {
+    this.readBytes = 0;
+    const answers = await commands.answer();
+    const { count, lost } = answers;
     this.inFlight -= 1;
-    if (text !== "" && !(await this.drains(text.length))) return this.close({ code: "slow", ambiguous: true });
+    if (count > 0 && !(await this.drains(this.readBytes))) return this.close({ code: "slow", ambiguous: true });
     if (this.isClosed) return;
+    // Only now, so that no two long texts are in the isolate at once.
+    const { text } = answers;
     if (text !== "") this.host.connection.write(typeof message === "string" ? text : encoder.encode(text));
     this.answered += count;
-    const { open } = this;
-    this.setOpen(open.commands - commands.count, open.length - length, open.built - (commands.builtBytes ?? 0));
+    this.add(own, -1);
     if (lost !== null) {
       return this.close(this.end?.code === "replaced" ? { ...this.end, ambiguous: lost.ambiguous } : lost);
     }
@@ -240,7 +271,7 @@ export class CommandStream implements StreamNode {
     else this.close(this.end);
   }
 
-  /** Waits until the client has read enough. Returns false if it does not. Meanwhile a long answer counts as unsent. */
+  /** Waits until the client has read enough. Returns false if it does not. Meanwhile what was read counts as unsent. */
   private async drains(length: number): Promise<boolean> {
     const { connection } = this.host;
     if (this.isClosed || connection.pendingBytes <= maxUnreadBytes) return true;
@@ -250,7 +281,9 @@ export class CommandStream implements StreamNode {
     const sinceMs = Date.now();
     share.hold(length > smallBytes ? length : 0);
     share.keep(() => {
-      const isBlocking = share.bytes > 0 && memory.load("answers") >= 1;
+      const isBlocking =
+        (share.bytes > 0 && memory.load("answers") >= 1) ||
+        [this.share, this.excess].some(({ bytes, isWanted }) => bytes > 0 && isWanted);
       if (Date.now() - sinceMs >= (isBlocking ? maxBlockingMs : maxFullMs)) resolve(false);
     });
     this.stopWaiting = () => resolve(false);
@@ -267,23 +300,50 @@ export class CommandStream implements StreamNode {
     if (this.isClosed) return;
     this.isClosed = true;
     this.share.release();
+    this.excess.release();
     this.stopWaiting?.();
     this.host.connection.close(code, reason);
     this.host.onClosed();
   }
 
-  private fits(length: number, built: number): boolean {
-    const bytes = messageCopies * length + built;
-    return bytes <= freeBytes || this.share.fits(bytes);
+  /**
+   * The writes have taken effect, so their results can only wait or be dropped. They do not count among the answers, because the
+   * reads of their own message would wait for them.
+   */
+  private holdResults(own: Open, outcomes: readonly CallOutcome[]): void {
+    let bytes = 0;
+    for (const outcome of outcomes) if (outcome.done) bytes += Math.max(0, outcome.result.length - shortResultBytes);
+    if (bytes === 0 || this.isClosed) return;
+    const results = this.open.results + bytes;
+    const mustWait = this.open.results > 0 || this.host.connection.pendingBytes > maxUnreadBytes;
+    if (results > maxResultBytes || (results > freeBytes && mustWait && !this.fits(bytes))) {
+      return this.close({ code: "overloaded", ambiguous: true });
+    }
+    own.results += bytes;
+    this.add({ commands: 0, length: 0, built: 0, results: bytes }, 1);
   }
 
-  private setOpen(commands: number, length: number, built: number): void {
-    this.open = { commands, length, built };
-    const bytes = messageCopies * length + built;
-    if (bytes <= freeBytes) return this.share.release();
-    if (this.share.bytes === 0) this.share.keep();
-    this.share.hold(bytes);
+  /** Whether there is memory for so much more. */
+  private fits(moreBytes: number): boolean {
+    const bytes = bytesOf(this.open) + moreBytes;
+    if (bytes <= freeBytes) return true;
+    return this.share.fits(Math.min(bytes, maxCommandBytes)) && this.excess.fits(bytes - maxCommandBytes);
   }
+
+  private add({ commands, length, built, results }: Open, sign: 1 | -1): void {
+    const { open } = this;
+    open.commands += sign * commands;
+    open.length += sign * length;
+    open.built += sign * built;
+    open.results += sign * results;
+    const bytes = bytesOf(open);
+    this.share.holdBeyond(freeBytes, Math.min(bytes, maxCommandBytes));
+    this.excess.holdBeyond(0, bytes - maxCommandBytes);
+  }
+}
+
+function bytesOf({ length, built, results }: Open): number {
+  return messageCopies * length + built + results;
 }
 
 const linearizable = { consistency: "linearizable", bounds: {}, timeoutMs: commandTimeoutMs } as const;

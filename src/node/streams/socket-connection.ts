@@ -220,11 +220,13 @@ export class SocketConnection implements Connection {
 let measured = "";
 let measuredBytes = 0;
 
-/** The state machine writes a text to one socket after another, so its length is counted once. */
+/** The state machine writes a text to one socket after another, so its length is counted once. A long one is not kept. */
 function bytesOf(message: Uint8Array | string): number {
   if (typeof message !== "string") return message.length;
-  if (message !== measured) [measured, measuredBytes] = [message, encoder.encode(message).length];
-  return measuredBytes;
+  if (message === measured) return measuredBytes;
+  const { length } = encoder.encode(message);
+  if (length <= congestedBytes) [measured, measuredBytes] = [message, length];
+  return length;
 }
 
 function keptBy(socket: HibernatableSocket): Kept | null {
