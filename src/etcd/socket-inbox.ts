@@ -64,8 +64,6 @@ export class SocketInbox {
 
   private count(bytes: number): void {
     this.waitingBytes = bytes;
-    if (bytes <= smallBytes) return this.share.release();
-    if (this.share.bytes === 0) this.share.keep();
-    this.share.hold(bytes);
+    this.share.holdBeyond(smallBytes, bytes);
   }
 }

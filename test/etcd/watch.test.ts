@@ -2,7 +2,7 @@
 
 import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { maxLagBytes } from "../../src/cluster/watch/watch-feed.ts";
-import { maxOwnStreams } from "../../src/cluster/watch/watch-pool.ts";
+import { freeStreams, maxOwnStreams, streamBytes } from "../../src/cluster/watch/stream-slots.ts";
 import { methods } from "../../src/etcd/methods.ts";
 import { maxHeldBytes } from "../../src/etcd/services/watch-session.ts";
 import type { StreamMethod } from "../../src/etcd/method.ts";
@@ -337,6 +337,30 @@ describe("many watches on one stream", () => {
     expect([own.request.startRevision, own.closed]).toEqual([3, true]);
   });
 
+  test("catch up a few at a time, and all in the end", async () => {
+    const budget = useBudget();
+    const { client } = await crowded(...Array.from({ length: maxOwnStreams + 3 }, () => ({ start_revision: 3 })));
+    const behind = (): FakeStream[] => client.watches.streams.slice(maxOwnStreams + 1).filter(({ closed }) => !closed);
+    expect(behind()).toHaveLength(maxOwnStreams);
+    expect(budget.usedBytes("streams")).toBe(2 * (maxOwnStreams - freeStreams) * streamBytes);
+    for (const count of [maxOwnStreams, 3]) {
+      await vi.waitUntil(() => behind().length === count, patience);
+      for (const stream of behind()) stream.write(eventsAt(5, "a"));
+      expect(await client.next(count)).toHaveLength(count);
+    }
+    client.controller.abort();
+    await client.ended;
+    expect(budget.usedBytes("streams")).toBe(0);
+  });
+
+  test("have only a few streams from nodes while those of others fill the memory", async () => {
+    const budget = useBudget();
+    budget.share("streams").hold(budget.limitBytes, Number.POSITIVE_INFINITY);
+    const client = new Client(...Array.from({ length: 20 }, () => create({ start_revision: 3 })));
+    await client.next(20);
+    expect(client.watches.streams).toHaveLength(freeStreams + 1 + freeStreams);
+  });
+
   test("read a large revision with a stream of their own", async () => {
     const { client, feed } = await crowded({}, { key: base64("b") });
     const { item, ...put } = putEvent("a", 7);
@@ -588,4 +612,23 @@ test("a stream gets only a few watches while those of others fill the memory, an
   client.controller.abort();
   await client.ended;
   expect(budget.usedBytes("watches")).toBe(0);
+});
+
+test("a stream reads only a few requests ahead while others fill the memory", async () => {
+  const budget = useBudget();
+  budget.share("backlogs").hold(budget.limitBytes, Number.POSITIVE_INFINITY);
+  const end = new AbortController();
+  onTestFinished(() => end.abort());
+  const { promise: reading, resolve: read } = Promise.withResolvers<void>();
+  const counts = { taken: 0, sent: 0 };
+  async function* requests(): AsyncGenerator {
+    for (; counts.taken < 100; counts.taken += 1) yield create();
+  }
+  const send = (): Promise<void> => reading.then(() => void (counts.sent += 1));
+  void (methods.get("watch") as StreamMethod).serve(new FakeWatches(end.signal).call, requests(), send);
+  await vi.waitUntil(() => counts.taken >= 30, patience);
+  await new Promise(setImmediate);
+  expect(counts.taken).toBe(30);
+  read();
+  await vi.waitUntil(() => counts.sent === 100, patience);
 });

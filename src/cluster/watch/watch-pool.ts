@@ -9,14 +9,10 @@ import type { Position } from "../routing/node-call.ts";
 import type { StoreClient } from "../store/store.ts";
 import { PatientWatch } from "./patient-watch.ts";
 import { lastEventUpTo, openWatch, type StoreWatch, type WatchOptions } from "./store-watch.ts";
+import { maxOwnStreams, StreamSlots } from "./stream-slots.ts";
 import type { SeenMessage } from "./watch-cursor.ts";
 import { type FeedMember, WatchFeed } from "./watch-feed.ts";
 
-/**
- * So many watches have a stream of their own. The others share a feed of all keys that the caller may read. That costs the
- * events that none of them wants, but a stream costs a call, memory in the Worker, and one of the places at a node.
- */
-export const maxOwnStreams = 32;
 /** The interval of progress for the members of a feed. */
 const feedProgressMs = 5000;
 
@@ -39,11 +35,17 @@ interface SharedFeed {
   users: number;
 }
 
+/**
+ * A few watches have a stream of their own. The others share a feed of all keys that the caller may read. That costs the
+ * events that none of them wants, but a stream costs a call, memory in the Worker, and one of the places at a node.
+ */
 export class WatchPool {
+  /** For `SharedWatch` only. Those of members that are behind their feed. They return, unlike `ownSlots`, so one can wait for them. */
+  readonly catchUpSlots = new StreamSlots();
   private readonly store: StoreClient;
   private readonly signal: AbortSignal;
   private readonly feeds = new Map<string, SharedFeed>();
-  private ownStreams = 0;
+  private readonly ownSlots = new StreamSlots();
   /** Streams open one after the other in each lane, because a node limits concurrent reads. */
   private readonly lanes: Promise<unknown>[] = [];
   private lastRead: Promise<unknown> = Promise.resolve();
@@ -57,8 +59,9 @@ export class WatchPool {
 
   /** As `openWatch`, for a watch that starts with a whole revision. The caller must close it. */
   async open(options: WatchOptions): Promise<PooledWatch> {
-    const range = this.ownStreams < maxOwnStreams ? undefined : this.readableAround(keyRange(options));
-    return await (range === undefined ? this.openOwn(options) : this.openShared(options, range));
+    const slot = {};
+    const range = this.ownSlots.tryTake(slot) ? undefined : this.readableAround(keyRange(options));
+    return await (range === undefined ? this.openOwn(options, slot) : this.openShared(options, range));
   }
 
   /** For `SharedWatch` only. */
@@ -82,9 +85,8 @@ export class WatchPool {
     return lastEventUpTo(this.store.cluster, this.store.target, { ...options, signal }, revisions);
   }
 
-  private async openOwn(options: WatchOptions): Promise<PooledWatch> {
-    this.ownStreams += 1;
-    const release = once(() => void (this.ownStreams -= 1));
+  private async openOwn(options: WatchOptions, slot: object = {}): Promise<PooledWatch> {
+    const release = (): void => this.ownSlots.leave(slot);
     const watch = await this.openStream(options).catch(rethrowingAfter(release));
     return {
       revision: watch.revision,
@@ -112,9 +114,7 @@ export class WatchPool {
     });
     try {
       const [feed, revision] = await Promise.all([shared.opened, this.readRevision()]);
-      const watch = new SharedWatch(this, { ...shared, feed, release }, options, revision);
-      await watch.begin();
-      return watch;
+      return new SharedWatch(this, { ...shared, feed, release }, options, revision);
     } catch (error) {
       release();
       // The caller may have lost the right to other keys of the feed.
@@ -172,22 +172,22 @@ class SharedWatch implements PooledWatch {
     const from = (options.from?.revision ?? 0) || this.revision + 1;
     const state = { events: [], lastRevision: 0, isProgressDue: false, wake: ignore };
     this.member = { range: keyRange(options), noPut, noDelete, from, ...state };
+    use.feed.join(this.member);
   }
 
   get position(): Position {
     return (this.own ?? this.use.feed).position;
   }
 
-  async begin(): Promise<void> {
-    if (!this.use.feed.join(this.member)) await this.openOwn();
-  }
-
   async next(takeTurn?: () => Promise<void>): Promise<SeenMessage | undefined> {
     const { feed } = this.use;
     const shared = await feed.next(this.member);
     if (shared !== "left") return shared;
+    if (this.own === null && !this.isClosed) await this.pool.catchUpSlots.take(this);
     if (this.isClosed) return undefined;
-    const own = this.own ?? (await this.openOwn(true));
+    const own = this.own ?? (await this.openOwn());
+    // It will never join again, and others would wait for that.
+    if (feed.isOver) this.pool.catchUpSlots.leave(this);
     const message = await own.next(takeTurn);
     const { point } = own;
     if (message?.type === "events") this.member.lastRevision = message.events.at(-1)?.item.modRevision ?? 0;
@@ -221,9 +221,14 @@ class SharedWatch implements PooledWatch {
     return await feed.reach(await this.pool.search(options, [feed.revision + 1, revision], signal));
   }
 
-  private async openOwn(reportsCompaction = false): Promise<PatientWatch> {
+  private async openOwn(): Promise<PatientWatch> {
     const from = { revision: this.member.from, events: 0 };
-    const own = await this.pool.openStream({ ...this.options, from, progressMs: promptProgressMs, reportsCompaction });
+    const own = await this.pool.openStream({
+      ...this.options,
+      from,
+      progressMs: promptProgressMs,
+      reportsCompaction: true,
+    });
     this.own = own;
     if (this.isClosed) this.closeOwn();
     return own;
@@ -232,6 +237,7 @@ class SharedWatch implements PooledWatch {
   private closeOwn(): void {
     this.own?.close();
     this.own = null;
+    this.pool.catchUpSlots.leave(this);
   }
 }
 

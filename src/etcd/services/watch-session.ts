@@ -25,6 +25,8 @@ const watchBytes = 2048;
 const freeBytes = 128 * 1024;
 /** How many requests a stream reads ahead of its responses. */
 const maxOpenRequests = 1000;
+/** A request until its response, without its keys. */
+const requestBytes = 4096;
 /** How many watches a round of progress asks about at a time. */
 const maxProbes = 32;
 /**
@@ -71,6 +73,9 @@ export class WatchSession {
   private readonly watchers = new Map<bigint, Watcher>();
   private readonly share = isolate.memory().share("watches");
   private watcherBytes = 0;
+  /** The memory of the requests without a response. */
+  private readonly ahead = isolate.memory().share("backlogs");
+  private aheadBytes = 0;
   /** Open watches whose `created` has not been sent. */
   private readonly unannounced = new Set<PooledWatch>();
   private readonly turns = new WatchTurns();
@@ -111,9 +116,23 @@ export class WatchSession {
   /** Resolves when the session can take another request. Watches open at the same time, and are announced in order. */
   async take(request: WatchRequestMessage): Promise<void> {
     if (this.closed) return;
+    const { key = [], range_end: end = [] } = request.create_request ?? {};
+    const bytes = requestBytes + 2 * (key.length + end.length);
     const answer = this.answered.then(this.begin(request));
-    answer.catch(this.fail);
-    if (this.answers.push(answer) >= maxOpenRequests) await this.answers.shift();
+    this.countAhead(bytes);
+    answer.then(this.countAhead.bind(this, -bytes), this.fail);
+    this.answers.push(answer);
+    while (this.answers.length > 0 && !this.mayReadAhead) await this.answers.shift();
+  }
+
+  private get mayReadAhead(): boolean {
+    const bytes = this.aheadBytes + requestBytes;
+    return this.answers.length < maxOpenRequests && (bytes <= freeBytes || this.ahead.fits(bytes));
+  }
+
+  private countAhead(bytes: number): void {
+    this.aheadBytes += bytes;
+    if (!this.closed) this.ahead.holdBeyond(freeBytes, this.aheadBytes);
   }
 
   close(): void {
@@ -122,6 +141,7 @@ export class WatchSession {
     for (const watch of this.unannounced) watch.close();
     this.watchers.clear();
     this.share.release();
+    this.ahead.release();
     this.round?.end(false);
     this.output.close();
   }
@@ -196,9 +216,7 @@ export class WatchSession {
 
   private count(bytes: number): void {
     this.watcherBytes += bytes;
-    if (this.watcherBytes <= freeBytes) return this.share.release();
-    if (this.share.bytes === 0) this.share.keep();
-    this.share.hold(this.watcherBytes);
+    this.share.holdBeyond(freeBytes, this.watcherBytes);
   }
 
   private idFor({ chosenId }: Creation): bigint {
