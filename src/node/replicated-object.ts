@@ -10,7 +10,7 @@ import { type MonitorCall, monitorObject } from "../protocol/monitor.ts";
 import type { MessageReader } from "../protocol/stream.ts";
 import type { Sql, StateMachine } from "../state-machine.ts";
 import { ObjectTimers } from "./timers.ts";
-import { answerJson, badRequest, nodeless, refuse, refuseDeleted } from "./calls/answers.ts";
+import { answer, badRequest, nodeless, refuse, refuseDeleted, resultParts } from "./calls/answers.ts";
 import { commandCopies, isolate, smallBytes } from "../support/memory.ts";
 import { answerClient } from "./calls/client-calls.ts";
 import { DiagnosisCalls } from "./calls/diagnosis-calls.ts";
@@ -203,7 +203,8 @@ export abstract class ReplicatedObject extends DurableObject<Env> {
   #answerAsMonitor(body: Uint8Array): Response {
     const result = new MonitorStore(this.ctx.storage.sql).answer(parseJson(body) as MonitorCall | undefined);
     if (result === undefined) return badRequest("The body is not a valid call to the monitor.", null);
-    return answerJson(result, nodeless(monitorObject.node));
+    const parts = resultParts(new TextEncoder().encode(result), this.lifecycle.name);
+    return answer(parts.body, nodeless(monitorObject.node), "application/json");
   }
 
   private async retryAlarm(error: unknown): Promise<void> {

@@ -25,8 +25,8 @@ export class MonitorStore {
     sql.exec("CREATE TABLE IF NOT EXISTS monitor_counts (id INTEGER PRIMARY KEY, counts TEXT NOT NULL)");
   }
 
-  /** Returns null for a call without a result, and undefined for one that this release does not know. */
-  answer(call: MonitorCall | undefined): unknown {
+  /** Returns JSON, which is `null` for a call without a result. Undefined for a call that this release does not know. */
+  answer(call: MonitorCall | undefined): string | undefined {
     switch (call?.kind) {
       case "read":
         return this.read("WHERE name = ?", call.group);
@@ -35,31 +35,33 @@ export class MonitorStore {
       case "write":
         for (const notes of call.notes) this.write(notes);
         for (const group of call.deleted ?? []) this.sql.exec("DELETE FROM monitor_groups WHERE name = ?", group);
-        return null;
+        return "null";
       case "woke":
         this.sql.exec(
           "INSERT INTO monitor_groups (name, wakes) VALUES (?, 1) ON CONFLICT DO UPDATE SET wakes = wakes + 1",
           call.group,
         );
-        return null;
+        return "null";
       case "count":
         for (const count of call.counts) addCount(unsaved.series, count, maxSeries);
         if (Math.abs(Date.now() - unsaved.savedAtMs) >= saveEveryMs) this.saveCounts();
-        return null;
+        return "null";
       case "counts":
         // Prometheus would take a sum that falls after a restart for a new counter, and add all of it again.
-        return this.saveCounts();
+        return JSON.stringify(this.saveCounts());
       default:
         return undefined;
     }
   }
 
-  private read(clause: string, value: string | number): unknown[] {
+  /** The notes stay text: parsed, those of all groups would take several times the memory. */
+  private read(clause: string, value: string | number): string {
     const rows = this.sql.exec<NotesRow>(`SELECT * FROM monitor_groups ${clause}`, value);
-    return rows.toArray().map((row) => {
-      const notes = groupNotes.map((name) => [name, row[name] === null ? undefined : JSON.parse(row[name])] as const);
-      return { group: row.name, wakes: row.wakes, ...Object.fromEntries(notes) };
+    const texts = Array.from(rows, (row) => {
+      const notes = groupNotes.map((name) => (row[name] === null ? "" : `,"${name}":${row[name]}`));
+      return `{"group":${JSON.stringify(row.name)},"wakes":${row.wakes}${notes.join("")}}`;
     });
+    return `[${texts.join()}]`;
   }
 
   private write(notes: GroupNotes): void {
