@@ -3,6 +3,7 @@
 import { afterEach, expect, test } from "vitest";
 import { recoveryConfirmation } from "../../src/protocol/membership.ts";
 import { ids, SmallGroup } from "./small-group.ts";
+import { begin } from "./steps/step-kind.ts";
 
 let group: SmallGroup;
 
@@ -48,4 +49,17 @@ test("a node that has nothing but a snapshot", async () => {
   await group.until(() => (group.system.node("n4")?.driver.raft.log.firstIndex ?? 0) > 1);
   expect(hasEmptyLog("n4")).toBe(true);
   expect(group.system.node("n4")?.driver.raft.log.lastRules).toBe(group.system.node("n4")?.rules);
+});
+
+test("a new group whose founder responds once, and is gone before the first election", async () => {
+  group = new SmallGroup(9_000_000_000);
+  const { system } = group;
+  const first = system.clientOf(0).ask({ kind: "other" }, "GET", "kv/a");
+  const hasHeard = (id: string): boolean => (system.node(id)?.environment.calls.rulesOf("n3") ?? 0) > 0;
+  expect(await system.until(() => hasHeard("n1") && hasHeard("n2"), 5000)).toBe(true);
+  expect(system.leader).toBeNull();
+  group.stop("n3");
+  system.network.rules.add(({ to }) => (to === "default/n3" ? { kind: "lost", noticedAfterMs: 0 } : null));
+  await system.until(begin(first), 20_000);
+  expect(await repeatBatch()).toBe(200);
 });

@@ -5,7 +5,7 @@ import type { Env } from "../../env.ts";
 import { internalHeader, internalOrigin, internalPath, objectName, type Refusal } from "../../protocol/calls.ts";
 import { readBody, type RequestParts, requestParts, ShortBodyReaders } from "../../protocol/short-body.ts";
 import type { JoinAnswer, JoinRequest } from "../../protocol/membership.ts";
-import type { NodeId } from "../../raft/entry.ts";
+import { firstGuardedRules, type NodeId } from "../../raft/entry.ts";
 import type { Message } from "../../raft/message.ts";
 import type { LeaderChoice } from "../calls/leader-choice.ts";
 import type { GroupMembership } from "../membership/group-membership.ts";
@@ -93,8 +93,8 @@ export class PeerCalls {
   }
 
   /**
-   * The newest rules that a peer's state machine knows, as its last response said. 0 if a call to it has failed since,
-   * and null if it has never responded.
+   * The newest rules that a peer's state machine knows, as its last response said. Null if it has never responded.
+   * After a failed call it is 0, or null again if the peer knew guarded rules, so that a new group does not wait for it.
    */
   rulesOf(peer: NodeId): number | null {
     return this.rules.get(peer) ?? null;
@@ -195,7 +195,8 @@ export class PeerCalls {
 
   /** Called when a peer has not responded. It may have restarted with an earlier release. */
   private missed(peer: NodeId): void {
-    if (this.rules.has(peer)) this.rules.set(peer, 0);
+    if ((this.rules.get(peer) ?? firstGuardedRules) >= firstGuardedRules) this.rules.delete(peer);
+    else this.rules.set(peer, 0);
     this.sizes.failed(peer, Date.now());
   }
 
