@@ -216,10 +216,13 @@ export class SnapshotReceiver {
   private readonly host: TransferHost;
   private staging: Staging | null;
   private receivedMs: number;
+  /** The cut that an earlier instance has begun to stage, with the tables of its own version. */
+  private readonly inheritedCutId: string | undefined;
 
   constructor(host: TransferHost, nowMs: number) {
     this.host = host;
     this.staging = host.snapshots.staging();
+    this.inheritedCutId = this.staging?.cutId;
     this.receivedMs = nowMs;
   }
 
@@ -294,6 +297,8 @@ export class SnapshotReceiver {
     } catch (error) {
       // The sender runs another version of the state machine. A deploy will soon replace one of the two.
       if (error instanceof ForeignPageError || error instanceof MalformedError) {
+        // If it has replaced this node already, a new beginning has the missing tables.
+        if (cutId === this.inheritedCutId) this.discard();
         return this.answer("refused", cutId, error.message);
       }
       if (!(error instanceof UnfitRowError)) throw error;
