@@ -66,7 +66,8 @@ export type JoinDecision = "keep" | "replace" | "other group" | "knows more" | "
  * Decides whether a joining object keeps its node:
  *
  * - A node that already waits for the same group keeps its storage: the leader repeats a request whose answer was lost.
- * - A node that the group has removed, or that has no data, is replaced.
+ * - A node that the group has removed, or that has no data, is replaced. But not by a request from before its removal, which
+ *   may arrive late: voters that do not know of the removal still need its vote.
  * - A node of a deleted group is replaced.
  * - Data that may still be needed is kept.
  * - A leader from before a recovery gets no node of the recovered group, not even with `force`: its own group has
@@ -75,6 +76,7 @@ export type JoinDecision = "keep" | "replace" | "other group" | "knows more" | "
 export function decideJoin(node: ExistingNode, { groupId, appliedIndex, force }: JoinRequest): JoinDecision {
   if (supersedes(node.groupId, groupId)) return "later group";
   if (epochOf(node.groupId) < epochOf(groupId)) return "replace";
+  if (node.standing === "removed" && node.groupId === groupId && node.appliedIndex > appliedIndex) return "knows more";
   if (node.standing === "removed" || node.standing === "fenced" || node.standing === "superseded") return "replace";
   if (node.groupId !== groupId) return force || node.lastIndex === 0 ? "replace" : "other group";
   if (node.standing === "joining") return "keep";
@@ -86,7 +88,7 @@ export function decideJoin(node: ExistingNode, { groupId, appliedIndex, force }:
 export function joinRefusal(decision: Exclude<JoinDecision, "keep" | "replace">, node: string): string {
   const reasons = {
     "other group": "has data of another group with this name. force=true deletes that data.",
-    "knows more": "still considers itself a member, and has applied as many entries as the leader. Try again.",
+    "knows more": "may still be needed as a member, and has applied at least as many entries as the leader. Try again.",
     "later group": "belongs to a later recovery of this group, which does not include the leader.",
   };
   return `${node} ${reasons[decision]}`;

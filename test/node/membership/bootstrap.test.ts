@@ -36,6 +36,13 @@ describe("a node that is asked to join", () => {
   test.each<[string, string, Partial<ExistingNode>, boolean]>([
     ["waits already, for the same group", "keep", { standing: "joining", appliedIndex: 0 }, false],
     ["was removed", "replace", { standing: "removed", appliedIndex: 50 }, false],
+    [
+      "was added and removed while the request was on its way",
+      "knows more",
+      { standing: "removed", appliedIndex: 51 },
+      true,
+    ],
+    ["was removed from another group", "replace", { standing: "removed", groupId: "beef", appliedIndex: 51 }, false],
     ["was fenced", "replace", { standing: "fenced", appliedIndex: 0, lastIndex: 0 }, false],
     ["was left behind by a recovery", "replace", { standing: "superseded", groupId: "dead" }, false],
     ["believes to be a member, but the caller knows more", "replace", {}, false],
