@@ -155,6 +155,26 @@ test("a read of a batch that a full store refuses to repeat does not see the lat
   expect((await repeat()).text).toMatch(/^(?:.*"store_full".*"ambiguous":true.*\n){3}$/);
 });
 
+test.each(["txn", "batch"])(
+  "a repeated %s does not pass its first attempt, which waits at the leader",
+  async (path) => {
+    await ask("PUT", "kv/other", {}, 1);
+    await ask("PUT", "kv/other");
+    const heavy = { get: { prefix: "other", revision: 2 } };
+    const txnOf = (put: object): string => `{"then":${JSON.stringify([heavy, { put }])}}`;
+    for (let count = 0; count < 40; count += 1) void send("POST", "txn", { body: txnOf({ key: "other", value: "" }) });
+    await system.pass(30);
+    const txn = txnOf({ key: "k", value: "first", expires_at: Date.now() + 30 });
+    const sent = { headers: { "idempotency-key": "once" }, body: path === "txn" ? txn : `{"txn":${txn}}` };
+    void send("POST", path, sent, 1);
+    await system.pass(50);
+    expect(await ask("POST", path, sent)).toMatchObject({ status: 200 });
+    await ask("PUT", "kv/k", { body: "later" });
+    await system.pass(3000);
+    expect(await ask("GET", "kv/k")).toMatchObject({ text: "later" });
+  },
+);
+
 test("a member that is too small for its snapshot does not keep the others from writing", async () => {
   await fill();
   const away = system.deployment.object(ids.find((id) => id !== system.leader)!);

@@ -45,17 +45,18 @@ const tooFrequent = refusal("quota_exceeded", "the caller has sent more requests
 async function serve({ request, path, body, subscribers, commands }: ClientCall, node: Node): Promise<Response> {
   const { headers } = request;
   const timeoutMs = timeoutMsOf(headers);
-  const late = node.requests.lateAttemptRefusal(decodeAttempt(headers.get(internalHeader.attempt)), timeoutMs);
+  const attempt = decodeAttempt(headers.get(internalHeader.attempt));
+  const late = node.requests.lateAttemptRefusal(attempt, timeoutMs);
   if (late !== null) return refuse(late, node.answeredBy());
   const from = headers.get(internalHeader.from);
   switch (path) {
     case internalPath.propose:
       node.leaderPlacement.requested(from, 1);
-      return respond(await propose(body, node, timeoutMs), node, headers);
+      return respond(await propose(body, node, timeoutMs, attempt?.write), node, headers);
     case internalPath.bundle:
       return answerBundle(body, node, (one) => answerBundled(one, node, from));
     case internalPath.proposeAll:
-      return await takeBatch(body, node, timeoutMs, headers);
+      return await takeBatch(body, node, timeoutMs, headers, attempt?.write);
     case internalPath.subscribe:
       return await subscribers.open(request, body, node, freshnessOf(headers, timeoutMs));
     case internalPath.stream:
@@ -124,15 +125,21 @@ const membersCalls: ReadonlySet<string> = new Set([
   internalPath.survey,
 ]);
 
-async function propose(command: Uint8Array, node: Node, timeoutMs: number): Promise<CallOutcome> {
+async function propose(command: Uint8Array, node: Node, timeoutMs: number, write?: string): Promise<CallOutcome> {
   // This node may have led until it restarted.
   if (node.driver.raft.role !== "leader") node.driver.wakeGroup(null, node.nowMs());
-  const [outcome = notLeader] = await node.requests.proposeAll([command], timeoutMs);
+  const [outcome = notLeader] = await node.requests.proposeAll([command], timeoutMs, { refusal: null, write });
   return outcome;
 }
 
 /** Replicates the commands in the body of a call. */
-async function takeBatch(body: Uint8Array, node: Node, timeoutMs: number, headers: Headers): Promise<Response> {
+async function takeBatch(
+  body: Uint8Array,
+  node: Node,
+  timeoutMs: number,
+  headers: Headers,
+  write?: string,
+): Promise<Response> {
   const commands = unlessMalformed(() => decodeParts(body));
   if (commands === undefined) return badRequest("The body is not a valid batch of commands.", node.answeredBy());
   const size = commands.reduce((sum, command) => sum + command.length, 0);
@@ -141,7 +148,7 @@ async function takeBatch(body: Uint8Array, node: Node, timeoutMs: number, header
   if (node.driver.raft.role !== "leader") node.driver.wakeGroup(null, node.nowMs());
   if (node.driver.raft.role !== "leader") return refuse(notLeader, node.answeredBy());
   node.leaderPlacement.requested(headers.get(internalHeader.from), commands.length);
-  const sequence = { refusal: null, stopsAtRefusal: headers.has(linesHeader) };
+  const sequence = { refusal: null, stopsAtRefusal: headers.has(linesHeader), write };
   const outcomes = await node.requests.proposeAll(commands, timeoutMs, sequence);
   const result = resultParts(encodeOutcomes(outcomes), node.object);
   return new Response(result.body, { headers: { ...headersOf(node.answeredBy()), ...result.headers } });
@@ -180,7 +187,7 @@ async function answerBundled(call: BundledCall, node: Node, from: string | null)
   const outcome =
     kind === "query"
       ? await requests.query(body, { consistency: "linearizable", timeoutMs, bounds: { minIndex } })
-      : (requests.lateAttemptRefusal(attempt, timeoutMs) ?? (await propose(body, node, timeoutMs)));
+      : (requests.lateAttemptRefusal(attempt, timeoutMs) ?? (await propose(body, node, timeoutMs, attempt?.write)));
   if (!outcome.done) requests.rates.giveBack(rate);
   return outcome;
 }

@@ -21,6 +21,16 @@ export interface CommandSequence {
   readonly stopsAtRefusal?: boolean;
   /** Refuses the commands that are offered from now on. Those that already wait come before the refused one, and go on. */
   stoppedBy?: Refused;
+  /** `Attempt.write`, if the call is an attempt of a write. */
+  readonly write?: string | undefined;
+}
+
+/**
+ * No command passes an earlier one of its lane. The attempts of a write share one, because they can differ in work and length: if
+ * a later attempt were refused first, the earlier one would take effect after that refusal.
+ */
+function laneOf({ sequence }: QueuedProposal): CommandSequence | string {
+  return sequence.write ?? sequence;
 }
 
 /** Records the refusal of a command that has just been offered, and returns it. */
@@ -201,15 +211,16 @@ export class Proposals {
   /**
    * Removes the commands to propose from the queue, and returns them in their order.
    *
-   * @param mayTake returns whether a command can be proposed now. If not, the later ones of its sequence wait with it.
+   * @param mayTake returns whether a command can be proposed now. If not, the later ones of its lane wait with it.
    */
   private take(mayTake: (queued: QueuedProposal) => boolean): readonly QueuedProposal[] {
     const taken: QueuedProposal[] = [];
-    const held = new Set<CommandSequence>();
+    const held = new Set<CommandSequence | string>();
     const left = this.queue.filter((queued) => {
-      if (held.has(queued.sequence) || !mayTake(queued)) held.add(queued.sequence);
+      const lane = laneOf(queued);
+      if (held.has(lane) || !mayTake(queued)) held.add(lane);
       else taken.push(queued);
-      return held.has(queued.sequence);
+      return held.has(lane);
     });
     this.replaceQueue(left);
     if (taken.length > 0) [this.lastCallers, this.callers] = [this.callers, 0];
@@ -328,14 +339,14 @@ function refuseQueued(sequence: CommandSequence, refusal: Refused): Refused {
   return refusal;
 }
 
-/** Puts commands without much work before the others, but none before an earlier command of its sequence. */
+/** Puts commands without much work before the others, but none before an earlier command of its lane. */
 function lightFirst(taken: readonly QueuedProposal[]): readonly QueuedProposal[] {
   const heavy: QueuedProposal[] = [];
-  const held = new Set<CommandSequence>();
+  const held = new Set<CommandSequence | string>();
   const light = taken.filter((queued) => {
-    const { work = 0, sequence } = queued;
-    if (work === 0 && !held.has(sequence)) return true;
-    held.add(sequence);
+    const { work = 0 } = queued;
+    if (work === 0 && !held.has(laneOf(queued))) return true;
+    held.add(laneOf(queued));
     heavy.push(queued);
     return false;
   });

@@ -126,6 +126,18 @@ test("commands without much work come first in the log, but after earlier ones o
   expect(next()).toEqual(["c", "a 1000", "b"]);
 });
 
+test("an attempt without much work passes no earlier attempt of its write", () => {
+  const attempt = (command: string, write: string): void =>
+    void proposals.submit([new TextEncoder().encode(command)], 1000, 0, { refusal: null, write });
+  send("a 5000");
+  attempt("b 1", "one");
+  attempt("c", "one");
+  attempt("d", "other");
+  expect(next()).toEqual(["d", "a 5000"]);
+  applyAll();
+  expect(next()).toEqual(["b 1", "c"]);
+});
+
 test("commands with much work wait while unfinished results hold much memory, and others do not", () => {
   driver.readSteps.holdMuch = true;
   send("a 1");
