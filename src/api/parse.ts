@@ -143,7 +143,7 @@ function remainingMs(text: string, nowMs: number, refuse: Refuse): number {
   const rule = "must be RFC 3339 with a time zone, such as 2030-01-31T12:00:00Z, or milliseconds since 1970";
   const atMs = parseMomentMs(text) ?? refuse("expires_at", rule);
   const ttlMs = atMs - nowMs;
-  const isInSeconds = parseCount(text) !== undefined && atMs * 1000 > nowMs;
+  const isInSeconds = parseCount(text) !== undefined && atMs * 1000 > nowMs && atMs < nowMs / 100;
   if (ttlMs <= 0) refuse("expires_at", isInSeconds ? "is in seconds, but must be in milliseconds" : "is in the past");
   return ttlMs <= maxTtlMs ? ttlMs : refuse("expires_at", "is too far in the future");
 }

@@ -1,7 +1,7 @@
 /** Tests numbers, durations and times in the spellings that people use. */
 
 import { describe, expect, test } from "vitest";
-import { parseCount, parseDurationMs, parseInt64, parseMomentMs, parseTtlMs } from "../../src/api/parse.ts";
+import { lifetimeOf, parseCount, parseDurationMs, parseInt64, parseMomentMs, parseTtlMs } from "../../src/api/parse.ts";
 
 describe("a whole number", () => {
   test.each([
@@ -75,4 +75,16 @@ test.each([
 ])("the moment %s is %s", (text, expected) => {
   const milliseconds = parseMomentMs(text);
   expect(milliseconds === undefined ? undefined : new Date(milliseconds).toISOString()).toBe(expected);
+});
+
+test.each([
+  ["1900000000", "is in seconds"],
+  ["1700000000", "is in the past"],
+  ["1700000000000", "is in the past"],
+])("an expiry at %s %s", (moment, reason) => {
+  const read = (): unknown =>
+    lifetimeOf({ expires_at: moment }, 1_800_000_000_000, (_, rule) => {
+      throw new Error(rule);
+    });
+  expect(read).toThrow(reason);
 });
