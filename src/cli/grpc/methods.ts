@@ -4,8 +4,8 @@ import * as messages from "../../etcd/messages.ts";
 import { type AnyMessageType, enumeration, message } from "../../etcd/schema.ts";
 
 export interface GrpcMethod {
-  /** `unary` and `healthCheck` have one response. The others are streams, each with its own rules. */
-  readonly kind: "unary" | "healthCheck" | "watch" | "keepAlive" | "observe" | "snapshot" | "healthWatch";
+  /** `unary`, `waiting` and `healthCheck` have one response. The others are streams, each with its own rules. */
+  readonly kind: "unary" | "waiting" | "healthCheck" | "watch" | "keepAlive" | "observe" | "snapshot" | "healthWatch";
   /** The part of the gateway's path after `/v3/`. Empty if the proxy serves the method itself. */
   readonly path: string;
   readonly request: AnyMessageType;
@@ -47,11 +47,11 @@ const services: Readonly<Record<string, Readonly<Record<string, GrpcMethod>>>> =
     LeaseLeases: method("lease/leases", emptyRequest, messages.leaseLeasesResponse),
   },
   "v3lockpb.Lock": {
-    Lock: method("lock/lock", messages.lockRequest, messages.lockResponse),
+    Lock: method("lock/lock", messages.lockRequest, messages.lockResponse, "waiting"),
     Unlock: method("lock/unlock", messages.unlockRequest, headerResponse),
   },
   "v3electionpb.Election": {
-    Campaign: method("election/campaign", messages.campaignRequest, messages.campaignResponse),
+    Campaign: method("election/campaign", messages.campaignRequest, messages.campaignResponse, "waiting"),
     Proclaim: method("election/proclaim", messages.proclaimRequest, headerResponse),
     Leader: method("election/leader", messages.leaderRequest, messages.leaderResponse),
     Observe: method("election/observe", messages.leaderRequest, messages.leaderResponse, "observe"),
@@ -107,5 +107,5 @@ export const grpcMethods: ReadonlyMap<string, GrpcMethod> = new Map(
 );
 
 export function isUnary({ kind }: GrpcMethod): boolean {
-  return kind === "unary" || kind === "healthCheck";
+  return kind === "unary" || kind === "waiting" || kind === "healthCheck";
 }

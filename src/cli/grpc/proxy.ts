@@ -18,6 +18,7 @@ import { type Certificates, checkListener } from "./listener.ts";
 import { type GrpcMethod, grpcMethods, isUnary } from "./methods.ts";
 import { grpcCode, GrpcError, serverStopped } from "./status.ts";
 import { type GrpcCall, Translator } from "./translator.ts";
+import { Waiters } from "./waiters.ts";
 import { writeAhead } from "./write-ahead.ts";
 
 export interface GrpcProxyOptions extends UpstreamOptions {
@@ -75,7 +76,7 @@ class ProxyServer implements GrpcProxy {
     this.options = options;
     this.upstream = new HttpUpstream(options);
     this.leader = new LeaderMonitor(this.upstream, signal, options.leaderTiming);
-    this.translator = new Translator(this.upstream, this.leader);
+    this.translator = new Translator(this.upstream, this.leader, new Waiters(this.upstream, signal));
     for (const [path, method] of grpcMethods) this.register(path, method);
   }
 

@@ -8,6 +8,7 @@ import { snapshotMessages } from "./snapshot.ts";
 import { connectionLost, grpcCode, GrpcError, hasCode, malformedRequest, noLeader } from "./status.ts";
 import { decodeMessage, encodeMessage, type JsonMessage } from "./transcode.ts";
 import { type Caller, parseMessage, parseResult, type Upstream } from "./upstream.ts";
+import type { Waiters } from "./waiters.ts";
 
 export interface GrpcCall extends Caller {
   readonly method: GrpcMethod;
@@ -38,18 +39,19 @@ const resumePauseMs = 200;
 export class Translator {
   private readonly upstream: Upstream;
   private readonly leader: LeaderMonitor;
+  private readonly waiters: Waiters;
 
-  constructor(upstream: Upstream, leader: LeaderMonitor) {
+  constructor(upstream: Upstream, leader: LeaderMonitor, waiters: Waiters) {
     this.upstream = upstream;
     this.leader = leader;
+    this.waiters = waiters;
   }
 
   async unary(call: GrpcCall, bytes: Uint8Array): Promise<Buffer> {
-    const { kind, request, response } = call.method;
+    const { request, response } = call.method;
     const json = decodeMessage(request, bytes);
     if (call.requiresLeader) await this.leader.require(call);
-    const result = kind === "healthCheck" ? this.checkHealth(call, json) : this.forward(call, json);
-    return encodeMessage(response, await result);
+    return encodeMessage(response, await this.answer(call, json));
   }
 
   /** Resolves at the regular end of the stream. The transport then aborts the call's signal, which ends all work for it. */
@@ -57,6 +59,13 @@ export class Translator {
     if (!call.requiresLeader) return await this.relay(call);
     await this.leader.require(call);
     await Promise.race([this.relay(call), this.failWithoutLeader(call)]);
+  }
+
+  private answer(call: GrpcCall, request: JsonMessage): Promise<JsonMessage> {
+    const { kind } = call.method;
+    if (kind === "healthCheck") return this.checkHealth(call, request);
+    if (kind !== "waiting") return this.forward(call, request);
+    return this.waiters.wait(call, request, (signal) => this.forward({ ...call, signal }, request));
   }
 
   private async forward(call: GrpcCall, request: JsonMessage): Promise<JsonMessage> {

@@ -37,6 +37,8 @@ export class FakeStore {
   readonly requests: IncomingMessage[] = [];
   /** Responds instead of the Worker. */
   override: ((response: ServerResponse) => unknown) | undefined;
+  /** The Worker gets a request when this has resolved. */
+  delay: ((path: string) => Promise<void>) | undefined;
   private readonly server = createServer((request, response) => void this.serve(request, response));
 
   async listen(): Promise<string> {
@@ -58,6 +60,7 @@ export class FakeStore {
     const { method = "", url = "", headers } = request;
     const body = await buffer(request).catch(() => null);
     if (this.override !== undefined) return void this.override(response);
+    await this.delay?.(url);
     const init = { headers: headers as Record<string, string>, ...(method === "POST" && { body }) };
     const reply = await this.app.send(method, url, init);
     response.writeHead(reply.status, Object.fromEntries(reply.headers)).end(Buffer.from(await reply.arrayBuffer()));

@@ -199,6 +199,84 @@ describe("a unary call", () => {
   });
 });
 
+describe.each(["/Lock", "/Campaign"])("a canceled %s with a lease", (method) => {
+  const name = btoa("jobs");
+  const queue = async (): Promise<unknown[]> => {
+    const { kvs = [] } = await call("/Range", { key: btoa("jobs/"), range_end: btoa("jobs0"), sort_target: "CREATE" });
+    return (kvs as JsonMessage[]).map(({ lease }) => lease);
+  };
+  const enter = (lease: string): Call => {
+    const waiting = new Call(method);
+    void waiting.finish({ name, lease });
+    return waiting;
+  };
+  const enterAs = async (lease: string, expected: string[]): Promise<Call> => {
+    const waiting = enter(lease);
+    await until(async () => expect(await queue()).toEqual(expected));
+    return waiting;
+  };
+  /** Resolves when the proxy ends the request of the call that it has passed on last. */
+  const cancel = (waiting: Call): Promise<unknown> => {
+    const { socket } = store.requests.findLast((request) => /\/(lock|campaign)$/.test(request.url ?? ""))!;
+    waiting.stream.cancel();
+    return until(() => expect(socket.destroyed).toBe(true));
+  };
+  /** Delays the next request whose path has this ending, until the returned function is called. */
+  const holdNext = (ending = ""): Promise<() => void> =>
+    new Promise((resolve) => {
+      store.delay = (path) => {
+        if (!path.endsWith(ending)) return Promise.resolve();
+        store.delay = undefined;
+        return new Promise((release) => resolve(release));
+      };
+    });
+
+  beforeEach(async () => {
+    for (const ID of ["1", "-26"]) await call("/LeaseGrant", { ID, TTL: "600" });
+    await call(method, { name, lease: "1" });
+  });
+
+  test("leaves the queue", async () => {
+    await cancel(await enterAs("-26", ["1", "-26"]));
+    expect(await queue()).toEqual(["1"]);
+  });
+
+  test("leaves the queue that it enters only afterwards", async () => {
+    const held = holdNext();
+    const waiting = enter("-26");
+    const release = await held;
+    const { length } = store.requests;
+    const canceled = cancel(waiting);
+    await until(() => expect(store.requests.length).toBeGreaterThan(length + 1));
+    release();
+    await canceled;
+    expect(await queue()).toEqual(["1"]);
+  });
+
+  test.each(["range", "txn"])("does not harm an attempt that arrives during its %s", async (step) => {
+    const waiting = await enterAs("-26", ["1", "-26"]);
+    const held = holdNext(step);
+    const canceled = cancel(waiting);
+    const release = await held;
+    const again = enter("-26");
+    await queue();
+    release();
+    await canceled;
+    await call("/Unlock", { key: btoa("jobs/1") });
+    expect(await again.ended).toBe("0 OK");
+    expect(await queue()).toEqual(["-26"]);
+  });
+
+  test("does not release what an earlier call holds", async () => {
+    const held = holdNext();
+    const waiting = enter("1");
+    const release = await held;
+    await cancel(waiting);
+    release();
+    expect(await queue()).toEqual(["1"]);
+  });
+});
+
 describe("credentials", () => {
   test("of a client replace those of the proxy, even if they are wrong", async () => {
     expect(await statusOf("/Put", { key }, await signIn("ann"))).toBe("7 etcdserver: permission denied");
