@@ -233,6 +233,17 @@ describe("an election", () => {
     expect(await next()).toEqual([base64("boss/b"), "1", "three"]);
     await observed.cancel();
   });
+
+  test("that was vacant is observed from the first value of its leader on", async () => {
+    const app = new EtcdApp();
+    const observing = app.stream("election/observe", { name });
+    await expect.poll(() => app.group.streams, patience).toBe(1);
+    const put = (key: string, value: string) => app.put(`boss/${key}`, value);
+    await Promise.all([put("a", "one"), put("b", "waits"), put("a", "two")]);
+    const observed = await observing;
+    for (const value of ["one", "two"]) expect(await observed.next()).toMatchObject({ kv: { value: base64(value) } });
+    await observed.cancel();
+  });
 });
 
 test("a caller with rights to some keys renews at the same time, and a refusal comes after the earlier responses", async () => {

@@ -1,5 +1,6 @@
 /** Reports the first waiter of a queue, and each change of it or its value. */
 
+import { equalBytes } from "../../bytes/compare.ts";
 import type { KeySpan, WatchEvent } from "../../kv/model.ts";
 import { answerCopies, isolate, smallBytes } from "../../support/memory.ts";
 import { pause } from "../../support/time.ts";
@@ -51,7 +52,9 @@ async function* changesOf(queue: WaitQueue, signal: AbortSignal): AsyncGenerator
     told = first;
     const span = first === undefined ? queue.span : { key: first.key, rangeEnd: null };
     for await (const { type, item } of eventsFrom(queue.store, span, revision + 1, signal)) {
-      if (first === undefined || type === "delete") break;
+      // The first key of an empty queue is its first waiter. Another read would miss the values that it has had meanwhile.
+      if (told !== undefined && !equalBytes(item.key, told.key)) continue;
+      if (type === "delete") break;
       told = waiterOf(item);
       yield { first: told, revision: item.modRevision, position };
     }
