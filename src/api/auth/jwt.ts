@@ -69,7 +69,12 @@ async function accessOf(claims: JWTPayload, rules: readonly Rule[]): Promise<Acc
   });
   const read = new Set(rules.slice(0, rule && rules.indexOf(rule)).flatMap(({ claim }) => claim ?? []));
   for (const claim of unverifiedIn(claims).filter((one) => read.has(one))) {
-    logAccess({ event: "claim_ignored", name: access.name, claim, reason: `${claim}_verified is not true` });
+    logAccess({
+      event: "claim_ignored",
+      name: access.name,
+      claim,
+      reason: `${withoutNamespace(claim)}_verified is not true`,
+    });
   }
   if (rule !== undefined) return access;
   const states = [...read].map(
@@ -124,13 +129,22 @@ type Claims = Readonly<Record<string, unknown>>;
 /** Lists that are written as one text with spaces (RFC 8693, section 4.2, and Microsoft's name for it). */
 const scopeClaims: ReadonlySet<string> = new Set(["scope", "scp"]);
 /** Each has a claim that says whether the provider has verified it (OpenID Connect Core, section 5.1). */
-const verifiedClaims = ["email", "phone_number"] as const;
+const verifiedClaims: ReadonlySet<string> = new Set(["email", "phone_number"]);
+
+/** The access tokens of Auth0 have these claims behind a namespace, as in `https://example.com/email`. */
+function withoutNamespace(name: string): string {
+  return name.slice(Math.max(name.lastIndexOf("/"), name.lastIndexOf(":")) + 1);
+}
 
 /** The claims that the token itself calls unverified. Some providers send the text "false". */
 function unverifiedIn(claims: Claims): readonly string[] {
-  return verifiedClaims.filter((name) => {
-    const verified = claims[`${name}_verified`];
-    return name in claims && verified !== undefined && verified !== true && verified !== "true";
+  const names = Object.keys(claims);
+  const denied = new Set(
+    names.filter((name) => claims[name] !== true && claims[name] !== "true").map(withoutNamespace),
+  );
+  return names.filter((name) => {
+    const plain = withoutNamespace(name);
+    return verifiedClaims.has(plain) && denied.has(`${plain}_verified`);
   });
 }
 

@@ -278,6 +278,10 @@ test.each<[string, unknown, JWTPayload, boolean]>([
   ["email", "kim@example.com", { email: "kim@example.com", email_verified: false }, false],
   ["email", "kim@example.com", { email: "kim@example.com", email_verified: "false" }, false],
   ["phone_number", "+1", { phone_number: "+1", phone_number_verified: false }, false],
+  ["https://a.example/email", "k@a", { "https://a.example/email": "k@a", phone_number_verified: false }, true],
+  ["https://a.example/email", "k@a", { "https://a.example/email": "k@a", email_verified: false }, false],
+  ["custom:email", "k@a", { "custom:email": "k@a", "custom:email_verified": false }, false],
+  ["email", "k@a", { email: "k@a", "https://a.example/email_verified": false }, false],
 ])("a rule for %s = %s and the claims %j: %s", async (claim, value, claims, isMatch) => {
   const response = await clientWith({ rules: [{ claim, value, role: "admin" }] }).get(
     "/v1/token",
