@@ -178,7 +178,10 @@ export class RaftClient {
     value: unknown,
     options: types.PutOptions & CallOptions = {},
   ): Promise<types.PutResult> {
-    return await this.put(key, jsonText(value, checkOpaque), { contentType: "application/json", ...checked(options) });
+    return await this.put(key, jsonText(value, checkOpaque), {
+      ...checked(options),
+      contentType: options.contentType ?? "application/json",
+    });
   }
 
   /** `deleted` is 0 if the key did not exist. */

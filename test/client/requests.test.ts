@@ -212,8 +212,14 @@ test("a loop over a past revision reads all pages at that revision", async () =>
   expect(values).toEqual(["old", "old", "old"]);
 });
 
-test.each(["5000", 5000n])("the lifetime %o is in milliseconds, as in the binding", async (ttlMs) => {
+test.each(["5000", "5000\n", "5e3", 5000n])("the lifetime %o is in milliseconds, as in the binding", async (ttlMs) => {
   const raft = clientOf([]);
   const { lease } = await raft.put("a", "1", { ttlMs } as never);
   expect(await raft.timeToLive(lease ?? "")).toBeLessThan(10_000);
+});
+
+test("`putJson` takes an undefined content type for a missing one", async () => {
+  const raft = clientOf([]);
+  await raft.putJson("a", 1, { contentType: undefined } as never);
+  expect(await raft.get("a")).toMatchObject({ contentType: "application/json" });
 });
