@@ -33,7 +33,7 @@ export function readTable(text: string, choices: FileChoices): FileRecord[] {
   const candidates = given === undefined ? separators : [given === "tab" || given === "\\t" ? "\t" : given];
   const parse = choices.quotes === "keep" ? parseUnquoted : parseTable;
   const heads = candidates.map((one) => parse(body, one, skippedLines, headRows));
-  const reading = choices.header === false ? numbered(heads, choices) : titled(heads, choices);
+  const reading = choices.header === false ? numbered(heads, body, choices) : titled(heads, choices);
   const { rows, error, isTrimmed } = parse(body, reading.separator, skippedLines);
   if (error !== undefined) throw error;
   const columns = choices.header === false ? untitled(reading.columns, rows, choices) : reading.columns;
@@ -232,11 +232,18 @@ function openSeparator(found: readonly string[]): OpenQuestion {
 }
 
 /** Without a header, columns have numbers. */
-function numbered(tables: readonly Table[], { key = "1", value = "2", rows: isWhole }: FileChoices): Reading {
+function numbered(tables: readonly Table[], text: string, choices: FileChoices): Reading {
+  const { key = "1", value = "2", rows: isWhole } = choices;
   const numbers = [key, value].map(Number);
   const [keyColumn = 0, valueColumn = 0] = toPositions(numbers);
-  const fitting = tables.filter(({ rows }) => rows.some(({ cells }) => countFull(cells) >= Math.max(...numbers)));
-  const [table, other] = fitting;
+  // The values of an export can all be blank.
+  const fits = ({ cells }: Row): boolean =>
+    countFull(cells) >= Math.max(...numbers) || (choices.columns === "export" && isExported(cells));
+  const fitting = tables.filter(({ rows }) => rows.some(fits));
+  // A misplaced quote does not rule out a separator that stands before all quotes.
+  const [start = ""] = /^[^"\r\n]*/.exec(text.trimStart()) ?? [];
+  const misquoted = tables.find(({ error, separator }) => error !== undefined && start.includes(separator));
+  const [table, other = misquoted] = fitting;
   if (table === undefined) throw tables[0]?.error ?? new CliError("The file has too few columns.", exitCode.usage);
   if (other !== undefined) throw openSeparator([table.separator, other.separator]);
   const columns = { key: keyColumn, value: isWhole === true ? null : valueColumn, names: [], isExport: false };

@@ -88,6 +88,15 @@ describe("a table", () => {
   });
 });
 
+test("neither a misplaced quote nor a blank value decides the separator of a table without a header", () => {
+  expect(refusal("a;b,,,,,,\r\n", { header: false, columns: "export" })).toContain("--separator");
+  for (const file of ['a\t"x","y"\n', 'a|"Hi", she said\n', 'a,b\t"x" y\n']) {
+    expect(refusal(file, { header: false })).toContain("--separator");
+  }
+  expect(read('"a;b","1"\n', { header: false })).toEqual({ "a;b": "1" });
+  expect(read('a\t{"x":1,"y":2}\n', { header: false })).toEqual({ a: '{"x":1,"y":2}' });
+});
+
 describe("what a table loses", () => {
   function warningsOf(file: string, choices: FileChoices = {}): string[] {
     const warnings: string[] = [];
