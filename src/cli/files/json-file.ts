@@ -14,15 +14,23 @@ import {
 } from "./record.ts";
 
 /** The fields of an item in the HTTP API's JSON. */
-const itemFields = new Set(["key", "key_encoding", "value", "encoding", "content_type", "metadata", "ttl_ms"]);
+const itemFields = new Set([
+  "key",
+  "key_encoding",
+  "value",
+  "encoding",
+  "content_type",
+  "metadata",
+  "metadata_text",
+  "ttl_ms",
+  "lease",
+]);
 /** The fields that the store sets itself. */
 const storeFields = new Set([
   "value_bytes",
-  "metadata_text",
   "create_revision",
   "mod_revision",
   "version",
-  "lease",
   "revision",
   "updated_at",
   "updated_by",
@@ -65,7 +73,8 @@ function readWhole(text: string, choices: FileChoices): FileRecord[] {
   }
   const names = new Set(parts.map(({ name }) => name));
   if (names.has("header") && names.has("kvs")) throw dumpRefused("output of etcdctl", asMembers);
-  if (parts.length > 0 && parts.every(({ json }) => isBulkValue(json))) {
+  const present = parts.filter(({ json }) => json !== "null");
+  if (present.length > 0 && present.every(({ json }) => isBulkValue(json))) {
     refuseOrWarn(dumpRefused("a dump of Workers KV", asMembers), choices);
   }
   if (names.has("key") && names.has("value")) {
@@ -151,9 +160,11 @@ function withoutNull(value: JsonPart, line: number, nulls: FileChoices["nulls"])
   throw new OpenQuestion("nulls", `Line ${line}: The value is null. What is to be stored?`, options, nullsHint);
 }
 
-/** Matches the output of `wrangler kv bulk get` for one key. */
+/** Matches the output of `wrangler kv bulk get` for one key, also after `jq -S`. */
 function isBulkValue(json: string): boolean {
-  return /^\{"value":(?:null|"(?:[^"\\]|\\.)*")(?:,"metadata":.*)?\}$/.test(json);
+  return /^\{(?:"(?:metadata|expiration)":.*,)?"value":(?:null|"(?:[^"\\]|\\.)*")(?:,"(?:metadata|expiration)":.*)?\}$/.test(
+    json,
+  );
 }
 
 /** Text is stored as it is, and any other value as its JSON. */
@@ -194,8 +205,10 @@ function itemOf({ json, line }: JsonPart, choices: FileChoices): FileRecord | []
   }
   const value = withoutNull(find(others, choices.value ?? "value", "value", line), line, choices.nulls);
   if (value === null) return [];
-  for (const { name, json: content } of others) {
-    const isUsed = name === value.name || name === "ttl_ms" || (isItem && name !== "value" && isOfItem(name));
+  for (const field of others) {
+    const { name, json: content } = field;
+    const isDetail = isItem && name !== "value" && isOfItem(name) && !isUnusedEncoding(field, [key, value]);
+    const isUsed = name === value.name || name === "ttl_ms" || isDetail;
     // Other programs have their own names for lifetimes and encodings.
     if (!isUsed && !storeFields.has(name) && content !== "null") choices.warn?.(`The field ${name} is ignored.`);
   }
@@ -203,6 +216,13 @@ function itemOf({ json, line }: JsonPart, choices: FileChoices): FileRecord | []
   const ttl = others.find((field) => field.name !== value.name && field.name === "ttl_ms" && field.json !== "null");
   const lifetime = ttl !== undefined && { ttlMs: parseTtl(ttl.json, line) };
   return { key: valueOf(key.json, line), value: valueOf(value.json, line), ...lifetime, line };
+}
+
+/** Only base64 is decoded, and only in the fields `key` and `value`. */
+function isUnusedEncoding({ name, json }: JsonPart, stored: readonly JsonPart[]): boolean {
+  const [described] = Object.entries(encodingNames).find(([, field]) => field === name) ?? [];
+  if (described === undefined || /^"(?:utf-?8)?"$/i.test(json)) return false;
+  return json !== '"base64"' || stored.every((field) => field.name !== described);
 }
 
 /** Fields that only dumps of a store have. Their values are encoded, or have lifetimes. */
@@ -280,13 +300,16 @@ function storedItem(fields: readonly JsonPart[], key: JsonPart, value: JsonPart,
   };
   const contentType = item.get("content_type") ?? "null";
   if (!/^(?:"|null$)/.test(contentType)) throw wrongFile(line, "The content_type must be text.");
-  const metadata = item.get("metadata");
+  // A backup has only the text if the usual form of its numbers would be too long.
+  const text = item.get("metadata_text") ?? "null";
+  const metadata = item.get("metadata") ?? String(JSON.parse(text));
+  checkJson(metadata, line);
   const [ttl = "null", lease = "null"] = [item.get("ttl_ms"), item.get("lease")];
   return {
     key: read(key),
     value: read(value),
     ...(contentType !== "null" && { contentType: JSON.parse(contentType) as string }),
-    ...(metadata !== undefined && metadata !== "null" && { metadata: parseMetadata(metadata, line) }),
+    ...(metadata !== "null" && { metadata: parseMetadata(metadata, line) }),
     ...(ttl === "null" ? lease !== "null" && { ttlMs: null } : { ttlMs: parseTtl(ttl, line) }),
     line,
   };

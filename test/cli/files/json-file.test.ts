@@ -102,6 +102,26 @@ describe("JSON", () => {
     ]);
   });
 
+  test.each<[string, FileChoices, string]>([
+    ['{"key":"a","value":"\\"b\\"","encoding":"json"}', {}, "encoding"],
+    ['{"key":"a","content":"Mg==","encoding":"base64"}', { value: "content" }, "encoding"],
+    ['{"name":"YQ==","key_encoding":"base64","value":"b"}', { key: "name" }, "key_encoding"],
+    ['{"name":"a","value":"b","lease":"7"}', { key: "name" }, "lease"],
+  ])("names the encoding or lease that it does not apply: %s", (line, choices, field) => {
+    expect(warningsOf(line, "ndjson", choices)).toEqual([`The field ${field} is ignored.`]);
+  });
+
+  test("keeps metadata that a backup has only as text", () => {
+    const line = '{"key":"a","value":"Mg==","encoding":"base64","metadata_text":"[1e2]"}';
+    expect(readRecords(toBytes(line), "ndjson", {})).toMatchObject([{ metadata: [100] }]);
+    expect(warningsOf(line, "ndjson")).toEqual([]);
+  });
+
+  test.each(['{"a":{"metadata":null,"value":"b"}}', '{"a":{"value":"b","expiration":7},"c":null}'])(
+    "recognizes the dump of Workers KV %s",
+    (text) => expect(refusal(text, "json")).toContain("a dump of Workers KV"),
+  );
+
   test("has what the HTTP API says of a key, and still its encoding", () => {
     const entry =
       '{"key":"a","value":"Mg==","encoding":"base64","updated_at":"2030-01-01T00:00:00Z","updated_by":"ann"}';
