@@ -60,7 +60,7 @@ export interface Changes {
   readonly name: string;
   readonly since: number;
   readonly revision: number;
-  /** The time at which they were recorded. */
+  /** The time at which they were recorded. If the group had later changes by then, the time of the last one here. */
   readonly timeMs: number;
   /** See `Backup.lagMs`. */
   readonly lagMs: number | null;

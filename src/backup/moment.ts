@@ -90,6 +90,8 @@ async function stateAt(archive: Archive, backup: Backup, timeMs: number): Promis
 
 /** The recorded time of a change includes all time that the cluster has lost since the backup before, even after the change. */
 function earliestTimeMs(backup: Backup, changes: Changes, revision: number, recordedMs: number): number {
-  const before = lastReading(backup, (one) => one.revision < revision && one.timeMs < changes.timeMs);
+  // An object without the number of keys has not reached the present, so its lag was read after later changes.
+  const finished = { ...backup, changes: backup.changes.filter(({ keys }) => keys !== null) };
+  const before = lastReading(finished, (one) => one.revision < revision && one.timeMs < changes.timeMs);
   return Math.max(before.timeMs, recordedMs - lagGrowthMs(before, changes));
 }

@@ -68,6 +68,8 @@ class Recorder {
   private times = new Map<number, number>();
   /** False for nodes of an earlier release. */
   private hasTimes = true;
+  /** The cluster time of the last change that was added. */
+  private lastChangeMs = 0;
 
   constructor(reader: RevisionReader, group: string, archive: Archive, backup: Backup, present: Present) {
     this.reader = reader;
@@ -79,7 +81,8 @@ class Recorder {
 
   async record(watch: StoreWatch): Promise<void> {
     const { revision: last, timeMs, lagMs } = this.present;
-    for (let since = lastOf(this.backup).revision; since < last;) {
+    const before = lastOf(this.backup);
+    for (let since = before.revision; since < last;) {
       const part = new CompressedExport({ group: this.group, since, revision: last, timeMs }, lagMs);
       const changed = new Set<KeyText>();
       let revision: number | null = null;
@@ -90,8 +93,11 @@ class Recorder {
         for (const { key } of next.items) changed.add(latin1FromBytes(key));
         revision = next.reached;
       }
-      const { keys, stampMs } = revision === last ? this.present : { keys: null, stampMs: null };
-      const changes = { since, revision, timeMs, lagMs, stampMs, keys, changedKeys: changed.size };
+      // If this call ends here, the backup must not claim the states up to the present.
+      const partial = { keys: null, stampMs: null, timeMs: Math.max(before.timeMs + 1, this.lastChangeMs + lagMs) };
+      const end = revision === last ? this.present : partial;
+      const state = { revision, timeMs: end.timeMs, stampMs: end.stampMs, keys: end.keys };
+      const changes = { since, ...state, lagMs, changedKeys: changed.size };
       await this.archive.putChanges(this.backup.id, await part.finish(), changes);
       since = revision;
     }
@@ -118,6 +124,7 @@ class Recorder {
     const { timeMs: nowMs, lagMs } = this.present;
     for (const [at, item] of items.entries()) {
       const timeMs = Math.min(await this.timeOf(item.modRevision), nowMs - lagMs);
+      this.lastChangeMs = timeMs;
       const entry = entryOf(item, lifetimeOf(item, leases[at] ?? null, timeMs));
       const replacedTerms = replaced.get(item) ?? null;
       await part.add({ ...entry, timeMs, ...(replacedTerms && { replacedTerms }) }, item);
