@@ -130,7 +130,9 @@ test.each(["dump", "<(cat dump)"])("a restore of %s that a signal ends says how 
   const { child, result } = raftctl.start(`RAFT_URL=${url} exec raftctl restore ${path}`);
   const { headers } = await asked.promise;
   child.kill("SIGTERM");
-  expect((await result).errors).toContain(`--continue ${String(headers["idempotency-key"])}`);
+  const { errors } = await result;
+  expect(errors).toContain(`--continue ${String(headers["idempotency-key"])}`);
+  expect(errors).toContain("may go on writing");
 });
 
 test.concurrent.each([

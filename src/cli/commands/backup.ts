@@ -241,9 +241,17 @@ async function restoreFromFile(path: string, flags: RestoreFlags, context: Conte
   const plan = await untilComplete(() => send(path, "checked", { ...options, dry_run: true }, context), "", true);
   if (flags.dryRun === true) return async () => plan;
   return interruptible(flags, context.output, (id, signal) =>
-    send(path, "restored", { ...options, idempotencyKey: id, signal }, context),
+    send(path, "restored", { ...options, idempotencyKey: id, signal }, context).catch((error: unknown) => {
+      if (signal.aborted) context.output.note(goesOn, "red");
+      throw error;
+    }),
   );
 }
+
+/** The server notices a closed connection only when it has read all that was sent. */
+const goesOn =
+  "The server may go on writing the keys that it has received, and replace what others write to them meanwhile. " +
+  "Wait until the revision of the group stops rising before you repair them.";
 
 function incomplete(id: string): string {
   return `The restore is not complete. To resume it, repeat the command with --continue ${id}`;
