@@ -155,8 +155,12 @@ export class RepairPlan {
     const own = this.view.regionOf(old);
     const regionsWith = (region: string): string[] =>
       configuration.voters.map((id) => (id === old ? region : this.view.regionOf(id)));
+    // A region without the majority still holds the survivor from which an operator can recover the group.
+    const isAsSafe = (regions: readonly string[]): boolean =>
+      toleratedRegions(regions) >= toleratedRegions(regionsWith(own)) &&
+      new Set(regions).size >= new Set(regionsWith(own)).size;
     const spares = settings.spareRegions
-      .filter((region) => region !== own && toleratedRegions(regionsWith(region)) >= toleratedRegions(regionsWith(own)))
+      .filter((region) => region !== own && isAsSafe(regionsWith(region)))
       .toSorted(byCountIn(regionsWith(own)));
     return [own, ...spares].toSorted(byCountIn(state.failed));
   }
