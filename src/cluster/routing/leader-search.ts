@@ -361,6 +361,8 @@ export function askForLeader(
   const isVoter = ({ role }: MemberSpecification): boolean => role === "voter";
   const answered: MemberSpecification[] = [];
   const failed: Unserved[] = [];
+  // The last calls of a request have too little time to show that the members are gone.
+  const isCutShort = timeoutMs < Math.min(firstDiscoveryMs, target.timeoutMs / 2);
   return new Promise((resolve) => {
     const heard = (attempt: CallResult, member: MemberSpecification): void => {
       if (attempt.kind === "answer") answered.push(member);
@@ -381,7 +383,7 @@ export function askForLeader(
       const deletions = failed.filter((one) => one.kind === "refusal" && one.refusal.code === "deleted");
       const isGone = deletions.length * 2 > members.length;
       const isOver = (isKnownToNone && !isAwaited) || isGone || unheard.size === 0;
-      if (failed.length === members.length || isGone) view.forgetMembers();
+      if ((failed.length === members.length && !isCutShort) || isGone) view.forgetMembers();
       if (!isOver && !(leader !== undefined && isUseful)) return;
       // A new group of the same name begins on the nodes in wrangler.toml, so only they can rule it out.
       const isDeleted = isGone && leader === undefined && members === target.members;
