@@ -33,7 +33,7 @@ import {
   statusIn,
   type Unserved,
 } from "./routing/node-call.ts";
-import { type NodeAttempt, nodeCall, NodeClient, statusCall } from "./routing/node-client.ts";
+import { type NodeAttempt, nodeCall, NodeClient, statusCall, regionalRecords } from "./routing/node-client.ts";
 import {
   type BatchAnswer,
   type CommandAnswer,
@@ -154,7 +154,10 @@ export class ClusterClient {
   /** Calls one node, even if it does not lead or is not a known member. */
   askNode(target: Target, node: string, path: NodeCall["path"], request: unknown): Promise<CallResult> {
     const body = encodeJson(request);
-    const member = this.members(target).find(({ id }) => id === node) ?? { id: node, role: "voter" };
+    const member = [...this.members(target), ...regionalRecords].find(({ id }) => id === node) ?? {
+      id: node,
+      role: "voter",
+    };
     return this.authorized(target, (access) => {
       requireRole(access, "admin", "administer groups");
       const sent = this.nodes.call(member, nodeCall(target, path, body, target.timeoutMs));

@@ -226,7 +226,14 @@ export class NodeLifecycle {
     const recorder = new MemberRecorder(memberships, {
       nowMs: () => clock.nowMs(),
       isMember: () => node.driver.isActive && membership.status === "member",
-      record: (ids) => recordMembers(this.limitedEnv, stored.identity, ids),
+      record: (ids) => {
+        const { identity } = stored;
+        const region = ids.includes(identity.node) ? membership.hintOf(identity.node) : undefined;
+        return Promise.all([
+          recordMembers(this.limitedEnv, identity, ids),
+          region === undefined ? null : recordMembers(this.limitedEnv, identity, [identity.node], { region }),
+        ]);
+      },
       arm: (deadlineMs) => timer.arm(deadlineMs),
     });
     timer.onFired = () => recorder.send();

@@ -5,7 +5,7 @@ import { type Env, inJurisdiction } from "../env.ts";
 import { internalHeader, internalOrigin, internalPath, objectName } from "../protocol/calls.ts";
 import { parseJson } from "../protocol/json.ts";
 import { readBody, responseParts } from "../protocol/short-body.ts";
-import { type GroupSettings, memberRecord } from "../protocol/membership.ts";
+import { type GroupSettings, isMemberRecord } from "../protocol/membership.ts";
 import { type MonitorCall, monitorObject } from "../protocol/monitor.ts";
 import type { MessageReader } from "../protocol/stream.ts";
 import type { Sql, StateMachine } from "../state-machine.ts";
@@ -174,7 +174,7 @@ export abstract class ReplicatedObject extends DurableObject<Env> {
     const mistake = this.misaddressed(request, addressed);
     if (mistake !== null) return badRequest(mistake, this.lifecycle.resume()?.node.answeredBy() ?? null);
     const { lifecycle, lifecycleCalls, subscribers, commands } = this;
-    if (addressed.node === memberRecord.node) return await lifecycleCalls.record(request, path, body);
+    if (isMemberRecord(addressed.node)) return await lifecycleCalls.record(request, path, body);
     if (addressed.node === monitorObject.node) return this.#answerAsMonitor(body);
     if (path === internalPath.join) return await lifecycleCalls.join(addressed, body);
     if (path === internalPath.delete) return await lifecycleCalls.delete(addressed, body);
@@ -229,7 +229,7 @@ export abstract class ReplicatedObject extends DurableObject<Env> {
     const isGet =
       method === "GET" && (headers.has(internalHeader.shortBody) || headers.has(internalHeader.subscription));
     if (method !== "POST" && !isGet) return "Internal calls are POST requests.";
-    const identity = node === memberRecord.node ? null : this.lifecycle.identity();
+    const identity = isMemberRecord(node) ? null : this.lifecycle.identity();
     if (identity === null) {
       // Two objects that act as one node would have two votes. The name is missing if the call came from another process
       // of a local cluster (seen in workerd, 2026-11).

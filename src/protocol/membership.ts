@@ -198,6 +198,15 @@ export type MembershipRefusalCode =
 /** The object that records the members of a group that began with one voter. No node can have this name. */
 export const memberRecord = { node: "_members", path: "/record-members" } as const;
 
+/** The record of the nodes that have joined in a region. It fails with them, and not with the region of `memberRecord`. */
+export function regionalRecord(region: string): string {
+  return `${memberRecord.node}-${region}`;
+}
+
+export function isMemberRecord(node: string): boolean {
+  return node.startsWith(memberRecord.node);
+}
+
 /** Whether a node belongs to its group. */
 export type MembershipStatus =
   /** The group has invited it, but has not made it a member yet. */

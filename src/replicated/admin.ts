@@ -2,7 +2,7 @@
 
 import { ApiError } from "../cluster/errors.ts";
 import { foundGroup, placeGroup, refuseMoves } from "../cluster/groups/creation.ts";
-import { findNodes, readRecord } from "../cluster/groups/deletion.ts";
+import { deleteRegionalRecords, findNodes, readRecord } from "../cluster/groups/deletion.ts";
 import { readStatus } from "../cluster/routing/node-call.ts";
 import { type MemberReport, reportGroup } from "../cluster/routing/node-status.ts";
 import { recoverGroup } from "../cluster/recovery.ts";
@@ -118,6 +118,7 @@ async function erase(target: Target): Promise<void> {
     ...deletedEpochs,
     ...statuses.map(({ generation }) => generation),
   );
+  const hasJoined = nodes.some((id) => !target.members.some((member) => member.id === id));
   const alone = statuses.filter(isOnlyVoter).map(({ id }) => id);
   // The record names former nodes, so it is deleted last.
   for (const ids of [alone, nodes.filter((id) => !alone.includes(id)), [memberRecord.node]]) {
@@ -129,6 +130,7 @@ async function erase(target: Target): Promise<void> {
       { ambiguous: true },
     );
   }
+  if (hasJoined) await deleteRegionalRecords(cluster, target, { epoch });
 }
 
 function hasOthers(voters: readonly string[] | null, silent: readonly string[]): boolean {

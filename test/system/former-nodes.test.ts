@@ -120,6 +120,21 @@ test("the record learns of nodes that joined while it was away, from an idle gro
   expect([await recover("n1"), await recover("n6"), await ask(1, "GET", "/kv/order")]).toEqual([503, 200, 200]);
 });
 
+test("a group is found although its listed nodes and its record are lost, and its deletion leaves no record", async () => {
+  const nodes = ["wnam", "oc", "apac"].map((region) => ({ id: `n-${region}`, location_hint: region }));
+  expect([await ask(0, "PUT", "/kv/order"), await ask(0, "PUT", "?timeout=30s", { nodes })]).toEqual([201, 200]);
+  await system.pass(5000);
+  const lost = [...ids, "_members", "n-wnam", "_members-wnam"];
+  setDown(true, ...lost);
+  system.newIsolate();
+  expect(await ask(system.deployment.isolates.length - 1, "GET", "/kv/order?timeout=30s")).toBe(200);
+  expect(system.deployment.regions.get("tenant/_members-oc")).toBe("oc");
+  setDown(false, ...lost);
+  expect(await remove()).toBe(200);
+  const { sql } = system.deployment.objectNamed("tenant/_members-oc");
+  expect(sql.exec("SELECT name FROM sqlite_schema").toArray()).toEqual([]);
+});
+
 test("a group costs nothing once the record has confirmed its nodes", async () => {
   await leaveFirstNodeBehind();
   await system.pass(60_000);

@@ -6,7 +6,8 @@ import { parseJson } from "../../protocol/json.ts";
 import { epochOf, type EpochRequest, memberRecord, numbersPerMs } from "../../protocol/membership.ts";
 import { ClusterClient } from "../cluster-client.ts";
 import { ApiError, ignoring } from "../errors.ts";
-import { askStatus, idsOf, reportGroup } from "../routing/node-status.ts";
+import { regionalRecords } from "../routing/node-client.ts";
+import { askStatus, idsOf, maxStatusMs, reportGroup, tellNodes } from "../routing/node-status.ts";
 import { nameOfWrite } from "../store/idempotency.ts";
 import { defaultGroup, systemTarget, type Target, within } from "../target.ts";
 import { type DeletedGroup, GroupDirectory, type GroupEntry } from "./directory.ts";
@@ -132,6 +133,7 @@ export async function finishDeletion(
   const remaining = [...unreached, ...(await missed(recorded ?? []))];
   const keepsRecord = remaining.length > 0 || entry.present !== null;
   if (recorded === null && remaining.length === 0) remaining.push(memberRecord.node);
+  if (!keepsRecord && (recorded ?? []).length > 0) await deleteRegionalRecords(cluster, target, request);
   const nodes = keepsRecord || recorded === null ? remaining : await missed([memberRecord.node]);
   const next = { ...entry, unfinished: nodes.length === 0 ? null : { ...latest, nodes } };
   // If the entry has changed since, another call knows as much.
@@ -153,6 +155,16 @@ function withMembers({ voters, members, ...unfinished }: Unfinished, last: LastM
     ...(voters && last.voters && { voters: last.voters }),
     ...(members && { members: [...new Set([...members, ...last.members])] }),
   };
+}
+
+/** No deletion waits for a lost region. A record that it misses has only the names of deleted nodes. */
+export async function deleteRegionalRecords(
+  cluster: ClusterClient,
+  target: Target,
+  request: EpochRequest,
+): Promise<void> {
+  const ids = regionalRecords.map(({ id }) => id);
+  await tellNodes(cluster, within(target, maxStatusMs), ids, internalPath.delete, request);
 }
 
 /** The nodes that have ever joined a group. Null if the record does not respond. */

@@ -1,10 +1,10 @@
 /** Calls nodes, and learns the position, leader and members of their group from the responses. */
 
-import { identifiersIn, isIdentifier } from "../../env.ts";
+import { identifiersIn, isIdentifier, regions } from "../../env.ts";
 import { type Consistency, internalPath, type MemberSpecification } from "../../protocol/calls.ts";
 import { type Location, locationOf, remoteness } from "../../support/distances.ts";
 import { encodeJson, parseJson } from "../../protocol/json.ts";
-import { memberRecord } from "../../protocol/membership.ts";
+import { memberRecord, regionalRecord } from "../../protocol/membership.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
 import { pause } from "../../support/time.ts";
 import { logAccess } from "../access/log.ts";
@@ -22,6 +22,11 @@ export interface NodeAttempt {
 /** Limits the memory of an isolate that serves many groups. */
 const maxGroups = 10_000;
 const maxLoggedErrors = 100;
+
+/** The first call to an object decides where it runs, so each call names the region. */
+export const regionalRecords = regions.map((region): MemberSpecification => {
+  return { id: regionalRecord(region), role: "voter", locationHint: region };
+});
 
 export class NodeClient {
   private readonly views = new BoundedMap<string, GroupView>(maxGroups);
@@ -157,14 +162,19 @@ export class NodeClient {
 
   /**
    * Asks the other nodes that have ever joined the group. It may have moved to them, while the nodes that should point there
-   * are down, or have lost their data.
+   * are down, or have lost their data. If the record is away with them, those of the regions stand in.
    */
   async askRecorded(target: Target, timeoutMs: number): Promise<void> {
-    if (!this.view(target).mayReadRecord()) return;
+    const view = this.view(target);
+    if (!view.mayReadRecord()) return;
     const voter = (id: string): MemberSpecification => ({ id, role: "voter" });
     const read = nodeCall(target, memberRecord.path, encodeJson([]), timeoutMs);
     const record = await this.call(voter(memberRecord.node), read);
-    const recorded = record.kind === "answer" ? identifiersIn(parseJson(record.body)) : [];
+    const records =
+      record.kind === "answer"
+        ? [record]
+        : await Promise.all(regionalRecords.map((one) => view.bundler.call(one, read)));
+    const recorded = records.flatMap((one) => (one.kind === "answer" ? identifiersIn(parseJson(one.body)) : []));
     const others = recorded.filter((id) => !this.members(target).some((member) => member.id === id));
     await this.callEach(others.map(voter), statusCall(target, timeoutMs));
   }

@@ -3,7 +3,7 @@
 import { type Env, readMembers } from "../../env.ts";
 import { internalHeader, internalPath, type NodeStatus, type Refusal, refusalStatus } from "../../protocol/calls.ts";
 import { parseJson } from "../../protocol/json.ts";
-import { epochOf, memberRecord } from "../../protocol/membership.ts";
+import { epochOf, memberRecord, regionalRecord } from "../../protocol/membership.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { Sql } from "../../state-machine.ts";
 import { messageOf } from "../refusals.ts";
@@ -43,16 +43,26 @@ export class MemberRecord {
   }
 }
 
-/** Records nodes of a group, and returns those that were recorded before. Throws if the record does not respond. */
+/**
+ * Records nodes of a group, and returns those that were recorded before. Throws if the record does not respond.
+ *
+ * @param region selects a `regionalRecord`
+ */
 export async function recordMembers(
   env: Env,
   { group, groupId }: Pick<Identity, "group" | "groupId">,
   ids: readonly NodeId[],
-  timeoutMs = callTimeoutMs,
+  { timeoutMs = callTimeoutMs, region }: { readonly timeoutMs?: number; readonly region?: string } = {},
 ): Promise<readonly NodeId[]> {
   const request = { headers: { [internalHeader.epoch]: String(epochOf(groupId)) }, body: JSON.stringify(ids) };
-  const { node, path } = memberRecord;
-  const response = await callObject(env.RAFT_NODE, { group, node }, path, timeoutMs, request);
+  const node = region === undefined ? memberRecord.node : regionalRecord(region);
+  const response = await callObject(
+    env.RAFT_NODE,
+    { group, node, hint: region },
+    memberRecord.path,
+    timeoutMs,
+    request,
+  );
   const recorded = response.status === 200 ? parseJson(response.body) : null;
   if (!Array.isArray(recorded)) throw new Error(`the member record does not respond: HTTP ${response.status}`);
   // Only `MemberRecord` writes this response.
@@ -101,7 +111,9 @@ export async function visitRecorded(
     const status = await askStatus(env, group, id);
     if (status?.standing === "member" && status.log.lastIndex > 0) await visit(status);
   };
-  const recorded = await recordMembers(env, { group, groupId: "" }, [], maxPostponementMs).catch(() => []);
+  const recorded = await recordMembers(env, { group, groupId: "" }, [], { timeoutMs: maxPostponementMs }).catch(
+    () => [],
+  );
   const asked = recorded.filter((id) => id !== node).map(ask);
   await Promise.allSettled(asked);
   await Promise.all(asked);
