@@ -1,7 +1,7 @@
 /** Tests how a request finds the leader, what it retries, and which errors it returns. */
 
 import { describe, expect, test } from "vitest";
-import { systemGroup } from "../../src/env.ts";
+import { regions, systemGroup } from "../../src/env.ts";
 import { internalHeader, internalPath } from "../../src/protocol/calls.ts";
 import { type ErrorBody, failure, TestClient } from "../api/client.ts";
 import { FakeNamespace, regionOf } from "./fake-namespace.ts";
@@ -119,7 +119,9 @@ describe("the leader", () => {
     silent.group.fail(faults.hanging);
     const { elapsedMs } = await elapse(silent.get("/v1/kv/a?timeout=60s"));
     expect(elapsedMs).toBeGreaterThan(59_000);
-    expect(silent.nodes.calls.length / 3).toBeLessThan(20);
+    const regional = silent.nodes.calls.filter(({ node }) => node.startsWith("_members-")).length;
+    expect(regional).toBe(regions.length);
+    expect((silent.nodes.calls.length - regional) / 3).toBeLessThan(20);
     const leaderless = new TestClient();
     leaderless.group.leader = null;
     await elapse(leaderless.get("/v1/kv/a?timeout=60s"));

@@ -23,6 +23,8 @@ const overloadPauseMs = 100;
 const maxDiscoveries = 4;
 const maxSilentNodes = 16;
 const recordPauseMs = 5000;
+/** The records of all regions take many calls, and most groups have none. */
+const regionalPauseMs = 60_000;
 /** A node is in doubt if it has answered no call for so long: more than a write around the world takes. */
 const maxSilenceMs = 400;
 /** A response that takes longer is late. */
@@ -49,6 +51,7 @@ export class GroupView {
   private doubtedAskedAtMs = Number.NEGATIVE_INFINITY;
   private readonly pausedUntilMs = { reads: 0, writes: 0 };
   private recordReadAtMs = Number.NEGATIVE_INFINITY;
+  private regionsReadAtMs = Number.NEGATIVE_INFINITY;
   /** The platform may drop a request whose client has left. Its discovery then counts until its deadline. */
   private discoveries: readonly { readonly untilMs: number }[] = [];
 
@@ -89,6 +92,15 @@ export class GroupView {
     if (Date.now() - this.recordReadAtMs < recordPauseMs) return false;
     this.recordReadAtMs = Date.now();
     return true;
+  }
+
+  /** Reads the nodes that the regions have recorded, unless they have named none a short time ago. */
+  async readRegions(read: () => Promise<readonly string[]>): Promise<readonly string[]> {
+    if (Date.now() - this.regionsReadAtMs < regionalPauseMs) return [];
+    this.regionsReadAtMs = Date.now();
+    const recorded = await read();
+    if (recorded.length > 0) this.regionsReadAtMs = Number.NEGATIVE_INFINITY;
+    return recorded;
   }
 
   called(node: string, nowMs: number): void {

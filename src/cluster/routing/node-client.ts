@@ -170,11 +170,11 @@ export class NodeClient {
     const voter = (id: string): MemberSpecification => ({ id, role: "voter" });
     const read = nodeCall(target, memberRecord.path, encodeJson([]), timeoutMs);
     const record = await this.call(voter(memberRecord.node), read);
-    const records =
-      record.kind === "answer"
-        ? [record]
-        : await Promise.all(regionalRecords.map((one) => view.bundler.call(one, read)));
-    const recorded = records.flatMap((one) => (one.kind === "answer" ? identifiersIn(parseJson(one.body)) : []));
+    const idsIn = (one: CallResult): readonly string[] =>
+      one.kind === "answer" ? identifiersIn(parseJson(one.body)) : [];
+    const readRegions = async (): Promise<readonly string[]> =>
+      (await Promise.all(regionalRecords.map((one) => view.bundler.call(one, read)))).flatMap(idsIn);
+    const recorded = record.kind === "answer" ? idsIn(record) : await view.readRegions(readRegions);
     const others = recorded.filter((id) => !this.members(target).some((member) => member.id === id));
     await this.callEach(others.map(voter), statusCall(target, timeoutMs));
   }
