@@ -2,6 +2,7 @@
 
 import { describe, expect, test } from "vitest";
 import { loadRelease } from "../released/nodes.ts";
+import { PlatformError } from "../system/exchange.ts";
 import type { Delivery, Passage } from "../system/network.ts";
 import { costs } from "./costs.ts";
 import { faults } from "./faults.ts";
@@ -351,4 +352,51 @@ test.each([
     return await user.put("k", { "idempotency-key": "once" });
   });
   expect(answer.status).toBe(200);
+});
+
+describe("a leader that the platform calls overloaded", { timeout: 60_000 }, () => {
+  function overload(world: World, isRefused: () => boolean): void {
+    world.timeline.isTracing = false;
+    const object = world.object("default/n1");
+    const receive = object.receive.bind(object);
+    object.receive = () => {
+      if (!isRefused()) return receive();
+      throw Object.assign(new PlatformError("Durable Object is overloaded."), { overloaded: true });
+    };
+  }
+
+  test.each([
+    ["is awake", 0, false],
+    ["is awake, and each request has a new isolate", 0, true],
+    ["rests, and each request has a new isolate", restMs, true],
+  ])("is replaced if no call gets through while it %s", async (_, pauseMs, isNew) => {
+    const answers = await inWorld({ ...conditions, keepLeader: false, seed: 1 }, async (world) => {
+      await begin(world);
+      const user = await warm(world, "eu");
+      await world.sleep(pauseMs);
+      overload(world, () => true);
+      return await every(
+        world,
+        () => 2000,
+        6,
+        () => (isNew ? new User(world, "eu") : user).put(),
+      );
+    });
+    expect([answers[0]?.status, answers.at(-1)?.status]).toEqual([429, 200]);
+  });
+
+  test("stays if half of the calls get through", async () => {
+    const leader = await play(async (world) => {
+      const user = await warm(world, "eu");
+      overload(world, () => world.random.chance(0.5));
+      await every(
+        world,
+        () => 250,
+        40,
+        () => user.put(),
+      );
+      return world.leaders.get("default")?.map(({ node }) => node);
+    });
+    expect(new Set(leader)).toEqual(new Set(["n1"]));
+  });
 });

@@ -178,6 +178,8 @@ export class LeaderSearch {
       }
       this.suspect = found.silent ?? this.suspect;
       await this.requestElection(found.answered);
+      // That node may be the leader, and further calls would only add to its load.
+      if (leader === undefined && found.overloaded) throw this.error("overloaded", overloadedSentence);
       if (leader !== undefined) this.view.forgetLeader(leader.id);
       // The next leader that is named gets a call, even if it is the same node, unless that one is still silent.
       this.suspect = found.silent;
@@ -186,9 +188,7 @@ export class LeaderSearch {
   }
 
   /** Throws if no further attempt may follow. */
-  private foundNoLeader({ failure, overloaded, platform, silent }: Discovered): void {
-    // That node may be the leader, and further calls would only add to its load.
-    if (overloaded) throw this.error("overloaded", overloadedSentence);
+  private foundNoLeader({ failure, platform, silent }: Discovered): void {
     if (silent === null || failure === "group_deleted") [this.failure, this.reason] = [failure, undefined];
     if (failure === "group_deleted") throw this.exhausted();
     this.platform = platform ?? this.platform;

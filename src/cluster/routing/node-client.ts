@@ -142,7 +142,7 @@ export class NodeClient {
     clearTimeout(timer);
     // In a busy isolate, the next request finds out before.
     const isLast = result.kind === "unreachable" && result.platform === undefined && !isRepeatable;
-    if (isLast) keep(pause(promptMs).then(report));
+    if (isLast || result.kind === "overloaded") keep(pause(promptMs).then(report));
     return result;
   }
 
@@ -209,6 +209,8 @@ export class NodeClient {
     startMs: number,
   ): void {
     const view = this.view({ group });
+    // The platform's refusal is no response. If no call gets through, the node comes into doubt like a silent one.
+    if (attempt.kind === "overloaded") return;
     view.ended(node, attempt.kind !== "unreachable");
     if (attempt.kind !== "unreachable") view.responded(node, startMs);
     if (attempt.kind === "unreachable" && attempt.error !== undefined) {
@@ -219,7 +221,7 @@ export class NodeClient {
       if (!this.logged.has(text)) logAccess({ event: "call_failed", group, reason, platform });
       this.logged.set(text, true);
     }
-    if (attempt.kind === "unreachable" || attempt.kind === "overloaded" || path === memberRecord.path) return;
+    if (attempt.kind === "unreachable" || path === memberRecord.path) return;
     const isStatus = attempt.kind === "answer" && (path === internalPath.status || path === internalPath.found);
     const status = isStatus ? statusIn(attempt) : undefined;
     // A quiescent follower would not notice that its leader has failed.

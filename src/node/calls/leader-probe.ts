@@ -118,8 +118,10 @@ export class LeaderProbe {
 
   private async responds(leader: NodeId): Promise<boolean> {
     for (let attempt = 0; attempt < attempts; attempt += 1) {
-      const { result } = await this.host.peers.probe(leader);
-      if (result !== "unreachable" && result !== "timeout") return true;
+      const answer = await this.host.peers.probe(leader);
+      if (answer.result !== "unreachable" && answer.result !== "timeout") return true;
+      // The load would follow each successor. Such a leader hands over by `reported`, or its heartbeats end.
+      if (answer.isOverloaded === true) return true;
     }
     return false;
   }

@@ -220,7 +220,9 @@ export class PeerCalls {
       answered = { answer: read(body), headers };
     } catch (error) {
       if (error instanceof FrameRefusedError) return { result: "malformed", detail: error.message };
-      return { result: error instanceof CallTimeoutError ? "timeout" : "unreachable", detail: messageOf(error) };
+      const result = error instanceof CallTimeoutError ? "timeout" : "unreachable";
+      const isOverloaded = error instanceof Error && "overloaded" in error && error.overloaded === true;
+      return { result, detail: messageOf(error), ...(isOverloaded && { isOverloaded }) };
     }
     // Only now is the response known to come from a member.
     this.notes?.observeClock(answered.headers.get(internalHeader.clock));

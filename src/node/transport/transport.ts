@@ -10,6 +10,8 @@ import type { Scheduler } from "../turn/scheduler.ts";
 export interface CallFailure {
   /** As named in metrics and the log. */
   readonly result: "refused" | "unreachable" | "timeout" | "malformed";
+  /** Set if the platform has too many calls for the peer. */
+  readonly isOverloaded?: true;
   readonly detail: string;
 }
 
