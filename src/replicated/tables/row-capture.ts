@@ -418,7 +418,8 @@ export class RowCapture {
     const { name, number, key, collations, columns } = table;
     const keys = key.map((column, at) => quoted(column) + (collations[at] ?? "")).join(", ");
     const added = `SELECT ${collations.map((collation, at) => `k${at}${collation}`).join(", ")} FROM ${notesTable} WHERE number = ${number} AND what = '${noted.added}'`;
-    const source = `FROM ${quoted(name)} WHERE (${listed(key)}) IN (${added})`;
+    // For one column SQLite picks an index by the collation on the left alone. For several, one there would rule out all indexes.
+    const source = `FROM ${quoted(name)} WHERE (${key.length === 1 ? keys : listed(key)}) IN (${added})`;
     const size = joined(
       columns.map((column) => `ifnull(octet_length(${quoted(column)}), 0)`),
       "+",

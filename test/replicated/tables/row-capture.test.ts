@@ -128,6 +128,16 @@ test.each([
   }
 });
 
+test("a key with another collation than its column and an index finds only its own row", () => {
+  const schema = [
+    "CREATE TABLE t (a TEXT COLLATE NOCASE, PRIMARY KEY (a COLLATE BINARY)) WITHOUT ROWID",
+    "CREATE INDEX t_a ON t (a)",
+  ];
+  const [leader, other] = [new ClassNode(new Any(schema)), new ClassNode(new Any(schema))];
+  for (const key of ["b", "B"]) leader.apply(write("select", `INSERT INTO t VALUES ('${key}')`), {}, [other]);
+  expect(exactRows(other.sql)).toHaveLength(2);
+});
+
 test("a deferred foreign key fails the call that leaves it violated", () => {
   const schema = [
     "CREATE TABLE a (id INTEGER PRIMARY KEY)",
