@@ -35,6 +35,8 @@ import type { Parts, ReplicatedClass } from "./replicated-class.ts";
 import { RowCapture } from "./tables/row-capture.ts";
 import { Schedules } from "./schedules.ts";
 import { MustAwait, Runner } from "./steps.ts";
+import { withQuietTrigger } from "./tables/fence.ts";
+import { readStatements } from "./tables/statement.ts";
 import { forgetStatistics } from "./tables/statistics.ts";
 import { StoredValues } from "./tables/stored-values.ts";
 import { exportMethod, exportRanges, type ExportRequest } from "./transfer/table-export.ts";
@@ -348,7 +350,7 @@ export class ClassMachine implements StateMachine {
         return nothing;
       case "migration":
         this.shapes = null;
-        this.repeat(committed, () => this.state.migrate(record, committed.timeMs));
+        this.repeat(() => this.state.migrate(record, committed.timeMs));
         return nothing;
       case "piece": {
         const whole = this.pieces.add(record);
@@ -356,8 +358,8 @@ export class ClassMachine implements StateMachine {
       }
       case "command":
         // SQLite defers the checks of foreign keys only within a transaction, which the platform may not have begun yet.
-        if (this.capture.watch().hasForeignKeys || hasEarlierRelease(committed.rules ?? this.rules)) {
-          this.repeat(committed, () => this.capture.repeat(record.changes));
+        if (this.capture.watch().hasForeignKeys || this.setupStatements.length > 0) {
+          this.repeat(() => this.capture.repeat(record.changes));
         } else this.capture.repeat(record.changes);
         // Some tables of the library are created when they are first needed.
         if (record.changes.some(({ statement }) => defines.test(statement))) this.shapes = null;
@@ -367,28 +369,32 @@ export class ClassMachine implements StateMachine {
     }
   }
 
-  /** A leader of 75fb1e0 expects the tables that the constructor creates, which it did on each node and past the log. */
-  private repeat({ rules = this.rules }: CommittedCommand, changes: () => void): void {
+  private get setupStatements(): readonly string[] {
+    return this.object.setupStatements?.() ?? [];
+  }
+
+  /** In 75fb1e0 the constructor created its tables on each node and past the log. A node that was away then still lacks them. */
+  private repeat(changes: () => void): void {
     try {
       this.runner.attempt(changes);
     } catch (error) {
-      if (!hasEarlierRelease(rules) || !String(error).includes("no such table")) throw error;
-      const statements = this.object.setupStatements?.() ?? [];
-      this.capture.repeatMigration(statements.filter(creates).map((statement) => changeOf(statement)));
+      if (!String(error).includes("no such table")) throw error;
+      const statements = this.setupStatements.filter(creates).flatMap(readStatements);
+      this.capture.repeatMigration(statements.map((statement) => changeOf(withQuietTrigger(statement))));
       this.shapes = null;
-      this.state.checkRowids();
+      this.state.checkLeftovers();
       this.runner.attempt(changes);
     }
   }
 
   /** Returns the function that takes back what is in memory, for a transaction that is undone. */
   private save(): () => void {
-    const { timeMs, version, hasOwnRowids } = this.state;
+    const { timeMs, version, hasLeftovers } = this.state;
     const { exist } = this.partTables;
     const restore = this.capture.save();
     return () => {
       this.partTables.exist = exist;
-      Object.assign(this.state, { timeMs, version, hasOwnRowids });
+      Object.assign(this.state, { timeMs, version, hasLeftovers });
       restore();
     };
   }

@@ -5,7 +5,7 @@ import type { MigrationRecord } from "./log-record.ts";
 import { isHalfRestored } from "./marks.ts";
 import type { Methods, MethodsHost } from "./methods.ts";
 import { namesPartTable } from "./part-tables.ts";
-import { hasCommonRowids, markRowids, shareRowids } from "./tables/common-rowids.ts";
+import { markMigrated, mayHaveLeftovers, takeOverLeftovers } from "./tables/leftovers.ts";
 import { type Change, maxChangeBytes } from "./tables/recorder.ts";
 import { isStorageFailure } from "./replicated-class.ts";
 import type { Moment } from "./same-world.ts";
@@ -36,8 +36,8 @@ export class ClassState {
   timeMs = 0;
   /** The version of the tables. 0: the object has none yet, and gets them with its first command. */
   version = 0;
-  /** Whether other nodes may have other rowids. Then no call may write until a migration has shared those of the leader. */
-  hasOwnRowids = false;
+  /** Whether a constructor of 75fb1e0 may have left definitions. Then no call may write until a migration has taken them over. */
+  hasLeftovers = false;
   /** When the leader tries the next migration. Infinite if there is none. */
   nextMigrationMs: number;
   /** Why this node's class can't bring the tables to its version. */
@@ -65,7 +65,7 @@ export class ClassState {
     const [row] = sql.exec<{ version: number; time_ms: number }>(select).toArray();
     if (row === undefined) sql.exec("INSERT INTO replicated_state VALUES (1, 0, 0)");
     else [this.version, this.timeMs] = [row.version, row.time_ms];
-    this.checkRowids();
+    this.checkLeftovers();
     this.nextMigrationMs = this.isOld ? 0 : Number.POSITIVE_INFINITY;
   }
 
@@ -89,7 +89,7 @@ export class ClassState {
 
   /** The error of each call; null if calls can run. In a deploy they run on the old tables until all nodes can have the new ones. */
   get refusal(): Error | null {
-    return this.hasFailedInDeploy && this.version > 0 && !this.hasOwnRowids ? null : this.failure;
+    return this.hasFailedInDeploy && this.version > 0 && !this.hasLeftovers ? null : this.failure;
   }
 
   /**
@@ -105,13 +105,13 @@ export class ClassState {
     const common = isInDeploy || rules === maxVersion ? rules : rules - rulesBefore;
     const to = this.version === 0 ? object.version : Math.max(this.version, Math.min(common, object.version));
     if (this.hasFailedInDeploy && !isInDeploy) [this.failure, this.hasFailedInDeploy] = [null, false];
-    if ((to === this.version && !this.hasOwnRowids) || this.failure !== null || isHalfRestored(partTables)) return null;
+    if ((to === this.version && !this.hasLeftovers) || this.failure !== null || isHalfRestored(partTables)) return null;
     let record = this.prepared?.version === to ? this.prepared : null;
     if (record === null) record = yield* this.prepareOnce(to, isInDeploy, clusterMs);
     else this.repeat(record.changes);
     if (record === null) return null;
     this.version = to;
-    this.hasOwnRowids = false;
+    this.hasLeftovers = false;
     this.write();
     this.prepared = record;
     return record;
@@ -121,7 +121,7 @@ export class ClassState {
   migrate({ version, changes }: MigrationRecord, clusterMs: number): void {
     this.host.capture.repeatMigration(changes);
     this.version = version;
-    this.checkRowids();
+    this.checkLeftovers();
     this.failure = null;
     this.postponeMigration(clusterMs);
     this.changed();
@@ -149,12 +149,12 @@ export class ClassState {
   }
 
   /** Call it when the class may have got tables from a node of an earlier release. */
-  checkRowids(): void {
-    this.hasOwnRowids = this.version > 0 && !hasCommonRowids(this.sql, () => readWatchedSchema(this.sql));
+  checkLeftovers(): void {
+    this.hasLeftovers = this.version > 0 && mayHaveLeftovers(this.sql, () => readWatchedSchema(this.sql));
   }
 
   private get isOld(): boolean {
-    return this.hasOwnRowids || (this.version > 0 && this.version < this.host.object.version);
+    return this.hasLeftovers || (this.version > 0 && this.version < this.host.object.version);
   }
 
   private repeat(changes: readonly Change[]): void {
@@ -202,14 +202,14 @@ export class ClassState {
     const rewrite = isInDeploy ? (statement: Statement): Statement => withoutRowids(statement, sql, runner) : undefined;
     const changes = recorder.begin();
     try {
-      if (this.hasOwnRowids) shareRowids(recorder.watch(sql), this.host.capture.watch());
+      if (this.hasLeftovers) takeOverLeftovers(sql, this.host.capture, recorder);
       for (let { from } = progress; from < to; from += 1) {
         progress.from = from;
         yield* this.methods.changeTables(object.migration(from), { ...this.now(), clusterMs }, rewrite);
         if (recorder.bytes > maxChangeBytes) throw new RangeError(`It wrote more than ${maxChangeBytes} bytes.`);
       }
       requireContent(this.host.capture.watch());
-      markRowids(recorder.watch(sql), this.host.capture.watch());
+      markMigrated(recorder.watch(sql), this.host.capture.watch());
       return changes;
     } finally {
       recorder.end();

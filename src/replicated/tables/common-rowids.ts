@@ -2,11 +2,8 @@
 
 import { listed, quoted } from "../../node/snapshot/table-shape.ts";
 import type { Sql } from "../../state-machine.ts";
-import { readMark, writeMark } from "../marks.ts";
 import type { WatchedSchema } from "./watched-schema.ts";
 
-/** Says that all rowids have come through the log. Changed rows are found by them, and snapshots of 75fb1e0 did not carry them. */
-const mark = "rowids";
 const rowidsPerStatement = 50_000;
 /** The log can't take the rowids of more rows. A table beyond them is numbered in the order of its primary key. */
 const maxRowids = 500_000;
@@ -18,21 +15,9 @@ interface KeyedTable {
   readonly order: readonly string[];
 }
 
-export function hasCommonRowids(sql: Sql, schema: () => WatchedSchema): boolean {
-  return readMark(sql, mark) !== undefined || keyedTables(sql, schema()).length === 0;
-}
-
 /**
- * Call it after each migration.
- *
- * @param sql is recorded
- */
-export function markRowids(sql: Sql, schema: WatchedSchema): void {
-  if (!hasCommonRowids(sql, () => schema)) writeMark(sql, mark, 1);
-}
-
-/**
- * Runs statements that give each row its rowid of this node, whichever it has on another.
+ * Runs statements that give each row its rowid of this node, whichever it has on another. Changed rows are found by them, and
+ * snapshots of 75fb1e0 did not carry them.
  *
  * @param sql is recorded
  */
@@ -58,7 +43,7 @@ export function shareRowids(sql: Sql, schema: WatchedSchema): void {
 }
 
 /** The tables with a primary key beside their rowid. 75fb1e0 sent no snapshot of a table without one. */
-function keyedTables(sql: Sql, { tables }: WatchedSchema): readonly KeyedTable[] {
+export function keyedTables(sql: Sql, { tables }: WatchedSchema): readonly KeyedTable[] {
   const select = "SELECT name, pk FROM pragma_table_info(?) ORDER BY pk = 0, pk, cid";
   return tables.flatMap(({ name, key: [rowid = ""], hasHiddenKey }) => {
     const columns = hasHiddenKey ? sql.exec<{ name: string; pk: number }>(select, name).toArray() : [];

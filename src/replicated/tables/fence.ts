@@ -106,7 +106,7 @@ function withOwnTables(text: string): string {
 }
 
 /** What a trigger does on the leader is among the changed rows, so it must not run again when a node repeats them. */
-function withQuietTrigger({ text, tokens }: Statement): string {
+export function withQuietTrigger({ text, tokens }: Statement): string {
   if (!createsTrigger(tokens)) return text;
   const begin = tokens[beginOf(tokens)];
   if (begin === undefined) return text;

@@ -154,6 +154,55 @@ test("a node follows a leader of an earlier release whose constructor has create
   expect(await use((stub) => stub.add(2))).toBe("2");
 });
 
+/** 75fb1e0 did not check what a later deploy had added to the constructor. */
+function extendedOn(base: typeof Replicated, definitions: readonly string[]) {
+  return class extends ledgerOn(base) {
+    constructor(ctx: DurableObjectState, env: unknown) {
+      super(ctx, env);
+      for (const definition of definitions) ctx.storage.sql.exec(definition);
+    }
+
+    run(statement: string): unknown {
+      return this.sql.exec(statement).toArray();
+    }
+  };
+}
+
+/** Extends the class of 75fb1e0 on these nodes. Then all get this release. */
+async function extendAndUpgrade(definitions: readonly string[], ids: readonly string[] = nodes): Promise<void> {
+  deployment.firstClass = ledgerOn(former.Replicated);
+  await use((stub) => stub.add(1));
+  await pass(3000);
+  for (const id of ids) change(id, { nodeClass: extendedOn(former.Replicated, definitions) });
+  await use((stub) => stub.add(2));
+  await pass(3000);
+  for (const id of nodes) change(id, { nodeClass: extendedOn(Replicated, definitions) });
+}
+
+const run = (statement: string): Promise<unknown> =>
+  use((stub) => (stub as unknown as Replica<InstanceType<ReturnType<typeof extendedOn>>>).run(statement));
+
+test("a trigger of an earlier release's constructor runs once for each row", async () => {
+  await extendAndUpgrade([
+    "CREATE TABLE IF NOT EXISTS log (cents)",
+    "CREATE TRIGGER IF NOT EXISTS logs AFTER INSERT ON lines BEGIN INSERT INTO log VALUES (NEW.cents); END",
+  ]);
+  await use((stub) => stub.add(3));
+  expect(await run("SELECT cents FROM log")).toEqual([{ cents: 2 }, { cents: 3 }]);
+});
+
+test("a virtual table of an earlier release's constructor refuses the writes that it would lose", async () => {
+  await extendAndUpgrade(["CREATE VIRTUAL TABLE IF NOT EXISTS texts USING fts5(body)"]);
+  await expect(run("INSERT INTO texts VALUES ('a')")).rejects.toThrow("The virtual table texts can't be copied");
+});
+
+test("a node gets the table that an earlier release's constructor has created on the others", async () => {
+  await extendAndUpgrade(["CREATE TABLE IF NOT EXISTS log (cents)"], ["n1", "n2"]);
+  await run("INSERT INTO log VALUES (1)");
+  await pass(3000);
+  expect(rowsOf("a/n3")).toEqual(rowsOf("a/n1"));
+});
+
 test("an object that has slept through a deploy migrates with its first call, although a node is away", async () => {
   deployment.firstClass = ledgerOn(former.Replicated);
   await use((stub) => stub.add(1));
