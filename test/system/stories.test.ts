@@ -175,6 +175,23 @@ test.each(["txn", "batch"])(
   },
 );
 
+test("a stream does not pass a command of the one that it has replaced, which waits at the leader", async () => {
+  const { body: session } = await ask("POST", "sessions");
+  await ask("PUT", "kv/other");
+  await ask("PUT", "kv/other");
+  const open = () => wait(system.clientOf(0).openSocket(`stream?session=${String(session["id"])}`));
+  const first = await open();
+  const heavy = '{"then":[{"get":{"prefix":"other","revision":2}},{"put":{"key":"other","value":""}}]}';
+  for (let count = 0; count < 40; count += 1) void send("POST", "txn", { body: heavy });
+  await system.pass(30);
+  first.send(linesOf({ id: 1, delete: { prefix: "k" } }));
+  await system.pass(10);
+  // The client has given up on the deletion, and does not repeat it.
+  (await open()).send(linesOf({ id: 2, put: { key: "k", value: "later" } }));
+  await system.pass(3000);
+  expect(await ask("GET", "kv/k")).toMatchObject({ text: "later" });
+});
+
 test("a member that is too small for its snapshot does not keep the others from writing", async () => {
   await fill();
   const away = system.deployment.object(ids.find((id) => id !== system.leader)!);

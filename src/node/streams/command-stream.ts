@@ -103,7 +103,7 @@ export class CommandStream implements StreamNode {
     this.term = term;
     this.answered = answered ?? 0;
     this.host = host;
-    this.sequence = { refusal: null, stopsAtRefusal: host.reader.isRepeatable === true };
+    this.sequence = this.newSequence();
   }
 
   /** A new stream replaces an earlier one with this name. */
@@ -122,7 +122,8 @@ export class CommandStream implements StreamNode {
 
   /** Takes no more commands, and closes the stream when those that it has taken are answered. */
   finish(code: End["code"]): void {
-    this.end ??= { code, ambiguous: false };
+    // A replaced stream must propose nothing more, even if it was about to end for another reason.
+    if (this.end === null || code === "replaced") this.end = { code, ambiguous: false };
     if (this.open.commands === 0) this.close(this.end);
   }
 
@@ -150,7 +151,7 @@ export class CommandStream implements StreamNode {
   }
 
   proceed(): void {
-    this.sequence = { refusal: null, stopsAtRefusal: true };
+    this.sequence = this.newSequence();
   }
 
   async propose(commands: readonly Uint8Array[]): Promise<readonly CallOutcome[]> {
@@ -179,6 +180,11 @@ export class CommandStream implements StreamNode {
     const outcome = (await this.host.running()?.requests.query(query, present)) ?? notLeader;
     if (outcome.done) this.readBytes += outcome.result.length;
     return outcome;
+  }
+
+  /** Commands of a replaced stream may still wait at the leader, and its client need not repeat all of them. */
+  private newSequence(): CommandSequence {
+    return { refusal: null, stopsAtRefusal: this.host.reader.isRepeatable === true, write: this.name || undefined };
   }
 
   /** This object's node, if it may propose commands of this stream. */

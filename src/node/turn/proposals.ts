@@ -21,7 +21,7 @@ export interface CommandSequence {
   readonly stopsAtRefusal?: boolean;
   /** Refuses the commands that are offered from now on. Those that already wait come before the refused one, and go on. */
   stoppedBy?: Refused;
-  /** `Attempt.write`, if the call is an attempt of a write. */
+  /** `Attempt.write` if the call is an attempt of a write, or the name that a stream shares with those that it replaces. */
   readonly write?: string | undefined;
 }
 

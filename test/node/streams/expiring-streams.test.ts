@@ -1,6 +1,7 @@
 /** Tests that connections of limited clients end, so that the Worker judges them again, and never by a timer. */
 
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import type { Node } from "../../../src/node/node.ts";
 import { CommandStream } from "../../../src/node/streams/command-stream.ts";
 import { Pacer } from "../../../src/node/streams/pacer.ts";
 import { SocketConnection } from "../../../src/node/streams/socket-connection.ts";
@@ -56,4 +57,21 @@ test("a stream of commands takes no message after that time, and says that the c
   await stream.receive("{}");
   expect(closed).toEqual([1012, { code: "expired", ambiguous: false, answered: 3 }]);
   expect(read).not.toHaveBeenCalled();
+});
+
+test("an expired stream that is then replaced starts none of its waiting messages", async () => {
+  const connection = { pendingBytes: 0, write: vi.fn(), onRoom: vi.fn(), keep: vi.fn(), close: vi.fn() };
+  const { promise, resolve } = Promise.withResolvers<void>();
+  const start = vi.fn<() => Promise<void>>(() => promise);
+  const read = () => ({ count: 1, start, answer: () => Promise.resolve({ count: 1, text: "{}", lost: null }) });
+  const leader = { driver: { raft: { role: "leader", term: 1 } } } as Node;
+  const host = { connection, reader: { read }, running: () => leader, onClosed: vi.fn() };
+  const stream = new CommandStream({ name: "session", term: 1, answered: 0 }, host);
+  const received = Promise.all([stream.receive("{}"), stream.receive("{}")]);
+  await vi.waitFor(() => expect(start).toHaveBeenCalled());
+  stream.finish("expired");
+  stream.finish("replaced");
+  resolve();
+  await received;
+  expect(start).toHaveBeenCalledOnce();
 });
