@@ -295,9 +295,11 @@ export interface StateMachineHooks {
 
   /**
    * Returns whether the leader has to hold a command back, because it would add to a backlog that timer commands are working
-   * off. Other commands pass it. Missing: never.
+   * off, or because it is too early for it. Other commands pass it. Missing: never.
+   *
+   * @param timeMs the present cluster time
    */
-  mustWait?(command: Uint8Array): boolean;
+  mustWait?(command: Uint8Array, timeMs: number): boolean;
 
   /**
    * Returns a command that deletes the least needed data, or null if there is none. The leader proposes it, again and

@@ -115,6 +115,11 @@ export function isPlainPut(command: Uint8Array): boolean {
   return isOperation && isPut(command[headBytes + ((head & hasAnswerLimit) === 0 ? 0 : answerLimitBytes)]);
 }
 
+/** `Command.isLine`, without decoding the command. */
+export function isEncodedLine(command: Uint8Array): boolean {
+  return ((command[1] ?? 0) & isLineFlag) !== 0;
+}
+
 function kindOf(body: CommandBody): Kind {
   if (body.kind === "timer" && body.graceMs !== undefined) return "timerWithGrace";
   return body.kind === "txn" && isSingle(body) ? "operation" : body.kind;

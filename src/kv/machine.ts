@@ -12,7 +12,7 @@ import type {
   Subscription,
 } from "../state-machine.ts";
 import { decodeQuery, encodeAnswer } from "./query-codec.ts";
-import { decodeCommand, encodeCommand, isPlainPut } from "./command-codec.ts";
+import { decodeCommand, encodeCommand, isEncodedLine, isPlainPut } from "./command-codec.ts";
 import * as limits from "./limits.ts";
 import {
   type Command,
@@ -183,7 +183,7 @@ export class KeyValueMachine implements StateMachine {
     const at = { index, timeMs, rules, origin };
     if (idempotency !== null) {
       if (idempotency.session !== "" || command.laterKeys !== undefined) return null;
-      const known = this.deduplicator.findAnswer(idempotency, at, rules);
+      const known = this.deduplicator.findAnswer(command, timeMs, rules);
       if (known !== null) return this.answerOf(known);
     }
     const result = this.commands.predict(body, at, this.maxResultBytes(command));
@@ -263,7 +263,10 @@ export class KeyValueMachine implements StateMachine {
     return body?.kind === "txn" ? rangeWork(this.parts.index, body, idempotency !== null) : 0;
   }
 
-  mustWait(bytes: Uint8Array): boolean {
+  mustWait(bytes: Uint8Array, timeMs = this.parts.meta.timeMs): boolean {
+    if (isEncodedLine(bytes) && !this.deduplicator.takesLines(timeMs) && !this.isKnown(this.decode(bytes), timeMs)) {
+      return true;
+    }
     if (this.parts.pending.count < maxPendingDeletions) return false;
     const body = this.decode(bytes)?.body;
     if (body?.kind === "leaseRevoke") return this.workOfLease(body.id) > 0;
@@ -275,7 +278,7 @@ export class KeyValueMachine implements StateMachine {
     const command = this.decode(bytes);
     if (command === undefined) return false;
     if (view?.isInReserve === true && this.deduplicator.forgottenLines(command, view.timeMs).length > 0) return true;
-    if (this.isKnown(command.idempotency, view?.timeMs)) return false;
+    if (this.isKnown(command, view?.timeMs)) return false;
     return this.growth.grows(command, this.maxResultBytes(command), { rules: 0, ...view, isNearlyFull, openBytes });
   }
 
@@ -286,7 +289,7 @@ export class KeyValueMachine implements StateMachine {
     if (!isNext) return this.growth.maxBytes(command, maxResultBytes, rules);
     const forgotten = this.deduplicator.forgottenLines(command, timeMs);
     if (forgotten.length > 0) return forgotten.reduce((sum, line) => sum + rememberedBytes(line, 0), 0);
-    return this.isKnown(command.idempotency, timeMs) ? 0 : this.growth.nextBytes(command, maxResultBytes, rules);
+    return this.isKnown(command, timeMs) ? 0 : this.growth.nextBytes(command, maxResultBytes, rules);
   }
 
   changedBytes(bytes: Uint8Array, { timeMs }: LeaderView): number {
@@ -386,12 +389,12 @@ export class KeyValueMachine implements StateMachine {
     return keys > fewKeys ? keys * scannedPerWrite : 0;
   }
 
-  private isKnown(idempotency: Command["idempotency"], timeMs = this.parts.meta.timeMs): boolean {
-    if (idempotency === null) return false;
+  private isKnown(command: Command | undefined, timeMs = this.parts.meta.timeMs): boolean {
+    const idempotency = command?.idempotency ?? null;
+    if (command === undefined || idempotency === null) return false;
     // `findAnswer` would renew the session, which only a command may do.
     if (idempotency.session !== "") return this.sessions.findCommand(idempotency) !== undefined;
-    const at = { index: 0, timeMs };
-    return this.deduplicator.findAnswer(idempotency, at, newestRules) !== null;
+    return this.deduplicator.findAnswer(command, timeMs, newestRules) !== null;
   }
 
   /** The next time at which a timer command has an effect. */
@@ -413,7 +416,7 @@ export class KeyValueMachine implements StateMachine {
     const { body, idempotency, origin } = command;
     const at = { index, timeMs, rules, origin };
     this.deduplicator.recall(this.deduplicator.forgottenLines(command, timeMs), timeMs);
-    const known = idempotency === null ? null : this.deduplicator.findAnswer(idempotency, at, rules);
+    const known = this.deduplicator.findAnswer(command, timeMs, rules);
     if (known !== null) return this.answerOf(known);
     const { result, hasEffect, unread } = this.commands.execute(body, at, this.maxResultBytes(command));
     // A result that the store keeps must be complete at once, and it is small.

@@ -8,6 +8,7 @@ import {
   anyFingerprint,
   deletedResult,
   type EarlierResult,
+  fadingShare,
   type IdempotencyLimits,
   IdempotencyTable,
 } from "./idempotency-table.ts";
@@ -38,7 +39,8 @@ const unknownStatement = `SELECT json_group_array(e.key) AS found FROM json_each
 /**
  * The Worker repeats a command if the response was lost, so a key must outlive every repetition. When space runs out,
  * the store first deletes results. Only many later keys replace a key, and never while its command may still be
- * repeated: then the store refuses new commands. Keys that a session deletes move to the table of the group.
+ * repeated: then the store refuses new commands, and the leader holds new lines back. Keys that a session deletes move to the
+ * table of the group.
  */
 export class Deduplicator {
   private readonly sessions: Sessions;
@@ -66,16 +68,22 @@ export class Deduplicator {
 
   /**
    * The answer to a command that must not be executed, because it has taken effect or its key cannot be stored. Null
-   * for a command to execute.
+   * for a command to execute. A line is always stored: after a refusal without a trace, it could run behind later lines.
    */
-  findAnswer(idempotency: Idempotency, { timeMs }: CommandContext, rules?: number): Uint8Array | StoreRefusal | null {
+  findAnswer({ idempotency, isLine }: Command, timeMs: number, rules?: number): Uint8Array | StoreRefusal | null {
+    if (idempotency === null) return null;
     const { session } = idempotency;
     if (session !== "" && !this.sessions.use(session, timeMs)) return { reason: "session_expired" };
     const earlier = this.findEarlier(idempotency, timeMs, rules);
     if (earlier === "reused") return { reason: "idempotency_key_reused" };
     if (rules === firstRules) return earlier ?? null;
-    if (earlier === undefined) return this.table.hasCapacity(timeMs) ? null : { reason: "too_many_keys" };
-    return earlier.length === 0 ? { reason: "result_forgotten" } : earlier;
+    if (earlier !== undefined) return earlier.length === 0 ? { reason: "result_forgotten" } : earlier;
+    return isLine === true || this.table.hasCapacity(timeMs) ? null : { reason: "too_many_keys" };
+  }
+
+  /** Whether a line that is proposed now replaces no key that may still be repeated, after the commands on their way. */
+  takesLines(timeMs: number): boolean {
+    return this.table.hasCapacity(timeMs, fadingShare);
   }
 
   /**

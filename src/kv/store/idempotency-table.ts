@@ -24,7 +24,7 @@ const rowBytes = 150;
 /** How much one command trims, so that no turn takes long: no further row after so many bytes of results. */
 const trimLimits = { rows: 1024, bytes: 4 * 1024 * 1024 } as const;
 /** The part of the ring that other writes may replace while one request runs. */
-const fadingShare = 0.1;
+export const fadingShare = 0.1;
 
 const emptyResults = "UPDATE kv_remembered SET result = x'' WHERE length(result) > 0 AND";
 const columns = ["slot", "key", "time_ms", "fingerprint", "result"];
@@ -78,12 +78,17 @@ export class IdempotencyTable {
     return isSame ? new Uint8Array(row.result) : "reused";
   }
 
-  /** True unless the next command would replace one that may still be repeated. */
-  hasCapacity(nowMs: number): boolean {
+  /**
+   * True unless the next command would replace one that may still be repeated.
+   *
+   * @param spareShare the part of the ring that other commands may replace before it
+   */
+  hasCapacity(nowMs: number, spareShare = 0): boolean {
     const { sql, meta, limits } = this;
-    if (meta.remembered < limits.commands) return true;
+    const next = meta.remembered + Math.floor(limits.commands * spareShare);
+    if (next < limits.commands) return true;
     const statement = "SELECT time_ms FROM kv_remembered WHERE slot = ?";
-    const [oldest] = sql.exec<{ time_ms: number }>(statement, meta.remembered % limits.commands).toArray();
+    const [oldest] = sql.exec<{ time_ms: number }>(statement, next % limits.commands).toArray();
     return oldest === undefined || nowMs - oldest.time_ms >= repetitionWindowMs;
   }
 

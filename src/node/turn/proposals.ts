@@ -200,7 +200,7 @@ export class Proposals {
     const mustWait = preparation.mustWait(nowMs);
     const mayTake = (queued: QueuedProposal): boolean =>
       !mustWait &&
-      !this.meetsBacklog(queued) &&
+      !this.meetsBacklog(queued, nowMs) &&
       this.pace.take(this.workIn(queued), queued.command.length) &&
       this.checkCapacity(queued, nowMs);
     const taken = lightFirst(this.take((queued) => this.refusalOf(queued, nowMs) !== null || mayTake(queued)));
@@ -275,8 +275,9 @@ export class Proposals {
     return refusal !== null || typeof addedBytes === "object";
   }
 
-  private meetsBacklog({ command }: QueuedProposal): boolean {
-    const mustWait = this.driver.machine.mustWait?.(command) ?? false;
+  private meetsBacklog({ command }: QueuedProposal, nowMs: number): boolean {
+    const { machine, raft } = this.driver;
+    const mustWait = machine.mustWait?.(command, raft.clusterTime.read(nowMs)) ?? false;
     this.isHeldUp ||= mustWait;
     return mustWait;
   }

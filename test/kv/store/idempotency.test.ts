@@ -2,7 +2,8 @@
 
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { type CommandResult, fingerprintBytes, type Idempotency } from "../../../src/kv/model.ts";
+import { encodeCommand } from "../../../src/kv/command-codec.ts";
+import { type Command, type CommandResult, fingerprintBytes, type Idempotency } from "../../../src/kv/model.ts";
 import { trimRules } from "../../../src/kv/rules.ts";
 import { deletedResult, IdempotencyTable } from "../../../src/kv/store/idempotency-table.ts";
 import { openStore } from "../../../src/kv/store/schema.ts";
@@ -312,6 +313,24 @@ describe("a deleted result leaves its idempotency key", () => {
     // A newer command has replaced the first one.
     expect(reasonOf(store.run(increase, 1000, idempotency("k0")))).toBe("txn");
     expect(valueOf(store, "n")).toBe("32");
+  });
+
+  test("a new line waits at the leader before that, and is decided if it is in the log all the same", () => {
+    const store = new TestStore({ idempotencyKeys: 3 });
+    const lineOf = (key: string): Command => ({ body: increase, idempotency: idempotency(key), isLine: true });
+    const waits = (command: Command, afterMs = 0) =>
+      store.machine.mustWait(encodeCommand(command), store.nowMs + afterMs);
+    const decide = (key: string) => store.apply([{ command: lineOf(key), timeMs: store.nowMs }]).map(reasonOf);
+    for (let at = 0; at < 26; at += 1) decide(`k${at}`);
+    expect(waits(lineOf("next"))).toBe(false);
+    decide("k26");
+    expect([119_999, 120_000].map((afterMs) => waits(lineOf("next"), afterMs))).toEqual([true, false]);
+    expect([lineOf("k0"), { body: increase, idempotency: idempotency("next") }].map((one) => waits(one))).toEqual([
+      false,
+      false,
+    ]);
+    expect(["a", "b", "c", "d", "d"].flatMap(decide)).toEqual(["txn", "txn", "txn", "txn", "txn"]);
+    expect(valueOf(store, "n")).toBe("31");
   });
 });
 
