@@ -329,6 +329,7 @@ export class Instance {
     };
     const watched: Partial<MembershipStorage> = {
       saveAdmitted: () => write(() => membership.saveAdmitted()),
+      saveAbsentIndex: (index) => write(() => membership.saveAbsentIndex(index)),
       saveRetirement: (retirement) => write(() => membership.saveRetirement(retirement)),
       savePeer: (id, storageId) => {
         write(() => membership.savePeer(id, storageId));

@@ -113,6 +113,7 @@ export class PlaceInGroup {
       say(instance, { code: "node_in_use", message: joinRefusal(claim, node.id) });
       return;
     }
+    if (claim === "keep") this.belonging.askedAgain(request);
     const joined = claim === "keep" ? instance : node.join(request);
     say(joined, { storageId: joined.stored.identity.storageId });
   }

@@ -94,6 +94,7 @@ export class LifecycleCalls {
       const refusal: JoinRefusal = { code: "node_in_use", message, ambiguous: false, groupId };
       return refuse(refusal, before?.answeredBy() ?? null);
     }
+    if (decision === "keep") before?.membership.askedAgain(request);
     if (decision === "replace") {
       if (before !== null) await lifecycle.clear();
       const tables = lifecycle.tables.open();

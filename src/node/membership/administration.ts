@@ -71,6 +71,9 @@ export class Administration {
     await this.gatherContacts();
     const plan = this.plan(request);
     if ("done" in plan) return plan;
+    const planned = driver.raft.configuration;
+    // Another change may add or remove a newcomer. A request to join could then empty a member, and its answer is outdated.
+    const isOvertaken = (): boolean => driver.raft.configuration !== planned;
     if (!plan.voters.includes(driver.raft.id)) {
       // A learner that this change promotes can't lead yet.
       const successor = this.bestSuccessor(plan.voters.filter((id) => isVoter(driver.raft.configuration, id)));
@@ -78,9 +81,10 @@ export class Administration {
       // If the transfer has failed, `force` allows the leader to make the change itself.
       if (!stillLeads || !request.force) return notLeader;
     }
-    const joined = await this.joinAll(plan.newcomers, request.force);
+    const joined = await this.joinAll(isOvertaken() ? [] : plan.newcomers, request.force);
     if ("done" in joined) return joined;
-    // The group may have changed in the meantime.
+    if (isOvertaken()) return await this.makeChange(request, untilMs - this.host.nowMs());
+    // This node may have lost its leadership or its contacts in the meantime.
     const still = this.plan(request);
     if ("done" in still) return still;
     const changes = still.changes.map((change) => ({ ...change, ...joined.get(change.id) }));

@@ -61,11 +61,13 @@ export class GroupMembership {
   private readonly seen: Map<NodeId, string>;
   private readonly joined: boolean;
   private admitted: boolean;
+  /** See `StoredMembership.absentIndex`. */
+  private absentIndex: number;
   /** Whether the configuration in force lists this very storage. */
   private isNamed = false;
   private configuration: Configuration;
 
-  constructor(storage: MembershipStorage, { identity, configuration }: StoredNode, host: GroupMembershipHost) {
+  constructor(storage: MembershipStorage, { identity, configuration, log }: StoredNode, host: GroupMembershipHost) {
     const stored = storage.read();
     this.storage = storage;
     this.host = host;
@@ -76,7 +78,8 @@ export class GroupMembership {
     this.retirement = stored.retirement;
     this.joined = stored.joined;
     this.admitted = stored.admitted;
-    this.findOwnName();
+    this.absentIndex = stored.absentIndex ?? -1;
+    this.findOwnName(log.appliedIndex);
     this.seen = storage.peers();
     this.founding = foundingOf(identity, this.first);
     this.frameValidator = new FrameValidator(this, host);
@@ -113,9 +116,11 @@ export class GroupMembership {
 
   /** Called when another configuration is in force. Returns whether this node may start elections in it. */
   configured(configuration: Configuration): boolean {
+    // The first call comes before the host has a view, and repeats the stored configuration.
+    const isNew = configuration !== this.configuration;
     this.configuration = configuration;
     this.settings = settingsOf(configuration);
-    this.findOwnName();
+    if (isNew) this.findOwnName(this.host.view().appliedIndex);
     for (const id of this.seen.keys()) {
       if (isMember(configuration, id)) continue;
       // A former member may return with another storage.
@@ -154,6 +159,16 @@ export class GroupMembership {
     return { groupId: this.identity.groupId, first: { voters, learners }, storageIds, appliedIndex, force };
   }
 
+  /**
+   * Called when this node waits already, and is asked to join again. The group may have added and removed it meanwhile. If the node
+   * counted that addition, it could take that removal for its own end, although it is a voter again.
+   */
+  askedAgain({ appliedIndex }: JoinRequest): void {
+    if (appliedIndex <= Math.max(this.absentIndex, 0)) return;
+    this.absentIndex = appliedIndex;
+    this.storage.saveAbsentIndex(appliedIndex);
+  }
+
   /** Ends the membership for good. The first retirement counts; later ones are ignored. */
   retire(retirement: Retirement): void {
     if (this.retirement !== null) return;
@@ -184,11 +199,11 @@ export class GroupMembership {
   }
 
   /** A configuration may list another storage of the same name: an earlier or a later one. */
-  private findOwnName(): void {
+  private findOwnName(appliedIndex: number): void {
     const { node, storageId } = this.identity;
     const attributes = attributesOf(this.configuration, node);
     const isOwn = attributes === null ? !this.joined : attributes.storageId === storageId;
-    this.isNamed = isOwn && isMember(this.configuration, node);
+    this.isNamed = isOwn && isMember(this.configuration, node) && appliedIndex > this.absentIndex;
     if (!this.isNamed || this.admitted) return;
     this.admitted = true;
     this.storage.saveAdmitted();

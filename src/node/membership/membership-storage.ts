@@ -23,6 +23,8 @@ export interface StoredMembership {
   readonly firstConfiguration: Configuration;
   /** Whether the group has ever added this storage as a member. */
   readonly admitted: boolean;
+  /** Until then: an entry after which a leader has found that this node is no member. Earlier additions do not count. */
+  readonly absentIndex?: number;
   readonly retirement: Retirement | null;
 }
 
@@ -74,12 +76,18 @@ export class MembershipStorage {
       // Only this class writes these two columns.
       firstConfiguration: JSON.parse(row.first_configuration) as Configuration,
       admitted: row.admitted === 1,
+      ...(row.admitted < 0 && { absentIndex: -row.admitted }),
       retirement: row.retirement === null ? null : (JSON.parse(row.retirement) as Retirement),
     };
   }
 
   saveAdmitted(): void {
     this.sql.exec("UPDATE raft_membership SET admitted = 1");
+  }
+
+  /** An earlier release reads a negative number as "not admitted", too. */
+  saveAbsentIndex(index: number): void {
+    this.sql.exec("UPDATE raft_membership SET admitted = ?", -index);
   }
 
   saveRetirement(retirement: Retirement): void {

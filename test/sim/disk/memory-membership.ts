@@ -41,6 +41,10 @@ export class MemoryMembership extends MembershipStorage {
     this.write({ ...this.read(), admitted: true });
   }
 
+  override saveAbsentIndex(absentIndex: number): void {
+    this.write({ ...this.read(), absentIndex });
+  }
+
   override saveRetirement(retirement: Retirement): void {
     this.write({ ...this.read(), retirement });
   }
