@@ -266,3 +266,21 @@ test("a caller with rights to some keys renews at the same time, and a refusal c
   expect(answered).toEqual(["1", "2", "3", "4", "5", "6", "7", "8"]);
   expect(commits.most).toBeGreaterThan(5);
 });
+
+test("repeated renewals of a caller with rights to some keys share a command", async () => {
+  const position = { node: "n1", term: "1", index: "1", leader: "n1", generation: 0 };
+  const commands: string[] = [];
+  const renew = (ids: readonly string[]): Promise<object> => {
+    commands.push(ids.join());
+    return Promise.resolve({ position, revision: 1, ttlsMs: ids.map(() => 5000) });
+  };
+  const call = { target: { group: "default", access: { writes: [] } }, store: { keepAlive: renew } } as unknown as Call;
+  const ids = Array.from({ length: 300 }, (_, at) => String(1 + (at % 60)));
+  async function* requests(): AsyncGenerator<{ ID: bigint }> {
+    for (const id of ids) yield { ID: BigInt(id) };
+  }
+  const answered: unknown[] = [];
+  await serveRenewals(call, requests(), ({ ID }) => Promise.resolve(void answered.push(ID)));
+  expect(answered).toEqual(ids);
+  expect(commands).toEqual(ids.slice(0, 60));
+});

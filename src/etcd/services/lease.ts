@@ -52,19 +52,30 @@ export async function keepAlive(
   requests: AsyncIterable<Request>,
   send: Send<Sent<typeof leaseKeepAliveResponse>>,
 ): Promise<void> {
-  // The rights to the leases of one command are checked one after the other, and a refusal would concern all of them.
-  const isChecked = (call.target.access?.writes ?? null) !== null;
-  for await (const batch of batchesOf(requests, isChecked ? maxCheckedRenewals : maxRenewals)) {
+  for await (const batch of batchesOf(requests, maxRenewals)) {
     const ids = batch.map(({ ID }) => toLease(ID));
-    const commands = isChecked ? ids.map((id) => [id]) : [ids];
-    for (const renewal of await Promise.allSettled(commands.map((some) => renew(call, some)))) {
-      if (renewal.status === "rejected") throw renewal.reason;
-      for (const response of renewal.value) await send(response);
-    }
+    const isChecked = (call.target.access?.writes ?? null) !== null;
+    for await (const response of isChecked ? renewEach(call, ids) : await renew(call, ids)) await send(response);
   }
 }
 
-async function renew(call: Call, ids: readonly LeaseId[]): Promise<Sent<typeof leaseKeepAliveResponse>[]> {
+type Renewal = Sent<typeof leaseKeepAliveResponse>;
+
+/** A refusal would concern all leases of a command, so each lease has its own. Its repeated renewals share that one. */
+async function* renewEach(call: Call, ids: readonly LeaseId[]): AsyncGenerator<Renewal> {
+  const unsent = [...new Set(ids)];
+  const settled = new Map<LeaseId, PromiseSettledResult<Renewal[]> | undefined>();
+  for (const id of ids) {
+    const next = settled.has(id) ? [] : unsent.splice(0, maxCheckedRenewals);
+    const results = await Promise.allSettled(next.map((one) => renew(call, [one])));
+    for (const [at, one] of next.entries()) settled.set(one, results[at]);
+    const result = settled.get(id);
+    if (result?.status === "rejected") throw result.reason;
+    yield* result?.value ?? [];
+  }
+}
+
+async function renew(call: Call, ids: readonly LeaseId[]): Promise<Renewal[]> {
   const outcome = await call.store.keepAlive(ids);
   return ids.map((ID, at) => {
     const ttlMs = outcome.ttlsMs[at] ?? null;
