@@ -37,7 +37,7 @@ const storeStatus = {
   result_forgotten: 410,
   too_many_keys: 429,
   quota_exceeded: 429,
-} as const satisfies Record<Exclude<StoreRefusal["reason"], "malformed">, number>;
+} as const satisfies Record<Exclude<StoreRefusal["reason"], "malformed" | "lease_of_others">, number>;
 
 export const membershipStatus = {
   invalid_change: 400,
@@ -212,8 +212,9 @@ export function rateExceeded(limit: number, position?: Position): ApiError {
 
 /** Turns a refusal of the store into an error. `revision` is the store's. */
 export function storeRefusal(refusal: StoreRefusal, details: ErrorDetails = {}, revision?: number): ApiError {
-  const code = refusal.reason === "malformed" ? "unavailable" : refusal.reason;
-  const ambiguous = details.ambiguous === true || inconclusive.has(refusal.reason);
+  const { reason } = refusal;
+  const code = reason === "malformed" ? "unavailable" : reason === "lease_of_others" ? "forbidden" : reason;
+  const ambiguous = details.ambiguous === true || inconclusive.has(reason);
   return new ApiError(code, refusalSentence(refusal, revision), { ...details, ambiguous, facts: factsOf(refusal) });
 }
 
@@ -273,6 +274,7 @@ const sentences = {
   future_revision: "This revision is in the future.",
   lease_not_found: "No such lease. It has expired, was revoked or never existed.",
   lease_exists: "A lease with this id already exists. Choose another id, or omit it.",
+  lease_of_others: "You may not revoke this lease, because it belongs to another token or other keys depend on it.",
   too_many_leases: `The store has reached its limit of ${maxLeases} leases. Revoke some, or share one lease among keys.`,
   key_not_found: "There is no such key.",
   not_a_number: "The value is not a 64-bit integer in decimal digits.",

@@ -6,6 +6,7 @@ import {
   isHeaderText,
   maxContentTypeLength,
   maxKeyBytes,
+  maxLeaseRanges,
   maxMetadataBytes,
   maxTtlMs,
   maxTxnDepth,
@@ -17,6 +18,7 @@ import {
   type IncrementLimits,
   type IncrementOperation,
   type Item,
+  type KeyBounds,
   type KeySpan,
   type LeaseId,
   noLease,
@@ -191,6 +193,20 @@ export function readBound(reader: ByteReader): Uint8Array {
   const key = reader.bytes();
   validate(key.length <= maxKeyBytes, "key length");
   return key;
+}
+
+export function writeKeyBounds(writer: ByteWriter, ranges: readonly KeyBounds[]): void {
+  writer.list(ranges, (to, bounds) => to.bytes(bounds[0]).bytes(bounds[1]));
+}
+
+export function readKeyBounds(reader: ByteReader): readonly KeyBounds[] {
+  const ranges = reader.list((from) => [from.bytes(), from.bytes()] as const);
+  validate(ranges.length <= maxLeaseRanges, "number of ranges");
+  validate(
+    ranges.flat().every((bound) => bound.length <= maxKeyBytes + 1),
+    "key length",
+  );
+  return ranges;
 }
 
 /** A key that can be stored. */

@@ -8,12 +8,14 @@ import {
   operationBytes,
   readBound,
   readInteger,
+  readKeyBounds,
   readLease,
   readOperation,
   readTtl,
   readTxn,
   validate,
   writeInteger,
+  writeKeyBounds,
   writeLease,
   writeOperation,
   writeTxn,
@@ -40,7 +42,7 @@ import { single } from "./operations.ts";
 const kinds = [
   ...(["operation", "txn", "compact", "leaseGrant", "leaseRevoke", "leaseKeepAlive"] as const),
   ...(["timer", "sessionOpen", "trimIdempotency", "trimSessions", "reclaim", "raise"] as const),
-  "timerWithGrace" as const,
+  ...(["timerWithGrace", "sparingRevoke"] as const),
 ];
 type Kind = (typeof kinds)[number];
 
@@ -122,6 +124,7 @@ export function isEncodedLine(command: Uint8Array): boolean {
 
 function kindOf(body: CommandBody): Kind {
   if (body.kind === "timer" && body.graceMs !== undefined) return "timerWithGrace";
+  if (body.kind === "leaseRevoke" && body.spared !== undefined) return "sparingRevoke";
   return body.kind === "txn" && isSingle(body) ? "operation" : body.kind;
 }
 
@@ -159,6 +162,7 @@ function writeBody(writer: ByteWriter, body: CommandBody): void {
       break;
     case "leaseRevoke":
       writeLease(writer, body.id);
+      if (body.spared !== undefined) writeKeyBounds(writer, body.spared);
       break;
     case "leaseKeepAlive":
       writer.list(body.ids, writeLease);
@@ -218,6 +222,8 @@ function readBody(reader: ByteReader, kind: Kind): CommandBody {
       return { kind, id: readLease(reader), ttlMs: readTtl(reader) };
     case "leaseRevoke":
       return { kind, id: readLease(reader) };
+    case "sparingRevoke":
+      return { kind: "leaseRevoke", id: readLease(reader), spared: readKeyBounds(reader) };
     case "leaseKeepAlive":
       return { kind, ids: reader.list(readLease) };
     case "timer":

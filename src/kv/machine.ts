@@ -258,7 +258,10 @@ export class KeyValueMachine implements StateMachine {
 
   workOf(bytes: Uint8Array): number {
     const { body, idempotency } = this.decode(bytes) ?? {};
-    if (body?.kind === "leaseRevoke") return this.workOfLease(body.id);
+    if (body?.kind === "leaseRevoke") {
+      const ranges = body.spared?.length ?? 0;
+      return this.workOfLease(body.id) + (ranges > fewKeys ? ranges : 0);
+    }
     if (body?.kind === "timer") return this.parts.meta.sizeBytes < timerWork.minStoreBytes ? 0 : timerWork.rows;
     return body?.kind === "txn" ? rangeWork(this.parts.index, body, idempotency !== null) : 0;
   }
@@ -455,6 +458,7 @@ function allowedBy(rules: number | undefined, command: Command | undefined): Com
   if (rules === undefined || rules >= exactRules) return command;
   if (isLine === true || ["reclaim", "trimSessions", "raise"].includes(body.kind)) return undefined;
   if (body.kind === "timer" && body.graceMs !== undefined) return undefined;
+  if (body.kind === "leaseRevoke" && body.spared !== undefined) return undefined;
   if (body.kind === "txn" && hasLargeValue(body)) return undefined;
   if (rules < trimRules && body.kind === "trimIdempotency") return undefined;
   if (rules >= originRules) return command;

@@ -143,13 +143,19 @@ export interface Idempotency {
 /** The length of a SHA-256 digest. */
 export const fingerprintBytes = 32;
 
+/** A range of keys. Its end is exclusive. */
+export type KeyBounds = readonly [from: Uint8Array, to: Uint8Array];
+
 export type CommandBody =
   | TxnOperation
   /** Lets the store delete the history before `revision`. */
   | { readonly kind: "compact"; readonly revision: number }
   | { readonly kind: "leaseGrant"; readonly id: LeaseId; readonly ttlMs: number }
-  /** Revokes a lease and deletes its keys at one revision. */
-  | { readonly kind: "leaseRevoke"; readonly id: LeaseId }
+  /**
+   * Revokes a lease and deletes its keys at one revision. A caller that may write only some keys names all others as `spared`:
+   * between the check of its rights and the commit, the id can pass to another lease.
+   */
+  | { readonly kind: "leaseRevoke"; readonly id: LeaseId; readonly spared?: readonly KeyBounds[] }
   | { readonly kind: "leaseKeepAlive"; readonly ids: readonly LeaseId[] }
   /** Expires due leases and sessions, and continues the compaction. Only leaders propose it. A lease is due `graceMs` after its end. */
   | { readonly kind: "timer"; readonly graceMs?: number }
@@ -282,6 +288,8 @@ export type StoreRefusal =
   | { readonly reason: "future_revision" }
   | { readonly reason: "lease_not_found" }
   | { readonly reason: "lease_exists" }
+  /** The lease has spared keys, or has none and belongs to another author. */
+  | { readonly reason: "lease_of_others" }
   | { readonly reason: "too_many_leases" }
   /** `ignoreValue` or `ignoreLease` for a missing key. */
   | { readonly reason: "key_not_found" }
@@ -381,12 +389,8 @@ export type Query = (
   | { readonly kind: "getMany"; readonly keys: readonly Uint8Array[]; readonly withValues: boolean }
   | { readonly kind: "leases" }
   | { readonly kind: "lease"; readonly id: LeaseId; readonly withKeys: boolean }
-  /** Finds out whether a lease has keys in one of several ranges. Their ends are exclusive. */
-  | {
-      readonly kind: "leaseKeys";
-      readonly id: LeaseId;
-      readonly ranges: readonly (readonly [from: Uint8Array, to: Uint8Array])[];
-    }
+  /** Finds out whether a lease has keys in one of several ranges. */
+  | { readonly kind: "leaseKeys"; readonly id: LeaseId; readonly ranges: readonly KeyBounds[] }
   /** Reads the leases that up to `maxPageItems` keys had. Nodes of an earlier version refuse it. */
   | { readonly kind: "pastLeases"; readonly keys: readonly KeyAtRevision[] }
   /** Reads the times of up to `maxPageItems` revisions from `first` on. Nodes of an earlier version refuse it. */

@@ -9,6 +9,7 @@ import {
   readInteger,
   readItem,
   readKey,
+  readKeyBounds,
   readLease,
   readLongList,
   readOptionalBytes,
@@ -19,6 +20,7 @@ import {
   validate,
   writeInteger,
   writeItem,
+  writeKeyBounds,
   writeLease,
   writeOptionalBytes,
   writeOptionalItem,
@@ -26,7 +28,7 @@ import {
   writeSpan,
   writeTxn,
 } from "./codec.ts";
-import { maxGetKeys, maxKeyBytes, maxLeaseRanges, maxPageItems, maxQuotaPrefixes } from "./limits.ts";
+import { maxGetKeys, maxKeyBytes, maxPageItems, maxQuotaPrefixes } from "./limits.ts";
 import type {
   CommandResult,
   Item,
@@ -91,7 +93,7 @@ export function encodeQuery(query: Query): Uint8Array<ArrayBuffer> {
       writeLease(writer, query.id).flag(query.withKeys);
       break;
     case "leaseKeys":
-      writeLease(writer, query.id).list(query.ranges, (to, bounds) => to.bytes(bounds[0]).bytes(bounds[1]));
+      writeKeyBounds(writeLease(writer, query.id), query.ranges);
       break;
     case "leaseOwner":
     case "leaseGrant":
@@ -156,12 +158,8 @@ function readKind(reader: ByteReader, kind: Query["kind"]): Query {
     }
     case "lease":
       return { kind, id: readLease(reader), withKeys: reader.flag() };
-    case "leaseKeys": {
-      const id = readLease(reader);
-      const ranges = reader.list((from) => [readRangeBound(from), readRangeBound(from)] as const);
-      validate(ranges.length <= maxLeaseRanges, "number of ranges");
-      return { kind, id, ranges };
-    }
+    case "leaseKeys":
+      return { kind, id: readLease(reader), ranges: readKeyBounds(reader) };
     case "leaseOwner":
     case "leaseGrant":
       return { kind, id: readLease(reader) };
@@ -204,12 +202,6 @@ function readKind(reader: ByteReader, kind: Query["kind"]): Query {
 }
 
 /** The end of all keys is longer than any key. */
-function readRangeBound(reader: ByteReader): Uint8Array {
-  const bound = reader.bytes();
-  validate(bound.length <= maxKeyBytes + 1, "key length");
-  return bound;
-}
-
 function writeRead(writer: ByteWriter, { txn, revision }: ReadsQuery["reads"][number]): void {
   writeTxn(writeInteger(writer, revision), txn);
 }

@@ -228,6 +228,7 @@ const reasons = [
   "quota_exceeded",
   "number_below_min",
   "number_above_max",
+  "lease_of_others",
 ] as const satisfies readonly StoreRefusal["reason"][];
 
 const quotaUnits: readonly QuotaUnit[] = ["keys", "bytes", "leases", "sessions"];

@@ -139,7 +139,10 @@ export const body: fc.Arbitrary<CommandBody> = fc.oneof(
   { weight: 4, arbitrary: txn(3) },
   fc.record({ kind: constant("compact"), revision: integer }),
   fc.record({ kind: constant("leaseGrant"), id: lease, ttlMs }),
-  fc.record({ kind: constant("leaseRevoke"), id: lease }),
+  fc.record(
+    { kind: constant("leaseRevoke"), id: lease, spared: fc.array(fc.tuple(key, key)) },
+    { requiredKeys: ["kind", "id"] },
+  ),
   fc.record({ kind: constant("leaseKeepAlive"), ids: fc.array(lease) }),
   fc.record({ kind: constant("timer"), graceMs: fc.nat(1_200_000) }, { requiredKeys: ["kind"] }),
   fc.record({ kind: constant("trimIdempotency") }),
@@ -214,7 +217,7 @@ export const refusal: fc.Arbitrary<StoreRefusal> = fc.oneof(
       ...(["malformed", "duplicate_key", "too_many_operations", "answer_too_large", "future_revision"] as const),
       ...(["lease_not_found", "lease_exists", "too_many_leases", "key_not_found", "not_a_number"] as const),
       ...(["number_overflow", "idempotency_key_reused", "session_expired", "too_many_sessions"] as const),
-      ...(["result_forgotten", "too_many_keys", "number_below_min", "number_above_max"] as const),
+      ...(["result_forgotten", "too_many_keys", "number_below_min", "number_above_max", "lease_of_others"] as const),
     ),
   }),
 );

@@ -4,6 +4,7 @@ import { encodeHex, sha256 } from "../../bytes/digest.ts";
 import { decodeCommand, encodeCommand } from "../../kv/command-codec.ts";
 import {
   type Command,
+  type KeyBounds,
   type KeySpan,
   type LeaseId,
   type ListQuery,
@@ -160,6 +161,12 @@ export function permitWhole(access: Access | undefined): void {
   if (access !== undefined && access.reads !== null) throw forbidden(access, beyond.whole);
 }
 
+/** The keys that a revocation of this caller must not delete. Undefined if it may write all. */
+export function sparedKeys(access: Access | undefined): KeyBounds[] | undefined {
+  const writes = access?.writes ?? null;
+  return writes === null ? undefined : boundsOf(keysOutside(writes));
+}
+
 /** Adds the leases to `leases` that the command uses. */
 function permitBody(access: Access, { body, idempotency }: Command, leases: UsedLeases): void {
   // The key is stored.
@@ -289,10 +296,13 @@ export async function scopedName({ scope }: Access, name: string): Promise<strin
 
 /** Whether a lease has keys in one of the ranges. False for an unknown lease. */
 async function hasKeys(lookup: LeaseLookup, id: LeaseId, ranges: Ranges): Promise<boolean> {
-  const bounds = ranges.map(({ from, to }) => [bytesFromLatin1(from), bytesFromLatin1(to)] as const);
-  const answer = decodeAnswer(await lookup(encodeQuery({ kind: "leaseKeys", id, ranges: bounds })));
+  const answer = decodeAnswer(await lookup(encodeQuery({ kind: "leaseKeys", id, ranges: boundsOf(ranges) })));
   if (answer?.status === "leaseKeys") return answer.found;
   throw notUnderstood();
+}
+
+function boundsOf(ranges: Ranges): KeyBounds[] {
+  return ranges.map(({ from, to }) => [bytesFromLatin1(from), bytesFromLatin1(to)]);
 }
 
 /** The author that has granted a lease. Empty if the store knows none. */

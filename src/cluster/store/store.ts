@@ -25,7 +25,7 @@ import type { Consistency, ReadBounds } from "../../protocol/calls.ts";
 import { Deadline } from "../../support/time.ts";
 import type { ClusterClient, NodeAnswer } from "../cluster-client.ts";
 import { ApiError, notUnderstood, storeRefusal } from "../errors.ts";
-import { permitReads } from "../access/guard.ts";
+import { permitReads, sparedKeys } from "../access/guard.ts";
 import type { Position } from "../routing/node-call.ts";
 import {
   encodeKeyCheck,
@@ -141,14 +141,13 @@ export class StoreClient {
 
   /** Also deletes the lease's keys. Another client may then grant the id, so a repetition must not be executed. */
   async revokeLease(id: LeaseId, idempotencyKey: IdempotencyKey | null = null): Promise<StoreOutcome<"revoked">> {
-    const body = { kind: "leaseRevoke", id } as const;
     try {
-      return await this.command("revoked", body, idempotencyKey === null ? exactlyOnce() : { idempotencyKey });
+      return await this.revoke(id, keyOf(idempotencyKey === null ? exactlyOnce() : { idempotencyKey }));
     } catch (error) {
       // A full store may have no space for the Worker's key. Without one there is a single attempt.
       const isFull = error instanceof ApiError && error.code === "store_full" && !error.ambiguous;
       if (!isFull || idempotencyKey !== null) throw error;
-      return await this.command("revoked", body);
+      return await this.revoke(id, null);
     }
   }
 
@@ -215,6 +214,19 @@ export class StoreClient {
     // Nodes of an earlier version do not know when keys were changed.
     const isUnknown = query.withUpdates === true && isUnknownQuery(answer.body);
     return isUnknown ? await this.query(status, { ...query, withUpdates: false }, options) : foundIn(status, answer);
+  }
+
+  private async revoke(id: LeaseId, once: IdempotencyKey | null): Promise<StoreOutcome<"revoked">> {
+    const [body, spared] = [{ kind: "leaseRevoke", id } as const, sparedKeys(this.target.access)];
+    if (spared === undefined) return await this.command("revoked", body, { idempotencyKey: once });
+    const deadline = new Deadline(this.target.timeoutMs);
+    const idempotency = once && { ...once, fingerprint: await fingerprintOf(body) };
+    const sparing = encodeCommand({ body: { ...body, spared }, idempotency });
+    const name = once === null ? undefined : await nameOfWrite(once);
+    const answer = await this.cluster.propose(this.target, sparing, once !== null, name);
+    if (!isRefusal(decodeResult(answer.body), "malformed")) return outcomeOf("revoked", answer);
+    // While a member runs an earlier release, only the Worker checks the caller's rights.
+    return await this.withTimeout(deadline.timeoutMs).command("revoked", body, { idempotencyKey: once });
   }
 
   /** A transaction that only reads needs no entry in the log. Undefined if nodes of an earlier version do not know the query. */

@@ -6,6 +6,7 @@ import {
   type CommandBody,
   type CommandResult,
   type Compare,
+  type KeyBounds,
   type LeaseId,
   noLease,
   type Operation,
@@ -124,7 +125,7 @@ export class Commands {
       case "leaseGrant":
         return this.grant(body.id, body.ttlMs, at);
       case "leaseRevoke":
-        return this.revoke(body.id, at);
+        return this.revoke(body.id, body.spared, at);
       case "leaseKeepAlive":
         return this.keepAlive(body.ids, at);
       case "timer":
@@ -186,13 +187,21 @@ export class Commands {
     return { result: { status: "lease", id, ttlMs }, hasEffect: true };
   }
 
-  private revoke(id: LeaseId, at: CommandContext): CommandEffect {
+  private revoke(id: LeaseId, spared: readonly KeyBounds[] | undefined, at: CommandContext): CommandEffect {
     const lease = this.parts.leases.find(id);
     if (lease === undefined) return refused({ reason: "lease_not_found" });
+    if (spared !== undefined && this.isOfOthers(lease, spared, at)) return refused({ reason: "lease_of_others" });
     const isBacklogFull = follows(at.rules, exactRules) && this.parts.pending.count >= maxDeletionsAtRevocation;
     if (isBacklogFull && this.keyBytesOf(lease) > maxDeletedKeyBytes) return refused({ reason: "too_many_keys" });
     this.end(lease, at);
     return { result: { status: "revoked" }, hasEffect: true };
+  }
+
+  private isOfOthers(lease: Lease, spared: readonly KeyBounds[], { origin }: CommandContext): boolean {
+    const { leases, leaseOwners } = this.parts;
+    const owner = leaseOwners.of(lease.id);
+    const isForeign = owner !== noAuthor && owner !== origin?.author;
+    return leases.hasKeyInAny(lease, spared) || (isForeign && !leases.hasKeyIn(lease, wholeKeyRange));
   }
 
   private keepAlive(ids: readonly LeaseId[], { timeMs }: CommandContext): CommandEffect {

@@ -1,7 +1,7 @@
 /** Stores leases and their keys. */
 
 import type { Sql, SqlRow } from "../../state-machine.ts";
-import { type LeaseId, noLease, type RenewedLease } from "../model.ts";
+import { type KeyBounds, type LeaseId, noLease, type RenewedLease } from "../model.ts";
 import { bytesPerKey, type KeyIndex } from "./key-index.ts";
 import {
   bytesFromLatin1,
@@ -174,6 +174,10 @@ export class Leases {
 
   hasKeyIn(lease: Lease, range: KeyRange): boolean {
     return this.keysOf(lease, range, 1).next().done !== true;
+  }
+
+  hasKeyInAny(lease: Lease, ranges: readonly KeyBounds[]): boolean {
+    return ranges.some(([from, to]) => this.hasKeyIn(lease, { from: latin1FromBytes(from), to: latin1FromBytes(to) }));
   }
 
   /** Leases whose time is over, the earliest first. */

@@ -113,8 +113,7 @@ export class Queries {
         return { status: "sessions", sessions: this.sessions.list(query.owner, nowMs) };
       case "leaseKeys": {
         const lease = this.parts.leases.find(query.id);
-        const ranges = query.ranges.map(([from, to]) => ({ from: latin1FromBytes(from), to: latin1FromBytes(to) }));
-        const found = lease !== undefined && ranges.some((range) => this.parts.leases.hasKeyIn(lease, range));
+        const found = lease !== undefined && this.parts.leases.hasKeyInAny(lease, query.ranges);
         return { status: "leaseKeys", found };
       }
       case "pastLeases":

@@ -6,7 +6,14 @@ import { ClusterClient } from "../../../src/cluster/cluster-client.ts";
 import { ApiError } from "../../../src/cluster/errors.ts";
 import { encodeWrite, StoreClient } from "../../../src/cluster/store/store.ts";
 import { openWatch } from "../../../src/cluster/watch/store-watch.ts";
-import type { Compare, KeySpan, Operation, Query, TxnOperation } from "../../../src/kv/model.ts";
+import {
+  type Compare,
+  type KeySpan,
+  noLease,
+  type Operation,
+  type Query,
+  type TxnOperation,
+} from "../../../src/kv/model.ts";
 import {
   allKeys,
   deleteOperation,
@@ -157,6 +164,27 @@ describe("a writer of a prefix", () => {
       expect(await outcome(store.revokeLease("7"))).toBe(expected);
     }
     expect((await whole.range(rangeOperation(allKeys))).range.count).toBe(0);
+  });
+
+  test.each<[string, (whole: StoreClient, other: StoreClient) => Promise<unknown>]>([
+    ["a key with a lifetime", (whole) => whole.txn(single(put("b/1", { ttlMs: 60_000 })))],
+    ["a lease of another token", (_, other) => other.grantLease(noLease, 60_000)],
+  ])("may not revoke %s that gets the id between the check and the commit", async (_, create) => {
+    const group = new Group();
+    const [whole, own] = [group.store(), group.store(limited(["a/"]))];
+    const other = group.store(limited(["b/"], "writer", { name: "bob" }));
+    const id = String(2 ** 52);
+    const nodes = group.nodes.group();
+    const handle = nodes.handle.bind(nodes);
+    nodes.handle = async (call) => {
+      if (call.path === internalPath.propose) {
+        nodes.handle = handle;
+        await create(whole, other);
+      }
+      return await handle(call);
+    };
+    expect(await outcome(own.revokeLease(id))).toBe("forbidden");
+    expect((await whole.query("lease", { kind: "lease", id, withKeys: false })).lease).not.toBeNull();
   });
 
   test("may use a lease with many keys", { timeout: 60_000 }, async () => {
