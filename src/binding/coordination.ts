@@ -1,6 +1,6 @@
 /** Leases, locks and elections for other Workers. */
 
-import { acquire, renew } from "../cluster/coordination/acquire.ts";
+import { acquire } from "../cluster/coordination/acquire.ts";
 import {
   checkedName,
   storedName,
@@ -80,7 +80,7 @@ export async function renewWaiter(
   name: string,
   named: PlaceName,
 ): Promise<number> {
-  const renewed = await renew(queueOf(store, kind, name), waiterIn(named));
+  const renewed = await queueOf(store, kind, name).renew(waiterIn(named));
   if (renewed === undefined) throw waiterNotFound(kind);
   return renewed.ttlMs;
 }
@@ -91,9 +91,7 @@ export async function leaveQueue(
   name: string,
   named: PlaceName,
 ): Promise<boolean> {
-  const queue = queueOf(store, kind, name);
-  const waiter = await queue.find(waiterIn(named));
-  return waiter !== undefined && (await queue.leave(waiter)).existed;
+  return (await queueOf(store, kind, name).release(waiterIn(named))) !== undefined;
 }
 
 export async function proclaim(store: StoreClient, name: string, named: PlaceName, value: Bytes): Promise<void> {

@@ -11,6 +11,7 @@ import {
   readKeyBounds,
   readLease,
   readOperation,
+  readSpan,
   readTtl,
   readTxn,
   validate,
@@ -18,6 +19,7 @@ import {
   writeKeyBounds,
   writeLease,
   writeOperation,
+  writeSpan,
   writeTxn,
 } from "./codec.ts";
 import {
@@ -42,8 +44,9 @@ import { single } from "./operations.ts";
 const kinds = [
   ...(["operation", "txn", "compact", "leaseGrant", "leaseRevoke", "leaseKeepAlive"] as const),
   ...(["timer", "sessionOpen", "trimIdempotency", "trimSessions", "reclaim", "raise"] as const),
-  ...(["timerWithGrace", "sparingRevoke"] as const),
+  ...(["timerWithGrace", "sparingRevoke", "waiter"] as const),
 ];
+const waiterActions = ["leave", "renew", "renewOwn"] as const;
 type Kind = (typeof kinds)[number];
 
 /** Flags in the byte of the kind. */
@@ -167,6 +170,9 @@ function writeBody(writer: ByteWriter, body: CommandBody): void {
     case "leaseKeepAlive":
       writer.list(body.ids, writeLease);
       break;
+    case "waiter":
+      writeSpan(writer, body).u53(body.createRevision).u8(waiterActions.indexOf(body.action));
+      break;
     case "timer":
       if (body.graceMs !== undefined) writer.u53(body.graceMs);
       break;
@@ -226,6 +232,8 @@ function readBody(reader: ByteReader, kind: Kind): CommandBody {
       return { kind: "leaseRevoke", id: readLease(reader), spared: readKeyBounds(reader) };
     case "leaseKeepAlive":
       return { kind, ids: reader.list(readLease) };
+    case "waiter":
+      return { kind, ...readSpan(reader), createRevision: reader.u53(), action: reader.choice(waiterActions) };
     case "timer":
     case "trimIdempotency":
     case "reclaim":

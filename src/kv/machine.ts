@@ -40,7 +40,7 @@ import { Deduplicator } from "./store/deduplicator.ts";
 import { equalMeta, type Meta, skipNumbers, storeTables, writeMeta } from "./store/schema.ts";
 import { Sessions } from "./store/sessions.ts";
 import { SpareData } from "./store/spare-data.ts";
-import { fewKeys, meetsDeletions, rangeWork, scannedPerWrite } from "./store/txn-work.ts";
+import { fewKeys, meetsDeletions, queueWork, rangeWork, scannedPerWrite } from "./store/txn-work.ts";
 import { openParts, type StoreParts } from "./store/store-parts.ts";
 import { WatchHub } from "./watch/watch-hub.ts";
 import { defaultWatchLimits, type WatchLimits } from "./watch/watch-limits.ts";
@@ -262,6 +262,7 @@ export class KeyValueMachine implements StateMachine {
       const ranges = body.spared?.length ?? 0;
       return this.workOfLease(body.id) + (ranges > fewKeys ? ranges : 0);
     }
+    if (body?.kind === "waiter") return queueWork(this.parts.index, body);
     if (body?.kind === "timer") return this.parts.meta.sizeBytes < timerWork.minStoreBytes ? 0 : timerWork.rows;
     return body?.kind === "txn" ? rangeWork(this.parts.index, body, idempotency !== null) : 0;
   }
@@ -456,7 +457,7 @@ function allowedBy(rules: number | undefined, command: Command | undefined): Com
   // A session that trims itself would have nowhere to keep the result.
   if (body.kind === "trimSessions" && body.ids.includes(idempotency?.session ?? "")) return undefined;
   if (rules === undefined || rules >= exactRules) return command;
-  if (isLine === true || ["reclaim", "trimSessions", "raise"].includes(body.kind)) return undefined;
+  if (isLine === true || ["reclaim", "trimSessions", "raise", "waiter"].includes(body.kind)) return undefined;
   if (body.kind === "timer" && body.graceMs !== undefined) return undefined;
   if (body.kind === "leaseRevoke" && body.spared !== undefined) return undefined;
   if (body.kind === "txn" && hasLargeValue(body)) return undefined;

@@ -146,8 +146,19 @@ export const fingerprintBytes = 32;
 /** A range of keys. Its end is exclusive. */
 export type KeyBounds = readonly [from: Uint8Array, to: Uint8Array];
 
+/**
+ * Deletes the key of a span that was created at a revision, or renews its lease. It is refused as `key_not_found` unless exactly
+ * one key was. `renewOwn` is refused in the same way unless the lease is the key's own, so no other key gains from it.
+ */
+export interface WaiterCommand extends KeySpan {
+  readonly kind: "waiter";
+  readonly createRevision: number;
+  readonly action: "leave" | "renew" | "renewOwn";
+}
+
 export type CommandBody =
   | TxnOperation
+  | WaiterCommand
   /** Lets the store delete the history before `revision`. */
   | { readonly kind: "compact"; readonly revision: number }
   | { readonly kind: "leaseGrant"; readonly id: LeaseId; readonly ttlMs: number }
@@ -318,6 +329,15 @@ export type CommandResult =
   | { readonly status: "revoked"; readonly revision: number }
   /** In the order of the ids. Null for an unknown lease. */
   | { readonly status: "keptAlive"; readonly revision: number; readonly ttlsMs: readonly (number | null)[] }
+  /** `ahead` keys of the span were created earlier. `ttlMs` is 0 after a deletion. */
+  | {
+      readonly status: "waiter";
+      readonly revision: number;
+      readonly key: Uint8Array;
+      readonly lease: LeaseId;
+      readonly ahead: number;
+      readonly ttlMs: number;
+    }
   | { readonly status: "timer"; readonly revision: number }
   | { readonly status: "session"; readonly revision: number; readonly id: string }
   | { readonly status: "refused"; readonly revision: number; readonly refusal: StoreRefusal };

@@ -7,6 +7,7 @@ import {
   formatVersion,
   itemBytes,
   readItem,
+  readKey,
   readLease,
   readLongList,
   readRevisions,
@@ -34,6 +35,7 @@ const statuses = [
   "timer",
   "session",
   "refused",
+  "waiter",
 ] as const satisfies readonly CommandResult["status"][];
 const kinds = ["put", "delete", "range", "increment", "txn"] as const satisfies readonly OperationResult["kind"][];
 const putHas = { created: 1, lease: 2, previous: 4 } as const;
@@ -52,6 +54,9 @@ export function encodeResult(result: CommandResult): Uint8Array<ArrayBuffer> {
       break;
     case "keptAlive":
       writer.list(result.ttlsMs, writeOptionalTtl);
+      break;
+    case "waiter":
+      writeLease(writer.bytes(result.key), result.lease).u53(result.ahead).u53(result.ttlMs);
       break;
     case "session":
       writer.text(result.id);
@@ -101,6 +106,15 @@ function readResult(reader: ByteReader): CommandResult {
       return { status, revision, id: readLease(reader), ttlMs: reader.u53() };
     case "keptAlive":
       return { status, revision, ttlsMs: reader.list(readOptionalTtl) };
+    case "waiter":
+      return {
+        status,
+        revision,
+        key: readKey(reader),
+        lease: readLease(reader),
+        ahead: reader.u53(),
+        ttlMs: reader.u53(),
+      };
     case "session":
       return { status, revision, id: reader.text() };
     case "refused":

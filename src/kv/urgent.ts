@@ -15,7 +15,7 @@ const maxUrgentBytes = 64 * 1024;
 export function isUrgentCommand(command: Uint8Array): boolean {
   if (command.length > maxUrgentBytes) return false;
   const body = decodeCommand(command)?.body;
-  return body !== undefined && (body.kind === "leaseKeepAlive" || body.kind === "leaseRevoke" || isRelease(body));
+  return body !== undefined && (["leaseKeepAlive", "leaseRevoke", "waiter"].includes(body.kind) || isRelease(body));
 }
 
 /** Whether a query only asks whether the group serves reads. A busy group does. */

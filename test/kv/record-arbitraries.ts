@@ -145,6 +145,9 @@ export const body: fc.Arbitrary<CommandBody> = fc.oneof(
   ),
   fc.record({ kind: constant("leaseKeepAlive"), ids: fc.array(lease) }),
   fc.record({ kind: constant("timer"), graceMs: fc.nat(1_200_000) }, { requiredKeys: ["kind"] }),
+  fc
+    .tuple(span, whole, fc.constantFrom("leave", "renew", "renewOwn"))
+    .map(([keys, createRevision, action]) => ({ kind: "waiter" as const, ...keys, createRevision, action })),
   fc.record({ kind: constant("trimIdempotency") }),
   fc.record({ kind: constant("sessionOpen"), ttlMs: fc.integer({ min: 1, max: 604_800_000 }) }),
 );
@@ -231,6 +234,7 @@ export const result: fc.Arbitrary<CommandResult> = fc.oneof(
     revision: whole,
     ttlsMs: fc.array(fc.option(whole, { nil: null })),
   }),
+  fc.record({ status: constant("waiter"), revision: whole, key, lease, ahead: whole, ttlMs: whole }),
   fc.record({ status: constant("session"), revision: whole, id: fc.string() }),
   fc.record({ status: constant("refused"), revision: whole, refusal }),
 );

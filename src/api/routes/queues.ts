@@ -1,6 +1,6 @@
 /** `/locks/{name}` and `/elections/{name}`: fair queues whose first waiter holds the lock or leads. */
 
-import { acquire, type Acquired, type AcquireRequest, renew } from "../../cluster/coordination/acquire.ts";
+import { acquire, type Acquired, type AcquireRequest } from "../../cluster/coordination/acquire.ts";
 import { observe, type Observed } from "../../cluster/coordination/observe.ts";
 import {
   checkedName,
@@ -9,6 +9,7 @@ import {
   type WaiterId,
   type WaiterLease,
   WaitQueue,
+  type WaiterName,
 } from "../../cluster/coordination/wait-queue.ts";
 import { ApiError, inDoubt } from "../../cluster/errors.ts";
 import type { StoreOutcome } from "../../cluster/store/store.ts";
@@ -33,7 +34,7 @@ import { leaseIdOf, leaseTtlMsOf } from "./leases.ts";
 import { resource, streamResource } from "./resource.ts";
 
 /** Without the value. */
-function waiterJson({ token, lease, key }: Waiter): Record<string, unknown> {
+function waiterJson({ token, lease, key }: WaiterName): Record<string, unknown> {
   return { token, lease, ...keyJson(key) };
 }
 
@@ -112,7 +113,7 @@ const keepAliveMs = 2000;
 
 /** Renews the lease of a waiter. */
 async function renewWaiter({ kind, name, queue, parameters }: QueueRequest): Promise<Response> {
-  const renewed = await renew(queue, waiterNamed(parameters));
+  const renewed = await queue.renew(waiterNamed(parameters));
   if (renewed === undefined) throw missingWaiter(kind);
   const { waiter, ttlMs, ahead, position } = renewed;
   const body = { name, ...waiterJson(waiter), ttl_ms: ttlMs, [kind.heldField]: ahead === 0, ahead };
@@ -121,10 +122,9 @@ async function renewWaiter({ kind, name, queue, parameters }: QueueRequest): Pro
 
 /** Removes a waiter, whether or not it is first in the queue. */
 async function leaveQueue({ kind, name, queue, parameters }: QueueRequest): Promise<Response> {
-  const waiter = await queue.find(waiterNamed(parameters));
-  const left = waiter && (await queue.leave(waiter));
-  if (waiter === undefined || left?.existed !== true) throw missingWaiter(kind);
-  const body = { name, ...waiterJson(waiter), [kind.leftField]: true, revision: left.revision };
+  const left = await queue.release(waiterNamed(parameters));
+  if (left === undefined) throw missingWaiter(kind);
+  const body = { name, ...waiterJson(left.waiter), [kind.leftField]: true, revision: left.revision };
   return jsonResponse(200, body, left.position);
 }
 

@@ -182,6 +182,10 @@ function permitBody(access: Access, { body, idempotency }: Command, leases: Used
       requireRole(access, "writer", "renew leases");
       for (const id of body.ids) leases.set(id, []);
       return;
+    case "waiter":
+      if (body.action === "renew" && access.writes !== null) throw forbidden(access, beyond.lease);
+      permitRead(access, body);
+      return permitWrite(access, body);
     case "leaseGrant":
       return requireRole(access, "writer", "grant leases");
     case "sessionOpen":

@@ -8,7 +8,7 @@ import { type ApiError, hasCode, ignoring, storeRefusal } from "../errors.ts";
 import type { Position } from "../routing/node-call.ts";
 import type { StoreClient } from "../store/store.ts";
 import { openWatch } from "../watch/store-watch.ts";
-import type { Contender, EnterResult, Rank, Waiter, WaiterId, WaiterLease, WaitQueue } from "./wait-queue.ts";
+import type { Contender, EnterResult, QueueMoment, Waiter, WaiterLease, WaitQueue } from "./wait-queue.ts";
 
 export interface AcquireRequest extends Contender {
   /** How long to wait. With 0, no waiter is added if others are in the queue. */
@@ -105,11 +105,18 @@ async function settle(
 const pauseMs = 100;
 
 /**
- * Returns its rank when the waiter was first. Undefined if the waiter is gone, for example with its lease. Each waiter watches
+ * Returns the moment at which the waiter was first. Undefined if the waiter is gone, for example with its lease. Each waiter watches
  * only the one before it, so a waiter that leaves wakes only one client. Throws the signal's reason, and an `ApiError` if the
  * store does not respond.
+ *
+ * @param isOwn whether this request renews the waiter's lease. Then one command does so and shows that its turn has come
  */
-async function untilFirst(queue: WaitQueue, { token }: Waiter, signal: AbortSignal): Promise<Rank | undefined> {
+async function untilFirst(
+  queue: WaitQueue,
+  { token }: Waiter,
+  isOwn: boolean,
+  signal: AbortSignal,
+): Promise<(QueueMoment & { readonly ttlMs?: number }) | undefined> {
   for (;;) {
     signal.throwIfAborted();
     const rank = await unlessAborted(queue.rank(token), signal);
@@ -124,6 +131,10 @@ async function untilFirst(queue: WaitQueue, { token }: Waiter, signal: AbortSign
     try {
       const message = await unlessAborted(watch.next(), signal);
       if (message?.type !== "events") await unlessAborted(pause(pauseMs), signal);
+      else if (isOwn && rank.ahead === 1) {
+        const renewed = await unlessAborted(queue.renew({ token }), signal);
+        if (renewed === undefined || renewed.ahead === 0) return renewed;
+      }
     } finally {
       await watch.close();
     }
@@ -171,8 +182,12 @@ async function awaitTurn(
   };
   try {
     const patient = queue.withTimeout(Math.max(store.target.timeoutMs, request.waitMs));
-    const acquired = await untilFirst(patient, waiter, AbortSignal.any(signals)).then(
-      (turn): Acquired | undefined => turn && { held: true, waiter, revision: turn.revision, position: turn.position },
+    const lease = { isFresh: !isOwn };
+    const acquired = await untilFirst(patient, waiter, isOwn, AbortSignal.any(signals)).then(
+      (turn): Acquired | undefined => {
+        lease.isFresh ||= turn?.ttlMs !== undefined;
+        return turn && { held: true, waiter, revision: turn.revision, position: turn.position };
+      },
       async (error: unknown) => {
         if (error !== timeIsOver && request.signal?.aborted !== true) throw error;
         // The waiter may have become first just before the deadline.
@@ -180,7 +195,7 @@ async function awaitTurn(
       },
     );
     if (acquired === undefined) throw leaseEnded();
-    if (isOwn && acquired.held && !(await isRenewed(store, waiter))) throw leaseEnded();
+    if (!lease.isFresh && acquired.held && !(await isRenewed(store, waiter))) throw leaseEnded();
     if (acquired.held) isKept = true;
     return acquired.held || isKept ? acquired : { ...acquired, waiter: undefined };
   } finally {
@@ -215,18 +230,4 @@ async function isRenewed(store: StoreClient, { lease }: Waiter): Promise<boolean
 /** The waiter has ended with its lease, so nothing is left of the request. */
 function leaseEnded(): ApiError {
   return storeRefusal({ reason: "lease_not_found" }, { isConclusive: true });
-}
-
-type Renewed = Pick<Rank, "ahead" | "position"> & { readonly waiter: Waiter; readonly ttlMs: number };
-
-/** Renews the lease of a waiter, and returns its rank. Undefined if the waiter is gone. */
-export async function renew(queue: WaitQueue, by: WaiterId): Promise<Renewed | undefined> {
-  // The lease may have other keys, and a refused request must not extend their life.
-  const found = await queue.find(by);
-  if (found === undefined) return undefined;
-  const [ttlMs] = (await queue.store.keepAlive([found.lease])).ttlsMs;
-  if (ttlMs === undefined || ttlMs === null) return undefined;
-  // If the waiter exists after the renewal, it existed throughout.
-  const { waiter, ahead, position } = await queue.rank(found.token);
-  return waiter && { waiter, ttlMs, ahead, position };
 }

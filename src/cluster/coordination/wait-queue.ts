@@ -1,12 +1,13 @@
 /** The queue behind a lock or an election: one key for each waiter, under a common prefix, in the order of creation. */
 
 import { concatenate } from "../../bytes/records.ts";
+import { covers } from "../access/access.ts";
 import { ApiError, inDoubt } from "../errors.ts";
 import { isUnknownQuery } from "../../kv/query-codec.ts";
-import type { Item, KeySpan, LeaseId, Operation, RangeOperation, TxnOperation } from "../../kv/model.ts";
+import type { Item, KeySpan, LeaseId, Operation, RangeOperation, TxnOperation, WaiterCommand } from "../../kv/model.ts";
 import { deleteOperation, keyHas, oneKey, putOperation, rangeOperation, single } from "../../kv/operations.ts";
 import type { Position } from "../routing/node-call.ts";
-import { foundIn, type Repetition, StoreClient, type StoreOutcome } from "../store/store.ts";
+import { exactlyOnce, foundIn, type Repetition, StoreClient, type StoreOutcome } from "../store/store.ts";
 
 /** A waiter in the queue. The waiter with the lowest token is first: it holds the lock, or leads. */
 export interface Waiter {
@@ -21,6 +22,8 @@ export interface Waiter {
   /** JSON text that is stored with the value. */
   readonly metadata: string;
 }
+
+export type WaiterName = Pick<Waiter, "key" | "token" | "lease">;
 
 /** Selects a waiter by its token, or the first one with a lease. */
 export type WaiterId = { readonly token: number } | { readonly lease: LeaseId };
@@ -61,6 +64,12 @@ export interface Rank extends QueueMoment {
   readonly before: Waiter | undefined;
   /** The number of earlier waiters. */
   readonly ahead: number;
+}
+
+/** A waiter whose lease was renewed. */
+export interface Renewed extends QueueMoment, Pick<Rank, "ahead"> {
+  readonly waiter: WaiterName;
+  readonly ttlMs: number;
 }
 
 /** The waiters that one read has found. */
@@ -190,6 +199,32 @@ export class WaitQueue {
     return { existed: txn.succeeded || ambiguous, revision, position };
   }
 
+  /** Deletes the waiter with this token, or the first with this lease. Undefined if there is none. */
+  async release(by: WaiterId): Promise<(QueueMoment & { readonly waiter: WaiterName }) | undefined> {
+    // With its key, a repetition still learns which waiter it has deleted.
+    const atOnce = await this.step(by, "leave", exactlyOnce());
+    if (atOnce !== undefined) return atOnce;
+    const waiter = await this.find(by);
+    if (waiter === undefined) return undefined;
+    const { existed, ...moment } = await this.leave(waiter);
+    return existed ? { ...moment, waiter } : undefined;
+  }
+
+  /** Renews the lease of a waiter, and returns its rank. Undefined if the waiter is gone. */
+  async renew(by: WaiterId): Promise<Renewed | undefined> {
+    const isLimited = (this.store.target.access?.writes ?? null) !== null;
+    const atOnce = await this.step(by, isLimited ? "renewOwn" : "renew", { harmless: true });
+    if (atOnce !== undefined) return atOnce;
+    // The lease may have other keys, and a refused request must not extend their life.
+    const found = await this.find(by);
+    if (found === undefined) return undefined;
+    const [ttlMs] = (await this.store.keepAlive([found.lease])).ttlsMs;
+    if (ttlMs === undefined || ttlMs === null) return undefined;
+    // If the waiter exists after the renewal, it existed throughout.
+    const { waiter, ahead, revision, position } = await this.rank(found.token);
+    return waiter && { waiter, ttlMs, ahead, revision, position };
+  }
+
   /** Deletes a waiter that only this request knows. Uses the rights with which the request began, which may have ended since. */
   async abandon(waiter: Waiter): Promise<void> {
     const { cluster, target } = this.store;
@@ -199,10 +234,35 @@ export class WaitQueue {
       .catch(() => undefined);
   }
 
+  /**
+   * Finds and changes a waiter in one command. Undefined if that had no effect, for a reason that separate steps may not have:
+   * nodes of an earlier release, a token that waiters share, a lease whose rights need a check, or no room for the result.
+   */
+  private async step(
+    by: WaiterId,
+    action: WaiterCommand["action"],
+    repetition: Repetition,
+  ): Promise<Renewed | undefined> {
+    const { access } = this.store.target;
+    const isPermitted = access === undefined || (covers(access.writes, this.span) && access.role !== "reader");
+    if (!("token" in by) || !isPermitted) return undefined;
+    const { token } = by;
+    const command = { kind: "waiter", ...this.span, createRevision: token, action } as const;
+    const done = await this.store.tryCommand("waiter", command, repetition).catch(ignoringFullStore);
+    if (done === undefined) return undefined;
+    const { key, lease, ttlMs, ahead, revision, position } = done;
+    return { waiter: { key, token, lease }, ttlMs, ahead, revision, position };
+  }
+
   private async read(operation: RangeOperation): Promise<QueueRank> {
     const { range, revision, position } = await this.store.range(operation);
     return { waiters: range.items.map(waiterOf), count: range.count, revision, position };
   }
+}
+
+function ignoringFullStore(error: unknown): undefined {
+  if (!(error instanceof ApiError) || error.code !== "store_full" || error.ambiguous) throw error;
+  return undefined;
 }
 
 function changeOf({ key, token, metadata }: Waiter, value: Uint8Array): TxnOperation {

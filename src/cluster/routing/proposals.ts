@@ -154,13 +154,19 @@ export async function sendWithOrigin(
   return await sendInRounds(named, timeoutMs, {
     send: (round, remainingMs) => send([...round.values()], remainingMs),
     next: (answers, count) => {
-      if (!answers.some(isUnknown) || (count > 1 && !needsOrigin)) return new Map();
+      if (!answers.some(isUnknown) || (count > 1 && !needsOrigin) || commands.some(hasOtherWay)) return new Map();
       needsOrigin ||= origin.quota !== null || commands.some(opensSession);
       return new Map([...(needsOrigin ? named : commands).entries()].filter(([index]) => isUnknown(answers[index])));
     },
     wait: (deadline) => (needsOrigin ? backoff.wait(deadline) : undefined),
     expire: ({ position, ambiguous }) => new ApiError("unavailable", unknownOrigin, { position, ambiguous }),
   });
+}
+
+/** Whether nodes that know origins may not know the command. Its sender then uses earlier ones. */
+function hasOtherWay(command: Uint8Array): boolean {
+  const body = decodeCommand(command)?.body;
+  return body?.kind === "waiter" || (body?.kind === "leaseRevoke" && body.spared !== undefined);
 }
 
 function opensSession(command: Uint8Array): boolean {

@@ -177,8 +177,20 @@ export class StoreClient {
     const read = body.kind === "txn" && onlyReads(body) ? await this.read(status, body, once) : undefined;
     if (read !== undefined) return read;
     const bytes = await encodeWrite(build, once, {}, nowMs);
-    if (once !== null) return await this.proposeOnce(status, bytes, once);
-    return outcomeOf(status, await this.cluster.propose(this.target, bytes, repetition.harmless === true));
+    return outcomeOf(status, await this.propose(bytes, once, repetition.harmless === true));
+  }
+
+  /** The same for a caller that has another way. Undefined if the store refuses the command. */
+  async tryCommand<Status extends ResultKind>(
+    status: Status,
+    body: CommandBody,
+    repetition: Repetition,
+  ): Promise<StoreOutcome<Status> | undefined> {
+    const once = keyOf(repetition);
+    const answer = await this.propose(await encodeWrite(body, once), once, repetition.harmless === true);
+    const result = decodeResult(answer.body);
+    const hadNoEffect = result?.status === "refused" && !isRefusal(result, "result_forgotten");
+    return hadNoEffect ? undefined : outcomeIn(status, result, answer);
   }
 
   /**
@@ -221,12 +233,15 @@ export class StoreClient {
     if (spared === undefined) return await this.command("revoked", body, { idempotencyKey: once });
     const deadline = new Deadline(this.target.timeoutMs);
     const idempotency = once && { ...once, fingerprint: await fingerprintOf(body) };
-    const sparing = encodeCommand({ body: { ...body, spared }, idempotency });
-    const name = once === null ? undefined : await nameOfWrite(once);
-    const answer = await this.cluster.propose(this.target, sparing, once !== null, name);
+    const answer = await this.propose(encodeCommand({ body: { ...body, spared }, idempotency }), once, false);
     if (!isRefusal(decodeResult(answer.body), "malformed")) return outcomeOf("revoked", answer);
     // While a member runs an earlier release, only the Worker checks the caller's rights.
     return await this.withTimeout(deadline.timeoutMs).command("revoked", body, { idempotencyKey: once });
+  }
+
+  private async propose(command: Uint8Array, once: IdempotencyKey | null, isHarmless: boolean): Promise<NodeAnswer> {
+    if (once === null) return await this.cluster.propose(this.target, command, isHarmless);
+    return await this.cluster.propose(this.target, command, true, await nameOfWrite(once));
   }
 
   /** A transaction that only reads needs no entry in the log. Undefined if nodes of an earlier version do not know the query. */
@@ -251,7 +266,7 @@ export class StoreClient {
     command: Uint8Array,
     once: IdempotencyKey,
   ): Promise<StoreOutcome<Status>> {
-    return outcomeOf(status, await this.cluster.propose(this.target, command, true, await nameOfWrite(once)));
+    return outcomeOf(status, await this.propose(command, once, false));
   }
 }
 

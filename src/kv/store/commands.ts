@@ -13,6 +13,7 @@ import {
   type Origin,
   type StoreRefusal,
   type TxnOperation,
+  type WaiterCommand,
   type WithoutRevision,
 } from "../model.ts";
 import { encodeResult } from "../result-codec.ts";
@@ -30,6 +31,7 @@ import { defaultStepWork, Pace, type Steps } from "./steps.ts";
 import type { StoreParts } from "./store-parts.ts";
 import { performTxn, planTxn, type TxnPlan } from "./txn.ts";
 import type { UnreadItems } from "./unread-items.ts";
+import { findWaiter } from "./waiters.ts";
 import {
   deletionLimits,
   maxDeletedKeyBytes,
@@ -128,6 +130,8 @@ export class Commands {
         return this.revoke(body.id, body.spared, at);
       case "leaseKeepAlive":
         return this.keepAlive(body.ids, at);
+      case "waiter":
+        return this.waiter(body, at, maxAnswerBytes);
       case "timer":
         return this.timer(body.graceMs ?? 0, at);
       case "sessionOpen":
@@ -212,6 +216,14 @@ export class Commands {
       return lease.ttlMs;
     });
     return { result: { status: "keptAlive", ttlsMs }, hasEffect: ttlsMs.some((ttlMs) => ttlMs !== null) };
+  }
+
+  private waiter(command: WaiterCommand, at: CommandContext, maxAnswerBytes: number): CommandEffect {
+    const found = findWaiter(this.parts, command);
+    if (found === null) return refused({ reason: "key_not_found" });
+    const { step, ...waiter } = found;
+    const effect = this.perform(step, at, maxAnswerBytes);
+    return effect.hasEffect ? { result: { status: "waiter", ...waiter }, hasEffect: true } : effect;
   }
 
   /**

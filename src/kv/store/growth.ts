@@ -23,6 +23,7 @@ import type { StoreParts } from "./store-parts.ts";
 import type { TxnPlan } from "./txn.ts";
 import { maxNumberBytes, type Step } from "./txn-path.ts";
 import { partsOf } from "./txn-work.ts";
+import { findWaiter } from "./waiters.ts";
 import { maxDeletedKeyBytes } from "./writer.ts";
 
 /** The effect of a command if it is the next one. */
@@ -110,6 +111,7 @@ export class Growth {
       deletesMany ||= part.kind === "delete" && part.rangeEnd !== null;
     }
     if (body.kind === "leaseKeepAlive") results += body.ids.length;
+    if (body.kind === "waiter") [bytes, results] = [tableRowBytes(maxKeyBytes), 2 + maxKeyBytes / resultBytes];
     if (body.kind === "leaseGrant" || body.kind === "sessionOpen") bytes += leaseBytes;
     if (body.kind === "leaseGrant") bytes += ownerBytes(origin);
     if (laterKeys !== undefined) bytes += laterKeys.length * rememberedBytes(idempotency, 0);
@@ -129,6 +131,7 @@ export class Growth {
     if (body.kind === "trimIdempotency" || body.kind === "trimSessions") return copiedResultBytes;
     if (body.kind === "leaseRevoke") return ofKeys(keysOf(leases.find(body.id)));
     if (body.kind === "leaseKeepAlive") return body.ids.length * copiedKeyBytes;
+    if (isRenewal(body)) return copiedKeyBytes;
     if (body.kind !== "timer") return 0;
     const ended = leases.expired(timeMs, deletedRows).reduce((sum, lease) => sum + 1 + keysOf(lease), 0);
     return ofKeys(ended) + (isCompacting ? ofStep : 0) + (endsSessions ? copiedResultBytes : 0);
@@ -149,7 +152,7 @@ export class Growth {
     const { isNearlyFull, isInReserve = false, openBytes, rules } = fullness;
     // A client may need a session to delete safely.
     if (command.body.kind === "sessionOpen") return isInReserve;
-    if (command.body.kind === "leaseKeepAlive" && isInReserve && this.hasManyLeases()) return renewalAdvice;
+    if (isRenewal(command.body) && isInReserve && this.hasManyLeases()) return renewalAdvice;
     const forecast = this.forecast(command, maxResultBytes, undefined);
     const { putBytes, deletionBytes, deletedBytes, replacedBytes, rememberedBytes: remembered } = forecast;
     if (putBytes > 0) {
@@ -165,6 +168,11 @@ export class Growth {
   private forecast(command: Command, maxResultBytes: number, rules: number | undefined): Forecast {
     const { body, idempotency, origin, isLine } = command;
     const at = { index: 0, timeMs: this.parts.meta.timeMs, rules, origin };
+    if (body.kind === "waiter") {
+      const found = findWaiter(this.parts, body);
+      const step = found === null ? nothing : this.forecast({ ...command, body: found.step }, maxResultBytes, rules);
+      return { ...step, rememberedBytes: rememberedBytes(idempotency, resultBytes + (found?.key.length ?? 0)) };
+    }
     if (body.kind !== "txn") {
       const results = body.kind === "leaseKeepAlive" ? 1 + body.ids.length : 1;
       return {
@@ -241,6 +249,10 @@ export class Growth {
     const rows = [...history.states(replaced).values()];
     return rows.reduce((sum, { key, valueBytes }) => sum + rowFrameBytes + key.length + valueBytes, 0);
   }
+}
+
+function isRenewal(body: CommandBody): boolean {
+  return body.kind === "leaseKeepAlive" || (body.kind === "waiter" && body.action !== "leave");
 }
 
 /** The owner of a lease is in a table, and in its index. */

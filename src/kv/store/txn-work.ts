@@ -1,7 +1,7 @@
 /** Limits how many keys a command reads, because it is applied in one turn, and no node may skip it. */
 
 import { maxKeyBytes, maxStoredValueBytes } from "../limits.ts";
-import type { Compare, RangeOperation, StoreRefusal, TxnOperation } from "../model.ts";
+import type { Compare, KeySpan, RangeOperation, StoreRefusal, TxnOperation } from "../model.ts";
 import { exactRules, follows, limitedReadRules } from "../rules.ts";
 import type { DraftView } from "./draft-view.ts";
 import { bytesPerKey, type KeyIndex } from "./key-index.ts";
@@ -279,6 +279,15 @@ export function rangeWork(index: KeyIndex, txn: TxnOperation, isRepeatable: bool
   }
   if (bytes >= readValues.minBytes) work += bytes / readValues.bytesPerKey;
   return keys > fewKeys ? work + keys * scannedPerWrite : work;
+}
+
+/** Locks with no more waiters than this wait for no other work. */
+const fewWaiters = 256;
+
+/** The same for a command that looks at all keys of a queue. */
+export function queueWork(index: KeyIndex, queue: KeySpan): number {
+  const keys = index.countUpTo(keyRange(queue), maxCounted);
+  return keys > fewWaiters ? keys : 0;
 }
 
 /** About how many bytes of stored values an operation returns, or a compare reads. */

@@ -3,6 +3,7 @@
 import { describe, expect, test } from "vitest";
 import { type Access, accessTo, covers, type Grant, type Role } from "../../../src/cluster/access/access.ts";
 import { ClusterClient } from "../../../src/cluster/cluster-client.ts";
+import { WaitQueue } from "../../../src/cluster/coordination/wait-queue.ts";
 import { ApiError } from "../../../src/cluster/errors.ts";
 import { encodeWrite, StoreClient } from "../../../src/cluster/store/store.ts";
 import { openWatch } from "../../../src/cluster/watch/store-watch.ts";
@@ -25,6 +26,7 @@ import {
   single,
 } from "../../../src/kv/operations.ts";
 import { encodeQuery } from "../../../src/kv/query-codec.ts";
+import { trimRules } from "../../../src/kv/rules.ts";
 import { internalPath } from "../../../src/protocol/calls.ts";
 import { FakeNamespace } from "../fake-namespace.ts";
 
@@ -185,6 +187,30 @@ describe("a writer of a prefix", () => {
     };
     expect(await outcome(own.revokeLease(id))).toBe("forbidden");
     expect((await whole.query("lease", { kind: "lease", id, withKeys: false })).lease).not.toBeNull();
+  });
+
+  test("may not renew a lock whose lease has the keys of others", async () => {
+    const group = new Group();
+    const [whole, queue] = [group.store(), new WaitQueue(group.store(limited(["a/"])), bytes("a/lock"))];
+    await whole.grantLease("7", 60_000);
+    const { revision: token } = await whole.txn(when([], put("a/lock/7", { lease: "7" }), put("b/1", { lease: "7" })));
+    expect(await outcome(queue.renew({ token }))).toBe("forbidden");
+    const renewal = { kind: "waiter", ...queue.span, createRevision: token, action: "renew" } as const;
+    expect(await outcome(queue.store.command("waiter", renewal))).toBe("forbidden");
+    const foreign = { ...renewal, ...keysWithPrefix(bytes("b/")), action: "leave" } as const;
+    expect(await outcome(queue.store.command("waiter", foreign))).toBe("forbidden");
+  });
+
+  test("with a quota renews, releases and revokes while a node runs the release before", async () => {
+    const group = new Group();
+    group.nodes.group().rules = trimRules;
+    const store = group.store(limited(["a/"], "writer", { quotas: { keys: 10, bytes: 0, requestsPerSecond: 0 } }));
+    const queue = new WaitQueue(store, bytes("a/lock"));
+    const { revision: token } = await store.txn(single(put("a/lock/1", { ttlMs: 60_000 })));
+    expect(await queue.renew({ token })).toMatchObject({ ttlMs: 60_000, ahead: 0 });
+    expect(await queue.release({ token })).toMatchObject({ waiter: { token } });
+    await store.grantLease("7", 60_000);
+    expect(await outcome(store.revokeLease("7"))).toBe("allowed");
   });
 
   test("may use a lease with many keys", { timeout: 60_000 }, async () => {

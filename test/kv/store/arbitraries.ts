@@ -176,6 +176,12 @@ export const body: fc.Arbitrary<CommandBody> = fc.oneof(
     weight: 1,
     arbitrary: fc.record({ kind: fc.constant("leaseKeepAlive" as const), ids: fc.array(leaseId, { maxLength: 2 }) }),
   },
+  {
+    weight: 3,
+    arbitrary: fc
+      .tuple(span, fc.integer({ min: 1, max: 8 }), fc.constantFrom("leave", "renew", "renewOwn"))
+      .map(([keys, createRevision, action]) => ({ kind: "waiter" as const, ...keys, createRevision, action })),
+  },
   { weight: 2, arbitrary: fc.constant({ kind: "timer" as const }) },
   { weight: 1, arbitrary: fc.record({ kind: fc.constant("sessionOpen" as const), ttlMs: fc.constantFrom(1, 3000) }) },
 );

@@ -79,10 +79,19 @@ export class RandomLog {
       { kind: "leaseGrant", id: this.lease(), ttlMs: random.pick([2000, 60_000]) },
       { kind: "leaseGrant", id: this.lease(), ttlMs: 60_000 },
       { kind: "leaseRevoke", id: this.lease() },
+      { kind: "leaseRevoke", id: this.lease(), spared: [[bytes("c/2"), bytes("d")]] },
       { kind: "leaseKeepAlive", ids: [this.lease()] },
+      this.waiter(),
       { kind: "sessionOpen", ttlMs: 600_000 },
       { kind: "raise", revision: this.revision + random.pick([0, 1, 5000]) },
     ]);
+  }
+
+  private waiter(): CommandBody {
+    const [key, end] = this.span();
+    const span = { key: bytes(key), rangeEnd: end === null ? null : bytes(end) };
+    const action = this.random.pick(["leave", "renew", "renewOwn"] as const);
+    return { kind: "waiter", ...span, createRevision: Math.max(1, this.revision - this.random.below(4)), action };
   }
 
   private fill(): CommandBody {

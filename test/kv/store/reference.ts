@@ -23,7 +23,7 @@ import type {
   WatchEvent,
   WatchRequest,
 } from "../../../src/kv/model.ts";
-import { rangeOperation } from "../../../src/kv/operations.ts";
+import { deleteOperation, oneKey, rangeOperation, single } from "../../../src/kv/operations.ts";
 import { fromHex, toHex as hex } from "../../node/hex.ts";
 import { bytes, text } from "./requests.ts";
 
@@ -129,7 +129,7 @@ export class ReferenceStore {
     refusesOrigins = this.limits.refusesOrigins,
   ): CommandResult {
     this.newestMs = timeMs;
-    const isNew = origin !== undefined || (body.kind === "txn" && isLimited(body));
+    const isNew = origin !== undefined || body.kind === "waiter" || (body.kind === "txn" && isLimited(body));
     if (isNew && refusesOrigins === true) return this.refuse("malformed");
     if (body.kind === "trimSessions" && body.ids.includes(idempotency?.session ?? "")) return this.refuse("malformed");
     this.author = origin?.author ?? "";
@@ -358,8 +358,29 @@ export class ReferenceStore {
       }
       case "leaseRevoke":
         if (!draft.leases.has(body.id)) throw new RefusedError("lease_not_found");
+        if (body.spared !== undefined) throw new Error("the reference knows no owners of leases");
         this.end(body.id);
         return { result: { status: "revoked", revision: this.revision }, changed: true };
+      case "waiter": {
+        const queue = [...draft.items].filter(([key]) => within(key, body));
+        const [found, ...tied] = queue.filter(([, item]) => item.createRevision === body.createRevision);
+        if (found === undefined || tied.length > 0) throw new RefusedError("key_not_found");
+        const [key, { lease }] = [fromHex(found[0]), found[1]];
+        const ahead = queue.filter(([, item]) => item.createRevision < body.createRevision).length;
+        const terms = body.action === "leave" ? { ttlMs: 0, ownKey: null } : draft.leases.get(lease);
+        if (terms === undefined || (body.action === "renewOwn" && terms.ownKey === null)) {
+          throw new RefusedError("key_not_found");
+        }
+        const deletion = single(deleteOperation(oneKey(key)));
+        this.perform(
+          body.action === "leave" ? deletion : { kind: "leaseKeepAlive", ids: [lease] },
+          draft,
+          index,
+          timeMs,
+        );
+        const result = { status: "waiter", revision: this.revision, key, lease, ahead, ttlMs: terms.ttlMs } as const;
+        return { result, changed: true };
+      }
       case "leaseKeepAlive": {
         const ttlsMs = body.ids.map((id) => {
           const lease = this.state.leases.get(id);
