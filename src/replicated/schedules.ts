@@ -109,10 +109,9 @@ export class Schedules implements Part {
   }
 
   private run(id: number, command: CommandContext): void {
-    // An earlier one of this command may have removed it.
-    const [row] = this.sql
-      .exec<ScheduleRow>("DELETE FROM replicated_schedules WHERE id = ? RETURNING id, time_ms, method, args", id)
-      .toArray();
+    // An earlier one of this command may have removed it, or moved the alarm.
+    const take = "DELETE FROM replicated_schedules WHERE id = ? AND due_ms <= ? RETURNING id, time_ms, method, args";
+    const [row] = this.sql.exec<ScheduleRow>(take, id, command.clusterMs).toArray();
     if (row === undefined) return;
     const args = decodeValue(new Uint8Array(row.args)) as readonly unknown[];
     const retries = row.method === alarmMethod ? Number(args[0]) : alarmRetries;

@@ -1,6 +1,7 @@
 /** Tests methods that run at a later time. */
 
 import { expect, test, vi } from "vitest";
+import { alarmMethod } from "../../src/replicated/schedules.ts";
 import { ClassNode, TestClass, write } from "./class-node.ts";
 
 /** Writes down what runs, and when. */
@@ -179,4 +180,28 @@ test.each([
   expect(restarted.machine.nextTimerMs()).toBe(startMs);
   ring(restarted, startMs);
   expect(notesOf(restarted)).toEqual(["late"]);
+});
+
+test("an alarm that is due runs at its new time if an earlier method of the same timer moves it", () => {
+  class Snoozing extends Diary {
+    arm(): void {
+      this.scope.parts.schedules.add(10, "snooze", [20_000], this.scope.command!);
+      this.snooze(20);
+    }
+
+    snooze(inMs: number): void {
+      this.scope.parts.schedules.setAlarm(Date.now() + inMs, this.scope.command!);
+    }
+
+    [alarmMethod](): void {
+      this.scope.parts.schedules.deleteAlarm();
+      this.note("alarm");
+    }
+  }
+  const node = new ClassNode(new Snoozing());
+  node.apply(write("arm"));
+  ring(node, 20);
+  expect([notesOf(node), node.machine.nextTimerMs()]).toEqual([[], 20_020]);
+  ring(node, 20_020);
+  expect(notesOf(node)).toEqual(["alarm"]);
 });
