@@ -29,6 +29,11 @@ export interface ReadColumn {
 
 /** The most columns of a result, and the most parameters of a statement (Durable Objects docs, "Limits"). */
 export const maxValues = 100;
+/**
+ * If a table has triggers, SQLite passes the rows of one statement through a temporary table, where they are larger and can exceed
+ * 2 MB. It does not for a single row. A character can have three bytes.
+ */
+const largeRowSize = 600_000;
 /** JavaScript decodes invalid UTF-8 as this character. */
 const replacement = "\uFFFD";
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
@@ -85,6 +90,17 @@ export function placeholderOf(value: Exact, values: Value[]): string {
 
 /** Like `insertRows`. A row can have one more value than a table has columns, if its first one is the rowid. */
 export function insertExact(sql: Sql, target: RowTarget, rows: readonly (readonly Exact[])[]): void {
+  let from = 0;
+  for (const [at, row] of rows.entries()) {
+    if (row.reduce<number>((size, value) => size + sizeOf(value), 0) < largeRowSize) continue;
+    insertTogether(sql, target, rows.slice(from, at));
+    insertTogether(sql, target, [row]);
+    from = at + 1;
+  }
+  insertTogether(sql, target, rows.slice(from));
+}
+
+function insertTogether(sql: Sql, target: RowTarget, rows: readonly (readonly Exact[])[]): void {
   const { insertion, table, columns } = target;
   const isPlain = (row: readonly Exact[]): row is readonly Value[] =>
     row.length < maxValues && row.every((value) => typeof value !== "bigint" && !(value instanceof RawText));
