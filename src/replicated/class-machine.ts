@@ -46,6 +46,7 @@ import { createImports, halfRestored } from "./transfer/table-import.ts";
 export const partNumbers = { schedules: 0, effects: 1, presence: 2 } as const;
 
 const defines = /\b(?:CREATE|ALTER|DROP)\b/i;
+const lacksDefinition = /no such (?:table|column)|has no column named|columns but \d+ values/;
 const nothing = encodeResult({ kind: "returned", value: undefined }, "");
 
 export class ClassMachine implements StateMachine {
@@ -373,13 +374,13 @@ export class ClassMachine implements StateMachine {
     return this.object.setupStatements?.() ?? [];
   }
 
-  /** In 75fb1e0 the constructor created its tables on each node and past the log. A node that was away then still lacks them. */
+  /** In 75fb1e0 the constructor created tables and columns on each node and past the log. A node that was away then still lacks them. */
   private repeat(changes: () => void): void {
     try {
       this.runner.attempt(changes);
     } catch (error) {
-      if (!String(error).includes("no such table")) throw error;
-      const statements = this.setupStatements.filter(creates).flatMap(readStatements);
+      if (!lacksDefinition.test(String(error))) throw error;
+      const statements = this.setupStatements.flatMap(readStatements);
       this.capture.repeatMigration(statements.map((statement) => changeOf(withQuietTrigger(statement))));
       this.shapes = null;
       this.state.checkLeftovers();
@@ -413,10 +414,6 @@ function recordIn(command: Uint8Array): LogRecord | undefined {
     if (error instanceof MalformedError) return undefined;
     throw error;
   }
-}
-
-function creates(statement: string): boolean {
-  return /^create/i.test(statement);
 }
 
 function unknownCall(): Error {

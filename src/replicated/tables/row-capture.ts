@@ -273,7 +273,13 @@ export class RowCapture {
           if (statement.kind === "define") this.unwatch();
           else if (statement.kind === "write") this.watchFor(statement);
         }
-        repeat([change], sql);
+        try {
+          repeat([change], sql);
+        } catch (error) {
+          // In 75fb1e0 a constructor added its columns past the log, so the leader can have lacked one that this node has.
+          const addsColumn = /^alter\b.*\badd\b/is.test(change.statement);
+          if (!addsColumn || !String(error).includes("duplicate column name")) throw error;
+        }
       }
     } finally {
       sql.exec("PRAGMA defer_foreign_keys = OFF");

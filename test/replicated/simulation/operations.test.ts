@@ -155,8 +155,8 @@ test("a node follows a leader of an earlier release whose constructor has create
 });
 
 /** 75fb1e0 did not check what a later deploy had added to the constructor. */
-function extendedOn(base: typeof Replicated, definitions: readonly string[]) {
-  return class extends ledgerOn(base) {
+function extendedOn(base: typeof Replicated, definitions: readonly string[], version = 1) {
+  return class extends ledgerOn(base, version) {
     constructor(ctx: DurableObjectState, env: unknown) {
       super(ctx, env);
       for (const definition of definitions) ctx.storage.sql.exec(definition);
@@ -201,6 +201,20 @@ test("a node gets the table that an earlier release's constructor has created on
   await run("INSERT INTO log VALUES (1)");
   await pass(3000);
   expect(rowsOf("a/n3")).toEqual(rowsOf("a/n1"));
+});
+
+test.each(nodes)("%s gets the column that an earlier release's constructor has added on the others", async (away) => {
+  const definitions = ["ALTER TABLE lines ADD COLUMN note TEXT"];
+  deployment.firstClass = ledgerOn(former.Replicated);
+  await use((stub) => stub.add(1));
+  await pass(3000);
+  for (const id of nodes) {
+    if (id !== away) deployment.object(`a/${id}`).sql.exec(definitions[0] ?? "");
+    change(id, { nodeClass: extendedOn(Replicated, definitions, 2) });
+  }
+  await run("UPDATE lines SET note = 'a'");
+  await pass(3000);
+  for (const id of nodes) expect(rowsOf(`a/${id}`)).toEqual(rowsOf("a/n1"));
 });
 
 test("an object that has slept through a deploy migrates with its first call, although a node is away", async () => {
