@@ -3,6 +3,7 @@
 import { type ByteReader, ByteWriter, MalformedError } from "../../bytes/records.ts";
 import type { Sql } from "../../state-machine.ts";
 import { type Effect, type EffectResult, targetOf } from "./effect.ts";
+import { isHalfRestored } from "../marks.ts";
 import type { CommandContext, Part } from "../parts.ts";
 import { decodeValue, encodeValue } from "../values.ts";
 import { thrownText } from "../thrown-text.ts";
@@ -104,6 +105,7 @@ export class Effects implements Part, EffectQueue {
   }
 
   targets(): readonly string[] {
+    if (isHalfRestored(this.sql)) return [];
     const oldest = "SELECT target FROM replicated_targets WHERE is_paused = 0 ORDER BY due_ms LIMIT ?";
     return this.sql
       .exec<{ target: string }>(oldest, targetsPerLook)
@@ -126,6 +128,7 @@ export class Effects implements Part, EffectQueue {
   }
 
   nextTimerMs(): number | null {
+    if (isHalfRestored(this.sql)) return null;
     const next = `SELECT min(first_ms) AS next_ms FROM (
       SELECT min(due_ms) AS first_ms FROM replicated_targets WHERE is_paused = 0 UNION ALL
       SELECT min(due_ms) FROM replicated_targets WHERE is_paused = 1)`;
@@ -151,6 +154,7 @@ export class Effects implements Part, EffectQueue {
 
   /** Begins the next tries, and gives up those of which no leader has reported a result. */
   timeHasCome(command: CommandContext): void {
+    if (isHalfRestored(this.sql)) return;
     const due = this.sql
       .exec<TargetRow>(
         `SELECT target, tries, is_paused FROM replicated_targets WHERE is_paused IN (0, 1) AND due_ms <= ?
@@ -171,12 +175,15 @@ export class Effects implements Part, EffectQueue {
 
   /** Applies what the leader reports of its tries. A result that comes again finds its effect no more. */
   apply(reader: ByteReader, command: CommandContext): void {
+    // No method could take the results. The effects happen again after the restore.
+    if (isHalfRestored(this.sql)) return;
     for (const { target, number, id, kind, value: encoded } of decodeAttempts(reader)) {
       const value = decodeValue(encoded);
       command.inTurn(() => {
         // The leader makes the others again, with the same ids.
         if (command.isFull) return;
-        const row = this.next(target, number - 1);
+        // A result must not pass an earlier one that was left out.
+        const row = this.next(target, kind === "failed" ? number - 1 : 0);
         if (row?.number !== number || row.id !== id) return;
         if (kind === "failed") this.failed(target, String(value), command);
         else if (kind === "impossible") this.giveUp(row, String(value), command);

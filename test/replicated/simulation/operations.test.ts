@@ -10,6 +10,7 @@ import { Actor } from "../../system/timeline.ts";
 import { TraceHash } from "../../system/trace-hash.ts";
 import { exactRows } from "../copies.ts";
 import { Deployment, nodes } from "./deployment.ts";
+import { serviceUrl } from "./generated.ts";
 
 const former = await loadReplicated();
 
@@ -316,6 +317,34 @@ test("no call, read, scheduled method or export sees a restore that was interrup
   await use((stub) => stub.$admin.restore(exported));
   await pass(3000);
   expect(await use((stub) => stub.count())).toBe(4);
+});
+
+test("the result of an effect waits for the end of a restore", async () => {
+  deployment.firstClass = class extends Ledger {
+    override later(): void {
+      this.after({ fetch: serviceUrl, then: "answered" });
+    }
+
+    answered(): void {
+      this.add(100);
+    }
+  };
+  for (const cents of [0, 2]) await use((stub) => stub.add(cents, 900_000));
+  const exported = await use((stub) => stub.$admin.export());
+  deployment.service.failureRate = 1;
+  await use((stub) => stub.later(0));
+  const { actor, env } = deployment.isolate(new Random(1));
+  const worker = new Actor(actor.name);
+  const { $admin } = replicas(env["GENERATED"] as never, env).get("a");
+  deployment.timeline.after(0, worker, () => void $admin.restore(exported));
+  const count = (): number => deployment.object("a/n1").sql.exec("SELECT 1 FROM lines").toArray().length;
+  expect(await deployment.timeline.run(deployment.timeline.nowMs + 5000, () => count() < 2)).toBe(true);
+  worker.alive = false;
+  deployment.heal();
+  await pass(70_000);
+  await use((stub) => stub.$admin.restore(exported));
+  await pass(3000);
+  expect(await use((stub) => stub.count())).toBe(3);
 });
 
 test("beside a node of the former release, which would serve its parts, a large restore changes nothing", async () => {
