@@ -1,6 +1,7 @@
 /** Builds the stub through which callers reach the group of one replicated object. */
 
 import { waitUntil } from "cloudflare:workers";
+import { ApiError } from "../cluster/errors.ts";
 import { groupTarget, type Target } from "../cluster/target.ts";
 import { adminOf, type ObjectAdmin } from "./admin.ts";
 import { type CallResult, callIdBytes } from "./call-codec.ts";
@@ -55,7 +56,7 @@ export function stubOf(
   });
   const found = typeof group === "string" ? targetOf(group) : group.then(targetOf);
   const using = <Result>(work: (target: Target) => Promise<Result>): Promise<Result> =>
-    afterCall(async () => await work(await found));
+    afterCall(async () => await work(await found).catch(withOwnAdvice));
   const call = async (target: Target, method: string, args: readonly unknown[]): Promise<CallResult> => {
     if (!known.has(method)) {
       const result = await read(target, { method, args }, consistency);
@@ -88,6 +89,13 @@ export function stubOf(
 async function passOutputGate(): Promise<void> {
   const { readable, writable } = new IdentityTransformStream();
   await Promise.all([writable.close(), readable.getReader().read()]);
+}
+
+/** The client of a group advises an `Idempotency-Key`. A stub takes none: each of its calls is a new one. */
+function withOwnAdvice(error: unknown): never {
+  if (!(error instanceof ApiError)) throw error;
+  const message = error.message.replace(/[^.]*Idempotency-Key[^.]*\.$/, " Read the state before you call again.");
+  throw message === error.message ? error : new ApiError(error.code, message, error);
 }
 
 function valueOf(result: CallResult): unknown {

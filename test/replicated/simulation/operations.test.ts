@@ -218,6 +218,16 @@ test.each(nodes)("%s gets the column that an earlier release's constructor has a
   for (const id of nodes) expect(rowsOf(`a/${id}`)).toEqual(rowsOf("a/n1"));
 });
 
+test("a call without an answer gets no advice that its stub can't follow", async () => {
+  await use((stub) => stub.add(1));
+  const { leader } = await use((stub) => stub.$admin.status());
+  for (const id of nodes) if (id !== leader) change(id, { isDown: true });
+  await expect(use((stub) => stub.add(2))).rejects.toMatchObject({
+    ambiguous: true,
+    message: expect.stringMatching(/It may still take effect\. Read the state before you call again\.$/) as unknown,
+  });
+});
+
 test("an object that has slept through a deploy migrates with its first call, although a node is away", async () => {
   deployment.firstClass = ledgerOn(former.Replicated);
   await use((stub) => stub.add(1));
