@@ -147,9 +147,12 @@ function workersKvEntry(json: Json, path: string, nowMs: number): Entry {
   });
 }
 
-/** `expiration` is in seconds since 1970. If both are given, Workers KV ignores it. */
+/**
+ * `expiration` is in seconds since 1970. If both are given, Workers KV ignores it. Programs write 0 for a field that is not
+ * set, and `wrangler kv key put` omits it (2026-12).
+ */
 function workersKvLifetime(fields: Fields, nowMs: number): Lifetime | null {
-  const name = ["expiration_ttl", "expiration"].find((one) => fields.has(one));
+  const name = ["expiration_ttl", "expiration"].find((one) => fields.number(one) > 0);
   if (name === undefined) return null;
   const leftMs = fields.number(name) * 1000 - (name === "expiration" ? nowMs : 0);
   return { leftMs: checkedTtlMs(fields, name, Math.max(0, leftMs)), lease: null };

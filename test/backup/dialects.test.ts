@@ -210,3 +210,16 @@ test.each<[string, typeof ofEtcd, (records: readonly string[]) => string]>([
   expect(await client.imported(dump, "?accept_loss=true")).toMatchObject({ skipped: 0 });
   expect(await client.pairs("copy")).toEqual(["a=", "empty=", "k=", "new="]);
 });
+
+test.each([
+  [{ expiration: 0 }, "undefined"],
+  [{ expiration_ttl: 0 }, "undefined"],
+  [{ expiration: 0, expiration_ttl: 0 }, "undefined"],
+  [{ expiration: 0, expiration_ttl: 3600 }, "number"],
+  [{ expiration: 4_000_000_000, expiration_ttl: 0 }, "number"],
+])("a zero in the lifetime of a key of Workers KV counts as a missing field: %j", async (lifetime, type) => {
+  const client = new BackupClient();
+  const dump = JSON.stringify([{ key: "k", value: "1", ...lifetime }]);
+  expect(await client.imported(dump)).toMatchObject({ created: 1, expired: 0 });
+  expect((await client.entries("copy")).map((entry) => typeof entry["ttl_ms"])).toEqual([type]);
+});
