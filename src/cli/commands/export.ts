@@ -96,11 +96,7 @@ const writers: Readonly<Record<"csv" | "json" | "ndjson", Writer>> = {
   ndjson: { start: "", end: "", line: (entry) => `${jsonEntry(entry)}\n` },
 };
 
-/** The content type that the store reports for a value without one. */
-const noType = "application/octet-stream";
-
-function csvEntry({ keyBytes, value, contentType: given, metadata, ttlMs }: Copy): string {
-  const contentType = given === noType ? "" : given;
+function csvEntry({ keyBytes, value, contentType, metadata, ttlMs }: Copy): string {
   const key = safeCell(keyBytes);
   const content = safeCell(value ?? new Uint8Array());
   const type = safeCell(toBytes(contentType));
@@ -114,7 +110,7 @@ function jsonEntry({ keyBytes, value, contentType, metadata, ttlMs, lease }: Cop
   return JSON.stringify({
     ...jsonOf(keyBytes, "key", "key_encoding"),
     ...dumpedValue(value ?? new Uint8Array()),
-    ...(contentType !== "" && contentType !== noType && { content_type: contentType }),
+    ...(contentType !== "" && { content_type: contentType }),
     ...(metadata !== null && { metadata }),
     ...(ttlMs === null ? lease !== null && { lease } : { ttl_ms: ttlMs }),
   });
