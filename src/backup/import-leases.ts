@@ -1,6 +1,7 @@
 /** Grants new leases in place of those that several keys of a dump share. */
 
 import { sha256 } from "../bytes/digest.ts";
+import { permitReads } from "../cluster/access/guard.ts";
 import type { ClusterClient } from "../cluster/cluster-client.ts";
 import { ApiError } from "../cluster/errors.ts";
 import { emptyTxn, type IdempotencyKey, nameOfWrite } from "../cluster/store/idempotency.ts";
@@ -8,6 +9,7 @@ import { outcomeIn, StoreClient } from "../cluster/store/store.ts";
 import type { Target } from "../cluster/target.ts";
 import { encodeCommand } from "../kv/command-codec.ts";
 import type { LeaseId } from "../kv/model.ts";
+import { deleteOperation, oneKey } from "../kv/operations.ts";
 import { decodeResult } from "../kv/result-codec.ts";
 import { hasEnded } from "./entry.ts";
 import type { Chunk, ImportedEntry } from "./import-chunks.ts";
@@ -59,9 +61,13 @@ export class ImportLeases {
   /** Grants the leases of these keys, unless that was done before. */
   async grant(chunks: readonly Chunk[], retries: Retries): Promise<void> {
     const wanted = new Map<LeaseId, number>();
-    for (const { lifetime } of chunks.flatMap(({ entries }) => entries.filter(needsLease))) {
+    const { access } = this.target;
+    for (const { key, lifetime } of chunks.flatMap(({ entries }) => entries.filter(needsLease))) {
       const { lease, leftMs } = lifetime ?? { lease: null, leftMs: null };
-      if (lease !== null && leftMs !== null && leftMs > 0 && !this.granted.has(lease)) wanted.set(lease, leftMs);
+      if (lease === null || leftMs === null || leftMs <= 0 || this.granted.has(lease)) continue;
+      // The lease of a forbidden key would stay, and count towards the caller's quota.
+      if (access !== undefined) permitReads(access, { ...emptyTxn, success: [deleteOperation(oneKey(key))] });
+      wanted.set(lease, leftMs);
     }
     const leases = await Promise.all(
       Array.from(wanted, async ([lease, ttlMs]) => ({ lease, ttlMs, id: await this.newId(lease) })),

@@ -50,3 +50,10 @@ test("several writers may import the same keys with the same idempotency key, ea
     expect(await client.imported(dump, `?prefix=${prefix}`, headers)).toMatchObject({ created: 2 });
   }
 });
+
+test("an import of forbidden keys grants no lease, and says that it had no effect", async () => {
+  const dump = JSON.stringify({ key: "b/1", value: "1", ttl_ms: 60_000, lease: "7" });
+  const response = await client.import(dump, "", await token("writer", ["a/"]), "default");
+  expect(await response.json()).toMatchObject({ error: { code: "forbidden", ambiguous: false } });
+  expect(await (await client.get("/v1/leases", admin)).json()).toMatchObject({ leases: [] });
+});
