@@ -235,7 +235,11 @@ export class Importer {
     const answers = await this.propose(chunks, checks);
     const open = chunks.filter((chunk, at) => {
       const answer = answers[at];
-      const result = answer === undefined || answer instanceof ApiError ? undefined : decodeResult(answer.body);
+      if (answer === undefined || answer instanceof ApiError) return true;
+      const result = decodeResult(answer.body);
+      // The other chunks of a different dump would be written before the refusal of this one is known.
+      const isReused = result?.status === "refused" && result.refusal.reason === "idempotency_key_reused";
+      if (isReused) outcomeIn("txn", result, answer);
       if (result?.status !== "txn" || result.txn.results.length === 0) return true;
       this.count(chunk, result.txn.results);
       this.remembered += chunk.entries.length;

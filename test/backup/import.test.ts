@@ -226,3 +226,13 @@ test("several exports in one file are refused where their keys or leases would b
   expect(await messageOf(await client.import(users + orders, "?prefix=old/"))).toContain("different prefixes");
   expect(await messageOf(await client.import(users + other))).toContain("a lease with the same id");
 });
+
+test("another dump with the same idempotency key is refused before any of its keys is written", async () => {
+  const client = new BackupClient();
+  const once = { "idempotency-key": "restore-1" };
+  await client.imported('{"key":"a","value":"1"}', "", once);
+  const other = Array.from({ length: 250 }, (_, at) => JSON.stringify({ key: `b${at}`, value: "2" })).join("\n");
+  const error = { code: "idempotency_key_reused", ambiguous: false, imported: 0 };
+  expect(await (await client.import(other, "", once)).json()).toMatchObject({ error });
+  expect(await client.pairs("copy")).toEqual(["a=1"]);
+});
