@@ -4,8 +4,10 @@ import { maxJsonBytes } from "../api/body/json-fields.ts";
 import { bodyCopies, outOfMemory, RequestMemory } from "../api/body/request-memory.ts";
 import { ApiError } from "../cluster/errors.ts";
 import { StoreClient } from "../cluster/store/store.ts";
-import type { Item, OperationResult } from "../kv/model.ts";
-import { isolate, memoryLimitBytes, smallBytes } from "../support/memory.ts";
+import { shownBytes } from "../kv/item-json.ts";
+import type { Item, OperationResult, WatchEvent } from "../kv/model.ts";
+import { isolate, memoryLimitBytes, type Share, smallBytes } from "../support/memory.ts";
+import { pause } from "../support/time.ts";
 
 /** An object, or a member of one, without its content. */
 const valueBytes = 16;
@@ -41,6 +43,31 @@ export async function reserveResult({ target }: StoreClient, bytes: number, isWr
     throw new ApiError("answer_too_large", message, { ambiguous: isWritten });
   }
   if (!(await target.memory.growAnswer(bytes)) && !isWritten) throw outOfMemory();
+}
+
+/** RPC keeps a result until its caller has it. So the changes of a watch count until the next call, or for this long. */
+const deliveryMs = 2000;
+
+/** The memory of the changes that a watch returns next, or has returned last. */
+export class ChangesMemory {
+  private share: Share | undefined;
+
+  /** Waits until these events may become objects. Returns false if the signal has ended the watch before that. */
+  async reserve(events: readonly WatchEvent[], signal: AbortSignal): Promise<boolean> {
+    const items = events.flatMap(({ item, previous }) => [item, previous]);
+    const bytes = entriesBytes(items);
+    if (bytes <= freeBytes) return true;
+    const share = (this.share = isolate.memory().share("events"));
+    share.hold(items.reduce((sum, item) => sum + shownBytes(item), 0));
+    const sleep = (durationMs: number): Promise<void> => pause(durationMs).then(() => signal.throwIfAborted());
+    const isTaken = await share.take(share.bytes + bytes, Number.POSITIVE_INFINITY, sleep).catch(() => false);
+    share.hold(isTaken ? share.bytes : 0, deliveryMs);
+    return isTaken;
+  }
+
+  release(): void {
+    this.share?.release();
+  }
 }
 
 /** The memory of stored JSON when it is parsed, to which no limit of shape applies. Brackets within strings count, too. */

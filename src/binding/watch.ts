@@ -7,6 +7,7 @@ import type { StoreClient } from "../cluster/store/store.ts";
 import { openWatch, type StoreWatch } from "../cluster/watch/store-watch.ts";
 import { parsePoint, seenBefore, type SeenMessage, type WatchPoint } from "../cluster/watch/watch-cursor.ts";
 import { readSpan, spanFields } from "../api/operations.ts";
+import { ChangesMemory } from "./call-memory.ts";
 import { entryOf, optionalEntry } from "./entries.ts";
 import { withPublicErrors } from "./failure.ts";
 import { readOptionsIn, readFields } from "./reading.ts";
@@ -22,6 +23,7 @@ const watchFields = [...spanFields, ...readFields, "from", "after", "previous", 
 export class RaftWatch extends RpcTarget {
   private readonly watch: StoreWatch;
   private readonly end: AbortController;
+  private readonly memory = new ChangesMemory();
   /** The last call of `next`. Concurrent calls run one after the other. */
   private last: Promise<unknown> = Promise.resolve();
 
@@ -40,7 +42,9 @@ export class RaftWatch extends RpcTarget {
   next(): Promise<WatchMessage | null> {
     const take = (): Promise<WatchMessage | null> =>
       withPublicErrors(async () => {
+        this.memory.release();
         const message = await this.watch.next();
+        if (message?.type === "events" && !(await this.memory.reserve(message.events, this.end.signal))) return null;
         return message === undefined ? null : messageOf(message, this.watch.id);
       });
     const taken = this.last.then(take);
@@ -54,6 +58,7 @@ export class RaftWatch extends RpcTarget {
 
   close(): void {
     this.end.abort();
+    this.memory.release();
   }
 
   [Symbol.dispose](): void {

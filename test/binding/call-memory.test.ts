@@ -4,8 +4,10 @@ import { beforeEach, expect, test, vi } from "vitest";
 import { holdingAnswers, reserveResult } from "../../src/binding/call-memory.ts";
 import { list } from "../../src/binding/reading.ts";
 import { type BindingProps, openStore } from "../../src/binding/session.ts";
+import { openRaftWatch } from "../../src/binding/watch.ts";
 import { put, transact } from "../../src/binding/writing.ts";
 import type { StoreClient } from "../../src/cluster/store/store.ts";
+import { pause } from "../../src/support/time.ts";
 import { FakeNamespace } from "../cluster/fake-namespace.ts";
 import { useBudget } from "../support/use-budget.ts";
 
@@ -62,6 +64,27 @@ test("a wide result waits for memory: a read in vain, and a write gets it all th
   taken.release();
   expect((await waiting)[1]).toBe(4 * (600 + 301 * 64));
   expect(budget.usedBytes("responses")).toBe(0);
+});
+
+test("wide changes of a watch wait for memory, and count until its next call", async () => {
+  const budget = useBudget(500_000);
+  const store = storeOf(new FakeNamespace(), 60_000);
+  const open = () => openRaftWatch(store, { prefix: "k" });
+  const [first, second, third] = [await open(), await open(), await open()];
+  const metadata = Array.from({ length: 300 }, () => ({}));
+  await transact(
+    store,
+    { success: ["k1", "k2", "k3", "k4"].map((key) => ({ put: { key, value: "", metadata } })) },
+    {},
+  );
+  await first.next();
+  const waiting = [second.next(), third.next()];
+  expect(await Promise.race([...waiting, pause(30)])).toBeUndefined();
+  third.close();
+  const last = first.next();
+  expect(await Promise.all(waiting)).toMatchObject([{ changes: { length: 4 } }, null]);
+  for (const watch of [first, second]) watch.close();
+  expect([await last, budget.usedBytes("events")]).toEqual([null, 0]);
 });
 
 test.for([false, true])("a result that no isolate could hold is refused (written: %s)", async (ambiguous) => {

@@ -15,3 +15,6 @@ export class DurableObject {
     this.env = given;
   }
 }
+
+/** Tests call its methods directly. */
+export const RpcTarget = Object;
