@@ -22,13 +22,15 @@ const batchMessages = 100;
 const batchLength = 4 * maxMessageLength;
 /** The most calls to the leader at once. An object has few (`CallBudget`). */
 const maxRequests = 2;
-/** A waiting message is in memory parsed, and later as a call. */
+/** A waiting message is in memory as text, and later as a call. */
 const messageCopies = 2;
+/** Up to this load of the budget a client's first long message is accepted, so that a fast client cannot stop the others. */
+const firstMessageLoad = 1.5;
 
 interface ClientMessage {
   readonly id: number;
-  readonly length: number;
-  readonly message: unknown;
+  /** JSON. Parsed, it can take twenty times the memory. */
+  readonly text: string;
 }
 
 interface Inbox {
@@ -78,8 +80,10 @@ export class ClientCalls {
       live.end(viewer);
       return Promise.resolve();
     }
-    if (inbox.length > smallBytes && isolate.memory().load("arguments") >= 1) {
+    const maxLoad = inbox.length > smallBytes ? 1 : firstMessageLoad;
+    if (inbox.length + read.text.length > smallBytes && isolate.memory().load("arguments") >= maxLoad) {
       inbox.hasFailed = true;
+      if (inbox.done === null) live.end(viewer);
       return Promise.resolve();
     }
     if (inbox.waiting.length >= maxOpenMessages) {
@@ -88,7 +92,7 @@ export class ClientCalls {
       return Promise.resolve();
     }
     inbox.waiting.push(read);
-    this.count(inbox, read.length);
+    this.count(inbox, read.text.length);
     const { key } = viewer.request;
     this.busy.set(key, live);
     inbox.done ??= this.empty(inbox, live, viewer).finally(() => {
@@ -110,7 +114,7 @@ export class ClientCalls {
         const id = batch[position]?.id ?? 0;
         live.await(viewer, nameOfCall(call.id), (result) => answerText(id, decodeResult(result)));
       }
-      const length = batch.reduce((sum, message) => sum + message.length, 0);
+      const length = batch.reduce((sum, { text }) => sum + text.length, 0);
       if (!(await this.call(calls, length))) {
         inbox.hasFailed = true;
         waiting.length = 0;
@@ -155,25 +159,32 @@ export class ClientCalls {
 
 function sizeOfBatch(waiting: readonly ClientMessage[]): number {
   let length = 0;
-  const beyond = waiting.findIndex((message) => (length += message.length) > batchLength);
+  const beyond = waiting.findIndex(({ text }) => (length += text.length) > batchLength);
   return Math.min(beyond < 1 ? waiting.length : beyond, batchMessages);
 }
 
 function readMessage(text: string): ClientMessage | undefined {
   try {
-    const { id, message } = JSON.parse(text) as Partial<ClientMessage>;
-    return typeof id === "number" ? { id, message, length: text.length } : undefined;
+    const { id } = JSON.parse(text) as { readonly id?: unknown };
+    return typeof id === "number" ? { id, text } : undefined;
   } catch {
     return undefined;
   }
 }
 
 /** A client that repeats a message uses the same id again. No other client knows its key. */
-async function callOf({ request }: Viewer, { id, message }: ClientMessage): Promise<WriteCall> {
+async function callOf({ request }: Viewer, { id, text }: ClientMessage): Promise<WriteCall> {
   const digest = await sha256(`${request.key}:${id}`);
-  const connection: Connection = { id: request.id, data: JSON.parse(request.data) as unknown };
-  const callId = digest.slice(0, callIdBytes);
-  return { method: "onMessage", args: [connection, message], id: callId, keptMs };
+  return {
+    method: "onMessage",
+    // Parsed only while the call is encoded, and not while it waits.
+    get args() {
+      const connection: Connection = { id: request.id, data: JSON.parse(request.data) as unknown };
+      return [connection, (JSON.parse(text) as { readonly message?: unknown }).message];
+    },
+    id: digest.slice(0, callIdBytes),
+    keptMs,
+  };
 }
 
 function answerText(id: number, result: CallResult): string {

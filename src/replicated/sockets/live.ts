@@ -36,6 +36,8 @@ const maxEventChars = 1024 * 1024;
 const maxPendingBytes = 1024 * 1024;
 /** So many waiting connections continue with each commit. Each may need a read of its own. */
 const maxHurried = 8;
+/** Messages that were read stay in memory beyond the present event only up to this length. No budget counts them. */
+const maxKeptChars = 32 * 1024;
 /** Frames are joined up to this length. */
 const maxJoinedChars = 32 * 1024;
 
@@ -193,6 +195,7 @@ export class Live {
       const result = this.host.resultOf(call);
       // Calls of one client take effect in their order.
       if (result === undefined) return;
+      if (viewer.sink.pendingBytes > maxPendingBytes) return this.wait(viewer);
       viewer.awaited.delete(call);
       viewer.sink.write(answer(result));
     }
@@ -240,13 +243,15 @@ export class Live {
     if (!this.messages.hasAllAfter(after)) return null;
     const frames: Frame[] = [];
     const most = maxEventMessages / this.viewers.size;
-    for (let [position, chars] = [after, 0]; position < this.last && frames.length < most && chars < maxEventChars;) {
+    let chars = 0;
+    for (let position = after; position < this.last && frames.length < most && chars < maxEventChars;) {
       const batch = this.messages.after(position, batchMessages).map(frameOf);
       frames.push(...batch);
       position = batch.at(-1)?.number ?? this.last;
       for (const { text } of batch) chars += text.length;
     }
     this.lastRead = { after, frames };
+    if (chars > maxKeptChars) queueMicrotask(() => (this.lastRead = null));
     return frames;
   }
 }

@@ -85,3 +85,25 @@ test("a client whose messages find no memory is disconnected behind the earlier 
   expect(called.filter((name) => name !== "other 0")).toEqual(["fast 0", "fast 1", "fast 2", "end fast"]);
   expect([called.includes("other 0"), budget.usedBytes("arguments")]).toEqual([true, 0]);
 });
+
+test("of a crowd with one long message each, those are disconnected whose messages find no memory", async () => {
+  const budget = useBudget(1_000_000);
+  const calls = new ClientCalls({ callAll: (made) => Promise.resolve(made.map(() => true)) });
+  const ended: string[] = [];
+  const live = { await: () => {}, end: (one: Viewer) => ended.push(one.request.key) } as unknown as Live;
+  const sent = ["a", "b", "c", "d", "e", "f", "short"].map((key) => {
+    const viewer = new Viewer({ ...request, key }, { pendingBytes: 0, write: () => {}, end: () => {} });
+    return calls.receive(live, viewer, JSON.stringify({ id: 1, message: key.padEnd(key === "short" ? 0 : 60_000) }));
+  });
+  await Promise.all(sent);
+  expect([ended, budget.usedBytes("arguments")]).toEqual([["e", "f"], 0]);
+});
+
+test("a waiting call keeps no parsed message", async () => {
+  const called: WriteCall[] = [];
+  const calls = new ClientCalls({ callAll: (made) => Promise.resolve(made.map((call) => called.push(call) > 0)) });
+  const viewer = new Viewer(request, { pendingBytes: 0, write: () => {}, end: () => {} });
+  await calls.receive({ await: () => {} } as unknown as Live, viewer, JSON.stringify({ id: 1, message: [{}] }));
+  expect(called[0]?.args[1]).toEqual([{}]);
+  expect(called[0]?.args[1]).not.toBe(called[0]?.args[1]);
+});

@@ -1,8 +1,11 @@
 /** Tests what the clients of a replicated object receive, however fast they read. */
 
 import * as fc from "fast-check";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { encodeLiveRequest, type LiveRequest } from "../../../src/replicated/sockets/live-request.ts";
+import { Live, type LiveHost, type Viewer } from "../../../src/replicated/sockets/live.ts";
+import { Messages } from "../../../src/replicated/sockets/messages.ts";
+import type { PresentConnections } from "../../../src/replicated/sockets/presence.ts";
 import type { Sink, Subscription } from "../../../src/state-machine.ts";
 import { ClassNode, TestClass, write } from "../class-node.ts";
 
@@ -100,6 +103,34 @@ test("a reader that falls behind gets every message, as soon as it has room", ()
   reader.read();
   expect(reader.posts).toEqual(Array.from({ length: 300 }, (_, place) => `${place + 1}`));
   expect(node.machine.hasPendingMessages()).toBe(false);
+});
+
+test("long messages are read once for all readers, and do not stay in memory", async () => {
+  const node = newNode();
+  for (let count = 0; count < 3; count += 1) open(node);
+  const reads = vi.spyOn(Messages.prototype, "after");
+  onTestFinished(() => reads.mockRestore());
+  node.apply(write("post", "x".repeat(60_000)));
+  node.machine.publish();
+  expect(reads).toHaveBeenCalledTimes(1);
+  await Promise.resolve();
+  expect(open(node, { after: 0 }).reader.posts).toHaveLength(1);
+  expect(reads).toHaveBeenCalledTimes(2);
+});
+
+test("the results of a full connection wait until it has room", () => {
+  const host = {
+    resultOf: () => new Uint8Array(0),
+    receive: (live: Live, viewer: Viewer) => live.await(viewer, "call", () => '{"type":"result"}'),
+  };
+  const live = new Live({ last: 0 } as Messages, {} as PresentConnections, host as unknown as LiveHost);
+  const onMessage = vi.fn<NonNullable<Sink["onMessage"]>>();
+  const reader = Object.assign(new Reader(), { onMessage, pendingBytes: 2_000_000 });
+  live.subscribe(encodeLiveRequest({ ...request, topics: [], state: null }), reader);
+  void onMessage.mock.calls[0]?.[0]("");
+  expect(reader.frames).toMatchObject([{ type: "state" }]);
+  reader.read();
+  expect(reader.frames).toMatchObject([{ type: "state" }, { type: "result" }]);
 });
 
 test("only a client that asks for it gets several frames in one message", () => {
