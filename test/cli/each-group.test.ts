@@ -131,6 +131,39 @@ test("a group that fails does not stop the others", async () => {
   expect([await run("recover --all-groups --yes"), writes]).toEqual([exitCode.ambiguous, ["a n2"]]);
 });
 
+test.each(["members replace n9 --all-groups", "recover n9 --all-groups --yes", "recover n9 --dry-run"])(
+  "%s fails, because no group has that node",
+  async (line) => {
+    expect([await run(line), writes]).toEqual([exitCode.unmet, []]);
+  },
+);
+
+test("a recovery whose new voters do not respond is partly done", async () => {
+  responding = { default: ["n1"] };
+  vi.stubGlobal("fetch", async (url: string, init: RequestInit) => {
+    if (init.method !== "POST") return respond(url, init);
+    if (url.includes("members")) return refuse("node_unreachable");
+    return Response.json({ node: "n1", warning: "", group_id: "abc.5" });
+  });
+  expect(await run("recover --add oc,wnam --yes")).toBe(exitCode.ambiguous);
+});
+
+test("empty nodes that wait for a lost one can be recovered", async () => {
+  const empty = { member: "voter", reachable: true, standing: "member", log: { last_index: 0 } };
+  const nodes = [
+    { id: "n1", ...empty },
+    { id: "n2", ...empty },
+    { id: "n3", member: "voter", reachable: false },
+  ];
+  vi.stubGlobal("fetch", async (url: string, init: RequestInit) =>
+    init.method === "POST" ? respond(url, init) : Response.json({ nodes, leader: null }),
+  );
+  expect([await run("recover n1 --dry-run"), lines]).toEqual([
+    exitCode.done,
+    ["default: would recover from n1, drop n2, n3"],
+  ]);
+});
+
 test.each([
   "recover --all-groups --group a --yes",
   "recover --force --yes",

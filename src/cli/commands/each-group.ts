@@ -33,6 +33,12 @@ export function reportWarning({ connection, output }: Context, text: string): vo
   output.note(`${connection.group}: ${text}`, "yellow");
 }
 
+/** The error for an id that the command has found in none of its groups. */
+export function unknownNode(command: Command, id: string): CliError {
+  const where = command.opts<GroupFlags>().allGroups === true ? "any group" : contextOf(command).connection.name;
+  return new CliError(`${id} is not a member of ${where}.`, exitCode.unmet);
+}
+
 /** A group that fails does not stop the others. The system group comes first, because it has the list of the others. */
 export async function forEachGroup(command: Command, work: (context: Context) => Promise<void>): Promise<void> {
   const { allGroups, dryRun } = command.opts<GroupFlags>();

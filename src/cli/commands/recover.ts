@@ -4,10 +4,10 @@ import type { Command } from "commander";
 import { type ForceOptions, type GroupState, RaftError, type Recovery } from "../../client/index.ts";
 import { recoveryOf } from "../../support/group-id.ts";
 import { type Context, contextOf, reportChange } from "../context.ts";
-import { CliError, exitCode } from "../exit.ts";
+import { CliError, exitCode, sentenceOf } from "../exit.ts";
 import { confirm } from "../input.ts";
 import { showElapsed } from "../terminal/progress.ts";
-import { addGroupFlags, forEachGroup, type GroupFlags, reportStep, reportWarning } from "./each-group.ts";
+import { addGroupFlags, forEachGroup, type GroupFlags, reportStep, reportWarning, unknownNode } from "./each-group.ts";
 import { changeInSteps, checkRegions, parseRegions } from "./node-changes.ts";
 
 interface RecoverFlags extends GroupFlags {
@@ -20,7 +20,7 @@ const nothingToRecover = "a majority responds, so there is nothing to recover";
 /** In a sick region about every second call for a status fails or is late. */
 const maxLooks = 8;
 /** With less, the server refuses a recovery while most voters respond. */
-const jointTimeoutMs = 30_000;
+const stalledTimeoutMs = 30_000;
 
 export function addRecoverCommand(program: Command): void {
   const command = addGroupFlags(program.command("recover"))
@@ -45,7 +45,14 @@ export function addRecoverCommand(program: Command): void {
       const question = `This drops all nodes but ${node ?? "one"} from ${where}, and can lose committed writes.`;
       if (!dryRun) await confirm(question, yes);
       if (node === undefined || allGroups || dryRun || add !== undefined) {
-        return await forEachGroup(command, (own) => recoverGroup(own, node, flags));
+        let isKnown = false as boolean;
+        await forEachGroup(command, async (own) => {
+          const state = await lookForMajority(own);
+          isKnown ||= state.nodes.some(({ id }) => id === node);
+          await recoverGroup(own, state, node, flags);
+        });
+        if (node !== undefined && !isKnown) throw unknownNode(command, node);
+        return;
       }
       const result = await showElapsed("recovering", recoverFrom(context, [node], { force: flags.force }));
       await reportChange(context, result, `recovered from ${node}`);
@@ -62,7 +69,9 @@ export function survivorsOf(
   const voters = nodes.filter(({ member }) => member === "voter");
   const responding = voters.filter((voter) => alive.includes(voter)).length;
   // A change of members needs majorities of the old and of the new voters, and the status does not tell them apart.
-  const isStalled = joint && leader === null && responding < voters.length;
+  // Founders that have lost their storage wait for the others.
+  const isStalled =
+    (joint || alive.every(({ log }) => log?.last_index === 0)) && leader === null && responding < voters.length;
   if (2 * responding > voters.length && !isStalled) return null;
   return alive.toSorted((one, other) => (other.log?.last_index ?? 0) - (one.log?.last_index ?? 0)).map(({ id }) => id);
 }
@@ -75,9 +84,13 @@ async function lookForMajority({ connection }: Context): Promise<GroupState> {
   }
 }
 
-async function recoverGroup(context: Context, node: string | undefined, flags: RecoverFlags): Promise<void> {
+async function recoverGroup(
+  context: Context,
+  state: GroupState,
+  node: string | undefined,
+  flags: RecoverFlags,
+): Promise<void> {
   const { connection, output } = context;
-  const state = await lookForMajority(context);
   const survivors = survivorsOf(state);
   if (survivors === null) {
     // An earlier command may have been interrupted after the recovery.
@@ -105,7 +118,8 @@ async function recoverGroup(context: Context, node: string | undefined, flags: R
     return await reportStep(context, { step: "planned", node: first, dropped, regions: flags.add ?? [] }, line);
   }
   // The status waits only briefly for each node. The server then looks for a majority again.
-  const timeoutMs = state.joint ? Math.max(connection.timeoutMs, jointTimeoutMs) : undefined;
+  const isStalled = state.joint || 2 * survivors.length > state.nodes.length;
+  const timeoutMs = isStalled ? Math.max(connection.timeoutMs, stalledTimeoutMs) : undefined;
   const recover = node === undefined ? recoverFromBest : recoverFrom;
   const recovery = recover(context, candidates, { force: flags.force, timeoutMs });
   const result = await recovery.catch((error: unknown) => {
@@ -165,6 +179,10 @@ async function addVoters(context: Context, groupId: string | null, { add = [], d
       ...missing.map((one) => ({ add: { ...one, promote: true } })),
     ];
     return changes.length > 0 || members.some(({ promoting }) => promoting) ? changes : null;
+  }).catch((error: unknown) => {
+    if (!(error instanceof RaftError || error instanceof CliError)) throw error;
+    const sentence = `The group is recovered, but its new voters are missing. ${sentenceOf(error)}`;
+    throw new CliError(sentence, exitCode.ambiguous, "Repeat the command, with other regions if one does not respond.");
   });
   await reportStep(context, { step: "finished", add: ids }, `added the voters ${ids.join(", ")}`);
 }

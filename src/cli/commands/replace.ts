@@ -4,7 +4,7 @@ import type { Command } from "commander";
 import type { Member } from "../../client/index.ts";
 import type { Context } from "../context.ts";
 import { CliError, exitCode } from "../exit.ts";
-import { addGroupFlags, forEachGroup, type GroupFlags, reportStep, reportWarning } from "./each-group.ts";
+import { addGroupFlags, forEachGroup, type GroupFlags, reportStep, reportWarning, unknownNode } from "./each-group.ts";
 import {
   changeInSteps,
   checkRegions,
@@ -27,18 +27,21 @@ export function addReplaceCommands(members: Command): void {
     .option("--region <hint>", "region of the new node (default: that of the old one)")
     .action(async (old: string, { region, allGroups, dryRun }: GroupFlags & { readonly region?: string }) => {
       if (region !== undefined) checkRegions([region]);
+      let isKnown = false as boolean;
       await forEachGroup(replace, async (context) => {
         const present = await readMembers(context);
         const leaving = present.find(({ id }) => id === old);
         const begun = findSuccessor(present, old);
+        isKnown ||= (leaving ?? begun) !== undefined;
         if (leaving === undefined) {
           const sentence =
             begun === undefined ? `${old} is not a member` : `${old} is gone, and ${begun.id} is a ${begun.role}`;
-          if (begun !== undefined || allGroups === true) return await reportStep(context, { step: "none" }, sentence);
-          throw new CliError(`${sentence} of ${context.connection.name}.`, exitCode.unmet);
+          if (begun !== undefined || allGroups === true) await reportStep(context, { step: "none" }, sentence);
+          return;
         }
         await move(context, { old: leaving, by: successorIn(old, region ?? (begun ?? leaving).location_hint) }, dryRun);
       });
+      if (!isKnown) throw unknownNode(replace, old);
     });
 
   const leave = addGroupFlags(members.command("leave"))
