@@ -2,11 +2,12 @@
 
 import { internalPath, type NodeStatus } from "../protocol/calls.ts";
 import { parseJson } from "../protocol/json.ts";
-import { type RecoverAnswer, recoveryConfirmation, type RecoverRequest } from "../protocol/membership.ts";
+import { memberRecord, type RecoverAnswer, recoveryConfirmation, type RecoverRequest } from "../protocol/membership.ts";
 import { Backoff } from "../support/time.ts";
 import type { ClusterClient, NodeAnswer } from "./cluster-client.ts";
 import { ApiError, ignoring, isMembershipRefusal, notUnderstood, sentenceOf } from "./errors.ts";
 import { readRecord } from "./groups/deletion.ts";
+import { regionalRecords } from "./routing/node-client.ts";
 import { askStatus, maxStatusMs, reportGroup } from "./routing/node-status.ts";
 import { hasWorkingMajority } from "./system-health.ts";
 import type { Target } from "./target.ts";
@@ -125,13 +126,16 @@ async function askEveryone(
       return status !== undefined && status.standing !== "member";
     });
   };
-  let recorded: readonly string[] = [];
-  start(async () => {
-    const record = await readRecord(cluster, { ...target, timeoutMs: maxRecordMs });
-    recorded = record ?? [];
-    for (const id of recorded) ask(id);
-    return record !== null;
-  });
+  const recorded: string[] = [];
+  // The main record may be incomplete.
+  for (const name of [memberRecord.node, ...regionalRecords.map(({ id }) => id)]) {
+    start(async () => {
+      const record = await readRecord(cluster, { ...target, timeoutMs: maxRecordMs }, name);
+      recorded.push(...(record ?? []));
+      for (const id of record ?? []) ask(id);
+      return record !== null;
+    });
+  }
   for (const { id } of [{ id: survivor }, ...target.members, ...cluster.members(target)]) ask(id);
   // The list grows meanwhile.
   for (const search of searches) await search;

@@ -135,6 +135,35 @@ test("a group is found although its listed nodes and its record are lost, and it
   expect(sql.exec("SELECT name FROM sqlite_schema").toArray()).toEqual([]);
 });
 
+test("a survivor is found that only the record of its region names", async () => {
+  expect(await ask(0, "PUT", "/kv/old")).toBe(201);
+  setDown(true, "n1");
+  system.network.rules.add(({ from, to }) =>
+    from.startsWith("tenant/") && to === "tenant/_members" ? { kind: "lost", noticedAfterMs: 5 } : null,
+  );
+  const nodes = [{ id: "n2" }, { id: "n3" }, { id: "n4", location_hint: "oc" }];
+  expect([await ask(0, "PUT", "?timeout=30s", { nodes }), await ask(0, "PUT", "/kv/order")]).toEqual([200, 201]);
+  await system.pass(1000);
+  setDown(true, "n2", "n3");
+  setDown(false, "n1");
+  expect(await recover("n1", "?timeout=2s")).toBe(503);
+  setDown(true, "n1");
+  system.newIsolate();
+  expect(await ask(2, "GET", "/cluster")).toBe(200);
+  expect([await ask(2, "GET", "/kv/order?consistency=stale"), await recover("n4", "?timeout=2s")]).toEqual([200, 200]);
+});
+
+test("nodes and records that hang do not delay the search for those that respond", async () => {
+  const nodes = ["wnam", "oc", "apac"].map((region) => ({ id: `n-${region}`, location_hint: region }));
+  expect([await ask(0, "PUT", "/kv/order"), await ask(0, "PUT", "?timeout=30s", { nodes })]).toEqual([201, 200]);
+  await system.pass(5000);
+  const silent = [...ids, "_members", "n-wnam", "_members-weur"].map((id) => `tenant/${id}`);
+  system.network.rules.add(({ from, to }) =>
+    silent.includes(from) || silent.includes(to) ? { kind: "lost", noticedAfterMs: null } : null,
+  );
+  expect(await ask(1, "PUT", "/kv/other?timeout=4s")).toBe(201);
+});
+
 test("a group costs nothing once the record has confirmed its nodes", async () => {
   await leaveFirstNodeBehind();
   await system.pass(60_000);
@@ -182,6 +211,23 @@ test("nor do they while the group is away", async () => {
   setDown(false, "n4", "n5", "n6");
   await system.pass(10_000);
   expect([await countRequests(10_000), await ask(1, "GET", "/kv/order")]).toEqual([0, 200]);
+});
+
+test("nor do two founders of a group that has never moved, while the third is away", async () => {
+  expect(await ask(0, "PUT", "/kv/order")).toBe(201);
+  await system.pass(5000);
+  setDown(true, "n3");
+  wipe("n1", "n2");
+  expect(await ask(1, "PUT", "/kv/other?timeout=5s")).toBe(503);
+  setDown(false, "n3");
+  await system.pass(5000);
+  expect([await recover("n3", "?timeout=2s"), await ask(1, "GET", "/kv/order")]).toEqual([200, 200]);
+});
+
+test("the first request of a deployment finds it healthy", async () => {
+  const asked = system.clientOf(0).ask({ kind: "other" }, "GET", "deployment/health");
+  await system.until(begin(asked), 60_000);
+  expect((await asked)?.body["level"]).toBe("ok");
 });
 
 test("a group begins although its record and one founder never respond", async () => {

@@ -133,7 +133,8 @@ export async function finishDeletion(
   const remaining = [...unreached, ...(await missed(recorded ?? []))];
   const keepsRecord = remaining.length > 0 || entry.present !== null;
   if (recorded === null && remaining.length === 0) remaining.push(memberRecord.node);
-  if (!keepsRecord && (recorded ?? []).length > 0) await deleteRegionalRecords(cluster, target, request);
+  const hasJoined = recorded?.some((id) => target.members.every((listed) => listed.id !== id)) === true;
+  if (!keepsRecord && hasJoined) await deleteRegionalRecords(cluster, target, request);
   const nodes = keepsRecord || recorded === null ? remaining : await missed([memberRecord.node]);
   const next = { ...entry, unfinished: nodes.length === 0 ? null : { ...latest, nodes } };
   // If the entry has changed since, another call knows as much.
@@ -167,9 +168,13 @@ export async function deleteRegionalRecords(
   await tellNodes(cluster, within(target, maxStatusMs), ids, internalPath.delete, request);
 }
 
-/** The nodes that have ever joined a group. Null if the record does not respond. */
-export async function readRecord(cluster: ClusterClient, target: Target): Promise<readonly string[] | null> {
-  const record = await cluster.askNode(target, memberRecord.node, memberRecord.path, []);
+/** The nodes that have ever founded or joined a group. Null if the record does not respond. */
+export async function readRecord(
+  cluster: ClusterClient,
+  target: Target,
+  name: string = memberRecord.node,
+): Promise<readonly string[] | null> {
+  const record = await cluster.askNode(target, name, memberRecord.path, []);
   return record.kind === "answer" ? identifiersIn(parseJson(record.body)) : null;
 }
 

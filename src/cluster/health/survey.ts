@@ -7,7 +7,7 @@ import { parseJson } from "../../protocol/json.ts";
 import { maxIdleAgeMs } from "../../protocol/monitor.ts";
 import { versionOf } from "../../protocol/version.ts";
 import { plural } from "../../support/format.ts";
-import { Deadline } from "../../support/time.ts";
+import { Deadline, pause } from "../../support/time.ts";
 import type { ClusterClient } from "../cluster-client.ts";
 import { ApiError, ignoring, returning } from "../errors.ts";
 import { directoryKey } from "../groups/known-groups.ts";
@@ -80,6 +80,9 @@ const concurrentGroups = 2;
 /** Limits the memory of a survey. */
 const maxGroups = 5000;
 const pageGroups = 1000;
+/** A new node starts an election within `electionMinMs`, which is 2.5 s in a deployment. */
+const maxFirstElectionMs = 4000;
+const firstElectionPauseMs = 400;
 
 export async function surveyGroups(cluster: ClusterClient, env: Env, options: SurveyOptions): Promise<Survey> {
   const deadline = new Deadline(options.timeoutMs);
@@ -183,7 +186,7 @@ async function ask(
   stamp: string | null,
   { visit }: SurveyOptions,
 ): Promise<Report> {
-  const report = await reportGroup(cluster, target);
+  const report = await reportAfterFirstElection(cluster, target);
   const state = groupStateOf(report);
   const { quiescent, leader } = state;
   if (!quiescent && report.statuses.length > 0) await visit?.(target);
@@ -194,6 +197,17 @@ async function ask(
   });
   const facts = { quiescent, leader, health: healthOf(state), nodes, usage: usageOf(report.statuses) };
   return { format, atMs: Date.now(), ...identityOf(report), ...facts, ...(isKept && { stamp }) };
+}
+
+/** A survey may itself have created the nodes. Their first election is no fault. */
+async function reportAfterFirstElection(cluster: ClusterClient, target: Target): Promise<GroupReport> {
+  for (const deadline = new Deadline(maxFirstElectionMs); ; await pause(firstElectionPauseMs)) {
+    const report = await reportGroup(cluster, target);
+    const { nodes, statuses, commitIndex } = report;
+    const isNew =
+      commitIndex === 0 && statuses.length === nodes.length && statuses.every(({ quiescent }) => !quiescent);
+    if (!isNew || deadline.remainingMs <= 0) return report;
+  }
 }
 
 /** Whether all nodes will notify the monitor when they wake. A node that is missing or differs may change without that. */

@@ -68,6 +68,8 @@ interface Discovered {
   readonly answered: readonly MemberSpecification[];
   /** The leader that they have named, if it has not responded itself. */
   readonly silent: string | null;
+  /** Whether most voters have responded as members. */
+  readonly hasMajority: boolean;
 }
 
 const firstBackoffMs = 10;
@@ -78,6 +80,8 @@ const backoffShare = 1 / 8;
 const maxLateBackoffMs = 1000;
 /** If a search takes longer, the cause may be more than an election. */
 const maxElectionMs = 2000;
+/** The time of two discoveries that no node answers. The third would take longer than both. */
+const maxSilenceMs = 3 * firstDiscoveryMs;
 /** A repeatable attempt leaves time for another one, in case its node hangs. */
 const maxAttemptMs = 2500;
 /**
@@ -173,9 +177,8 @@ export class LeaderSearch {
       // If a leader is named, the reason why the last attempt failed stays the most precise one.
       if (leader === undefined) this.foundNoLeader(found);
       else if (leader.id !== this.suspect) return leader;
-      if (leader === undefined && this.passedMs >= maxElectionMs) {
-        await this.nodes.askRecorded(this.target, this.discoveryMs);
-      }
+      const recordsAfterMs = found.answered.length === 0 ? maxSilenceMs : maxElectionMs;
+      if (leader === undefined && this.passedMs >= recordsAfterMs) await this.askRecorded(found);
       this.suspect = found.silent ?? this.suspect;
       await this.requestElection(found.answered);
       // That node may be the leader, and further calls would only add to its load.
@@ -184,6 +187,15 @@ export class LeaderSearch {
       // The next leader that is named gets a call, even if it is the same node, unless that one is still silent.
       this.suspect = found.silent;
       return undefined;
+    });
+  }
+
+  /** Returns as soon as a recorded member responds. */
+  private askRecorded({ hasMajority }: Discovered): Promise<void> {
+    return new Promise((resolve, reject) => {
+      this.nodes
+        .askRecorded(this.target, this.discoveryMs, { skipsRegions: hasMajority, onMember: resolve })
+        .then(resolve, reject);
     });
   }
 
@@ -361,6 +373,7 @@ export function askForLeader(
   const isVoter = ({ role }: MemberSpecification): boolean => role === "voter";
   const answered: MemberSpecification[] = [];
   const failed: Unserved[] = [];
+  let serving = 0;
   // The last calls of a request have too little time to show that the members are gone.
   const isCutShort = timeoutMs < Math.min(firstDiscoveryMs, target.timeoutMs / 2);
   return new Promise((resolve) => {
@@ -369,6 +382,7 @@ export function askForLeader(
       else failed.push(attempt);
       unheard.delete(member.id);
       const status = statusIn(attempt);
+      if (status?.standing === "member" && isVoter(member)) serving += 1;
       // A chosen leader that hangs is awaited only once.
       if (status?.quiescent === true && !doubted.has(status.chosenLeader ?? "")) chosen ??= status.chosenLeader;
       const isOther = typeof status?.leader === "string" && status.leader !== member.id;
@@ -398,6 +412,7 @@ export function askForLeader(
         platform,
         answered: answered.toSorted((one, other) => Number(other.id === chosen) - Number(one.id === chosen)),
         silent,
+        hasMajority: 2 * serving > members.filter(isVoter).length,
       });
     };
     for (const member of members) void nodes.call(member, call).then((attempt) => heard(attempt, member));

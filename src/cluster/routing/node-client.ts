@@ -19,6 +19,12 @@ export interface NodeAttempt {
   readonly attempt: CallResult;
 }
 
+interface RecordSearch {
+  readonly skipsRegions?: boolean;
+  /** Called for each recorded node that responds as a member. */
+  readonly onMember?: () => void;
+}
+
 /** Limits the memory of an isolate that serves many groups. */
 const maxGroups = 10_000;
 const maxLoggedErrors = 100;
@@ -162,21 +168,36 @@ export class NodeClient {
 
   /**
    * Asks the other nodes that have ever joined the group. It may have moved to them, while the nodes that should point there
-   * are down, or have lost their data. If the record is away with them, those of the regions stand in.
+   * are down, or have lost their data. The main record may be away or incomplete, so those of the regions are read with it.
+   * Each node is called as soon as a record names it, because other records and nodes may hang.
    */
-  async askRecorded(target: Target, timeoutMs: number): Promise<void> {
+  async askRecorded(
+    target: Target,
+    timeoutMs: number,
+    { skipsRegions = false, onMember }: RecordSearch = {},
+  ): Promise<void> {
     const view = this.view(target);
     if (!view.mayReadRecord()) return;
-    const voter = (id: string): MemberSpecification => ({ id, role: "voter" });
+    const asked = new Set(this.members(target).map(({ id }) => id));
+    const ask = async (id: string): Promise<void> => {
+      if (asked.has(id)) return;
+      asked.add(id);
+      const result = await this.call({ id, role: "voter" }, statusCall(target, timeoutMs));
+      if (statusIn(result)?.standing === "member") onMember?.();
+    };
+    const follow = async (sent: Promise<CallResult>): Promise<readonly string[]> => {
+      const record = await sent;
+      const ids = record.kind === "answer" ? identifiersIn(parseJson(record.body)) : [];
+      await Promise.all(ids.map(ask));
+      return ids;
+    };
     const read = nodeCall(target, memberRecord.path, encodeJson([]), timeoutMs);
-    const record = await this.call(voter(memberRecord.node), read);
-    const idsIn = (one: CallResult): readonly string[] =>
-      one.kind === "answer" ? identifiersIn(parseJson(one.body)) : [];
     const readRegions = async (): Promise<readonly string[]> =>
-      (await Promise.all(regionalRecords.map((one) => view.bundler.call(one, read)))).flatMap(idsIn);
-    const recorded = record.kind === "answer" ? idsIn(record) : await view.readRegions(readRegions);
-    const others = recorded.filter((id) => !this.members(target).some((member) => member.id === id));
-    await this.callEach(others.map(voter), statusCall(target, timeoutMs));
+      (await Promise.all(regionalRecords.map((one) => follow(view.bundler.call(one, read))))).flat();
+    await Promise.all([
+      follow(this.call({ id: memberRecord.node, role: "voter" }, read)),
+      ...(skipsRegions ? [] : [view.readRegions(readRegions)]),
+    ]);
   }
 
   /** Calls the members, also those that the responses name. Returns each with its present role. */

@@ -13,7 +13,7 @@ import { firstConfiguration } from "./identity.ts";
 
 /**
  * A group that began with one voter can't do without this record. If that voter loses its storage, it is the majority of
- * an apparently new group. The record is an object of its own. Founders without a log read it. The leader writes it before
+ * an apparently new group. The record is an object of its own. Founders without a log read it, and add themselves. The leader writes it before
  * a node joins, and the members repeat that until it is confirmed (`MemberRecorder`).
  *
  * For any group, it names the former members that a deletion has to reach, and the nodes where a recovery and a search for the leader
@@ -101,20 +101,23 @@ export async function findExistingGroup(env: Env, group: string, node: NodeId): 
  * Visits each recorded member that has a log, as soon as it responds. After a move no listed node may be left to refuse a founder
  * that returns without its storage. Rejects if a recorded node does not respond. A silent record counts as empty, because a new
  * group has to begin without it.
+ *
+ * The same call records this node. A founder that was not recorded before is new, and does not wait for the other founders.
  */
 export async function visitRecorded(
   env: Env,
-  { group, node }: Identity,
+  { group, groupId, node }: Identity,
   visit: (status: NodeStatus) => Promise<void>,
 ): Promise<void> {
   const ask = async (id: NodeId): Promise<void> => {
     const status = await askStatus(env, group, id);
     if (status?.standing === "member" && status.log.lastIndex > 0) await visit(status);
   };
-  const recorded = await recordMembers(env, { group, groupId: "" }, [], { timeoutMs: maxPostponementMs }).catch(
-    () => [],
+  const recorded = await recordMembers(env, { group, groupId }, [node], { timeoutMs: maxPostponementMs }).catch(
+    (): readonly NodeId[] => [],
   );
-  const asked = recorded.filter((id) => id !== node).map(ask);
+  const skipped = recorded.includes(node) ? [node] : readMembers(env).map(({ id }) => id);
+  const asked = recorded.filter((id) => !skipped.includes(id)).map(ask);
   await Promise.allSettled(asked);
   await Promise.all(asked);
 }
