@@ -236,7 +236,7 @@ export class WaitQueue {
 
   /**
    * Finds and changes a waiter in one command. Undefined if that had no effect, for a reason that separate steps may not have:
-   * nodes of an earlier release, a token that waiters share, a lease whose rights need a check, or no room for the result.
+   * nodes of an earlier release, a token that waiters share, a lease whose rights need a check, or a full store.
    */
   private async step(
     by: WaiterId,
