@@ -70,6 +70,9 @@ export const noted = { added: "+", removed: "-", inTheWay: "?" } as const;
  */
 const undoable = "SELECT RAISE(ABORT, '') WHERE 0;";
 
+/** More than the types and headers of 100 columns can add to a copy of a row. */
+const rowMarginBytes = 2000;
+
 /** A migration reads all tables after each change of one. Their definitions determine them. */
 const knownTables = new BoundedMap<string, Omit<WatchedTable, "number">>(1000);
 
@@ -212,17 +215,27 @@ function noting(table: WatchedTable): readonly string[] {
   const unique = columns.filter((column) => !looseColumns.includes(column));
   const moves = joined(unique.map(differs), "OR");
   const digits = joined(["''", ...looseColumns.map(differs)], "||");
+  const fits = refusingLargeRows(table);
   return [
     ...(hasHiddenConflicts ? [] : [on("BEFORE INSERT", inTheWay)]),
     on(
       `BEFORE UPDATE OF ${listed([...new Set([...unique, ...["rowid", "_rowid_", "oid"].filter((alias) => !columns.some((column) => folded(column) === alias))])])}`,
       inTheWay,
     ),
-    on("AFTER INSERT", [note(`'${noted.added}'`, "NEW."), undoable]),
+    on("AFTER INSERT", [fits, note(`'${noted.added}'`, "NEW."), undoable]),
     on("AFTER DELETE", [note(`'${noted.removed}'`, "OLD."), undoable]),
-    on("AFTER UPDATE", [note(`'${noted.removed}'`, "OLD."), note(`'${noted.added}'`, "NEW.")], ` AND (${moves})`),
-    on("AFTER UPDATE", [note(digits, "NEW."), undoable], ` AND NOT (${moves})`),
+    on("AFTER UPDATE", [fits, note(`'${noted.removed}'`, "OLD."), note(`'${noted.added}'`, "NEW.")], ` AND (${moves})`),
+    on("AFTER UPDATE", [fits, note(digits, "NEW."), undoable], ` AND NOT (${moves})`),
   ];
+}
+
+/**
+ * Snapshots and digests copy and sort rows, which makes them larger by their key and a few bytes. `zeroblob` allocates nothing, and
+ * fails like such a copy, whatever limit the platform has.
+ */
+function refusingLargeRows({ key, columns }: WatchedTable): string {
+  const sizes = [...key, ...columns].map((column) => `ifnull(octet_length(NEW.${quoted(column)}), 0)`);
+  return `SELECT zeroblob(${joined(sizes, "+")} + ${rowMarginBytes});`;
 }
 
 /**

@@ -549,6 +549,26 @@ test("a row that passes its check only as it was inserted fails its call, and no
   expect(exactRows(node.sql)).toEqual([]);
 });
 
+test.each([
+  ["(k TEXT, n, v, PRIMARY KEY (k COLLATE NOCASE, n DESC))", "k"],
+  ["(k TEXT, n, v, PRIMARY KEY (k COLLATE NOCASE, n DESC)) WITHOUT ROWID", "v"],
+  ["(k TEXT UNIQUE, n REFERENCES t (k), v)", "v"],
+])("the largest row that a call can store in t %s fits into a digest and a snapshot", (definition, column) => {
+  const create = () =>
+    new Any([`CREATE TABLE t ${definition}`, "INSERT INTO t VALUES ('a', 'a', 'a'), ('b', 'a', 'b')"]);
+  const node = new ClassNode(create());
+  const grow = (bytes: number) => `UPDATE t SET ${column} = printf('%.*c', ${bytes}, 'x') WHERE ${column} <> 'a'`;
+  let bytes = 0;
+  for (let step = 2 ** 20; step >= 1; step /= 2) {
+    const result = node.apply(write("run", grow(bytes + step)));
+    if (!JSON.stringify(result).includes("SQLITE_TOOBIG")) bytes += step;
+  }
+  expect(bytes).toBeGreaterThan(990_000);
+  for (let at = node.machine.digest("", 1000).next; at !== "";) at = node.machine.digest(at, 1000).next;
+  const sizes = `SELECT length(${column}) AS bytes FROM t ORDER BY 1`;
+  expect(bySnapshot(node, create()).sql.exec(sizes).toArray()).toEqual([{ bytes: 1 }, { bytes }]);
+});
+
 test("a cascade that fails deletes nothing, so that a method can delete its rows one by one", () => {
   const table = "CREATE TABLE t (id INTEGER PRIMARY KEY, parent REFERENCES t ON DELETE CASCADE)";
   const node = new ClassNode(new Any([table, `${series(15)} INSERT INTO t SELECT i, nullif(i - 1, 0) FROM s`]));
