@@ -172,6 +172,12 @@ export class KeyIndex implements KeyView {
     return this.hasUnwritten && this.newest(key)?.unwritten !== undefined;
   }
 
+  /** The first part of a range in which one condition finds the rows of the table that no pending deletion has deleted. */
+  firstExisting(range: KeyRange): ExistingPart | undefined {
+    const [part] = this.pending.partsOf(range);
+    return part;
+  }
+
   /** The number of existing keys of a granted lease. */
   countOfLease(lease: LeaseId): number {
     this.mergeAll();

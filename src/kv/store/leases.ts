@@ -43,8 +43,12 @@ const idSlice = 4096;
 /** How many leases one page of renewals looks at, and how many it returns. With the longest keys that is 2 MB. */
 const renewalPage = { scanned: 16_384, returned: 1024 } as const;
 /** Returns the keys in one piece, because a row for each takes much longer. */
-const keysStatement = `SELECT json_group_array(length(key)) AS lengths, CAST(group_concat(key, '') AS BLOB) AS keys
-  FROM (SELECT key FROM kv_lease_keys WHERE lease = ? AND key >= ? AND key < ? ORDER BY key LIMIT ?)`;
+const keysStatement = (condition: string): string => `SELECT json_group_array(length(key)) AS lengths,
+    CAST(group_concat(key, '') AS BLOB) AS keys
+  FROM (SELECT key FROM kv_lease_keys AS l WHERE lease = ? AND key >= ? AND key < ? ${condition} ORDER BY key LIMIT ?)`;
+/** A key that is put again gets the row of its deletion first, so this holds for keys in memory too. */
+const isNotDeleted = (existing: string): string =>
+  `AND NOT EXISTS (SELECT 1 FROM kv_keys AS k WHERE k.key = l.key AND k.version > 0 AND NOT (${existing}))`;
 /** The same for the ids of granted leases. */
 const idsStatement = `SELECT json_group_array(id) AS ids
   FROM (SELECT id FROM kv_leases WHERE own_key IS NULL AND id > ? ORDER BY id LIMIT ${idSlice})`;
@@ -158,17 +162,24 @@ export class Leases {
     return this.sql.exec<{ bytes: number }>(statement, id).toArray()[0]?.bytes ?? 0;
   }
 
-  /** The keys of a lease in order. They may be deleted during the iteration. */
+  /**
+   * The keys of a lease in order. They may be deleted during the iteration. SQLite skips those that pending deletions have deleted,
+   * because there can be millions.
+   */
   *keysOf({ id, ownKey }: Lease, range = wholeKeyRange, slice = keySlice): Generator<KeyText, void> {
     if (ownKey !== null) {
       if (isWithin(ownKey, range) && !this.index.isUnwritten(ownKey)) yield ownKey;
       return;
     }
-    for (let from: KeyText | null = range.from; from !== null;) {
-      const keys = this.keysIn(id, { from, to: range.to }, slice);
-      for (const key of keys) if (!this.index.isUnwritten(key)) yield key;
-      const last = keys.at(-1);
-      from = last === undefined || keys.length < slice ? null : successor(last);
+    const { to } = range;
+    for (let part = this.index.firstExisting(range); part !== undefined;) {
+      const keys = this.keysIn(id, part.range, slice, this.index.hasUnwritten ? isNotDeleted(part.existing) : "");
+      yield* keys;
+      const [last, end] = [keys[slice - 1], part.range.to];
+      // Parts without a key of the lease take no statement.
+      const [from = to] =
+        last !== undefined ? [successor(last)] : end < to ? this.keysIn(id, { from: end, to }, 1) : [];
+      part = this.index.firstExisting({ from, to });
     }
   }
 
@@ -225,11 +236,11 @@ export class Leases {
     return row && leaseOf(row);
   }
 
-  /** The first keys of a granted lease in a range, with those that a pending deletion has deleted. */
-  keysIn(id: LeaseId, { from, to }: KeyRange, limit: number): KeyText[] {
+  /** The first keys of a granted lease in a range, with those that a pending deletion has deleted unless a condition excludes them. */
+  keysIn(id: LeaseId, { from, to }: KeyRange, limit: number, condition = ""): KeyText[] {
     const bounds = [bytesFromLatin1(from), bytesFromLatin1(to)];
     const [row] = this.sql
-      .exec<{ lengths: string; keys: ArrayBuffer | null }>(keysStatement, id, ...bounds, limit)
+      .exec<{ lengths: string; keys: ArrayBuffer | null }>(keysStatement(condition), id, ...bounds, limit)
       .toArray();
     const keys = new Uint8Array(row?.keys ?? new ArrayBuffer(0));
     let end = 0;

@@ -443,6 +443,26 @@ test("the leader estimates a revocation from few keys, also if a pending deletio
   expect(work.statements).toBeLessThan(600);
 });
 
+test("the keys of a lease are found without a statement for each one that a pending deletion has deleted", () => {
+  const sql = new MeteredSql();
+  const store = new TestStore({}, sql);
+  store.run({ kind: "leaseGrant", id: "7", ttlMs: 1e6 });
+  runAll(
+    store,
+    [...numbered(0, 1500), put("r", "")].map((operation) => ({ ...operation, lease: "7" })),
+  );
+  store.run(clear);
+  store.run(txn([put("q/01400", "", { lease: "7" })]));
+  const revoke = (end: string) => store.run({ kind: "leaseRevoke", id: "7", spared: [[bytes("a"), bytes(end)]] });
+  const work = sql.workOf(() => {
+    const keys = [bytes("q/01400"), bytes("r")];
+    expect(store.query({ kind: "lease", id: "7", withKeys: true })).toMatchObject({ keys });
+    expect(revoke("q0")).toMatchObject({ refusal: { reason: "lease_of_others" } });
+    expect(revoke("q/01400")).toMatchObject({ status: "revoked" });
+  });
+  expect(work.statements).toBeLessThan(100);
+});
+
 test("only a put alone may pass over a very long deletion", () => {
   const store = new TestStore({ ...deferring, maxReadKeys: 10 });
   store.run({ kind: "leaseGrant", id: "7", ttlMs: 1e6 });
