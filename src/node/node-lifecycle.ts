@@ -298,7 +298,7 @@ export class NodeLifecycle {
       setMembers: (ids) => budget.configure(ids.filter((id) => id !== stored.identity.node).map(objectOf), stallMs),
       storeSize: size,
       repair: repairEnvironment(this.limitedEnv),
-      visitRecorded: (visit) => visitRecorded(this.limitedEnv, stored.identity, visit),
+      visitRecorded: (visit, isEmpty) => visitRecorded(this.limitedEnv, stored.identity, visit, isEmpty),
       version: versionOf(env.RAFT_VERSION),
       notifyMonitor: () => notifyMonitor(this.limitedEnv, stored.identity.group),
       abort: (reason, entry) => {

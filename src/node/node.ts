@@ -44,7 +44,7 @@ export interface NodeEnvironment
   readonly join: AdministrationHost["join"];
   /** Missing or null: the group does not repair itself. */
   readonly repair?: RepairEnvironment | null;
-  visitRecorded?(visit: (status: NodeStatus) => Promise<void>): Promise<void>;
+  visitRecorded?(visit: (status: NodeStatus) => Promise<void>, isEmpty?: boolean): Promise<void>;
   /** The size of this node's storage. */
   storeSize(): StoreSize;
   /** @param entry at which the state machine has thrown, if that is known */

@@ -136,6 +136,8 @@ export const internalHeader = {
   clock: "x-raft-clock",
   /** Request to the member record: the epoch of the group that records its nodes. Missing: 0. */
   epoch: "x-raft-epoch",
+  /** Request to the member record: the storage of a founder that records itself. */
+  storage: "x-raft-storage",
 } as const;
 
 export type Consistency = "linearizable" | "stale";

@@ -51,9 +51,14 @@ export interface Core {
   readonly votesWhileSuspended: boolean;
   current: Role;
   readonly voteRequests: { send(peers: Iterable<NodeId>, request: VoteRequest): number };
-  readonly voteHandler: { mayVote(nowMs: number): boolean; promiseTo(heartbeat: Heartbeat, nowMs: number): void };
+  readonly voteHandler: {
+    mayVote(nowMs: number): boolean;
+    promiseTo(heartbeat: Heartbeat, nowMs: number): void;
+    grantIgnored(role: Role, nowMs: number): boolean;
+  };
   readonly leaderCheck: { onLeaderContact(leader: NodeId, nowMs: number): void };
   readonly elections: {
+    readonly arePostponed: boolean;
     onVotesCounted(candidate: VoteCount, nowMs: number): void;
     onPreVoteGranted(candidate: NodeId, nowMs: number): void;
     yieldAgain(): void;

@@ -34,6 +34,11 @@ export class Elections {
     return this.forbidden;
   }
 
+  /** See `Raft.postponeElections`. */
+  get arePostponed(): boolean {
+    return this.postponed !== "no";
+  }
+
   /** See `Raft.campaign`. */
   campaign(nowMs: number, transfer: boolean): void {
     const { raft } = this;
@@ -102,7 +107,9 @@ export class Elections {
   postpone(postponed: boolean, nowMs: number): void {
     const isDue = this.postponed === "due";
     this.postponed = postponed ? "yes" : "no";
-    if (isDue && this.raft.leader === null) this.campaign(nowMs, false);
+    const { leader, current, voteHandler } = this.raft;
+    if (postponed || leader !== null) return;
+    if (!voteHandler.grantIgnored(current, nowMs) && isDue) this.campaign(nowMs, false);
   }
 
   /**

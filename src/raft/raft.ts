@@ -300,7 +300,10 @@ export class Raft implements Core {
     this.elections.forbid(forbidden, nowMs);
   }
 
-  /** Postpones this node's elections. If one comes due meanwhile, it starts when the postponement ends. */
+  /**
+   * Postpones this node's elections, and its votes for nodes without a log. If an election comes due meanwhile, it starts when the
+   * postponement ends.
+   */
   postponeElections(postponed: boolean, nowMs: number): void {
     this.elections.postpone(postponed, nowMs);
   }

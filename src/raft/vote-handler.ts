@@ -18,7 +18,7 @@ export class VoteHandler {
   private readonly promiseBeforeStart: { readonly term: number; readonly promiseMs: number; readonly untilMs: number };
   /** When this node first withheld its vote since it last heard a leader, because it was suspended. */
   private askedSinceMs: number | null = null;
-  /** The last pre-vote that this node has ignored because it had a leader. */
+  /** The last pre-vote that this node has ignored because it had a leader, or had postponed its elections. */
   private ignored: { readonly request: RequestVote; readonly atMs: number } | null = null;
 
   constructor(raft: Core, hardState: HardStateTracker, nowMs: number) {
@@ -50,7 +50,7 @@ export class VoteHandler {
     return nowMs >= this.promise.untilMs && !this.isEarlierPromiseHeld(nowMs);
   }
 
-  /** Grants a pre-vote that came just before this node lost its leader, too. Returns whether there was one. */
+  /** Grants a pre-vote that came just before this node lost its leader or ended a postponement, too. Returns whether there was one. */
   grantIgnored(role: Role, nowMs: number): boolean {
     const { ignored, raft } = this;
     this.ignored = null;
@@ -69,6 +69,11 @@ export class VoteHandler {
     const { term } = this.hardState;
     if (message.type === "requestVote" && !message.transfer) {
       if (!this.mayVote(nowMs)) return true;
+      // This node may have lost its log. With its vote, a founder that never had one would begin the group again.
+      if (this.raft.elections.arePostponed && message.lastLogIndex === 0) {
+        if (message.preVote) this.ignored = { request: message, atMs: nowMs };
+        return true;
+      }
       // A node with a leader ignores the request, so that no removed node can depose the leader (thesis, 4.2.3).
       if (message.term > term && role.refusesVote(message.from, nowMs)) {
         if (message.preVote) this.ignored = { request: message, atMs: nowMs };

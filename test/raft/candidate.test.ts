@@ -1,6 +1,7 @@
 /** The candidate: pre-votes, elections, and the replies that count. */
 
 import { describe, expect, test } from "vitest";
+import type { RequestVote } from "../../src/raft/message.ts";
 import { append, heartbeat, logOf, requestVote, voteReply } from "./build.ts";
 import { group } from "./disk.ts";
 import { type NodeSettings, ofType, TestNode } from "./test-node.ts";
@@ -61,6 +62,16 @@ describe("a pre-vote", () => {
     if (isAsked) node.receive(requestVote({ from: "n2", term: node.raft.term + 1, preVote: true }));
     node.turn(() => node.raft.postponeElections(false, node.nowMs));
     expect(node.raft.role).toBe(role);
+  });
+
+  test("of a node without a log is granted only after the postponement, and no vote before it", () => {
+    const node = new TestNode({ configuration: group(5) });
+    const asks = (fields: Partial<RequestVote>) => node.receive(requestVote({ term: 1, preVote: true, ...fields }));
+    node.turn(() => node.raft.postponeElections(true, node.nowMs));
+    expect([asks({ from: "n2" }), asks({ from: "n3", preVote: false })]).toEqual([[], []]);
+    expect(asks({ from: "n4", term: 2, lastLogIndex: 1, lastLogTerm: 1 })).toMatchObject([{ granted: true }]);
+    node.turn(() => node.raft.postponeElections(false, node.nowMs));
+    expect(node.sent.at(-1)).toMatchObject({ to: "n2", preVote: true, granted: true });
   });
 
   test("gives way to that of a node with a lower id, once, and not to others", () => {

@@ -1,6 +1,7 @@
 /** Tests that nodes which have missed a deletion or a move neither replace their group nor hide it. */
 
 import { afterEach, beforeEach, expect, test } from "vitest";
+import { internalPath } from "../../src/protocol/calls.ts";
 import { recoveryConfirmation } from "../../src/protocol/membership.ts";
 import { drawSettings } from "./settings.ts";
 import { SimulatedSystem } from "./simulated-system.ts";
@@ -222,6 +223,27 @@ test("nor do two founders of a group that has never moved, while the third is aw
   setDown(false, "n3");
   await system.pass(5000);
   expect([await recover("n3", "?timeout=2s"), await ask(1, "GET", "/kv/order")]).toEqual([200, 200]);
+});
+
+test("nor does one emptied founder with another one that has never started", async () => {
+  setDown(true, "n2");
+  expect(await ask(0, "PUT", "/kv/order")).toBe(201);
+  await system.pass(5000);
+  setDown(true, "n3");
+  wipe("n1");
+  setDown(false, "n2");
+  expect(await ask(1, "PUT", "/kv/other?timeout=5s")).toBe(503);
+  setDown(false, "n3");
+  expect(await ask(1, "GET", "/kv/order?timeout=10s")).toBe(200);
+});
+
+test("a group begins although one founder is lost before the first election, and the others restart", async () => {
+  system.network.rules.add(({ what }) => (what === internalPath.raft ? { kind: "lost", noticedAfterMs: 5 } : null));
+  expect(await ask(0, "PUT", "/kv/order?timeout=1s")).toBe(503);
+  setDown(true, "n3");
+  setDown(false, "n1", "n2");
+  system.network.rules.delete([...system.network.rules].at(-1)!);
+  expect(await ask(0, "PUT", "/kv/order?timeout=5s")).toBe(201);
 });
 
 test("the first request of a deployment finds it healthy", async () => {

@@ -194,7 +194,7 @@ export class LifecycleCalls {
       return answer(null, nodeless(memberRecord.node));
     }
     const epoch = Number(headers.get(internalHeader.epoch) ?? 0);
-    const before = record?.add(ids, epoch) ?? [];
+    const before = record?.add(ids, epoch, headers.get(internalHeader.storage)) ?? [];
     return Response.json(before, { headers: { [internalHeader.node]: memberRecord.node } });
   }
 

@@ -26,6 +26,7 @@ export class MemberRecord {
     this.sql = sql;
     sql.exec("CREATE TABLE IF NOT EXISTS raft_members (node_id TEXT PRIMARY KEY) WITHOUT ROWID");
     sql.exec("CREATE TABLE IF NOT EXISTS raft_member_epochs (epoch INTEGER PRIMARY KEY)");
+    sql.exec("CREATE TABLE IF NOT EXISTS raft_founders (storage_id TEXT PRIMARY KEY, node_id TEXT) WITHOUT ROWID");
   }
 
   /** The newest group of this name that has recorded nodes. */
@@ -34,27 +35,46 @@ export class MemberRecord {
     return this.sql.exec<{ epoch: number }>(statement).toArray()[0]?.epoch ?? 0;
   }
 
-  /** Adds nodes of a group, and returns those that were recorded before. */
-  add(ids: readonly NodeId[], epoch: number): readonly NodeId[] {
-    const before = this.sql.exec<{ node_id: string }>("SELECT node_id FROM raft_members").toArray();
+  /**
+   * Adds nodes of a group, and returns those that were recorded before.
+   *
+   * @param storageId that of a founder which adds itself. If it was first recorded with this storage, the result leaves it out
+   */
+  add(ids: readonly NodeId[], epoch: number, storageId: string | null): readonly NodeId[] {
+    const statement = `SELECT node_id FROM raft_members
+      WHERE node_id NOT IN (SELECT node_id FROM raft_founders WHERE storage_id = ?)`;
+    const before = this.sql.exec<{ node_id: string }>(statement, storageId).toArray();
+    const [founder] = ids;
+    if (storageId !== null && founder !== undefined && before.every(({ node_id: id }) => id !== founder)) {
+      this.sql.exec("INSERT OR IGNORE INTO raft_founders VALUES (?, ?)", storageId, founder);
+    }
     if (epoch > 0) this.sql.exec("INSERT OR IGNORE INTO raft_member_epochs VALUES (?)", epoch);
     for (const id of ids) this.sql.exec("INSERT OR IGNORE INTO raft_members VALUES (?)", id);
     return before.map(({ node_id: id }) => id);
   }
 }
 
+interface RecordOptions {
+  readonly timeoutMs?: number;
+  readonly region?: string;
+  readonly storageId?: string;
+}
+
 /**
  * Records nodes of a group, and returns those that were recorded before. Throws if the record does not respond.
  *
  * @param region selects a `regionalRecord`
+ * @param storageId see `MemberRecord.add`
  */
 export async function recordMembers(
   env: Env,
   { group, groupId }: Pick<Identity, "group" | "groupId">,
   ids: readonly NodeId[],
-  { timeoutMs = callTimeoutMs, region }: { readonly timeoutMs?: number; readonly region?: string } = {},
+  { timeoutMs = callTimeoutMs, region, storageId }: RecordOptions = {},
 ): Promise<readonly NodeId[]> {
-  const request = { headers: { [internalHeader.epoch]: String(epochOf(groupId)) }, body: JSON.stringify(ids) };
+  const storage = storageId !== undefined && { [internalHeader.storage]: storageId };
+  const headers = { [internalHeader.epoch]: String(epochOf(groupId)), ...storage };
+  const request = { headers, body: JSON.stringify(ids) };
   const node = region === undefined ? memberRecord.node : regionalRecord(region);
   const response = await callObject(
     env.RAFT_NODE,
@@ -102,21 +122,23 @@ export async function findExistingGroup(env: Env, group: string, node: NodeId): 
  * that returns without its storage. Rejects if a recorded node does not respond. A silent record counts as empty, because a new
  * group has to begin without it.
  *
- * The same call records this node. A founder that was not recorded before is new, and does not wait for the other founders.
+ * The same call records this node.
+ *
+ * @param isEmpty whether this node has no log. Unless it was recorded with another storage, it does not wait for the other founders
  */
 export async function visitRecorded(
   env: Env,
-  { group, groupId, node }: Identity,
+  { group, groupId, node, storageId }: Identity,
   visit: (status: NodeStatus) => Promise<void>,
+  isEmpty = false,
 ): Promise<void> {
   const ask = async (id: NodeId): Promise<void> => {
     const status = await askStatus(env, group, id);
     if (status?.standing === "member" && status.log.lastIndex > 0) await visit(status);
   };
-  const recorded = await recordMembers(env, { group, groupId }, [node], { timeoutMs: maxPostponementMs }).catch(
-    (): readonly NodeId[] => [],
-  );
-  const skipped = recorded.includes(node) ? [node] : readMembers(env).map(({ id }) => id);
+  const options = { timeoutMs: maxPostponementMs, ...(isEmpty && { storageId }) };
+  const recorded = await recordMembers(env, { group, groupId }, [node], options).catch((): readonly NodeId[] => []);
+  const skipped = isEmpty && !recorded.includes(node) ? readMembers(env).map(({ id }) => id) : [node];
   const asked = recorded.filter((id) => !skipped.includes(id)).map(ask);
   await Promise.allSettled(asked);
   await Promise.all(asked);

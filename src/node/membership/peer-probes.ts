@@ -19,7 +19,7 @@ export interface PeerProbesHost {
   readonly environment: {
     readonly timers: Timers;
     /** Rejects if a recorded node does not respond. */
-    visitRecorded?(visit: (status: NodeStatus) => Promise<void>): Promise<void>;
+    visitRecorded?(visit: (status: NodeStatus) => Promise<void>, isEmpty?: boolean): Promise<void>;
   };
 }
 
@@ -54,7 +54,7 @@ export class PeerProbes {
   }
 
   /**
-   * Postpones the elections of a node without a log until every other member has answered or failed. Several nodes may
+   * Postpones the elections and first votes of a node without a log until every other member has answered or failed. Several nodes may
    * have lost their storage, and together they would form an empty group. A member that has the log refuses a node that
    * it knows by another storage, and that node stops participating. In a new group the answers arrive before the first
    * election.
@@ -110,7 +110,7 @@ export class PeerProbes {
 
   /** Returns whether all recorded nodes have responded. */
   private async askAllRecorded(): Promise<boolean> {
-    const visited = this.host.environment.visitRecorded?.((member) => this.askRecorded(member));
+    const visited = this.host.environment.visitRecorded?.((member) => this.askRecorded(member), true);
     const [{ status }] = await Promise.allSettled([visited]);
     return status === "fulfilled";
   }
