@@ -63,6 +63,7 @@ class LoneNode {
   }
 }
 
+/** The candidate has a log, because an empty node votes for no empty one until it has looked for its group. */
 function requestVote(from: string, term: number, more: Partial<RequestVote> = {}): RequestVote {
   return {
     type: "requestVote",
@@ -72,8 +73,8 @@ function requestVote(from: string, term: number, more: Partial<RequestVote> = {}
     term,
     preVote: false,
     transfer: false,
-    lastLogIndex: 0,
-    lastLogTerm: 0,
+    lastLogIndex: 1,
+    lastLogTerm: 1,
     commitIndex: 0,
     commitTerm: 0,
     ...more,

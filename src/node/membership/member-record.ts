@@ -26,7 +26,9 @@ export class MemberRecord {
     this.sql = sql;
     sql.exec("CREATE TABLE IF NOT EXISTS raft_members (node_id TEXT PRIMARY KEY) WITHOUT ROWID");
     sql.exec("CREATE TABLE IF NOT EXISTS raft_member_epochs (epoch INTEGER PRIMARY KEY)");
-    sql.exec("CREATE TABLE IF NOT EXISTS raft_founders (storage_id TEXT PRIMARY KEY, node_id TEXT) WITHOUT ROWID");
+    sql.exec(
+      "CREATE TABLE IF NOT EXISTS raft_member_storages (storage_id TEXT PRIMARY KEY, node_id TEXT) WITHOUT ROWID",
+    );
   }
 
   /** The newest group of this name that has recorded nodes. */
@@ -42,11 +44,11 @@ export class MemberRecord {
    */
   add(ids: readonly NodeId[], epoch: number, storageId: string | null): readonly NodeId[] {
     const statement = `SELECT node_id FROM raft_members
-      WHERE node_id NOT IN (SELECT node_id FROM raft_founders WHERE storage_id = ?)`;
+      WHERE node_id NOT IN (SELECT node_id FROM raft_member_storages WHERE storage_id = ?)`;
     const before = this.sql.exec<{ node_id: string }>(statement, storageId).toArray();
     const [founder] = ids;
     if (storageId !== null && founder !== undefined && before.every(({ node_id: id }) => id !== founder)) {
-      this.sql.exec("INSERT OR IGNORE INTO raft_founders VALUES (?, ?)", storageId, founder);
+      this.sql.exec("INSERT OR IGNORE INTO raft_member_storages VALUES (?, ?)", storageId, founder);
     }
     if (epoch > 0) this.sql.exec("INSERT OR IGNORE INTO raft_member_epochs VALUES (?)", epoch);
     for (const id of ids) this.sql.exec("INSERT OR IGNORE INTO raft_members VALUES (?)", id);

@@ -5,6 +5,7 @@ const nodeTables = [
   "cut",
   "log",
   "member_epochs",
+  "member_storages",
   "members",
   "membership",
   "peers",
