@@ -46,7 +46,7 @@ import { encodeFrame, FrameRefusedError } from "./transport/frame.ts";
  */
 export abstract class ReplicatedObject extends DurableObject<Env> {
   /** All calls that this object makes. */
-  protected readonly callBudget = new CallBudget();
+  protected readonly callBudget: CallBudget;
   readonly #timers = new ObjectTimers();
   readonly #diagnosis: DiagnosisCalls;
   private readonly lifecycle: NodeLifecycle;
@@ -58,6 +58,7 @@ export abstract class ReplicatedObject extends DurableObject<Env> {
   constructor(given: DurableObjectState, env: Env, ctx = given) {
     super(given, env);
     this.ctx = ctx as typeof this.ctx;
+    this.callBudget = new CallBudget(ctx.id.name);
     const timers = this.#timers;
     this.lifecycle = new NodeLifecycle({
       ctx,

@@ -29,19 +29,23 @@ const advice: Readonly<Record<string, string>> = {
  *
  * @param isClassCode whether the present code belongs to the class. Other code wraps the node, as Sentry does, and can keep notes
  * in the node's own `kv`, which no class sees
+ * @param beforeAbort called first by `abort` of the result
  */
 export function guardContext(
   ctx: DurableObjectState,
   guarded: GuardedStorage,
   isClassCode: () => boolean,
+  beforeAbort: () => void,
 ): DurableObjectState {
   const real = ofPlatform(ctx).storage;
   const before = new Map(
-    ["abort", "blockConcurrencyWhile", ...Object.keys(refused)].map((name) => [
-      name,
-      Reflect.get(ctx, name) as unknown,
-    ]),
+    ["blockConcurrencyWhile", ...Object.keys(refused)].map((name) => [name, Reflect.get(ctx, name) as unknown]),
   );
+  const abort = Reflect.get(ctx, "abort");
+  before.set("abort", (...args: Parameters<DurableObjectState["abort"]>) => {
+    beforeAbort();
+    abort.apply(ctx, args);
+  });
   const storage = new Proxy(guarded, {
     get: (own, name) => {
       if (typeof name === "symbol" || name in own || !(name in real)) {

@@ -102,6 +102,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
       ctx,
       classStorage(this.#sql, () => this.#present()),
       () => !this.#isBuilt || this.#isClassCode(),
+      () => this.#node.budget.cancelOwnCalls(),
     );
     this.#storage = own.storage;
     this.#takeEvents(own);

@@ -55,6 +55,13 @@ export class CallBudget {
   private readonly replacedMs = new BoundedMap<string, number>(maxRemembered);
   private readonly limited = new WeakMap<DurableObjectNamespace, DurableObjectNamespace>();
   private stallTimer: ReturnType<typeof setTimeout> | null = null;
+  private readonly ownName: string | undefined;
+  private readonly ownCalls = new Set<AbortController>();
+
+  /** @param ownName that of the calling object */
+  constructor(ownName?: string) {
+    this.ownName = ownName;
+  }
 
   /**
    * @param peers the names of their objects
@@ -126,13 +133,33 @@ export class CallBudget {
   /** Returns a namespace whose calls of `fetch` take slots of this budget. It has no other method than `getByName`. */
   limit(namespace: DurableObjectNamespace): DurableObjectNamespace {
     const getByName = (name: string, options?: DurableObjectNamespaceGetDurableObjectOptions): object => ({
-      fetch: (input: RequestInfo, init?: RequestInit) =>
-        this.run(name, () => namespace.getByName(name, options).fetch(input, init), init?.signal),
+      fetch: (input: RequestInfo, init?: RequestInit) => {
+        const send = (sent = init): Promise<Response> => namespace.getByName(name, options).fetch(input, sent);
+        return this.run(name, name === this.ownName ? () => this.callItself(send, init) : send, init?.signal);
+      },
     });
     // A client knows the leaders by their namespace, so each one is wrapped once.
     const limited = this.limited.get(namespace) ?? ({ getByName } as DurableObjectNamespace);
     this.limited.set(namespace, limited).set(limited, limited);
     return limited;
+  }
+
+  /**
+   * Cancels the calls of the object to itself, and must come before `ctx.abort`. If such a call returns just after that, the whole
+   * process of workerd ends with "Promise callback destroyed itself" (seen in 1.20261023 and 1.20261211).
+   */
+  cancelOwnCalls(): void {
+    for (const call of this.ownCalls) call.abort();
+  }
+
+  private async callItself(send: (init: RequestInit) => Promise<Response>, init: RequestInit = {}): Promise<Response> {
+    const call = new AbortController();
+    this.ownCalls.add(call);
+    try {
+      return await send({ ...init, signal: init.signal ? AbortSignal.any([init.signal, call.signal]) : call.signal });
+    } finally {
+      this.ownCalls.delete(call);
+    }
   }
 
   private get maxOtherCalls(): number {

@@ -142,3 +142,22 @@ test("a repeated search among many objects gets past those that hang", async () 
   }
   expect(reached).toEqual(["n4"]);
 });
+
+test("an object can cancel its calls to itself, and no others, and their own signals still end them", async () => {
+  const signals: Record<string, AbortSignal> = {};
+  const getByName = (): object => ({
+    fetch: (url: string, { signal }: { signal: AbortSignal }) => new Promise(() => void (signals[url] = signal)),
+  });
+  const budget = new CallBudget("g/n1");
+  const namespace = budget.limit({ getByName } as unknown as DurableObjectNamespace);
+  const late = new AbortController();
+  void namespace.getByName("g/n1").fetch("late", { signal: late.signal });
+  void namespace.getByName("g/n1").fetch("own");
+  void namespace.getByName("g/n2").fetch("other", { signal: new AbortController().signal });
+  await vi.advanceTimersByTimeAsync(1);
+  const aborted = (): string[] => Object.keys(signals).filter((url) => signals[url]?.aborted);
+  late.abort();
+  expect(aborted()).toEqual(["late"]);
+  budget.cancelOwnCalls();
+  expect([aborted(), Object.keys(signals).length]).toEqual([["late", "own"], 3]);
+});
