@@ -34,7 +34,7 @@ export interface GrpcProxyOptions extends UpstreamOptions {
 export interface GrpcProxy {
   /** The endpoint for clients, such as `http://127.0.0.1:2379`. */
   readonly url: string;
-  /** Ends streams so that their clients resume elsewhere, and gives other calls five seconds to finish. */
+  /** Ends streams and waiting calls so that their clients resume elsewhere, and gives other calls five seconds to finish. */
   stop(): Promise<void>;
 }
 
@@ -127,10 +127,16 @@ class ProxyServer implements GrpcProxy {
     const ended = new AbortController();
     const abort = (): void => ended.abort();
     call.on("cancelled", abort);
+    // A waiting call would keep the proxy from exiting, while no client can connect to renew its leases.
+    if (method.kind === "waiting") this.stopping.signal.addEventListener("abort", abort);
+    if (method.kind === "waiting" && this.stopping.signal.aborted) abort();
     this.translator
       .unary(this.callOf(method, call, ended.signal), call.request)
       // The library also reports the regular end of a call as a cancellation.
-      .finally(() => call.off("cancelled", abort))
+      .finally(() => {
+        call.off("cancelled", abort);
+        this.stopping.signal.removeEventListener("abort", abort);
+      })
       .then(
         (bytes) => respond(null, bytes),
         (error: unknown) => respond(this.statusOf(error)),

@@ -267,6 +267,14 @@ describe.each(["/Lock", "/Campaign"])("a canceled %s with a lease", (method) => 
     expect(await queue()).toEqual(["-26"]);
   });
 
+  test("is ended at once by a proxy that stops, and keeps its place", async () => {
+    const waiting = await enterAs("-26", ["1", "-26"]);
+    await proxy.stop();
+    expect(await waiting.ended).toBe(lost);
+    await start();
+    expect(await queue()).toEqual(["1", "-26"]);
+  });
+
   test("does not release what an earlier call holds", async () => {
     const held = holdNext();
     const waiting = enter("1");
