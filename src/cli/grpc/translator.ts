@@ -9,6 +9,7 @@ import { connectionLost, grpcCode, GrpcError, hasCode, malformedRequest, noLeade
 import { decodeMessage, encodeMessage, type JsonMessage } from "./transcode.ts";
 import { type Caller, parseMessage, parseResult, type Upstream } from "./upstream.ts";
 import type { Waiters } from "./waiters.ts";
+import { type StreamStarts, WatchStarts } from "./watch-starts.ts";
 
 export interface GrpcCall extends Caller {
   readonly method: GrpcMethod;
@@ -40,6 +41,7 @@ export class Translator {
   private readonly upstream: Upstream;
   private readonly leader: LeaderMonitor;
   private readonly waiters: Waiters;
+  private readonly watchStarts = new WatchStarts();
 
   constructor(upstream: Upstream, leader: LeaderMonitor, waiters: Waiters) {
     this.upstream = upstream;
@@ -56,16 +58,22 @@ export class Translator {
 
   /** Resolves at the regular end of the stream. The transport then aborts the call's signal, which ends all work for it. */
   async stream(call: GrpcStream): Promise<void> {
-    if (!call.requiresLeader) return await this.relay(call);
-    await this.leader.require(call);
-    await Promise.race([this.relay(call), this.failWithoutLeader(call)]);
+    const starts = call.method.kind === "watch" ? this.watchStarts.track() : undefined;
+    try {
+      if (!call.requiresLeader) return await this.relay(call, starts);
+      await this.leader.require(call);
+      await Promise.race([this.relay(call, starts), this.failWithoutLeader(call)]);
+    } finally {
+      starts?.ended();
+    }
   }
 
-  private answer(call: GrpcCall, request: JsonMessage): Promise<JsonMessage> {
+  private async answer(call: GrpcCall, request: JsonMessage): Promise<JsonMessage> {
     const { kind } = call.method;
-    if (kind === "healthCheck") return this.checkHealth(call, request);
-    if (kind !== "waiting") return this.forward(call, request);
-    return this.waiters.wait(call, request, (signal) => this.forward({ ...call, signal }, request));
+    if (kind === "healthCheck") return await this.checkHealth(call, request);
+    await this.watchStarts.untilStarted();
+    if (kind !== "waiting") return await this.forward(call, request);
+    return await this.waiters.wait(call, request, (signal) => this.forward({ ...call, signal }, request));
   }
 
   private async forward(call: GrpcCall, request: JsonMessage): Promise<JsonMessage> {
@@ -81,10 +89,10 @@ export class Translator {
     for await (const hasLeader of this.leader.changes(call)) if (!hasLeader) throw noLeader();
   }
 
-  private async relay(call: GrpcStream): Promise<void> {
+  private async relay(call: GrpcStream, starts: StreamStarts | undefined): Promise<void> {
     const { kind, response } = call.method;
     try {
-      for await (const json of this.responses(call)) await call.send(encodeMessage(response, json));
+      for await (const json of this.responses(call, starts)) await call.send(encodeMessage(response, json));
     } catch (error) {
       if (kind !== "watch" || !hasCode(error, grpcCode.unavailable, grpcCode.resourceExhausted)) throw error;
       // etcd's watches outlast an election and an overload. Its Go client would give them up after the store's texts for these.
@@ -93,9 +101,9 @@ export class Translator {
     }
   }
 
-  private async *responses(call: GrpcStream): AsyncGenerator<JsonMessage, void> {
+  private async *responses(call: GrpcStream, starts: StreamStarts | undefined): AsyncGenerator<JsonMessage, void> {
     const { kind, path } = call.method;
-    if (kind === "watch" || kind === "keepAlive") return yield* this.exchange(call);
+    if (kind === "watch" || kind === "keepAlive") return yield* this.exchange(call, starts);
     const request = await firstRequest(call);
     if (kind === "snapshot") return yield* snapshotMessages(this.upstream, call);
     if (kind === "healthWatch") return yield* this.watchHealth(call, request);
@@ -107,12 +115,13 @@ export class Translator {
    * Passes requests and responses on, and neither waits for the other. After the client's last request a watch continues,
    * and a stream of renewals ends with the last response.
    */
-  private async *exchange(call: GrpcStream): AsyncGenerator<JsonMessage, void> {
+  private async *exchange(call: GrpcStream, starts: StreamStarts | undefined): AsyncGenerator<JsonMessage, void> {
     const { kind, path, request } = call.method;
     const ended = new AbortController();
     call.signal.throwIfAborted();
     call.signal.addEventListener("abort", () => ended.abort(), { once: true });
     const socket = await this.upstream.connect(`v3/${path}`, { token: call.token, signal: ended.signal });
+    starts?.connected();
     const state: ExchangeState = {
       unanswered: 0,
       hasAllRequests: false,
@@ -121,7 +130,9 @@ export class Translator {
     const passRequests = async (): Promise<void> => {
       for await (const bytes of call.requests) {
         state.unanswered += 1;
-        await socket.send(JSON.stringify(decodeMessage(request, bytes)));
+        const json = decodeMessage(request, bytes);
+        starts?.requested(json);
+        await socket.send(JSON.stringify(json));
       }
       state.hasAllRequests = true;
       if (isComplete()) ended.abort();
@@ -131,7 +142,9 @@ export class Translator {
       ended.abort();
     });
     for await (const text of socket.texts) {
-      yield parseResult(text);
+      const json = parseResult(text);
+      starts?.responded(json);
+      yield json;
       state.unanswered -= 1;
       if (isComplete()) return;
     }

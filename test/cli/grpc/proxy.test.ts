@@ -436,6 +436,23 @@ describe("a stream", () => {
     await until(() => expect(socket.isClosed || socket.connection.destroyed).toBe(true));
   });
 
+  test("of watches starts at the present before a later call reaches the store", async () => {
+    const watch = new Call("Watch/Watch");
+    await call("/Status");
+    await until(() => expect(store.sockets).toHaveLength(1));
+    const socket = store.sockets[0]!;
+    for (const start_revision of ["7", "0"]) watch.stream.write({ create_request: { key, start_revision } });
+    await until(() => expect(socket.frames.join("")).toContain('"0"'));
+    const { length } = store.requests;
+    const put = call("/Put", { key, value });
+    socket.send({ result: { created: true } });
+    await until(() => expect(watch.responses).toHaveLength(1));
+    await call("Health/Check");
+    expect(store.requests.slice(length).filter((request) => request.url?.endsWith("/put"))).toEqual([]);
+    socket.send({ result: { created: true, watch_id: "1" } });
+    await put;
+  });
+
   test("is read from the store no faster than its client reads", async () => {
     const [line, lines] = [`${JSON.stringify({ result: { kv: { value: "A".repeat(1 << 18) } } })}\n`, 400];
     let sent = 0;
