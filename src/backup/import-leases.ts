@@ -70,7 +70,7 @@ export class ImportLeases {
       wanted.set(lease, leftMs);
     }
     const leases = await Promise.all(
-      Array.from(wanted, async ([lease, ttlMs]) => ({ lease, ttlMs, id: await this.newId(lease) })),
+      Array.from(wanted, async ([lease, ttlMs]) => ({ lease, ttlMs, id: await this.newId(lease, ttlMs) })),
     );
     await retries.run(leases, async (open) => {
       const commands = open.map(({ id, ttlMs }) =>
@@ -105,11 +105,12 @@ export class ImportLeases {
     return { ...chunk, entries };
   }
 
-  private async newId(lease: LeaseId): Promise<LeaseId> {
+  /** A lease can outlive its import: a refused one leaves it behind. So a dump with another lifetime must not find it. */
+  private async newId(lease: LeaseId, ttlMs: number): Promise<LeaseId> {
     const { key, session } = this.once;
     // Another caller may have imported the same dump with the same key.
     const scope = this.target.access?.scope ?? "";
-    const name = [session, key, lease, ...(scope === "" ? [] : [scope])].join("\n");
+    const name = [session, key, lease, ttlMs, ...(scope === "" ? [] : [scope])].join("\n");
     const view = new DataView((await sha256(name)).buffer);
     // Positive and below 2^53, as new leases are.
     return String((view.getUint32(0) & 0x1f_ffff) * 0x1_0000_0000 + view.getUint32(4) || 1);

@@ -236,3 +236,15 @@ test("another dump with the same idempotency key is refused before any of its ke
   expect(await (await client.import(other, "", once)).json()).toMatchObject({ error });
   expect(await client.pairs("copy")).toEqual(["a=1"]);
 });
+
+test("a lease that a refused import has left does not shorten the keys of the next one", async () => {
+  const client = new BackupClient();
+  const dumpWith = (ttlMs: number): string => JSON.stringify({ key: "a", value: "1", lease: "7", ttl_ms: ttlMs });
+  const quota = { name: "small", role: "writer", quotas: { keys: 1 } };
+  const { token } = await (await client.send("POST", "/v1/tokens", { body: JSON.stringify(quota) })).json<Json>();
+  const headers = { "idempotency-key": "restore-1", authorization: `Bearer ${String(token)}` };
+  expect((await client.import(`${dumpWith(8000)}\n{"key":"b","value":"2"}`, "", headers)).status).toBe(429);
+  await client.imported(dumpWith(3_600_000), "", headers);
+  client.nodes.group("copy").advance(60_000);
+  expect(await client.pairs("copy")).toEqual(["a=1"]);
+});
