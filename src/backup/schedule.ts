@@ -1,7 +1,7 @@
 /** Backs up the groups of a deployment when the Worker's cron trigger fires. */
 
 import { ClusterClient } from "../cluster/cluster-client.ts";
-import { ApiError } from "../cluster/errors.ts";
+import { ApiError, groupDeleted } from "../cluster/errors.ts";
 import { GroupDirectory, type GroupPage } from "../cluster/groups/directory.ts";
 import { backupMade, type BackupOutcome, noteBackups } from "../cluster/health/backup-age.ts";
 import { readNewestStatus } from "../cluster/routing/node-status.ts";
@@ -14,7 +14,7 @@ import type { MemberSpecification } from "../protocol/calls.ts";
 import { Archive, type Backup, isWhole, lastOf } from "./archive.ts";
 import { completeCopy, newCopy } from "./copy.ts";
 import { deploymentOf, isOfOtherDeployment } from "./deployment.ts";
-import { openArchive } from "./open-archive.ts";
+import { openArchive, readEpoch } from "./open-archive.ts";
 import { hasLastState, isOfLostGroup, nodeHasLastState } from "./own-state.ts";
 import { type BackupPlan, readBackupPlan } from "../cluster/backup-plan.ts";
 import { askLeader, type Present, readPresent } from "./present.ts";
@@ -162,6 +162,8 @@ export async function backUp(
     present.timeMs - copied.timeMs >= copyEveryDays * dayMs ||
     changedKeys > maxChangedKeys
   ) {
+    // The archive was opened before `present` was read, which may already be the state of a successor.
+    if (!isRecorded && (await readEpoch(cluster, target)) > archive.epoch) throw groupDeleted();
     const begins = copied !== undefined && !isRecorded && (await isOfLostGroup(cluster, target, archive, copied));
     const begun = await newCopy(archive, present, begins, deploymentOf(target.env));
     await completeCopy(cluster, target, archive, begun, present);

@@ -386,3 +386,16 @@ test("deployments that share a bucket neither delete each other's backups nor ta
   expect(await live.post(`${restore}copy`)).toHaveProperty("other_deployment", true);
   expect(await live.post(`${restore}shop&revision=6`)).toHaveProperty("verified", true);
 });
+
+test("a trigger that a deletion overtakes does not store the successor as a backup of the deleted group", async () => {
+  const client = deploy();
+  await client.put("/v1/groups/shop/kv/a", "new");
+  const listObjects = bucket.list.bind(bucket);
+  vi.spyOn(bucket, "list").mockImplementation((options) => {
+    if (options?.prefix === "shop/") list({ present: { epoch: Math.floor(Date.now() / 1000), formerEpoch: 0 } });
+    return listObjects(options);
+  });
+  const env = client.nodes.env({ RAFT_BACKUPS: bucket, RAFT_BACKUP_PLAN: { groups: ["shop"] } });
+  await expect(runBackups(env)).rejects.toThrow("shop: This group was deleted.");
+  expect(await (await client.get("/v1/groups/shop/backups?former=true")).json()).toEqual({ backups: [] });
+});
