@@ -116,7 +116,7 @@ export function addTokenCommand(program: Command): void {
   const revoke = token
     .command("revoke")
     .description("revoke a token")
-    .argument("<token>", "its name or id")
+    .argument("<token>", "its name, id or secret")
     .action(async (named: string, flags: Disconnecting) => {
       const context = contextOf(revoke);
       const result = await context.connection.administer(async (admin) => {
@@ -151,9 +151,11 @@ async function listTokens(admin: RaftAdmin): Promise<readonly Token[]> {
   return tokens;
 }
 
-/** Resolves a name to an id. Throws if several tokens have the name. */
+/** Resolves a name or a secret to an id. Throws if several tokens have the name. */
 async function idOf(named: string, admin: RaftAdmin): Promise<string> {
   if (/^[0-9a-f]{16}$/.test(named)) return named;
+  const ofSecret = /^dr_([0-9a-f]{16})_/.exec(named)?.[1];
+  if (ofSecret !== undefined) return ofSecret;
   const ids = (await listTokens(admin)).filter(({ name }) => name === named).map(({ id }) => id);
   const [id] = ids;
   if (id !== undefined && ids.length === 1) return id;

@@ -1,0 +1,24 @@
+/** After a leak, the operator has the secret of a token, and neither its name nor its id. */
+
+import { afterEach, expect, test, vi } from "vitest";
+import { createProgram } from "../../src/cli/program.ts";
+import { Output } from "../../src/cli/terminal/output.ts";
+
+const id = "b804676a8919399f";
+
+afterEach(() => {
+  vi.unstubAllGlobals();
+  vi.restoreAllMocks();
+});
+
+test.each([40, 12])("a secret of %i digits names its token, and is not sent", async (digits) => {
+  const requests: string[] = [];
+  vi.stubGlobal("fetch", async (url: string, { method }: RequestInit) => {
+    requests.push(`${method} ${new URL(url).pathname}`);
+    return Response.json(method === "DELETE" ? { id, deleted: true } : { tokens: [], cursor: null });
+  });
+  vi.spyOn(Output.prototype, "line").mockResolvedValue();
+  const words = ["token", "revoke", `dr_${id}_${"a".repeat(digits)}`, "--url", "http://localhost", "--token", "t"];
+  await createProgram().parseAsync(words, { from: "user" });
+  expect(requests).toEqual([`DELETE /v1/tokens/${id}`]);
+});
