@@ -58,7 +58,7 @@ export interface Core {
   };
   readonly leaderCheck: { onLeaderContact(leader: NodeId, nowMs: number): void };
   readonly elections: {
-    readonly arePostponed: boolean;
+    postponesVoteFor(lastLogIndex: number): boolean;
     onVotesCounted(candidate: VoteCount, nowMs: number): void;
     onPreVoteGranted(candidate: NodeId, nowMs: number): void;
     yieldAgain(): void;

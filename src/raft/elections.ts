@@ -17,6 +17,8 @@ export class Elections {
   private forbidden = false;
   /** Whether elections are postponed. `due`: an election timeout has passed in the meantime. */
   private postponed: "no" | "yes" | "due" = "no";
+  /** The end of the log when the postponement began. The empty log of a group that was created again ends above 0. */
+  private emptyIndex = 0;
 
   constructor(raft: Core, hardState: HardStateTracker) {
     this.raft = raft;
@@ -35,8 +37,8 @@ export class Elections {
   }
 
   /** See `Raft.postponeElections`. */
-  get arePostponed(): boolean {
-    return this.postponed !== "no";
+  postponesVoteFor(lastLogIndex: number): boolean {
+    return this.postponed !== "no" && lastLogIndex <= this.emptyIndex;
   }
 
   /** See `Raft.campaign`. */
@@ -107,7 +109,8 @@ export class Elections {
   postpone(postponed: boolean, nowMs: number): void {
     const isDue = this.postponed === "due";
     this.postponed = postponed ? "yes" : "no";
-    const { leader, current, voteHandler } = this.raft;
+    const { leader, current, voteHandler, log } = this.raft;
+    if (postponed) this.emptyIndex = log.lastIndex;
     if (postponed || leader !== null) return;
     if (!voteHandler.grantIgnored(current, nowMs) && isDue) this.campaign(nowMs, false);
   }

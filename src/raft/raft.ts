@@ -301,7 +301,7 @@ export class Raft implements Core {
   }
 
   /**
-   * Postpones this node's elections, and its votes for nodes without a log. If an election comes due meanwhile, it starts when the
+   * Postpones this node's elections, and its votes for nodes with no longer log. If an election comes due meanwhile, it starts when the
    * postponement ends.
    */
   postponeElections(postponed: boolean, nowMs: number): void {

@@ -70,7 +70,7 @@ export class VoteHandler {
     if (message.type === "requestVote" && !message.transfer) {
       if (!this.mayVote(nowMs)) return true;
       // This node may have lost its log. With its vote, a founder that never had one would begin the group again.
-      if (this.raft.elections.arePostponed && message.lastLogIndex === 0) {
+      if (this.raft.elections.postponesVoteFor(message.lastLogIndex)) {
         if (message.preVote) this.ignored = { request: message, atMs: nowMs };
         return true;
       }

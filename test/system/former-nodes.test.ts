@@ -12,14 +12,16 @@ const ids = ["n1", "n2", "n3"];
 const hourMs = 3_600_000;
 let system: SimulatedSystem;
 
-beforeEach(() => {
-  const members = ids.map((id) => ({ id, role: "voter" }) as const);
+function start(founders: readonly string[]): void {
+  const members = founders.map((id) => ({ id, role: "voter" }) as const);
   system = new SimulatedSystem({ ...drawSettings(1), members }, new TraceHash());
   // An alarm starts an object although it is down.
   system.network.rules.add(({ from }) =>
     system.deployment.objects.get(from)?.isDown === true ? { kind: "lost", noticedAfterMs: 5 } : null,
   );
-});
+}
+
+beforeEach(() => start(ids));
 
 afterEach(() => system.close());
 
@@ -235,6 +237,54 @@ test("nor does one emptied founder with another one that has never started", asy
   expect(await ask(1, "PUT", "/kv/other?timeout=5s")).toBe(503);
   setDown(false, "n3");
   expect(await ask(1, "GET", "/kv/order?timeout=10s")).toBe(200);
+});
+
+test.each([
+  ["a complete deletion", []],
+  ["a deletion that has kept the record", ["_members"]],
+])("nor do such founders of a group that was created again after %s", async (_, away) => {
+  expect(await ask(0, "PUT", "/kv/old")).toBe(201);
+  setDown(true, ...away);
+  await remove();
+  setDown(false, ...away);
+  for (const id of ["n1", "n3"]) {
+    system.network.cut("tenant/n2", `tenant/${id}`, false);
+    system.network.cut(`tenant/${id}`, "tenant/n2", false);
+  }
+  expect([await recreate(), await ask(0, "PUT", "/kv/order")]).toEqual([200, 201]);
+  await system.pass(5000);
+  setDown(true, "n3");
+  wipe("n1");
+  for (const id of ["n1", "n3"]) {
+    system.network.mend("tenant/n2", `tenant/${id}`);
+    system.network.mend(`tenant/${id}`, "tenant/n2");
+  }
+  expect(await ask(1, "PUT", "/kv/other?timeout=8s")).toBe(503);
+  setDown(false, "n3");
+  expect(await ask(1, "GET", "/kv/order?timeout=10s")).toBe(200);
+});
+
+test("nor does the only founder of a successor when an unfinished creation is repeated", async () => {
+  system.close();
+  start(["n1"]);
+  expect([await ask(0, "PUT", "/kv/old"), await remove()]).toEqual([201, 200]);
+  const creator = system.deployment.isolates[0]!;
+  void system.clientOf(0).ask({ kind: "other" }, "PUT", "groups/tenant?recreate=true");
+  await system.until(() => system.deployment.objectNamed("tenant/n1").node !== null, 10_000);
+  creator.end();
+  const changes = ["n2", "n3"].map((id) => ({ add: { id } }));
+  expect(await ask(1, "PUT", "/kv/order")).toBe(201);
+  expect(await ask(1, "POST", "/cluster/members?force=true", { changes })).toBe(200);
+  await system.pass(1000);
+  wipe("n1");
+  system.newIsolate();
+  expect([await ask(2, "PUT", ""), await ask(2, "GET", "/kv/order")]).toEqual([200, 200]);
+});
+
+test("founders of a successor wait for no node that only the former group has recorded", async () => {
+  expect([await move("n1", "n2", "n4"), await move(...ids)]).toEqual([200, 200]);
+  setDown(true, "n3", "n4");
+  expect([await remove(), await recreate(), await ask(1, "PUT", "/kv/order")]).toEqual([202, 200, 201]);
 });
 
 test("a group begins although one founder is lost before the first election, and the others restart", async () => {

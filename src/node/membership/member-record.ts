@@ -26,9 +26,8 @@ export class MemberRecord {
     this.sql = sql;
     sql.exec("CREATE TABLE IF NOT EXISTS raft_members (node_id TEXT PRIMARY KEY) WITHOUT ROWID");
     sql.exec("CREATE TABLE IF NOT EXISTS raft_member_epochs (epoch INTEGER PRIMARY KEY)");
-    sql.exec(
-      "CREATE TABLE IF NOT EXISTS raft_member_storages (storage_id TEXT PRIMARY KEY, node_id TEXT) WITHOUT ROWID",
-    );
+    sql.exec(`CREATE TABLE IF NOT EXISTS raft_member_storages
+      (epoch INTEGER, node_id TEXT, storage_id TEXT, PRIMARY KEY (epoch, node_id)) WITHOUT ROWID`);
   }
 
   /** The newest group of this name that has recorded nodes. */
@@ -40,19 +39,23 @@ export class MemberRecord {
   /**
    * Adds nodes of a group, and returns those that were recorded before.
    *
-   * @param storageId that of a founder which adds itself. If it was first recorded with this storage, the result leaves it out
+   * @param storageId that of a founder which adds itself. If that is its first one in this epoch, the result leaves it out
    */
   add(ids: readonly NodeId[], epoch: number, storageId: string | null): readonly NodeId[] {
-    const statement = `SELECT node_id FROM raft_members
-      WHERE node_id NOT IN (SELECT node_id FROM raft_member_storages WHERE storage_id = ?)`;
-    const before = this.sql.exec<{ node_id: string }>(statement, storageId).toArray();
+    const others = (): NodeId[] => {
+      const statement = `SELECT node_id FROM raft_members
+        WHERE node_id NOT IN (SELECT node_id FROM raft_member_storages WHERE storage_id = ?)`;
+      return Array.from(this.sql.exec<{ node_id: string }>(statement, storageId), ({ node_id: id }) => id);
+    };
     const [founder] = ids;
-    if (storageId !== null && founder !== undefined && before.every(({ node_id: id }) => id !== founder)) {
-      this.sql.exec("INSERT OR IGNORE INTO raft_member_storages VALUES (?, ?)", storageId, founder);
+    // In a later epoch, the name alone may be left from a deleted group.
+    if (storageId !== null && founder !== undefined && (epoch > 0 || !others().includes(founder))) {
+      this.sql.exec("INSERT OR IGNORE INTO raft_member_storages VALUES (?, ?, ?)", epoch, founder, storageId);
     }
+    const before = others();
     if (epoch > 0) this.sql.exec("INSERT OR IGNORE INTO raft_member_epochs VALUES (?)", epoch);
     for (const id of ids) this.sql.exec("INSERT OR IGNORE INTO raft_members VALUES (?)", id);
-    return before.map(({ node_id: id }) => id);
+    return before;
   }
 }
 
@@ -126,7 +129,8 @@ export async function findExistingGroup(env: Env, group: string, node: NodeId): 
  *
  * The same call records this node.
  *
- * @param isEmpty whether this node has no log. Unless it was recorded with another storage, it does not wait for the other founders
+ * @param isEmpty whether this node has no log. Unless it was recorded with another storage, it does not wait for the other
+ *   founders. In a later epoch it then gives up all nodes after a while, because they may be those of a deleted group
  */
 export async function visitRecorded(
   env: Env,
@@ -134,21 +138,23 @@ export async function visitRecorded(
   visit: (status: NodeStatus) => Promise<void>,
   isEmpty = false,
 ): Promise<void> {
-  const ask = async (id: NodeId): Promise<void> => {
-    const status = await askStatus(env, group, id);
-    if (status?.standing === "member" && status.log.lastIndex > 0) await visit(status);
-  };
   const options = { timeoutMs: maxPostponementMs, ...(isEmpty && { storageId }) };
   const recorded = await recordMembers(env, { group, groupId }, [node], options).catch((): readonly NodeId[] => []);
-  const skipped = isEmpty && !recorded.includes(node) ? readMembers(env).map(({ id }) => id) : [node];
+  const isNew = isEmpty && !recorded.includes(node);
+  const givesUp = isNew && epochOf(groupId) > 0;
+  const ask = async (id: NodeId): Promise<void> => {
+    const status = await askStatus(env, group, id, givesUp ? maxPostponementMs : callTimeoutMs);
+    if (status?.standing === "member" && status.log.lastIndex > 0) await visit(status);
+  };
+  const skipped = isNew ? readMembers(env).map(({ id }) => id) : [node];
   const asked = recorded.filter((id) => !skipped.includes(id)).map(ask);
   await Promise.allSettled(asked);
-  await Promise.all(asked);
+  if (!givesUp) await Promise.all(asked);
 }
 
 /** Returns null for an object without a node. */
-async function askStatus(env: Env, group: string, node: NodeId): Promise<NodeStatus | null> {
-  const { status, by, body } = await callObject(env.RAFT_NODE, { group, node }, internalPath.status, callTimeoutMs);
+async function askStatus(env: Env, group: string, node: NodeId, timeoutMs = callTimeoutMs): Promise<NodeStatus | null> {
+  const { status, by, body } = await callObject(env.RAFT_NODE, { group, node }, internalPath.status, timeoutMs);
   if (status === refusalStatus) {
     if ((parseJson(body) as Partial<Refusal> | null | undefined)?.code === "deleted") throw new Error("it was deleted");
     return null;

@@ -59,24 +59,24 @@ export class PeerProbes {
    * it knows by another storage, and that node stops participating. In a new group the answers arrive before the first
    * election.
    *
-   * A recorded node shows that the first group of the name has begun before. So its founder waits for each of these without a limit.
+   * A recorded node shows that the group has begun before. So a founder waits for each of these without a limit.
    */
   async learnStoragesBeforeElections(): Promise<void> {
     const { driver, membership } = this.host;
     const { peersWithUnknownStorage, startIndex, members, first } = membership;
     const isEmpty = (): boolean => driver.raft.log.lastIndex <= startIndex && membership.status === "member";
-    if (!isEmpty() || members.length === 1) return;
+    // The single voter of the first group of a name has asked the recorded nodes before it was created.
+    const hasAsked = first.voters.length === 1 && startIndex === 0;
+    if (!isEmpty() || (hasAsked && members.length === 1)) return;
     const postpone = (is: boolean, nowMs: number) => driver.turn(nowMs, () => driver.raft.postponeElections(is, nowMs));
     postpone(true, this.host.nowMs());
     const silence = Promise.withResolvers<void>();
     const cancel = this.host.environment.timers.start(silence.resolve, maxPostponementMs);
     const asked = peersWithUnknownStorage.map((id) => this.askForStorage(id));
-    // A single voter has asked the recorded nodes before it was created.
-    let recorded = first.voters.length === 1 ? Promise.resolve(true) : this.askAllRecorded();
+    let recorded = hasAsked ? Promise.resolve(true) : this.askAllRecorded();
     await Promise.race([Promise.all([...asked, recorded]), silence.promise]);
     cancel();
-    const mayReplaceGroup = (): boolean => startIndex === 0 && driver.isActive && isEmpty();
-    while (mayReplaceGroup() && !(await recorded)) {
+    while (driver.isActive && isEmpty() && !(await recorded)) {
       await new Promise<void>((resolve) => void this.host.environment.timers.start(resolve, maxPostponementMs));
       recorded = this.askAllRecorded();
     }
