@@ -10,16 +10,24 @@ import { simpleConfiguration } from "../../raft/configuration.ts";
 import { folded, tokensOf } from "../../sql/tokens.ts";
 import type { Sql } from "../../state-machine.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
-import { isStorageFailure } from "../replicated-class.ts";
+import { failureOf, isStorageFailure } from "../replicated-class.ts";
 import type { RowCapture } from "./row-capture.ts";
 import { type Statement, tableAfter } from "./statement.ts";
 import type { Runner } from "../steps.ts";
-import { expressionsOf, refuseShadowNames, type WatchedSchema, type WatchedTable } from "./watched-schema.ts";
+import {
+  asLargeAsCopy,
+  expressionsOf,
+  refuseShadowNames,
+  type WatchedSchema,
+  type WatchedTable,
+} from "./watched-schema.ts";
 
 /** All objects of a class have the same definitions, so an isolate rehearses them once. */
 const rehearsed = new BoundedMap<string, true>(100);
 /** Of larger tables only the first rows are copied. */
 const rehearsedBytes = 1_000_000;
+/** The defaults of a table fit into the margin of its rows up to this size. */
+const shortDefaultsBytes = 500;
 /** In an expression, these mean something else unless the table has such a column. */
 const ambiguousName = /^(?:true|false|rowid|oid|_rowid_)$/;
 
@@ -30,6 +38,7 @@ export function requireCopies(sql: Sql, capture: RowCapture, runner: Runner): vo
     requireGeneratedValues(sql, table);
     refuseWholeReals(sql, table);
     refuseNullDefaults(sql, table);
+    refuseGrownRows(sql, table);
   }
   const definitions = schema.entries.map((entry) => entry.sql).join(";");
   if (rehearsed.has(definitions)) return;
@@ -182,6 +191,21 @@ function refuseNullDefaults(sql: Sql, { name }: WatchedTable): void {
     if (sql.exec(nulls).toArray().length === 0) continue;
     throw new Error(
       `The column ${column.name} of ${name} is NOT NULL, but its default has left nulls in it. Give it another default.`,
+    );
+  }
+}
+
+/** `ADD COLUMN` stores its default in no row. A node that receives the rows stores it in each of them. */
+function refuseGrownRows(sql: Sql, table: WatchedTable): void {
+  const select = "SELECT total(octet_length(dflt_value)) AS bytes FROM pragma_table_info(?)";
+  if ((sql.exec<{ bytes: number }>(select, table.name).toArray()[0]?.bytes ?? 0) <= shortDefaultsBytes) return;
+  try {
+    sql.exec(`SELECT max(length(${asLargeAsCopy(table)})) FROM ${quoted(table.name)}`).toArray();
+  } catch (error) {
+    if (failureOf(error) !== "SQLITE_TOOBIG") throw error;
+    throw new Error(
+      `With the defaults of its new columns, a row of ${table.name} is too large to be copied to other nodes. Shorten the row or the defaults.`,
+      { cause: error },
     );
   }
 }

@@ -215,7 +215,7 @@ function noting(table: WatchedTable): readonly string[] {
   const unique = columns.filter((column) => !looseColumns.includes(column));
   const moves = joined(unique.map(differs), "OR");
   const digits = joined(["''", ...looseColumns.map(differs)], "||");
-  const fits = refusingLargeRows(table);
+  const fits = `SELECT ${asLargeAsCopy(table, "NEW.")};`;
   return [
     ...(hasHiddenConflicts ? [] : [on("BEFORE INSERT", inTheWay)]),
     on(
@@ -233,9 +233,9 @@ function noting(table: WatchedTable): readonly string[] {
  * Snapshots and digests copy and sort rows, which makes them larger by their key and a few bytes. `zeroblob` allocates nothing, and
  * fails like such a copy, whatever limit the platform has.
  */
-function refusingLargeRows({ key, columns }: WatchedTable): string {
-  const sizes = [...key, ...columns].map((column) => `ifnull(octet_length(NEW.${quoted(column)}), 0)`);
-  return `SELECT zeroblob(${joined(sizes, "+")} + ${rowMarginBytes});`;
+export function asLargeAsCopy({ key, columns }: WatchedTable, row = ""): string {
+  const sizes = [...key, ...columns].map((column) => `ifnull(octet_length(${row}${quoted(column)}), 0)`);
+  return `zeroblob(${joined(sizes, "+")} + ${rowMarginBytes})`;
 }
 
 /**

@@ -569,6 +569,14 @@ test.each([
   expect(bySnapshot(node, create()).sql.exec(sizes).toArray()).toEqual([{ bytes: 1 }, { bytes }]);
 });
 
+test("a migration is refused if a new default makes a row too large for a snapshot, also a row behind the rehearsed ones", () => {
+  const fill = "INSERT INTO t VALUES (zeroblob(600000)), (zeroblob(600000)), (zeroblob(600000)), (zeroblob(1990000))";
+  const adding = (bytes: number) =>
+    failureOf("CREATE TABLE t (a)", fill, `ALTER TABLE t ADD b DEFAULT '${"x".repeat(bytes)}'`);
+  expect(adding(7000)).toBe("undefined");
+  expect(adding(11_000)).toContain("With the defaults of its new columns, a row of t is too large");
+});
+
 test("a cascade that fails deletes nothing, so that a method can delete its rows one by one", () => {
   const table = "CREATE TABLE t (id INTEGER PRIMARY KEY, parent REFERENCES t ON DELETE CASCADE)";
   const node = new ClassNode(new Any([table, `${series(15)} INSERT INTO t SELECT i, nullif(i - 1, 0) FROM s`]));
