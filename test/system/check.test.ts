@@ -22,17 +22,23 @@ function until(last: VerdictId) {
   return { signal: end.signal, onVerdict: ({ id }: { id: VerdictId }) => id === last && end.abort() };
 }
 
-test("a sound deployment passes within two minutes, keeps nothing, and no other group notices", async () => {
+test("a sound deployment passes within two minutes, keeps nothing, and wakes or restarts no other group", async () => {
   const deployment = new CheckedSystem();
   await deployment.ask("PUT", "/v1/groups/shop", {});
   await deployment.fireTrigger();
   await deployment.system.pass(60_000);
   const { objects } = deployment.system.deployment;
-  const stateOfOthers = (): unknown[] =>
+  const stateOfOthers = (laterLoads = 0): unknown[] =>
     [...objects]
       .filter(([name]) => !name.startsWith(scratchName) && !name.startsWith("_system/"))
-      .map(([name, { node }]) => [name, node?.stored.incarnation, node?.driver.raft.term, node?.driver.raft.quiescent]);
-  const before = stateOfOthers();
+      .map(([name, { node }]) => [
+        name,
+        (node?.stored.incarnation ?? NaN) + laterLoads,
+        node?.driver.raft.term,
+        node?.driver.raft.quiescent,
+      ]);
+  // The call for its status loads each node into memory once.
+  const before = stateOfOthers(1);
   const outside = new Set<string>();
   const failingOnce = new Set(["probe", "restart", "transfer", "readyz"]);
   deployment.proxy = async (url, init, forward) => {
@@ -46,7 +52,7 @@ test("a sound deployment passes within two minutes, keeps nothing, and no other 
   const report = await deployment.check({ onProgress });
   expect(report.checks.filter(({ advice }) => advice !== undefined)).toEqual([]);
   expect([report.result, idsWith(report, "skipped")]).toEqual(["passed", ["websockets"]]);
-  expect(idsWith(report, "passed")).toHaveLength(17);
+  expect(idsWith(report, "passed")).toHaveLength(18);
   expect(report.faults.map(({ fault }) => fault[0]).join("")).toBe("trrtr");
   expect([...incarnations].filter(Boolean).length).toBeGreaterThan(1);
   expect(report.duration_ms).toBeLessThan(120_000);
@@ -54,6 +60,7 @@ test("a sound deployment passes within two minutes, keeps nothing, and no other 
   expect([...outside]).toEqual([
     "GET /v1/groups",
     "GET /v1/tokens",
+    "GET /v1/deployment/health",
     "GET /v1/groups/_system/backups",
     "GET /v1/groups/_system/kv",
   ]);
@@ -102,6 +109,23 @@ describe("the check fails", () => {
     deployment.system.deployment.objectNamed(`${scratchName}/n3`).isDown = true;
     const { status, evidence } = verdictOf(await deployment.check(until("nodes")), "nodes") ?? {};
     expect([status, evidence]).toEqual(["failed", [expect.stringContaining("n3")]]);
+  });
+
+  test("if another group can't serve, though it was last seen idle and well, and warns of one missing node", async () => {
+    const deployment = new CheckedSystem();
+    await deployment.ask("PUT", "/v1/groups/customer", {});
+    await deployment.ask("GET", "/v1/deployment/health");
+    await deployment.system.pass(60_000);
+    await deployment.ask("GET", "/v1/deployment/health");
+    const checkWithout = (node: string, group: string): Promise<CheckReport> => {
+      deployment.system.deployment.objectNamed(`customer/${node}`).isDown = true;
+      return deployment.check({ ...until("health"), group });
+    };
+    expect(verdictOf(await checkWithout("n1", `${scratchName}-1`), "health")?.status).toBe("warning");
+    const report = await checkWithout("n2", `${scratchName}-2`);
+    expect([report.result, idsWith(report, "failed")]).toEqual(["failed", ["health"]]);
+    expect(verdictOf(report, "health")?.detail).toContain("no_majority");
+    expect(JSON.stringify(report)).not.toContain("customer");
   });
 
   test("if alarms are late", async () => {

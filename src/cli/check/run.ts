@@ -6,6 +6,7 @@ import { scratchGroupPrefix } from "../../support/scratch-group.ts";
 import * as assumptions from "./assumptions.ts";
 import { checkBackup, checkTrigger } from "./backups.ts";
 import { checkClosed } from "./closed.ts";
+import { checkHealth } from "./health.ts";
 import { assessDataCenters, assessNodes, checkLatency, nodeRows, type NodeSurvey, surveyNodes } from "./nodes.ts";
 import { Rounds } from "./rounds.ts";
 import { type CheckedDeployment, maxCleanupMs, Scratch } from "./scratch.ts";
@@ -110,6 +111,7 @@ class CheckRun {
   private async runSteps(): Promise<void> {
     const { scratch } = this;
     await this.step("closed", () => checkClosed(scratch));
+    await this.step("health", () => checkHealth(scratch));
     await this.step("latency", () => checkLatency(scratch));
     await this.step("nodes", async () => assessNodes((this.survey = await surveyNodes(scratch)), scratch.isLocal));
     if (this.survey.nodes.length > 0) {

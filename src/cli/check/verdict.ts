@@ -16,6 +16,7 @@ export interface Outcome {
 export const verdictTitles = {
   group: "Scratch group",
   closed: "Closed without a token",
+  health: "Your groups",
   nodes: "Nodes",
   data_centers: "Data centers",
   latency: "Writes and reads",
