@@ -23,7 +23,7 @@ function respond(url: string, { method = "GET", body }: RequestInit): Response {
   const group = /^\/v1\/groups\/([^/]+)/.exec(pathname)?.[1] ?? "default";
   const nodes = ["n1", "n2", "n3"].map((id, at) => {
     const reachable = responding[group]?.includes(id) ?? true;
-    return { id, role: "voter", member: "voter", reachable, standing: "member", log: { last_index: at } };
+    return { id, role: "voter", member: "voter", reachable, standing: "member", log: { last_index: at + 1 } };
   });
   if (method === "GET") {
     return Response.json({
@@ -148,7 +148,7 @@ test("a recovery whose new voters do not respond is partly done", async () => {
   expect(await run("recover --add oc,wnam --yes")).toBe(exitCode.ambiguous);
 });
 
-test("empty nodes that wait for a lost one can be recovered", async () => {
+test("empty nodes that wait for a lost one are recovered only by name", async () => {
   const empty = { member: "voter", reachable: true, standing: "member", log: { last_index: 0 } };
   const nodes = [
     { id: "n1", ...empty },
@@ -158,6 +158,7 @@ test("empty nodes that wait for a lost one can be recovered", async () => {
   vi.stubGlobal("fetch", async (url: string, init: RequestInit) =>
     init.method === "POST" ? respond(url, init) : Response.json({ nodes, leader: null }),
   );
+  expect([await run("recover --yes"), writes]).toEqual([exitCode.refused, []]);
   expect([await run("recover n1 --dry-run"), lines]).toEqual([
     exitCode.done,
     ["default: would recover from n1, drop n2, n3"],

@@ -106,7 +106,14 @@ async function recoverGroup(
       node === undefined ? "No member responds." : `${node} is not responding, or is not a member.`,
     );
   }
-  const regions = [state.nodes.find(({ id }) => id === first)?.location_hint, ...(flags.add ?? [])];
+  const survivor = state.nodes.find(({ id }) => id === first);
+  if (survivor?.log?.last_index === 0) {
+    const loss = `${first} has no data, so a recovery leaves the group empty.`;
+    const remedy = `Wait for the other nodes. If they are lost for good, name ${first} as the survivor, and restore a backup.`;
+    if (node === undefined) throw new CliError(`${loss} ${remedy}`, exitCode.refused);
+    reportWarning(context, loss);
+  }
+  const regions = [survivor?.location_hint, ...(flags.add ?? [])];
   const shared = regions.find((region, at) => regions.indexOf(region) < at);
   if (shared !== undefined) {
     reportWarning(context, `Several voters would fail with ${shared}. \`raftctl members replace\` moves one.`);
