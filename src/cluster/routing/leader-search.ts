@@ -72,6 +72,12 @@ interface Discovered {
   readonly hasMajority: boolean;
 }
 
+/**
+ * The calls for a status that earlier discoveries of a request have left open, by node. The platform lets a request wait for six
+ * calls. So a further call to each node that hangs would soon keep the request from all others.
+ */
+type OpenCalls = Map<string, Promise<CallResult>>;
+
 const firstBackoffMs = 10;
 /** An election after a crash or a restart takes some 200 ms. */
 const maxBackoffMs = 80;
@@ -119,6 +125,7 @@ export class LeaderSearch {
   private hops = 0;
   private readonly backoff = new Backoff(firstBackoffMs, maxBackoffMs);
   private patienceMs = firstDiscoveryMs;
+  private readonly openCalls: OpenCalls = new Map();
   private readonly deadline: Deadline;
   private readonly attempts: Attempts;
 
@@ -172,7 +179,7 @@ export class LeaderSearch {
    */
   discover(): Promise<MemberSpecification | undefined> {
     return this.view.discover(2 * this.discoveryMs, async () => {
-      const found = await askForLeader(this.nodes, this.target, this.discoveryMs, this.suspect);
+      const found = await askForLeader(this.nodes, this.target, this.discoveryMs, this.suspect, this.openCalls);
       const { leader } = found;
       // If a leader is named, the reason why the last attempt failed stays the most precise one.
       if (leader === undefined) this.foundNoLeader(found);
@@ -361,6 +368,7 @@ export function askForLeader(
   target: Target,
   timeoutMs: number,
   suspect: string | null = null,
+  openCalls: OpenCalls = new Map(),
 ): Promise<Discovered> {
   const view = nodes.view(target);
   const isDoubted = view.leader !== null && view.doubts(view.leader);
@@ -415,7 +423,11 @@ export function askForLeader(
         hasMajority: 2 * serving > members.filter(isVoter).length,
       });
     };
-    for (const member of members) void nodes.call(member, call).then((attempt) => heard(attempt, member));
+    for (const member of members) {
+      const sent = openCalls.get(member.id) ?? nodes.call(member, call).finally(() => openCalls.delete(member.id));
+      openCalls.set(member.id, sent);
+      void sent.then((attempt) => heard(attempt, member));
+    }
   });
 }
 

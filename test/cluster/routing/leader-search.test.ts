@@ -1,11 +1,14 @@
-/** Tests how long the attempts of a request may take. */
+/** Tests how long the attempts of a request may take, and how many calls its search keeps open. */
 
 import { expect, test } from "vitest";
+import { firstDiscoveryMs } from "../../../src/cluster/routing/group-view.ts";
 import { LeaderSearch } from "../../../src/cluster/routing/leader-search.ts";
 import { NodeClient } from "../../../src/cluster/routing/node-client.ts";
 import { internalPath } from "../../../src/protocol/calls.ts";
+import { pause } from "../../../src/support/time.ts";
 import { FakeNamespace } from "../fake-namespace.ts";
-import { useVirtualTime } from "../virtual-time.ts";
+import { faults } from "../faults.ts";
+import { elapse, useVirtualTime } from "../virtual-time.ts";
 
 useVirtualTime();
 
@@ -17,4 +20,19 @@ test.each([
 ])("of %i ms, the first attempt takes up to %i whole ones", (timeoutMs, attemptMs) => {
   const call = { path: internalPath.propose, body: null, repeatable: true };
   expect(new LeaderSearch(new NodeClient(), new FakeNamespace().target(timeoutMs), call).attemptMs).toBe(attemptMs);
+});
+
+test("nodes that hang take one of the six calls each, however often a request looks for the leader", async () => {
+  const nodes = new FakeNamespace(["n1", "n2", "n3", "n4", "n5", "n6", "n7"]);
+  const hanging = ["n1", "n2", "n3"];
+  nodes.group().elect(null);
+  for (const id of hanging) nodes.group().faults.set(id, faults.hanging);
+  const call = { path: internalPath.propose, body: null, repeatable: true };
+  const search = new LeaderSearch(new NodeClient(), nodes.target(), call);
+  const asked = (): string[] => nodes.calls.map(({ node }) => node).filter((id) => hanging.includes(id));
+  for (let round = 0; round < 3; round += 1) await elapse(search.discover());
+  expect(asked()).toEqual(hanging);
+  await elapse(pause(2 * firstDiscoveryMs));
+  await elapse(search.discover());
+  expect(asked()).toEqual([...hanging, ...hanging]);
 });
