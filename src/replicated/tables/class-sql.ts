@@ -182,6 +182,7 @@ export class ClassSql implements Sql {
         // Libraries make sure of their tables once in each instance.
         if (createsExisting(statement, capture.watch())) return new ReadCursor(open("SELECT 1 WHERE 0"));
         this.hasTriedToDefine = true;
+        this.refuseMissingTable(statement);
         throw new Error(
           "Tables can only be changed in onCreate() and onMigrate(), so that all nodes have the same ones.",
         );
@@ -210,6 +211,14 @@ export class ClassSql implements Sql {
       }
       throw error;
     }
+  }
+
+  /** A library that only reports its errors, as TinyBase does, would let the call return without its rows. */
+  private refuseMissingTable(statement: Statement): void {
+    const name = tableAfter("create", statement);
+    if (name === undefined || this.changes !== "rows") return;
+    if (this.capture.watch().entries.some((entry) => folded(entry.name) === name)) return;
+    this.spoiled ??= `Create the table ${name} in onCreate() or onMigrate(). The method has caught the refusal to create it.`;
   }
 
   /** Other nodes get only the counters of tables. */

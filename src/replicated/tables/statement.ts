@@ -64,10 +64,11 @@ export function beginOf(trigger: readonly Token[]): number {
   );
 }
 
-/** The table of `DROP TABLE` or `ALTER TABLE`, as SQLite compares names. Undefined for other statements. */
-export function tableAfter(verb: "drop" | "alter", { tokens }: Statement): string | undefined {
+/** The table of `CREATE`, `DROP` or `ALTER TABLE`, as SQLite compares names. Undefined for other statements. */
+export function tableAfter(verb: "create" | "drop" | "alter", { tokens }: Statement): string | undefined {
   if (tokens[0]?.key !== verb || tokens[1]?.key !== "table") return undefined;
-  const at = tokens[2]?.key === "if" && tokens[3]?.key === "exists" ? 4 : 2;
+  const exists = verb === "create" ? 4 : 3;
+  const at = tokens[2]?.key === "if" && tokens[exists]?.key === "exists" ? exists + 1 : 2;
   return tokens[tokens[at + 1]?.key === "." ? at + 2 : at]?.value;
 }
 

@@ -577,6 +577,14 @@ test("a migration is refused if a new default makes a row too large for a snapsh
   expect(adding(11_000)).toContain("With the defaults of its new columns, a row of t is too large");
 });
 
+test("a call fails if it catches the refusal to create a table, as a library does that only reports its errors", () => {
+  const node = new ClassNode(new Any(["CREATE TABLE t (a)"]));
+  const result = node.apply(write("run", "CREATE TABLE IF NOT EXISTS saved (a)", "INSERT INTO saved VALUES (1)"));
+  expect(result.kind === "threw" && String(result.error)).toContain("Create the table saved in onCreate()");
+  const harmless = ["CREATE TABLE main.T (a)", "ALTER TABLE t ADD a", "INSERT INTO t VALUES (1)"];
+  expect(node.apply(write("run", ...harmless)).kind).toBe("returned");
+});
+
 test("a cascade that fails deletes nothing, so that a method can delete its rows one by one", () => {
   const table = "CREATE TABLE t (id INTEGER PRIMARY KEY, parent REFERENCES t ON DELETE CASCADE)";
   const node = new ClassNode(new Any([table, `${series(15)} INSERT INTO t SELECT i, nullif(i - 1, 0) FROM s`]));
@@ -775,7 +783,7 @@ test("a method can make sure of definitions that exist, and of no others", () =>
   const steps = [
     'TABLE IF NOT EXISTS "T" (v)',
     "UNIQUE INDEX IF NOT EXISTS main.i ON t (v)",
-    "TABLE IF NOT EXISTS u (v)",
+    "INDEX IF NOT EXISTS u ON t (v)",
   ];
   expect(node.apply(write("run", ...steps.map((step) => `CREATE ${step}`)))).toMatchObject({
     value: ["done", "done", expect.stringContaining("onCreate()")],
