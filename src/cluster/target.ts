@@ -40,6 +40,8 @@ export interface Target {
   readonly memory?: AnswerHolder | undefined;
   /** Whether the directory must have the group. Missing: the first call creates it. */
   readonly mustExist?: boolean;
+  /** Whether the monitor may have a report on the group, which a failed request outdates. */
+  readonly isMonitored?: boolean;
 }
 
 export const defaultGroup = "default";
@@ -77,7 +79,7 @@ export function storeTarget(
     if (access !== undefined) throw forbidden(access, "use the system group, which needs API_TOKEN");
     return systemTarget(env, timeoutMs, keepAlive, writes);
   }
-  const target = groupTarget(env, group, timeoutMs, keepAlive, access, writes);
+  const target = { ...groupTarget(env, group, timeoutMs, keepAlive, access, writes), isMonitored: true };
   return accessSettingsOf(env).createGroupsByUse || group === defaultGroup ? target : { ...target, mustExist: true };
 }
 
@@ -101,7 +103,7 @@ export function systemTarget(
   keepAlive?: KeepAlive,
   writes?: SentWrites,
 ): Target {
-  return { env, group: systemGroup, members: membersOf(env), timeoutMs, keepAlive, writes };
+  return { env, group: systemGroup, members: membersOf(env), timeoutMs, keepAlive, writes, isMonitored: true };
 }
 
 /**

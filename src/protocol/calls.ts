@@ -113,11 +113,16 @@ export const internalHeader = {
   maxStalenessMs: "x-raft-max-staleness-ms",
   /** Request to `query`: the state must include the entry at this index. */
   minIndex: "x-raft-min-index",
+  /** Request: a node of an earlier epoch has missed the deletion of its group, and must serve no stale read. */
+  minEpoch: "x-raft-min-epoch",
   /** Response: the term of the known leader. Without one, the term of the last entry. */
   term: "x-raft-term",
   /** Response: the index at which the command was applied, or up to which the state of the read was applied. */
   index: "x-raft-index",
-  /** Response: the generation of the node's group, which each recovery raises. Missing before the first recovery. */
+  /**
+   * Response: the generation of the node's group, which each recovery raises. Missing before the first recovery. A record of
+   * members returns its newest epoch.
+   */
   generation: "x-raft-generation",
   /** Response: the length of a large result, so that the caller can wait for memory before it reads. */
   answerBytes: "x-raft-answer-bytes",

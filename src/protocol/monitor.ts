@@ -28,7 +28,7 @@ export type MonitorCall =
   | { readonly kind: "list"; readonly limit: number }
   /** Replaces the given notes, and deletes all notes of the `deleted` groups. */
   | { readonly kind: "write"; readonly notes: readonly GroupNotes[]; readonly deleted?: readonly string[] }
-  /** Raises `wakes`. Called by a node that was idle when a survey saw it. */
+  /** Raises `wakes`. Called by a node that was idle when a survey saw it, and by the Worker when a group does not serve it. */
   | { readonly kind: "woke"; readonly group: string }
   | { readonly kind: "count"; readonly counts: readonly RequestCount[] }
   /** Returns the sums of all `count` calls. */

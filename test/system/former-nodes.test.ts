@@ -398,3 +398,20 @@ test("a former majority that returns while the survivor is away ends, although t
   await system.pass(30_000);
   expect(await ask(1, "GET", "/kv/new")).toBe(200);
 });
+
+test.each([[[]], [["n2"]]])("founders that know only of a deletion hide no successor (down: %j)", async (down) => {
+  expect(await ask(0, "PUT", "/kv/old")).toBe(201);
+  setDown(true, "n1");
+  expect([await remove(), await recreate(), await ask(0, "PUT", "/kv/new")]).toEqual([202, 200, 201]);
+  setDown(true, "n3");
+  expect([await recover("n2"), await move("n2", "n4", "n5")]).toEqual([200, 200]);
+  wipe("n3");
+  setDown(false, "n1", "n3");
+  expect(await ask(0, "PUT", "")).toBe(200);
+  await system.pass(30_000);
+  setDown(true, ...down);
+  for (const path of ["/kv/new", "/cluster"]) {
+    system.newIsolate();
+    expect(await ask(system.deployment.isolates.length - 1, "GET", path)).toBe(200);
+  }
+});

@@ -340,3 +340,14 @@ test("the webhook gets changes only, and again after a failed post, and its addr
     expect(logged.mock.calls.join()).toContain("webhook_failed");
     expect(logged.mock.calls.join()).not.toContain("secret-path");
   }));
+
+test("a failed request outdates the report on an idle group, whose nodes are all down", () =>
+  monitored({}, async (operator) => {
+    await operator.write("shop");
+    await operator.world.sleep(restMs);
+    expect((await operator.health()).level).toBe("ok");
+    for (const id of ["n1", "n2", "n3"]) operator.stop(`shop/${id}`);
+    expect((await operator.user.ask("PUT", "groups/shop/kv/k", { body: "v" })).status).toBe(503);
+    await operator.world.sleep(1000);
+    expect((await operator.health()).findings).toContainEqual(expect.objectContaining({ group: "shop" }));
+  }));

@@ -56,6 +56,8 @@ export interface Access extends Grant {
   readonly origin: Origin;
   /** The groups that the caller could use until they were deleted. */
   readonly deletedGroups?: readonly string[];
+  /** For names that an earlier group had: the first epoch that the caller may read. */
+  readonly epochs?: ReadonlyMap<string, number>;
   /**
    * Returns what the caller may do now. Throws an `ApiError` if that is nothing, or unknown. Missing: it never changes.
    *

@@ -1,6 +1,7 @@
 /** Refuses groups that the directory does not have, in a deployment that creates none by use. */
 
 import { decodeAnswer, encodeQuery } from "../../kv/query-codec.ts";
+import { parseJson } from "../../protocol/json.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
 import { ApiError, notUnderstood } from "../errors.ts";
 import type { NodeAnswer } from "../routing/node-call.ts";
@@ -14,6 +15,12 @@ const encoder = new TextEncoder();
 /** The key of a group's entry in the system group. */
 export function directoryKey(folder: "present" | "deleted" | "unfinished", group: string): Uint8Array {
   return encoder.encode(`groups/${folder}/${group}`);
+}
+
+/** The epoch in a group's `present` or `deleted` entry. Undefined if there is no such entry. */
+export function epochInEntry(item: { readonly value: Uint8Array | null } | null): number | undefined {
+  // Only `GroupDirectory` writes these values.
+  return item?.value ? ((parseJson(item.value) as { readonly epoch?: number }).epoch ?? 0) : undefined;
 }
 
 type Reader = { query(target: Target, query: Uint8Array): Promise<NodeAnswer> };

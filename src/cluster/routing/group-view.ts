@@ -23,6 +23,7 @@ const overloadPauseMs = 100;
 const maxDiscoveries = 4;
 const maxSilentNodes = 16;
 const recordPauseMs = 5000;
+const outdatingPauseMs = 10_000;
 /** The records of all regions take many calls, and most groups have none. */
 const regionalPauseMs = 60_000;
 /** A node is in doubt if it has answered no call for so long: more than a write around the world takes. */
@@ -40,6 +41,8 @@ export class GroupView {
   position: Position | undefined;
   /** Null if no leader was named, or the named one has failed since. */
   leader: string | null = null;
+  /** That of the newest group of this name that a node or the record of members has reported. */
+  epoch = 0;
   /** Null while only the nodes in wrangler.toml are known. */
   private reported: GroupMembers | null = null;
   private readonly roundTripsMs = new Map<string, number>();
@@ -49,6 +52,7 @@ export class GroupView {
   private readonly heardAtMs = new BoundedMap<string, number>(maxSilentNodes);
   private reportsEndMs = Number.NEGATIVE_INFINITY;
   private doubtedAskedAtMs = Number.NEGATIVE_INFINITY;
+  private outdatedAtMs = Number.NEGATIVE_INFINITY;
   private readonly pausedUntilMs = { reads: 0, writes: 0 };
   private recordReadAtMs = Number.NEGATIVE_INFINITY;
   private regionsReadAtMs = Number.NEGATIVE_INFINITY;
@@ -63,6 +67,10 @@ export class GroupView {
     if (since < 0 || (since === 0 && Number(position.term) < Number(known.term))) return;
     this.position = position;
     this.leader = position.leader;
+  }
+
+  seeEpoch(epoch: number): void {
+    if (epoch > this.epoch) this.epoch = epoch;
   }
 
   /** Forgets this node as leader. Does nothing if another leader is known by now. */
@@ -134,6 +142,12 @@ export class GroupView {
   doubts(node: string): boolean {
     const sinceMs = this.silentSinceMs.get(node);
     return sinceMs !== undefined && Date.now() - sinceMs > maxSilenceMs;
+  }
+
+  mayOutdateReport(): boolean {
+    if (Date.now() - this.outdatedAtMs < outdatingPauseMs) return false;
+    this.outdatedAtMs = Date.now();
+    return true;
   }
 
   mayAskDoubted(): boolean {

@@ -10,6 +10,7 @@ import {
 } from "../../protocol/calls.ts";
 import { Backoff, Deadline, pause } from "../../support/time.ts";
 import { ApiError, type ErrorCode, type ErrorDetails, rateExceeded, sentenceOf, type Terms } from "../errors.ts";
+import { askMonitor } from "../health/monitor.ts";
 import type { Target } from "../target.ts";
 import { firstDiscoveryMs, type GroupView, maxDiscoveryMs } from "./group-view.ts";
 import {
@@ -66,6 +67,7 @@ interface Discovered {
   readonly platform: PlatformRefusal | undefined;
   /** The nodes that responded, first the one that an operator has chosen as leader. */
   readonly answered: readonly MemberSpecification[];
+  readonly failed: readonly Unserved[];
   /** The leader that they have named, if it has not responded itself. */
   readonly silent: string | null;
   /** Whether most voters have responded as members. */
@@ -180,7 +182,10 @@ export class LeaderSearch {
   discover(): Promise<MemberSpecification | undefined> {
     return this.view.discover(2 * this.discoveryMs, async () => {
       const found = await askForLeader(this.nodes, this.target, this.discoveryMs, this.suspect, this.openCalls);
-      const { leader } = found;
+      const { leader, failure, failed } = found;
+      if (failure === "group_deleted" && (await this.nodes.hasSuccessor(this.target, this.discoveryMs, failed))) {
+        return undefined;
+      }
       // If a leader is named, the reason why the last attempt failed stays the most precise one.
       if (leader === undefined) this.foundNoLeader(found);
       else if (leader.id !== this.suspect) return leader;
@@ -235,7 +240,8 @@ export class LeaderSearch {
     const timeoutMs = this.attemptMs;
     if (timeoutMs <= 0) throw this.exhausted();
     const from = this.nodes.location;
-    const call = { ...nodeCall(this.target, path, body, timeoutMs, consistency), areLines, bounds, from };
+    const minEpoch = this.target.access?.epochs?.get(this.target.group);
+    const call = { ...nodeCall(this.target, path, body, timeoutMs, consistency), areLines, bounds, from, minEpoch };
     // An attempt needs no number if late ones are harmless, or if it is the only one and continues no earlier step.
     const isOnly = !repeatable && this.target.writes?.generations.has(this.target.group) !== true;
     if (isOnly || !isProposal(path)) return call;
@@ -335,10 +341,18 @@ export class LeaderSearch {
   /** The error of a request that ends without a result. */
   exhausted(): ApiError {
     const { failure, platform, ambiguous, position } = this;
+    if (failure !== "group_deleted" && failure !== "overloaded") this.outdateReport();
     const sentence = this.reason ?? failureMessages[failure];
     if (platform === undefined || failure === "group_deleted") return this.error(failure, sentence);
     const message = failure === "unavailable" ? platform.sentence : `${sentence} ${platform.sentence}`;
     return leaderError(this.call, failure, message, { ambiguous, position, facts: { platform: platform.limit } });
+  }
+
+  /** The monitor keeps its report on an idle group until a node wakes, and no node that is down does that. */
+  private outdateReport(): void {
+    const { env, group, keepAlive, isMonitored = false } = this.target;
+    if (keepAlive === undefined || !isMonitored || !this.view.mayOutdateReport()) return;
+    keepAlive(askMonitor(env, { kind: "woke", group }));
   }
 
   private finalError({ code, message }: FinalError): ApiError {
@@ -418,6 +432,7 @@ export function askForLeader(
         failure: isDeleted ? "group_deleted" : failure,
         overloaded,
         platform,
+        failed,
         answered: answered.toSorted((one, other) => Number(other.id === chosen) - Number(one.id === chosen)),
         silent,
         hasMajority: 2 * serving > members.filter(isVoter).length,

@@ -103,6 +103,8 @@ export interface NodeCall {
   /** Only for `query` and `subscribe`, as the bounds are. */
   readonly consistency: Consistency;
   readonly bounds?: ReadBounds;
+  /** See `internalHeader.minEpoch`. */
+  readonly minEpoch?: number | undefined;
   /** See `internalHeader.rate`. */
   readonly rate?: string | undefined;
   /** How long to wait for the response. */

@@ -4,7 +4,7 @@ import { identifiersIn, isIdentifier, regions } from "../../env.ts";
 import { type Consistency, internalPath, type MemberSpecification } from "../../protocol/calls.ts";
 import { type Location, locationOf, remoteness } from "../../support/distances.ts";
 import { encodeJson, parseJson } from "../../protocol/json.ts";
-import { memberRecord, regionalRecord } from "../../protocol/membership.ts";
+import { type DeletedRefusal, epochOf, memberRecord, regionalRecord } from "../../protocol/membership.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
 import { pause } from "../../support/time.ts";
 import { logAccess } from "../access/log.ts";
@@ -116,7 +116,21 @@ export class NodeClient {
       view.measured(member.id, Date.now() - startMs);
     }
     this.learn(member.id, attempt, call, startMs);
-    return attempt;
+    // A node that knows only of the deletion of an earlier group has nothing to say about this one.
+    const isOutdated = call.path === internalPath.status && (deletedEpochIn(attempt) ?? view.epoch) < view.epoch;
+    return isOutdated ? { kind: "unreachable", reason: "empty" } : attempt;
+  }
+
+  /**
+   * Whether a later group has the name than the one whose deletion these nodes report. Founders that were away or emptied can
+   * report it while the successor lives on other nodes.
+   */
+  async hasSuccessor(target: Target, timeoutMs: number, attempts: readonly CallResult[]): Promise<boolean> {
+    const deleted = attempts.flatMap((attempt) => deletedEpochIn(attempt) ?? []);
+    if (deleted.length === 0) return false;
+    const read = nodeCall(target, memberRecord.path, encodeJson([]), timeoutMs);
+    await this.call({ id: memberRecord.node, role: "voter" }, read);
+    return this.view(target).epoch > Math.max(...deleted);
   }
 
   /** Makes a call that opens a stream. */
@@ -215,7 +229,12 @@ export class NodeClient {
       });
     while (await callNew());
     if ([...attempts.values()].every(({ kind }) => kind === "unreachable")) this.view(target).forgetMembers();
-    if (call.path === internalPath.status && mayHaveMoved(present())) {
+    const isMinority = call.path === internalPath.status && !hasServingMajority(present());
+    if (isMinority && (await this.hasSuccessor(target, call.timeoutMs, [...attempts.values()]))) {
+      attempts.clear();
+      while (await callNew());
+    }
+    if (isMinority && mayHaveMoved(present())) {
       await this.askRecorded(target, call.timeoutMs);
       while (await callNew());
     }
@@ -242,9 +261,11 @@ export class NodeClient {
       if (!this.logged.has(text)) logAccess({ event: "call_failed", group, reason, platform });
       this.logged.set(text, true);
     }
-    if (attempt.kind === "unreachable" || path === memberRecord.path) return;
+    if (attempt.kind === "unreachable") return;
+    if (path === memberRecord.path) return view.seeEpoch(attempt.position.generation);
     const isStatus = attempt.kind === "answer" && (path === internalPath.status || path === internalPath.found);
     const status = isStatus ? statusIn(attempt) : undefined;
+    if (status !== undefined) view.seeEpoch(epochOf(status.groupId));
     // A quiescent follower would not notice that its leader has failed.
     const isHearsay = status?.quiescent === true && status.leader !== node && status.leader !== view.leader;
     view.see(isHearsay ? { ...attempt.position, leader: view.leader } : attempt.position);
@@ -254,15 +275,23 @@ export class NodeClient {
   }
 }
 
+/** Undefined unless the node reports a deletion and names its epoch. */
+function deletedEpochIn(attempt: CallResult): number | undefined {
+  return attempt.kind === "refusal" ? (attempt.refusal as Partial<DeletedRefusal>).epoch : undefined;
+}
+
+function hasServingMajority(attempts: readonly NodeAttempt[]): boolean {
+  const voters = attempts.filter(({ member }) => member.role === "voter");
+  return 2 * voters.filter(({ attempt }) => statusIn(attempt)?.standing === "member").length > voters.length;
+}
+
 /** A minority may have missed its removal, and a node that has lost its storage knows only the nodes in wrangler.toml. */
 function mayHaveMoved(attempts: readonly NodeAttempt[]): boolean {
-  const voters = attempts.filter(({ member }) => member.role === "voter");
-  const serving = voters.filter(({ attempt }) => statusIn(attempt)?.standing === "member");
   const isExplained = ({ attempt }: NodeAttempt): boolean =>
     attempt.kind === "refusal"
       ? attempt.refusal.code === "deleted"
       : attempt.kind === "unreachable" && attempt.platform !== undefined;
-  return 2 * serving.length <= voters.length && !attempts.some(isExplained);
+  return !hasServingMajority(attempts) && !attempts.some(isExplained);
 }
 
 /** The error for calls that no node has answered. It names a limit of the platform instead, if that is the reason. */

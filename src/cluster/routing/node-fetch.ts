@@ -86,6 +86,7 @@ export function fetchNode(member: MemberSpecification, call: NodeCall, request: 
   if (call.which !== undefined) all[internalHeader.attempt] = encodeAttempt(call.which);
   if (call.areLines === true) all[linesHeader] = "1";
   if (call.from) all[internalHeader.from] = encodeLocation(call.from);
+  if (call.minEpoch !== undefined) all[internalHeader.minEpoch] = String(call.minEpoch);
   if (call.rate !== undefined) all[internalHeader.rate] = call.rate;
   if (call.suspect !== undefined) all[internalHeader.suspect] = call.suspect;
   if (call.doubted !== undefined) all[internalHeader.doubted] = call.doubted;

@@ -1,13 +1,14 @@
 /** Stores the records of tokens in the system group. */
 
+import { isIdentifier } from "../../env.ts";
 import { encodeJson, isObject, parseJson } from "../../protocol/json.ts";
 import { type Access, accessTo, type Quotas, type Role, roles } from "../access/access.ts";
 import type { ClusterClient } from "../cluster-client.ts";
 import { ApiError, ignoring, notUnderstood } from "../errors.ts";
-import { directoryKey } from "../groups/known-groups.ts";
+import { directoryKey, epochInEntry } from "../groups/known-groups.ts";
 import type { Position } from "../routing/node-call.ts";
 import { exactlyOnce, StoreClient } from "../store/store.ts";
-import type { Target } from "../target.ts";
+import { defaultGroup, type Target } from "../target.ts";
 import { maxPageItems } from "../../kv/limits.ts";
 import type { Revisions } from "../../kv/model.ts";
 import { conditional, deleteOperation, keyHas, listQuery, oneKey, putOperation, single } from "../../kv/operations.ts";
@@ -32,6 +33,8 @@ export interface TokenRecord {
   readonly groups: readonly string[];
   /** The names that were removed from `groups`, because their groups were deleted. */
   readonly deletedGroups?: readonly string[];
+  /** See `Access`. */
+  readonly epochs?: readonly (readonly [group: string, epoch: number])[];
   /** Empty for all keys. */
   readonly prefixes: readonly string[];
   readonly expiresAtMs: number | null;
@@ -55,7 +58,7 @@ export function accessOf(id: string, record: TokenRecord): Access {
   const { name, role, groups, prefixes, expiresAtMs, quotas } = record;
   const keys = prefixes.map((prefix) => encoder.encode(prefix));
   const access = accessTo({ name, role, groups, prefixes: keys, expiresAtMs, quotas, scope: id });
-  return { ...access, deletedGroups: record.deletedGroups ?? [] };
+  return { ...access, deletedGroups: record.deletedGroups ?? [], epochs: new Map(record.epochs) };
 }
 
 export interface StoredToken {
@@ -120,7 +123,7 @@ export class TokenStore {
 
   /** A repetition must not bring back a token that was deleted in between. */
   async create(id: string, record: TokenRecord): Promise<Position> {
-    const put = putOperation({ key: keyOf(id), value: encodeJson(record) });
+    const put = putOperation({ key: keyOf(id), value: encodeJson(await this.withEpochs(record, [])) });
     const txn = conditional(put, [keyHas(keyOf(id), "create", 0)], keyOf(id));
     return (await this.store.txn(txn, exactlyOnce())).position;
   }
@@ -132,7 +135,7 @@ export class TokenStore {
   ): Promise<StoredToken & Pick<Found, "reach"> & { position: Position }> {
     for (;;) {
       const found = await this.get(id);
-      const record = edit(found.record);
+      const record = await this.withEpochs(edit(found.record), found.record.groups);
       const unchanged = keyHas(keyOf(id), "mod", found.revision);
       const put = putOperation({ key: keyOf(id), value: encodeJson(record) });
       const { txn, position } = await this.store.txn(conditional(put, [unchanged], keyOf(id)));
@@ -174,6 +177,23 @@ export class TokenStore {
     const [result] = txn.results;
     if (result?.kind === "delete" && result.deleted === 0) throw unknownToken();
     return position;
+  }
+
+  /** Notes the epochs of the groups that the token gets now. */
+  private async withEpochs(record: TokenRecord, before: readonly string[]): Promise<TokenRecord> {
+    const added = record.groups.filter((name) => !before.includes(name) && isIdentifier(name) && name !== defaultGroup);
+    if (added.length === 0) return record;
+    const read = async (folder: "present" | "deleted"): Promise<readonly (number | undefined)[]> => {
+      const keys = added.map((group) => directoryKey(folder, group));
+      return (await this.store.query("many", { kind: "getMany", keys, withValues: true })).items.map(epochInEntry);
+    };
+    // In this order, a group that is created again meanwhile is found by one of them.
+    const [deleted, present] = [await read("deleted"), await read("present")];
+    const found = added.map((group, at) => [group, Math.max((deleted[at] ?? -1) + 1, present[at] ?? 0)] as const);
+    const epochs = [...new Map([...(record.epochs ?? []), ...found])].filter(
+      ([group, epoch]) => epoch > 0 && record.groups.includes(group),
+    );
+    return epochs.length === 0 ? record : { ...record, epochs };
   }
 }
 

@@ -14,9 +14,13 @@ import { findUsers } from "./user-store.ts";
 /** Before a user is refused, the isolate reads the record again unless it is younger. The user may be a new one. */
 const refusalAgeMs = 1000;
 
-export class UserDirectory extends RecordCache<GroupUsers> {
-  protected override async readRecord(system: Target, group: string): Promise<GroupUsers | undefined> {
-    return (await findUsers(new StoreClient(this.cluster, system), group)).users;
+/** With the epoch of their group. */
+type FoundUsers = GroupUsers & { readonly epoch: number };
+
+export class UserDirectory extends RecordCache<FoundUsers> {
+  protected override async readRecord(system: Target, group: string): Promise<FoundUsers | undefined> {
+    const { users, epoch } = await findUsers(new StoreClient(this.cluster, system), group);
+    return users && { ...users, epoch };
   }
 
   protected override bytesOf(users: GroupUsers): number {
@@ -46,11 +50,12 @@ export class UserDirectory extends RecordCache<GroupUsers> {
    */
   async authorize({ name, secret, tag }: UserToken, group: string, context: LookupContext): Promise<Access> {
     const digest = await digestOf(secret);
-    const accessIn = async (record: GroupUsers | undefined): Promise<Access | undefined> => {
+    const accessIn = async (record: FoundUsers | undefined): Promise<Access | undefined> => {
       if (record?.enabled !== true || !equalDigests(await tagOf(name, record.tokenSalt), tag)) return undefined;
       const user = record.users.find((one) => one.name === name);
       const isRight = equalDigests(user?.password?.sha256 ?? "", digest);
-      return user !== undefined && isRight ? accessOfUser(group, user, record) : undefined;
+      if (user === undefined || !isRight) return undefined;
+      return { ...accessOfUser(group, user, record), epochs: new Map(record.epoch > 0 ? [[group, record.epoch]] : []) };
     };
     const renew = async (): Promise<Access> => {
       const access =

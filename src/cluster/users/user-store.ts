@@ -2,7 +2,7 @@
 
 import { encodeJson } from "../../protocol/json.ts";
 import { groupDeleted, notUnderstood } from "../errors.ts";
-import { directoryKey } from "../groups/known-groups.ts";
+import { directoryKey, epochInEntry } from "../groups/known-groups.ts";
 import type { StoreClient } from "../store/store.ts";
 import { conditional, keyHas, listQuery, putOperation } from "../../kv/operations.ts";
 import { decodeUsers, type GroupUsers, noUsers, usersKey } from "./record.ts";
@@ -13,15 +13,16 @@ const pageGroups = 100;
 export async function findUsers(
   store: StoreClient,
   group: string,
-): Promise<{ users: GroupUsers | undefined; revision: number }> {
-  const keys = [usersKey(group), directoryKey("deleted", group)];
+): Promise<{ users: GroupUsers | undefined; revision: number; epoch: number }> {
+  const keys = [usersKey(group), directoryKey("deleted", group), directoryKey("present", group)];
   const { items, position } = await store.query("many", { kind: "getMany", keys, withValues: true });
-  const [item = null, deleted = null] = items;
+  const [item = null, deleted = null, present = null] = items;
+  const epoch = epochInEntry(present) ?? 0;
   if (deleted !== null) throw groupDeleted();
-  if (item === null) return { users: undefined, revision: 0 };
+  if (item === null) return { users: undefined, revision: 0, epoch };
   const users = decodeUsers(item.value ?? new Uint8Array(0));
   if (users === undefined) throw notUnderstood({ position });
-  return { users, revision: item.modRevision };
+  return { users, revision: item.modRevision, epoch };
 }
 
 /** The users of some groups, in the order of the groups. `next` is the `after` of the next page, or null. */

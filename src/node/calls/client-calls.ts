@@ -6,6 +6,7 @@ import { encodeOutcomes, linesHeader, maxBatchBytes, maxBatchCommands } from "..
 import { type BundledCall, decodeBundle } from "../../protocol/bundle.ts";
 import { type CallOutcome, decodeAttempt, internalHeader, internalPath, refusalStatus } from "../../protocol/calls.ts";
 import { parseJson } from "../../protocol/json.ts";
+import { epochOf } from "../../protocol/membership.ts";
 import { responseParts } from "../../protocol/short-body.ts";
 import { readChangeRequest, readTransferRequest } from "../membership/administrative-requests.ts";
 import { answer, answerJson, AnswerStream, badRequest, headersOf, refuse, resultParts } from "./answers.ts";
@@ -58,9 +59,9 @@ async function serve({ request, path, body, subscribers, commands }: ClientCall,
     case internalPath.proposeAll:
       return await takeBatch(body, node, timeoutMs, headers, attempt?.write);
     case internalPath.subscribe:
-      return await subscribers.open(request, body, node, freshnessOf(headers, timeoutMs));
+      return await subscribers.open(request, body, node, freshnessOf(headers, timeoutMs, node));
     case internalPath.stream:
-      return await commands.open(request, node, freshnessOf(headers, timeoutMs));
+      return await commands.open(request, node, freshnessOf(headers, timeoutMs, node));
     case internalPath.disconnect: {
       const caller = parseJson(body);
       if (typeof caller !== "string") return badRequest("The body does not name a caller.", node.answeredBy());
@@ -70,7 +71,7 @@ async function serve({ request, path, body, subscribers, commands }: ClientCall,
     }
     case internalPath.query:
       node.leaderPlacement.requested(from, 1);
-      return respond(await node.requests.query(body, freshnessOf(headers, timeoutMs)), node, headers);
+      return respond(await node.requests.query(body, freshnessOf(headers, timeoutMs, node)), node, headers);
     case internalPath.confirm: {
       const refused = await node.requests.catchUpWith({ consistency: "linearizable", timeoutMs, bounds: {} });
       return refused === null ? answer(null, node.answeredBy()) : refuse(refused, node.answeredBy());
@@ -208,8 +209,11 @@ function timeoutMsOf(headers: Headers): number {
   return Number.isFinite(given) && given > 0 ? given : defaultTimeoutMs;
 }
 
-function freshnessOf(headers: Headers, timeoutMs: number): Freshness {
-  const consistency = headers.get(internalHeader.consistency) === "stale" ? "stale" : "linearizable";
+function freshnessOf(headers: Headers, timeoutMs: number, node: Node): Freshness {
+  const minEpoch = headers.get(internalHeader.minEpoch);
+  // In a linearizable read it learns of the deletion.
+  const isFormer = minEpoch !== null && epochOf(node.stored.identity.groupId) < Number(minEpoch);
+  const consistency = headers.get(internalHeader.consistency) === "stale" && !isFormer ? "stale" : "linearizable";
   const maxStalenessMs = Number(headers.get(internalHeader.maxStalenessMs) ?? Number.POSITIVE_INFINITY);
   const minIndex = Number(headers.get(internalHeader.minIndex) ?? 0);
   return { consistency, bounds: { maxStalenessMs, minIndex }, timeoutMs };

@@ -195,7 +195,8 @@ export class LifecycleCalls {
     }
     const epoch = Number(headers.get(internalHeader.epoch) ?? 0);
     const before = record?.add(ids, epoch, headers.get(internalHeader.storage)) ?? [];
-    return Response.json(before, { headers: { [internalHeader.node]: memberRecord.node } });
+    const own = { [internalHeader.node]: memberRecord.node, [internalHeader.generation]: String(record?.epoch ?? 0) };
+    return Response.json(before, { headers: own });
   }
 
   /** Whether this object has not yet had a node of this epoch or a later one. */
