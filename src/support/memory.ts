@@ -17,6 +17,8 @@ const maxParts = {
   arguments: 0.3,
   /** Bodies of requests in the Worker, with what is parsed from them. */
   bodies: 0.5,
+  /** The same for short bodies, which must not wait behind long ones. */
+  shortBodies: 0.2,
   /** The same for imports, restores and backups, which take too long to wait behind. */
   imports: 0.3,
   /** The same for requests that wait for a lock or an election, which can take any time. */
@@ -57,7 +59,7 @@ export type MemoryUse = keyof typeof maxParts;
 /** Each use may have this part, whatever the others have. */
 const reservedPart = 0.05;
 
-/** A body or a message up to this size takes no share, so short requests never wait behind long ones. */
+/** A body or a message up to this size is short, and never waits behind long ones. */
 export const smallBytes = 16 * 1024;
 
 /** A node has a command in memory this many times: as it arrived, and as a row of the log or a frame. */
@@ -117,6 +119,11 @@ export class MemoryBudget {
     const pool = this.pool(use);
     if (pool.bytes > 0) this.sweep();
     return pool.bytes;
+  }
+
+  /** How many shares of this use wait. */
+  waitingFor(use: MemoryUse): number {
+    return this.pool(use).waiting.length;
   }
 
   /** What this use may have in total at present. */

@@ -3,7 +3,7 @@
 import { concatenate } from "../../bytes/records.ts";
 import { type BodyLimit, chunksOf, endedEarly, gather, peek, readBody, unreadable } from "./body.ts";
 import { type Compression, decompress } from "./decompress.ts";
-import { bodyCopies, memoryOf, type RequestMemory } from "./request-memory.ts";
+import { bodyCopies, freeBodyBytes, memoryOf, type RequestMemory } from "./request-memory.ts";
 import { ApiError } from "../../cluster/errors.ts";
 import { objectBytes } from "../../bytes/json-limits.ts";
 import { smallBytes } from "../../support/memory.ts";
@@ -36,6 +36,7 @@ export async function readText(request: Request, limit: BodyLimit, builtBytesOf 
   const text = decodeText(plain, request.headers.get("content-type") ?? "");
   const heldBytes = bodyCopies * plain.length + builtBytesOf(text);
   if (heldBytes > bodyCopies * smallBytes) await memory.reserve(heldBytes);
+  else if (heldBytes > freeBodyBytes) await memory.reserveShort(heldBytes);
   else memory.releaseBody();
   return text;
 }

@@ -5,7 +5,7 @@ import { maxValueBytes } from "../../kv/limits.ts";
 import { ApiError } from "../../cluster/errors.ts";
 import { type ChunkReader, chunkReader } from "../../cluster/streams/chunk-reader.ts";
 import { smallBytes } from "../../support/memory.ts";
-import { bodyCopies, memoryOf, type RequestMemory } from "./request-memory.ts";
+import { bodyCopies, freeBodyBytes, memoryOf, type RequestMemory } from "./request-memory.ts";
 
 /** The limit, and the message of the error beyond it. */
 export interface BodyLimit {
@@ -31,14 +31,24 @@ export async function readBody(request: Request, limit = valueLimit): Promise<Ui
     // HTTP ends the body at its Content-Length, so it is safe to read all of it at once.
     const bytes = new Uint8Array(await request.arrayBuffer().catch(() => unreadable(endedEarly)));
     if (bytes.length > limit.maxBytes) throw tooLarge(limit);
-    return bytes;
+    return isCountedAsShort(bytes) ? await counted(request, bytes) : bytes;
   }
   if (request.body === null) return new Uint8Array(0);
   const memory = memoryOf(request);
   const body = request.body as ReadableStream<Uint8Array>;
   // Most bodies without a length are short, and need no buffer of their own.
   const chunks = chunksOf(body, endedEarly, memory, Number.isNaN(length) ? plainReader(body) : chunkReader(body));
-  return await gather(chunks, limit, memory, Number.isNaN(length) ? undefined : length);
+  const bytes = await gather(chunks, limit, memory, Number.isNaN(length) ? undefined : length);
+  return isCountedAsShort(bytes) ? await counted(request, bytes) : bytes;
+}
+
+function isCountedAsShort({ length }: Uint8Array): boolean {
+  return bodyCopies * length > freeBodyBytes && length <= smallBytes;
+}
+
+async function counted(request: Request, bytes: Uint8Array): Promise<Uint8Array> {
+  await memoryOf(request).reserveShort(bodyCopies * bytes.length);
+  return bytes;
 }
 
 /** Cloudflare accepts no larger body, on any plan. */

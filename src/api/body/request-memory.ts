@@ -12,6 +12,11 @@ export const bodyCopies = 4;
 export const minBytesPerMs = 64;
 export const maxLagMs = 4000;
 
+/** A body that counts as no more than this adds little to its request. */
+export const freeBodyBytes = 4096;
+/** A short body has arrived when it waits. */
+const maxWaitingBodies = 1000;
+
 const memories = new WeakMap<Request, RequestMemory>();
 
 export function memoryOf(request: Request): RequestMemory {
@@ -35,6 +40,7 @@ export class RequestMemory implements AnswerHolder {
   /** Set it before the body takes memory. The memory of `exports` and `surveys` is for the response, and counts until its end. */
   use: Extract<MemoryUse, "bodies" | "imports" | "waiters" | "exports" | "surveys"> = "bodies";
   private body: Share | null = null;
+  private shortBody: Share | null = null;
   private bodyBytes = 0;
   private bufferBytes = 0;
   /** The last answer of a node, if it was large. */
@@ -51,9 +57,20 @@ export class RequestMemory implements AnswerHolder {
 
   /** Takes memory for the body, in place of the former amount. Throws `overloaded` if none becomes free in time. */
   async reserve(bytes: number): Promise<void> {
+    this.shortBody?.release();
     this.bodyBytes = bytes;
     this.body ??= this.kept(isolate.memory().share(this.use));
     if (!(await this.body.take(bytes + this.bufferBytes, this.waitMs))) throw outOfMemory();
+  }
+
+  /** The same for a short body. */
+  async reserveShort(bytes: number): Promise<void> {
+    if (this.use !== "bodies") return await this.reserve(bytes);
+    this.releaseBody();
+    const budget = isolate.memory();
+    const waitMs = budget.waitingFor("shortBodies") < maxWaitingBodies ? this.waitMs : 0;
+    this.shortBody = this.kept(budget.share("shortBodies"));
+    if (!(await this.shortBody.take(bytes, waitMs))) throw outOfMemory();
   }
 
   /** The same for a buffer beside the body. With 0 the next `reserve` gives it back. */
@@ -64,7 +81,8 @@ export class RequestMemory implements AnswerHolder {
 
   releaseBody(): void {
     this.body?.release();
-    this.body = null;
+    this.shortBody?.release();
+    [this.body, this.shortBody] = [null, null];
     this.bodyBytes = 0;
   }
 

@@ -41,6 +41,22 @@ test.each([
   expect((await client.send("POST", `/v1/${path}`, { body: few })).status).toBe(200);
 });
 
+test.each([
+  ["PUT", "kv/a", "x".repeat(2000), "x"],
+  ["POST", "txn", `{"then":[${Array.from({ length: 40 }, () => getLine).join()}]}`, `{"then":[${getLine}]}`],
+])("short bodies of %s %s share a limit of their own, which tiny ones pass", async (method, path, body, tiny) => {
+  const budget = useBudget(1_000_000);
+  const client = new TestClient();
+  const others = budget.share("shortBodies");
+  others.hold(200_000, Number.POSITIVE_INFINITY);
+  const refused = await client.send(method, `/v1/${path}?timeout=20ms`, { body });
+  expect(await failure(refused)).toEqual({ status: 429, code: "overloaded", ambiguous: false });
+  expect((await client.send(method, `/v1/${path}`, { body: tiny })).ok).toBe(true);
+  others.release();
+  budget.share("bodies").hold(500_000, Number.POSITIVE_INFINITY);
+  expect([(await client.send(method, `/v1/${path}`, { body })).ok, budget.usedBytes("shortBodies")]).toEqual([true, 0]);
+});
+
 test.each(["txn", "batch", "import", "v3/kv/put", "v3/lease/keepalive"])(
   "a refused body of %s gives its memory back",
   async (path) => {
