@@ -27,7 +27,7 @@ export class CheckedSystem {
   readonly bucket = fakeBucket();
   readonly env: Env;
   proxy: Proxy = (url, init, forward) => forward(url, init);
-  private readonly isolate: Isolate;
+  isolate: Isolate;
 
   constructor(env: Partial<Env> = {}, timingChange: object = {}) {
     const members = ["n1", "n2", "n3"].map((id) => ({ id, role: "voter" }) as const);
@@ -78,7 +78,7 @@ export class CheckedSystem {
     return names.filter((name) => name.startsWith(scratchName));
   }
 
-  private async wait<Result>(work: Promise<Result>): Promise<Result> {
+  async wait<Result>(work: Promise<Result>): Promise<Result> {
     if (!(await this.system.until(begin(work), 600_000))) throw new Error("the work does not end");
     return await work;
   }
