@@ -90,8 +90,10 @@ export class ClassMachine implements StateMachine {
     const partTables = new PartTables(given, sql);
     this.partTables = partTables;
     createImports(partTables);
+    const schedules = new Schedules(partTables);
     const effects = new Effects(
       partTables,
+      schedules,
       // Without code that can run, no result is stored, and each effect would be made again at once.
       (queue) =>
         object.makeEffects({
@@ -102,8 +104,8 @@ export class ClassMachine implements StateMachine {
     );
     const messages = new Messages(partTables);
     const presence = new PresentConnections(partTables, messages);
-    this.parts = { schedules: new Schedules(partTables), effects, messages, presence, values: new StoredValues(sql) };
-    this.inOrder = [this.parts.schedules, effects, presence];
+    this.parts = { schedules, effects, messages, presence, values: new StoredValues(sql) };
+    this.inOrder = [schedules, effects, presence];
     this.capture = new RowCapture(given, recorder);
     this.runner = new Runner(
       object,

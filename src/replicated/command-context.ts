@@ -23,6 +23,7 @@ export interface ContextHost {
   /** About how many bytes the command has in the log so far. */
   changedBytes(): number;
   readonly runner: Runner;
+  hasMethod(method: string): boolean;
   /** Drops what the method returns. */
   run(method: string, args: readonly unknown[], moment: Moment, command: CommandContext): Steps<Uint8Array>;
   failed(method: string, error: unknown): void;
@@ -85,6 +86,10 @@ export class Context implements CommandContext {
     const number = Math.max(firstCounted + index, (readMark(this.host.sql, "number") ?? 0) + 1);
     writeMark(this.host.sql, "number", number);
     return number;
+  }
+
+  hasMethod(method: string): boolean {
+    return this.host.hasMethod(method);
   }
 
   run(method: string, args: readonly unknown[], atLeastMs = 0): void {

@@ -71,6 +71,7 @@ export class CommandRunner {
       sql,
       runner,
       changedBytes: () => recorder.bytes,
+      hasMethod: (method) => object.methodOf(method) !== undefined,
       run: (method, args, moment, context) => methods.run(method, args, moment, context, false),
       failed: (method, error) => object.failed(method, error),
     };

@@ -14,6 +14,7 @@ import { differenceOf, type Run } from "./rehearsal.ts";
 import { type Code, type Parts, type ReplicatedClass, type Scope, StorageFailure } from "./replicated-class.ts";
 import type { RowCapture } from "./tables/row-capture.ts";
 import { enterSameWorld, type Moment } from "./same-world.ts";
+import { alarmMethod } from "./schedules.ts";
 import type { Statement } from "./tables/statement.ts";
 import { attempt, MustAwait, NeedsNewInstance, type Runner, type Steps, undone, WaitsForOutside } from "./steps.ts";
 import { halfRestored, importMethod, importPages, type TablePage } from "./transfer/table-import.ts";
@@ -176,7 +177,7 @@ export class Methods {
     const { object, recorder } = this.host;
     const { method, command } = invocation;
     const code = method === importMethod && command !== undefined ? this.importing(command) : object.methodOf(method);
-    if (code === undefined) throw new TypeError(`There is no method ${method}() that can be called from elsewhere.`);
+    if (code === undefined) throw missingMethod(method);
     if (method !== importMethod && isHalfRestored(this.host.partTables)) throw halfRestored();
     const { bytes } = recorder;
     let value: unknown;
@@ -311,6 +312,11 @@ function* caught(method: string, steps: Steps<Uint8Array>): Steps<Uint8Array> {
     if (error instanceof StorageFailure || error instanceof MustAwait) throw error;
     return encodeError(error, method);
   }
+}
+
+function missingMethod(method: string): TypeError {
+  if (method === alarmMethod) return new TypeError("setAlarm() needs a method alarm() in the class.");
+  return new TypeError(`There is no method ${method}() that can be called from elsewhere.`);
 }
 
 function isPromise(value: unknown): value is PromiseLike<unknown> {

@@ -20,6 +20,8 @@ export interface CommandContext {
   readonly hasTime: boolean;
   /** Returns the same command for a run of a method that is undone. */
   copy(): CommandContext;
+  /** Whether the code of this node has the method. During a deploy, only other nodes may have it. */
+  hasMethod(method: string): boolean;
   /** Runs a method like a call without a caller: if it throws, its effect is undone and the error is logged. */
   run(method: string, args: readonly unknown[], atLeastMs?: number): void;
   /** Does `work` when the methods that `run` was given have run, which is later if they may await. Only then `isFull` counts them. */

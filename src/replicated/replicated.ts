@@ -411,7 +411,6 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
     const run = (retryCount: unknown): unknown => {
       const { schedules } = this.#present().parts;
       if (schedules.alarmMs === null) schedules.deleteAlarm();
-      if (!this.#defines("alarm")) throw new TypeError("setAlarm() needs a method alarm() in the class.");
       return method.call(this, { retryCount, isRetry: retryCount !== 0, scheduledTime: Date.now() });
     };
     return { run, isAsync: hasAsyncCode(this.constructor, Replicated) };
@@ -425,7 +424,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
       isRead: (name) => reads.includes(name),
       makesRoom: (name) => deletes.includes(name),
       methodOf: (name) => {
-        if (name === alarmMethod) return this.#alarmCode();
+        if (name === alarmMethod) return this.#defines("alarm") ? this.#alarmCode() : undefined;
         const method: unknown = isCallable(this, name) ? Reflect.get(this, name) : undefined;
         if (typeof method !== "function") return undefined;
         const mayGoOn = !reads.includes(name) && hasAsyncCode(this.constructor, Replicated);

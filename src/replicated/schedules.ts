@@ -18,7 +18,11 @@ const retryId = -1;
 /** As on the platform (Durable Objects docs, "Alarms"). */
 const alarmRetries = 6;
 const firstRetryMs = 2000;
+/** A method that the leader does not have is retried for so long, which is far longer than a deploy. */
+const missingMethodMs = 3_600_000;
 const yearMs = 365 * 86_400_000;
+
+const insertion = "INSERT INTO replicated_schedules VALUES (?, ?, ?, ?, ?)";
 
 type ScheduleRow = { id: number; time_ms: number; method: string; args: ArrayBuffer };
 
@@ -57,6 +61,17 @@ export class Schedules implements Part {
     }
     this.insert(id, inMs, method, encoded, command);
     return id;
+  }
+
+  /** Schedules the method without a delay. Returns false if the arguments can't be stored. */
+  tryToAdd(method: string, args: readonly unknown[], command: CommandContext): boolean {
+    try {
+      this.add(0, method, args, command);
+      return true;
+    } catch (error) {
+      if (error instanceof RangeError || error instanceof TypeError) return false;
+      throw error;
+    }
   }
 
   /** Returns whether the method was still to run. */
@@ -115,18 +130,32 @@ export class Schedules implements Part {
     if (row === undefined) return;
     const args = decodeValue(new Uint8Array(row.args)) as readonly unknown[];
     const retries = row.method === alarmMethod ? Number(args[0]) : alarmRetries;
-    // The alarm's method deletes this first, which is undone if it throws.
-    if (retries < alarmRetries) {
+    if (!command.hasMethod(row.method)) this.postpone(row, command);
+    else if (retries < alarmRetries) {
+      // The alarm's method deletes this first, which is undone if it throws.
       this.insert(retryId, firstRetryMs * 2 ** retries, alarmMethod, encodeValue([retries + 1], ""), command);
     }
     command.run(row.method, args, row.time_ms);
   }
 
+  /** The pauses double, so that many schedules of a removed method leave time for calls. */
+  private postpone({ id, time_ms: timeMs, method, args }: ScheduleRow, clock: Clock): void {
+    const lateMs = clock.timeMs - timeMs;
+    if (lateMs >= missingMethodMs) return;
+    this.sql.exec(
+      insertion,
+      id,
+      clock.clusterMs + Math.max(firstRetryMs, lateMs),
+      timeMs,
+      method,
+      new Uint8Array(args),
+    );
+  }
+
   private insert(id: number, inMs: number, method: string, args: Uint8Array, clock: Clock): void {
     const waitMs = Math.min(Math.max(0, Math.ceil(inMs)), maxWaitMs);
     // Timers run by the cluster's time, of which a node's clock knows nothing.
-    const insert = "INSERT INTO replicated_schedules VALUES (?, ?, ?, ?, ?)";
-    this.sql.exec(insert, id, clock.clusterMs + waitMs, clock.timeMs + waitMs, method, args);
+    this.sql.exec(insertion, id, clock.clusterMs + waitMs, clock.timeMs + waitMs, method, args);
   }
 }
 

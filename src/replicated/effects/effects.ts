@@ -5,6 +5,7 @@ import type { Sql } from "../../state-machine.ts";
 import { type Effect, type EffectResult, targetOf } from "./effect.ts";
 import { isHalfRestored } from "../marks.ts";
 import type { CommandContext, Part } from "../parts.ts";
+import type { Schedules } from "../schedules.ts";
 import { decodeValue, encodeValue } from "../values.ts";
 import { thrownText } from "../thrown-text.ts";
 
@@ -60,17 +61,25 @@ type TargetRow = { target: string; tries: number; is_paused: number };
 
 export class Effects implements Part, EffectQueue {
   private readonly sql: Sql;
+  private readonly schedules: Schedules;
   private readonly changed: (queue: EffectQueue) => void;
   private readonly givenUp: (id: string, reason: string) => void;
   /** The numbers of the effects that methods have asked for on this instance. */
   private readonly own = { first: Infinity, last: 0 };
 
   /**
+   * @param schedules keep a result whose method the leader does not have
    * @param changed called on each node after commands were applied
    * @param givenUp reports an effect that ended without a method that learns it
    */
-  constructor(sql: Sql, changed: (queue: EffectQueue) => void, givenUp: (id: string, reason: string) => void) {
+  constructor(
+    sql: Sql,
+    schedules: Schedules,
+    changed: (queue: EffectQueue) => void,
+    givenUp: (id: string, reason: string) => void,
+  ) {
     this.sql = sql;
+    this.schedules = schedules;
     this.changed = changed;
     this.givenUp = givenUp;
     sql.exec(`CREATE TABLE IF NOT EXISTS replicated_effects (target TEXT NOT NULL, number INTEGER NOT NULL,
@@ -252,8 +261,11 @@ export class Effects implements Part, EffectQueue {
     sql.exec("DELETE FROM replicated_targets WHERE target = ? AND effects = 0", target);
     this.begin(target, 1, command);
     const method = row?.method ?? null;
-    if (method !== null) command.run(method, [result]);
-    else if (!result.ok) this.givenUp(id, result.error.message);
+    if (method === null) {
+      if (!result.ok) this.givenUp(id, result.error.message);
+    } else if (command.hasMethod(method) || !this.schedules.tryToAdd(method, [result], command)) {
+      command.run(method, [result]);
+    }
   }
 }
 

@@ -205,7 +205,14 @@ test("a command whose methods may await takes no further results when it is full
     yield* [];
     return encodeResult({ kind: "returned", value: undefined }, "");
   }
-  const host = { sql: shop.sql, runner, run, changedBytes: () => runs * 3_000_000, failed: () => {} };
+  const host = {
+    sql: shop.sql,
+    runner,
+    run,
+    hasMethod: () => true,
+    changedBytes: () => runs * 3_000_000,
+    failed: () => {},
+  };
   const context = new Context(host, shop.object.circumstances(), { index: 9, timeMs: 0, most: 100, rules: 6 }, 0);
   shop.effects.apply(new ByteReader(encodeAttempts(attempts)), context);
   runner.now(context.finish());

@@ -464,3 +464,36 @@ test("the fields of a deleted object do not reach the next one", async () => {
     await use((stub) => stub.$admin.create());
   }
 });
+
+class Reminding extends Ledger {
+  plan(): void {
+    this.schedule(5000, "remind", 1);
+    this.after({ fetch: serviceUrl, method: "POST", body: "{}", then: "answered" });
+  }
+
+  remind(cents: number): void {
+    this.sql.exec("INSERT INTO lines VALUES (?, ?, NULL)", crypto.randomUUID(), cents);
+  }
+
+  answered(): void {
+    this.remind(2);
+  }
+}
+
+test.each([
+  [6, 2],
+  [150, 0],
+])(
+  "after %i minutes under a leader without their methods, %i of a schedule and a result run",
+  async (minutes, runs) => {
+    deployment.firstClass = Reminding;
+    deployment.service.failureRate = 1;
+    await use((stub) => (stub as unknown as Replica<Reminding>).plan());
+    for (const id of nodes) change(id, { nodeClass: Ledger });
+    deployment.heal();
+    await pass(minutes * 60_000);
+    for (const id of nodes) change(id, { nodeClass: Reminding });
+    await pass(2 * minutes * 60_000);
+    expect(await use((stub) => stub.count())).toBe(runs);
+  },
+);
