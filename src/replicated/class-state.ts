@@ -1,5 +1,6 @@
 /** The version of a class's tables, which all nodes change at one place of the log, and the object's time. */
 
+import { numbersPerMs } from "../protocol/membership.ts";
 import type { NextEntry, Sql } from "../state-machine.ts";
 import type { MigrationRecord } from "./log-record.ts";
 import { isHalfRestored } from "./marks.ts";
@@ -99,7 +100,8 @@ export class ClassState {
    * A migration of large tables can take longer than an election. Then this node leads no more, and need not make it again when
    * it does.
    */
-  *advance({ rules, timeMs: clusterMs }: NextEntry): Steps<MigrationRecord | null> {
+  *advance(next: NextEntry): Steps<MigrationRecord | null> {
+    const { rules } = next;
     const { object, partTables } = this.host;
     const isInDeploy = hasEarlierRelease(rules);
     const common = isInDeploy || rules === maxVersion ? rules : rules - rulesBefore;
@@ -107,7 +109,7 @@ export class ClassState {
     if (this.hasFailedInDeploy && !isInDeploy) [this.failure, this.hasFailedInDeploy] = [null, false];
     if ((to === this.version && !this.hasLeftovers) || this.failure !== null || isHalfRestored(partTables)) return null;
     let record = this.prepared?.version === to ? this.prepared : null;
-    if (record === null) record = yield* this.prepareOnce(to, isInDeploy, clusterMs);
+    if (record === null) record = yield* this.prepareOnce(to, isInDeploy, next);
     else this.repeat(record.changes);
     if (record === null) return null;
     this.version = to;
@@ -163,20 +165,20 @@ export class ClassState {
   }
 
   /** A migrator can remember that it is done. After its writes were lost or refused, it would leave the tables as they are. */
-  private *prepareOnce(to: number, isInDeploy: boolean, clusterMs: number): Steps<MigrationRecord | null> {
+  private *prepareOnce(to: number, isInDeploy: boolean, next: NextEntry): Steps<MigrationRecord | null> {
     const instance = to > this.version ? this.host.object.instance : undefined;
     if (instance?.hasMigrated === true) throw new NeedsNewInstance("A migration has to run again");
-    const record = yield* this.prepare(to, isInDeploy, clusterMs);
+    const record = yield* this.prepare(to, isInDeploy, next);
     if (instance !== undefined) instance.hasMigrated = true;
     return record;
   }
 
   /** Runs the code of the class, undoes it, and repeats its record as the other nodes will. */
-  private *prepare(to: number, isInDeploy: boolean, clusterMs: number): Steps<MigrationRecord | null> {
+  private *prepare(to: number, isInDeploy: boolean, next: NextEntry): Steps<MigrationRecord | null> {
     const { sql, capture, runner } = this.host;
     const progress = { from: this.version };
     try {
-      const changes = yield* undone(this.change(progress, to, isInDeploy, clusterMs));
+      const changes = yield* undone(this.change(progress, to, isInDeploy, next));
       runner.attempt(() => {
         this.repeat(changes);
         requireCopies(sql, capture, runner);
@@ -196,7 +198,7 @@ export class ClassState {
     progress: { from: number },
     to: number,
     isInDeploy: boolean,
-    clusterMs: number,
+    { index, timeMs: clusterMs }: NextEntry,
   ): Steps<readonly Change[]> {
     const { sql, object, recorder, runner } = this.host;
     const rewrite = isInDeploy ? (statement: Statement): Statement => withoutRowids(statement, sql, runner) : undefined;
@@ -210,6 +212,8 @@ export class ClassState {
       }
       requireContent(this.host.capture.watch());
       markMigrated(recorder.watch(sql), this.host.capture.watch());
+      // The log of an object that replaces a deleted one begins at such an index.
+      if (this.version === 0 && index >= numbersPerMs) this.host.parts.messages.restart(this.now());
       return changes;
     } finally {
       recorder.end();

@@ -199,6 +199,7 @@ export class Methods {
     const run = (...pages: readonly unknown[]): number => {
       this.host.partTables.create();
       const taken = importPages(this.host, pages as TablePage[], command);
+      if ((pages[taken - 1] as TablePage | undefined)?.isLast === true) this.host.parts.messages.restart(command);
       if (!command.isInDeploy || !isHalfRestored(this.host.sql)) return taken;
       // A leader of an earlier release would serve the half state.
       throw new Error("A restore of this size needs this release on every node. Call again when the deploy is over.");

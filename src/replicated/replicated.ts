@@ -397,7 +397,8 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
     throw new Error(`${name}() can only be used during a replicated call that may write.`);
   }
 
-  #requireMethod(name: string): void {
+  #requireMethod(name: unknown): void {
+    if (typeof name !== "string") throw new TypeError("The name of a method must be a string.");
     if (!isCallable(this, name)) throw new TypeError(`This class has no method ${name}().`);
   }
 

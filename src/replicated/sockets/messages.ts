@@ -1,12 +1,13 @@
 /** The messages that an object has sent to its topics, of which the newest are kept for connections that come back. */
 
+import { numbersPerMs } from "../../protocol/membership.ts";
 import type { Sql } from "../../state-machine.ts";
 
 /** `message` was sent by a method, the others tell who is connected. */
 export type MessageEvent = "message" | "joined" | "left";
 
 export interface SentMessage {
-  /** Counted from 1, over all topics. */
+  /** Counted over all topics. */
   readonly number: number;
   readonly topic: string;
   readonly event: MessageEvent;
@@ -111,9 +112,23 @@ export class Messages {
   /** Uses no number again that a lost node may have given to another message. */
   recovered(): void {
     const { last } = this;
-    if (last === 0) return;
+    if (last === 0) return this.restartAt(recoveryGap, 0);
     this.sql.exec("DELETE FROM replicated_messages WHERE number < ?", last);
     this.sql.exec("UPDATE replicated_messages SET number = number + ?", recoveryGap);
+  }
+
+  /**
+   * Makes every client get the state again, after a change that no message describes. The numbers continue from the time, because
+   * a client can still have one of a deleted object.
+   */
+  restart({ timeMs }: SendingTime): void {
+    this.restartAt(Math.max(this.last + 2, timeMs * numbersPerMs), timeMs);
+  }
+
+  /** No client has the empty topic. Nodes of earlier releases, too, take the gap before this number for deleted messages. */
+  private restartAt(number: number, timeMs: number): void {
+    this.sql.exec("INSERT INTO replicated_messages VALUES (?, ?, '', 'message', 'null')", number, timeMs);
+    this.sql.exec("DELETE FROM replicated_messages WHERE number < ?", number);
   }
 
   private number(which: "min" | "max"): number {

@@ -11,6 +11,7 @@ import { TraceHash } from "../../system/trace-hash.ts";
 import { exactRows } from "../copies.ts";
 import { Deployment, nodes } from "./deployment.ts";
 import { serviceUrl } from "./generated.ts";
+import { Watcher } from "./watcher.ts";
 
 const former = await loadReplicated();
 
@@ -497,3 +498,46 @@ test.each([
     expect(await use((stub) => stub.count())).toBe(runs);
   },
 );
+
+class Announcing extends Ledger {
+  override add(cents: number): number {
+    this.send("ran", String(cents));
+    return super.add(cents);
+  }
+}
+
+test.each([
+  ["restored", 0],
+  ["restored", 1],
+  ["created again", 0],
+  ["created again", 1],
+])("a client gets the state again when its object is %s after %i messages", async (fate, messages) => {
+  deployment.firstClass = Announcing;
+  const exported = await use((stub) => stub.$admin.export());
+  const [watcher, isolate] = [new Watcher("a"), deployment.isolate(new Random(1))];
+  deployment.timeline.after(0, isolate.actor, () => void watcher.listen(isolate));
+  for (const round of [1, 2]) {
+    if (messages > 0) await use((stub) => stub.add(0));
+    await pass(1000);
+    watcher.hasMissed = false;
+    await use(async ({ $admin }) => {
+      if (fate === "restored") return await $admin.restore(exported);
+      await $admin.delete();
+      await $admin.create();
+    });
+    await use((stub) => Promise.all([10, 20, 30].map((cents) => stub.add(cents))));
+    await pass(3000);
+    await use((stub) => stub.add(round));
+    await pass(1000);
+    expect([watcher.hasMissed, watcher.heard.at(-1)]).toEqual([true, String(round)]);
+  }
+});
+
+test("a method's name that is not a string is refused before a part of its effect is stored", async () => {
+  deployment.firstClass = class extends Ledger {
+    override later(): void {
+      this.after({ fetch: serviceUrl, then: { toString: () => "add" } as string });
+    }
+  };
+  await expect(use((stub) => stub.later(1))).rejects.toThrow("The name of a method must be a string.");
+});

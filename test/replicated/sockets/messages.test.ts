@@ -67,3 +67,10 @@ test("a message must be one that JSON can have, of limited size, with a topic", 
   expect(() => messages.send("", 1, time)).toThrow("A topic must be");
   expect(messages.last).toBe(0);
 });
+
+test("a client has missed something after a recovery from a node that had no message yet", () => {
+  const messages = filled([]);
+  messages.recovered();
+  for (const text of ["a", "b", "c"]) messages.send("topic", text, { timeMs: 0 });
+  for (const seen of [0, 2]) expect(messages.hasAllAfter(seen)).toBe(false);
+});
