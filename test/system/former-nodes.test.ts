@@ -68,6 +68,21 @@ test.each([
   expect([await recreate(), await ask(1, "GET", "/kv/old")]).toEqual([200, 404]);
 });
 
+test.each(["have lost their storage", "are joining again"])("nor if the founders that respond %s", async (state) => {
+  expect([await move("n1"), await ask(1, "PUT", "/kv/old")]).toEqual([200, 201]);
+  if (state === "are joining again") {
+    system.network.rules.add(({ what, way }) =>
+      what === internalPath.join && way === "answer" ? { kind: "lost", noticedAfterMs: 5 } : null,
+    );
+    await move(...ids);
+  } else wipe("n2", "n3");
+  setDown(true, "n1");
+  system.newIsolate();
+  expect([await ask(2, "DELETE", "?confirm=tenant"), await recreate()]).toEqual([202, 503]);
+  setDown(false, "n1");
+  expect([await recreate(), await ask(1, "GET", "/kv/old")]).toEqual([200, 404]);
+});
+
 test("a node that has missed the deletion holds up no new group, and is no survivor of it", async () => {
   expect(await ask(0, "PUT", "/kv/old")).toBe(201);
   await system.pass(1000);

@@ -221,7 +221,16 @@ function confirmedVoters(statuses: readonly NodeStatus[]): readonly string[] | n
     (status) =>
       voters.includes(status.id) && status.groupId === newest.groupId && votersOf(status).join() === voters.join(),
   );
-  return agreeing.length * 2 > voters.length ? voters : null;
+  return agreeing.filter(isWitness).length * 2 > voters.length ? voters : null;
+}
+
+/**
+ * Whether a node remembers each change of the voters that it has helped to commit. A node that joins again, or that has lost its
+ * storage, begins with the first configuration, wherever the group has moved since.
+ */
+function isWitness({ standing, groupId, log }: NodeStatus): boolean {
+  // The empty log of a group that was created again has the term 1.
+  return standing === "member" && log.lastTerm > (epochOf(groupId) === 0 ? 0 : 1);
 }
 
 /** How long a recovery waits for the directory, which may be lost as well. */
