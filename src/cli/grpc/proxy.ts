@@ -2,6 +2,7 @@
 
 import { once, setMaxListeners } from "node:events";
 import type { AddressInfo, Server as Acceptor, Socket } from "node:net";
+import type { Duplex } from "node:stream";
 import {
   type sendUnaryData,
   Server,
@@ -61,11 +62,11 @@ type StreamCall = ServerDuplexStream<Buffer, Buffer>;
 class ProxyServer implements GrpcProxy {
   url = "";
   private readonly options: GrpcProxyOptions;
-  private readonly server = new Server(serverOptions);
+  private readonly servers = new Set<Server>();
   private readonly stopping = new AbortController();
   private readonly upstream: HttpUpstream;
   private readonly leader: LeaderMonitor;
-  private readonly translator: Translator;
+  private readonly waiters: Waiters;
   private readonly sockets = new Set<Socket>();
   private acceptor: Acceptor | undefined;
 
@@ -76,18 +77,16 @@ class ProxyServer implements GrpcProxy {
     this.options = options;
     this.upstream = new HttpUpstream(options);
     this.leader = new LeaderMonitor(this.upstream, signal, options.leaderTiming);
-    this.translator = new Translator(this.upstream, this.leader, new Waiters(this.upstream, signal));
-    for (const [path, method] of grpcMethods) this.register(path, method);
+    this.waiters = new Waiters(this.upstream, signal);
   }
 
   async listen(): Promise<void> {
     const { listen, certificates } = this.options;
     const { host, port } = checkListener(listen, certificates);
-    const injector = this.server.createConnectionInjector(ServerCredentials.createInsecure());
     const probes = createProbeServer(this.upstream, this.leader);
     const acceptor = createAcceptor(certificates, {
       http1: (connection) => probes.emit("connection", connection),
-      http2: (connection) => injector.injectConnection(connection),
+      http2: (connection) => this.serveConnection(connection),
     });
     this.acceptor = acceptor.on("connection", (socket) => {
       this.sockets.add(socket.on("close", () => this.sockets.delete(socket)));
@@ -106,31 +105,48 @@ class ProxyServer implements GrpcProxy {
       const timer = setTimeout(resolve, drainMs);
       this.acceptor?.close(() => resolve(clearTimeout(timer)));
       // It tells the clients to leave, but does not wait for connections that it has not accepted itself.
-      this.server.tryShutdown(() => {});
+      for (const server of this.servers) server.tryShutdown(() => {});
       this.stopping.abort();
     });
-    this.server.forceShutdown();
+    for (const server of this.servers) server.forceShutdown();
     for (const socket of this.sockets) socket.destroy();
     this.upstream.close();
   }
 
-  /** The library passes bytes, so that the translator reports malformed messages. A stream of responses is the same on the wire with one request or many. */
-  private register(path: string, method: GrpcMethod): void {
-    const unchanged = (bytes: Buffer): Buffer => bytes;
-    const unary = (call: UnaryCall, respond: sendUnaryData<Buffer>): void => this.serveUnary(method, call, respond);
-    const stream = (call: StreamCall): void => this.serveStream(method, call);
-    if (isUnary(method)) this.server.register(path, unary, unchanged, unchanged, "unary");
-    else this.server.register(path, stream, unchanged, unchanged, "bidi");
+  /** The library does not say which injected connection a call belongs to, so each connection has its own server. */
+  private serveConnection(connection: Duplex): void {
+    if (this.stopping.signal.aborted) return void connection.destroy();
+    const server = new Server(serverOptions);
+    const translator = new Translator(this.upstream, this.leader, this.waiters);
+    for (const [path, method] of grpcMethods) this.register(server, translator, path, method);
+    this.servers.add(server);
+    connection.on("close", () => this.servers.delete(server));
+    server.createConnectionInjector(ServerCredentials.createInsecure()).injectConnection(connection);
   }
 
-  private serveUnary(method: GrpcMethod, call: UnaryCall, respond: sendUnaryData<Buffer>): void {
+  /** The library passes bytes, so that the translator reports malformed messages. A stream of responses is the same on the wire with one request or many. */
+  private register(server: Server, translator: Translator, path: string, method: GrpcMethod): void {
+    const unchanged = (bytes: Buffer): Buffer => bytes;
+    const unary = (call: UnaryCall, respond: sendUnaryData<Buffer>): void =>
+      this.serveUnary(translator, method, call, respond);
+    const stream = (call: StreamCall): void => this.serveStream(translator, method, call);
+    if (isUnary(method)) server.register(path, unary, unchanged, unchanged, "unary");
+    else server.register(path, stream, unchanged, unchanged, "bidi");
+  }
+
+  private serveUnary(
+    translator: Translator,
+    method: GrpcMethod,
+    call: UnaryCall,
+    respond: sendUnaryData<Buffer>,
+  ): void {
     const ended = new AbortController();
     const abort = (): void => ended.abort();
     call.on("cancelled", abort);
     // A waiting call would keep the proxy from exiting, while no client can connect to renew its leases.
     if (method.kind === "waiting") this.stopping.signal.addEventListener("abort", abort);
     if (method.kind === "waiting" && this.stopping.signal.aborted) abort();
-    this.translator
+    translator
       .unary(this.callOf(method, call, ended.signal), call.request)
       // The library also reports the regular end of a call as a cancellation.
       .finally(() => {
@@ -143,7 +159,7 @@ class ProxyServer implements GrpcProxy {
       );
   }
 
-  private serveStream(method: GrpcMethod, call: StreamCall): void {
+  private serveStream(translator: Translator, method: GrpcMethod, call: StreamCall): void {
     const ended = new AbortController();
     const end = (error?: unknown): void => {
       if (ended.signal.aborted) return;
@@ -159,7 +175,7 @@ class ProxyServer implements GrpcProxy {
     ended.signal.addEventListener("abort", () => this.stopping.signal.removeEventListener("abort", stop));
     const requests = call.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>;
     const send = (bytes: Buffer): Promise<void> => write(call, bytes, ended.signal);
-    this.translator.stream({ ...this.callOf(method, call, ended.signal), requests, send }).then(() => end(), end);
+    translator.stream({ ...this.callOf(method, call, ended.signal), requests, send }).then(() => end(), end);
   }
 
   private callOf(method: GrpcMethod, call: UnaryCall | StreamCall, signal: AbortSignal): GrpcCall {

@@ -22,6 +22,7 @@ export class GrpcError extends Error {
   }
 }
 
+export const noCredentialsText = "etcdserver: user name is empty";
 export const noLeaderText = "etcdserver: no leader";
 
 export function noLeader(): GrpcError {

@@ -5,7 +5,15 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { LeaderMonitor } from "./leader-monitor.ts";
 import type { GrpcMethod } from "./methods.ts";
 import { snapshotMessages } from "./snapshot.ts";
-import { connectionLost, grpcCode, GrpcError, hasCode, malformedRequest, noLeader } from "./status.ts";
+import {
+  connectionLost,
+  grpcCode,
+  GrpcError,
+  hasCode,
+  malformedRequest,
+  noCredentialsText,
+  noLeader,
+} from "./status.ts";
 import { decodeMessage, encodeMessage, type JsonMessage } from "./transcode.ts";
 import { type Caller, parseMessage, parseResult, type Upstream } from "./upstream.ts";
 import type { Waiters } from "./waiters.ts";
@@ -36,7 +44,7 @@ interface ExchangeState {
 /** etcd's Go client opens a watch stream again without a pause of its own. */
 const resumePauseMs = 200;
 
-/** Has no state beside the calls in progress. Its methods throw a `GrpcError` for the client. */
+/** Serves one connection, and has no state beside its calls in progress. Its methods throw a `GrpcError` for the client. */
 export class Translator {
   private readonly upstream: Upstream;
   private readonly leader: LeaderMonitor;
@@ -69,9 +77,10 @@ export class Translator {
   }
 
   private async answer(call: GrpcCall, request: JsonMessage): Promise<JsonMessage> {
-    const { kind } = call.method;
+    const { kind, path } = call.method;
     if (kind === "healthCheck") return await this.checkHealth(call, request);
     await this.watchStarts.untilStarted();
+    if (path === "maintenance/status") return await this.status(call);
     if (kind !== "waiting") return await this.forward(call, request);
     return await this.waiters.wait(call, request, (signal) => this.forward({ ...call, signal }, request));
   }
@@ -83,6 +92,20 @@ export class Translator {
     const { member = [], members = [] } = response;
     for (const one of [member, members].flat() as JsonMessage[]) one["clientURLs"] = call.clientUrls;
     return response;
+  }
+
+  /**
+   * etcd 3.5 serves this call without credentials, and eetcd authenticates only if it names a leader. Such a caller gets the
+   * public version and a placeholder, which are the same for each group in each state.
+   */
+  private async status(call: GrpcCall): Promise<JsonMessage> {
+    try {
+      return await this.forward(call, {});
+    } catch (error) {
+      if (!(error instanceof GrpcError && error.message === noCredentialsText)) throw error;
+      const { etcdserver: version } = parseMessage(await (await this.upstream.get("version", call)).text());
+      return { header: {}, version, leader: "1" };
+    }
   }
 
   private async failWithoutLeader(call: GrpcCall): Promise<void> {

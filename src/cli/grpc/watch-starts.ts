@@ -1,66 +1,91 @@
-/** Delays unary calls until the watches that were requested before them have started. */
+/** Delays the unary calls of a connection until the watches that it requested before them have started. */
 
 import type { JsonMessage } from "./transcode.ts";
 
 /** The longest delay by one step of a stream. A watch waits for a leader, and a client may have stopped reading. */
 const patienceMs = 2000;
 
-/** The progress of one watch stream. */
-export interface StreamStarts {
-  connected(): void;
-  requested(request: JsonMessage): void;
-  responded(response: JsonMessage): void;
-  ended(): void;
-}
-
 /**
  * Some clients, such as jetcd, send a put or a range without waiting for their watch's `created`. etcd starts a watch faster
  * than it serves such a call. Here the call would overtake the watch, which would then miss the changes in between.
  */
 export class WatchStarts {
-  private readonly steps = new Set<Promise<void>>();
+  private readonly starting = new Set<StreamStarts>();
 
-  /** Never rejects. */
+  /** Never rejects. It waits for one stream at a time, so that a call has at most one timer. */
   async untilStarted(): Promise<void> {
-    if (this.steps.size === 0) return;
-    await Promise.all(this.steps);
-    // The requests of a new stream are read only when it is connected.
-    await Promise.all(this.steps);
+    const untilMs = performance.now() + 2 * patienceMs;
+    for (const stream of Array.from(this.starting)) await stream.untilStarted(untilMs);
   }
 
   track(): StreamStarts {
-    const endConnecting = this.beginStep();
-    // The store sends one `created` for each creation, in their order.
-    const creations: ((() => void) | undefined)[] = [];
-    return {
-      // The requests that have already arrived are read before the next turn of the event loop.
-      connected: () => void setImmediate(endConnecting),
-      requested: ({ create_request: creation }) => {
-        if (creation === undefined) return;
-        const { start_revision: start = "0" } = creation as JsonMessage;
-        creations.push(start === "0" ? this.beginStep() : undefined);
-      },
-      responded: ({ created }) => {
-        if (created === true) creations.shift()?.();
-      },
-      ended: () => {
-        for (const end of [endConnecting, ...creations]) end?.();
-      },
-    };
+    return new StreamStarts(this.starting);
+  }
+}
+
+/** Counts the steps of one watch stream: its connection, then each creation. The store confirms them in their order. */
+export class StreamStarts {
+  private readonly starting: Set<StreamStarts>;
+  private begun = 1;
+  private finished = 0;
+  /** The last step that calls must not overtake. */
+  private barrier = { step: 1, untilMs: performance.now() + patienceMs };
+  /** The step that each delayed call waits for, in ascending order. */
+  private readonly calls = new Map<() => void, number>();
+
+  /** @param starting contains this stream until it has reached its barrier */
+  constructor(starting: Set<StreamStarts>) {
+    this.starting = starting.add(this);
   }
 
-  /** Returns the function that ends the step. */
-  private beginStep(): () => void {
-    let end!: () => void;
-    const step = new Promise<void>((resolve) => {
-      const timer = setTimeout(() => end(), patienceMs).unref();
-      end = () => {
+  connected(): void {
+    // The requests that have already arrived are read before the next turn of the event loop.
+    setImmediate(() => this.finish(1));
+  }
+
+  requested({ create_request: creation }: JsonMessage): void {
+    if (creation === undefined) return;
+    this.begun += 1;
+    const { start_revision: start = "0" } = creation as JsonMessage;
+    if (start !== "0" || this.finished >= this.begun) return;
+    this.barrier = { step: this.begun, untilMs: performance.now() + patienceMs };
+    this.starting.add(this);
+  }
+
+  responded({ created }: JsonMessage): void {
+    if (created === true) this.finish(1);
+  }
+
+  ended(): void {
+    this.finish(Infinity);
+  }
+
+  async untilStarted(untilMs: number): Promise<void> {
+    // The requests of a new stream are read only when it is connected.
+    if (this.finished === 0) await this.untilBarrier(untilMs);
+    await this.untilBarrier(untilMs);
+  }
+
+  private async untilBarrier(untilMs: number): Promise<void> {
+    const delayMs = Math.min(untilMs, this.barrier.untilMs) - performance.now();
+    if (this.finished >= this.barrier.step || delayMs <= 0) return;
+    await new Promise<void>((resolve) => {
+      const release = (): void => {
         clearTimeout(timer);
-        this.steps.delete(step);
+        this.calls.delete(release);
         resolve();
       };
+      const timer = setTimeout(release, delayMs).unref();
+      this.calls.set(release, this.barrier.step);
     });
-    this.steps.add(step);
-    return end;
+  }
+
+  private finish(steps: number): void {
+    this.finished += steps;
+    if (this.finished >= this.barrier.step) this.starting.delete(this);
+    for (const [release, step] of this.calls) {
+      if (step > this.finished) return;
+      release();
+    }
   }
 }

@@ -61,7 +61,8 @@ async function start(options: Partial<GrpcProxyOptions> = {}): Promise<void> {
 }
 
 function connect(channel: ChannelCredentials): void {
-  const opened = new Client(`localhost:${new URL(proxy.url).port}`, channel, { "grpc.enable_http_proxy": 0 });
+  const options = { "grpc.enable_http_proxy": 0, "grpc.use_local_subchannel_pool": 1 };
+  const opened = new Client(`localhost:${new URL(proxy.url).port}`, channel, options);
   client = opened;
   cleanups.push(() => opened.close());
 }
@@ -301,6 +302,17 @@ describe("credentials", () => {
     expect(await statusOf("/Put", { key })).toBe("3 etcdserver: user name is empty");
     expect(await statusOf("/Put", { key }, { authorization: `Bearer ${apiToken}` })).toBe("0 OK");
   });
+
+  test("are not needed for a status that says nothing about the group", async () => {
+    await start({ token: undefined });
+    const anonymous = await call("/Status");
+    expect(store.app.nodes.calls).toEqual([]);
+    const { version, raftTerm } = await call("/Status", {}, { token: apiToken });
+    expect([anonymous, raftTerm]).toEqual([{ header: {}, version, leader: "1" }, expect.any(String)]);
+    expect(await statusOf("/Status", {}, { token: "wrong" })).toBe("16 etcdserver: invalid auth token");
+    await start({ token: "wrong" });
+    expect(await statusOf("/Status")).toBe("16 etcdserver: invalid auth token");
+  });
 });
 
 describe("the listener", () => {
@@ -450,6 +462,17 @@ describe("a stream", () => {
     await call("Health/Check");
     expect(store.requests.slice(length).filter((request) => request.url?.endsWith("/put"))).toEqual([]);
     socket.send({ result: { created: true, watch_id: "1" } });
+    await put;
+  });
+
+  test("of watches delays no call of another connection", async () => {
+    const socket = await new Call("Watch/Watch").send({ create_request: { key } });
+    const put = call("/Put", { key, value });
+    await call("Health/Check");
+    connect(credentials.createInsecure());
+    await call("/Range", { key });
+    expect(store.requests.filter((request) => request.url?.endsWith("/put")).length).toBe(0);
+    socket.send({ result: { created: true } });
     await put;
   });
 
