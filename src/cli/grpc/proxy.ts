@@ -4,11 +4,13 @@ import { once, setMaxListeners } from "node:events";
 import type { AddressInfo, Server as Acceptor, Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import {
+  Metadata,
   type sendUnaryData,
   Server,
   ServerCredentials,
   type ServerDuplexStream,
   type ServerUnaryCall,
+  type StatusObject,
 } from "@grpc/grpc-js";
 import { CliError, exitCode, sentenceOf } from "../exit.ts";
 import { createAcceptor } from "./connections.ts";
@@ -20,7 +22,6 @@ import { type GrpcMethod, grpcMethods, isUnary } from "./methods.ts";
 import { grpcCode, GrpcError, serverStopped } from "./status.ts";
 import { type GrpcCall, Translator } from "./translator.ts";
 import { Waiters } from "./waiters.ts";
-import { writeAhead } from "./write-ahead.ts";
 
 export interface GrpcProxyOptions extends UpstreamOptions {
   /** An IP address and a port, such as `127.0.0.1:2379`. Port 0 selects a free one. */
@@ -46,7 +47,6 @@ const serverOptions = {
   // The watches and the waiting locks of a client that has vanished must end.
   "grpc.keepalive_time_ms": 60_000,
   "grpc.enable_channelz": 0,
-  interceptors: [writeAhead],
 };
 
 /** Resolves when the proxy listens. Throws a `CliError` if the address or the certificates cannot be used. */
@@ -198,15 +198,29 @@ class ProxyServer implements GrpcProxy {
     return /^(?:[\w.-]+|\[[\da-f:]+\]):\d+$/i.test(authority) ? this.url.replace(/\/\/.*/, `//${authority}`) : this.url;
   }
 
-  private statusOf(error: unknown): { readonly code: number; readonly details: string } {
-    if (error instanceof GrpcError) return { code: error.code, details: error.message };
+  private statusOf(error: unknown): StatusObject {
+    if (error instanceof GrpcError) return wireStatus(error);
     if (this.stopping.signal.aborted) return this.statusOf(serverStopped());
     this.options.onProblem?.(`A call has failed in the proxy: ${sentenceOf(error)}`);
-    return { code: grpcCode.unknown, details: "etcdserver: internal error" };
+    return wireStatus(new GrpcError(grpcCode.unknown, "etcdserver: internal error"));
   }
 }
 
-/** Resolves when the connection has taken the message. Rejects when the call has ended, because the library then never calls back. */
+/**
+ * Escapes only the bytes that gRPC and HTTP/2 forbid. The library would also escape each space, and eetcd compares texts without
+ * decoding them. The metadata replaces the library's header.
+ */
+function wireStatus({ code, message }: GrpcError): StatusObject {
+  const escape = (text: string): string => Buffer.from(text).toString("hex").toUpperCase().replace(/../g, "%$&");
+  const metadata = new Metadata();
+  metadata.set("grpc-message", message.replace(/[^ -~]+|%|^ | $/g, escape));
+  return { code, details: "", metadata };
+}
+
+/**
+ * Resolves when the connection has taken the message. Rejects when the call has ended, because the library then never calls back.
+ * Messages must not be written ahead: they would share a frame of HTTP/2, and eetcd reads one message from each frame.
+ */
 function write(call: StreamCall, bytes: Buffer, ended: AbortSignal): Promise<void> {
   return new Promise((resolve, reject) => {
     ended.throwIfAborted();

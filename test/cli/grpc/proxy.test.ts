@@ -4,7 +4,7 @@ import { createHash } from "node:crypto";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { connect as connectHttp2 } from "node:http2";
+import { type ClientHttp2Stream, connect as connectHttp2 } from "node:http2";
 import { get as getHttps } from "node:https";
 import { connect as connectTcp } from "node:net";
 import { tmpdir } from "node:os";
@@ -495,6 +495,36 @@ describe("a stream", () => {
     observer.stream.resume();
     await until(() => expect(sent).toBeGreaterThan(before));
     observer.stream.cancel();
+  });
+});
+
+describe("a client without a gRPC library", () => {
+  function open(method: string, emptyRequests = 1): ClientHttp2Stream {
+    const session = connectHttp2(proxy.url);
+    cleanups.push(() => session.destroy());
+    const headers = { ":method": "POST", ":path": `/etcdserverpb.${method}`, "content-type": "application/grpc" };
+    return session.request(headers).end(Buffer.alloc(5 * emptyRequests));
+  }
+
+  test.each([
+    ["etcdserver: invalid auth token", "etcdserver: invalid auth token"],
+    [' "100%" é\n\ud800 ', '%20"100%25" %C3%A9%0A%EF%BF%BD%20'],
+  ])("reads the error %j as %j", async (message, sent) => {
+    store.override = (response) => response.writeHead(401).end(JSON.stringify({ code: 16, message }));
+    expect((await once(open("KV/Range"), "response"))[0]).toMatchObject({ "grpc-message": sent });
+    const trailers = once(open("Watch/Watch").resume(), "trailers");
+    await until(() => expect(store.sockets).toHaveLength(1));
+    for (const json of [{ result: {} }, { error: { code: 16, message } }]) store.sockets[0]!.send(json);
+    expect((await trailers)[0]).toMatchObject({ "grpc-message": sent });
+  });
+
+  test.each(["Watch/Watch", "Lease/LeaseKeepAlive"])("gets each response of %s in a frame of its own", async (name) => {
+    const frames: Buffer[] = [];
+    open(name, 20).on("data", (frame: Buffer) => frames.push(frame));
+    await until(() => expect(store.sockets[0]?.frames.join("")).toBe("{}".repeat(20)));
+    for (let count = 0; count < 20; count += 1) store.sockets[0]!.send({ result: {} });
+    await until(() => expect(Buffer.concat(frames)).toHaveLength(20 * 5));
+    expect(frames).toHaveLength(20);
   });
 });
 
