@@ -154,7 +154,7 @@ class ProxyServer implements GrpcProxy {
         this.stopping.signal.removeEventListener("abort", abort);
       })
       .then(
-        (bytes) => respond(null, bytes),
+        (bytes) => respond(null, bytes, trailersOf("")),
         (error: unknown) => respond(this.statusOf(error)),
       );
   }
@@ -165,7 +165,7 @@ class ProxyServer implements GrpcProxy {
       if (ended.signal.aborted) return;
       ended.abort();
       // The library sends the status after the messages that were written.
-      if (error === undefined) call.end();
+      if (error === undefined) call.end(trailersOf(""));
       else call.emit("error", this.statusOf(error));
     };
     call.on("cancelled", () => ended.abort());
@@ -206,15 +206,19 @@ class ProxyServer implements GrpcProxy {
   }
 }
 
-/**
- * Escapes only the bytes that gRPC and HTTP/2 forbid. The library would also escape each space, and eetcd compares texts without
- * decoding them. The metadata replaces the library's header.
- */
 function wireStatus({ code, message }: GrpcError): StatusObject {
+  return { code, details: "", metadata: trailersOf(message) };
+}
+
+/**
+ * Replaces the library's text of a status, because eetcd compares its bytes with those of etcd. The library would send "OK" for
+ * a success and escape each space. This escapes only what gRPC and HTTP/2 forbid.
+ */
+function trailersOf(message: string): Metadata {
   const escape = (text: string): string => Buffer.from(text).toString("hex").toUpperCase().replace(/../g, "%$&");
   const metadata = new Metadata();
   metadata.set("grpc-message", message.replace(/[^ -~]+|%|^ | $/g, escape));
-  return { code, details: "", metadata };
+  return metadata;
 }
 
 /**

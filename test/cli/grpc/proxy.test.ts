@@ -34,6 +34,7 @@ type Entries = Readonly<Record<string, string>>;
 const folder = mkdtempSync(join(tmpdir(), "durable-raft-grpc-"));
 const [key, value] = [btoa("key"), btoa("value")];
 const lost = "14 etcdserver: request timed out, possibly due to connection lost";
+const succeeded = "0 ";
 const patience = { timeout: 10_000, interval: 5 };
 const requireLeader = { hasleader: "true" };
 
@@ -119,7 +120,7 @@ const statusOf = (name: string, request: JsonMessage | Buffer = {}, entries: Ent
 
 async function call(name: string, request: JsonMessage = {}, entries: Entries = {}): Promise<JsonMessage> {
   const one = new Call(name, entries);
-  expect(await one.finish(request)).toBe("0 OK");
+  expect(await one.finish(request)).toBe(succeeded);
   return one.responses[0]!;
 }
 
@@ -264,7 +265,7 @@ describe.each(["/Lock", "/Campaign"])("a canceled %s with a lease", (method) => 
     release();
     await canceled;
     await call("/Unlock", { key: btoa("jobs/1") });
-    expect(await again.ended).toBe("0 OK");
+    expect(await again.ended).toBe(succeeded);
     expect(await queue()).toEqual(["-26"]);
   });
 
@@ -300,7 +301,7 @@ describe("credentials", () => {
   test("are needed if the proxy has none", async () => {
     await start({ token: undefined });
     expect(await statusOf("/Put", { key })).toBe("3 etcdserver: user name is empty");
-    expect(await statusOf("/Put", { key }, { authorization: `Bearer ${apiToken}` })).toBe("0 OK");
+    expect(await statusOf("/Put", { key }, { authorization: `Bearer ${apiToken}` })).toBe(succeeded);
   });
 
   test("are not needed for a status that says nothing about the group", async () => {
@@ -368,7 +369,7 @@ describe("the listener", () => {
   test.each(["", "P", "PRI ", "GET /"])("closes a connection that ends after %j", async (text) => {
     const socket = connectTcp(Number(new URL(proxy.url).port), "127.0.0.1");
     await once(socket.end(text).resume(), "close");
-    expect(await statusOf("/Range", { key })).toBe("0 OK");
+    expect(await statusOf("/Range", { key })).toBe(succeeded);
   });
 
   test("reports a port that is taken", async () => {
@@ -412,7 +413,7 @@ describe("a stream", () => {
     renewals.stream.end();
     await until(() => expect(socket.frames.join("")).toBe(ids.map((ID) => JSON.stringify({ ID })).join("")));
     for (const ID of ids) socket.send({ result: { ID, TTL: "5" } });
-    expect(await renewals.ended).toBe("0 OK");
+    expect(await renewals.ended).toBe(succeeded);
     await until(() => expect(renewals.responses.map(({ ID }) => ID)).toEqual(ids));
   });
 
@@ -518,6 +519,11 @@ describe("a client without a gRPC library", () => {
     expect((await trailers)[0]).toMatchObject({ "grpc-message": sent });
   });
 
+  test.each(["Maintenance/Status", "Maintenance/Snapshot"])("gets etcd's trailers after %s", async (name) => {
+    const [, , raw] = (await once(open(name).resume(), "trailers")) as unknown[];
+    expect(raw).toEqual(["grpc-status", "0", "grpc-message", ""]);
+  });
+
   test.each(["Watch/Watch", "Lease/LeaseKeepAlive"])("gets each response of %s in a frame of its own", async (name) => {
     const frames: Buffer[] = [];
     open(name, 20).on("data", (frame: Buffer) => frames.push(frame));
@@ -567,7 +573,7 @@ describe("a snapshot", () => {
     const large = btoa("x".repeat(100_000));
     await call("/Put", { key, value: large });
     const snapshot = new Call("/Snapshot", caller === "user" ? await signIn("root") : {});
-    expect(await snapshot.finish({})).toBe("0 OK");
+    expect(await snapshot.finish({})).toBe(succeeded);
     const file = Buffer.concat(snapshot.responses.map(({ blob }) => Buffer.from(blob as string, "base64")));
     const [path, content] = [join(folder, "snapshot.db"), file.subarray(0, -32)];
     expect(content.length % 512).toBe(0);
