@@ -63,6 +63,8 @@ export interface Timing {
   readonly idleAfterMs?: number;
   /** The leader keeps its term while its group is quiescent, which then begins sooner. Missing: it does not. */
   readonly keepLeader?: boolean;
+  /** The Worker reads single keys at the nearest majority, without the leader. Missing: it asks the leader. */
+  readonly quorumReads?: boolean;
   /** Leaders answer reads by a lease, which trusts the clocks (thesis, section 6.4.1). Missing: never. */
   readonly leaseReads?: boolean;
   /** How far clocks may drift apart within `electionMinMs`. Missing: a tenth of it. */
@@ -145,7 +147,17 @@ export function inJurisdiction(env: Env): Env {
 /** The upper limit of election timeouts, in milliseconds. */
 export const maxElectionMs = 600_000;
 
+/** The settings of a timing that only the Worker uses. */
+const routingNames = ["quorumReads"] as const;
+
+/** Does not check the timing, because `readTiming` does. */
+export function routesWith({ RAFT_PROFILE, RAFT_TIMINGS }: Env, name: (typeof routingNames)[number]): boolean {
+  const timing = isObject(RAFT_TIMINGS) ? RAFT_TIMINGS[String(RAFT_PROFILE)] : undefined;
+  return isObject(timing) && timing[name] === true;
+}
+
 const timingNames = [
+  ...routingNames,
   ...(["heartbeatMs", "electionMinMs", "electionMaxMs", "electionLimitMs"] as const),
   ...(["idleAfterMs", "keepLeader", "leaseReads", "maxClockDriftMs"] as const),
 ] satisfies readonly (keyof Timing)[];
@@ -156,6 +168,9 @@ export function readTiming(env: Pick<Env, "RAFT_PROFILE" | "RAFT_TIMINGS">): Tim
   const timing = isObject(env.RAFT_TIMINGS) && typeof profile === "string" ? env.RAFT_TIMINGS[profile] : undefined;
   if (!isObject(timing)) throw new Error(`RAFT_TIMINGS has no timing for RAFT_PROFILE = ${JSON.stringify(profile)}`);
   refuseUnknown(timing, timingNames, `RAFT_TIMINGS.${String(profile)}`);
+  for (const name of routingNames) {
+    if (typeof (timing[name] ?? false) !== "boolean") throw new Error(`a timing's ${name} must be true or false`);
+  }
   const { heartbeatMs, electionMinMs, electionMaxMs, electionLimitMs, idleAfterMs } = timing;
   if (typeof heartbeatMs !== "number" || typeof electionMinMs !== "number" || typeof electionMaxMs !== "number") {
     throw new Error("a timing needs heartbeatMs, electionMinMs and electionMaxMs, in milliseconds");

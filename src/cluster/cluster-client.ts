@@ -1,6 +1,7 @@
 /** Client of Raft groups for the Worker: it authorizes each request, and repeats it until a node serves it. */
 
 import { encodeBase64Url } from "../bytes/base64.ts";
+import { routesWith } from "../env.ts";
 import {
   type Consistency,
   internalHeader,
@@ -18,7 +19,7 @@ import { type Access, authorized, callerHeaders, openingAgeMs, requireRole } fro
 import { type LeaseLookup, permitCommands, permitQuery, permitWatch, permitWhole, scopedName } from "./access/guard.ts";
 import { ApiError, notUnderstood, sentenceOf } from "./errors.ts";
 import { KnownGroups } from "./groups/known-groups.ts";
-import { firstDiscoveryMs } from "./routing/group-view.ts";
+import { firstDiscoveryMs, maxDiscoveryMs } from "./routing/group-view.ts";
 import { askForLeader, Attempts, isProposal, type LeaderCall, LeaderSearch } from "./routing/leader-search.ts";
 import {
   type CallResult,
@@ -42,6 +43,7 @@ import {
   sendLines,
   sendWithOrigin,
 } from "./routing/proposals.ts";
+import { QuorumRead } from "./routing/quorum-read.ts";
 import { failureMessages, handlingOf } from "./routing/refusals.ts";
 import { openNodeSocket, openNodeStream } from "./streams/node-stream.ts";
 import {
@@ -52,7 +54,7 @@ import {
   type SubscribeOptions,
   type SubscribeRequest,
 } from "./streams/subscription.ts";
-import type { Target } from "./target.ts";
+import { countdown, type Target } from "./target.ts";
 
 export type { NodeAnswer } from "./routing/node-call.ts";
 export type { BatchAnswer } from "./routing/proposals.ts";
@@ -198,6 +200,22 @@ export class ClusterClient {
   /** A linearizable read at the leader. */
   query(target: Target, query: Uint8Array, bounds: ReadBounds = {}): Promise<NodeAnswer> {
     return this.read(target, query, () => this.askLeader(target, readCall(internalPath.query, query, bounds)));
+  }
+
+  /** A linearizable read that is cheap, and whose result follows from the log alone. With `quorumReads` it needs no leader. */
+  queryQuorum(target: Target, query: Uint8Array, bounds: ReadBounds = {}): Promise<NodeAnswer> {
+    // Only the leader sees all requests of a caller with a limited rate.
+    if (target.rate !== undefined || !routesWith(target.env, "quorumReads")) return this.query(target, query, bounds);
+    return this.read(target, query, async () => {
+      const left = countdown(target);
+      const wake = () => this.confirmLeader({ ...target, memory: undefined, writes: undefined }, maxDiscoveryMs);
+      const answer = await new QuorumRead(this.nodes, target).run(query, wake);
+      if (answer === undefined || Number(answer.position.index) < (bounds.minIndex ?? 0)) {
+        return await this.askLeader(left(), readCall(internalPath.query, query, bounds));
+      }
+      target.writes?.answered(target.group, answer.position.generation);
+      return answer;
+    });
   }
 
   /** Reads at the given nodes, and returns the first result. */
@@ -363,7 +381,7 @@ export class ClusterClient {
         );
         const answer = search.takeResult(leader.id, await (target.writes?.track(call.path, sent) ?? sent));
         if (answer !== undefined) {
-          if (generations?.has(target.group) === false) generations.set(target.group, answer.position.generation);
+          target.writes?.answered(target.group, answer.position.generation);
           return answer;
         }
         if (target.writes?.mayHaveEffect === true) target.writes.tie(target.group, search.passedMs);

@@ -36,6 +36,8 @@ export const internalPath = {
   disconnect: "/disconnect-caller",
   /** Reads. `x-raft-consistency` says how. Only the leader answers linearizable reads. */
   query: "/query",
+  /** Reads at a voter that has applied its whole log: `VoterAnswer`. Any other node refuses it as `not_leader`. */
+  quorumRead: "/quorum-read",
   /** Confirms with a majority that the node leads, and wakes a quiescent group. The response is empty. Leader only. */
   confirm: "/confirm-leadership",
   /** Returns the status of this node as JSON: `NodeStatus`. */

@@ -23,7 +23,7 @@ export function epochInEntry(item: { readonly value: Uint8Array | null } | null)
   return item?.value ? ((parseJson(item.value) as { readonly epoch?: number }).epoch ?? 0) : undefined;
 }
 
-type Reader = { query(target: Target, query: Uint8Array): Promise<NodeAnswer> };
+type Reader = { queryQuorum(target: Target, query: Uint8Array): Promise<NodeAnswer> };
 
 export class KnownGroups {
   /** A name never leaves the directory. The nodes of a deleted group refuse its requests themselves. */
@@ -34,7 +34,7 @@ export class KnownGroups {
     if (this.known.has(group)) return;
     const keys = [directoryKey("present", group), directoryKey("deleted", group)];
     const query = encodeQuery({ kind: "getMany", keys, withValues: false });
-    const answer = decodeAnswer((await cluster.query(systemTarget(env, timeoutMs, keepAlive), query)).body);
+    const answer = decodeAnswer((await cluster.queryQuorum(systemTarget(env, timeoutMs, keepAlive), query)).body);
     if (answer?.status !== "many") throw notUnderstood();
     if (answer.items.every((item) => item === null)) {
       throw new ApiError("group_not_found", `There is no group ${group}. PUT /v1/groups/${group} creates it.`);

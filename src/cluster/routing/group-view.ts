@@ -24,6 +24,8 @@ const maxDiscoveries = 4;
 const maxSilentNodes = 16;
 const recordPauseMs = 5000;
 const outdatingPauseMs = 10_000;
+/** After a quorum read has failed, reads go to the leader for this time. */
+const quorumPauseMs = 10_000;
 /** The records of all regions take many calls, and most groups have none. */
 const regionalPauseMs = 60_000;
 /** A node is in doubt if it has answered no call for so long: more than a write around the world takes. */
@@ -54,6 +56,7 @@ export class GroupView {
   private doubtedAskedAtMs = Number.NEGATIVE_INFINITY;
   private outdatedAtMs = Number.NEGATIVE_INFINITY;
   private readonly pausedUntilMs = { reads: 0, writes: 0 };
+  private readonly quorumRead = { runsUntilMs: 0, pausedUntilMs: 0 };
   private recordReadAtMs = Number.NEGATIVE_INFINITY;
   private regionsReadAtMs = Number.NEGATIVE_INFINITY;
   /** The platform may drop a request whose client has left. Its discovery then counts until its deadline. */
@@ -142,6 +145,19 @@ export class GroupView {
   doubts(node: string): boolean {
     const sinceMs = this.silentSinceMs.get(node);
     return sinceMs !== undefined && Date.now() - sinceMs > maxSilenceMs;
+  }
+
+  /** Only one runs at a time. Concurrent reads go to the leader, because they share calls and rounds there. */
+  beginQuorumRead(): boolean {
+    const { quorumRead } = this;
+    if (Date.now() < Math.max(quorumRead.runsUntilMs, quorumRead.pausedUntilMs)) return false;
+    quorumRead.runsUntilMs = Date.now() + firstDiscoveryMs;
+    return true;
+  }
+
+  endQuorumRead(hasSucceeded: boolean): void {
+    this.quorumRead.runsUntilMs = 0;
+    if (!hasSucceeded) this.quorumRead.pausedUntilMs = Date.now() + quorumPauseMs;
   }
 
   mayOutdateReport(): boolean {

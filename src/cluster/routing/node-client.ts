@@ -268,7 +268,8 @@ export class NodeClient {
     if (status !== undefined) view.seeEpoch(epochOf(status.groupId));
     // A quiescent follower would not notice that its leader has failed.
     const isHearsay = status?.quiescent === true && status.leader !== node && status.leader !== view.leader;
-    view.see(isHearsay ? { ...attempt.position, leader: view.leader } : attempt.position);
+    const namesNone = path === internalPath.quorumRead && attempt.position.leader === null && node !== view.leader;
+    view.see(isHearsay || namesNone ? { ...attempt.position, leader: view.leader } : attempt.position);
     const members = attempt.kind === "refusal" ? attempt.refusal.members : status?.members;
     const { generation, index } = attempt.position;
     if (members !== undefined) view.learn({ members, index: Number(index), generation });

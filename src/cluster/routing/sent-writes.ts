@@ -39,6 +39,10 @@ export class SentWrites {
     return this.hadEffect || this.underWay > 0;
   }
 
+  answered(group: string, generation: number): void {
+    if (!this.generations.has(group)) this.generations.set(group, generation);
+  }
+
   /** Keeps a repetition from a group that was created after its first attempt. An epoch is the second of that creation. */
   tie(group: string, elapsedMs: number): void {
     if (this.generations.has(group)) return;

@@ -221,7 +221,7 @@ export class StoreClient {
     query: Query,
     options: ReadOptions = {},
   ): Promise<Found<Status>> {
-    const answer = await askNodes(this.cluster, this.target, options, encodeQuery(query));
+    const answer = await askNodes(this.cluster, this.target, options, query);
     options.checkPosition?.(answer.position);
     // Nodes of an earlier version do not know when keys were changed.
     const isUnknown = query.withUpdates === true && isUnknownQuery(answer.body);
@@ -285,13 +285,18 @@ async function askNodes(
   cluster: ClusterClient,
   target: Target,
   { consistency = "linearizable", node, bounds = {} }: ReadOptions,
-  query: Uint8Array,
+  given: Query,
 ): Promise<NodeAnswer> {
+  const query = encodeQuery(given);
   const asked = { query, consistency, bounds };
   if (node !== undefined) {
     return await cluster.queryNodes(target, { ...asked, members: [await cluster.findMember(target, node)] });
   }
-  if (consistency === "linearizable") return await cluster.query(target, query, bounds);
+  if (consistency === "linearizable") {
+    return await (readsFewKeys(given)
+      ? cluster.queryQuorum(target, query, bounds)
+      : cluster.query(target, query, bounds));
+  }
   const members = cluster.members(target);
   if (bounds.maxStalenessMs === undefined) return await cluster.queryNodes(target, { ...asked, members });
   const deadline = new Deadline(target.timeoutMs);
@@ -303,6 +308,13 @@ async function askNodes(
     if (timeoutMs <= 0 || (error instanceof ApiError && error.code === "future_index")) throw error;
     return await cluster.query({ ...target, timeoutMs }, query, bounds);
   }
+}
+
+/** Each voter reads them, and each can have a megabyte. */
+const maxFewKeys = 4;
+
+function readsFewKeys(query: Query): boolean {
+  return query.kind === "getMany" ? query.keys.length <= maxFewKeys : query.kind === "range" && query.rangeEnd === null;
 }
 
 export function comparesOf(key: Uint8Array, expected: ExpectedKey): readonly Compare[] {

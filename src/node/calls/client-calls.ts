@@ -72,6 +72,8 @@ async function serve({ request, path, body, subscribers, commands }: ClientCall,
     case internalPath.query:
       node.leaderPlacement.requested(from, 1);
       return respond(await node.requests.query(body, freshnessOf(headers, timeoutMs, node)), node, headers);
+    case internalPath.quorumRead:
+      return await answerAsVoter(body, node, headers, timeoutMs);
     case internalPath.confirm: {
       const refused = await node.requests.catchUpWith({ consistency: "linearizable", timeoutMs, bounds: {} });
       return refused === null ? answer(null, node.answeredBy()) : refuse(refused, node.answeredBy());
@@ -125,6 +127,14 @@ const membersCalls: ReadonlySet<string> = new Set([
   internalPath.transfer,
   internalPath.survey,
 ]);
+
+async function answerAsVoter(query: Uint8Array, node: Node, headers: Headers, timeoutMs: number): Promise<Response> {
+  const outcome = isFormer(headers, node) ? notLeader : await node.requests.queryAsVoter(query, timeoutMs);
+  const { quiescent, role } = node.driver.raft;
+  // A quiescent follower would not notice that its leader has failed.
+  const isHearsay = quiescent && role !== "leader";
+  return respond(outcome, node, headers, { ...node.answeredBy(), ...(isHearsay && { leader: null }) });
+}
 
 async function propose(command: Uint8Array, node: Node, timeoutMs: number, write?: string): Promise<CallOutcome> {
   // This node may have led until it restarted.
@@ -193,8 +203,7 @@ async function answerBundled(call: BundledCall, node: Node, from: string | null)
   return outcome;
 }
 
-function respond(outcome: CallOutcome, node: Node, request: Headers): Response {
-  const by = node.answeredBy();
+function respond(outcome: CallOutcome, node: Node, request: Headers, by = node.answeredBy()): Response {
   if (!outcome.done) return refuse(outcome, by);
   const large = resultParts(outcome.result, node.object);
   const { body, headers } = large.body === outcome.result ? responseParts(outcome.result, request) : large;
@@ -209,11 +218,15 @@ function timeoutMsOf(headers: Headers): number {
   return Number.isFinite(given) && given > 0 ? given : defaultTimeoutMs;
 }
 
-function freshnessOf(headers: Headers, timeoutMs: number, node: Node): Freshness {
+/** Whether this node has missed the deletion of its group. A read through its leader notifies it. */
+function isFormer(headers: Headers, node: Node): boolean {
   const minEpoch = headers.get(internalHeader.minEpoch);
-  // In a linearizable read it learns of the deletion.
-  const isFormer = minEpoch !== null && epochOf(node.stored.identity.groupId) < Number(minEpoch);
-  const consistency = headers.get(internalHeader.consistency) === "stale" && !isFormer ? "stale" : "linearizable";
+  return minEpoch !== null && epochOf(node.stored.identity.groupId) < Number(minEpoch);
+}
+
+function freshnessOf(headers: Headers, timeoutMs: number, node: Node): Freshness {
+  const consistency =
+    headers.get(internalHeader.consistency) === "stale" && !isFormer(headers, node) ? "stale" : "linearizable";
   const maxStalenessMs = Number(headers.get(internalHeader.maxStalenessMs) ?? Number.POSITIVE_INFINITY);
   const minIndex = Number(headers.get(internalHeader.minIndex) ?? 0);
   return { consistency, bounds: { maxStalenessMs, minIndex }, timeoutMs };

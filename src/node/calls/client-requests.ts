@@ -1,6 +1,15 @@
 /** Admits the requests of clients to a node, and passes them to its driver. */
 
-import type { Attempt, CallOutcome, Consistency, ReadBounds, Refusal } from "../../protocol/calls.ts";
+import {
+  type Attempt,
+  type CallOutcome,
+  type Consistency,
+  largeAnswerBytes,
+  type ReadBounds,
+  type Refusal,
+} from "../../protocol/calls.ts";
+import { encodeVoterAnswer } from "../../protocol/quorum-read.ts";
+import { isJoint } from "../../raft/configuration.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
 import type { GroupMembership } from "../membership/group-membership.ts";
 import type { NodeMetrics } from "../metrics/node-metrics.ts";
@@ -130,6 +139,40 @@ export class ClientRequests {
     this.count(outcome);
     this.host.limitCaches();
     return outcome;
+  }
+
+  /** This node's part of a read without the leader (`QuorumRead`). */
+  async queryAsVoter(query: Uint8Array, timeoutMs: number): Promise<CallOutcome> {
+    const { driver, membership, metrics } = this.host;
+    const {
+      id,
+      log,
+      configuration: { voters },
+    } = driver.raft;
+    const refused = this.nonMemberRefusal() ?? (this.isSettled ? null : notLeader);
+    if (refused !== null) return refused;
+    const [lastIndex, nowMs] = [log.appliedIndex, this.host.nowMs()];
+    const outcome = await driver.reads.query(query, "stale", this.host.latestMs() + timeoutMs, nowMs);
+    this.host.limitCaches();
+    if (!outcome.done) return outcome;
+    const result = encodeVoterAnswer({
+      groupId: membership.identity.groupId,
+      lastIndex,
+      voters,
+      result: outcome.result,
+    });
+    if (result.length >= largeAnswerBytes || outcome.index !== lastIndex) return notLeader;
+    // The group counts the read once.
+    if (id === voters[0]) metrics.observe("read_seconds", (this.host.nowMs() - nowMs) / 1000);
+    return { ...outcome, result };
+  }
+
+  /** Whether this node has applied its whole log, and no timer waits for a leader. An empty log may be a lost one. */
+  private get isSettled(): boolean {
+    const { driver, membership } = this.host;
+    const { log, configuration, quiescent, clusterTime } = driver.raft;
+    if (!driver.isActive || isJoint(configuration) || log.lastIndex <= membership.startIndex) return false;
+    return log.appliedIndex === log.lastIndex && !(quiescent && clusterTime.timerAtMs <= this.host.latestMs());
   }
 
   /** Waits until this node's state is recent enough. Returns a refusal if it is not in time. */

@@ -1,0 +1,82 @@
+/** A linearizable read in one round trip to the nearest majority, which needs no leader and wakes no group. */
+
+import { equalBytes } from "../../bytes/compare.ts";
+import { internalPath } from "../../protocol/calls.ts";
+import { decodeVoterAnswer } from "../../protocol/quorum-read.ts";
+import type { Target } from "../target.ts";
+import { firstDiscoveryMs } from "./group-view.ts";
+import type { CallResult, NodeAnswer } from "./node-call.ts";
+import { nodeCall, type NodeClient } from "./node-client.ts";
+
+/** A request may wait for six calls at once. */
+const maxVoters = 5;
+
+/**
+ * A voter answers only if it has applied its whole log. If a majority answers at the same index, no later entry was committed
+ * when the read began, because one of them would have it. docs/architecture.md, "A read without the leader", has the argument.
+ */
+export class QuorumRead {
+  private readonly nodes: NodeClient;
+  private readonly target: Target;
+  /** The voters that have answered. */
+  private readonly agreeing = new Set<string>();
+  private first: Uint8Array | undefined;
+  /** The voters according to the first answer. */
+  private voters: readonly string[] = [];
+  private readonly outcome = Promise.withResolvers<NodeAnswer | undefined>();
+
+  constructor(nodes: NodeClient, target: Target) {
+    this.nodes = nodes;
+    this.target = target;
+  }
+
+  /**
+   * Returns undefined if the leader has to serve the read.
+   *
+   * @param wake called if a voter stays out of the majority. Only an active group notices that a member is lost or behind
+   */
+  async run(query: Uint8Array, wake: () => Promise<unknown>): Promise<NodeAnswer | undefined> {
+    const { nodes, target } = this;
+    const view = nodes.view(target);
+    const asked = nodes.members(target).filter(({ role }) => role === "voter");
+    if (asked.length > maxVoters || !view.beginQuorumRead()) return undefined;
+    const timeoutMs = Math.min(firstDiscoveryMs, Math.ceil(target.timeoutMs / 2));
+    const call = {
+      ...nodeCall({ ...target, memory: undefined }, internalPath.quorumRead, query, timeoutMs),
+      minEpoch: target.access?.epochs?.get(target.group),
+    };
+    const all = Promise.all(asked.map(async (voter) => this.take(voter.id, await nodes.call(voter, call))));
+    const answer = await Promise.race([this.outcome.promise, all.then(() => undefined)]);
+    view.endQuorumRead(answer !== undefined);
+    const rest = all.then(async () => {
+      const isWhole = asked.every(({ id }) => this.agreeing.has(id) || !this.voters.includes(id));
+      if (answer === undefined || isWhole) return;
+      view.endQuorumRead(false);
+      await wake().catch(() => undefined);
+    });
+    target.keepAlive?.(rest);
+    return answer;
+  }
+
+  private take(voter: string, result: CallResult): void {
+    const { resolve } = this.outcome;
+    // Writes are in progress, so the other voters would hardly agree.
+    if (result.kind === "refusal" && result.refusal.code === "not_leader") return resolve(undefined);
+    if (result.kind !== "answer") return;
+    const { body, position } = result;
+    const answer = decodeVoterAnswer(body);
+    const isReplaced = position.generation < (this.nodes.lastPosition(this.target.group)?.generation ?? 0);
+    if (answer === undefined || isReplaced || !this.agrees(body)) return resolve(undefined);
+    this.voters = answer.voters;
+    this.agreeing.add(voter);
+    if (this.hasMajority) resolve({ body: answer.result, position, ambiguous: false });
+  }
+
+  private agrees(answer: Uint8Array): boolean {
+    return equalBytes((this.first ??= answer), answer);
+  }
+
+  private get hasMajority(): boolean {
+    return 2 * this.voters.filter((id) => this.agreeing.has(id)).length > this.voters.length;
+  }
+}
