@@ -65,6 +65,8 @@ export interface Timing {
   readonly keepLeader?: boolean;
   /** The Worker reads single keys at the nearest majority, without the leader. Missing: it asks the leader. */
   readonly quorumReads?: boolean;
+  /** The Worker also repeats a single write without an idempotency key. Missing: its lost call is an ambiguous error. */
+  readonly repeatWrites?: boolean;
   /** Leaders answer reads by a lease, which trusts the clocks (thesis, section 6.4.1). Missing: never. */
   readonly leaseReads?: boolean;
   /** How far clocks may drift apart within `electionMinMs`. Missing: a tenth of it. */
@@ -148,7 +150,7 @@ export function inJurisdiction(env: Env): Env {
 export const maxElectionMs = 600_000;
 
 /** The settings of a timing that only the Worker uses. */
-const routingNames = ["quorumReads"] as const;
+const routingNames = ["quorumReads", "repeatWrites"] as const;
 
 /** Does not check the timing, because `readTiming` does. */
 export function routesWith({ RAFT_PROFILE, RAFT_TIMINGS }: Env, name: (typeof routingNames)[number]): boolean {

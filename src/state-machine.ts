@@ -45,6 +45,9 @@ export interface CommittedCommand {
  */
 export type FinishLater = (index: number, begin: () => LateSteps) => void;
 
+/** See `StateMachine.idRules`. */
+export const commandIdBytes = 16;
+
 /** The steps that read a long result. The last one returns it. */
 export interface LateSteps extends Iterator<unknown, Uint8Array, void> {
   /**
@@ -104,6 +107,12 @@ export interface StateMachine extends StateMachineHooks {
    * every member knows them. An integer from 0 to 255.
    */
   readonly rules?: number;
+
+  /**
+   * The first version of the rules by which all members ignore 16 further bytes at the end of a command. The leader puts an id
+   * there, so that the Worker can repeat a command whose response was lost (`repeatWrites`). Missing: commands get no id.
+   */
+  readonly idRules?: number;
 
   /**
    * Returns the digest of one part of the present state, without writing anything. The nodes of an active group compare one

@@ -373,12 +373,10 @@ export class ClusterClient {
       if (known !== undefined && known < (this.lastPosition(target.group)?.generation ?? 0)) {
         await this.refuseSuccessor(target, search, known);
       } else if (leader !== undefined) {
-        const sent = this.nodes.awaitLeader(
-          target,
-          leader,
-          send(leader, search.nextCall("linearizable")),
-          call.repeatable,
-        );
+        const sent = this.nodes.awaitLeader(target, leader, send(leader, search.nextCall("linearizable")), {
+          isRepeatable: search.mayRepeat,
+          isWrite: isProposal(call.path),
+        });
         const answer = search.takeResult(leader.id, await (target.writes?.track(call.path, sent) ?? sent));
         if (answer !== undefined) {
           target.writes?.answered(target.group, answer.position.generation);

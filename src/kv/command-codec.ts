@@ -1,6 +1,7 @@
 /** Encodes commands for the log. */
 
 import { type ByteReader, ByteWriter } from "../bytes/records.ts";
+import { commandIdBytes } from "../state-machine.ts";
 import {
   decode,
   formatVersion,
@@ -196,7 +197,10 @@ function readCommand(reader: ByteReader): Command {
   const idempotency = (head & hasIdempotency) === 0 ? null : readIdempotency(reader);
   const limited = (head & hasAnswerLimit) === 0 ? {} : { maxAnswerBytes: reader.u32() };
   const line = (head & isLineFlag) === 0 ? {} : readLine(reader);
-  return { body: readBody(reader, kind), idempotency, ...named, ...limited, ...line };
+  const command = { body: readBody(reader, kind), idempotency, ...named, ...limited, ...line };
+  if (reader.remaining === 0) return command;
+  reader.raw(commandIdBytes);
+  return { ...command, hasId: true };
 }
 
 function readLine(reader: ByteReader): Pick<Command, "isLine" | "laterKeys"> {

@@ -92,6 +92,7 @@ const timerWork = { rows: 128, minStoreBytes: 128 * 1024 } as const;
 export class KeyValueMachine implements StateMachine {
   readonly tables = storeTables;
   readonly rules = newestRules;
+  readonly idRules = exactRules;
   private readonly sql: Sql;
   private readonly parts: StoreParts;
   private readonly maxAnswerBytes: number;
@@ -457,6 +458,7 @@ function allowedBy(rules: number | undefined, command: Command | undefined): Com
   // A session that trims itself would have nowhere to keep the result.
   if (body.kind === "trimSessions" && body.ids.includes(idempotency?.session ?? "")) return undefined;
   if (rules === undefined || rules >= exactRules) return command;
+  if (command.hasId === true) return undefined;
   if (isLine === true || ["reclaim", "trimSessions", "raise", "waiter"].includes(body.kind)) return undefined;
   if (body.kind === "timer" && body.graceMs !== undefined) return undefined;
   if (body.kind === "leaseRevoke" && body.spared !== undefined) return undefined;

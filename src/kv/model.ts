@@ -215,6 +215,8 @@ export interface Command {
    * still knows a later line, the earlier ones were decided, and get `result_forgotten`.
    */
   readonly laterKeys?: readonly string[];
+  /** Whether the leader has added an id (`StateMachine.idRules`), which has no effect. Invalid before `exactRules`. */
+  readonly hasId?: true;
 }
 
 export type OperationResult =

@@ -15,6 +15,7 @@ export const trimRules = 5;
  * of a sequence (`Command.isLine`), and a full one can reclaim the space of deleted keys and of sessions. The history keeps
  * the leases of replaced rows, and a restore can raise the revision. Leases have owners, and a quota limits leases
  * and sessions. A revocation can spare keys, and one command renews or removes a waiter. A value may have `maxStoredValueBytes`.
+ * A command may end with an id.
  */
 export const exactRules = 6;
 export const newestRules = exactRules;

@@ -190,7 +190,8 @@ export class Node implements Cache {
 
   /** Called after the events that fill caches. */
   limitCaches(): void {
-    if (this.driver.isActive) this.cacheLimit.enforce([this, this.requests, this.driver.raft.log], this.nowMs());
+    const { isActive, raft, applier } = this.driver;
+    if (isActive) this.cacheLimit.enforce([this, this.requests, applier.recentResults, raft.log], this.nowMs());
   }
 
   /** The memory that the state machine caches. */

@@ -267,6 +267,7 @@ const takePage: Take = (body, { node, calls }, headers) => {
 /** The calls of clients whose bodies can be large. Frames and snapshots never wait for memory: the group would stop. */
 const commandPaths: ReadonlySet<string> = new Set([
   internalPath.propose,
+  internalPath.proposeAgain,
   internalPath.proposeAll,
   internalPath.bundle,
   internalPath.query,

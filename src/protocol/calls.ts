@@ -15,6 +15,11 @@ export const internalPath = {
   snapshot: "/snapshot",
   /** Replicates a command. The response comes when the command is committed and applied. Leader only. */
   propose: "/propose",
+  /**
+   * Like `propose` after an attempt with an unknown outcome, for a command without an idempotency key. If the log has that
+   * attempt, the response is its result. Earlier releases refuse the path, where they would ignore a header.
+   */
+  proposeAgain: "/propose-again",
   /** Replicates many commands, each as its own entry: parts in, parts out (`parts.ts`). Leader only. */
   proposeAll: "/propose-all",
   /**
@@ -104,6 +109,8 @@ export const internalHeader = {
   subscription: "x-raft-subscription",
   /** Request to `propose` and `proposeAll` that the caller may repeat. See `Attempt`. */
   attempt: "x-raft-attempt",
+  /** Request to `proposeAgain`: an index that was applied before any attempt was sent which may have taken effect. */
+  sinceIndex: "x-raft-since-index",
   /**
    * Request: how many requests a second the caller may send to this node, and the caller's name, such as `10 Ym9i`. Missing:
    * any number.
@@ -187,6 +194,8 @@ export type RefusalCode =
   | "store_full"
   /** The caller's deadline has passed. A command may still take effect. */
   | "timeout"
+  /** An earlier attempt of the command may have taken effect, and no further attempt would reveal its result. */
+  | "outcome_unknown"
   /** The read is a long one, and was not finished before the caller's deadline. */
   | "slow_read"
   /** A read asked for an index that the group has not reached. No caller can have seen it. */
@@ -389,6 +398,9 @@ export interface Attempt {
   /** The highest index that a node of the group had applied when the attempt was sent, as far as the caller knows. */
   readonly seenIndex: number;
 }
+
+/** Begins the `Attempt.write` of a command that has no idempotency key, and must take effect at most once. */
+export const keylessMark = "keyless-";
 
 const attemptForm = /^(\d{1,16}) ([\w-]{1,64}) ([\w-]{1,64}) (\d{1,6}) (\d{1,16})$/;
 

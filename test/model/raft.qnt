@@ -820,6 +820,14 @@ module raft {
   // A read sees all entries that were committed before its request.
   val readLinearizability = served.forall(one => one.index >= asks[one.context])
 
+  // If the entry after an applied one is committed, each majority of the voters at the applied one includes a node that
+  // has it. A read without the leader relies on that.
+  val quorumReadIsFresh = nodeIds.forall(id => {
+    val index = nodes.get(id).applied
+    val short = nodeIds.filter(other => not(hasTerm(nodes.get(other).log, index + 1, termAt(decided, index + 1))))
+    index >= decided.length() or not(isMajority(short, membersAt(decided, index).voters))
+  })
+
   // A committed entry is stored by a majority of the voters.
   val decidedIsStored = {
     val holders = nodeIds.filter(id => hasTerm(nodes.get(id).log, decided.length(), lastTerm(decided)))
@@ -836,7 +844,7 @@ module raft {
 
   val safety = and {
     electionSafety, logMatching, leaderCompleteness, stateMachineSafety, readLinearizability, decidedIsStored,
-    restIsComplete,
+    restIsComplete, quorumReadIsFresh,
   }
 
   // ── Witnesses, which the samples must reach ────────────────────────────────────────────────────────────────────────

@@ -42,6 +42,7 @@ export const invariants = [
   "readLinearizability",
   "decidedIsStored",
   "restIsComplete",
+  "quorumReadIsFresh",
 ] as const;
 
 export interface Sampling {

@@ -71,7 +71,9 @@ export async function upgrade(
     if (what.includes('"event":"snapshot"') && what.includes("installed")) snapshots += 1;
     listener?.(atMs, actor, what);
   });
-  const settings = { ...drawSettings(seed), members: ids.map((id) => ({ id, role: "voter" }) as const), grown: [] };
+  const drawn = drawSettings(seed);
+  const timing = { ...drawn.timing, quorumReads: seed % 2 === 1, repeatWrites: seed % 2 === 1 };
+  const settings = { ...drawn, timing, members: ids.map((id) => ({ id, role: "voter" }) as const), grown: [] };
   const system = new SimulatedSystem(settings, trace);
   /** A node may be away for so long that it needs a snapshot from a node of the other release. */
   const deploy = async (id: string, release: NodeClass): Promise<void> => {

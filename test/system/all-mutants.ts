@@ -3,6 +3,7 @@
 import { type Mutant, mutants } from "./mutants.ts";
 import { platformMutants } from "./platform-mutants.ts";
 import { repairMutants } from "./repair-mutants.ts";
+import { routingMutants } from "./routing-mutants.ts";
 import { storeMutants } from "./store-mutants.ts";
 import { streamMutants } from "./stream-mutants.ts";
 
@@ -12,4 +13,5 @@ export const allMutants: readonly Mutant[] = [
   ...storeMutants,
   ...platformMutants,
   ...repairMutants,
+  ...routingMutants,
 ];

@@ -141,6 +141,15 @@ export function withKeptLeader(plot: Plot): Plot {
   return [...plot, stepOf("keep-leader", 0)];
 }
 
+/** The same for `quorumReads` and `repeatWrites`, with requests that depend on them after some faults. */
+export function withWorldRouting(plot: Plot, random: Random): Plot {
+  const request = (): Step => stepOf(random.pick(["put-and-get", "count-keyless"]), random.below(choices));
+  const steps = plot.flatMap((step) =>
+    step.kind.phase === "fault" && random.chance(0.5) ? [step, request()] : [step],
+  );
+  return [...steps, stepOf("world-routing", 0)];
+}
+
 /** Empty if no kind of this phase was chosen. */
 function drawStep(random: Random, chosen: readonly StepKind[], phase: Phase): Step[] {
   const candidates = chosen.filter((kind) => kind.phase === phase);

@@ -17,6 +17,7 @@ import {
   prepare,
   withKeptLeader,
   withLargeNumbers,
+  withWorldRouting,
 } from "./plot.ts";
 import { drawRefillPlot } from "./refill-plot.ts";
 import { drawRepairPlot } from "./repair-plot.ts";
@@ -79,7 +80,9 @@ export function drawPlotOf(seed: number, networkShare = 0.25): Plot {
   const drawn = special[0] ?? drawPlot(new Random(seed, "plot"));
   const rules = new Random(seed, "rules");
   const ruled = rules.chance(networkShare) ? onNetwork(drawn, rules) : drawn;
-  const plot = new Random(seed, "leader").chance(0.5) ? withKeptLeader(ruled) : ruled;
+  const routing = new Random(seed, "routing");
+  const routed = routing.chance(0.7) ? withWorldRouting(ruled, routing) : ruled;
+  const plot = new Random(seed, "leader").chance(0.5) ? withKeptLeader(routed) : routed;
   return new Random(seed, "numbers").chance(0.2) ? withLargeNumbers(plot) : plot;
 }
 

@@ -26,7 +26,7 @@ export interface Settings {
 
 /** The internal calls whose single messages can have faults, by kind. */
 export const calls: readonly (readonly string[])[] = [
-  [internalPath.propose, internalPath.proposeAll, internalPath.bundle],
+  [internalPath.propose, internalPath.proposeAgain, internalPath.proposeAll, internalPath.bundle],
   [internalPath.raft],
   [internalPath.members, internalPath.join],
 ];

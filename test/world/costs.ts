@@ -102,7 +102,7 @@ const snapshot: Figure = {
 
 export const costs: readonly Figure[] = [
   cost("a month of one write a minute", 1, monthly(1), (user) => (number) => user.put(`k${number}`)),
-  cost("a month of one read a minute", 0.3, monthly(1), (user) => () => user.get()),
+  cost("a month of one read a minute", 0.3, { ...monthly(1), count: 500 }, (user) => () => user.get()),
   cost("a month of a held lock", 4, monthly(3), async (user) => {
     const token = tokenIn(await user.ask("POST", "locks/l?ttl=60s"));
     return () => user.ask("POST", `locks/l/renew?token=${token}`);

@@ -24,16 +24,18 @@ function termOf(world: World): number | undefined {
 
 test.each([
   ["write, new isolate, group out of memory", [90, 262, 430]],
+  ["linearizable read, map B", [85, 100, 245]],
   ["stale read, new isolate, map B", [11, 19, 27]],
-  ["the leader is down", [1100, 1]],
-  ["its region hangs", [1900, 3]],
-  ["its region fails 30% of the calls", [179, 6]],
+  ["the leader is down", [1000, 0]],
+  ["its region hangs", [1900, 0]],
+  ["its region fails 30% of the calls", [179, 0]],
   ["its region adds up to 600 ms", [179, 0]],
   ["first write of a new group while a region hangs", [4500]],
   ["write to a resting group while its leader's region hangs", [1200]],
   ["second stale read while the nearest node hangs", [30]],
   ["event of a watch whose node hangs", [3000]],
   ["write a minute after the traffic has moved", [54]],
+  ["a month of one read a minute", [0.3]],
   ["a month of one write a minute", [1.3]],
 ])("%s stays within %j", { timeout: 60_000 }, async (name, bounds) => {
   const figure = [...latencies, ...faults, ...costs].find((one) => one.name.startsWith(name))!;
@@ -156,7 +158,7 @@ describe("a leader that has left memory", { timeout: 60_000 }, () => {
       };
       expect(requests.lateAttemptRefusal(attempt, 1000)).toBeNull();
       await world.sleep(restMs);
-      served(await new User(world, "eu").get());
+      served(await new User(world, "eu").ask("GET", "kv"));
       return [attempt.term, termOf(world)];
     });
     expect(after).toBeGreaterThan(before);
@@ -232,7 +234,7 @@ describe("a leader that has left memory", { timeout: 60_000 }, () => {
     const state = await play(async (world, admin) => {
       await world.sleep(restMs);
       world.object("default/n3").sql.exec("UPDATE kv_revisions SET time_ms = 5");
-      for (let read = 0; read < 105; read += 1) await Promise.all([admin.get(), world.sleep(11_000)]);
+      for (let read = 0; read < 105; read += 1) await Promise.all([admin.ask("GET", "kv"), world.sleep(11_000)]);
       return (await admin.ask("GET", "cluster")).text;
     }, true);
     expect(state).toContain('"rebuilt"');
@@ -265,7 +267,7 @@ test("a caller that can't reach a healthy leader causes no election", async () =
         ? { kind: "lost", noticedAfterMs: 10 }
         : deliveryOf(passage);
     const other = await warm(world, "us");
-    const failed = user.get("?timeout=5s");
+    const failed = user.ask("GET", "kv?timeout=5s");
     for (let second = 0; second < 6; second += 1) await Promise.all([other.put(), world.sleep(1000)]);
     expect(await failed).toHaveProperty("status", 503);
     return [first, termOf(world)];

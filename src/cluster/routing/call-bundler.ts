@@ -136,7 +136,8 @@ export class CallBundler {
   }
 }
 
-function isBundled({ path, consistency, body, timeoutMs }: NodeCall): boolean {
+function isBundled({ path, consistency, body, timeoutMs, sinceIndex }: NodeCall): boolean {
+  if (sinceIndex !== undefined) return false;
   const isKnown = path === internalPath.propose || (path === internalPath.query && consistency === "linearizable");
   return isKnown && body !== null && body.length <= maxBundledBytes && timeoutMs <= maxBundledMs;
 }

@@ -1,10 +1,12 @@
 /** The search of one request for a node that serves it: the discovery of the leader, the failed attempts and the final error. */
 
+import { routesWith } from "../../env.ts";
 import { isUrgentCommand, isUrgentQuery } from "../../kv/urgent.ts";
 import {
   type Attempt,
   type Consistency,
   internalPath,
+  keylessMark,
   type MemberSpecification,
   type ReadBounds,
 } from "../../protocol/calls.ts";
@@ -51,10 +53,11 @@ export class Attempts {
     this.write = write;
   }
 
-  next(term: number, seenIndex: number): Attempt {
+  next(term: number, seenIndex: number, isKeyless = false): Attempt {
     this.last += 1;
     const request = (this.request ??= crypto.randomUUID());
-    return { term, write: this.write ?? request, request, number: this.last, seenIndex };
+    const write = isKeyless ? keylessMark + request : (this.write ?? request);
+    return { term, write, request, number: this.last, seenIndex };
   }
 }
 
@@ -130,6 +133,10 @@ export class LeaderSearch {
   private readonly openCalls: OpenCalls = new Map();
   private readonly deadline: Deadline;
   private readonly attempts: Attempts;
+  /** Whether the call is a command without an idempotency key, whose earlier attempts a leader finds in its log. */
+  private readonly isKeyless: boolean;
+  /** The `seenIndex` of the first attempt that may have taken effect. */
+  private sinceIndex = 0;
 
   /** The timeout starts here, after the client has sent its body. */
   constructor(nodes: NodeClient, target: Target, call: LeaderCall) {
@@ -138,6 +145,12 @@ export class LeaderSearch {
     this.call = call;
     this.deadline = new Deadline(target.timeoutMs);
     this.attempts = call.attempts ?? new Attempts();
+    this.isKeyless = !call.repeatable && call.path === internalPath.propose && routesWith(target.env, "repeatWrites");
+  }
+
+  /** Whether another attempt may follow one whose outcome is unknown. */
+  get mayRepeat(): boolean {
+    return this.call.repeatable || this.isKeyless;
   }
 
   get remainingMs(): number {
@@ -151,6 +164,7 @@ export class LeaderSearch {
   /** How long the next attempt may take; zero or less after the deadline. */
   get attemptMs(): number {
     const { remainingMs, attemptLimitMs } = this;
+    // No node keeps a long result of a command without a key, so a slow attempt is not given up.
     if (!this.call.repeatable) return remainingMs;
     // Timers take whole milliseconds.
     const firstMs = Math.max(minAttemptMs, Math.ceil(remainingMs / 2));
@@ -236,19 +250,21 @@ export class LeaderSearch {
 
   /** The call of the next attempt. Throws after the deadline. */
   nextCall(consistency: Consistency): NodeCall {
-    const { path, body, repeatable, areLines = false, bounds = {} } = this.call;
+    const { path, body, areLines = false, bounds = {} } = this.call;
     const timeoutMs = this.attemptMs;
     if (timeoutMs <= 0) throw this.exhausted();
     const from = this.nodes.location;
     const minEpoch = this.target.access?.epochs?.get(this.target.group);
     const call = { ...nodeCall(this.target, path, body, timeoutMs, consistency), areLines, bounds, from, minEpoch };
     // An attempt needs no number if late ones are harmless, or if it is the only one and continues no earlier step.
-    const isOnly = !repeatable && this.target.writes?.generations.has(this.target.group) !== true;
+    const isOnly = !this.mayRepeat && this.target.writes?.generations.has(this.target.group) !== true;
     if (isOnly || !isProposal(path)) return call;
     const { term = 0, index = 0 } = this.view.position ?? {};
     // The node that refused last may have returned a later index than a node that served another request since.
     const seenIndex = Math.max(Number(index), Number(this.position?.index ?? 0));
-    return { ...call, which: this.attempts.next(Number(term), seenIndex) };
+    if (!this.ambiguous) this.sinceIndex = seenIndex;
+    const sinceIndex = this.isKeyless && this.ambiguous ? this.sinceIndex : undefined;
+    return { ...call, which: this.attempts.next(Number(term), seenIndex, this.isKeyless), sinceIndex };
   }
 
   /** Records the result of an attempt at the leader. Returns undefined if another attempt may follow, and throws if none may. */
@@ -322,7 +338,7 @@ export class LeaderSearch {
       return;
     }
     this.ambiguous = true;
-    if (!this.call.repeatable) throw this.exhausted();
+    if (!this.mayRepeat) throw this.exhausted();
   }
 
   /** Waits before the next attempt, unless a new leader was named: at most once per member. Throws after the deadline. */

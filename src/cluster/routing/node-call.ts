@@ -98,6 +98,8 @@ export interface NodeCall {
   readonly from?: Location | null;
   /** Only for `propose` and `proposeAll`: the number of this attempt. */
   readonly which?: Attempt;
+  /** Makes a `propose` a `proposeAgain`, see `internalHeader.sinceIndex`. */
+  readonly sinceIndex?: number | undefined;
   /** Only for `proposeAll`, see `linesHeader`. */
   readonly areLines?: boolean;
   /** Only for `query` and `subscribe`, as the bounds are. */

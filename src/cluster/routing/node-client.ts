@@ -28,6 +28,8 @@ interface RecordSearch {
 /** Limits the memory of an isolate that serves many groups. */
 const maxGroups = 10_000;
 const maxLoggedErrors = 100;
+/** A request polls, because it must not wait for a promise of another request. */
+const successorPollMs = 100;
 
 /** The first call to an object decides where it runs, so each call names the region. */
 export const regionalRecords = regions.map((region): MemberSpecification => {
@@ -147,19 +149,28 @@ export class NodeClient {
 
   /**
    * Waits for a call to the leader, and reports the leader if it is silent. A write that can't be repeated makes no further call,
-   * so the nodes might otherwise never learn of that.
+   * so the nodes might otherwise never learn of that. One that can ends when the silent leader has a successor.
    */
   async awaitLeader(
     target: Target,
     leader: MemberSpecification,
     sent: Promise<CallResult>,
-    isRepeatable: boolean,
+    { isRepeatable, isWrite }: { readonly isRepeatable: boolean; readonly isWrite: boolean },
   ): Promise<CallResult> {
     const report = (): Promise<void> => this.view(target).report(leader.id, () => this.report(target, leader));
     const keep = (work: Promise<void>): void => target.keepAlive?.(work);
-    const timer = setTimeout(() => keep(report()), promptMs);
-    const result = await sent;
-    clearTimeout(timer);
+    const { promise: ended, resolve, reject } = Promise.withResolvers<CallResult>();
+    const awaitSuccessor = (): void => {
+      const isReplaced = this.view(target).doubts(leader.id) && this.knownLeader(target) !== undefined;
+      if (isReplaced) resolve({ kind: "unreachable", reason: "timeout" });
+      else timer = setTimeout(awaitSuccessor, successorPollMs);
+    };
+    let timer = setTimeout(() => {
+      keep(report());
+      if (isRepeatable && isWrite) awaitSuccessor();
+    }, promptMs);
+    sent.then(resolve, reject);
+    const result = await ended.finally(() => clearTimeout(timer));
     // In a busy isolate, the next request finds out before.
     const isLast = result.kind === "unreachable" && result.platform === undefined && !isRepeatable;
     if (isLast || result.kind === "overloaded") keep(pause(promptMs).then(report));

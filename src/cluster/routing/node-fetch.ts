@@ -74,7 +74,8 @@ export function fetchNode(member: MemberSpecification, call: NodeCall, request: 
   // wrangler.toml may name regions that these types do not know.
   if (member.locationHint !== undefined) options.locationHint = member.locationHint as DurableObjectLocationHint;
   const stub = inJurisdiction(call.env).RAFT_NODE.getByName(objectName(call.group, member.id), options);
-  const { path = call.path, method = "POST", headers, body = null } = request;
+  const ownPath = call.sinceIndex === undefined ? call.path : internalPath.proposeAgain;
+  const { path = ownPath, method = "POST", headers, body = null } = request;
   const signal = request.signal ?? AbortSignal.timeout(Math.max(1, call.timeoutMs));
   const { maxStalenessMs, minIndex } = call.bounds ?? {};
   const all: Record<string, string> = {};
@@ -84,6 +85,7 @@ export function fetchNode(member: MemberSpecification, call: NodeCall, request: 
   all[internalHeader.consistency] = call.consistency;
   all[internalHeader.clock] = String(Date.now());
   if (call.which !== undefined) all[internalHeader.attempt] = encodeAttempt(call.which);
+  if (call.sinceIndex !== undefined) all[internalHeader.sinceIndex] = String(call.sinceIndex);
   if (call.areLines === true) all[linesHeader] = "1";
   if (call.from) all[internalHeader.from] = encodeLocation(call.from);
   if (call.minEpoch !== undefined) all[internalHeader.minEpoch] = String(call.minEpoch);

@@ -10,6 +10,8 @@ import { nodeCall, type NodeClient } from "./node-client.ts";
 
 /** A request may wait for six calls at once. */
 const maxVoters = 5;
+/** Only an active group compares its replicas, so some reads wake it all the same. */
+const wakingShare = 0.01;
 
 /**
  * A voter answers only if it has applied its whole log. If a majority answers at the same index, no later entry was committed
@@ -50,9 +52,9 @@ export class QuorumRead {
     view.endQuorumRead(answer !== undefined);
     const rest = all.then(async () => {
       const isWhole = asked.every(({ id }) => this.agreeing.has(id) || !this.voters.includes(id));
-      if (answer === undefined || isWhole) return;
-      view.endQuorumRead(false);
-      await wake().catch(() => undefined);
+      if (answer === undefined) return;
+      if (!isWhole) view.endQuorumRead(false);
+      if (!isWhole || Math.random() < wakingShare) await wake().catch(() => undefined);
     });
     target.keepAlive?.(rest);
     return answer;

@@ -61,6 +61,7 @@ const handlings: Readonly<Partial<Record<RefusalCode, Handling>>> = {
     failure,
     final: (reason) => ({ code: "too_large", message: `${sentenceOf(reason)} Split the request.` }),
   },
+  outcome_unknown: { failure, final: () => ({ code: failure, message: "The leader's response was lost." }) },
   store_full: passedOn("store_full"),
   read_failed: passedOn("read_failed"),
   future_index: passedOn("future_index"),

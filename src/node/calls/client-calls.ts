@@ -4,7 +4,14 @@ import { decodeParts } from "../../bytes/parts.ts";
 import { unlessMalformed } from "../../bytes/records.ts";
 import { encodeOutcomes, linesHeader, maxBatchBytes, maxBatchCommands } from "../../protocol/batch.ts";
 import { type BundledCall, decodeBundle } from "../../protocol/bundle.ts";
-import { type CallOutcome, decodeAttempt, internalHeader, internalPath, refusalStatus } from "../../protocol/calls.ts";
+import {
+  type Attempt,
+  type CallOutcome,
+  decodeAttempt,
+  internalHeader,
+  internalPath,
+  refusalStatus,
+} from "../../protocol/calls.ts";
 import { parseJson } from "../../protocol/json.ts";
 import { epochOf } from "../../protocol/membership.ts";
 import { responseParts } from "../../protocol/short-body.ts";
@@ -53,7 +60,16 @@ async function serve({ request, path, body, subscribers, commands }: ClientCall,
   switch (path) {
     case internalPath.propose:
       node.leaderPlacement.requested(from, 1);
-      return respond(await propose(body, node, timeoutMs, attempt?.write), node, headers);
+      return respond(await propose(body, node, timeoutMs, attempt), node, headers);
+    case internalPath.proposeAgain: {
+      const sinceIndex = Number(headers.get(internalHeader.sinceIndex) ?? Number.NaN);
+      if (attempt === null || !Number.isSafeInteger(sinceIndex)) {
+        return badRequest("The call names no earlier attempt.", node.answeredBy());
+      }
+      // No other event may come between the search and the proposal.
+      const earlier = node.requests.earlierOutcome(body, attempt, sinceIndex);
+      return respond(earlier ?? (await propose(body, node, timeoutMs, attempt)), node, headers);
+    }
     case internalPath.bundle:
       return answerBundle(body, node, (one) => answerBundled(one, node, from));
     case internalPath.proposeAll:
@@ -117,6 +133,7 @@ async function serve({ request, path, body, subscribers, commands }: ClientCall,
 /** Calls that only a member of the group answers. */
 const membersCalls: ReadonlySet<string> = new Set([
   internalPath.propose,
+  internalPath.proposeAgain,
   internalPath.proposeAll,
   internalPath.bundle,
   internalPath.subscribe,
@@ -136,10 +153,19 @@ async function answerAsVoter(query: Uint8Array, node: Node, headers: Headers, ti
   return respond(outcome, node, headers, { ...node.answeredBy(), ...(isHearsay && { leader: null }) });
 }
 
-async function propose(command: Uint8Array, node: Node, timeoutMs: number, write?: string): Promise<CallOutcome> {
+async function propose(
+  command: Uint8Array,
+  node: Node,
+  timeoutMs: number,
+  attempt: Attempt | null,
+): Promise<CallOutcome> {
   // This node may have led until it restarted.
   if (node.driver.raft.role !== "leader") node.driver.wakeGroup(null, node.nowMs());
-  const [outcome = notLeader] = await node.requests.proposeAll([command], timeoutMs, { refusal: null, write });
+  const logged = node.requests.identify(command, attempt);
+  const [outcome = notLeader] = await node.requests.proposeAll([logged], timeoutMs, {
+    refusal: null,
+    write: attempt?.write,
+  });
   return outcome;
 }
 
@@ -198,7 +224,7 @@ async function answerBundled(call: BundledCall, node: Node, from: string | null)
   const outcome =
     kind === "query"
       ? await requests.query(body, { consistency: "linearizable", timeoutMs, bounds: { minIndex } })
-      : (requests.lateAttemptRefusal(attempt, timeoutMs) ?? (await propose(body, node, timeoutMs, attempt?.write)));
+      : (requests.lateAttemptRefusal(attempt, timeoutMs) ?? (await propose(body, node, timeoutMs, attempt)));
   if (!outcome.done) requests.rates.giveBack(rate);
   return outcome;
 }

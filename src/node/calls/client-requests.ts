@@ -4,6 +4,7 @@ import {
   type Attempt,
   type CallOutcome,
   type Consistency,
+  keylessMark,
   largeAnswerBytes,
   type ReadBounds,
   type Refusal,
@@ -15,9 +16,10 @@ import type { GroupMembership } from "../membership/group-membership.ts";
 import type { NodeMetrics } from "../metrics/node-metrics.ts";
 import { notLeader, refusal, type Refused } from "../refusals.ts";
 import type { CapacityKeeper } from "../capacity/capacity-keeper.ts";
+import { findCommand, withId } from "../turn/command-ids.ts";
 import type { Driver } from "../turn/driver.ts";
 import { type CommandSequence, refuseRest } from "../turn/proposals.ts";
-import { LateAttempts } from "./late-attempts.ts";
+import { LateAttempts, underWay } from "./late-attempts.ts";
 
 /** How recent the state of a read must be, and how long the read may wait for that. */
 export interface Freshness {
@@ -41,6 +43,7 @@ export interface ClientRequestsHost {
 export const maxCommandBytes = 1_800_000;
 
 const commandTooLarge = refusal("too_large", `A command can have at most ${maxCommandBytes} bytes.`);
+const outcomeUnknown = refusal("outcome_unknown", "the result of an earlier attempt is lost", true);
 const leadsLaterTerm = refusal("superseded", "this node leads in a later term; it did not propose the command");
 const succeedsDeleted = refusal("superseded", "the attempt was meant for a deleted group of this name");
 
@@ -102,6 +105,33 @@ export class ClientRequests {
       void driver.proposals.confirm(this.host.latestMs() + timeoutMs, nowMs);
     }
     return late;
+  }
+
+  /** Adds an id to a command that may be repeated without an idempotency key, if every member will ignore it. */
+  identify(command: Uint8Array, attempt: Attempt | null): Uint8Array {
+    if (attempt?.write.startsWith(keylessMark) !== true) return command;
+    const { machine, raft } = this.host.driver;
+    const identified = withId(command, attempt.request);
+    const isUnderstood = (raft.leadership?.rules ?? 0) >= (machine.idRules ?? Number.POSITIVE_INFINITY);
+    return isUnderstood && identified.length <= maxCommandBytes ? identified : command;
+  }
+
+  /**
+   * Returns the outcome of the earlier attempts of such a command, or null if this leader has none of them. It accepts none any
+   * more, because this attempt has passed `lateAttemptRefusal`. So no log ever has the command twice.
+   */
+  earlierOutcome(command: Uint8Array, { write, request }: Attempt, sinceIndex: number): CallOutcome | null {
+    const { driver } = this.host;
+    if (!driver.isActive) return notLeader;
+    // The entries of a prepared command do not show it.
+    if (driver.preparation.isNeeded) return outcomeUnknown;
+    driver.current(this.host.nowMs());
+    const identified = withId(command, request);
+    const known = driver.applier.recentResults.of(identified) ?? (driver.proposals.holds(write) ? underWay : null);
+    if (known !== null) return known;
+    const index = findCommand(driver.raft.log, identified, sinceIndex);
+    if (index === "missing") return null;
+    return index !== "unknown" && index > driver.raft.log.appliedIndex ? underWay : outcomeUnknown;
   }
 
   /**

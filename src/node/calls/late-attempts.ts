@@ -81,4 +81,4 @@ const tooLate = refusal("superseded", "a later attempt of this write was accepte
 /** For a call that was delivered twice. The receiver of this answer does not know the first one. */
 const repeated = refusal("superseded", "this attempt was accepted before", true);
 
-const underWay = refusal("timeout", "another attempt of this write is not committed yet", true);
+export const underWay = refusal("timeout", "another attempt of this write is not committed yet", true);

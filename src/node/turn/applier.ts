@@ -10,6 +10,7 @@ import { type Entry, firstGuardedRules } from "../../raft/entry.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { Ready } from "../../raft/ready.ts";
 import type { NodeStorage } from "../storage/storage.ts";
+import { RecentResults } from "./command-ids.ts";
 import type { Scheduler } from "./scheduler.ts";
 import type { LateResult, Waiters } from "./waiters.ts";
 
@@ -92,6 +93,7 @@ export class Applier {
   isEmptied = false;
   /** The entry that the state machine is applying, if that is a single one. An exception leaves it here. */
   applying: EntryId | null = null;
+  readonly recentResults = new RecentResults();
   /** Another one replaces it when a snapshot is installed. */
   private instance: StateMachine;
   /** Whether commands were applied, or a snapshot was installed, since subscribers were last notified. */
@@ -326,14 +328,17 @@ export class Applier {
     if (commands.length === 0) return new Map();
     const rules = this.instance.needsRules === undefined ? (commands.at(-1)?.rules ?? 0) : 0;
     assert(rules < firstGuardedRules || rules <= (this.instance.rules ?? 0), "the log needs a newer state machine");
-    const late = new Map<number, LateResult["steps"]>();
+    const late = new Map<number, LateResult["steps"] | null>();
     this.applying = commands.length === 1 ? (commands[0] ?? null) : null;
     const results = this.instance.apply(commands, (index, begin) => {
       const term = commands.find((command) => command.index === index)?.term ?? 0;
-      if (this.driver.waiters.awaits(index, term)) late.set(index, begin());
+      late.set(index, this.driver.waiters.awaits(index, term) ? begin() : null);
     });
     assert(results.length === commands.length, "the state machine must return one result for each command");
     this.applying = null;
+    for (const [position, { command, index }] of commands.entries()) {
+      if (!late.has(index)) this.recentResults.add(command, index, results[position] ?? noResult);
+    }
     return new Map(commands.map(({ index }, position) => [index, late.get(index) ?? results[position] ?? noResult]));
   }
 

@@ -119,6 +119,11 @@ export class Proposals {
     return outcomes;
   }
 
+  /** Whether an attempt of this write waits to be proposed. */
+  holds(write: string): boolean {
+    return this.queue.some(({ sequence }) => sequence.write === write);
+  }
+
   /** Replicates a membership change. Resolves when the change is in force; a joint configuration may remain. */
   change(change: ConfigurationChange, expiresAtMs: number, nowMs: number): Promise<CallOutcome> {
     return this.replicate(() => this.driver.raft.proposeChange(change, nowMs), expiresAtMs, nowMs);

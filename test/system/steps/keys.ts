@@ -1,5 +1,7 @@
 /** Requests of clients for keys: puts, gets, deletions, counters and conditional writes. */
 
+import { internalPath } from "../../../src/protocol/calls.ts";
+import type { Rule } from "../network.ts";
 import type { Random } from "../../sim/random.ts";
 import { type RecordedRequest, requestsOf, isDone, type Seen } from "../record.ts";
 import type { SimulatedSystem } from "../simulated-system.ts";
@@ -94,6 +96,8 @@ const singleSteps: readonly StepKind[] = [
 
 export const keySteps: readonly StepKind[] = [
   ...singleSteps,
+  { name: "put-and-get", phase: "time", weight: 0, act: oftenRacing(putAndGet) },
+  { name: "count-keyless", phase: "time", weight: 0, act: oftenRacing(countKeyless) },
   {
     name: "rush",
     phase: "change",
@@ -108,6 +112,37 @@ export const keySteps: readonly StepKind[] = [
     },
   },
 ];
+
+/** Half of the time, calls between nodes are slow meanwhile, and the Worker gives up some writes that arrive. */
+function oftenRacing(work: (system: SimulatedSystem, random: Random) => Promise<void>): StepKind["act"] {
+  return (system, random) => {
+    const rule: Rule = ({ what, way }) => {
+      if (way !== "request") return null;
+      if (what === internalPath.raft) return { kind: "arrives", afterMs: 60 };
+      return what === internalPath.propose && random.chance(0.3)
+        ? { kind: "arrives", afterMs: 1, givenUpAfterMs: 2 }
+        : null;
+    };
+    if (random.chance(0.5)) system.network.rules.add(rule);
+    return begin(work(system, random).finally(() => system.network.rules.delete(rule)));
+  };
+}
+
+/** Reads as soon as a write is acknowledged, before the followers know of its commit. */
+async function putAndGet(system: SimulatedSystem, random: Random): Promise<void> {
+  const [key, marker] = [random.pick(system.settings.keys), system.mark()];
+  await ask(system.newClient(random), random, { kind: "put", key, marker }, "PUT", `kv/${key}`, { body: marker });
+  for (let read = 0; read < 2; read += 1) {
+    await ask(system.newClient(random), random, { kind: "get", key }, "GET", `kv/${key}?format=json`);
+  }
+}
+
+async function countKeyless(system: SimulatedSystem, random: Random): Promise<void> {
+  for (let count = 0; count < 3; count += 1) {
+    const key = `count-${system.mark()}`;
+    await ask(system.newClient(random), random, { kind: "count", key, times: 1 }, "POST", `kv/${key}/increment`);
+  }
+}
 
 /** Sends two batches at the same time in one session. */
 async function countInSession(system: SimulatedSystem, random: Random): Promise<void> {

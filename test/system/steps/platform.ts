@@ -281,6 +281,9 @@ export const platformSteps: readonly StepKind[] = [
       return { ...settings, timing: { ...timing, keepLeader } };
     },
   }),
+  setting("world-routing", {
+    adjust: (settings) => ({ ...settings, timing: { ...settings.timing, quorumReads: true, repeatWrites: true } }),
+  }),
   setting("lease-reads", { adjust: (settings) => ({ ...settings, timing: { ...settings.timing, leaseReads: true } }) }),
   setting("slow-steps", {
     prepare({ timeline, deployment }) {

@@ -1,0 +1,83 @@
+/** Ids of commands without an idempotency key, by which a leader recognizes a repetition. */
+
+import { encodeBase64 } from "../../bytes/base64.ts";
+import { equalBytes } from "../../bytes/compare.ts";
+import { concatenate } from "../../bytes/records.ts";
+import type { CallOutcome } from "../../protocol/calls.ts";
+import type { Raft } from "../../raft/raft.ts";
+import { commandIdBytes } from "../../state-machine.ts";
+
+/** The end of each id. Other commands can end alike, which only makes a node keep a result in vain. */
+const mark = Uint8Array.of(0xc1, 0xd5);
+/** Repetitions come within a round trip, or after an election, during which nothing is applied. */
+const maxResults = 1024;
+const maxResultBytes = 4096;
+const bytesPerResult = 400;
+/** How much of the log a leader searches for one repetition. */
+const maxSearch = { entries: 8192, bytes: 4 * 1024 * 1024 } as const;
+
+/** @param request a random UUID */
+export function withId(command: Uint8Array, request: string): Uint8Array {
+  const digits = request.replaceAll("-", "");
+  const byteAt = (_: unknown, at: number): number => Number.parseInt(digits.slice(2 * at, 2 * at + 2), 16);
+  return concatenate([command, Uint8Array.from({ length: commandIdBytes - mark.length }, byteAt), mark]);
+}
+
+/**
+ * Returns the index of the command among the entries after `sinceIndex`. It is `unknown` if these can't all be searched, or if
+ * an equal command has no id: a leader adds none while a member runs an earlier release.
+ */
+export function findCommand(
+  log: Raft["log"],
+  identified: Uint8Array,
+  sinceIndex: number,
+): number | "missing" | "unknown" {
+  const count = log.lastIndex - sinceIndex;
+  if (sinceIndex + 1 < log.firstIndex || count < 0 || count > maxSearch.entries) return "unknown";
+  const plain = identified.subarray(0, -commandIdBytes);
+  for (let next = sinceIndex + 1, bytesLeft = maxSearch.bytes; next <= log.lastIndex;) {
+    if (bytesLeft <= 0) return "unknown";
+    for (const { index, data } of log.read(next, log.lastIndex, bytesLeft)) {
+      if (equalBytes(data, identified)) return index;
+      if (equalBytes(data, plain)) return "unknown";
+      bytesLeft -= data.length;
+      next = index + 1;
+    }
+  }
+  return "missing";
+}
+
+/** The results of the latest commands with an id. Each node keeps them, because it may be the next leader. */
+export class RecentResults {
+  private readonly byId = new Map<string, Extract<CallOutcome, { readonly done: true }>>();
+  private bytes = 0;
+
+  get cachedBytes(): number {
+    return this.bytes;
+  }
+
+  add(command: Uint8Array, index: number, result: Uint8Array): void {
+    if (command.at(-1) !== mark[1] || command.at(-2) !== mark[0] || result.length > maxResultBytes) return;
+    const id = idOf(command);
+    if (this.byId.has(id)) return;
+    this.byId.set(id, { done: true, index, result: result.slice() });
+    this.bytes += bytesPerResult + result.length;
+    this.trimCache(maxResults * bytesPerResult);
+  }
+
+  of(identified: Uint8Array): CallOutcome | undefined {
+    return this.byId.get(idOf(identified));
+  }
+
+  trimCache(maxBytes: number): void {
+    for (const [id, { result }] of this.byId) {
+      if (this.bytes <= maxBytes) return;
+      this.byId.delete(id);
+      this.bytes -= bytesPerResult + result.length;
+    }
+  }
+}
+
+function idOf(command: Uint8Array): string {
+  return encodeBase64(command.subarray(-commandIdBytes));
+}
