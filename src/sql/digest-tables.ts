@@ -70,7 +70,7 @@ export function digestShapes(
     if (work >= maxWork) return end(encodePosition(position));
     const read = readRows(sql, shape, position, maxWork - work);
     hash.add(table);
-    for (const row of read.rows) for (const column of shape.columns) hash.add(row[column] ?? null);
+    for (const row of read.rows) for (const column of shape.columns) hash.add(row[fieldOf(column)] ?? null);
     for (const detail of read.details) hash.add(detail);
     addRelated(hash, table, read.rows);
     work += read.work;
@@ -142,9 +142,15 @@ function readRows(
   const sizes = JSON.parse(measured?.sizes ?? "[]") as readonly number[];
   let [count, work] = [0, 0];
   for (; count < sizes.length && work < maxWork; count += 1) work += 1 + (sizes[count] ?? 0) / bytesPerRow;
-  const rows = count === 0 ? [] : sql.exec(`SELECT ${listed(columns)} ${source}`, ...values, count, skipped).toArray();
+  const fields = columns.map((column) => `${quoted(column)} AS ${quoted(fieldOf(column))}`).join(", ");
+  const rows = count === 0 ? [] : sql.exec(`SELECT ${fields} ${source}`, ...values, count, skipped).toArray();
   const found = details === undefined ? [] : (JSON.parse(measured?.details ?? "[]") as readonly number[]);
   return { rows, details: found.slice(0, count), work, isLast: count === sizes.length && count < limit };
+}
+
+/** The platform assigns the fields of a row, which drops `__proto__` (workerd, 2026-12). For SQLite both names are one column. */
+function fieldOf(column: string): string {
+  return column === "__proto__" ? "__PROTO__" : column;
 }
 
 /** A number has no size here: a snapshot may turn 1 into 1.0, and all nodes must end a part at the same row. */
@@ -153,7 +159,7 @@ function sizeOf(column: string): string {
 }
 
 function positionAfter(sql: Sql, { table, key }: Shape, row: SqlRow): Position {
-  const values = key.map((column) => row[column] ?? null);
+  const values = key.map((column) => row[fieldOf(column)] ?? null);
   const beginning = beginningOf(values);
   if (beginning === null) return { table, key: values, skipped: 0 };
   const between = `${compared(key, ">=", beginning)} AND ${compared(key, "<=", values)}`;

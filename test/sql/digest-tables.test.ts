@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { digestTables } from "../../src/sql/digest-tables.ts";
-import type { DigestPart } from "../../src/state-machine.ts";
+import type { DigestPart, Sql, SqlRow } from "../../src/state-machine.ts";
 import { NodeSql } from "../support/node-sql.ts";
 
 const tables = ["pairs", "empty", "files"];
@@ -59,4 +59,21 @@ test("other columns give another version", () => {
   const sql = filled();
   sql.exec("ALTER TABLE pairs ADD COLUMN more");
   expect(pass(sql)[0]!.version).not.toBe(pass(filled())[0]!.version);
+});
+
+test("covers a column __proto__, which the platform's rows can't have as a field", () => {
+  const sql = new NodeSql();
+  const platform: Sql = {
+    exec: <Row extends SqlRow>(...args: Parameters<Sql["exec"]>) => {
+      const rows = sql.exec<Row>(...args).toArray();
+      for (const row of rows) Reflect.deleteProperty(row, "__proto__");
+      return Object.assign(rows, { toArray: () => rows, rowsWritten: 0 });
+    },
+  };
+  sql.exec("CREATE TABLE odd (__proto__ INTEGER PRIMARY KEY)");
+  sql.exec("INSERT INTO odd VALUES (1), (2)");
+  const { next } = digestTables(platform, ["odd"], "", 1);
+  const before = digestTables(platform, ["odd"], next, 1).value;
+  sql.exec("UPDATE odd SET __proto__ = 3 WHERE __proto__ = 2");
+  expect(digestTables(platform, ["odd"], next, 1).value).not.toBe(before);
 });
