@@ -1,7 +1,7 @@
 /** Accounts for the memory of a call from another Worker. */
 
 import { maxJsonBytes } from "../api/body/json-fields.ts";
-import { bodyCopies, outOfMemory, RequestMemory } from "../api/body/request-memory.ts";
+import { bodyCopies, freeBodyBytes, outOfMemory, RequestMemory } from "../api/body/request-memory.ts";
 import { ApiError } from "../cluster/errors.ts";
 import { StoreClient } from "../cluster/store/store.ts";
 import { shownBytes } from "../kv/item-json.ts";
@@ -107,7 +107,7 @@ export function resultBytes(result: OperationResult): number {
 /**
  * Runs `work` when the isolate has memory for this argument. Throws `overloaded` if that takes too long.
  *
- * @param work takes further memory for a stream that it reads
+ * @param work takes further memory for a stream or a page that it reads
  */
 export async function withMemoryFor<Value>(
   argument: unknown,
@@ -119,6 +119,7 @@ export async function withMemoryFor<Value>(
   try {
     const bytes = sizeOf(argument);
     if (bytes > smallBytes) await admit(memory, bytes);
+    else if (bodyCopies * bytes > freeBodyBytes) await memory.reserveShort(bodyCopies * bytes);
     return await work(memory);
   } finally {
     memory.releaseBody();

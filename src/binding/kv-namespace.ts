@@ -146,7 +146,9 @@ export class KvNamespace extends WorkerEntrypoint<Env, KvNamespaceProps> {
 
   #read<Shown>(keys: readonly Uint8Array[], type: string, show: (item: Item) => Shown): Promise<(Shown | null)[]> {
     return holdingAnswers(this.#store(), async (store) => {
-      const { items } = await store.query("many", { kind: "getMany", keys, withValues: true });
+      const { items } = await withMemoryFor(keys, store, () =>
+        store.query("many", { kind: "getMany", keys, withValues: true }),
+      );
       const parsed = type === "json" ? items.map((item) => parsedBytes(item?.value ?? nothing)) : [];
       await reserveResult(
         store,

@@ -7,7 +7,7 @@ import type { ReadOptions as StoreReadOptions, StoreClient } from "../cluster/st
 import { maxGetKeys, maxKeyBytes, maxPageItems } from "../kv/limits.ts";
 import { parseCount } from "../api/parse.ts";
 import { bytesFrom } from "./bytes.ts";
-import { entriesBytes, parsedBytes, reserveResult } from "./call-memory.ts";
+import { entriesBytes, parsedBytes, reserveResult, withMemoryFor } from "./call-memory.ts";
 import { entryOf, keyRevisionOf, optionalEntry, textFromUtf8 } from "./entries.ts";
 import type {
   Bytes,
@@ -43,8 +43,9 @@ export async function getMany(
     throw new ApiError("invalid_body", `keys must be an array with up to ${maxGetKeys} keys.`);
   }
   const read = readOptionsIn(argumentFields(options, readFields));
-  const query = { kind: "getMany", keys: keys.map(keyOf), withValues: true } as const;
-  const { items } = await store.query("many", query, read);
+  const { items } = await withMemoryFor(keys, store, () =>
+    store.query("many", { kind: "getMany", keys: keys.map(keyOf), withValues: true }, read),
+  );
   await reserveResult(store, entriesBytes(items));
   return items.map(optionalEntry);
 }

@@ -1,7 +1,7 @@
 /** Writes for other Workers. */
 
 import { lifetimeNames } from "../api/parse.ts";
-import { readCopy } from "../api/routes/copy.ts";
+import { readCopy, reservePage } from "../api/routes/copy.ts";
 import { copyPage, tallyOf } from "../cluster/copy/copy-page.ts";
 import { ApiError } from "../cluster/errors.ts";
 import type { Position } from "../cluster/routing/node-call.ts";
@@ -80,7 +80,10 @@ export async function copy(
   const done = { keys: 0, skipped: 0, expired: 0 };
   for (let [after, count] = [request.after, 1]; ; count += 1) {
     const ofPage = once && { ...once, key: `${once.key}/${count}` };
-    const { txn, revision } = await copyPage(store, { ...request, after }, ofPage);
+    const { txn, revision } = await withMemoryFor(null, store, async (memory) => {
+      await reservePage(request, memory);
+      return await copyPage(store, { ...request, after }, ofPage);
+    });
     const { copied, skipped, expired, next } = tallyOf(txn);
     done.keys += copied;
     done.skipped += skipped;

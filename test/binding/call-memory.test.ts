@@ -2,10 +2,10 @@
 
 import { beforeEach, expect, test, vi } from "vitest";
 import { holdingAnswers, reserveResult } from "../../src/binding/call-memory.ts";
-import { list } from "../../src/binding/reading.ts";
+import { getMany, list } from "../../src/binding/reading.ts";
 import { type BindingProps, openStore } from "../../src/binding/session.ts";
 import { openRaftWatch } from "../../src/binding/watch.ts";
-import { put, transact } from "../../src/binding/writing.ts";
+import { copy, put, transact } from "../../src/binding/writing.ts";
 import type { StoreClient } from "../../src/cluster/store/store.ts";
 import { pause } from "../../src/support/time.ts";
 import { FakeNamespace } from "../cluster/fake-namespace.ts";
@@ -36,6 +36,28 @@ test.each<[string, (store: StoreClient) => Promise<unknown>]>([
   taken.release();
   await waiting;
   expect([budget.usedBytes("bodies"), budget.usedBytes("arguments")]).toEqual([0, 0]);
+});
+
+const keys = (count: number, length: number): string[] => Array.from({ length: count }, () => "k".repeat(length));
+const puts = (count: number) => ({ success: keys(count, 1).map((key, at) => ({ put: { key: key + at, value: "" } })) });
+
+test.each<[string, "bodies" | "shortBodies", (store: StoreClient) => Promise<unknown>]>([
+  ["a short value", "shortBodies", (store) => put(store, "a", "x".repeat(2000), {})],
+  ["a short transaction", "shortBodies", (store) => transact(store, puts(20), {})],
+  ["a read of many keys", "shortBodies", (store) => getMany(store, keys(100, 1), {})],
+  ["a read of long keys", "bodies", (store) => getMany(store, keys(100, 2000), {})],
+  ["the copy of a prefix", "bodies", (store) => copy(store, false, { prefix: "a" }, "b", {})],
+])("%s counts with the %s, and tiny calls go on", async (_, use, call) => {
+  const [budget, nodes] = [useBudget(), new FakeNamespace()];
+  const patient = storeOf(nodes, 60_000);
+  const taken = budget.share(use);
+  taken.hold(budget.limitBytes, Number.POSITIVE_INFINITY);
+  await put(patient, "a", "tiny", {});
+  await getMany(patient, ["a"], {});
+  await expect(call(storeOf(nodes, 20))).rejects.toMatchObject({ code: "overloaded", ambiguous: false });
+  taken.release();
+  await call(patient);
+  expect([budget.usedBytes(use), budget.usedBytes("arguments")]).toEqual([0, 0]);
 });
 
 test("of a crowd of calls, those are refused whose arguments have no memory to wait in", async () => {

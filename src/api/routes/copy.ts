@@ -3,8 +3,10 @@
 import { equalBytes } from "../../bytes/compare.ts";
 import { copyPage, tallyOf } from "../../cluster/copy/copy-page.ts";
 import { type Copy, existingChoices } from "../../cluster/copy/plan.ts";
+import { maxPageValueBytes } from "../../kv/limits.ts";
 import type { GroupRequest } from "../group-request.ts";
 import { Fields, readJsonBody, type Wording } from "../body/json-fields.ts";
+import { memoryOf, type RequestMemory } from "../body/request-memory.ts";
 import { idempotencyOf } from "../headers.ts";
 import { readKey } from "../operations.ts";
 import { decodeCursor, encodeCursor } from "../parameters.ts";
@@ -21,10 +23,16 @@ export const copyRoutes = [
 async function copyKeys({ request, headers, store }: GroupRequest, moves: boolean): Promise<Response> {
   const { generation, ...copy } = readCopy(await readJsonBody(request), moves);
   if (generation !== undefined) store.target.writes?.generations.set(store.target.group, generation);
+  await reservePage(copy, memoryOf(request));
   const { txn, revision, position } = await copyPage(store, copy, idempotencyOf(headers));
   const { copied, skipped, expired, next } = tallyOf(txn);
   const cursor = next === null ? null : `${encodeCursor(next)}.${position.generation}`;
   return jsonResponse(200, { keys: copied, skipped, expired, cursor, revision }, position);
+}
+
+/** An answer counts only until the next call to a node, but a copy keeps its page and builds a transaction from it. */
+export async function reservePage({ isPrefix }: Copy, memory: RequestMemory): Promise<void> {
+  if (isPrefix) await memory.reserve(maxPageValueBytes);
 }
 
 /** The binding reads its arguments with it, too. The generation in a cursor keeps its page from a successor. */

@@ -57,6 +57,18 @@ test.each([
   expect([(await client.send(method, `/v1/${path}`, { body })).ok, budget.usedBytes("shortBodies")]).toEqual([true, 0]);
 });
 
+test.each(["copy", "move"])("a %s of a prefix takes the memory of a page before it reads", async (path) => {
+  const [budget, client] = [useBudget(), new TestClient()];
+  await client.put("/v1/kv/a1", "x");
+  const others = budget.share("bodies");
+  others.hold(budget.limitBytes, Number.POSITIVE_INFINITY);
+  const body = '{"prefix":"a","to":"b"}';
+  const refused = await client.send("POST", `/v1/${path}?timeout=20ms`, { body });
+  expect(await failure(refused)).toEqual({ status: 429, code: "overloaded", ambiguous: false });
+  others.release();
+  expect([(await client.send("POST", `/v1/${path}`, { body })).status, budget.usedBytes("bodies")]).toEqual([200, 0]);
+});
+
 test.each(["txn", "batch", "import", "v3/kv/put", "v3/lease/keepalive"])(
   "a refused body of %s gives its memory back",
   async (path) => {
