@@ -18,13 +18,14 @@ const objectBytes = 64;
 /** A result takes no share up to this size, which is more than 100 keys have. */
 const freeBytes = 4 * smallBytes;
 
-/** Runs a call with a store whose large answers count until the call returns. */
+/** Runs a call with a store whose large answers count until the call returns. Throws `overloaded` if too many are open. */
 export async function holdingAnswers<Value>(
   { cluster, target }: StoreClient,
   work: (store: StoreClient) => Promise<Value>,
 ): Promise<Value> {
   const memory = new RequestMemory();
   memory.waitMs = target.timeoutMs;
+  memory.enter();
   try {
     return await work(new StoreClient(cluster, { ...target, memory }));
   } finally {

@@ -82,18 +82,19 @@ export class KvNamespace extends WorkerEntrypoint<Env, KvNamespaceProps> {
       const metadata = metadataText(options ?? {});
       const contentType = expiringType(expiration);
       const ttlMs = expiration === undefined ? 0 : expiration * 1000 - nowMs;
-      const store = this.#store(writes);
-      await withMemoryFor(value, store, async (memory) => {
-        const bytes = await valueBytes(value, memory);
-        await store.txn(single(putOperation({ key, metadata, contentType, ttlMs, value: bytes })));
-      });
+      await holdingAnswers(this.#store(writes), (store) =>
+        withMemoryFor(value, store, async (memory) => {
+          const bytes = await valueBytes(value, memory);
+          await store.txn(single(putOperation({ key, metadata, contentType, ttlMs, value: bytes })));
+        }),
+      );
     });
   }
 
   delete(name: string): Promise<void> {
     return call("DELETE", async (writes) => {
       const key = this.#keyOf(nameBytes("DELETE", textIn(given("delete", 1, name))));
-      await this.#store(writes).txn(single(deleteOperation(oneKey(key))));
+      await holdingAnswers(this.#store(writes), (store) => store.txn(single(deleteOperation(oneKey(key)))));
     });
   }
 

@@ -98,7 +98,34 @@ class Pool {
   waiting: Share[] = [];
 }
 
+/** Even the shortest request takes about 11 kB while it waits for its group. Measured in workerd 1.20261023. */
+export const maxOpenRequests = 5000;
+
+/** Limits the requests without a response. They have no shares, because a timer that renews one would slow down each request. */
+class OpenRequests {
+  private readonly open = new Set<{ readonly untilMs: number }>();
+  private sweptAtMs = 0;
+
+  /**
+   * Returns the function to call at the response, or null if too many are open.
+   *
+   * @param forMs how long the request counts at most, because the platform may end it without notice
+   */
+  enter(forMs: number): (() => void) | null {
+    const nowMs = Date.now();
+    if (this.open.size >= maxOpenRequests && Math.abs(nowMs - this.sweptAtMs) >= sweepMs) {
+      this.sweptAtMs = nowMs;
+      for (const request of this.open) if (request.untilMs <= nowMs) this.open.delete(request);
+    }
+    if (this.open.size >= maxOpenRequests) return null;
+    const request = { untilMs: nowMs + forMs };
+    this.open.add(request);
+    return () => void this.open.delete(request);
+  }
+}
+
 export class MemoryBudget {
+  readonly requests = new OpenRequests();
   readonly limitBytes: number;
   private readonly pools = new Map<MemoryUse, Pool>();
   private totalBytes = 0;

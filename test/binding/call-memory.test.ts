@@ -7,6 +7,7 @@ import { type BindingProps, openStore } from "../../src/binding/session.ts";
 import { openRaftWatch } from "../../src/binding/watch.ts";
 import { copy, put, transact } from "../../src/binding/writing.ts";
 import type { StoreClient } from "../../src/cluster/store/store.ts";
+import { maxOpenRequests } from "../../src/support/memory.ts";
 import { pause } from "../../src/support/time.ts";
 import { FakeNamespace } from "../cluster/fake-namespace.ts";
 import { useBudget } from "../support/use-budget.ts";
@@ -58,6 +59,16 @@ test.each<[string, "bodies" | "shortBodies", (store: StoreClient) => Promise<unk
   taken.release();
   await call(patient);
   expect([budget.usedBytes(use), budget.usedBytes("arguments")]).toEqual([0, 0]);
+});
+
+test("a call is refused while too many are open", async () => {
+  const [{ requests }, store] = [useBudget(), storeOf(new FakeNamespace(), 60_000)];
+  for (let count = 1; count < maxOpenRequests; count += 1) requests.enter(60_000);
+  const call = () => holdingAnswers(store, (held) => list(held, {}));
+  const last = call();
+  await expect(call()).rejects.toMatchObject({ code: "overloaded", ambiguous: false });
+  await last;
+  await call();
 });
 
 test("of a crowd of calls, those are refused whose arguments have no memory to wait in", async () => {

@@ -28,9 +28,10 @@ type Unicode = "utf-8" | "utf-16le" | "utf-16be";
  */
 export async function readText(request: Request, limit: BodyLimit, builtBytesOf = objectBytes): Promise<string> {
   const isDeflate = declaresDeflate(request.headers);
+  const memory = memoryOf(request);
+  memory.enter();
   const bytes = await readBody(request, limit);
   const compression = compressionOf(bytes, isDeflate);
-  const memory = memoryOf(request);
   const plain =
     compression === undefined ? bytes : await gather(decompress([bytes], compression, memory), limit, memory);
   const text = decodeText(plain, request.headers.get("content-type") ?? "");

@@ -54,6 +54,14 @@ export class RequestMemory implements AnswerHolder {
   private askedAtMs = 0;
   /** How long the response has had nothing to send since the last answer, apart from the present pause. */
   private idleMs = 0;
+  private leave: (() => void) | null = null;
+
+  /** Counts this request among the open ones, once. Throws `overloaded` if there are too many. */
+  enter(): void {
+    this.leave ??= isolate.memory().requests.enter(this.waitMs);
+    if (this.leave !== null) return;
+    throw new ApiError("overloaded", "Too many requests are open in this Worker. Try again later.");
+  }
 
   /** Takes memory for the body, in place of the former amount. Throws `overloaded` if none becomes free in time. */
   async reserve(bytes: number): Promise<void> {
@@ -120,6 +128,7 @@ export class RequestMemory implements AnswerHolder {
 
   /** A response that was built from a large answer counts until its client has read it. */
   respond(response: Response, isHead: boolean): Response {
+    this.leave?.();
     const isForResponse = this.use === "exports" || this.use === "surveys";
     if (!isForResponse || !response.ok) this.releaseBody();
     if ((this.answer ?? this.body) === null || response.body === null || isHead) {
@@ -166,6 +175,7 @@ export class RequestMemory implements AnswerHolder {
   }
 
   end(): void {
+    this.leave?.();
     this.phase = "ended";
     this.wait = null;
     this.releaseBody();

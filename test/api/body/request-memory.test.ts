@@ -5,6 +5,7 @@ import { afterEach, expect, test, vi } from "vitest";
 import { decompress } from "../../../src/api/body/decompress.ts";
 import { gather, readBody } from "../../../src/api/body/body.ts";
 import { memoryOf, RequestMemory } from "../../../src/api/body/request-memory.ts";
+import { maxOpenRequests } from "../../../src/support/memory.ts";
 import { useBudget } from "../../support/use-budget.ts";
 import { failure, TestClient } from "../client.ts";
 
@@ -55,6 +56,20 @@ test.each([
   others.release();
   budget.share("bodies").hold(500_000, Number.POSITIVE_INFINITY);
   expect([(await client.send(method, `/v1/${path}`, { body })).ok, budget.usedBytes("shortBodies")]).toEqual([true, 0]);
+});
+
+test.each([
+  ["GET", "/v1/kv", {}],
+  ["POST", "/v3/kv/range", { body: '{"key":"YQ=="}' }],
+])("%s %s gets 429 while too many requests are open, until these lapse", async (method, path, sent) => {
+  const [{ requests }, client] = [useBudget(), new TestClient()];
+  const status = async (): Promise<number> => (await client.send(method, path, sent)).status;
+  for (let count = 1; count < maxOpenRequests; count += 1) requests.enter(60_000);
+  expect([await status(), await status()]).toEqual([200, 200]);
+  requests.enter(60_000);
+  expect(await status()).toBe(429);
+  vi.setSystemTime(Date.now() + 60_000);
+  expect(requests.enter(1)).not.toBeNull();
 });
 
 test.each(["copy", "move"])("a %s of a prefix takes the memory of a page before it reads", async (path) => {
