@@ -82,6 +82,9 @@ function readMember(text: string, path: string, known: Dialect | null, nowMs: nu
   const [[name, value] = ["", null]] = Object.entries(parseJsonText(`{${text}}`, path) as Json);
   const named = `${path} (${JSON.stringify(name.slice(0, maxShownLength))})`;
   if (known === "etcd" || (known === null && isAroundKeys(name, value))) return aroundKeys(name, value, named);
+  if (isHeader(name, value)) {
+    throw new ApiError("invalid_body", `${named} has no value. For a dump of etcd, use format=etcd.`);
+  }
   const dialect = "workers-kv";
   if (known !== null && known !== dialect) throw foreign(`${named} is a member of an object`, known);
   const { key: extra, ...content } = isObject(value) ? value : { value };
@@ -118,7 +121,13 @@ function aroundKeys(name: string, value: unknown, named: string): Dialectal {
 
 /** Whether a member stands beside the keys in the output of etcdctl. `jq -S` sorts them. */
 function isAroundKeys(name: string, value: unknown): boolean {
-  return (name === "header" && isObject(value) && "cluster_id" in value) || (name === "count" && isNumber(value));
+  return isHeader(name, value) || (name === "count" && isNumber(value));
+}
+
+/** etcd omits each field that is 0, and some clients write the names in camel case. */
+function isHeader(name: string, value: unknown): boolean {
+  const isOfEtcd = (field: string): boolean => /^(?:cluster_?id|member_?id|revision|raft_?term)$/i.test(field);
+  return name === "header" && isObject(value) && ("cluster_id" in value || Object.keys(value).every(isOfEtcd));
 }
 
 function isNumber(value: unknown): boolean {

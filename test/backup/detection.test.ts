@@ -68,3 +68,13 @@ test.each(writers)(
     await fc.assert(property, { numRuns: 200 });
   },
 );
+
+test.each([{}, { revision: 5 }, { clusterId: "1", raftTerm: "2" }])("the header %j is that of etcd", async (header) => {
+  expect(await read(JSON.stringify({ header, kvs: kvs([["a", "1"]]), count: 1 }))).toEqual([["a", "1"]]);
+});
+
+test("a sorted response of etcd's gateway is refused with the option that reads it", async () => {
+  const text = JSON.stringify({ count: "1", header: { revision: "5" }, kvs: kvs([["a", "1"]]) });
+  await expect(read(text)).rejects.toThrow("format=etcd");
+  expect(await read(text, "etcd")).toEqual([["a", "1"]]);
+});
