@@ -191,10 +191,11 @@ function wantedMomentOf(parameters: Parameters): WantedMoment {
   if (text === undefined) return revision === 0 ? {} : { revision };
   if (revision > 0) throw new ApiError("invalid_parameter", "time can't be combined with revision.");
   const timeMs = parseMomentMs(text);
-  // As milliseconds, a date such as 20300131180000 is centuries ahead and selects the newest state.
-  const isDate = /^20\d{12}$/.test(text.trim()) && parameters.firmFlag("exact");
-  if (timeMs !== undefined && !isDate) return { timeMs };
-  throw new ApiError("invalid_parameter", "time must be in RFC 3339, such as 2030-01-31T18:00:00Z.");
+  // Milliseconds have 13 digits. Microseconds, or a date such as 20300131180000, would select the newest state.
+  const otherUnit = parameters.firmFlag("exact") ? /^(?!\d{13}$)\d+$/ : /^\d{1,12}$/;
+  if (timeMs !== undefined && !otherUnit.test(text.trim())) return { timeMs };
+  const forms = "in RFC 3339, such as 2030-01-31T18:00:00Z, or in milliseconds since 1970";
+  throw new ApiError("invalid_parameter", `time must be ${forms}.`);
 }
 
 /** Differs for another request, source or caller, and for other epochs of the source and the target. */

@@ -541,3 +541,13 @@ test.each(["put", "get", "list"] as const)("a failure of the bucket's %s is repo
   const answers = [await client.post("/v1/backups"), await client.post("/v1/restore?into=copy", once)];
   for (const answer of answers) expect(answer).toMatchObject({ error: { code: "unavailable" } });
 });
+
+test.each(["1798443786", "202612280743", "1798443786000000&exact=true"])(
+  "time=%s is refused for its unit",
+  async (time) => {
+    const { client } = await backedUp();
+    expect(await client.post(`/v1/restore?into=default&time=${time}`)).toMatchObject({
+      error: { code: "invalid_parameter", message: expect.stringContaining("milliseconds") as unknown },
+    });
+  },
+);
