@@ -177,6 +177,18 @@ test("an act of administration is logged with its author, and without keys", asy
   ]);
 });
 
+test("a request that can write keys of the system group is logged, without them", async () => {
+  const deployment = new Deployment();
+  const writes = ["PUT kv/secret", "DELETE kv?prefix=secret", "POST txn", "POST batch", "GET stream", "POST v3/kv/put"];
+  for (const line of [...writes, "GET kv/secret", "POST get", "POST v3/kv/range"]) {
+    for (const group of [systemGroup, "eu"]) await deployment.call(line.replace(" ", ` /v1/groups/${group}/`));
+  }
+  const actions = writes.map((line) => line.replace(/[/?](?:prefix=)?secret/, "").replace(" ", " /v1/groups/_system/"));
+  expect(logged("system_write")).toEqual(
+    actions.map((action) => ({ event: "system_write", action, by: "API_TOKEN", by_token: null })),
+  );
+});
+
 test("the tokens and users that an admin has made can be found", async () => {
   const deployment = new Deployment();
   const token = await deployment.token({ role: "admin" });

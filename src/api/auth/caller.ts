@@ -4,12 +4,30 @@ import { type Access, hasGroup } from "../../cluster/access/access.ts";
 import { authorOf, logAccess } from "../../cluster/access/log.ts";
 import { ApiError } from "../../cluster/errors.ts";
 import { SentWrites } from "../../cluster/routing/sent-writes.ts";
+import { systemGroup } from "../../env.ts";
 
 /** Undefined for a caller that may do everything. */
 const callers = new WeakMap<Request, Access | undefined>();
 
 export function setCaller(request: Request, access: Access | undefined): void {
   callers.set(request, access);
+  // Other callers are refused the system group, and that is logged.
+  if (access === undefined && request.url.includes(systemPath)) logSystemWrite(request);
+}
+
+const systemPath = `/v1/groups/${systemGroup}/`;
+/** The resources of both APIs that write keys without counting as administration. A match contains no key. */
+const writingKeys =
+  /^(?:kv|txn|batch|stream|leases|locks|elections|v3\w*\/(?:kv\/(?:put|deleterange|txn|lease)|lease|lock|election))(?=\/|$)/;
+
+/** The keys of the system group are tokens and users. The commands of a stream pass no route, so its opening is logged. */
+function logSystemWrite({ method, url }: Request): void {
+  const { pathname } = new URL(url);
+  const resource = pathname.startsWith(systemPath)
+    ? writingKeys.exec(pathname.slice(systemPath.length))?.[0]
+    : undefined;
+  if (resource === undefined || (resource !== "stream" && (method === "GET" || method === "HEAD"))) return;
+  logAccess({ event: "system_write", action: `${method} ${systemPath}${resource}`, ...authorOf(undefined) });
 }
 
 /** Undefined for a caller that may do everything. Throws for a request that nothing has authorized. */
