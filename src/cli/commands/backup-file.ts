@@ -2,7 +2,8 @@
 
 import { createReadStream } from "node:fs";
 import { pipeline, Readable } from "node:stream";
-import { createGzip, gunzipSync } from "node:zlib";
+import { buffer } from "node:stream/consumers";
+import { constants, createGzip, gunzipSync } from "node:zlib";
 import { type ImportOptions, type ImportResult, RaftError } from "../../client/index.ts";
 import type { Context } from "../context.ts";
 import { crc32 } from "../files/crc32.ts";
@@ -110,6 +111,21 @@ function endOf(tail: string): End {
     if (error instanceof RaftError) throw error;
   }
   throw new RaftError("unreachable", "The connection ended before the backup was complete.");
+}
+
+/** Includes the group in the first line of an export, even after the header of a compressed file. */
+const headBytes = 4096;
+
+/** The group that a backup was made of. Undefined for other dumps. */
+export async function groupOfFile(path: string): Promise<string | undefined> {
+  const head = await buffer(createReadStream(path, { end: headBytes - 1 }));
+  try {
+    const plain = head[0] === 0x1f ? gunzipSync(head, { finishFlush: constants.Z_SYNC_FLUSH }) : head;
+    return /^\s*\{"export":\{"format":\d+,"group":"([\w.-]+)"/.exec(new TextDecoder().decode(plain))?.[1];
+  } catch {
+    // The server names the damage.
+    return undefined;
+  }
 }
 
 /** Returns the options that a restore from a file shares with one from the bucket. */

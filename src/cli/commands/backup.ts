@@ -17,10 +17,10 @@ import {
 } from "../context.ts";
 import { CliError, exitCode, PartlyDone, sentenceOf } from "../exit.ts";
 import { isStandard, withFile } from "../files/paths.ts";
-import { confirm } from "../input.ts";
+import { canAsk, confirm } from "../input.ts";
 import { formatBytes, formatCount, plural } from "../terminal/format.ts";
 import { showElapsed } from "../terminal/progress.ts";
-import { type BackupFlags, importOptionsOf, type RestoreFlags, save, send } from "./backup-file.ts";
+import { type BackupFlags, groupOfFile, importOptionsOf, type RestoreFlags, save, send } from "./backup-file.ts";
 
 /** An interrupted restore is attempted this often, and resumes where it stopped. */
 const maxAttempts = 5;
@@ -86,6 +86,7 @@ export function addBackupCommands(program: Command): void {
         path === undefined
           ? await untilComplete(restoreFromBucket(flags, source), id, isDry)
           : await withFile(path, async (file) => {
+              if (!isNamed && flags.into === undefined) await checkUnnamedTarget(file, isDry, target);
               return await untilComplete(await restoreFromFile(file, flags, target), id, isDry);
             });
       await reportRestore(result, flags, target);
@@ -99,6 +100,17 @@ function checkUnnamedSource({ connection: { group }, output }: Context, target: 
   if (input.isFile() && input.size > 0) throw new CliError("Standard input would be ignored.", exitCode.usage, advice);
   if (group === target.connection.group) return;
   output.note(`The source is the backup of ${group} in the bucket, since no file and no --group is named.`, "yellow");
+}
+
+/** The user may expect a backup to return to its own group. Scripts rely on the default, so they get only a warning. */
+async function checkUnnamedTarget(path: string, isDry: boolean, { connection, output }: Context): Promise<void> {
+  const saved = await groupOfFile(path);
+  if (saved === undefined || saved === connection.group) return;
+  const sentence = `The file is a backup of ${saved}, but the target is ${connection.name}.`;
+  const advice = `Name the target: --into ${saved} or --into ${connection.group}.`;
+  if (saved === "_system") throw new CliError(sentence, exitCode.usage, advice);
+  if (canAsk() && !isDry) await confirm(`${sentence} Its keys may replace those of that group.`);
+  else output.note(`${sentence} ${advice}`, "yellow");
 }
 
 /** @param isNamed whether the command line names the source */
