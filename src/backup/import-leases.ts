@@ -3,14 +3,15 @@
 import { sha256 } from "../bytes/digest.ts";
 import { permitReads } from "../cluster/access/guard.ts";
 import type { ClusterClient } from "../cluster/cluster-client.ts";
-import { ApiError } from "../cluster/errors.ts";
+import { ApiError, returning } from "../cluster/errors.ts";
 import { emptyTxn, type IdempotencyKey, nameOfWrite } from "../cluster/store/idempotency.ts";
 import { outcomeIn, StoreClient } from "../cluster/store/store.ts";
 import type { Target } from "../cluster/target.ts";
 import { encodeCommand } from "../kv/command-codec.ts";
-import type { LeaseId } from "../kv/model.ts";
+import type { CommandBody, LeaseId } from "../kv/model.ts";
 import { deleteOperation, oneKey } from "../kv/operations.ts";
 import { decodeResult } from "../kv/result-codec.ts";
+import { bytesFromLatin1, wholeKeyRange } from "../kv/store/key-text.ts";
 import { hasEnded } from "./entry.ts";
 import type { Chunk, ImportedEntry } from "./import-chunks.ts";
 import { Retries } from "./retries.ts";
@@ -25,6 +26,8 @@ export class ImportLeases {
   private readonly once: IdempotencyKey;
   /** The new ids by the old ones. */
   private readonly granted = new Map<LeaseId, LeaseId>();
+  /** The leases that were first granted for the present chunks, each with the number of its grants. */
+  private readonly recent = new Map<LeaseId, number>();
   private isTtlChecked = false;
 
   constructor(cluster: ClusterClient, target: Target, once: IdempotencyKey) {
@@ -58,7 +61,29 @@ export class ImportLeases {
     this.isTtlChecked = true;
   }
 
-  /** Grants the leases of these keys, unless that was done before. */
+  /**
+   * Runs the write of some chunks. If that is refused, revokes their leases that have no keys: they would count towards the
+   * caller's quota.
+   */
+  async during(write: () => Promise<void>): Promise<void> {
+    this.recent.clear();
+    try {
+      await write();
+    } catch (error) {
+      if (error instanceof ApiError && this.recent.size > 0) await this.revokeUnused();
+      throw error;
+    }
+  }
+
+  /** The store refuses the command for a lease with any key. Nodes of an earlier release refuse it for all. */
+  private async revokeUnused(): Promise<void> {
+    const spared = [[bytesFromLatin1(wholeKeyRange.from), bytesFromLatin1(wholeKeyRange.to)] as const];
+    const ids = [...this.recent.keys()].flatMap((lease) => this.granted.get(lease) ?? []);
+    const commands = ids.map((id) => encodeCommand({ body: { kind: "leaseRevoke", id, spared }, idempotency: null }));
+    if (commands.length > 0) await this.cluster.proposeAll(this.target, commands, true).catch(returning());
+  }
+
+  /** Grants the new leases of these keys. Renews one that an earlier request has granted, because it may be about to end. */
   async grant(chunks: readonly Chunk[], retries: Retries): Promise<void> {
     const wanted = new Map<LeaseId, number>();
     const { access } = this.target;
@@ -72,31 +97,46 @@ export class ImportLeases {
     const leases = await Promise.all(
       Array.from(wanted, async ([lease, ttlMs]) => ({ lease, ttlMs, id: await this.newId(lease, ttlMs) })),
     );
+    const existing = new Set<LeaseId>();
     await retries.run(leases, async (open) => {
-      const commands = open.map(({ id, ttlMs }) =>
-        encodeCommand({ body: { kind: "leaseGrant", id, ttlMs }, idempotency: null }),
-      );
+      const commands = open.map(({ id, ttlMs }) => {
+        const body: CommandBody = existing.has(id)
+          ? { kind: "leaseKeepAlive", ids: [id] }
+          : { kind: "leaseGrant", id, ttlMs };
+        return encodeCommand({ body, idempotency: null });
+      });
       const { answers } = await this.cluster.proposeAll(this.target, commands, true);
       return open.filter(({ lease, id }, at) => {
         const answer = retries.answered(answers[at]);
         if (answer === null) return true;
         const result = decodeResult(answer.body);
-        const isOwn = result?.status === "refused" && result.refusal.reason === "lease_exists";
-        if (!isOwn) outcomeIn("lease", result, answer);
+        if (result?.status === "refused" && result.refusal.reason === "lease_exists") {
+          existing.add(id);
+          return true;
+        }
+        outcomeIn(existing.has(id) ? "keptAlive" : "lease", result, answer);
         this.granted.set(lease, id);
+        this.recent.set(lease, (this.recent.get(lease) ?? 0) + 1);
         return false;
       });
     });
   }
 
-  /** Marks the keys whose lease has ended while they were still to come. They have ended with it. */
+  /**
+   * Marks the keys whose lease has ended while they were still to come. They have ended with it. A recent lease is granted once
+   * more instead, because a refused request with the same idempotency key may have revoked it.
+   */
   async withoutEnded(chunk: Chunk): Promise<Chunk> {
     const store = new StoreClient(this.cluster, this.target);
     const shared = new Set(chunk.entries.filter(needsLease).flatMap(({ lifetime }) => lifetime?.lease ?? []));
     const ended = new Set<LeaseId>();
     for (const lease of shared) {
-      const { lease: found } = await store.query("lease", { kind: "lease", id: this.idOf(lease), withKeys: false });
-      if (found === null) ended.add(lease);
+      const id = this.granted.get(lease);
+      if (id === undefined) continue;
+      const { lease: found } = await store.query("lease", { kind: "lease", id, withKeys: false });
+      if (found !== null) continue;
+      if (this.recent.get(lease) === 1) this.granted.delete(lease);
+      else ended.add(lease);
     }
     const entries = chunk.entries.map((entry): ImportedEntry => {
       const lease = needsLease(entry) ? (entry.lifetime?.lease ?? null) : null;
@@ -105,7 +145,7 @@ export class ImportLeases {
     return { ...chunk, entries };
   }
 
-  /** A lease can outlive its import: a refused one leaves it behind. So a dump with another lifetime must not find it. */
+  /** A lease can outlive its import: an interrupted one leaves it behind. So a dump with another lifetime must not find it. */
   private async newId(lease: LeaseId, ttlMs: number): Promise<LeaseId> {
     const { key, session } = this.once;
     // Another caller may have imported the same dump with the same key.

@@ -111,7 +111,7 @@ export class Importer {
       const { remembered } = this;
       await this.options.prepare?.();
       if (this.needsLeaseTtl && this.options.mayRepeat) await this.leases.requireSameTtl(this.options.leaseTtlMs);
-      await this.write(chunks);
+      await this.leases.during(() => this.write(chunks));
       const wanted = chunks.flatMap((chunk) => this.wantedOf(chunk));
       await this.options.settled?.(wanted, this.remembered > remembered);
     }

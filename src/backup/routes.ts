@@ -2,7 +2,7 @@
 
 import { compress } from "../api/body/decompress.ts";
 import { bodyCopies, memoryOf } from "../api/body/request-memory.ts";
-import type { GroupRequest } from "../api/group-request.ts";
+import { type GroupRequest, rawPath } from "../api/group-request.ts";
 import { idempotencyOf } from "../api/headers.ts";
 import type { Parameters } from "../api/parameters.ts";
 import { parseTtlMs } from "../api/parse.ts";
@@ -11,6 +11,7 @@ import { inGroup, resource, streamResource } from "../api/routes/resource.ts";
 import { ApiError, hasCode } from "../cluster/errors.ts";
 import { StoreClient } from "../cluster/store/store.ts";
 import type { Target } from "../cluster/target.ts";
+import { systemGroup } from "../env.ts";
 import { maxTtlMs } from "../kv/limits.ts";
 import { smallBytes } from "../support/memory.ts";
 import { Comparison } from "./comparison.ts";
@@ -101,6 +102,7 @@ async function importKeys({ cluster, request, headers, target, parameters }: Gro
     },
   });
   const merged = dryRun ? null : new Uint8Array(0);
+  const isUnnamed = rawPath(request) === "/v1/import";
   let isRaised: boolean;
   try {
     // From the first answer of a group on, the writes of a request can't reach a successor. So it comes before all waits.
@@ -108,6 +110,7 @@ async function importKeys({ cluster, request, headers, target, parameters }: Gro
     await reserveForImport(request, dump, store.target.timeoutMs);
     for await (const entries of dump.entries()) {
       if (parameters.text("prefix") === "" && entries.some(({ prefixBytes }) => prefixBytes > 0)) throw emptyPrefix();
+      if (isUnnamed && entries.some(({ source }) => source?.group === systemGroup)) throw unnamedTarget();
       if (parameters.has("prefix") && dump.hasMixedPrefixes) {
         const cause =
           "The file has exports of different prefixes, whose keys could replace each other under one prefix.";
@@ -145,6 +148,12 @@ async function importKeys({ cluster, request, headers, target, parameters }: Gro
     ...(dryRun && { dry_run: true }),
   };
   return jsonResponse(200, body, importer.position);
+}
+
+/** The readers of the default group would get the digests of all secrets and passwords. */
+function unnamedTarget(): ApiError {
+  const advice = `Name its target in the path, such as /v1/groups/${systemGroup}/import.`;
+  return new ApiError("invalid_body", `This is an export of ${systemGroup}, with tokens and users. ${advice}`);
 }
 
 /** It may be meant to remove the prefix of the export, or come from a variable that was never set. Both would overwrite other keys. */

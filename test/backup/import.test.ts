@@ -248,3 +248,62 @@ test("a lease that a refused import has left does not shorten the keys of the ne
   client.nodes.group("copy").advance(60_000);
   expect(await client.pairs("copy")).toEqual(["a=1"]);
 });
+
+describe("an import that a quota refuses", () => {
+  const lineOf = (key: string, lease: string): string => JSON.stringify({ key, value: "1", lease, ttl_ms: 60_000 });
+
+  async function withQuota(client: BackupClient, keys: number): Promise<Record<string, string>> {
+    const body = JSON.stringify({ name: "small", role: "writer", prefixes: ["k"], quotas: { keys } });
+    const { token } = await (await client.send("POST", "/v1/tokens", { body })).json<Json>();
+    return { "idempotency-key": "restore-1", authorization: `Bearer ${String(token)}` };
+  }
+
+  const leasesOf = async (client: BackupClient): Promise<Json[]> =>
+    (await (await client.get("/v1/groups/copy/leases")).json<{ leases: Json[] }>()).leases;
+
+  test("leaves only the leases of the keys that it has written", async () => {
+    const client = new BackupClient();
+    const lines = Array.from({ length: 103 }, (_, at) => lineOf(`k${at}`, String(Math.max(100, at))));
+    expect((await client.import(lines.join("\n"), "", await withQuota(client, 100))).status).toBe(429);
+    expect(await client.pairs("copy")).toHaveLength(100);
+    expect(await leasesOf(client)).toHaveLength(1);
+  });
+
+  test.each([1, 101])("gives %i keys their whole lifetime when it is repeated", async (length) => {
+    const client = new BackupClient();
+    const headers = await withQuota(client, length);
+    const dump = Array.from({ length }, (_, at) => lineOf(`k${at}`, "7")).join("\n");
+    await client.put("/v1/groups/copy/kv/k", "1");
+    expect((await client.import(dump, "", headers)).status).toBe(429);
+    client.nodes.group("copy").advance(50_000);
+    await client.delete("/v1/groups/copy/kv/k");
+    await client.imported(dump, "", headers);
+    client.nodes.group("copy").advance(50_000);
+    expect(await client.pairs("copy")).toHaveLength(length);
+  });
+
+  test("takes no keys from a concurrent repetition by revoking their lease", async () => {
+    const client = new BackupClient();
+    const { faults: faulty } = client.nodes.group("copy");
+    const revoking = on(internalPath.proposeAll, async (_, proceed) => {
+      faulty.clear();
+      const response = proceed();
+      const [lease] = await leasesOf(client);
+      expect((await client.delete(`/v1/groups/copy/leases/${String(lease?.["id"])}`)).status).toBe(200);
+      return response;
+    });
+    faulty.set("n1", revoking);
+    const lines = Array.from({ length: 101 }, (_, at) => lineOf(`k${at}`, "7"));
+    expect(await client.imported(lines.join("\n"))).toMatchObject({ created: 101, expired: 0 });
+  });
+});
+
+test("an export of the system group goes only to a group that the path names", async () => {
+  const client = new BackupClient();
+  await client.send("POST", "/v1/tokens", { body: '{"name":"ann","role":"reader"}' });
+  const body = await client.export("?prefix=tokens/", "_system");
+  const response = await client.send("POST", "/v1/import", { body });
+  expect(await client.pairs()).toEqual([]);
+  expect(await messageOf(response)).toContain("/v1/groups/_system/import");
+  expect(await client.imported(body, "", {}, "default")).toMatchObject({ created: 1 });
+});
