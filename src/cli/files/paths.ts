@@ -81,8 +81,7 @@ async function writeNamed(path: string, chunks: Chunks, mode: number): Promise<v
   const isBeside =
     !isShared && (present === undefined || succeeds(() => fs.accessSync(dirname(target), fs.constants.W_OK)));
   await withDraft(isBeside ? dirname(target) : tmpdir(), async (draft, keep) => {
-    const options = { flags: "wx", mode: present === undefined ? mode : privateMode, flush: true };
-    await pipeline(chunks, fs.createWriteStream(draft, options));
+    await pipeline(chunks, openDraft(draft, present === undefined ? mode : privateMode, true));
     if (isBeside && replaces(draft, target, present)) return;
     try {
       overwrite(target, draft);
@@ -165,7 +164,7 @@ export async function withFile<Result>(path: string, action: (path: string) => P
   if (!isInput && readable(path).isFile() && !namesDescriptor(path)) return await action(path);
   return await withDraft(tmpdir(), async (draft) => {
     const source = isInput ? process.stdin : fs.createReadStream(path);
-    await pipeline(source, fs.createWriteStream(draft, { flags: "wx", mode: privateMode }));
+    await pipeline(source, openDraft(draft, privateMode, false));
     return await action(draft);
   });
 }
@@ -206,6 +205,11 @@ async function withDraft<Result>(
     for (const signal of signals) process.off(signal, exit);
     remove();
   }
+}
+
+/** A stream that opens the file itself may create it after a failed source has caused its removal. */
+function openDraft(draft: string, mode: number, flush: boolean): fs.WriteStream {
+  return fs.createWriteStream(draft, { fd: fs.openSync(draft, "wx", mode), flush });
 }
 
 function isFolder(path: string): CliError {
