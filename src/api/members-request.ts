@@ -92,6 +92,7 @@ export async function readGroup(request: Request): Promise<{
   const nodes = readMembers(fields, "nodes");
   const keepRevisions = positive(fields, "keep_revisions", 1);
   const keepSeconds = positive(fields, "keep_seconds", 1);
+  if ((keepSeconds ?? 0) > maxKeepSeconds) fields.refuse("keep_seconds", `must be at most ${maxKeepSeconds}`);
   const keepMs = typeof keepSeconds === "number" ? 1000 * keepSeconds : keepSeconds;
   const given = { keepRevisions, keepMs, maxBytes: positive(fields, "max_bytes", minStoreBytes) };
   const changeSettings = (before: GroupSettings): GroupSettings => {
@@ -105,6 +106,8 @@ export async function readGroup(request: Request): Promise<{
   };
   return { nodes, changeSettings };
 }
+
+const maxKeepSeconds = Math.floor(Number.MAX_SAFE_INTEGER / 1000);
 
 /** Undefined for a missing field, and null for null. */
 function positive(fields: Fields, name: string, min: number): number | null | undefined {
