@@ -2,7 +2,13 @@
 
 import { internalPath, type NodeStatus } from "../protocol/calls.ts";
 import { parseJson } from "../protocol/json.ts";
-import { memberRecord, type RecoverAnswer, recoveryConfirmation, type RecoverRequest } from "../protocol/membership.ts";
+import {
+  epochOf,
+  memberRecord,
+  type RecoverAnswer,
+  recoveryConfirmation,
+  type RecoverRequest,
+} from "../protocol/membership.ts";
 import { Backoff } from "../support/time.ts";
 import type { ClusterClient, NodeAnswer } from "./cluster-client.ts";
 import { ApiError, ignoring, isMembershipRefusal, notUnderstood, sentenceOf } from "./errors.ts";
@@ -47,7 +53,8 @@ export async function recoverGroup(
   const statuses = nodes.flatMap(({ member }) => latest.get(member.id) ?? []);
   const survivor = statuses.find(({ id }) => id === node);
   // The response to an earlier request may have been lost: in that case the node repeats it.
-  const isRecoveredAlone = survivor?.standing === "member" && survivor.generation > 0 && survivor.members.length === 1;
+  const isRecoveredAlone =
+    survivor?.standing === "member" && survivor.generation > epochOf(survivor.groupId) && survivor.members.length === 1;
   if (proved !== undefined && !isRecoveredAlone) {
     throw new ApiError(
       "group_alive",

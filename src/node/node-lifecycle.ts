@@ -13,7 +13,7 @@ import { callFounder, type Tables } from "./membership/bootstrap.ts";
 import { AlarmTimer, MonotonicClock, type Timers } from "./timers.ts";
 import { GroupMembership } from "./membership/group-membership.ts";
 import { generationOf } from "./membership/identity.ts";
-import { MemberRecord, recordMembers, visitRecorded } from "./membership/member-record.ts";
+import { askStatus, MemberRecord, recordMembers, visitRecorded } from "./membership/member-record.ts";
 import { MemberRecorder } from "./membership/member-recorder.ts";
 import { MembershipStorage } from "./membership/membership-storage.ts";
 import { preventReplay } from "./membership/newcomer-state.ts";
@@ -298,6 +298,7 @@ export class NodeLifecycle {
       setMembers: (ids) => budget.configure(ids.filter((id) => id !== stored.identity.node).map(objectOf), stallMs),
       storeSize: size,
       repair: repairEnvironment(this.limitedEnv),
+      askStatus: (peer) => askStatus(this.limitedEnv, stored.identity.group, peer),
       visitRecorded: (visit, isEmpty) => visitRecorded(this.limitedEnv, stored.identity, visit, isEmpty),
       version: versionOf(env.RAFT_VERSION),
       notifyMonitor: () => notifyMonitor(this.limitedEnv, stored.identity.group),

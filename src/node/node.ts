@@ -44,6 +44,7 @@ export interface NodeEnvironment
   readonly join: AdministrationHost["join"];
   /** Missing or null: the group does not repair itself. */
   readonly repair?: RepairEnvironment | null;
+  askStatus?(peer: NodeId): Promise<NodeStatus | null>;
   visitRecorded?(visit: (status: NodeStatus) => Promise<void>, isEmpty?: boolean): Promise<void>;
   /** The size of this node's storage. */
   storeSize(): StoreSize;

@@ -83,6 +83,33 @@ test.each(["have lost their storage", "are joining again"])("nor if the founders
   expect([await recreate(), await ask(1, "GET", "/kv/old")]).toEqual([200, 404]);
 });
 
+test("nor if the majority that a recovery has given up responds in place of the recovered group", async () => {
+  expect(await ask(0, "PUT", "/kv/old")).toBe(201);
+  await system.pass(1000);
+  setDown(true, "n2", "n3");
+  expect(await recover("n1")).toBe(200);
+  setDown(true, "n1");
+  setDown(false, "n2", "n3");
+  system.newIsolate();
+  expect([await ask(2, "DELETE", "?confirm=tenant"), await recreate()]).toEqual([202, 503]);
+  setDown(false, "n1");
+  expect([await recreate(), await ask(1, "GET", "/kv/old")]).toEqual([200, 404]);
+});
+
+test.each(["n1 n4 n5", "n4 n5 n6"])("a new RAFT_MEMBERS of %s founds no second group", async (listed) => {
+  expect(await ask(0, "PUT", "/kv/old")).toBe(201);
+  await system.pass(20_000);
+  const { deployment } = system;
+  const members = listed.split(" ").map((id) => ({ id, role: "voter" }) as const);
+  Object.assign(deployment, { settings: { ...system.settings, members } });
+  system.newIsolate();
+  expect(await ask(2, "GET", "/kv/old")).toBe(200);
+  await system.pass(8000);
+  system.newIsolate();
+  expect([await ask(3, "PUT", "/kv/new"), await ask(0, "GET", "/kv/new")]).toEqual([201, 200]);
+  expect(deployment.objectNamed("tenant/n4").node?.membership.status).toBe("fenced");
+});
+
 test("a node that has missed the deletion holds up no new group, and is no survivor of it", async () => {
   expect(await ask(0, "PUT", "/kv/old")).toBe(201);
   await system.pass(1000);

@@ -47,7 +47,9 @@ export async function deleteGroup(
       lastIndex: Math.max(startMs * numbersPerMs, found.lastIndex),
       awaitsRepetition: true,
     } as const;
-    const former = found.epoch === epoch ? found.voters : foundersOf(entry, target);
+    // A majority that a recovery has declared lost may be back, while the recovered group is away.
+    const confirmed = found.generation < (entry.present?.generation ?? 0) ? null : found.voters;
+    const former = found.epoch === epoch ? confirmed : foundersOf(entry, target);
     const members = found.epoch === epoch && former !== null && { members: found.members };
     const unfinished = { epoch, nodes, ...(former !== null && { voters: former }), ...members, index: found.index };
     const next: GroupEntry = { present: null, deleted, unfinished };
@@ -235,6 +237,19 @@ function isWitness({ standing, groupId, log }: NodeStatus): boolean {
 
 /** How long a recovery waits for the directory, which may be lost as well. */
 const maxLookupMs = 2000;
+
+/** Lets a later deletion wait for the recovered group. The recovery counts even if the directory does not respond. */
+export async function recordRecovery(cluster: ClusterClient, target: Target, generation: number): Promise<void> {
+  if (target.group === defaultGroup || target.group === systemGroup) return;
+  const directory = new GroupDirectory(cluster, within(target, maxLookupMs));
+  const record = async (entry: GroupEntry): Promise<unknown> =>
+    entry.deleted ??
+    (await directory.replace(target.group, entry, { ...entry, present: { ...entry.present, generation } }));
+  await directory
+    .find(target.group)
+    .then(record)
+    .catch(() => undefined);
+}
 
 /** Throws `group_deleted` for a node that has missed the deletion of its group, which would still erase it. */
 export async function refuseDeletedNode(cluster: ClusterClient, target: Target, node: string): Promise<void> {

@@ -20,6 +20,8 @@ export interface GroupEntry {
     readonly epoch?: number;
     /** That of the deleted group whose name it has taken. Missing if there was none, or if that is unknown. */
     readonly formerEpoch?: number;
+    /** That of its last forced recovery. Missing if there was none, or if the directory was unavailable then. */
+    readonly generation?: number;
     /** See `DeletedGroup`. */
     readonly awaitsRepetition?: true;
     /** While the group is created anew after a deletion. */

@@ -153,7 +153,12 @@ export async function visitRecorded(
 }
 
 /** Returns null for an object without a node. */
-async function askStatus(env: Env, group: string, node: NodeId, timeoutMs = callTimeoutMs): Promise<NodeStatus | null> {
+export async function askStatus(
+  env: Env,
+  group: string,
+  node: NodeId,
+  timeoutMs = callTimeoutMs,
+): Promise<NodeStatus | null> {
   const { status, by, body } = await callObject(env.RAFT_NODE, { group, node }, internalPath.status, timeoutMs);
   if (status === refusalStatus) {
     if ((parseJson(body) as Partial<Refusal> | null | undefined)?.code === "deleted") throw new Error("it was deleted");

@@ -8,6 +8,7 @@ import type { Peers } from "../transport/peers.ts";
 import type { Driver } from "../turn/driver.ts";
 import type { CallAnswer } from "../transport/transport.ts";
 import type { GroupMembership } from "./group-membership.ts";
+import { generationOf } from "./identity.ts";
 import { maxPostponementMs } from "./member-record.ts";
 import type { MembershipStorage } from "./membership-storage.ts";
 
@@ -18,6 +19,7 @@ export interface PeerProbesHost {
   readonly peers: Pick<Peers, "probe">;
   readonly environment: {
     readonly timers: Timers;
+    askStatus?(peer: NodeId): Promise<NodeStatus | null>;
     /** Rejects if a recorded node does not respond. */
     visitRecorded?(visit: (status: NodeStatus) => Promise<void>, isEmpty?: boolean): Promise<void>;
   };
@@ -72,7 +74,11 @@ export class PeerProbes {
     postpone(true, this.host.nowMs());
     const silence = Promise.withResolvers<void>();
     const cancel = this.host.environment.timers.start(silence.resolve, maxPostponementMs);
-    const asked = peersWithUnknownStorage.map((id) => this.askForStorage(id));
+    const asked = peersWithUnknownStorage.map(async (id) => {
+      if ((await this.askForStorage(id)).result !== "refused" || !isEmpty()) return;
+      const status = await this.host.environment.askStatus?.(id).catch(() => null);
+      if (status?.standing === "member" && status.log.lastIndex > 0) this.yieldTo(status);
+    });
     let recorded = hasAsked ? Promise.resolve(true) : this.askAllRecorded();
     await Promise.race([Promise.all([...asked, recorded]), silence.promise]);
     cancel();
@@ -115,10 +121,24 @@ export class PeerProbes {
     return status === "fulfilled";
   }
 
+  /** After a change of `RAFT_MEMBERS`, the newly listed nodes would otherwise found a second, empty group. */
+  private yieldTo({ id, groupId, leader, members }: NodeStatus): void {
+    const { driver, membership } = this.host;
+    const ownId = membership.identity.groupId;
+    const hasOtherFounders = groupId !== ownId && generationOf(groupId) === 0 && generationOf(ownId) === 0;
+    if (!hasOtherFounders || !driver.isActive || driver.raft.log.lastIndex > 0 || membership.status !== "member") {
+      return;
+    }
+    const reason = `${id} already has this group, which began with another RAFT_MEMBERS`;
+    membership.retire({ standing: "fenced", reason, leader, members });
+  }
+
   /** A member that has joined later refuses the frame if it knows this node by another storage, or belongs to a later group. */
-  private async askRecorded({ id, groupId, leader, members }: NodeStatus): Promise<void> {
+  private async askRecorded(status: NodeStatus): Promise<void> {
+    const { id, groupId, leader, members } = status;
     const { driver, membership } = this.host;
     if (!driver.isActive) return;
+    this.yieldTo(status);
     if (groupId !== membership.identity.groupId || members.some((member) => member.id === driver.raft.id)) {
       await this.host.peers.probe(id);
     } else {
@@ -127,10 +147,11 @@ export class PeerProbes {
     }
   }
 
-  private async askForStorage(peer: NodeId): Promise<void> {
+  private async askForStorage(peer: NodeId): Promise<CallAnswer> {
     this.peersBeingAsked.add(peer);
-    await this.host.peers.probe(peer);
+    const answer = await this.host.peers.probe(peer);
     this.peersBeingAsked.delete(peer);
+    return answer;
   }
 }
 
