@@ -13,6 +13,7 @@ import {
   type StatusObject,
 } from "@grpc/grpc-js";
 import { CliError, exitCode, sentenceOf } from "../exit.ts";
+import { CallQueue } from "./call-queue.ts";
 import { createAcceptor } from "./connections.ts";
 import { createProbeServer } from "./http-probes.ts";
 import { HttpUpstream, type UpstreamOptions } from "./http-upstream.ts";
@@ -67,6 +68,7 @@ class ProxyServer implements GrpcProxy {
   private readonly upstream: HttpUpstream;
   private readonly leader: LeaderMonitor;
   private readonly waiters: Waiters;
+  private readonly queue = new CallQueue();
   private readonly sockets = new Set<Socket>();
   private acceptor: Acceptor | undefined;
 
@@ -117,7 +119,7 @@ class ProxyServer implements GrpcProxy {
   private serveConnection(connection: Duplex): void {
     if (this.stopping.signal.aborted) return void connection.destroy();
     const server = new Server(serverOptions);
-    const translator = new Translator(this.upstream, this.leader, this.waiters);
+    const translator = new Translator(this.upstream, this.leader, this.waiters, this.queue);
     for (const [path, method] of grpcMethods) this.register(server, translator, path, method);
     this.servers.add(server);
     connection.on("close", () => this.servers.delete(server));

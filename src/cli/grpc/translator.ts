@@ -2,6 +2,7 @@
 
 import type { Buffer } from "node:buffer";
 import { setTimeout as sleep } from "node:timers/promises";
+import type { CallQueue } from "./call-queue.ts";
 import type { LeaderMonitor } from "./leader-monitor.ts";
 import type { GrpcMethod } from "./methods.ts";
 import { snapshotMessages } from "./snapshot.ts";
@@ -49,12 +50,14 @@ export class Translator {
   private readonly upstream: Upstream;
   private readonly leader: LeaderMonitor;
   private readonly waiters: Waiters;
+  private readonly queue: CallQueue;
   private readonly watchStarts = new WatchStarts();
 
-  constructor(upstream: Upstream, leader: LeaderMonitor, waiters: Waiters) {
+  constructor(upstream: Upstream, leader: LeaderMonitor, waiters: Waiters, queue: CallQueue) {
     this.upstream = upstream;
     this.leader = leader;
     this.waiters = waiters;
+    this.queue = queue;
   }
 
   async unary(call: GrpcCall, bytes: Uint8Array): Promise<Buffer> {
@@ -81,7 +84,7 @@ export class Translator {
     if (kind === "healthCheck") return await this.checkHealth(call, request);
     await this.watchStarts.untilStarted();
     if (path === "maintenance/status") return await this.status(call);
-    if (kind !== "waiting") return await this.forward(call, request);
+    if (kind !== "waiting") return await this.queue.run(this, call.signal, () => this.forward(call, request));
     return await this.waiters.wait(call, request, (signal) => this.forward({ ...call, signal }, request));
   }
 

@@ -20,6 +20,7 @@ import {
 } from "@grpc/grpc-js";
 import * as fc from "fast-check";
 import { afterAll, afterEach, beforeEach, describe, expect, test, vi } from "vitest";
+import { maxActiveCalls } from "../../../src/cli/grpc/call-queue.ts";
 import { checkListener } from "../../../src/cli/grpc/listener.ts";
 import { grpcMethods, isUnary } from "../../../src/cli/grpc/methods.ts";
 import { type GrpcProxy, type GrpcProxyOptions, startGrpcProxy } from "../../../src/cli/grpc/proxy.ts";
@@ -144,6 +145,21 @@ describe("a unary call", () => {
     await call("/LeaseGrant", { ID: lease, TTL: "60" });
     await call("/Put", { key, value, lease });
     expect(await call("/Range", { key })).toMatchObject({ count: "1", kvs: [{ key, value, lease }] });
+  });
+
+  test("of a burst waits in the proxy, so that a renewal passes it", async () => {
+    // No turn must end by time. `waitUntil` advances this clock only by its interval.
+    vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+    cleanups.push(() => vi.useRealTimers());
+    const held: ServerResponse[] = [];
+    store.override = (response) => held.push(response);
+    const puts = Array.from({ length: maxActiveCalls + 5 }, () => statusOf("/Put", { key }));
+    await vi.waitUntil(() => held.length >= maxActiveCalls, { ...patience, interval: 0 });
+    await new Call("/LeaseKeepAlive").send({ ID: "1" });
+    expect(held.length).toBe(maxActiveCalls);
+    store.override = (response) => response.end("{}");
+    for (const response of held) store.override(response);
+    expect(new Set(await Promise.all(puts))).toEqual(new Set([succeeded]));
   });
 
   test("fails with etcd's code and text", async () => {
