@@ -110,10 +110,13 @@ export class ClientRequests {
   /** Adds an id to a command that may be repeated without an idempotency key, if every member will ignore it. */
   identify(command: Uint8Array, attempt: Attempt | null): Uint8Array {
     if (attempt?.write.startsWith(keylessMark) !== true) return command;
-    const { machine, raft } = this.host.driver;
     const identified = withId(command, attempt.request);
-    const isUnderstood = (raft.leadership?.rules ?? 0) >= (machine.idRules ?? Number.POSITIVE_INFINITY);
-    return isUnderstood && identified.length <= maxCommandBytes ? identified : command;
+    return this.allKnowIds && identified.length <= maxCommandBytes ? identified : command;
+  }
+
+  private get allKnowIds(): boolean {
+    const { machine, raft } = this.host.driver;
+    return (raft.leadership?.rules ?? 0) >= (machine.idRules ?? Number.POSITIVE_INFINITY);
   }
 
   /**
@@ -125,6 +128,8 @@ export class ClientRequests {
     if (!driver.isActive) return notLeader;
     // The entries of a prepared command do not show it.
     if (driver.preparation.isNeeded) return outcomeUnknown;
+    // A member that runs the first release would accept a late attempt in any term that it leads.
+    if (!this.allKnowIds) return outcomeUnknown;
     driver.current(this.host.nowMs());
     const identified = withId(command, request);
     const known = driver.applier.recentResults.of(identified) ?? (driver.proposals.holds(write) ? underWay : null);
