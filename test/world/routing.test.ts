@@ -2,6 +2,7 @@
 
 import { describe, expect, test } from "vitest";
 import { internalPath } from "../../src/protocol/calls.ts";
+import { recoveryConfirmation } from "../../src/protocol/membership.ts";
 import { loadRelease } from "../released/nodes.ts";
 import type { Passage } from "../system/network.ts";
 import { bearer, begin, restMs, served, warm } from "./scenes.ts";
@@ -55,6 +56,37 @@ describe("a quorum read", () => {
       return (await admin.ask("GET", "cluster")).text;
     }, true);
     expect(state).toContain('"rebuilt"');
+  });
+
+  test.each(["learner", "voter"])("stops a former majority after a recovery from an unlisted %s", async (role) => {
+    const read = await play(async (world, admin) => {
+      served(await admin.ask("POST", "cluster/members", { body: JSON.stringify({ id: "n4", role }) }));
+      await world.sleep(restMs);
+      const founders = ["n1", "n2", "n3"].map((id) => world.object(`default/${id}`));
+      for (const founder of founders) founder.isDown = true;
+      const body = JSON.stringify({ node: "n4", confirm: recoveryConfirmation });
+      served(await admin.ask("POST", "cluster/recover?timeout=30s", { body }));
+      served(await admin.ask("PUT", "kv/k", { body: "new" }));
+      await world.sleep(restMs);
+      for (const founder of founders) founder.isDown = false;
+      await new User(world, "us").get();
+      await world.sleep(1000);
+      return await new User(world, "us").get();
+    });
+    expect(read.text).toBe("new");
+  });
+
+  test("leaves a group with unlisted members idle", async () => {
+    const added = await play(async (world, admin) => {
+      const changes = [{ add: { id: "n4", promote: true } }, { add: { id: "n5", role: "learner" } }];
+      served(await admin.ask("POST", "cluster/members", { body: JSON.stringify({ changes }) }));
+      await world.sleep(2 * restMs);
+      const before = elections(world);
+      served(await new User(world, "us").get());
+      await world.sleep(10_000);
+      return elections(world) - before;
+    });
+    expect(added).toBe(0);
   });
 
   test("sees a write that the nearest voter has missed", async () => {

@@ -1,7 +1,7 @@
 /** A linearizable read in one round trip to the nearest majority, which needs no leader and wakes no group. */
 
 import { equalBytes } from "../../bytes/compare.ts";
-import { internalPath } from "../../protocol/calls.ts";
+import { internalPath, type MemberSpecification } from "../../protocol/calls.ts";
 import { decodeVoterAnswer } from "../../protocol/quorum-read.ts";
 import type { Target } from "../target.ts";
 import { firstDiscoveryMs } from "./group-view.ts";
@@ -47,12 +47,16 @@ export class QuorumRead {
       ...nodeCall({ ...target, memory: undefined }, internalPath.quorumRead, query, timeoutMs),
       minEpoch: target.access?.epochs?.get(target.group),
     };
-    const all = Promise.all(asked.map(async (voter) => this.take(voter.id, await nodes.call(voter, call))));
+    const ask = async (voter: MemberSpecification): Promise<void> => this.take(voter.id, await nodes.call(voter, call));
+    const all = Promise.all(asked.map(ask));
     const answer = await Promise.race([this.outcome.promise, all.then(() => undefined)]);
     view.endQuorumRead(answer !== undefined);
     const rest = all.then(async () => {
-      const isWhole = asked.every(({ id }) => this.agreeing.has(id) || !this.voters.includes(id));
       if (answer === undefined) return;
+      // A voter that this isolate did not know may be the only one that knows of a recovery or a deletion.
+      const others = this.voters.filter((id) => asked.every((voter) => voter.id !== id));
+      await Promise.all(others.map((id) => ask({ id, role: "voter" })));
+      const isWhole = this.voters.every((id) => this.agreeing.has(id));
       if (!isWhole) view.endQuorumRead(false);
       if (!isWhole || Math.random() < wakingShare) await wake().catch(() => undefined);
     });

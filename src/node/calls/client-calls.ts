@@ -89,6 +89,7 @@ async function serve({ request, path, body, subscribers, commands }: ClientCall,
       node.leaderPlacement.requested(from, 1);
       return respond(await node.requests.query(body, freshnessOf(headers, timeoutMs, node)), node, headers);
     case internalPath.quorumRead:
+      node.probes.checkLearners();
       return await answerAsVoter(body, node, headers, timeoutMs);
     case internalPath.confirm: {
       const refused = await node.requests.catchUpWith({ consistency: "linearizable", timeoutMs, bounds: {} });

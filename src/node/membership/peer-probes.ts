@@ -28,6 +28,7 @@ export interface PeerProbesHost {
 export class PeerProbes {
   private readonly host: PeerProbesHost;
   private readonly removalCheck = new RemovalCheck();
+  private readonly learnerCheck = new RemovalCheck();
   /** Members that are being asked for their storage. */
   private readonly peersBeingAsked = new Set<NodeId>();
   /** Infinite while a search runs. */
@@ -44,15 +45,15 @@ export class PeerProbes {
    */
   checkRemoval(isStaleRead: boolean): void {
     const { driver, membership } = this.host;
-    if (membership.status !== "member") return;
     const staysQuiescent = isStaleRead && driver.raft.clusterTime.isResumable;
-    if (!this.removalCheck.isDue(driver.raft, this.host.nowMs(), staysQuiescent)) return;
-    for (const { id } of membership.members.filter((member) => member.id !== driver.raft.id)) {
-      this.removalCheck.asked();
-      void this.host.peers
-        .probe(id)
-        .then((answer) => this.removalCheck.ended(isAnswered(answer) ? this.host.nowMs() : null));
-    }
+    if (!this.isDue(this.removalCheck, staysQuiescent)) return;
+    const members = membership.members.map(({ id }) => id);
+    this.ask(this.removalCheck, members);
+  }
+
+  /** A read without the leader reaches only voters, and a learner may be the only one that knows of a recovery or a deletion. */
+  checkLearners(): void {
+    if (this.isDue(this.learnerCheck, true)) this.ask(this.learnerCheck, this.host.driver.raft.configuration.learners);
   }
 
   /**
@@ -112,6 +113,18 @@ export class PeerProbes {
     });
     await Promise.allSettled([visited]);
     this.nextSearchMs = this.host.nowMs() + searchPauseMs;
+  }
+
+  private isDue(check: RemovalCheck, evenAsLeader: boolean): boolean {
+    const { driver, membership } = this.host;
+    return membership.status === "member" && check.isDue(driver.raft, this.host.nowMs(), evenAsLeader);
+  }
+
+  private ask(check: RemovalCheck, members: readonly NodeId[]): void {
+    for (const id of members.filter((member) => member !== this.host.driver.raft.id)) {
+      check.asked();
+      void this.host.peers.probe(id).then((answer) => check.ended(isAnswered(answer) ? this.host.nowMs() : null));
+    }
   }
 
   /** Returns whether all recorded nodes have responded. */
