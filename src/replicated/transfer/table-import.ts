@@ -8,6 +8,7 @@ import { type Exact, insertExact } from "../../sql/exact.ts";
 import type { Sql } from "../../state-machine.ts";
 import { orderedBy, rangeOf, readFirstRows, typesOf } from "./key-ranges.ts";
 import { latestCopy, readMark, writeMark } from "../marks.ts";
+import { isJournal, keepsJournal } from "./migration-journals.ts";
 import type { Clock } from "../parts.ts";
 import { type Change, changeOf, type Recorder } from "../tables/recorder.ts";
 import { failureOf, tableVersionIn } from "../replicated-class.ts";
@@ -155,6 +156,7 @@ function importPage(host: ImportHost, page: TablePage, now: Clock, goesOn: (byte
   const { tables, counting } = capture.watch();
   const table = tables.find((one) => one.name === name);
   if (table === undefined) throw new Error(`The replicated class has no table ${name}. Create it in onCreate().`);
+  if (isJournal(table) && keepsJournal(sql, table, page.columns, sourceCount(page))) return true;
   const { range, columns, rows } = fitted(page, table);
   requireSameValues(sql, page, table, columns);
   if (page.isCheck === true) {
@@ -167,6 +169,12 @@ function importPage(host: ImportHost, page: TablePage, now: Clock, goesOn: (byte
     for (const statement of settingSequence(name, sequence)) recorder.watch(sql).exec(statement);
   }
   return true;
+}
+
+/** The number of rows of the source's table, if the page has them all. A page that only empties a table has no types. */
+function sourceCount(page: TablePage): number | null {
+  const { after, upTo, rows } = contentOf(page);
+  return page.types !== undefined && after === null && upTo === null ? rows.length : null;
 }
 
 /** Returns whether the range is empty now. */

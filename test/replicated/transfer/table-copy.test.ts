@@ -10,6 +10,7 @@ import {
   type ImportStep,
   type TablePage,
 } from "../../../src/replicated/transfer/table-import.ts";
+import { pageOf } from "../../../src/replicated/transfer/table-pages.ts";
 import { Recorder } from "../../../src/replicated/tables/recorder.ts";
 import { RowCapture } from "../../../src/replicated/tables/row-capture.ts";
 import { decodeValue, encodeValue } from "../../../src/replicated/values.ts";
@@ -223,4 +224,51 @@ test("an object that has moved can't replace the rows again", () => {
   take(replicated, { moved: "one" });
   expect(() => take(replicated, { ...page, source: "one" })).toThrow("has moved before");
   take(replicated, { ...page, source: "other" });
+});
+
+const earlierJournal = "(id SERIAL PRIMARY KEY, hash)";
+const laterJournal = "(id INTEGER PRIMARY KEY, hash, name DEFAULT 'unknown')";
+
+function createJournal(sql: Sql, name: string, columns: string, count: number): void {
+  sql.exec(`CREATE TABLE ${name} ${columns}`);
+  for (let at = 0; at < count; at += 1) sql.exec(`INSERT INTO ${name} DEFAULT VALUES`);
+}
+
+test.each([
+  ["__drizzle_migrations", earlierJournal, earlierJournal, 1],
+  ["__drizzle_migrations", earlierJournal, laterJournal, 1],
+  ["__drizzle_migrations", earlierJournal, laterJournal, 3],
+  ["kysely_migration", "(name)", "(name)", 0],
+  ["migrations", "(id INTEGER PRIMARY KEY, name, applied_at)", "(id INTEGER PRIMARY KEY, name, applied_at)", 1],
+])("a move is refused if %s would miss a migration: %s to %s, %i rows", async (name, from, to, count) => {
+  const { plain, replicated, copy } = pair();
+  createJournal(plain, name, from, count);
+  createJournal(replicated, name, to, 2);
+  await expect(copy.update()).rejects.toThrow(`is 2 in the replicated class, and ${count} in the source`);
+});
+
+test.each([
+  ["__drizzle_migrations", 2],
+  ["__drizzle_migrations", 3],
+  ["bird_migrations", 1],
+  ["migrations", 1],
+])("a move replaces two rows of %s with %i", async (name, count) => {
+  const { plain, replicated, copy } = pair();
+  createJournal(plain, name, "(hash DEFAULT 'plain')", count);
+  createJournal(replicated, name, "(hash)", 2);
+  await copy.update();
+  expect(exactRows(replicated)).toEqual(exactRows(plain));
+});
+
+test("a journal keeps its rows if those of the source have an earlier format", async () => {
+  const { plain, replicated, copy } = pair();
+  const name = "__drizzle_migrations";
+  createJournal(plain, name, earlierJournal, 2);
+  createJournal(replicated, name, laterJournal, 2);
+  replicated.exec(`UPDATE ${name} SET name = id`);
+  const before = exactRows(replicated);
+  // A restore begins with such a page.
+  take(replicated, { ...pageOf({ name, key: ["id"], columns: ["id", "hash"] }, null, null, []), copy: 1 });
+  await copy.update();
+  expect(exactRows(replicated)).toEqual(before);
 });
