@@ -104,6 +104,15 @@ test("an idle group without a leader is healthy, and an active one is unavailabl
   expect(healthOf(state([node("n1", idle), node("n2", idle), node("n3")], null)).available).toBe(true);
 });
 
+test.each([null, "n1", "n3"])(
+  "a candidate that can't wake the idle majority is cut off (last leader: %s)",
+  (leader) => {
+    const idle = { quiescent: true, leader };
+    const nodes = [node("n1", idle), node("n2", idle), node("n3", { role: "preCandidate", leader: null })];
+    expect(healthOf(state(nodes, leader)).findings).toMatchObject([{ code: "node_cut_off", nodes: ["n3"] }]);
+  },
+);
+
 test("the storage that is full first is named, once it matters", () => {
   const filled = (id: string, bytes: number, days: number) =>
     node(id, { store: { bytes, limit: 10e9, full: false, full_in_ms: days * 86_400_000 } });

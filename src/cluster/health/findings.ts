@@ -102,6 +102,7 @@ const votersIn = ({ nodes }: GroupState): NodeState[] => nodes.filter(({ member 
 const isLost = ({ standing, reason }: NodeState): boolean => standing === "fenced" || reason === "empty";
 const isSilent = (node: NodeState): boolean => !node.reachable && !isLost(node);
 const isFenced = (node: NodeState): boolean => isLost(node) || node.standing === "superseded";
+const isCandidate = ({ role }: NodeState): boolean => role === "preCandidate" || role === "candidate";
 const isOut = (node: NodeState): boolean => !node.reachable || isFenced(node) || node.paused !== undefined;
 
 function hasMajority(state: GroupState): boolean {
@@ -164,8 +165,15 @@ function availabilityIn(state: GroupState): Finding[] {
 /** A write waits for the fastest followers that form a majority with the leader. */
 function contactIn(state: GroupState): Finding[] {
   const { leader } = state;
-  if (leader === null || state.quiescent) return [];
   const voters = votersIn(state);
+  const candidates = voters.filter((node) => !isOut(node) && isCandidate(node));
+  if (candidates.length > 0 && isIdle(state)) {
+    // Idle nodes send nothing, so their status does not show whether they can reach each other.
+    const text = `${doNot(candidates, "reach the idle nodes")}, so the group may be unable to elect a leader.`;
+    const advice = "`raftctl endpoint health` wakes the group and tests it. If that fails, see `peer` in the logs.";
+    return [finding("node_cut_off", candidates, text, advice)];
+  }
+  if (leader === null || state.quiescent) return [];
   const working = voters.filter((node) => !isOut(node) && node.id !== leader);
   const out = voters.filter(isOut).length;
   const apart = working.filter(

@@ -10,6 +10,7 @@ export interface NodeState {
   readonly reachable: boolean;
   readonly reason?: string;
   readonly version?: string | undefined;
+  readonly role?: string;
   readonly leader?: string | null;
   readonly lag?: number;
   readonly round_trip_ms?: number | null;
