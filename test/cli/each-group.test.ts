@@ -187,3 +187,16 @@ test("status --all asks idle groups, and status accepts an available group that 
   expect([await run("status --all"), await run("status --once")]).toEqual([exitCode.done, exitCode.done]);
   expect(asked[0]).toContain("fresh=true");
 });
+
+test.each([
+  ["status --all", 60],
+  ["status --all --timeout 20s", 20],
+])("`%s` gives the server about %d s for its groups", async (line, seconds) => {
+  let timeout = "";
+  vi.stubGlobal("fetch", async (url: string) => {
+    timeout = new URL(url).searchParams.get("timeout") ?? "";
+    return Response.json({ groups: [], findings: [] });
+  });
+  expect(await run(line)).toBe(exitCode.done);
+  expect(Number.parseInt(timeout, 10) / 1000).toBeCloseTo(seconds, -1);
+});

@@ -305,6 +305,14 @@ test.runIf(isLong)("a survey whose time ends names the groups that it has left, 
   }),
 );
 
+test("a fresh survey whose time ends does not rely on earlier reports", () =>
+  monitored({}, async (operator) => {
+    await operator.write("shop");
+    await operator.health();
+    expect(codesIn(await operator.health("?timeout=2ms"))).toEqual([]);
+    expect(codesIn(await operator.health("?fresh=true&timeout=2ms"))).toEqual(["null groups_unchecked"]);
+  }));
+
 const webhook = "http://localhost/hooks/secret-path";
 
 test("the webhook gets changes only, and again after a failed post, and its address is never logged", () =>

@@ -7,6 +7,7 @@ import { CliError, exitCode } from "../exit.ts";
 import type { ClusterStatus, NodeStatus } from "../store.ts";
 import { formatBytes, formatCount, formatDuration } from "../terminal/format.ts";
 import { showLive } from "../terminal/live.ts";
+import { showElapsed } from "../terminal/progress.ts";
 import { visible } from "../terminal/visible.ts";
 
 interface StatusFlags {
@@ -14,6 +15,9 @@ interface StatusFlags {
   readonly all?: boolean;
   readonly interval: number;
 }
+
+/** The most that the server allows. It asks groups for half of this time. */
+const surveyTimeoutMs = 60_000;
 
 export function addStatusCommands(program: Command): void {
   const status = program
@@ -24,7 +28,7 @@ export function addStatusCommands(program: Command): void {
     .addOption(new Option("--interval <duration>", "time between updates").argParser(parseInterval).default(2000, "2s"))
     .action(async ({ once, all, interval }: StatusFlags) => {
       const context = contextOf(status);
-      if (all === true) await printDeployment(context);
+      if (all === true) await printDeployment(context, status.optsWithGlobals<{ timeout?: number }>().timeout);
       else if (once === true || !context.output.isTerminal || context.output.isJson) await printStatus(context);
       else await followStatus(context, interval);
     });
@@ -72,8 +76,9 @@ async function printStatus({ connection, output }: Context): Promise<void> {
   }
 }
 
-async function printDeployment({ connection, output }: Context): Promise<void> {
-  const health = await connection.administer((admin) => admin.health({ fresh: true }));
+async function printDeployment({ connection, output }: Context, timeoutMs = surveyTimeoutMs): Promise<void> {
+  const survey = connection.administer((admin) => admin.health({ fresh: true, timeoutMs }));
+  const health = await showElapsed("asking the groups", survey);
   if (output.isJson) await output.json(health);
   else {
     const rows = health.groups.map(({ group, level, available, leader, quiescent, nodes, backup, age_ms: ageMs }) => [

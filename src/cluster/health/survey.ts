@@ -61,7 +61,7 @@ export interface Survey {
 export interface SurveyOptions {
   /** No further group is asked after this time. */
   readonly timeoutMs: number;
-  /** Asks idle groups, too. */
+  /** Asks idle groups, too, and counts each group that it does not ask as unchecked. */
   readonly isFresh?: boolean;
   /** Runs when the number of groups is known. */
   readonly counted?: (groups: number) => Promise<void>;
@@ -121,7 +121,8 @@ export async function surveyGroups(cluster: ClusterClient, env: Env, options: Su
     const report = asked.has(group) ? asked.get(group) : notes.get(group)?.report;
     return report === undefined ? [] : [surveyed(env, group, report, stored && (notes.get(group) ?? {}))];
   });
-  const unchecked = due.filter((group) => !asked.has(group) && ageMs(group) > maxWaitMs).length;
+  const isOverdue = (group: string): boolean => options.isFresh === true || ageMs(group) > maxWaitMs;
+  const unchecked = due.filter((group) => !asked.has(group) && isOverdue(group)).length;
   return {
     groups,
     findings: gapsOf(stored !== undefined, listed, unchecked),
@@ -252,9 +253,10 @@ function gapsOf(hasMonitor: boolean, listed: ReadonlyMap<string, number> | ApiEr
   } else if (listed.size >= maxGroups) {
     unchecked(`Only the first ${plural(maxGroups, "group")} are checked.`, "Ask the others for their own `/cluster`.");
   } else if (late > 0) {
+    const remedy = hasMonitor ? "The next request continues." : "Ask them for their own `/cluster`.";
     unchecked(
       `The time ended before the check of ${plural(late, "group")}.`,
-      "The next request continues. A longer `timeout` checks more.",
+      `${remedy} A longer \`timeout\` checks more.`,
     );
   }
   return found;
