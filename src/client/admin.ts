@@ -2,6 +2,7 @@
 
 import type * as types from "./admin-types.ts";
 import { checkArguments, checked, invalid } from "./arguments.ts";
+import { fieldsOf } from "./bytes.ts";
 import type { RaftClient } from "./client.ts";
 import { endedError, errorOf, RaftError } from "./errors.ts";
 import { parseEvents } from "./events.ts";
@@ -17,7 +18,7 @@ import {
   unexpected,
   unreachable,
 } from "./http.ts";
-import { type JsonObject, jsonText } from "./json.ts";
+import { isObject, type JsonObject, jsonText } from "./json.ts";
 import { Limit, timeoutOf } from "./limit.ts";
 
 /** The client waits this much longer than the server, whose error is more precise than a closed connection. */
@@ -235,7 +236,7 @@ export class RaftAdmin {
     options: object,
     json?: object,
   ): Promise<Result> {
-    const body = json === undefined ? undefined : jsonText(json, withoutNaN);
+    const body = json === undefined ? undefined : jsonText(json, wholeValue);
     const { text } = await this.read(path, { ...requestOf(method, options), body }, false);
     return decoded(method !== "GET", () => jsonWith<Result>(text, field));
   }
@@ -280,12 +281,12 @@ export class RaftAdmin {
     throw refusalIn(response, await response.text().catch(() => ""), writes, String);
   }
 
-  private addressOf(path: string, { query, timeoutMs }: types.RequestOptions): string {
+  private addressOf(path: string, { query = {}, timeoutMs }: types.RequestOptions): string {
     const isOfGroup = !path.startsWith("/");
     // Routes of the deployment keep the server's default, and `/v1/token` accepts no parameter.
     const serverMs = isOfGroup ? (timeoutMs ?? this.server.timeoutMs) : path === "/v1/token" ? undefined : timeoutMs;
     const timeout = serverMs === undefined ? undefined : `${Math.ceil(Math.min(serverMs, maxServerMs))}ms`;
-    const parameters = Object.entries({ timeout, ...query })
+    const parameters = Object.entries({ timeout, ...fieldsOf(query) })
       .filter(([, value]: [string, unknown]) => value !== undefined && value !== null && value !== false)
       .map(([name, value]) => `${name}=${encodeURIComponent(String(value))}`);
     const address = isOfGroup ? addressOf(this.server, `/${path}`) : `${this.server.url}${path}`;
@@ -301,8 +302,10 @@ export class RaftAdmin {
   }
 }
 
-/** JSON would have null for NaN and Infinity, and null resets a setting. The server refuses them as text. */
-function withoutNaN(_: string, value: unknown): unknown {
+/** A replacer that keeps what JSON would lose. */
+function wholeValue(_: string, value: unknown): unknown {
+  if (isObject(value) && !Array.isArray(value)) return fieldsOf(value);
+  // JSON would have null for NaN and Infinity, and null resets a setting. The server refuses them as text.
   return typeof value === "number" && !Number.isFinite(value) ? String(value) : value;
 }
 

@@ -1,7 +1,7 @@
 /** The state of a client: its server, its idempotency keys and its bookmark. */
 
 import { callOptions, checked } from "./arguments.ts";
-import { toHex } from "./bytes.ts";
+import { fieldsOf, toHex } from "./bytes.ts";
 import { type ApiRequest, type CallOptions, decoded, jsonWith, request, type Server } from "./http.ts";
 import { Pipeline, type Transports } from "./pipeline.ts";
 import type { ReadOptions, WriteOptions } from "./types.ts";
@@ -87,7 +87,7 @@ export class Api {
 
   async inOrder<Result>(transports: Transports<Result>, options: CallOptions): Promise<Result> {
     return await (this.pipeline?.isStreaming === true
-      ? this.pipeline.run(transports, options)
+      ? this.pipeline.run(transports, fieldsOf(options))
       : transports.request(options));
   }
 
@@ -110,7 +110,7 @@ export class Api {
 
   /** Responses can arrive in another order than the server sent them. */
   #see(headers: Headers): void {
-    const index = Number(headers.get("x-raft-index") ?? 0);
+    const index = Number(headers.get("x-raft-index"));
     const bookmark = headers.get("x-raft-bookmark");
     if (bookmark === null || index < this.#index) return;
     this.#index = index;

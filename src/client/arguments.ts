@@ -1,6 +1,6 @@
 /** Validates arguments at run time, for callers without a type checker. */
 
-import { bytesOf } from "./bytes.ts";
+import { bytesOf, fieldsOf } from "./bytes.ts";
 import { RaftError } from "./errors.ts";
 
 export const callOptions = ["signal", "timeoutMs"] as const;
@@ -60,7 +60,7 @@ export function checkArguments(given: object): void {
 }
 
 /**
- * Returns the options. An undefined option counts as missing.
+ * Returns a copy of the options. An undefined option counts as missing.
  *
  * @param known the names that the call takes. Without them the server receives the options, and checks their names.
  * @param isStrict whether all other names are refused. Otherwise only likely mistakes are, because programs of earlier
@@ -76,7 +76,8 @@ export function checked<Options extends object>(
   if (Object.prototype.toString.call(options) !== "[object Object]") {
     throw invalid(`The options must be an object.${advice}`);
   }
-  for (const [name, value] of Object.entries(options as Record<string, unknown>)) {
+  const fields = fieldsOf(options, known);
+  for (const [name, value] of Object.entries(fields as Record<string, unknown>)) {
     if (value === undefined) continue;
     if (known?.includes(name) === false) {
       const sentence = `Unknown option \`${name}\`.${advice}`;
@@ -86,7 +87,7 @@ export function checked<Options extends object>(
     } else if (value === null && name === "group") warn('The group is "null".');
     else if (value !== null || !nullable.includes(name)) checkArguments({ [name]: value });
   }
-  return options;
+  return fields;
 }
 
 /** Options for which null counts as missing. */

@@ -25,9 +25,25 @@ export function bytesOf(value: unknown): Uint8Array | undefined {
     : undefined;
 }
 
+/**
+ * Copies the fields of an argument. A spread would omit the getters of a class and inherited defaults, and with them a
+ * condition or a bound.
+ *
+ * @param known the inherited names to copy. Default: all but methods
+ */
+export function fieldsOf<Given extends object>(given: Given, known?: readonly string[]): Given {
+  const fields = { ...given };
+  for (let owner: object | null = given; owner; owner = Object.getPrototypeOf(owner) as object | null) {
+    for (const name of Object.getOwnPropertyNames(owner) as (keyof Given & string)[]) {
+      if (!(name in fields) && (known?.includes(name) ?? typeof given[name] !== "function")) fields[name] = given[name];
+    }
+  }
+  return fields;
+}
+
 /** Copies arguments that are read after an `await`, with their buffers, because the caller may reuse them. */
 export function snapshot<Given extends object>(given: Given): Given {
-  const fields = { ...given } as Record<string, unknown>;
+  const fields = fieldsOf(given) as Record<string, unknown>;
   for (const [name, value] of Object.entries(fields)) {
     if (typeof value !== "string") fields[name] = bytesOf(value) ?? value;
   }

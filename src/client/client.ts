@@ -164,7 +164,7 @@ export class RaftClient {
     value: types.Bytes | ReadableStream<Uint8Array>,
     options: types.PutOptions & CallOptions = {},
   ): Promise<types.PutResult> {
-    const [{ name }, given] = [snapshot({ name: key }), { ...checked(options) }];
+    const [{ name }, given] = [snapshot({ name: key }), checked(options)];
     const bytes = value instanceof ReadableStream ? await new Response(value).arrayBuffer() : value;
     if (typeof bytes !== "string" && bytesOf(bytes) === undefined) {
       throw new RaftError("invalid_body", "A value must be text or bytes. Use putJson for others.");
@@ -352,10 +352,11 @@ export function connect(options: ConnectOptions = {}): RaftClient {
 export type Opening<Stream, Message> = Promise<Stream> & AsyncIterable<Message>;
 
 function opening<Stream extends AsyncIterable<Message>, Message>(opened: Promise<Stream>): Opening<Stream, Message> {
-  const messages = async function* (): AsyncGenerator<Message, void> {
-    yield* await opened;
-  };
-  return Object.assign(opened, { [Symbol.asyncIterator]: messages });
+  return Object.assign(opened, {
+    async *[Symbol.asyncIterator](): AsyncGenerator<Message, void> {
+      yield* await opened;
+    },
+  });
 }
 
 function fetchOf({ fetch: given }: ConnectOptions): Fetch {

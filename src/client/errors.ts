@@ -55,7 +55,7 @@ export function isAccessLost(error: unknown): error is RaftError {
  * @param ambiguous whether a write had been sent
  */
 export function endedError(signal: AbortSignal | undefined, ambiguous: boolean): RaftError {
-  const cause: unknown = signal?.aborted === true ? signal.reason : undefined;
+  const cause: unknown = signal?.reason;
   const isTimeout = cause === undefined || (cause instanceof Error && cause.name === "TimeoutError");
   const outcome = ambiguous ? " The write may have taken effect." : "";
   const sentence = isTimeout ? "There was no response in time." : "The call was aborted.";

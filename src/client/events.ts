@@ -29,13 +29,9 @@ export async function* readEvents(
       clearTimeout(timer);
       if (read?.value === undefined) return;
       const text = rest + decoder.decode(read.value, { stream: true });
-      const end = text.lastIndexOf("\n\n");
-      if (end < 0) {
-        rest = text;
-        continue;
-      }
-      rest = text.slice(end + 2);
-      const events = parseEvents(text.slice(0, end));
+      const blocks = text.split("\n\n");
+      rest = blocks.pop() ?? "";
+      const events = blocks.flatMap(parse);
       if (events.length > 0) yield events;
     }
   } finally {

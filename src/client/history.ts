@@ -5,7 +5,7 @@ import { checkArguments, checked, readOptions, writeOptions } from "./arguments.
 import { percent } from "./bytes.ts";
 import { RaftError } from "./errors.ts";
 import { type CallOptions, jsonWith } from "./http.ts";
-import { entryOf, type JsonObject } from "./json.ts";
+import { entryOf, type JsonObject, resultOf } from "./json.ts";
 import type {
   Bytes,
   Conditions,
@@ -26,7 +26,7 @@ interface PageJson {
 export async function readHistory(api: Api, key: Bytes, options: HistoryOptions & CallOptions): Promise<HistoryResult> {
   const { limit, cursor, values, ...read } = checked(options, ["limit", "cursor", "values", ...readOptions]);
   const query = {
-    history: "true",
+    history: true,
     limit,
     cursor: encodeURIComponent(cursor ?? ""),
     values,
@@ -49,10 +49,8 @@ function revisionOf(json: JsonObject): KeyRevision {
 
 interface PutJson {
   readonly revision: number;
-  readonly create_revision: number;
   readonly mod_revision: number;
   readonly version: number;
-  readonly lease?: string;
 }
 
 export async function revert(
@@ -70,18 +68,11 @@ export async function revert(
     ...(ifPresent === true && { "if-match": "*" }),
     ...(ifAbsent === true && { "if-none-match": "*" }),
   };
-  const wanted = { method: "POST", path: pathOf(key), query: { revert: String(revision) }, headers } as const;
+  const wanted = { method: "POST", path: pathOf(key), query: { revert: `${revision}` }, headers } as const;
   return await api.write(wanted, options, (text) => {
-    const { lease = null, version, ...put } = jsonWith<PutJson>(text, "revision", "mod_revision");
-    return {
-      revision: put.revision,
-      created: version === 1,
-      createRevision: put.create_revision,
-      modRevision: put.mod_revision,
-      version,
-      lease,
-      previous: null,
-    };
+    const json = jsonWith<PutJson>(text, "revision", "mod_revision");
+    const { kind: _, ...result } = resultOf({ put: { ...json, created: json.version === 1 } });
+    return { revision: json.revision, ...result } as PutResult;
   });
 }
 

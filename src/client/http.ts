@@ -100,7 +100,7 @@ export function withAmbiguity(error: RaftError, ambiguous: boolean): RaftError {
 
 /** Reads the error of a line of a batch or a stream. A refusal before the log does not rule out an earlier attempt. */
 export function lineError(json: JsonObject, isRepeated: boolean): RaftError {
-  if (typeof json["code"] !== "string") throw new TypeError("unknown error");
+  if (typeof json["code"] !== "string") throw new TypeError("unknown result");
   const error = errorOf(json);
   const isOfToken = error.code === "forbidden" || error.facts["unit"] === "requests_per_second";
   return withAmbiguity(error, isRepeated && (isOfToken || isTransient(error)));

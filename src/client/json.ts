@@ -1,7 +1,7 @@
 /** Translates between the client's types and the JSON of the HTTP API. */
 
 import { invalid, warn } from "./arguments.ts";
-import { bytesOf, fromBase64, textOf, toBase64, utf8 } from "./bytes.ts";
+import { bytesOf, fieldsOf, fromBase64, textOf, toBase64, utf8 } from "./bytes.ts";
 import { RaftError } from "./errors.ts";
 import type * as types from "./types.ts";
 
@@ -50,7 +50,7 @@ const encodings = [
 
 /** Returns operations, compares and options in the form of the API. */
 export function toApi(given: object): JsonObject {
-  const fields: Record<string, unknown> = { ...given };
+  const fields = fieldsOf(given) as Record<string, unknown>;
   for (const [encoding, group] of encodings) {
     if (!group.some((name) => isObject(fields[name]) && bytesOf(fields[name]) !== undefined)) continue;
     for (const name of group) {
@@ -108,7 +108,7 @@ interface ItemJson {
 
 export function entryOf(json: unknown): types.Entry {
   const item = json as ItemJson;
-  if (typeof item.key !== "string") throw new TypeError("unknown item");
+  if (typeof item.key !== "string") throw new TypeError("unknown result");
   const keyBytes = item.key_encoding === "base64" ? fromBase64(item.key) : utf8(item.key);
   return {
     key: item.key_encoding === "base64" ? textOf(keyBytes) : item.key,

@@ -48,8 +48,7 @@ export class RaftObserver implements AsyncIterable<Leadership> {
    * after `close`.
    */
   async next(): Promise<Leadership | null> {
-    const step = await this.changes.next();
-    return step.done === true ? null : step.value;
+    return (await this.changes.next()).value ?? null;
   }
 
   close(): void {

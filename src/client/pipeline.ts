@@ -10,6 +10,8 @@ import { hasSockets, openSocket, type Socket } from "./socket.ts";
 const maxPending = 900;
 const maxPendingChars = 2 * 1024 * 1024;
 const maxMessageChars = 256 * 1024;
+/** The server closes the WebSocket for a longer message, but refuses a request with an error. */
+const maxLineChars = 4 * 1024 * 1024;
 const retryMs = 200;
 /** If no WebSocket has ever opened, and requests succeed this often, a proxy is blocking WebSockets. */
 const maxRefusals = 3;
@@ -64,8 +66,8 @@ export class Pipeline {
     return hasSockets(this.#server) && (this.#refusals ?? 0) < maxRefusals;
   }
 
-  /** Call it only while `isStreaming`. It copies the options, because the caller may reuse them. */
-  async run<Result>(transports: Transports<Result>, { ...options }: CallOptions): Promise<Result> {
+  /** Call it only while `isStreaming`. It keeps the options, so they must be a copy. */
+  async run<Result>(transports: Transports<Result>, options: CallOptions): Promise<Result> {
     const { writes, line } = transports;
     const timeoutMs = timeoutOf(options, this.#server.timeoutMs);
     const endMs = Date.now() + timeoutMs;
@@ -74,8 +76,9 @@ export class Pipeline {
       return await new Promise<Result>((resolve, reject) => {
         if (limit.isOver) throw endedError(options.signal, false);
         this.#id += 1;
+        const text = line === undefined ? "" : jsonText({ id: this.#id, ...line.operation });
         const command: Command = {
-          text: line === undefined ? "" : jsonText({ id: this.#id, ...line.operation }),
+          text: text.length > maxLineChars ? "" : text,
           writes,
           wasSent: false,
           isGivenUp: false,

@@ -32,7 +32,7 @@ export async function getMany(
   const sent = keys.map((key) => (typeof key === "string" ? key : toApi({ key })));
   return await api.read({ method: "POST", path: "/get", body: JSON.stringify({ keys: sent }) }, options, (text) => {
     const { items } = jsonWith<PageJson>(text, "revision");
-    if (items.length !== sent.length) throw new TypeError("unknown items");
+    if (items.length !== sent.length) throw new TypeError("unknown result");
     return items.map((item) => (item === null ? null : entryOf(item)));
   });
 }
@@ -62,7 +62,7 @@ async function readPage(api: Api, options: ListOptions & CallOptions): Promise<L
     revision,
     reverse,
     keys_only: keysOnly,
-    metadata: "true",
+    metadata: true,
   };
   return await api.read({ method: "GET", path: "/kv", query }, read, pageOf);
 }

@@ -138,10 +138,7 @@ export class Socket {
   }
 
   #passPongs(): void {
-    while (this.#arrived[0] === "pong") {
-      this.#arrived.shift();
-      this.#pinger.read("pong");
-    }
+    while (this.#arrived[0] === "pong") this.#pinger.read(this.#arrived.shift() as string);
   }
 
   #end(): void {

@@ -59,10 +59,10 @@ export class RaftWatch implements AsyncIterable<WatchMessage> {
   async next(): Promise<WatchMessage | null> {
     try {
       for (;;) {
-        const { done, value } = await this.messages.next();
-        if (done === true) return null;
+        const { value } = await this.messages.next();
+        if (value === undefined) return null;
         // A new connection changes nothing for the reader.
-        if (value.type !== "created" && value.type !== "slow" && value.type !== "ended") return value;
+        if (value.type !== "created" && value.type !== "ended") return value;
       }
     } catch (error) {
       // After the start, a compaction is reported as a message instead of an error.
@@ -111,21 +111,19 @@ export class RaftWatch implements AsyncIterable<WatchMessage> {
   }
 
   private async *eventFeed(lastId: string | undefined): Feed {
-    let held: Change[] = [];
+    const held: Change[] = [];
     for await (const events of openEvents(this.server, "/watch", this.query, lastId, this.end.signal)) {
       for (const event of events) {
         if (event.event === "put" || event.event === "delete") {
           held.push(changeOf(event.data as JsonObject, event.id ?? ""));
           continue;
         }
-        if (held.length > 0) yield { type: "changes", changes: held };
-        held = [];
+        if (held.length > 0) yield { type: "changes", changes: held.splice(0) };
         yield messageOf(event);
       }
       // Whole revisions, unless there are too many changes.
       const whole = held.length > maxHeldChanges ? held.length : held.findLastIndex(({ id }) => !id.includes(".")) + 1;
-      if (whole > 0) yield { type: "changes", changes: held.slice(0, whole) };
-      held = held.slice(whole);
+      if (whole > 0) yield { type: "changes", changes: held.splice(0, whole) };
     }
   }
 }
@@ -201,7 +199,7 @@ function messageOf({ event, id = "", data }: ServerEvent): Created | WatchMessag
     case "failure":
       throw errorOf(json);
     default:
-      return { type: event === "slow" ? "slow" : "ended" };
+      return { type: "ended" };
   }
 }
 
@@ -216,7 +214,7 @@ function queryOf(options: WatchOptions): Query {
   return {
     ...Object.fromEntries(bounds.map(([name, value]) => [name, percent(value as string)])),
     from,
-    prev: previous === true ? "true" : undefined,
+    prev: previous === true || undefined,
     events,
     progress: progressMs === undefined ? undefined : `${progressMs}ms`,
     ...readQuery(read),

@@ -2,6 +2,7 @@
 
 import type { Api } from "./api.ts";
 import { checkArguments, checked, invalid, warn, writeOptions } from "./arguments.ts";
+import { fieldsOf } from "./bytes.ts";
 import { RaftError, sentenceOf } from "./errors.ts";
 import { type CallOptions, jsonWith, lineError } from "./http.ts";
 import { isObject, type JsonObject, jsonText, resultOf, toApi, type TxnJson, txnResultOf } from "./json.ts";
@@ -32,7 +33,7 @@ export async function transact(api: Api, txn: Txn, options: WriteOptions & CallO
 
 /** The transaction as a command of a stream. A single operation is the shortest one. */
 function lineOf(api: Api, txn: Txn, writes: boolean): Transports<TxnResult>["line"] {
-  const { success = [], ...others } = txn;
+  const { success = [], ...others } = fieldsOf(txn);
   const isPlain = Object.values<readonly unknown[] | undefined>(others).every((list = []) => list.length === 0);
   const [single] = isPlain && success.length === 1 ? success : [];
   const decode = (reply: JsonObject): TxnResult => {
@@ -92,7 +93,7 @@ export async function batch(
   const sent = operations.map((operation) => jsonText(toApi(operation)));
   return await api.write({ method: "POST", path: "/batch", body: sent.join("\n") }, options, (text, isRepeated) => {
     const lines = text.trimEnd().split("\n");
-    if (lines.length !== sent.length) throw new TypeError("unknown results");
+    if (lines.length !== sent.length) throw new TypeError("unknown result");
     return lines.map((line) => batchResultOf(line, isRepeated));
   });
 }
@@ -137,8 +138,9 @@ function preconditionFailed(result: OperationResult | undefined): RaftError {
 
 /** Whether the transaction has a write, on either path. One that only reads needs no idempotency key. */
 function hasWrites(txn: Txn): boolean {
-  const branches = Object.entries(txn).filter(([name]) => name !== "if");
-  const operations = branches.flatMap(([, list = []]) => list as readonly Operation[]);
+  const operations = Object.entries(txn).flatMap(([name, list = []]) =>
+    name === "if" ? [] : (list as readonly Operation[]),
+  );
   for (const operation of operations) checkOperation(operation);
   return operations.some((one) => ("txn" in one ? hasWrites(checked(one.txn, txnFields, true)) : !("get" in one)));
 }
@@ -146,7 +148,7 @@ function hasWrites(txn: Txn): boolean {
 function checkOperation(operation: unknown): void {
   if (!isObject(operation)) throw invalid("An operation must be an object, such as { put: { key, value } }.");
   // A bound without a value may come from a variable that was never set, and deletes to the end of the store.
-  const { start, end } = { start: "", end: "", ...(operation as { readonly delete?: object }).delete };
+  const { start, end } = { start: "", end: "", ...fieldsOf((operation as { readonly delete: object }).delete) };
   if (![start, end].some(Boolean)) return;
   if ([start, end].includes(undefined as never)) warn("A deletion with an undefined start or end has no bound.");
   else checkArguments({ start, end });

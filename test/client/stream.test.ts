@@ -63,6 +63,17 @@ test("a write whose answer was lost may have taken effect, if its session has en
   raft.close();
 });
 
+test("a command that is too long for a message is refused, and later ones pass", async () => {
+  stubFetch(() => Response.json({ error: { code: "too_large", message: "No.", ambiguous: false } }, { status: 413 }));
+  stubSocket((commands) => (JSON.stringify(commands).length > 4 << 20 ? null : { put: {}, revision: 2 }));
+  const raft = connect({ stream: true });
+  expect(await Promise.allSettled([raft.put("a", "x".repeat(4 << 20)), raft.put("b", "1")])).toMatchObject([
+    { reason: { code: "too_large", ambiguous: false } },
+    { value: { revision: 2 } },
+  ]);
+  raft.close();
+});
+
 test("a call that waits for its turn sends the arguments that it was given", async () => {
   const bodies: unknown[] = [];
   const fetch = async (_: string, { body }: RequestInit) => {
