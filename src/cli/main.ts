@@ -6,7 +6,7 @@ import { CommanderError } from "commander";
 import { RaftError } from "../client/index.ts";
 import { CliError, exitCode, exitCodeOf, PartlyDone, sentenceOf } from "./exit.ts";
 import { createProgram } from "./program.ts";
-import { stdout } from "./terminal/stdout.ts";
+import { isClosedPipe, stdout } from "./terminal/stdout.ts";
 import { visible } from "./terminal/visible.ts";
 import { prepareWords } from "./words.ts";
 
@@ -36,9 +36,15 @@ import { prepareWords } from "./words.ts";
  * OTHERWISE, ARISING FROM, OUT OF OR IN CONNECTION WITH THE SOFTWARE OR THE USE OR OTHER DEALINGS IN THE SOFTWARE.
  */
 
-// `raftctl list | head` ends the pipe before the output does.
-stdout.on("error", (error: NodeJS.ErrnoException) => {
-  if (error.code === "EPIPE") process.exit(exitCode.done);
+/** These end with their reader, as in `raftctl list | head`. All others complete their work, and keep their exit code. */
+const listings = new Set(["get", "list", "log", "export", "watch", "top", "lease", "lock", "elect"]);
+let isListing = true;
+
+stdout.on("error", (error) => {
+  if (isClosedPipe(error)) {
+    if (isListing) process.exit(exitCode.done);
+    return;
+  }
   report(new CliError(`The output cannot be written: ${error.message}`, exitCode.output));
   process.exit();
 });
@@ -55,6 +61,9 @@ async function run(): Promise<void> {
     throw new CliError(`${JSON.stringify(broken)} has bytes that are not UTF-8.`, exitCode.usage, hint);
   }
   const program = createProgram();
+  program.hook("preSubcommand", (_, command) => {
+    isListing = listings.has(command.name());
+  });
   await program.parseAsync(prepareWords(program, process.argv.slice(2)), { from: "user" });
 }
 

@@ -328,6 +328,17 @@ test("an exit code tells a failed compare on request, and output that is lost", 
   });
 });
 
+test.each([
+  ["txn --fail", 3],
+  ["backup -", 7],
+  ["token create unread --role reader", 7],
+  ["watch unread --from 1", 0],
+])("%s ends with %i if its reader has closed the pipe", async (command, code) => {
+  await raft.put("unread", "1");
+  const script = `(raftctl ${command}; echo "code $?" >&2) | true`;
+  expect((await raftctl.run(script, 'version("none") = 9\n\n\nget unread\n')).errors).toContain(`code ${code}`);
+});
+
 describe.skipIf(process.platform !== "linux")("an output that fills up", () => {
   const value = "v".repeat(9000);
   const limited = (command: string) => raftctl.run(`ulimit -f 4; raftctl ${command} > filled`);

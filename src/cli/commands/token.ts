@@ -15,8 +15,9 @@ import type {
 } from "../../client/index.ts";
 import { collect } from "../check-options.ts";
 import { type Context, contextOf, parseCount, parseDuration, parseSize } from "../context.ts";
-import { CliError, exitCode } from "../exit.ts";
+import { CliError, exitCode, sentenceOf } from "../exit.ts";
 import { formatBytes, formatCount } from "../terminal/format.ts";
+import { surviveOutputErrors } from "../terminal/stdout.ts";
 
 interface Rights {
   readonly role?: TokenRole;
@@ -202,15 +203,17 @@ function changeOf({ role, groups, prefix, allKeys, ttl, maxKeys, maxBytes, maxRe
 
 /** The secret alone is on standard output, so that a script can store it. */
 async function printSecret(created: TokenWithSecret, { output }: Context): Promise<void> {
-  if (output.isJson) {
-    await output.json(created);
-    return;
-  }
   const { id, name, role, groups, prefixes } = created;
   const keys = prefixes.length === 0 ? "all keys" : `keys that begin with ${prefixes.join(" or ")}`;
   const where = groups.includes("*") ? "all groups" : `the groups ${groups.join(", ")}`;
-  output.note(`Token ${id} of ${name}: ${role} of ${keys} in ${where}. Its secret is shown only once:`);
-  await output.line(created.token);
+  if (!output.isJson) {
+    output.note(`Token ${id} of ${name}: ${role} of ${keys} in ${where}. Its secret is shown only once:`);
+  }
+  surviveOutputErrors();
+  await (output.isJson ? output.json(created) : output.line(created.token)).catch((error: unknown) => {
+    const advice = `The secret is lost. For another one: raftctl token rotate ${id}`;
+    throw new CliError(`The output cannot be written: ${sentenceOf(error)}`, exitCode.output, advice);
+  });
 }
 
 async function print(tokens: readonly Caller[], { output }: Context): Promise<void> {

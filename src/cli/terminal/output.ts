@@ -1,6 +1,6 @@
 /** Prints results for people on a terminal, and exact bytes or JSON for programs. */
 
-import { stdout } from "./stdout.ts";
+import { writeOutput } from "./stdout.ts";
 import { visible, visibleBytes, visibleJson } from "./visible.ts";
 
 export type Colour = "bold" | "dim" | "red" | "green" | "yellow";
@@ -66,9 +66,7 @@ export class Output {
   }
 
   async write(data: string | Uint8Array): Promise<void> {
-    await new Promise<void>((resolve, reject) => {
-      stdout.write(data, (error) => (error ? reject(error) : resolve()));
-    });
+    await writeOutput(data);
   }
 
   private paint(text: string, colour: Colour | undefined, isTerminal: boolean): string {

@@ -18,7 +18,22 @@ function writeAll(chunk: Uint8Array, _: unknown, done: (error?: Error) => void):
   done();
 }
 
-/** A failure of the output usually ends the process at once. After this call it only fails the write. */
+/** Whether the reader has closed the pipe, as `head` does. */
+export function isClosedPipe(error: Error): boolean {
+  return (error as NodeJS.ErrnoException).code === "EPIPE";
+}
+
+let isDispensable = true;
+
+/** Drops the data if the reader has closed the pipe, so that the command completes its work. */
+export function writeOutput(data: string | Uint8Array): Promise<void> {
+  return new Promise((resolve, reject) => {
+    stdout.write(data, (error) => (!error || (isDispensable && isClosedPipe(error)) ? resolve() : reject(error)));
+  });
+}
+
+/** A failure of the output usually ends the process at once. After this call it fails the write, as does a closed pipe. */
 export function surviveOutputErrors(): void {
+  isDispensable = false;
   stdout.removeAllListeners("error").on("error", () => {});
 }
