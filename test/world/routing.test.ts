@@ -1,4 +1,4 @@
-/** Tests reads without the leader, and repetitions of writes without a key, in the shipped timing. */
+/** Tests reads without the leader, and repetitions of writes, in the shipped timing. */
 
 import { describe, expect, test } from "vitest";
 import { internalPath } from "../../src/protocol/calls.ts";
@@ -173,4 +173,14 @@ test("a write without a key is not repeated while a member would accept its late
     return [JSON.parse(text) as unknown, (await admin.ask("GET", "kv/n")).text];
   });
   expect(seen).toMatchObject([{ error: { ambiguous: true } }, "1"]);
+});
+
+test("a write with a key is acknowledged although each call takes three seconds", async () => {
+  const { status } = await play(async ({ network }, admin) => {
+    const deliver = network.deliveryOf.bind(network);
+    network.deliveryOf = (passage) =>
+      passage.what === internalPath.propose ? { kind: "arrives", afterMs: 1500 } : deliver(passage);
+    return await admin.put("k", { "idempotency-key": "slow" });
+  });
+  expect(status).toBe(200);
 });

@@ -119,9 +119,11 @@ async function serve({ request, path, body, subscribers, commands }: ClientCall,
       if (ended.done && transfer.isChoice === true) node.chooseLeader(transfer.to);
       return ended.done ? answerJson(ended.body, node.answeredBy()) : refuse(ended, node.answeredBy());
     }
-    case internalPath.survey:
-      void node.leaderSurvey.run();
+    case internalPath.survey: {
+      const { leader } = (parseJson(body) ?? {}) as { readonly leader?: unknown };
+      if (typeof leader === "string") void node.leaderSurvey.run(leader);
       return answer(null, node.answeredBy());
+    }
     case internalPath.metrics:
       return answer(node.metricsText(), node.answeredBy(), "text/plain");
     case internalPath.promiseNotice:

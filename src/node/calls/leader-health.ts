@@ -71,10 +71,14 @@ export class LeaderHealth {
     const quickestMs = (peer: NodeId): number => this.links.get(peer)?.quickestMs ?? Number.POSITIVE_INFINITY;
     const known = followers.filter((peer) => Number.isFinite(quickestMs(peer)));
     const nearest = known.toSorted((one, other) => quickestMs(one) - quickestMs(other));
-    const chosen = nearest[Math.floor(this.surveys / 2) % nearest.length];
-    if (chosen === undefined) return;
+    if (nearest.length === 0) return;
+    // If only a minority is sick, with this leader, one of so many followers is healthy.
+    const count = voters.length - majority(voters.length);
+    const first = (count * Math.floor(this.surveys / 2)) % nearest.length;
+    const chosen = [...nearest.slice(first), ...nearest.slice(0, first)].slice(0, count);
     this.nextSurveyMs = nowMs + Math.min(maxPauseMs, firstPauseMs * 2 ** this.surveys);
-    if (await this.host.askForSurvey(chosen)) this.surveys += 1;
+    const responses = await Promise.all(chosen.map((follower) => this.host.askForSurvey(follower)));
+    if (responses.includes(true)) this.surveys += 1;
     else this.nextSurveyMs = this.host.nowMs();
   }
 }

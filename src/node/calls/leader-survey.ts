@@ -39,12 +39,15 @@ export class LeaderSurvey {
     return this.host.nowMs() - this.askedAtMs < calmMs;
   }
 
-  /** It only asks for an ordinary transfer, so a wrong verdict costs time and nothing else. */
-  async run(): Promise<void> {
+  /**
+   * It only asks for an ordinary transfer, so a wrong verdict costs time and nothing else.
+   *
+   * @param leader the caller. During a pre-vote this node knows no leader, and a slow leader causes such pre-votes
+   */
+  async run(leader: NodeId): Promise<void> {
     const { driver, peers } = this.host;
-    const { role, leader, isVoter, term } = driver.raft;
-    if (this.isRunning || role !== "follower" || leader === null || !isVoter) return;
-    // During a pre-vote this node knows no leader, and a slow leader causes such pre-votes.
+    const { role, isVoter, term } = driver.raft;
+    if (this.isRunning || role === "leader" || (driver.raft.leader ?? leader) !== leader || !isVoter) return;
     const isCurrent = (): boolean => driver.isActive && driver.readRefusal === null && driver.raft.term === term;
     this.isRunning = true;
     try {
@@ -58,21 +61,30 @@ export class LeaderSurvey {
     }
   }
 
-  /** All voters are probed at the same moments, so that a stall of this node counts against all of them. */
+  /** The voters are probed at the same moments, so that a stall of this node counts against all of them. */
   private async isSick(leader: NodeId, isCurrent: () => boolean): Promise<boolean> {
     const { id, configuration } = this.host.driver.raft;
     const others = configuration.voters.filter((voter) => voter !== id && voter !== leader);
     // As leader, this node would need so many of the others.
     const needed = majority(configuration.voters.length) - 1;
     const bad = new Map<NodeId, number>();
+    const badOf = (voter: NodeId): number => bad.get(voter) ?? 0;
+    // A probe that waits for one of the object's six calls would seem slow. So only the best of the others are probed, and
+    // each of these probes counts for the omitted ones.
+    const repeats = others.length === 1 ? probesPerRound : 1;
+    const weight = (probesPerRound * others.length) / (repeats * needed);
+    const best = (): NodeId[] => others.toSorted((one, other) => badOf(one) - badOf(other)).slice(0, needed);
     const probe = async (voter: NodeId): Promise<void> => {
-      if (!(await this.respondsInTime(voter))) bad.set(voter, (bad.get(voter) ?? 0) + 1);
+      if (!(await this.respondsInTime(voter))) bad.set(voter, badOf(voter) + (voter === leader ? 1 : weight));
     };
+    if (others.length < needed) return false;
     for (let round = 0; round < maxRounds && isCurrent(); round += 1) {
-      const probed = Array.from({ length: probesPerRound }, () => [leader, ...others]).flat();
+      const probed = Array.from({ length: probesPerRound }, (_, at) => [
+        leader,
+        ...(at < repeats ? best() : []),
+      ]).flat();
       await Promise.all(probed.map(probe));
-      const ofOthers = others.map((voter) => bad.get(voter) ?? 0).toSorted((one, other) => one - other)[needed - 1];
-      const score = (bad.get(leader) ?? 0) - otherWeight * (ofOthers ?? Number.POSITIVE_INFINITY);
+      const score = badOf(leader) - otherWeight * Math.max(...best().map(badOf));
       if (score < 0 || score >= sickScore) return score > 0;
     }
     return false;

@@ -52,7 +52,8 @@ export class Peers {
     this.spares = new SparePeers(() => host.driver.raft);
     const health = new LeaderHealth({
       raft: () => host.driver.raft,
-      askForSurvey: (follower) => host.environment.calls.ask(follower, internalPath.survey, {}),
+      askForSurvey: (follower) =>
+        host.environment.calls.ask(follower, internalPath.survey, { leader: host.driver.raft.id }),
       hasJustTakenOver: () => host.leaderSurvey.hasJustTakenOver,
       nowMs: () => host.nowMs(),
     });
