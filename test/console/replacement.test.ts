@@ -1,8 +1,8 @@
 /** Tests the steps by which the console replaces a node. */
 
-import { expect, test } from "vitest";
-import type { Member } from "../../src/client/index.ts";
-import { nextMemberChanges, nextNodeName } from "../../src/console/cluster/replacement.ts";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { type Member, RaftError } from "../../src/client/index.ts";
+import { nextMemberChanges, nextNodeName, replaceNode } from "../../src/console/cluster/replacement.ts";
 
 const member = (id: string, facts: Partial<Member> = {}): Member => ({
   id,
@@ -37,4 +37,21 @@ test("a replacement never only removes or only adds a voter", () => {
 
 test("the name of a replaced node is not suggested again", () => {
   expect(nextNodeName([member("n1"), member("n4"), member("paris")])).toBe("n5");
+});
+
+test.each([
+  [2, "fulfilled"],
+  [100, "rejected"],
+])("a replacement whose majority is at risk %d times is %s", async (refusals, status) => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const refusal = new RaftError("quorum_at_risk", "The leader has no contact with n3.");
+  let requests = 0;
+  const admin = {
+    listMembers: () => Promise.resolve({ members: [...voters, learner(0, 10)] }),
+    request: () => ((requests += 1) > refusals ? Promise.resolve() : Promise.reject(refusal)),
+  };
+  const ended = Promise.allSettled([replaceNode(admin as never, plan, new AbortController().signal, () => {})]);
+  await vi.advanceTimersByTimeAsync(10_000);
+  expect(await ended).toMatchObject([{ status }]);
 });
