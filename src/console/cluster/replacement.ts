@@ -17,7 +17,7 @@ const pollMs = 500;
 const passing = new Set(["not_caught_up", "change_pending", "joint_change", "transferring"]);
 /** With a node missing, one late response of another causes these. They are reported if they go on. */
 const momentary = new Set(["quorum_at_risk", "no_leader", "timeout", "unavailable"]);
-const maxSetbacks = 5;
+const maxRetries = 5;
 
 /** A name above all present ones. A lower one may be that of a removed node, which keeps its region. */
 export function nextNodeName(nodes: readonly { readonly id: string }[]): string {
@@ -45,7 +45,7 @@ export async function replaceNode(
   report: (progress: string) => void,
 ): Promise<void> {
   const { old, id } = replacement;
-  for (let setbacks = 0; ;) {
+  for (let retries = 0; ;) {
     const changes = nextMemberChanges((await admin.listMembers({ signal })).members, replacement);
     if (changes === null) return;
     const isLast = changes.some((change) => "remove" in change);
@@ -57,7 +57,7 @@ export async function replaceNode(
       }
     } catch (error) {
       if (!(error instanceof RaftError)) throw error;
-      if (momentary.has(error.code) && setbacks < maxSetbacks) setbacks += 1;
+      if (momentary.has(error.code) && retries < maxRetries) retries += 1;
       else if (!passing.has(error.code)) throw error;
     }
     await new Promise((resolve) => setTimeout(resolve, pollMs));
