@@ -198,7 +198,9 @@ export class ClusterTime {
 
   private advance(nowMs: number): void {
     this.timeMs = this.timeAt(nowMs);
-    this.atMs = this.clocks.latestMs(nowMs);
+    const latestMs = this.clocks.latestMs(nowMs);
+    // A turn keeps the time at which it began, while its host may read a later one. The time between them counts once.
+    this.atMs = this.pace === "leading" ? Math.max(this.atMs, latestMs) : latestMs;
   }
 
   private timeAt(nowMs: number): number {

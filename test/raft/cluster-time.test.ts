@@ -289,3 +289,10 @@ describe("a leader whose clock lags", () => {
     expect([0, 150, 170].map((nowMs) => time.read(nowMs))).toEqual([1040, 1040, 1060]);
   });
 });
+
+test("a leader counts no time twice if an event goes on with an earlier reading of its clock", () => {
+  const time = new ClusterTime(false, new ElectionTiming(testOptions), new OtherClocks(testOptions));
+  time.lead(1, 5000, 100);
+  const readings = [110, 100, 110, 105, 120].map((nowMs) => time.read(nowMs));
+  expect(readings).toEqual([5010, 5010, 5010, 5010, 5020]);
+});
