@@ -92,7 +92,8 @@ const timerWork = { rows: 128, minStoreBytes: 128 * 1024 } as const;
 export class KeyValueMachine implements StateMachine {
   readonly tables = storeTables;
   readonly rules = newestRules;
-  readonly idRules = exactRules;
+  /** A subclass may have commands of its own, which ignore no id. */
+  readonly idRules: number = this.constructor === KeyValueMachine ? exactRules : Number.POSITIVE_INFINITY;
   private readonly sql: Sql;
   private readonly parts: StoreParts;
   private readonly maxAnswerBytes: number;
