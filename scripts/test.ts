@@ -7,6 +7,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { projectPath } from "./lib/deployment.ts";
+import { createMemoryFolder } from "./lib/memory-folder.ts";
 import { runNode } from "./lib/run-command.ts";
 import { addTallies, formatTally, parseTally, type Tally } from "./lib/tally.ts";
 import { countTests } from "./lib/vitest-report.ts";
@@ -31,6 +32,9 @@ const words = given.filter((word) => word !== "--all" && word !== "--long");
 if (given.includes("--long")) process.env["DURABLE_RAFT_TESTS"] = "long";
 // The tests start hundreds of processes, which load the same modules.
 process.env["NODE_COMPILE_CACHE"] ??= resolve(projectPath, "node_modules/.cache/compiled");
+// The smoke run uses the real disk in any case.
+const temporaryPath = process.env["TMPDIR"] ?? createMemoryFolder() ?? tmpdir();
+for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => process.exit(1));
 const total = words.length > 0 ? await runTests(words) : await runAll();
 for (const failure of failures) console.log(`✗ ${failure}`);
 console.log(formatTally(total));
@@ -61,7 +65,7 @@ async function runTests(options: readonly string[]): Promise<Tally> {
   const reportPath = join(folder, "report.json");
   const reporters = ["--reporter=default", "--reporter=json", `--outputFile.json=${reportPath}`];
   const vitest = resolve(projectPath, "node_modules/vitest/vitest.mjs");
-  const { exitCode } = await runNode(vitest, ["run", ...reporters, ...options], noise);
+  const { exitCode } = await runNode(vitest, ["run", ...reporters, ...options], noise, { TMPDIR: temporaryPath });
   const { passed, failed, failures: found } = countTests(reportPath, exitCode);
   failures.push(...found);
   rmSync(folder, { recursive: true });

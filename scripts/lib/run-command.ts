@@ -12,10 +12,15 @@ export interface CommandResult {
 }
 
 /** Runs the program at `path` with this version of Node.js, and hides lines that match `noise`. */
-export function runNode(path: string, words: readonly string[], noise = /(?!)/): Promise<CommandResult> {
+export function runNode(
+  path: string,
+  words: readonly string[],
+  noise = /(?!)/,
+  variables: NodeJS.ProcessEnv = {},
+): Promise<CommandResult> {
   const child = spawn(process.execPath, [path, ...words], {
     cwd: projectPath,
-    env: { ...process.env, ...quietEnvironment, ...(process.stdout.isTTY && { FORCE_COLOR: "1" }) },
+    env: { ...process.env, ...quietEnvironment, ...variables, ...(process.stdout.isTTY && { FORCE_COLOR: "1" }) },
     stdio: ["ignore", "pipe", "inherit"],
   });
   let output = "";

@@ -5,7 +5,7 @@ import { afterEach, describe, expect, test } from "vitest";
 import { maxCommandBytes } from "../../src/node/calls/client-requests.ts";
 import { internalHeader, internalPath } from "../../src/protocol/calls.ts";
 import { faults } from "./faults.ts";
-import { eventually, refusalOf, TestGroup } from "./test-group.ts";
+import { eventually, refusalOf, steadyGroup, TestGroup } from "./test-group.ts";
 
 afterEach(async () => {
   faults.clear();
@@ -27,7 +27,7 @@ describe("a new group", () => {
   });
 
   test("is separate from groups with other names", async () => {
-    const [one, other] = [new TestGroup(), new TestGroup()];
+    const [one, other] = [await steadyGroup(), await steadyGroup()];
     const leaders = await Promise.all([one.leader(), other.leader()]);
     await one.put(leaders[0].id, "key", "of one");
     expect(await other.get(leaders[1].id, "key")).toMatchObject({ done: null });
@@ -63,7 +63,7 @@ describe("a new group", () => {
 
 describe("a command", () => {
   test("is answered after it was applied, with its index, by the node that applied it", async () => {
-    const group = new TestGroup();
+    const group = await steadyGroup();
     const leader = await group.leader();
     const first = await group.put(leader.id, "key", "one");
     const second = await group.put(leader.id, "key", "two");
@@ -80,7 +80,7 @@ describe("a command", () => {
   });
 
   test("is refused by a follower, which names the leader, and has no effect", async () => {
-    const group = new TestGroup();
+    const group = await steadyGroup();
     const leader = await group.leader();
     for (const id of group.followers(leader)) {
       const answer = await group.call(id, internalPath.propose, new Uint8Array([1]));
@@ -91,7 +91,7 @@ describe("a command", () => {
   });
 
   test("is accepted up to the size limit and refused beyond it", async () => {
-    const group = new TestGroup();
+    const group = await steadyGroup();
     const leader = await group.leader();
     const largest = await group.propose(leader.id, new Uint8Array(maxCommandBytes));
     expect("done" in largest).toBe(true);
@@ -105,7 +105,7 @@ describe("a command", () => {
   });
 
   test("hazard-40 of 64 at once takes effect once, in the same order on all nodes", async () => {
-    const group = new TestGroup();
+    const group = await steadyGroup();
     const leader = await group.leader();
     const before = (await group.status(leader.id)).log.lastIndex;
     const outcomes = await Promise.all(
@@ -126,7 +126,7 @@ describe("a command", () => {
 
 describe("a read", () => {
   test("returns earlier writes on the leader", async () => {
-    const group = new TestGroup();
+    const group = await steadyGroup();
     const { id } = await group.leader();
     for (const value of ["one", "two", "three"]) {
       await group.put(id, "key", value);
@@ -135,7 +135,7 @@ describe("a read", () => {
   });
 
   test("returns earlier writes on any node, which asks the leader for its read index", async () => {
-    const group = new TestGroup();
+    const group = await steadyGroup();
     const leader = await group.leader();
     for (const value of ["one", "two", "three"]) {
       await group.put(leader.id, "key", value);
@@ -144,7 +144,7 @@ describe("a read", () => {
   });
 
   test("that may be stale is answered at once by any node from its own state", async () => {
-    const group = new TestGroup();
+    const group = await steadyGroup();
     const leader = await group.leader();
     await group.put(leader.id, "key", "value");
     for (const id of group.followers(leader)) {
@@ -182,7 +182,7 @@ describe("an invalid call", () => {
 });
 
 test("a node's metrics contain its group, role and term", async () => {
-  const group = new TestGroup();
+  const group = await steadyGroup();
   const leader = await group.leader();
   const [follower = ""] = group.followers(leader);
   expect(await group.metric(leader.id, "durable_raft_term")).toBe(leader.term);

@@ -159,6 +159,13 @@ export class TestGroup {
   }
 }
 
+/** Creates a group that keeps its leader even if the process stands still for seconds. A request starts its election. */
+export async function steadyGroup(): Promise<TestGroup> {
+  const group = new TestGroup({ heartbeatMs: 50, electionMinMs: 10_000, electionMaxMs: 12_000 });
+  await group.get("n1", "key");
+  return group;
+}
+
 /** A node's row of `raft_state`, and the last index of its log. */
 export type StoredState = {
   readonly group_id: string;
