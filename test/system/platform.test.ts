@@ -16,6 +16,7 @@ test.each([
   ["seven voters serve while three hang", "seven-voters hang", 1],
   ["five voters serve while two begin to hang and a call to a third is lost", "five-voters hang-and-lose", 1],
   ["seven voters serve while three begin to hang and a call to a fourth is lost", "seven-voters hang-and-lose", 1],
+  ["nine voters serve while four begin to hang and a call is lost", "nine-voters lease-reads hang-and-lose", 21],
   ["a voter that returns completes a majority while three others hang", "seven-voters return-last", 1],
 ])("%s", { timeout: 180_000 }, async (_, steps, seed) => {
   expect((await run(seed, { plot: parsePlot(`on-network far ${steps}`, seed) })).failure).toBeNull();
