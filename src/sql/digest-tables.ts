@@ -1,19 +1,22 @@
 /** Computes the digest of a state machine's tables, a part at a time. */
 
-import type { DigestPart, Sql, SqlRow, SqlValue } from "../state-machine.ts";
-import { joined } from "./exact.ts";
+import type { DigestPart, Sql, SqlRow } from "../state-machine.ts";
+import { type Exact, joined, placeholderOf, RawText, readExact } from "./exact.ts";
+import type { Value } from "./insert-rows.ts";
 import { RowHash } from "./row-hash.ts";
 
 /** Adds what else belongs to some rows of a table. */
 export type AddRelated = (hash: RowHash, table: string, rows: readonly SqlRow[]) => void;
 
+type KeyValue = Exclude<Exact, RawText | null>;
+
 /**
- * Where a part begins. Without `skipped`, after the row with this key. Otherwise `key` is only the beginning of a long
- * key, and the part begins after so many rows from there.
+ * Where a part begins. Without `skipped`, after the row with this key. Otherwise `key` is an earlier key or the beginning of
+ * a long one, and the part begins after so many rows from there.
  */
 interface Position {
   readonly table: string;
-  readonly key: readonly SqlValue[];
+  readonly key: readonly KeyValue[];
   readonly skipped: number;
 }
 
@@ -76,11 +79,7 @@ export function digestShapes(
     work += read.work;
     const last = read.rows.at(-1);
     if (last === undefined || read.isLast) continue;
-    const next = positionAfter(sql, shape, last);
-    // Many integers above 2^53 are read as the same number, so the key alone would not advance.
-    const isStuck =
-      next.skipped === 0 && encodePosition({ ...next, skipped: position.skipped }) === encodePosition(position);
-    return end(encodePosition(isStuck ? { ...next, skipped: position.skipped + read.rows.length } : next));
+    return end(encodePosition(positionAfter(sql, shape, position, read.rows.length, last)));
   }
   return end("");
 }
@@ -102,7 +101,7 @@ export function readShapes(sql: Sql, tables: readonly string[]): readonly Shape[
 }
 
 /**
- * The same for a table whose nodes also agree on which numbers are integers, and on the rowids, which can then be its key.
+ * The same for a table whose nodes also agree on which numbers are integers, and on the rowids, which are then its key.
  *
  * @param rowid its name, if it is not a column
  */
@@ -110,18 +109,20 @@ export function readExactShape(sql: Sql, table: string, rowid: string | undefine
   const found = sql.exec<{ name: string; pk: number }>(selectColumns, table).toArray();
   const key = found.filter(({ pk }) => pk > 0).map(({ name }) => name);
   const columns = found.map(({ name }) => name);
-  const types = columns.map((column, at) => `(typeof(${quoted(column)}) = 'integer') * ${(at + 1) ** 3}`);
-  const details = joined(rowid === undefined ? types : [...types, `${quoted(rowid)} % 1000000007`], "+");
-  if (key.length > 0) return { table, key, columns, details };
-  if (rowid === undefined) return undefined;
-  return { table, key: [rowid], columns: [rowid, ...columns].slice(0, maxColumns), details };
+  // The remainder covers the bits of a large integer that JavaScript rounds away.
+  const integers = columns
+    .map(quoted)
+    .map((column, at) => `iif(typeof(${column}) = 'integer', ${column} % 4093 + 4093, 0) * ${(at + 1) ** 3}`);
+  const details = joined(rowid === undefined ? integers : [...integers, `${quoted(rowid)} % 1000000007`], "+");
+  if (rowid === undefined) return key.length > 0 ? { table, key, columns, details } : undefined;
+  return { table, key: [rowid], columns: [rowid, ...columns].slice(-maxColumns), details };
 }
 
 /** Reads at least one row. The sizes come first, because a cursor that is not read to its end keeps the table locked. */
 function readRows(
   sql: Sql,
   { table, key, columns, details }: Shape,
-  { key: values, skipped }: Position,
+  position: Position,
   maxWork: number,
 ): {
   readonly rows: readonly SqlRow[];
@@ -133,8 +134,8 @@ function readRows(
   if (sql.exec(`SELECT 1 FROM ${quoted(table)} LIMIT 1`).toArray().length === 0) {
     return { rows: [], details: [], work: 0, isLast: true };
   }
-  const begins = values.length === 0 ? "1" : compared(key, skipped === 0 ? ">" : ">=", values);
-  const source = `FROM ${quoted(table)} WHERE ${begins} ORDER BY ${listed(key)} LIMIT ? OFFSET ?`;
+  const { skipped } = position;
+  const { source, values } = rowsFrom(key, position);
   const limit = Math.ceil(maxWork);
   const measure = `SELECT json_group_array(size) AS sizes, json_group_array(detail) AS details
     FROM (SELECT ${joined(columns.map(sizeOf), "+")} AS size, ${details ?? 0} AS detail ${source})`;
@@ -158,21 +159,54 @@ function sizeOf(column: string): string {
   return `iif(typeof(${quoted(column)}) IN ('text', 'blob'), octet_length(${quoted(column)}), 0)`;
 }
 
-function positionAfter(sql: Sql, { table, key }: Shape, row: SqlRow): Position {
-  const values = key.map((column) => row[fieldOf(column)] ?? null);
-  const beginning = beginningOf(values);
-  if (beginning === null) return { table, key: values, skipped: 0 };
-  const between = `${compared(key, ">=", beginning)} AND ${compared(key, "<=", values)}`;
+/** A statement from its `FROM` on. The limit and the offset follow its values. */
+function rowsFrom(key: readonly string[], position: Position): { source: string; values: readonly Value[] } {
+  const values: Value[] = [];
+  const operator = position.skipped === 0 ? ">" : ">=";
+  const begins = position.key.length === 0 ? "1" : compared(key, operator, position.key, values);
+  return { source: `FROM ${quoted(position.table)} WHERE ${begins} ORDER BY ${listed(key)} LIMIT ? OFFSET ?`, values };
+}
+
+/** @param count the number of rows from `start` to `last` */
+function positionAfter(sql: Sql, { table, key }: Shape, start: Position, count: number, last: SqlRow): Position {
+  const read = key.map((column) => last[fieldOf(column)]);
+  const lastKey: readonly Exact[] = read.every(isExact) ? read : readKey(sql, key, start, count - 1);
+  const skippedBefore = start.skipped === 0 && start.key.length > 0 ? 1 : start.skipped;
+  const byOffset = { ...start, skipped: skippedBefore + count };
+  if (!lastKey.every(isKeyValue)) return byOffset;
+  const beginning = beginningOf(lastKey);
+  if (beginning === null) return { table, key: lastKey, skipped: 0 };
+  // The count below can miss rows with null in their keys, so it might not advance.
+  if (encodePosition({ ...start, key: beginning }) === encodePosition(start)) return byOffset;
+  const values: Value[] = [];
+  const between = `${compared(key, ">=", beginning, values)} AND ${compared(key, "<=", lastKey, values)}`;
   const statement = `SELECT count(*) AS count FROM ${quoted(table)} WHERE ${between}`;
-  const [counted] = sql.exec<{ count: number }>(statement, ...beginning, ...values).toArray();
+  const [counted] = sql.exec<{ count: number }>(statement, ...values).toArray();
   return { table, key: beginning, skipped: counted?.count ?? 0 };
 }
 
+/** JavaScript rounds large integers, and replaces invalid UTF-8. */
+function isExact(value: SqlRow[string] | undefined): value is SqlRow[string] {
+  if (typeof value === "number") return Math.abs(value) <= Number.MAX_SAFE_INTEGER;
+  return typeof value === "string" ? !value.includes("\uFFFD") : value !== undefined;
+}
+
+function readKey(sql: Sql, key: readonly string[], start: Position, offset: number): readonly Exact[] {
+  const { source, values } = rowsFrom(key, start);
+  const columns = key.map((column) => ({ name: quoted(column), affinity: "numeric" as const }));
+  return readExact(sql, columns, source, [...values, 1, start.skipped + offset]).flat();
+}
+
+/** No comparison with null is true, and JSON has neither infinity nor invalid texts. */
+function isKeyValue(value: Exact): value is KeyValue {
+  return typeof value === "number" ? Number.isFinite(value) : value !== null && !(value instanceof RawText);
+}
+
 /** The beginning of a long key. Null for a short one. */
-function beginningOf(values: readonly SqlValue[]): readonly SqlValue[] | null {
+function beginningOf(values: readonly KeyValue[]): readonly KeyValue[] | null {
   let left = maxKeyLength;
   for (const [at, value] of values.entries()) {
-    if (value === null || typeof value === "number") continue;
+    if (typeof value === "number" || typeof value === "bigint") continue;
     const length = typeof value === "string" ? value.length : value.byteLength;
     if (length > left) return [...values.slice(0, at), value.slice(0, left)];
     left -= length;
@@ -180,9 +214,10 @@ function beginningOf(values: readonly SqlValue[]): readonly SqlValue[] | null {
   return null;
 }
 
-/** Compares the first columns of a key with as many parameters. */
-function compared(key: readonly string[], operator: string, { length }: readonly SqlValue[]): string {
-  return `(${listed(key.slice(0, length))}) ${operator} (${Array.from({ length }, () => "?").join(", ")})`;
+/** Compares the first columns of a key with `other`, and adds the parameters to `values`. */
+function compared(key: readonly string[], operator: string, other: readonly KeyValue[], values: Value[]): string {
+  const placeholders = other.map((value) => placeholderOf(value, values));
+  return `(${listed(key.slice(0, other.length))}) ${operator} (${placeholders.join(", ")})`;
 }
 
 function listed(columns: readonly string[]): string {
@@ -194,12 +229,23 @@ function quoted(name: string): string {
 }
 
 function encodePosition({ table, key, skipped }: Position): string {
-  const values = key.map((value) => (value instanceof ArrayBuffer ? [...new Uint8Array(value)] : value));
+  const values = key.map((value) => {
+    if (typeof value === "bigint") return { integer: String(value) };
+    return typeof value === "object" ? [...new Uint8Array(value)] : value;
+  });
   return JSON.stringify([table, values, skipped]);
 }
 
 function decodePosition(text: string): Position {
   if (text === "") return { table: "", key: [], skipped: 0 };
-  const [table, values, skipped] = JSON.parse(text) as [string, (number[] | number | string | null)[], number];
-  return { table, key: values.map((value) => (Array.isArray(value) ? new Uint8Array(value).buffer : value)), skipped };
+  const [table, values, skipped] = JSON.parse(text) as [
+    string,
+    (number[] | number | string | { integer: string })[],
+    number,
+  ];
+  const key = values.map((value) => {
+    if (Array.isArray(value)) return new Uint8Array(value).buffer;
+    return typeof value === "object" ? BigInt(value.integer) : value;
+  });
+  return { table, key, skipped };
 }

@@ -1,7 +1,7 @@
 /** Tests that the parts of a digest cover every row, and depend on nothing but the rows. */
 
 import { expect, test } from "vitest";
-import { digestTables } from "../../src/sql/digest-tables.ts";
+import { digestShapes, digestTables, readExactShape, readShapes } from "../../src/sql/digest-tables.ts";
 import type { DigestPart, Sql, SqlRow } from "../../src/state-machine.ts";
 import { NodeSql } from "../support/node-sql.ts";
 
@@ -76,4 +76,48 @@ test("covers a column __proto__, which the platform's rows can't have as a field
   const before = digestTables(platform, ["odd"], next, 1).value;
   sql.exec("UPDATE odd SET __proto__ = 3 WHERE __proto__ = 2");
   expect(digestTables(platform, ["odd"], next, 1).value).not.toBe(before);
+});
+
+const oddKeys = [
+  ["null", "NULL, id"],
+  ["repeated nulls", "id / 4, iif(id % 4 = 3, 1, NULL)"],
+  ["null after a long text", `'${long}', iif(id < 5, NULL, id)`],
+  ["integers that round up", "9223372036854775000 - 600 + id, 0"],
+  ["negative integers", "0, -4611686018427387904 - id"],
+  ["infinity", "iif(id < 4, -9e999, 9e999), id"],
+  ["invalid texts", "CAST(x'80' AS TEXT) || id, 0"],
+];
+
+function valuesOfPass(digest: (from: string) => DigestPart): string {
+  const parts = [digest("")];
+  while (parts.at(-1)!.next !== "" && parts.length < 30) parts.push(digest(parts.at(-1)!.next));
+  expect(parts.at(-1)!.next).toBe("");
+  return parts.map(({ value }) => value).join();
+}
+
+test.each(oddKeys)("covers every row of a key with %s", (_, key) => {
+  const sql = new NodeSql();
+  sql.exec("CREATE TABLE odd (one, two, id, PRIMARY KEY (one, two))");
+  sql.exec(`INSERT INTO odd SELECT ${key}, id FROM (SELECT value AS id FROM json_each('[1,2,3,4,5,6,7,8]'))`);
+  sql.exec("UPDATE odd SET rowid = 4611686018427387904 - rowid");
+  for (const shapes of [readShapes(sql, ["odd"]), [readExactShape(sql, "odd", "rowid")!]]) {
+    for (const work of [1, 3]) {
+      const seen: SqlRow[] = [];
+      valuesOfPass((from) => digestShapes(sql, shapes, from, work, (_hash, _table, rows) => seen.push(...rows)));
+      expect(new Set(seen.map(({ id }) => id)).size).toBe(8);
+    }
+  }
+});
+
+test("an exact shape covers all of 100 columns, and the last digit of a large integer", () => {
+  const sql = new NodeSql();
+  sql.exec(`CREATE TABLE wide (${Array.from({ length: 100 }, (_, at) => `c${at}`).join()})`);
+  sql.exec("INSERT INTO wide (c0, c99) VALUES (1, 'a'), (4611686018427387904, 'a')");
+  const shapes = [readExactShape(sql, "wide", "rowid")!];
+  const digest = (): string => valuesOfPass((from) => digestShapes(sql, shapes, from, 1));
+  for (const change of ["c0 = c0 + 1", "c99 = 'b'"]) {
+    const before = digest();
+    sql.exec(`UPDATE wide SET ${change} WHERE rowid = 2`);
+    expect(digest()).not.toBe(before);
+  }
 });
