@@ -1,10 +1,26 @@
 /** Keeps a move or a restore from making a migrator repeat migrations that the tables already have. */
 
 import { quoted, type TableShape } from "../../node/snapshot/table-shape.ts";
+import type { Exact } from "../../sql/exact.ts";
+import { tokensOf } from "../../sql/tokens.ts";
 import type { Sql } from "../../state-machine.ts";
 
 /** Such as `__drizzle_migrations`, `kysely_migration` and `schema_migrations`. */
 const journalName = /^(?:_\w*|kysely_|effect_sql_|knex_|d1_|schema_)migrations?$/i;
+/**
+ * The journals of Drizzle, Drizzle 1.0, Kysely, Effect, Knex and workers-qb (2026-12), whose users can choose the name. The names
+ * of the columns alone could be those of ordinary rows.
+ */
+const journalDefinitions = [
+  "(id SERIAL PRIMARY KEY, hash text NOT NULL, created_at numeric)",
+  "(id INTEGER PRIMARY KEY, hash text NOT NULL, created_at numeric, name text, applied_at TEXT)",
+  "(name varchar(255) NOT NULL PRIMARY KEY, timestamp varchar(255) NOT NULL)",
+  "(migration_id integer PRIMARY KEY NOT NULL, created_at datetime NOT NULL DEFAULT current_timestamp, name varchar(255) NOT NULL)",
+  "(id integer NOT NULL PRIMARY KEY AUTOINCREMENT, name varchar(255), batch integer, migration_time datetime)",
+  "(id INTEGER PRIMARY KEY AUTOINCREMENT, name TEXT UNIQUE, applied_at TIMESTAMP DEFAULT CURRENT_TIMESTAMP NOT NULL)",
+];
+/** The table or the key under which simpler migrators store one number. */
+const versionName = /^_*schema_?version$/i;
 
 /**
  * Whether a journal has to keep its rows, because those of the source have an earlier format. Drizzle 1.0 would
@@ -18,13 +34,49 @@ export function keepsJournal(sql: Sql, table: TableShape, columns: readonly stri
   const declared = table.columns.slice(table.hasHiddenKey ? 1 : 0);
   const keeps = own > 0 && declared.some((column) => !columns.includes(column));
   if (count === null || (keeps ? count === own : count >= own)) return keeps;
-  throw new Error(
-    `The number of migrations in ${table.name} is ${own} in the replicated class, and ${count} in the source. ` +
-      "Give both the same migrations, or the migrator would run some twice.",
-  );
+  throw mismatch(`number of migrations in ${table.name}`, own, count);
 }
 
 /** Whether a migrator lists its migrations in this table. workers-qb uses a name that could also be that of ordinary rows. */
-export function isJournal({ name, columns }: TableShape): boolean {
-  return journalName.test(name) || (name === "migrations" && columns.join() === "id,name,applied_at");
+export function isJournal({ name, columns, definition }: TableShape): boolean {
+  if (journalName.test(name) || (name === "migrations" && columns.join() === "id,name,applied_at")) return true;
+  return journalDefinitions.map(normalizedColumns).includes(normalizedColumns(definition));
+}
+
+/** Throws an error if these rows of the source would lower the schema version that a migrator has stored. */
+export function refuseEarlierVersion(
+  sql: Sql,
+  { name }: TableShape,
+  columns: readonly string[],
+  rows: readonly (readonly Exact[])[],
+): void {
+  const field = (row: readonly Exact[], column: string): Exact | undefined => row[columns.indexOf(column)];
+  const compare = (column: string, source: number, condition: string, ...values: string[]): void => {
+    const select = `SELECT max(${column} + 0) AS version FROM ${quoted(name)} WHERE ${condition}`;
+    const own = sql.exec<{ version: number | null }>(select, ...values).toArray()[0]?.version ?? source;
+    if (source < own) throw mismatch(`schema version in ${name}`, own, source);
+  };
+  if (versionName.test(name) && columns.includes("version") && rows.length > 0) {
+    compare("version", Math.max(...rows.map((row) => Number(field(row, "version")))), "1");
+  }
+  // With further columns, each tenant or document could have a version of its own.
+  if (columns.filter((column) => column !== "rowid").join() !== "key,value") return;
+  for (const row of rows) {
+    const key = field(row, "key");
+    if (typeof key === "string" && versionName.test(key)) compare("value", Number(field(row, "value")), "key = ?", key);
+  }
+}
+
+function normalizedColumns(definition: string): string {
+  return tokensOf(definition)
+    .filter(({ depth }) => depth > 0)
+    .map(({ value }) => value)
+    .join(" ");
+}
+
+function mismatch(what: string, own: number, source: number): Error {
+  return new Error(
+    `The ${what} is ${own} in the replicated class, and ${source} in the source. ` +
+      "Give both the same migrations, or the migrator would run some twice.",
+  );
 }

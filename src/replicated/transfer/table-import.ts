@@ -8,7 +8,7 @@ import { type Exact, insertExact } from "../../sql/exact.ts";
 import type { Sql } from "../../state-machine.ts";
 import { orderedBy, rangeOf, readFirstRows, typesOf } from "./key-ranges.ts";
 import { latestCopy, readMark, writeMark } from "../marks.ts";
-import { isJournal, keepsJournal } from "./migration-journals.ts";
+import { isJournal, keepsJournal, refuseEarlierVersion } from "./migration-journals.ts";
 import type { Clock } from "../parts.ts";
 import { type Change, changeOf, type Recorder } from "../tables/recorder.ts";
 import { failureOf, tableVersionIn } from "../replicated-class.ts";
@@ -159,6 +159,8 @@ function importPage(host: ImportHost, page: TablePage, now: Clock, goesOn: (byte
   if (isJournal(table) && keepsJournal(sql, table, page.columns, sourceCount(page))) return true;
   const { range, columns, rows } = fitted(page, table);
   requireSameValues(sql, page, table, columns);
+  // A restore has the version of the class, and may take back a number that a method has raised.
+  if (page.version === undefined) refuseEarlierVersion(sql, table, columns, rows);
   if (page.isCheck === true) {
     host.runner.undone(() => insert(capture, table, columns, rows, " ON CONFLICT DO NOTHING"));
     return true;

@@ -272,3 +272,60 @@ test("a journal keeps its rows if those of the source have an earlier format", a
   await copy.update();
   expect(exactRows(replicated)).toEqual(before);
 });
+
+test.each([
+  ["Drizzle", "id SERIAL PRIMARY KEY, hash text NOT NULL, created_at numeric", "NULL, 'a', 1"],
+  [
+    "Drizzle 1.0",
+    "id INTEGER PRIMARY KEY, hash text NOT NULL, created_at numeric, name text, applied_at TEXT",
+    "1, 2, 3, 4, 5",
+  ],
+  ["Kysely", '"name" varchar(255) not null primary key, "timestamp" varchar(255) not null', "1, 2"],
+  [
+    "Effect",
+    "migration_id integer PRIMARY KEY NOT NULL, created_at datetime NOT NULL DEFAULT current_timestamp, name VARCHAR(255) NOT NULL",
+    "1, 2, 3",
+  ],
+  [
+    "Knex",
+    "`id` integer not null primary key autoincrement, `name` varchar(255), `batch` integer, `migration_time` datetime",
+    "1, 2, 3, 4",
+  ],
+  [
+    "workers-qb",
+    "id INTEGER PRIMARY KEY AUTOINCREMENT,\n name  TEXT UNIQUE, applied_at TIMESTAMP DEFAULT CURRENT_TIMESTAMP NOT NULL",
+    "1, 2, 3",
+  ],
+])("the journal of %s is recognized under any name", async (_, columns, row) => {
+  const { plain, replicated, copy } = pair();
+  for (const sql of [plain, replicated]) sql.exec(`CREATE TABLE history (${columns})`);
+  replicated.exec(`INSERT INTO history VALUES (${row})`);
+  await expect(copy.update()).rejects.toThrow("is 1 in the replicated class, and 0 in the source");
+});
+
+test.each([
+  "(name TEXT PRIMARY KEY, timestamp TEXT)",
+  "(id INTEGER PRIMARY KEY, name, applied_at)",
+  "(version DEFAULT 2)",
+])("an ordinary table %s can lose rows in a move", async (columns) => {
+  const { plain, replicated, copy } = pair();
+  createJournal(plain, "history", columns, 0);
+  createJournal(replicated, "history", columns, 2);
+  await copy.update();
+  expect(exactRows(replicated)).toEqual(exactRows(plain));
+});
+
+test.each([
+  ["_schema_version", "version INTEGER PRIMARY KEY", "(?)"],
+  ["metadata", "key TEXT PRIMARY KEY, value TEXT", "('other', 99), ('schema_version', ?)"],
+])("a move can't lower the schema version in %s", async (name, columns, rows) => {
+  const { plain, replicated, copy } = pair();
+  for (const sql of [plain, replicated]) sql.exec(`CREATE TABLE ${name} (${columns})`);
+  const store = `REPLACE INTO ${name} VALUES ${rows}`;
+  plain.exec(store, 9);
+  replicated.exec(store, 10);
+  await expect(copy.update()).rejects.toThrow("is 10 in the replicated class, and 9 in the source");
+  plain.exec(store, 10);
+  await copy.update();
+  expect(exactRows(replicated)).toEqual(exactRows(plain));
+});
