@@ -16,6 +16,10 @@ export class CallQueue {
   /** The waiting calls of each client. Clients take turns in the order of this map. */
   private readonly waiting = new Map<object, Set<() => void>>();
 
+  get isFull(): boolean {
+    return this.active === maxActiveCalls;
+  }
+
   /** Throws without sending the call if the signal is aborted before its turn. */
   async run<Result>(client: object, signal: AbortSignal, send: () => Promise<Result>): Promise<Result> {
     if (signal.aborted) throw notConnected();

@@ -79,7 +79,7 @@ class ProxyServer implements GrpcProxy {
     this.options = options;
     this.upstream = new HttpUpstream(options);
     this.leader = new LeaderMonitor(this.upstream, signal, options.leaderTiming);
-    this.waiters = new Waiters(this.upstream, signal);
+    this.waiters = new Waiters(this.upstream, this.queue, signal);
   }
 
   async listen(): Promise<void> {

@@ -52,6 +52,8 @@ export class Translator {
   private readonly waiters: Waiters;
   private readonly queue: CallQueue;
   private readonly watchStarts = new WatchStarts();
+  /** Lock and Campaign take turns as a client of their own, so that an Unlock does not wait behind all of them. */
+  private readonly waitingClient = {};
 
   constructor(upstream: Upstream, leader: LeaderMonitor, waiters: Waiters, queue: CallQueue) {
     this.upstream = upstream;
@@ -85,7 +87,9 @@ export class Translator {
     await this.watchStarts.untilStarted();
     if (path === "maintenance/status") return await this.status(call);
     if (kind !== "waiting") return await this.queue.run(this, call.signal, () => this.forward(call, request));
-    return await this.waiters.wait(call, request, (signal) => this.forward({ ...call, signal }, request));
+    return await this.waiters.wait(this.waitingClient, call, request, (signal) =>
+      this.forward({ ...call, signal }, request),
+    );
   }
 
   private async forward(call: GrpcCall, request: JsonMessage): Promise<JsonMessage> {

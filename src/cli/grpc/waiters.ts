@@ -1,7 +1,8 @@
-/** Takes the waiter of a canceled Lock or Campaign out of its queue, as etcd does and the store does not. */
+/** Manages the calls of Lock and Campaign, which can wait at the store for any time. */
 
 import { Buffer } from "node:buffer";
-import { setTimeout as sleep } from "node:timers/promises";
+import { pause } from "../../support/time.ts";
+import { type CallQueue, maxTurnMs } from "./call-queue.ts";
 import { connectionLost, grpcCode, hasCode } from "./status.ts";
 import type { JsonMessage } from "./transcode.ts";
 import { type Caller, parseMessage, type Upstream } from "./upstream.ts";
@@ -16,26 +17,56 @@ interface Waiter {
   deletions?: Promise<unknown>;
 }
 
+/** Passes the request to the store, and resolves when its waiter is first. */
+type Send = (signal: AbortSignal) => Promise<JsonMessage>;
+
+/** The pause before each check whether the store has added a waiter. Most calls for a free lock end sooner. */
+export const entryCheckMs = 1000;
 const withdrawalMs = 30_000;
 const pauseMs = 100;
 
 export class Waiters {
   private readonly upstream: Upstream;
+  private readonly queue: CallQueue;
   private readonly stopping: AbortSignal;
   private readonly waiters = new Map<string, Waiter>();
 
   /** @param stopping after it, waiters keep their places for the clients that come back */
-  constructor(upstream: Upstream, stopping: AbortSignal) {
+  constructor(upstream: Upstream, queue: CallQueue, stopping: AbortSignal) {
     this.upstream = upstream;
+    this.queue = queue;
     this.stopping = stopping;
   }
 
-  /** @param send passes the request to the store, and resolves when its waiter is first */
-  async wait(
-    { token, signal }: Caller,
-    request: JsonMessage,
-    send: (signal: AbortSignal) => Promise<JsonMessage>,
-  ): Promise<JsonMessage> {
+  /** The call takes a turn like other unary calls, and passes it on when it only waits for the holder. */
+  wait(client: object, caller: Caller, request: JsonMessage, send: Send): Promise<JsonMessage> {
+    return new Promise((resolve, reject) => {
+      const takeTurn = (): Promise<unknown> => {
+        let hasEnded = false;
+        const response = this.enter(caller, request, send).finally(() => (hasEnded = true));
+        resolve(response);
+        return Promise.race([response, this.untilEntered(caller, request, () => hasEnded)]);
+      };
+      this.queue.run(client, caller.signal, takeTurn).catch(reject);
+    });
+  }
+
+  /** The store does not report that it has added a waiter. This reads its key, but only while other calls need the turn. */
+  private async untilEntered(caller: Caller, request: JsonMessage, hasEnded: () => boolean): Promise<void> {
+    const { name = "", lease = "0" } = request as Partial<Waiter>;
+    // Without a lease the key is unknown, so any waiter counts.
+    const range = { ...(lease === "0" ? spanOf(name) : { key: keyOf(name, lease) }), count_only: true };
+    for (let pausedMs = 0; pausedMs < maxTurnMs; pausedMs += entryCheckMs) {
+      await pause(entryCheckMs);
+      if (hasEnded() || caller.signal.aborted) return;
+      if (!this.queue.isFull) continue;
+      const { count = "0" } = await this.post("range", range, caller).catch((): JsonMessage => ({}));
+      if (count !== "0") return;
+    }
+  }
+
+  /** Removes the waiter of a canceled call, as etcd does and the store does not. */
+  private async enter({ token, signal }: Caller, request: JsonMessage, send: Send): Promise<JsonMessage> {
     const { name = "", lease = "0" } = request as Partial<Waiter>;
     // The store then chooses the key and the lease.
     if (lease === "0") return await send(signal);
@@ -60,7 +91,9 @@ export class Waiters {
       waiter.calls -= 1;
       if (isPending) {
         waiter.withdrawals += 1;
-        await this.withdraw(waiter, token, () => isPending);
+        const withdraw = (): Promise<void> => this.withdraw(waiter, token, () => isPending);
+        // A client that disconnects cancels all its calls at once. The queue rejects only when the proxy stops.
+        await this.queue.run(this, this.stopping, withdraw).catch(() => {});
         waiter.withdrawals -= 1;
         ended.abort();
       }
@@ -78,28 +111,19 @@ export class Waiters {
       } catch (error) {
         if (!hasCode(error, grpcCode.unavailable, grpcCode.resourceExhausted)) return;
       }
-      await sleep(pauseMs);
+      await pause(pauseMs);
     }
   }
 
   /** False if it is missing or wanted again. The first one stays, because another call may have told its client that it holds the lock. */
   private async removeUnlessFirst(waiter: Waiter, caller: Caller): Promise<boolean> {
     const { name, lease } = waiter;
-    const keyOf = (ending: string): string =>
-      Buffer.concat([Buffer.from(name, "base64"), Buffer.from(ending)]).toString("base64");
-    const key = keyOf(`/${BigInt(lease).toString(16)}`);
+    const key = keyOf(name, lease);
     const { kvs = [] } = await this.post("range", { key }, caller);
     const own = (kvs as JsonMessage[]).find((kv) => kv["lease"] === lease);
     if (own === undefined || waiter.calls > 0) return false;
     const before = String(BigInt(own["create_revision"] as string) - 1n);
-    // "0" is the character that follows "/".
-    const isFirst = {
-      key: keyOf("/"),
-      range_end: keyOf("0"),
-      target: "CREATE",
-      result: "GREATER",
-      create_revision: before,
-    };
+    const isFirst = { ...spanOf(name), target: "CREATE", result: "GREATER", create_revision: before };
     const deletion = this.post("txn", { compare: [isFirst], failure: [{ request_delete_range: { key } }] }, caller);
     waiter.deletions = Promise.allSettled([waiter.deletions, deletion]).then(() => {});
     await deletion;
@@ -109,4 +133,17 @@ export class Waiters {
   private async post(method: string, json: JsonMessage, caller: Caller): Promise<JsonMessage> {
     return parseMessage(await (await this.upstream.post(`v3/kv/${method}`, json, caller)).text());
   }
+}
+
+function keyOf(name: string, lease: string): string {
+  return joined(name, `/${BigInt(lease).toString(16)}`);
+}
+
+/** The keys of all waiters. "0" is the character that follows "/". */
+function spanOf(name: string): JsonMessage {
+  return { key: joined(name, "/"), range_end: joined(name, "0") };
+}
+
+function joined(name: string, ending: string): string {
+  return Buffer.concat([Buffer.from(name, "base64"), Buffer.from(ending)]).toString("base64");
 }
