@@ -31,9 +31,19 @@ export function formatOf(path: string): Format | undefined {
 export function readRecords(bytes: Uint8Array, format: Format, choices: FileChoices): FileRecord[] {
   const text = decodeText(bytes, choices.encoding);
   if (text.trim() === "") throw new CliError("The file is empty.", exitCode.usage);
-  const records = readersOf[format](text, choices);
+  const records = parseRecords(text, format, choices);
   if (records.length === 0) throw new CliError("The file has no keys.", exitCode.usage);
   return records;
+}
+
+function parseRecords(text: string, format: Format, choices: FileChoices): FileRecord[] {
+  try {
+    return readersOf[format](text, choices);
+  } catch (error) {
+    // A regular expression runs out of stack at a quoted text of about 8 million characters.
+    if (!(error instanceof RangeError) || !error.message.includes("call stack")) throw error;
+    throw new CliError("A text in the file is too long.", exitCode.usage, "A value can have at most 1.5 MiB.");
+  }
 }
 
 const readersOf: Readonly<Record<Format, (text: string, choices: FileChoices) => FileRecord[]>> = {

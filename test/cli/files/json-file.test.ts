@@ -299,3 +299,10 @@ describe("null", () => {
     expect(refusal('{"key":"a","value":5,"encoding":"base64"}', "ndjson")).toContain("must be text");
   });
 });
+
+test.each([
+  ["json", '{"a":"VALUE"}'],
+  ["env", 'A="VALUE"'],
+] as const)("a value that is too long to be parsed is refused as such in %s", (format, text) => {
+  expect(refusal(text.replace("VALUE", "x".repeat(10_000_000)), format)).toContain("too long");
+});
