@@ -1,4 +1,4 @@
-/** `raftctl backup` replaces a file only with an export that matches its checksum. */
+/** `raftctl backup` replaces a file only with an export that matches its checksum, and warns of a mistaken name. */
 
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -50,4 +50,36 @@ test.each([
 ])("an export %s leaves the earlier file", async (_, text) => {
   const error = { message: expect.stringContaining("checksum") as unknown };
   expect(await save(text, 1000)).toMatchObject({ file: "earlier", error });
+});
+
+/** Runs `backup` in a folder that has a backup of the group shop in `shop.ndjson`. Returns its notes. */
+async function notesOf(name: string, ...options: string[]): Promise<string[]> {
+  const [before, folder] = [process.cwd(), mkdtempSync(join(tmpdir(), "raftctl-"))];
+  onTestFinished(() => {
+    process.chdir(before);
+    rmSync(folder, { recursive: true });
+    vi.unstubAllGlobals();
+    vi.restoreAllMocks();
+  });
+  process.chdir(folder);
+  writeFileSync("shop.ndjson", '{"export":{"format":1,"group":"shop"}}\n');
+  vi.stubGlobal("fetch", async () => new Response(whole, { headers: { "content-type": "application/x-ndjson" } }));
+  vi.spyOn(Output.prototype, "line").mockResolvedValue();
+  const note = vi.spyOn(Output.prototype, "note").mockReturnValue();
+  const words = ["backup", name, "--url", "http://localhost", "--token", "t", ...options];
+  await createProgram().parseAsync(words, { from: "user" });
+  expect(readFileSync(name, "utf8")).toBe(whole);
+  return note.mock.calls.map(([text]) => text);
+}
+
+test.each(["list", "now", "tenant-1"])("the word %s is a file, with a warning", async (word) => {
+  expect(await notesOf(word)).toEqual([expect.stringMatching(`group default .* file named ${word}.*--list`)]);
+});
+
+test("the backup of another group is replaced with a warning", async () => {
+  expect(await notesOf("shop.ndjson")).toEqual([expect.stringMatching(/backup of shop.*group default/)]);
+});
+
+test.each(["./list", "shop.ndjson"])("the path %s gets no warning", async (path) => {
+  expect(await notesOf(path, "--group", "shop")).toEqual([]);
 });

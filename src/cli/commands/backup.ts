@@ -16,7 +16,7 @@ import {
   untilInterrupted,
 } from "../context.ts";
 import { CliError, exitCode, PartlyDone, sentenceOf } from "../exit.ts";
-import { isStandard, withFile } from "../files/paths.ts";
+import { isStandard, statOf, withFile } from "../files/paths.ts";
 import { canAsk, confirm } from "../input.ts";
 import { formatBytes, formatCount, plural } from "../terminal/format.ts";
 import { showElapsed } from "../terminal/progress.ts";
@@ -196,7 +196,26 @@ async function saveToBucket({ connection, output }: Context): Promise<void> {
   else await output.line(`${keys} saved to the bucket, ${formatBytes(stored.bytes)}`);
 }
 
+/** The user may have meant a subcommand or a group, or forgotten `--group`. Scripts get only a warning. */
+async function checkFileName(path: string, { connection, output }: Context): Promise<void> {
+  const present = statOf(path);
+  if (isStandard(path, "output") || present?.isFile() === false) return;
+  const warn = async (sentence: string): Promise<void> => {
+    if (canAsk()) await confirm(sentence);
+    else output.note(sentence, "yellow");
+  };
+  // A file can be writable without being readable.
+  const saved = await groupOfFile(path).catch(() => undefined);
+  if (saved !== undefined && saved !== (connection.group ?? "default")) {
+    await warn(`${path} is a backup of ${saved}. This replaces it with one of ${connection.name}.`);
+  } else if (/^[\w-]+$/.test(path)) {
+    const advice = `--list prints the backups, --group selects a group, and ./${path} confirms the file.`;
+    await warn(`This saves ${connection.name} to a file named ${path}. ${advice}`);
+  }
+}
+
 async function saveToFile(path: string, flags: BackupFlags, context: Context): Promise<void> {
+  await checkFileName(path, context);
   const { keys, content, bytes } = await save(path, flags, context);
   if (keys === 0) context.output.note(`The backup is empty: ${context.connection.name} has no such keys.`, "yellow");
   if (isStandard(path, "output")) context.output.note(`${plural(keys, "key")} saved`);

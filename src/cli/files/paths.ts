@@ -25,7 +25,7 @@ function namesDescriptor(path: string): boolean {
   return /^\/(?:dev\/(?:std\w+|fd\/\d+)|proc\/\w+\/fd\/\d+)$/.test(path);
 }
 
-function statOf(path: string): fs.Stats | undefined {
+export function statOf(path: string): fs.Stats | undefined {
   try {
     return fs.statSync(path, { throwIfNoEntry: false });
   } catch (error) {
