@@ -27,18 +27,47 @@ function start(statePath: string, ...words: string[]): StartProcess {
   return process;
 }
 
-test("--network places the nodes in regions, and prints commands that work", async () => {
-  const process = start(join(folder, "network"), "--network", "--nodes", "5");
-  await process.ready();
-  await expect.poll(() => process.output).toContain("sick");
-  const commands = process.output.split("\n").filter((line) => line.trim().startsWith("curl "));
-  const answers = commands.map((command) => execFileSync("sh", ["-c", `${command} -sS`], { encoding: "utf8" }));
-  expect(answers[3]).toBe("hello");
-  expect(JSON.parse(answers[5] ?? "")).toMatchObject({
-    faults: { regions: { weur: "sick" } },
-    objects: { "default/n1": "weur", "default/n5": "apac" },
+describe("--network", () => {
+  let process: StartProcess;
+  let address: string;
+
+  beforeAll(async () => {
+    process = start(join(folder, "network"), "--network", "--nodes", "5");
+    address = await process.ready();
   });
-  await process.kill("SIGINT");
+
+  afterAll(() => process.kill("SIGINT"));
+
+  const send = async (method: string, path: string, json: object = {}): Promise<string> =>
+    await (await fetch(address + path, { method, body: JSON.stringify(json) })).text();
+
+  test("places the nodes in regions, and prints commands that work", async () => {
+    await expect.poll(() => process.output).toContain("sick");
+    const commands = process.output.split("\n").filter((line) => line.trim().startsWith("curl "));
+    const answers = commands.map((command) => execFileSync("sh", ["-c", `${command} -sS`], { encoding: "utf8" }));
+    expect(answers[3]).toBe("hello");
+    expect(JSON.parse(answers[5] ?? "")).toMatchObject({
+      faults: { regions: { weur: "sick" } },
+      objects: { "default/n1": "weur", "default/n5": "apac" },
+    });
+  });
+
+  test("finds the region of a node that starts without a hint, as by its alarm after a restart", async () => {
+    for (const object of ["other/n2", "default/added"]) {
+      await send("POST", `/live/nodes/${object}`, { fault: "stopped" });
+    }
+    await send("DELETE", "/live/faults");
+    await send("PUT", "/live/network");
+    await send("POST", "/v1/cluster/members", { id: "added", role: "learner", location_hint: "eeur" });
+    await expect
+      .poll(async () => await (await fetch(`${address}/live/network`)).json(), { timeout: 10_000 })
+      .toMatchObject({ objects: { "other/n2": "enam", "default/added": "eeur" } });
+  });
+
+  test("applies its faults to the calls of the cron trigger", async () => {
+    await send("PUT", "/live/network", { refusal: "subrequests" });
+    expect(await send("POST", "/live/cron")).toContain("subrequests");
+  });
 });
 
 test("requires the API_TOKEN of wrangler.toml, and prints commands that send it", async () => {

@@ -46,8 +46,7 @@ const routes = new Map<string, (call: Call) => Response | Promise<Response>>([
 const leaderTimeoutMs = 20_000;
 const faults: readonly string[] = ["stopped", "cut", "slow"] satisfies Fault[];
 
-/** @param serve handles the requests of clients; by default the Worker itself does */
-export function liveWorker(subject: Subject, serve?: Handlers["fetch"]): Handlers<LiveEnv> {
+export function liveWorker(subject: Subject): Handlers<LiveEnv> {
   const worker = handlersOf(subject.worker);
   const events = Object.entries(worker).filter(([name]) => ["scheduled", "queue", "email", "tail"].includes(name));
   return {
@@ -57,7 +56,7 @@ export function liveWorker(subject: Subject, serve?: Handlers["fetch"]): Handler
       const { pathname } = new URL(request.url);
       const [name, ...segments] = pathname.startsWith(livePath) ? pathname.slice(livePath.length).split("/") : [];
       const route = name === undefined ? undefined : routes.get(`${request.method} ${name}`);
-      if (route === undefined) return await (serve?.(request, env, context) ?? worker.fetch(request, env, context));
+      if (route === undefined) return await worker.fetch(request, env, context);
       if (!(await isFromFirstAdmin(request, env))) return errorResponse(unauthorized(), undefined);
       try {
         return await route({ request, env, context, subject, operands: segments.map(decodeURIComponent) });

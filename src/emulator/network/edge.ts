@@ -59,6 +59,19 @@ export async function serveAtEdge(
   return new Response(readable, response);
 }
 
+/** Runs the handler of a cron trigger in an isolate of its own. */
+export async function triggerAtEdge(
+  controller: ScheduledController,
+  env: Env,
+  execution: ExecutionContext,
+  own: OwnWorker,
+): Promise<void> {
+  const isolate = startIsolate(env, realTime.nowMs(), own);
+  await contexts.run(new RequestContext(homeRegion), async () =>
+    isolate.app.scheduled?.(controller, isolate.env, execution),
+  );
+}
+
 function isolateFor(region: Region, name: string | null, env: Env, own?: OwnWorker): Isolate {
   const nowMs = realTime.nowMs();
   for (const [key, { endsAtMs }] of running) {

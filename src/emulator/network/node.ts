@@ -1,13 +1,13 @@
 /** Puts a class of nodes on the network: its clock, its commits and its calls. */
 
-import type { Env } from "../../env.ts";
+import { type Env, readMembers } from "../../env.ts";
 import type { NodeClass } from "../emulation.ts";
 import { depthHeader, namespaceOnNetwork } from "./calls.ts";
 import { CallSlots, type Context, contexts } from "./context.ts";
 import { ObjectClock } from "./object-clock.ts";
 import { realTime } from "./real-time.ts";
 import { drawCommitMs, limits, platformError } from "./rules.ts";
-import { homeRegion, type Site, world } from "./world.ts";
+import { type Site, world } from "./world.ts";
 
 export function nodeOnNetwork(Node: NodeClass): NodeClass {
   return class extends Node {
@@ -15,7 +15,7 @@ export function nodeOnNetwork(Node: NodeClass): NodeClass {
     readonly #context: ObjectContext;
 
     constructor(given: DurableObjectState, env: Env, ctx = given) {
-      const context = new ObjectContext(ctx);
+      const context = new ObjectContext(ctx, env);
       super(given, { ...env, RAFT_NODE: namespaceOnNetwork(env.RAFT_NODE, () => context) }, ctx);
       this.#context = context;
     }
@@ -55,9 +55,10 @@ class ObjectContext implements Context {
   private requests: { readonly depth: number; isAnswered: boolean }[] = [];
   private committedTurn = 0;
 
-  constructor({ id, storage }: DurableObjectState) {
+  constructor({ id, storage }: DurableObjectState, env: Env) {
     this.object = id.name ?? String(id);
-    this.site = world.place(this.object, undefined, homeRegion);
+    const listed = readMembers(env).find((member) => this.object.endsWith(`/${member.id}`));
+    this.site = world.siteOfStarted(this.object, listed?.locationHint);
     world.counts.object_starts += 1;
     this.watch(storage);
   }

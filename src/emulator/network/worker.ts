@@ -6,7 +6,7 @@ import { liveNode } from "../live/node.ts";
 import { stage } from "../live/stage.ts";
 import { type LiveEnv, liveWorker } from "../live/worker.ts";
 import { controlNetwork, controlPath } from "./control.ts";
-import { serveAtEdge } from "./edge.ts";
+import { serveAtEdge, triggerAtEdge } from "./edge.ts";
 import { nodeOnNetwork } from "./node.ts";
 import { world } from "./world.ts";
 
@@ -19,9 +19,14 @@ export function wrapNode(Node: NodeClass): NodeClass {
 export function wrapWorker(subject: Subject): Handlers<LiveEnv> {
   stage.networkFaults = () => world.faults;
   const own = { worker: handlersOf(subject.worker), bindings: nodeBindings(subject) };
-  return liveWorker(subject, async (request, env, context) => {
-    const isControl = new URL(request.url).pathname === controlPath && (await isFromFirstAdmin(request, env));
-    if (isControl) return await controlNetwork(request);
-    return await serveAtEdge(request, env, context, subject.isShipped === true ? undefined : own);
-  });
+  const worker: Handlers = {
+    ...own.worker,
+    ...(own.worker.scheduled !== undefined && { scheduled: (...event) => triggerAtEdge(...event, own) }),
+    async fetch(request, env, context) {
+      const isControl = new URL(request.url).pathname === controlPath && (await isFromFirstAdmin(request, env));
+      if (isControl) return await controlNetwork(request);
+      return await serveAtEdge(request, env, context, subject.isShipped === true ? undefined : own);
+    },
+  };
+  return liveWorker({ ...subject, worker });
 }

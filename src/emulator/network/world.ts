@@ -14,7 +14,7 @@ export interface Faults {
 
 /** One end of a call. */
 export interface Site {
-  readonly region: Region;
+  region: Region;
   /** Until this real time the output gate holds all messages. */
   durableAtMs: number;
 }
@@ -50,11 +50,23 @@ class World {
   faults: Faults = { regions: {}, refusal: null };
   counts = noCounts();
   readonly objects = new Map<string, Site>();
+  /** The objects that have started before any call, and have not been called with a hint since. */
+  private readonly unconfirmed = new Set<string>();
 
   /** Only the hint of the first call counts. Without one, an object is created near its caller. */
   place(object: string, hint: unknown, near: Region): Site {
     const site = this.objects.get(object) ?? { region: isRegion(hint) ? hint : near, durableAtMs: 0 };
+    if (isRegion(hint) && this.unconfirmed.delete(object)) site.region = hint;
     this.objects.set(object, site);
+    return site;
+  }
+
+  /** After a restart of the process, an alarm can start an object before any call. The next hint then names its region. */
+  siteOfStarted(object: string, assumedRegion: string | undefined): Site {
+    const known = this.objects.get(object);
+    if (known !== undefined) return known;
+    const site = this.place(object, assumedRegion, homeRegion);
+    this.unconfirmed.add(object);
     return site;
   }
 
