@@ -2,7 +2,7 @@
 
 import { expect, onTestFinished, test, vi } from "vitest";
 import { type Member, RaftError } from "../../src/client/index.ts";
-import { nextMemberChanges, nextNodeName, replaceNode } from "../../src/console/cluster/replacement.ts";
+import { nextMemberChanges, nextNodeName, regionWarning, replaceNode } from "../../src/console/cluster/replacement.ts";
 
 const member = (id: string, facts: Partial<Member> = {}): Member => ({
   id,
@@ -37,6 +37,24 @@ test("a replacement never only removes or only adds a voter", () => {
 
 test("the name of a replaced node is not suggested again", () => {
   expect(nextNodeName([member("n1"), member("n4"), member("paris")])).toBe("n5");
+  expect(nextNodeName([member("n1"), member("n2"), member("r1-eeur")])).toBe("n4");
+  expect(nextNodeName([member("n1"), member("n2"), member("n4.2-eeur")])).toBe("n5");
+});
+
+test("another region gets another name, because a failed attempt has placed its object", () => {
+  expect(["enam", "wnam"].map((region) => nextNodeName(voters, region))).toEqual(["n4-enam", "n4-wnam"]);
+});
+
+test("a replacement warns if it moves a vote into the region of another voter", () => {
+  const nodes = [
+    { id: "n1", member: "voter", location_hint: "weur" },
+    { id: "n2", member: "voter", location_hint: "enam" },
+    { id: "n3", member: "learner", location_hint: "apac" },
+  ] as const;
+  expect(regionWarning(nodes, plan)).toContain("n1");
+  expect(regionWarning(nodes, { ...plan, region: "" })).toContain("the leader");
+  for (const region of ["enam", "apac", "wnam"]) expect(regionWarning(nodes, { ...plan, region })).toBeNull();
+  expect(regionWarning(nodes, { ...plan, old: "n3" })).toBeNull();
 });
 
 test.each([

@@ -6,7 +6,7 @@ import type { GroupState } from "../../client/index.ts";
 import { plural } from "../../support/format.ts";
 import { Dialog, Field } from "../parts.tsx";
 import type { Session } from "../session.ts";
-import { nextNodeName, replaceNode } from "./replacement.ts";
+import { nextNodeName, regionWarning, replaceNode } from "./replacement.ts";
 import { toleranceOf } from "./status.ts";
 
 export type MemberAction =
@@ -29,8 +29,12 @@ const regionNames = [
 export function MemberDialog({ session, state, action, done, close }: Options): VNode | null {
   const isNew = action.kind === "add" || action.kind === "replace";
   const old = action.kind === "replace" ? state.nodes.find((node) => node.id === action.id) : undefined;
-  const [id, setId] = useState(() => nextNodeName(state.nodes));
+  // The suggested name must not change when the new node joins.
+  const [nodesAtStart] = useState(state.nodes);
+  const [typedId, setTypedId] = useState<string | null>(null);
   const [region, setRegion] = useState(old?.location_hint ?? "");
+  const id = typedId ?? nextNodeName(nodesAtStart, region);
+  const warning = old === undefined ? null : regionWarning(nodesAtStart, { old: old.id, id, region });
   const [progress, setProgress] = useState<string | null>(null);
   const [closing] = useState(() => new AbortController());
   useEffect(() => () => closing.abort(), []);
@@ -60,7 +64,7 @@ export function MemberDialog({ session, state, action, done, close }: Options): 
           <Field
             label={action.kind === "add" ? "Name" : "Name of the new node"}
             value={id}
-            onInput={setId}
+            onInput={setTypedId}
             required
             hint="This creates its Durable Object."
           />
@@ -76,6 +80,7 @@ export function MemberDialog({ session, state, action, done, close }: Options): 
         </>
       )}
       <p>{costOf(state, action)}</p>
+      {warning !== null && <p class="notice">{warning}</p>}
       {progress !== null && (
         <p class="notice good" role="status">
           {progress}

@@ -1,6 +1,6 @@
 /** Replaces a node by a new one, without a moment in which the group has fewer voters. */
 
-import { type Member, type RaftAdmin, RaftError } from "../../client/index.ts";
+import { type Member, type NodeState, type RaftAdmin, RaftError } from "../../client/index.ts";
 
 export interface Replacement {
   readonly old: string;
@@ -19,9 +19,22 @@ const passing = new Set(["not_caught_up", "change_pending", "joint_change", "tra
 const momentary = new Set(["quorum_at_risk", "no_leader", "timeout", "unavailable"]);
 const maxRetries = 5;
 
-/** A name above all present ones. A lower one may be that of a removed node, which keeps its region. */
-export function nextNodeName(nodes: readonly { readonly id: string }[]): string {
-  return `n${Math.max(0, ...nodes.map(({ id }) => Number(/^n(\d{1,9})$/.exec(id)?.[1] ?? 0))) + 1}`;
+/** A name above all present ones. It includes the region, because an object never moves, even after a failed attempt. */
+export function nextNodeName(nodes: readonly { readonly id: string }[], region = ""): string {
+  const last = Math.max(nodes.length, ...nodes.map(({ id }) => Number(/^n(\d{1,9})\b/.exec(id)?.[1] ?? 0)));
+  return region === "" ? `n${last + 1}` : `n${last + 1}-${region}`;
+}
+
+/** Returns a warning if the new voter would fail with the region of another one. */
+export function regionWarning(
+  nodes: readonly Pick<NodeState, "id" | "member" | "location_hint">[],
+  { old, region }: Replacement,
+): string | null {
+  const voters = nodes.filter(({ member }) => member === "voter");
+  const leaving = voters.find(({ id }) => id === old);
+  if (leaving === undefined || region === (leaving.location_hint ?? "")) return null;
+  const other = region === "" ? "the leader" : voters.find(({ location_hint: hint }) => hint === region)?.id;
+  return other === undefined ? null : `The new voter and ${other} would fail with the same region.`;
 }
 
 /** Returns the changes to make now, none while the new node catches up, and null at the end. */
