@@ -299,7 +299,7 @@ export class NodeLifecycle {
       storeSize: size,
       repair: repairEnvironment(this.limitedEnv),
       askStatus: (peer) => askStatus(this.limitedEnv, stored.identity.group, peer),
-      visitRecorded: (visit, isEmpty) => visitRecorded(this.limitedEnv, stored.identity, visit, isEmpty),
+      visitRecorded: (visit, options) => visitRecorded(this.limitedEnv, stored.identity, visit, options),
       version: versionOf(env.RAFT_VERSION),
       notifyMonitor: () => notifyMonitor(this.limitedEnv, stored.identity.group),
       abort: (reason, entry) => {

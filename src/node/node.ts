@@ -16,6 +16,7 @@ import { LeaderSurvey } from "./calls/leader-survey.ts";
 import type { GroupMembership, NodeView } from "./membership/group-membership.ts";
 import { Driver, type DriverHost } from "./turn/driver.ts";
 import { generationOf } from "./membership/identity.ts";
+import type { VisitOptions } from "./membership/member-record.ts";
 import { PeerProbes } from "./membership/peer-probes.ts";
 import { type RepairEnvironment, Repairer } from "./membership/repairer.ts";
 import { NodeMonitoring } from "./metrics/monitoring.ts";
@@ -45,7 +46,7 @@ export interface NodeEnvironment
   /** Missing or null: the group does not repair itself. */
   readonly repair?: RepairEnvironment | null;
   askStatus?(peer: NodeId): Promise<NodeStatus | null>;
-  visitRecorded?(visit: (status: NodeStatus) => Promise<void>, isEmpty?: boolean): Promise<void>;
+  visitRecorded?(visit: (status: NodeStatus) => Promise<void>, options: VisitOptions): Promise<void>;
   /** The size of this node's storage. */
   storeSize(): StoreSize;
   /** @param entry at which the state machine has thrown, if that is known */

@@ -122,21 +122,27 @@ export async function findExistingGroup(env: Env, group: string, node: NodeId): 
   }
 }
 
+export interface VisitOptions {
+  /**
+   * Whether this node has no log. Unless it was recorded with another storage, it does not wait for the other founders. In a later
+   * epoch it then gives up all nodes after a while, because they may be those of a deleted group.
+   */
+  readonly isEmpty?: boolean;
+  readonly except?: readonly NodeId[];
+}
+
 /**
  * Visits each recorded member that has a log, as soon as it responds. After a move no listed node may be left to refuse a founder
  * that returns without its storage. Rejects if a recorded node does not respond. A silent record counts as empty, because a new
  * group has to begin without it.
  *
  * The same call records this node.
- *
- * @param isEmpty whether this node has no log. Unless it was recorded with another storage, it does not wait for the other
- *   founders. In a later epoch it then gives up all nodes after a while, because they may be those of a deleted group
  */
 export async function visitRecorded(
   env: Env,
   { group, groupId, node, storageId }: Identity,
   visit: (status: NodeStatus) => Promise<void>,
-  isEmpty = false,
+  { isEmpty = false, except = [] }: VisitOptions,
 ): Promise<void> {
   const options = { timeoutMs: maxPostponementMs, ...(isEmpty && { storageId }) };
   const recorded = await recordMembers(env, { group, groupId }, [node], options).catch((): readonly NodeId[] => []);
@@ -146,7 +152,7 @@ export async function visitRecorded(
     const status = await askStatus(env, group, id, givesUp ? maxPostponementMs : callTimeoutMs);
     if (status?.standing === "member" && status.log.lastIndex > 0) await visit(status);
   };
-  const skipped = isNew ? readMembers(env).map(({ id }) => id) : [node];
+  const skipped = isNew ? readMembers(env).map(({ id }) => id) : [node, ...except];
   const asked = recorded.filter((id) => !skipped.includes(id)).map(ask);
   await Promise.allSettled(asked);
   if (!givesUp) await Promise.all(asked);

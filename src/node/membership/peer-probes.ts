@@ -9,7 +9,7 @@ import type { Driver } from "../turn/driver.ts";
 import type { CallAnswer } from "../transport/transport.ts";
 import type { GroupMembership } from "./group-membership.ts";
 import { generationOf } from "./identity.ts";
-import { maxPostponementMs } from "./member-record.ts";
+import { maxPostponementMs, type VisitOptions } from "./member-record.ts";
 import type { MembershipStorage } from "./membership-storage.ts";
 
 export interface PeerProbesHost {
@@ -21,7 +21,7 @@ export interface PeerProbesHost {
     readonly timers: Timers;
     askStatus?(peer: NodeId): Promise<NodeStatus | null>;
     /** Rejects if a recorded node does not respond. */
-    visitRecorded?(visit: (status: NodeStatus) => Promise<void>, isEmpty?: boolean): Promise<void>;
+    visitRecorded?(visit: (status: NodeStatus) => Promise<void>, options: VisitOptions): Promise<void>;
   };
 }
 
@@ -108,10 +108,12 @@ export class PeerProbes {
     const { driver, membership, environment, peers } = this.host;
     if (!driver.isActive || driver.raft.leadership === null || this.host.nowMs() < this.nextSearchMs) return;
     this.nextSearchMs = Number.POSITIVE_INFINITY;
-    const visited = environment.visitRecorded?.(async ({ id, groupId }) => {
+    const visit = async ({ id, groupId }: NodeStatus): Promise<void> => {
       if (driver.isActive && groupId !== membership.identity.groupId) await peers.probe(id);
-    });
-    await Promise.allSettled([visited]);
+    };
+    // Members get frames anyway. Further calls to those that hang would hold the slots that the majority needs.
+    const except = [...driver.raft.leadership.peers.keys()];
+    await Promise.allSettled([environment.visitRecorded?.(visit, { except })]);
     this.nextSearchMs = this.host.nowMs() + searchPauseMs;
   }
 
@@ -129,7 +131,7 @@ export class PeerProbes {
 
   /** Returns whether all recorded nodes have responded. */
   private async askAllRecorded(): Promise<boolean> {
-    const visited = this.host.environment.visitRecorded?.((member) => this.askRecorded(member), true);
+    const visited = this.host.environment.visitRecorded?.((member) => this.askRecorded(member), { isEmpty: true });
     const [{ status }] = await Promise.allSettled([visited]);
     return status === "fulfilled";
   }
@@ -168,7 +170,7 @@ export class PeerProbes {
   }
 }
 
-/** A search costs a call to the record, and one to each node in it. */
+/** A search costs a call to the record, and one to each node in it that is no member. */
 const searchPauseMs = 10_000;
 
 /**

@@ -85,7 +85,7 @@ export class CallBudget {
       [...this.running].findLast(([{ callee, abort }]) => callee === peer && abort !== undefined) ?? [];
     const nowMs = Date.now();
     if (progress === undefined || !this.responds(peer) || nowMs < progress.startedMs + this.stallMs) return false;
-    if (this.wasReplaced(peer)) return false;
+    if (nowMs < (this.replacedMs.get(peer) ?? -Infinity) + replaceEveryMs) return false;
     this.replacedMs.set(peer, nowMs);
     progress.isSuperseded = true;
     newest?.abort?.();
@@ -180,10 +180,6 @@ export class CallBudget {
     return !this.silent.has(callee);
   }
 
-  private wasReplaced(peer: string): boolean {
-    return Date.now() < (this.replacedMs.get(peer) ?? -Infinity) + replaceEveryMs;
-  }
-
   private startWaiting(): void {
     for (let next = this.takeNext(); next !== undefined; next = this.takeNext()) {
       this.running.set(next, { startedMs: Date.now(), isSuperseded: false });
@@ -212,11 +208,7 @@ export class CallBudget {
     const isSpare = free > responding.filter((peer) => !this.isCalling(peer)).length;
     const getsTurn = isSpare || this.peers.length + minOtherCalls > maxCalls;
     const count = (counts: (other: BudgetedCall) => boolean): number => [...this.running.keys()].filter(counts).length;
-    if (call.abort === undefined) {
-      // A second call to a hanging peer would take the slot in which the responding ones take turns.
-      const mayHang = this.isCalling(call.callee) && (!this.responds(call.callee) || this.wasReplaced(call.callee));
-      return (mayHang ? isSpare : getsTurn) && count(({ abort }) => abort === undefined) < this.maxOtherCalls;
-    }
+    if (call.abort === undefined) return getsTurn && count(({ abort }) => abort === undefined) < this.maxOtherCalls;
     if (this.responds(call.callee) || responding.length === 0) return isSpare;
     const toSilent = count(({ callee, abort }) => abort !== undefined && !this.responds(callee));
     // Without a majority, nothing is more urgent than to find the peers that are back. The others share one slot.
