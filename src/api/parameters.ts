@@ -25,12 +25,8 @@ export class Parameters {
   /** The names with a `=` and an empty value. */
   private readonly blank = new Set<string>();
 
-  constructor(url: string, known: readonly string[]) {
-    const start = url.indexOf("?");
-    if (start === -1) return;
-    const end = url.indexOf("#", start);
-    for (const part of url.slice(start + 1, end === -1 ? url.length : end).split("&")) {
-      if (part === "") continue;
+  constructor(request: Request, known: readonly string[]) {
+    for (const part of queryParts(request)) {
       const equals = part.indexOf("=");
       const name = equals === -1 ? part : part.slice(0, equals);
       if (!known.includes(name)) {
@@ -111,9 +107,20 @@ export class Parameters {
   }
 }
 
+/** A read may have the parameter `_`, which jQuery and others add to bypass caches. */
+function queryParts(request: Request): readonly string[] {
+  const { url } = request;
+  const start = url.indexOf("?");
+  if (start === -1) return [];
+  const end = url.indexOf("#", start);
+  const parts = url.slice(start + 1, end === -1 ? url.length : end).split("&");
+  const isRead = request.method === "GET" || request.method === "HEAD";
+  return parts.filter((part) => part !== "" && !(isRead && part.startsWith("_=")));
+}
+
 /** For paths without parameters. */
-export function refuseParameters(url: string): void {
-  if (/\?[^#]/.test(url)) throw new ApiError("invalid_parameter", "This path takes no parameters.");
+export function refuseParameters(request: Request): void {
+  if (queryParts(request).length > 0) throw new ApiError("invalid_parameter", "This path takes no parameters.");
 }
 
 const version = 1;

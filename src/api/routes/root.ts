@@ -29,7 +29,7 @@ export const rootRoutes = [
   }),
 ];
 
-function constant({ url }: Request, body: object, headers?: Readonly<Record<string, string>>): Response {
-  refuseParameters(url);
+function constant(request: Request, body: object, headers?: Readonly<Record<string, string>>): Response {
+  refuseParameters(request);
   return jsonResponse(200, body, undefined, headers);
 }

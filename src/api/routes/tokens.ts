@@ -58,7 +58,7 @@ export function tokenRoutes(directory: TokenDirectory): readonly Resource[] {
 
 /** Shows the rights of the caller. */
 function showCaller({ c }: RouteCall): Response {
-  refuseParameters(c.req.raw.url);
+  refuseParameters(c.req.raw);
   const access = callerOf(c.req.raw);
   const ofApiToken = { id: null, ...rightsJson({ ...unlimited, name: "", role: "admin" }), name: null };
   if (access === undefined) return jsonResponse(200, ofApiToken, undefined);
@@ -149,7 +149,7 @@ function administer(handle: (request: Administration) => Promise<Response>): (ca
   return ({ c, cluster, known }) => {
     const access = callerOf(c.req.raw);
     requireWholeDeployment(access);
-    const parameters = new Parameters(c.req.raw.url, known);
+    const parameters = new Parameters(c.req.raw, known);
     const [timeoutMs, writes] = [timeoutMsOf(parameters), writesOf(c.req.raw)];
     const system = administeredSystem(groupTarget(c.env, defaultGroup, timeoutMs, keepAliveOf(c), access, writes));
     const disconnects = parameters.firmFlag("disconnect");
