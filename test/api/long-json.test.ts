@@ -40,6 +40,16 @@ test("a body with few items is a text", () => {
   expect(jsonBody({ a: jsonList(items, (item) => item), b: 1 })).toBe(`${JSON.stringify({ a: items, b: 1 })}\n`);
 });
 
+test.each([1, 100, 1000])("%i items that the budget of memory does not count are a text", (count) => {
+  const values = numbers(count).map(() => "\0".repeat(60_000 / count));
+  const bodies = [jsonBody(jsonList(values, String, ({ length }) => length)), jsonLinesBody(values)];
+  expect(bodies.map((body) => typeof body)).toEqual(["string", "string"]);
+});
+
+test("no stream keeps a long part for the sake of the brackets after it", () => {
+  expect(typeof jsonBody({ items: jsonList(["\0".repeat(100_000)], String, ({ length }) => length) })).toBe("string");
+});
+
 test("a lazy list is read one part at a time, however short it is", async () => {
   let built = 0;
   const listOf = (count: number): unknown =>
