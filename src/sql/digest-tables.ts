@@ -164,7 +164,10 @@ function rowsFrom(key: readonly string[], position: Position): { source: string;
   const values: Value[] = [];
   const operator = position.skipped === 0 ? ">" : ">=";
   const begins = position.key.length === 0 ? "1" : compared(key, operator, position.key, values);
-  return { source: `FROM ${quoted(position.table)} WHERE ${begins} ORDER BY ${listed(key)} LIMIT ? OFFSET ?`, values };
+  const table = quoted(position.table);
+  // Without its table, a name in `ORDER BY` first means a column of the result.
+  const order = key.map((column) => `${table}.${quoted(column)}`).join(", ");
+  return { source: `FROM ${table} WHERE ${begins} ORDER BY ${order} LIMIT ? OFFSET ?`, values };
 }
 
 /** @param count the number of rows from `start` to `last` */

@@ -121,3 +121,14 @@ test("an exact shape covers all of 100 columns, and the last digit of a large in
     expect(digest()).not.toBe(before);
   }
 });
+
+test.each(["size", "detail"])("an exact shape covers the large integers of each row if the key is named %s", (key) => {
+  const sql = new NodeSql();
+  sql.exec(`CREATE TABLE shirts (${key} TEXT PRIMARY KEY, count) WITHOUT ROWID`);
+  sql.exec("INSERT INTO shirts VALUES ('large', 4611686018427387904), ('s', 0.5)");
+  const shapes = [readExactShape(sql, "shirts", undefined)!];
+  const digest = (): string => valuesOfPass((from) => digestShapes(sql, shapes, from, 1));
+  const before = digest();
+  sql.exec("UPDATE shirts SET count = count + 1 WHERE count > 1");
+  expect(digest()).not.toBe(before);
+});
