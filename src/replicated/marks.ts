@@ -7,6 +7,13 @@ export function readMark(sql: Sql, name: string): number | undefined {
   return sql.exec<{ value: number }>("SELECT value FROM replicated_marks WHERE name = ?", name).toArray()[0]?.value;
 }
 
+/** Returns the rest of each name that begins with `prefix`. */
+export function marksAfter(sql: Sql, prefix: string): readonly string[] {
+  if (!exists(sql)) return [];
+  const found = sql.exec<{ name: string }>("SELECT name FROM replicated_marks WHERE instr(name, ?) = 1", prefix);
+  return found.toArray().map(({ name }) => name.slice(prefix.length));
+}
+
 /** The log creates the table when it is first needed, because nodes of earlier releases don't. */
 export function writeMark(sql: Sql, name: string, value: number): void {
   if (!exists(sql)) {

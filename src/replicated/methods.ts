@@ -17,7 +17,7 @@ import { enterSameWorld, type Moment } from "./same-world.ts";
 import { alarmMethod } from "./schedules.ts";
 import type { Statement } from "./tables/statement.ts";
 import { attempt, MustAwait, NeedsNewInstance, type Runner, type Steps, undone, WaitsForOutside } from "./steps.ts";
-import { halfRestored, importMethod, importPages, type TablePage } from "./transfer/table-import.ts";
+import { halfRestored, importMethod, importPages, type ImportStep, type TablePage } from "./transfer/table-import.ts";
 import { decodeValue, encodeValue } from "./values.ts";
 import { thrownText } from "./thrown-text.ts";
 import { startNested } from "./turns.ts";
@@ -198,7 +198,11 @@ export class Methods {
   private importing(command: CommandContext): Code {
     const run = (...pages: readonly unknown[]): number => {
       this.host.partTables.create();
-      const taken = importPages(this.host, pages as TablePage[], command);
+      const steps = pages as readonly ImportStep[];
+      const taken = importPages(this.host, steps, command);
+      // A method would see some of the moving rows, and later pages would replace some of its writes.
+      if (steps.some((step) => "source" in step)) this.host.parts.schedules.hold(command);
+      if (steps.some((step) => "moved" in step)) this.host.parts.schedules.release(command);
       if ((pages[taken - 1] as TablePage | undefined)?.isLast === true) this.host.parts.messages.restart(command);
       if (!command.isInDeploy || !isHalfRestored(this.host.sql)) return taken;
       // A leader of an earlier release would serve the half state.

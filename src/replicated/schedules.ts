@@ -20,6 +20,8 @@ const alarmRetries = 6;
 const firstRetryMs = 2000;
 /** A method that the leader does not have is retried for so long, which is far longer than a deploy. */
 const missingMethodMs = 3_600_000;
+/** Far longer than a move takes from one page to the next. */
+const holdMs = 600_000;
 const yearMs = 365 * 86_400_000;
 
 const insertion = "INSERT INTO replicated_schedules VALUES (?, ?, ?, ?, ?)";
@@ -93,6 +95,17 @@ export class Schedules implements Part {
 
   deleteAlarm(): void {
     this.sql.exec("DELETE FROM replicated_schedules WHERE id <= ?", alarmId);
+  }
+
+  /** Postpones the methods that are due soon. The hold expires, because a move can be given up without notice. */
+  hold({ clusterMs }: Clock): void {
+    this.sql.exec("UPDATE replicated_schedules SET due_ms = ?1 WHERE due_ms < ?1", clusterMs + holdMs);
+  }
+
+  /** Ends a hold. */
+  release({ clusterMs, timeMs }: Clock): void {
+    const update = "UPDATE replicated_schedules SET due_ms = max(0, time_ms + ?) WHERE due_ms <= ?";
+    this.sql.exec(update, clusterMs - timeMs, clusterMs + holdMs);
   }
 
   nextTimerMs(): number | null {

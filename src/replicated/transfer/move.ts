@@ -2,9 +2,10 @@
 
 import { env as workerEnvironment } from "cloudflare:workers";
 import { groupTarget, type Target } from "../../cluster/target.ts";
+import { machineTables } from "../../node/snapshot/definitions.ts";
 import { groupEnvironment } from "../deployment.ts";
 import { groupOf } from "../object-names.ts";
-import { endMove, sendPages } from "./page-calls.ts";
+import { endMove, sendCheck, sendPages } from "./page-calls.ts";
 import type { Replicated } from "../replicated.ts";
 import { TableCopy } from "./table-copy.ts";
 
@@ -52,13 +53,21 @@ async function move<Class extends Replicated>(
 }
 
 async function copyTables(ctx: DurableObjectState, target: Target, name: string): Promise<void> {
-  const source = String(ctx.id);
-  const copy = new TableCopy(ctx.storage.sql, Date.now(), (page) => sendPages(target, [{ ...page, source }]));
+  const { sql } = ctx.storage;
+  const attempt = { copy: Date.now(), source: String(ctx.id), step: 0 };
+  const copy = new TableCopy(sql, attempt.copy, async (page) => {
+    await sendPages(target, [{ ...page, ...attempt }]);
+    attempt.step += 1;
+  });
+  const check = (): Promise<void> => sendCheck(target, { ...attempt, tables: machineTables(sql) });
+  await check();
+  attempt.step += 1;
   for (let updates = 0; updates < maxUpdates; updates += 1) {
     if ((await copy.update()) <= fewPages) break;
   }
   await ctx.blockConcurrencyWhile(async () => {
     await copy.update();
+    await check();
     ctx.storage.kv.put(movedKey, name);
     ctx.storage.kv.put(untoldKey, true);
     keepMark(ctx.storage, name);

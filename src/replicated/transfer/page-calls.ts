@@ -3,6 +3,7 @@
 import type { Target } from "../../cluster/target.ts";
 import { callIdBytes } from "../call-codec.ts";
 import { write } from "../object-calls.ts";
+import type { MoveCheck } from "./move-marks.ts";
 import { importMethod, type ImportStep, type TablePage } from "./table-import.ts";
 import { encodeValue } from "../values.ts";
 
@@ -18,6 +19,11 @@ export async function sendPages(target: Target, pages: readonly TablePage[]): Pr
     const batch = bytes > callBytes ? [await sendParts(target, pages[first] as TablePage)] : pages.slice(first, to);
     first += await call(target, batch);
   }
+}
+
+/** Throws an error if the object refuses this move. */
+export async function sendCheck(target: Target, check: MoveCheck): Promise<void> {
+  await call(target, [check]);
 }
 
 /** Makes the object refuse all later pages of this plain object. */

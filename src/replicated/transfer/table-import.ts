@@ -7,8 +7,17 @@ import { quoted, readShape, toRead } from "../../node/snapshot/table-shape.ts";
 import { type Exact, insertExact } from "../../sql/exact.ts";
 import type { Sql } from "../../state-machine.ts";
 import { orderedBy, rangeOf, readFirstRows, typesOf } from "./key-ranges.ts";
-import { latestCopy, readMark, writeMark } from "../marks.ts";
+import { latestCopy } from "../marks.ts";
 import { isJournal, keepsJournal, refuseEarlierVersion } from "./migration-journals.ts";
+import {
+  checkMove,
+  countStep,
+  markCopied,
+  markMoved,
+  type MoveCheck,
+  type MoveEnd,
+  refuseSecondMove,
+} from "./move-marks.ts";
 import type { Clock } from "../parts.ts";
 import { type Change, changeOf, type Recorder } from "../tables/recorder.ts";
 import { failureOf, tableVersionIn } from "../replicated-class.ts";
@@ -38,6 +47,8 @@ export interface TablePage {
   readonly types?: readonly string[];
   /** The id of the plain object that a move comes from. */
   readonly source?: string;
+  /** How many steps of that move have succeeded. */
+  readonly step?: number;
   /** The range begins behind this key. Null: at the first one. */
   readonly after?: Row | null;
   /** The range ends with this key. Null: with the last one. */
@@ -67,12 +78,7 @@ export interface PagePart {
   readonly bytes: Uint8Array;
 }
 
-/** Says that a plain object has moved. Its rows are out of date from then on. */
-export interface MoveEnd {
-  readonly moved: string;
-}
-
-export type ImportStep = TablePage | PagePart | MoveEnd;
+export type ImportStep = TablePage | PagePart | MoveCheck | MoveEnd;
 
 export interface ImportHost {
   /** Not recorded. */
@@ -121,14 +127,17 @@ export function importPages(host: ImportHost, pages: readonly ImportStep[], now:
   };
   for (const [at, page] of pages.entries()) {
     if ("moved" in page) {
-      writeMark(sql, `moved ${page.moved}`, 1);
+      markMoved(sql, page.moved);
       continue;
     }
-    if ("source" in page && readMark(sql, `moved ${page.source}`) !== undefined) {
-      throw new Error(
-        "This object has moved before, and its storage was erased since. Another move would replace newer rows.",
-      );
+    if ("source" in page) refuseSecondMove(sql, page.source);
+    if ("step" in page) countStep(sql, page.copy, page.step);
+    if ("tables" in page) {
+      requireLatest(sql, page.copy, false);
+      checkMove(sql, page);
+      continue;
     }
+    if ("source" in page) markCopied(sql, page.source, page.table);
     const isRestore = !("position" in page) && page.version !== undefined && page.isCheck !== true;
     requireLatest(sql, page.copy, isRestore);
     if ("position" in page) keepPart(sql, page);

@@ -1,0 +1,64 @@
+/** Remembers which tables each plain object has sent, so that a move neither replaces newer rows nor leaves deleted ones. */
+
+import { machineTables } from "../../node/snapshot/definitions.ts";
+import type { Sql } from "../../state-machine.ts";
+import { marksAfter, readMark, writeMark } from "../marks.ts";
+import { tableVersionIn } from "../replicated-class.ts";
+
+/** Precedes and follows the pages of each attempt to move. */
+export interface MoveCheck {
+  readonly copy: number;
+  /** The id of the plain object. */
+  readonly source: string;
+  /** How many steps of this attempt have succeeded. */
+  readonly step: number;
+  /** All that the plain object has. */
+  readonly tables: readonly string[];
+}
+
+/** Says that a plain object has moved. Its rows are out of date from then on. */
+export interface MoveEnd {
+  readonly moved: string;
+}
+
+export function markMoved(sql: Sql, source: string): void {
+  writeMark(sql, `moved ${source}`, 1);
+}
+
+export function markCopied(sql: Sql, source: string, table: string): void {
+  writeMark(sql, `copied ${source} ${table}`, 1);
+}
+
+export function refuseSecondMove(sql: Sql, source: string): void {
+  if (readMark(sql, `moved ${source}`) === undefined) return;
+  throw new Error(
+    "This object has moved before, and its storage was erased since. Another move would replace newer rows.",
+  );
+}
+
+/** The plain object sends a range again only if it has changed there. So all earlier steps must be in this version of the tables. */
+export function countStep(sql: Sql, copy: number, step: number): void {
+  const name = `steps ${copy} ${tableVersionIn({ sql })}`;
+  if ((readMark(sql, name) ?? 0) < step) {
+    throw new Error("The replicated object was migrated, recovered or created again during the move. Repeat the move.");
+  }
+  writeMark(sql, name, step + 1);
+}
+
+/** A dropped table is not emptied, because the replicated class can depend on rows that it has seeded there. */
+export function checkMove(sql: Sql, { source, tables }: MoveCheck): void {
+  const copiedBy = (id: string): readonly string[] => marksAfter(sql, `copied ${id} `);
+  const taken = marksAfter(sql, "moved ")
+    .flatMap(copiedBy)
+    .find((table) => tables.includes(table));
+  if (taken !== undefined) {
+    throw new Error(
+      `Another plain object has moved its table ${taken} here, and this move would replace those rows. Move to another name.`,
+    );
+  }
+  const dropped = copiedBy(source).find((table) => !tables.includes(table) && machineTables(sql).includes(table));
+  if (dropped === undefined) return;
+  throw new Error(
+    `The plain object has dropped the table ${dropped} since an earlier attempt copied it. Create it again, and repeat the move.`,
+  );
+}
