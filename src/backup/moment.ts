@@ -18,6 +18,10 @@ export function isBeyond(backup: Backup, { revision = 0, timeMs = 0 }: WantedMom
   return revision > last.revision || timeMs > last.timeMs;
 }
 
+export function hasRevision(backup: Backup, revision: number): boolean {
+  return backup.revision <= revision && revision <= lastOf(backup).revision;
+}
+
 /**
  * Null if no backup has the state. For a time after the last backup of a history it is the last state of that backup, with
  * its own time.
@@ -46,13 +50,12 @@ export async function findMoment(
 
 /** Throws if two histories have the revision, such as those of a lost deployment and of a new one. */
 async function findRevision(archive: Archive, backups: readonly Backup[], revision: number): Promise<Moment | null> {
-  const hasRevision = (one: Backup): boolean => one.revision <= revision && revision <= lastOf(one).revision;
-  const at = backups.findIndex(hasRevision);
+  const at = backups.findIndex((one) => hasRevision(one, revision));
   const backup = backups[at];
   if (backup === undefined) return null;
   const timeMs = await timeOf(archive, backup, revision);
   const first = backups.findIndex(({ beginsHistory }, position) => position >= at && beginsHistory);
-  const other = first < 0 ? undefined : backups.slice(first + 1).find(hasRevision);
+  const other = first < 0 ? undefined : backups.slice(first + 1).find((one) => hasRevision(one, revision));
   if (other === undefined) return { backup, revision, timeMs };
   const [lost, later] = [await timeOf(archive, other, revision), timeMs].map((ms) => new Date(ms).toISOString());
   const cause = `A lost group of this name had revision ${revision} at ${lost}, and a later one at ${later}.`;

@@ -21,7 +21,7 @@ import { ArchiveMemory } from "./archive-memory.ts";
 import { BackupState } from "./backup-state.ts";
 import { isOfOtherDeployment, isOfRival } from "./deployment.ts";
 import { maxImportKeyLength } from "./import.ts";
-import { findMoment, isBeyond, type WantedMoment } from "./moment.ts";
+import { findMoment, hasRevision, isBeyond, type WantedMoment } from "./moment.ts";
 import { permittedArchive, readEpoch } from "./open-archive.ts";
 import { isOfLostGroup } from "./own-state.ts";
 import { backUpPendingChanges, openOwnArchive } from "./pending-changes.ts";
@@ -266,7 +266,10 @@ async function requireMoment(
       : await unlessLost(readPresent(source.cluster, source.target));
     let isUnchanged = false;
     if (present !== null) {
-      const isRecorded = await catchUp(patient, archive, newest, present);
+      const isRecorded = await recordChanges(patient.cluster, patient.target, archive, newest, present);
+      // The backup of a lost group can have higher revisions than the newest one.
+      const isListed = backups.some((one) => wanted.revision !== undefined && hasRevision(one, wanted.revision));
+      if (!isRecorded && !isListed) await refuseCompacted(patient, archive, newest, present);
       const { revision } = lastOf(newest);
       if (timeMs !== undefined) timeMs = Math.min(timeMs, present.timeMs);
       isUnchanged = isRecorded && present.revision === revision;
@@ -296,17 +299,15 @@ async function requireMoment(
   throw new ApiError("not_found", `No backup of this group has that state.${sentence}${hint}`);
 }
 
-/** Records the changes since a backup. Returns false if it is of another history, and throws if they are compacted. */
-async function catchUp(
+/** Throws for a backup whose later changes could not be recorded, unless it is of another history. */
+async function refuseCompacted(
   { cluster, target }: StoreClient,
   archive: Archive,
   backup: Backup,
   present: Present,
-): Promise<boolean> {
-  if (await recordChanges(cluster, target, archive, backup, present)) return true;
+): Promise<void> {
   const last = lastOf(backup);
-  if (present.revision <= last.revision) return false;
-  if (await isOfLostGroup(cluster, target, archive, backup)) return false;
+  if (present.revision <= last.revision || (await isOfLostGroup(cluster, target, archive, backup))) return;
   throw noStateAfter(last, "because the history was compacted before a backup read it");
 }
 

@@ -130,6 +130,27 @@ test("a revision that the lost group and its replacement both had is refused, wi
   expect(await client.pairs("shop")).toEqual(["a=new"]);
 });
 
+test("a revision of the lost group is restored although its replacement has a gap in its backups", async () => {
+  await backUp(deploy(), "precious");
+  const client = deploy();
+  await client.post("/v1/groups/shop/backups");
+  for (let count = 0; count < 9; count += 1) await client.put("/v1/groups/shop/kv/a", "new");
+  await client.send("POST", "/v1/groups/shop/compact", { body: '{"revision":9}' });
+  const restore = "/v1/groups/shop/restore?into=copy&revision=";
+  expect(await client.post(`${restore}7`)).toHaveProperty("error.message", expect.stringContaining("compacted"));
+  expect(await client.post(`${restore}6`)).toMatchObject({ revision: 6, verified: true });
+  expect(await client.pairs("copy")).toEqual(["a=precious"]);
+});
+
+test("a revision that the replacement has not yet backed up is not taken from the lost group", async () => {
+  await backUp(deploy(), "precious");
+  const client = deploy();
+  await client.post("/v1/groups/shop/backups");
+  for (let count = 0; count < 9; count += 1) await client.put("/v1/groups/shop/kv/a", "new");
+  const answer = await client.post("/v1/groups/shop/restore?into=shop&exact=true&revision=6");
+  expect(answer).toHaveProperty("error.code", "invalid_parameter");
+});
+
 test.each(["unused", "used"])(
   "a time before the deployment can be restored again to a group that was %s",
   async (kind) => {
