@@ -87,13 +87,15 @@ function given(variable: string | undefined): string | undefined {
 
 /** Accepts `localhost:8787`, the path that a browser appends, and that of the HTTP API. */
 export function normalizeUrl(text: string): string {
+  // A password or a query may be secret, and errors end up in logs.
+  const shown = JSON.stringify(text.replace(/^(\w+:\/\/)?.*@/s, "$1…@").replace(/\?.+/s, "?…"));
   if (text.includes(",")) {
-    throw new CliError(`${JSON.stringify(text)} has several addresses.`, exitCode.usage, "Name one of them.");
+    throw new CliError(`${shown} has several addresses.`, exitCode.usage, "Name one of them.");
   }
   const address = /^[a-z][a-z\d+.-]*:\/\//i.test(text) ? text : `http://${text}`;
   const url = URL.canParse(address) ? new URL(address) : undefined;
   if (url === undefined || !/^https?:$/.test(url.protocol) || url.username !== "" || url.search !== "") {
-    throw new CliError(`${JSON.stringify(text)} is not an address such as ${defaultUrl}.`, exitCode.usage);
+    throw new CliError(`${shown} is not an address such as ${defaultUrl}.`, exitCode.usage);
   }
   return `${url.origin}${url.pathname}`.replace(/\/+$/, "").replace(/\/v1$/, "");
 }

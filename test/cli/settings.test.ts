@@ -72,3 +72,10 @@ test.skipIf(process.platform === "win32")("only the user can read the file", () 
   expect(statSync(path).mode & 0o777).toBe(0o600);
   rmSync(folder, { recursive: true });
 });
+
+test.each(["https://ann:secret@host", "ann:secret@host", "http://ann:secret,/@x@host", "http://host?token=secret"])(
+  "the error for the address %s does not print its secret",
+  (address) => {
+    expect(() => normalizeUrl(address)).toThrow(/^(?!.*secret).*host/);
+  },
+);
