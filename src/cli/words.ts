@@ -84,7 +84,17 @@ export function prepareWords(program: Command, given: readonly string[]): string
   if (asksVersion && operands.length > 0) {
     throw new CliError("--version prints the version of raftctl, and takes no arguments.", exitCode.usage);
   }
+  if (command !== program && !words.some((word) => /^(?:help|--help|-h)$/.test(word)))
+    checkSubcommand(command, operands);
   return words;
+}
+
+/** commander would pass an unknown subcommand to the default one, and report too many arguments. */
+function checkSubcommand(command: Command, operands: readonly string[]): void {
+  // `token NAME` is short for `token show NAME`.
+  if (command.commands.length === 0 || operands.length <= (command.name() === "token" ? 1 : 0)) return;
+  const names = command.commands.map((one) => one.name()).join(", ");
+  throw new CliError(`${command.name()} has no such subcommand.`, exitCode.usage, `Use one of these: ${names}.`);
 }
 
 /** commander never sees a switch that is off, so it would obey the other one. */

@@ -1,4 +1,4 @@
-/** Tests that an option with a typographic dash is not taken for an argument. */
+/** Tests that a mistyped option or subcommand is not taken for an argument. */
 
 import { expect, test } from "vitest";
 import { CliError } from "../../src/cli/exit.ts";
@@ -25,6 +25,23 @@ test.each([
 
 test.each(["put a —Ada", "put a -- —ttl", "del —a", "del -- a —prefix", "del -5 -3", "put a —"])(
   "%s is kept",
+  (line) => {
+    expect(prepare(line)).toEqual(line.split(" "));
+  },
+);
+
+test.each([
+  ["token delete a", "revoke"],
+  ["group rm a --yes", "delete"],
+  ["group ls", "list"],
+  ["--group a member rm n1", "remove"],
+  ["lease rm 1", "revoke"],
+])("%s is refused with a list that has %s", (line, meant) => {
+  expect(() => prepare(line)).toThrow(expect.objectContaining({ hint: expect.stringContaining(meant) }));
+});
+
+test.each(["token", "token a", "token --timeout 5s a", "group -l", "group help put", "group rm --help", "member"])(
+  "%s needs no subcommand",
   (line) => {
     expect(prepare(line)).toEqual(line.split(" "));
   },
