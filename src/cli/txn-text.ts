@@ -4,7 +4,7 @@ import type { Bytes, Compare, GetOperation, Operation, PutOperation, Span } from
 import { textOf } from "./bytes.ts";
 import { CliError, exitCode } from "./exit.ts";
 import { splitWords, unquote, type Word } from "./txn-words.ts";
-import { isFlag, mistypedDash, nameBehindDash, parseSwitch } from "./words.ts";
+import { isFlag, mayBeSwitchValue, mistypedDash, nameBehindDash, parseSwitch, valueAsBound } from "./words.ts";
 
 export interface Request {
   readonly operation: Operation;
@@ -113,6 +113,8 @@ interface Parts {
   readonly operands: readonly string[];
   /** Has no switches that are off. */
   readonly flags: ReadonlyMap<string, string>;
+  /** A switch that is followed by an operand such as `true`. */
+  readonly switchWithValue: string | undefined;
 }
 
 /** A line such as `put key "value"`, `get key` or `del --prefix key`. */
@@ -130,6 +132,7 @@ export function parseRequest(given: string): Request {
     return { operation: getOf(parts), ...(has("--print-value-only") && { printsValueOnly: true }) };
   }
   const span = spanOf(parts);
+  if (parts.switchWithValue !== undefined && parts.operands.length === 2) throw valueAsBound(parts.switchWithValue);
   if (has("--range") && parts.operands.length < 2) throw wrong(line, "has --range, but only one key.");
   return {
     operation: { delete: { ...span, ...(has("--prev-kv") && { previous: true }) } },
@@ -142,6 +145,7 @@ function partsOf(line: string, words: readonly Word[], known: readonly string[],
   const left = [...words];
   const operands: string[] = [];
   const flags = new Map<string, string>();
+  let switchWithValue: string | undefined;
   for (let word = left.shift(); word !== undefined; word = left.shift()) {
     const [, flag = word.bytes, value] = /^(--[^=]+)=([^]*)$/.exec(word.bytes) ?? [];
     refuseMistypedFlag(word, known, takesQuoted);
@@ -157,6 +161,7 @@ function partsOf(line: string, words: readonly Word[], known: readonly string[],
       if (isOn === undefined) throw wrong(line, `has a value for ${flag} that is neither true nor false.`);
       if (isOn) flags.set(flag, "");
       else flags.delete(flag);
+      if (value === undefined && mayBeSwitchValue(left[0]?.bytes, operands.length)) switchWithValue = flag;
     } else if (takesQuoted ? word.isQuoted || !isFlag(word.bytes) : !/^-[^]/.test(word.bytes)) {
       operands.push(word.bytes);
     } else {
@@ -168,7 +173,7 @@ function partsOf(line: string, words: readonly Word[], known: readonly string[],
       );
     }
   }
-  return { line, operands, flags };
+  return { line, operands, flags, switchWithValue };
 }
 
 /** In a range, any word with a typographic dash may be a misspelled flag. */

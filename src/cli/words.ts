@@ -9,6 +9,20 @@ export function parseSwitch(text: string): boolean | undefined {
   return /^(?:0|f|F|false|False|FALSE)$/.test(text) ? false : undefined;
 }
 
+/** Whether the word after a switch may be meant as its value. A single character is also a usual start of a range. */
+export function mayBeSwitchValue(word: string | undefined, operandsBefore: number): boolean {
+  return /^(?:true|false|yes|no|on|off)$/i.test(word ?? "") || (operandsBefore > 0 && /^[tfyn01]$/i.test(word ?? ""));
+}
+
+export function valueAsBound(flag: string): CliError {
+  const hint = `Write ${flag} alone or ${flag}=false. For a range, put the options after both keys.`;
+  return new CliError(
+    `${flag} takes no separate value, so the next word would be a bound of a range.`,
+    exitCode.usage,
+    hint,
+  );
+}
+
 /** A negative number is not a flag. */
 export function isFlag(word: string): boolean {
   return /^-./s.test(word) && !/^-(?:\d+|\d*\.\d+)(?:e[+-]?\d+)?$/.test(word);
@@ -49,11 +63,11 @@ export function prepareWords(program: Command, given: readonly string[]): string
   const switches = new Map<Option, boolean>();
   let command = program;
   let asksVersion = false;
-  let dashed: string | undefined;
+  let falseBound: CliError | undefined;
   for (let word = left.shift(); word !== undefined; word = left.shift()) {
     if (isMistypedOption(command, word)) throw mistypedDash(word);
     if (!isFlag(word)) {
-      if (nameBehindDash(word) !== undefined) dashed = word;
+      if (nameBehindDash(word) !== undefined) falseBound = mistypedDash(word);
       const next = command.commands.find((one) => [one.name(), ...one.aliases()].includes(word));
       if (next === undefined || operands.length > 0) operands.push(word);
       else command = next;
@@ -74,18 +88,21 @@ export function prepareWords(program: Command, given: readonly string[]): string
     const option = findOption(command, flag);
     const isOn = option?.required === false && value !== undefined ? parseSwitch(value) : undefined;
     if (option?.required === false) noteSwitch(switches, option, isOn ?? true);
+    if (option?.required === false && value === undefined && mayBeSwitchValue(left[0], operands.length)) {
+      falseBound = valueAsBound(flag);
+    }
     if (isOn === undefined) words.push(word);
     else if (isOn) words.push(flag);
     if (option?.required === true && value === undefined) words.push(...takeValue(command, option, left));
   }
-  // Even a misspelled option must not become the bound of a range.
-  if (dashed !== undefined && command.name() === "del" && operands.length > 1) throw mistypedDash(dashed);
+  // Neither a misspelled option nor the value of a switch may become the bound of a range.
+  if (falseBound !== undefined && command.name() === "del" && operands.length > 1) throw falseBound;
   // It would print the version of raftctl and succeed, without running the command.
   if (asksVersion && operands.length > 0) {
     throw new CliError("--version prints the version of raftctl, and takes no arguments.", exitCode.usage);
   }
-  if (command !== program && !words.some((word) => /^(?:help|--help|-h)$/.test(word)))
-    checkSubcommand(command, operands);
+  const asksHelp = words.some((word) => /^(?:help|--help|-h)$/.test(word));
+  if (command !== program && !asksHelp) checkSubcommand(command, operands);
   return words;
 }
 

@@ -70,6 +70,8 @@ test.each([
   "del a \u00A0--prefix",
   "put a —prev-kv",
   "del a --lease=1",
+  "del a --prev-kv true",
+  "del --prev-kv false z",
   "del --prefix a b",
   "del a\n\n\ndel b",
 ])("%j is not an operation", (line) => {

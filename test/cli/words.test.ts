@@ -37,11 +37,25 @@ test.each([
   ["--group a member rm n1", "remove"],
   ["lease rm 1", "revoke"],
 ])("%s is refused with a list that has %s", (line, meant) => {
-  expect(() => prepare(line)).toThrow(expect.objectContaining({ hint: expect.stringContaining(meant) }));
+  expect(() => prepare(line)).toThrow(expect.objectContaining({ hint: expect.stringContaining(meant) as unknown }));
 });
 
 test.each(["token", "token a", "token --timeout 5s a", "group -l", "group help put", "group rm --help", "member"])(
   "%s needs no subcommand",
+  (line) => {
+    expect(prepare(line)).toEqual(line.split(" "));
+  },
+);
+
+test.each(["del a --yes true", "rm --yes False z", "del a --yes y", "del a --range no", "del --json true -- z"])(
+  "the value of the switch in %s is not taken for a bound",
+  (line) => {
+    expect(() => prepare(line)).toThrow("bound of a range");
+  },
+);
+
+test.each(["del --yes true", "del --yes 1 5", "del a true --yes", "del --yes -- no yes", "put a --if-absent true"])(
+  "%s has no value of a switch",
   (line) => {
     expect(prepare(line)).toEqual(line.split(" "));
   },

@@ -49,6 +49,14 @@ test("del says that a range which ends with a zero byte has no end", async () =>
   expect(printed[0]).toContain("all keys from 61 on.");
 });
 
+test.each([
+  ["--yes", true],
+  ["--range", false],
+])("del %s with two keys warns of the range: %s", async (flag, warns) => {
+  const { printed } = await run(`del ${flag} a b`, deleted);
+  expect(printed.join().includes("are a range")).toBe(warns);
+});
+
 test.each(["cp", "mv"])("%s that stops after a page gives no advice for a single key", async (name) => {
   const page = { keys: 250, skipped: 0, expired: 0, cursor: "next", revision: 2 };
   const error: unknown = await run(`${name} --prefix a/ b`, page, refusal("invalid_key")).catch(

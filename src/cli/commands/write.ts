@@ -166,7 +166,7 @@ export function addWriteCommands(program: Command): void {
       const { connection, output, notation } = context;
       const span = spanOf(key, end, flags, notation);
       if (mayBeAllKeys(span)) await confirm(`This deletes all keys of ${connection.name}.`, flags.yes);
-      if (span.end !== undefined && flags.range !== true && flags.yes !== true) await confirmRange(span, context);
+      if (span.end !== undefined && flags.range !== true) await confirmRange(span, flags, context);
       await connection.run(async (store) => {
         const { previous = false } = flags;
         const deletion = store.txn({ success: [{ delete: { ...span, previous } }] });
@@ -214,11 +214,15 @@ async function putBack(entry: Entry, deletion: number, store: Store): Promise<st
 }
 
 /** Users of `rm` and Redis expect a list of keys. Scripts rely on the range, so they get only a warning. */
-async function confirmRange(span: Span, { connection, output, notation }: Context): Promise<void> {
+async function confirmRange(
+  span: Span,
+  { yes }: DeleteFlags,
+  { connection, output, notation }: Context,
+): Promise<void> {
   const [start, end] = [span.start, span.end].map((key) => show(key as Uint8Array, notation));
   const until = isZero(span.end) ? "on" : `up to, but not including, ${end}`;
   const meaning = `Two keys are a range: this deletes all keys from ${start} ${until}`;
-  if (!canAsk()) {
+  if (yes === true || !canAsk()) {
     output.note(`${meaning}. Add --range to confirm that.`, "yellow");
     return;
   }
