@@ -406,6 +406,21 @@ describe.skipIf(browserPath === undefined)("the console", () => {
     await page.close();
   });
 
+  test("keeps the buttons of a node on one line, and shows no round trip until it is known", async () => {
+    const state = (await (await fetch(new URL("/v1/cluster", cluster.url))).json()) as { nodes: object[] };
+    const nodes = state.nodes.map((node) => ({ ...node, version: "0.1.0+667384c9", round_trip_ms: 0 }));
+    const page = await open("#/groups", { viewport: { width: 1024, height: 740 } });
+    await page.route(/\/v1\/.*cluster(\?|$)/, (route) => route.fulfill({ json: { ...state, nodes } }));
+    await page.evaluate('location.hash = "#/cluster"');
+    await page.getByText("0.1.0+667384c9").first().waitFor();
+    expect.soft(await page.locator('[data-label="Round trip"]').allTextContents()).toEqual(nodes.map(() => "–"));
+    const tops = await page.evaluate<number[]>(
+      '[...document.querySelectorAll("td button")].map((button) => button.getBoundingClientRect().top)',
+    );
+    expect(new Set(tops).size).toBe(nodes.length);
+    await page.close();
+  });
+
   test("guides a newcomer who stops a follower back to the leader", async () => {
     const page = await open("#/live?tour=1");
     await page.getByRole("button", { name: "Next" }).click();

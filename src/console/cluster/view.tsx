@@ -113,7 +113,7 @@ function Nodes({
   readonly choose: ((action: MemberAction) => void) | null;
 }): VNode | null {
   return (
-    <section>
+    <section class="node-table">
       <div class="heading">
         <h2>Nodes</h2>
         {choose !== null && <Button onClick={() => choose({ kind: "add" })}>Add a node</Button>}
@@ -144,7 +144,8 @@ function cellsOf(node: NodeState, state: GroupState): ComponentChildren[] {
     <span class="whole">{region ?? "–"}</span>,
     <span class="whole">{node.version ?? "–"}</span>,
     lag === undefined ? "–" : formatCount(lag),
-    roundTripMs === undefined || roundTripMs === null ? "–" : formatDuration(roundTripMs),
+    // The leader reports 0 until it has enough samples.
+    typeof roundTripMs === "number" && roundTripMs > 0 ? formatDuration(roundTripMs) : "–",
     store === undefined ? (
       "–"
     ) : (
