@@ -70,6 +70,7 @@ test("cuts off a region, which only a minority survives", async () => {
   await cluster.heal();
   await cluster.cutOff("weur");
   await expect(cluster.connect({ timeoutMs: 700 }).getText("key")).rejects.toThrow(/no_leader|unavailable|timeout/);
+  expect(await (await cluster.fetch("/v1/deployment/health")).text()).toContain("monitor_down");
 });
 
 test("resets data and faults, at the same address", async () => {

@@ -8,6 +8,7 @@ import { groupTarget } from "../../cluster/target.ts";
 import { type Env, isGroupName, readMembers } from "../../env.ts";
 import { objectName } from "../../protocol/calls.ts";
 import { parseJson } from "../../protocol/json.ts";
+import { monitorObject } from "../../protocol/monitor.ts";
 import { groupEnvironment } from "../../replicated/deployment.ts";
 import { groupOf } from "../../replicated/object-names.ts";
 import { type Handlers, handlersOf, nodeBindings, type Subject } from "../emulation.ts";
@@ -130,7 +131,10 @@ async function findLeader(call: Call): Promise<Response> {
 /** Refuses a region without nodes, because a test would pass without having caused a fault. */
 function cutOff(call: Call): Response {
   const [region = ""] = call.operands;
-  for (const { id, locationHint } of readMembers(groupEnvironmentOf(call))) stage.locate(id, locationHint);
+  const members = readMembers(groupEnvironmentOf(call));
+  for (const { id, locationHint } of members) stage.locate(id, locationHint);
+  // The stage sees only the calls of nodes, and none may have called the monitor yet.
+  stage.locate(monitorObject.node, members[0]?.locationHint);
   const { usedRegions } = stage;
   if (!usedRegions.includes(region)) {
     return new Response(`No node is in ${region}. The nodes are in: ${usedRegions.join(", ")}.\n`, { status: 400 });
