@@ -454,6 +454,7 @@ function peerStatus(driver: Driver, nowMs: number): Pick<NodeStatus, "peers"> {
     lagEntries: lastIndex - matchIndex,
     lastContactMs: passedMs(lastContactMs, nowMs),
     roundTripMs: roundTrips.p99Ms,
+    medianRoundTripMs: roundTrips.medianMs,
     // The next entry for the peer is no longer in the log, or the peer waits to be rebuilt.
     ...((matchIndex + 1 < firstIndex || driver.snapshots.isDivergent(id)) && problemOf(id)),
   }));

@@ -5,6 +5,8 @@ const sampleCount = 256;
 const minSamples = 16;
 /** The percentile is computed once per this many replies, because it needs a sort. */
 const refreshEvery = 16;
+/** The median covers only this many replies, so that it follows a change within seconds. */
+const recentCount = 32;
 
 export class RoundTrips {
   private readonly samples: number[] = [];
@@ -14,6 +16,13 @@ export class RoundTrips {
   /** The 99th percentile; 0 until there are enough samples. */
   get p99Ms(): number {
     return this.percentileMs;
+  }
+
+  /** The median of the latest replies; 0 until there are enough samples. */
+  get medianMs(): number {
+    if (this.taken < minSamples) return 0;
+    const recent = this.samples.filter((_, slot) => (this.taken - 1 - slot) % sampleCount < recentCount);
+    return recent.toSorted((left, right) => left - right)[Math.floor(recent.length / 2)] ?? 0;
   }
 
   add(roundTripMs: number): void {

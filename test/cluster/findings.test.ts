@@ -43,6 +43,25 @@ test.each([
     "warning: n2 takes long to respond to n1. Writes do not wait for it.",
   ],
   [
+    "a few replies are late",
+    [node("n1"), node("n2", { round_trip_ms: 700, median_round_trip_ms: 120 }), node("n3")],
+    "ok: All 3 nodes respond. One can fail without affecting clients.",
+  ],
+  [
+    "a voter is as slow as its distance explains",
+    [
+      node("n1", { location_hint: "enam" }),
+      node("n2", { location_hint: "apac", round_trip_ms: 340, median_round_trip_ms: 310 }),
+      node("n3"),
+    ],
+    "ok: All 3 nodes respond. One can fail without affecting clients.",
+  ],
+  [
+    "most replies are late",
+    [node("n1"), node("n2", { round_trip_ms: 700, median_round_trip_ms: 400 }), node("n3")],
+    "warning: n2 takes long to respond to n1. Writes do not wait for it.",
+  ],
+  [
     "the leader is slow",
     [node("n1"), node("n2", { round_trip_ms: 310 }), node("n3", { round_trip_ms: 320 })],
     "warning: n2 and n3 take long to respond to n1, so writes are slow.",
@@ -123,4 +142,28 @@ test("the storage that is full first is named, once it matters", () => {
   expect(textsOf(filled("n1", 4e9, 18), filled("n2", 4e9, 17), node("n3"))).toEqual([
     "At the current rate, n2 will be full in 17 days (4.0 GB of 10.0 GB).",
   ]);
+});
+
+test.each([
+  ["weur enam eeur", "weur eeur eeur", ["n2 n3"]],
+  ["weur enam eeur", "weur weur weur enam eeur", ["n1 n2 n3"]],
+  ["weur enam eeur wnam oc", "weur weur eeur wnam oc", ["n1 n2"]],
+  ["weur enam eeur", "wnam oc eeur", []],
+  ["weur enam eeur", "weur weur enam enam eeur", []],
+  ["weur enam eeur wnam oc", "weur enam eeur", []],
+  ["weur eeur weur", "weur eeur eeur", []],
+  ["weur enam eeur", "weur - -", []],
+  ["- - -", "weur weur eeur", []],
+])("with the plan %s, voters in %s share a region to their harm: %j", (plan, regions, expected) => {
+  const planned = plan
+    .split(" ")
+    .map((hint) => ({ role: "voter" as const, ...(hint !== "-" && { locationHint: hint }) }));
+  const voters = regions
+    .split(" ")
+    .map((hint, at) => node(`n${at + 1}`, { location_hint: hint === "-" ? null : hint }));
+  const learner = node("l", { member: "learner", location_hint: "eeur" });
+  const { findings } = healthOf(state([...voters, learner]), [], planned);
+  expect(findings.map(({ code, nodes }) => [code, nodes.join(" ")])).toEqual(
+    expected.map((ids) => ["region_shared", ids]),
+  );
 });

@@ -55,6 +55,15 @@ describe("round trips", () => {
     for (let count = 0; count < 256; count += 1) trips.add(20);
     expect(trips.p99Ms).toBe(20);
   });
+
+  test("have a median that ignores some late replies, and soon follows a lasting change", () => {
+    const trips = new RoundTrips();
+    expect(trips.medianMs).toBe(0);
+    for (let count = 0; count < 256; count += 1) trips.add(count % 4 === 0 ? 900 : 50);
+    expect(trips.medianMs).toBe(50);
+    for (let count = 0; count < 17; count += 1) trips.add(700);
+    expect(trips.medianMs).toBe(700);
+  });
 });
 
 test("a leader measures its followers, and they adopt its timing", () => {

@@ -106,6 +106,19 @@ test.each(["removal", "recovery"])("a %s in an outage of the monitor is reported
   }),
 );
 
+test("a replacement that leaves a majority in one region is reported", () =>
+  monitored({}, async (operator) => {
+    const [first, second] = (await operator.cluster()).nodes;
+    expect(second).toHaveProperty("median_round_trip_ms");
+    const learner = { id: "n4", role: "learner", location_hint: first?.location_hint };
+    for (const change of [learner, { changes: [{ promote: "n4" }, { remove: "n3" }] }]) {
+      expect(codesIn(await operator.health())).toEqual([]);
+      served(await operator.user.ask("POST", "cluster/members", { body: JSON.stringify(change) }));
+      await operator.world.sleep(3000);
+    }
+    expect(codesIn(await operator.health())).toEqual(["default region_shared"]);
+  }));
+
 test("notices to a monitor that stays away end after a day", () =>
   monitored({}, async (operator) => {
     await operator.world.sleep(restMs);

@@ -1,5 +1,7 @@
 /** Derives from the state of a group what is wrong with it, and what its operator should do. */
 
+import type { MemberSpecification } from "../../protocol/calls.ts";
+import { estimateRoundTripMs, locationOf } from "../../support/distances.ts";
 import { recoveryOf } from "../../support/group-id.ts";
 import { formatBytes, formatDuration, plural } from "../../support/format.ts";
 import type { GroupState, NodeState } from "./group-state.ts";
@@ -25,6 +27,7 @@ const levels = {
   members_changing: "warning",
   one_voter: "warning",
   two_voters: "warning",
+  region_shared: "warning",
   versions_differ: "warning",
   misconfigured: "warning",
   monitor_down: "warning",
@@ -57,12 +60,15 @@ export interface Health {
   readonly findings: readonly Finding[];
 }
 
+type Plan = readonly Pick<MemberSpecification, "locationHint" | "role">[];
+
 const muchLag = 1000;
 const scarceShare = 0.8;
 /** A node refuses the write that would take it past 90%, so a full one stays just below that. */
 const fullShare = 0.89;
-/** Longer than between any two regions. */
 const slowMs = 300;
+/** Between the farthest regions a healthy round trip reaches `slowMs`, so it must also exceed the estimate by this factor. */
+const slowFactor = 2;
 const nearMs = 24 * 3_600_000;
 
 export function finding(code: FindingCode, nodes: readonly { id: string }[], text: string, advice: string): Finding {
@@ -73,15 +79,18 @@ export function worstLevel(all: readonly { readonly level: HealthLevel }[]): Hea
   return healthLevels.findLast((level) => all.some((one) => one.level === level)) ?? "ok";
 }
 
-/** @param more findings that do not come from the nodes */
-export function healthOf(state: GroupState, more: readonly Finding[] = []): Health {
+/**
+ * @param more findings that do not come from the nodes
+ * @param plan the members with which the deployment begins a group
+ */
+export function healthOf(state: GroupState, more: readonly Finding[] = [], plan: Plan = []): Health {
   const { nodes } = state;
   const voters = votersIn(state);
   const findings = [...availabilityIn(state), ...contactIn(state), ...nodes.flatMap(faultsOf), ...storageIn(nodes)];
   const summary =
     nodes.length === 1 ? "1 node responds." : `All ${nodes.length} nodes respond. ${spare(voters.length, 0)}`;
   const health = { level: "ok", available: isAvailable(state), summary, findings: [] } as const;
-  return withFindings(health, [...findings, ...setupIn(state), ...more]);
+  return withFindings(health, [...findings, ...setupIn(state), ...regionsIn(state, plan), ...more]);
 }
 
 export function withFindings(health: Health, more: readonly Finding[]): Health {
@@ -179,7 +188,8 @@ function contactIn(state: GroupState): Finding[] {
   const apart = working.filter(
     (node) => node.leader !== undefined && node.leader !== leader && node.quiescent !== true,
   );
-  const slow = working.filter(({ round_trip_ms: roundTripMs }) => (roundTripMs ?? 0) >= slowMs);
+  const leading = voters.find(({ id }) => id === leader);
+  const slow = working.filter((node) => isSlow(node, leading));
   const found: Finding[] = [];
   if (apart.length > 0) {
     const text = `${doNot(apart, `hear from ${leader}`)}. ${spare(voters.length, out + apart.length)}`;
@@ -195,6 +205,13 @@ function contactIn(state: GroupState): Finding[] {
     found.push(finding("node_slow", slow, text + effect, advice));
   }
   return found;
+}
+
+/** On a healthy route one reply in 100 is several times as late as the others, so the median decides if the leader reports it. */
+function isSlow(node: NodeState, leader: NodeState | undefined): boolean {
+  const [from, to] = [leader, node].map((one) => locationOf(one?.location_hint ?? undefined));
+  const expectedMs = from === undefined || to === undefined ? 0 : estimateRoundTripMs(from, to);
+  return (node.median_round_trip_ms ?? node.round_trip_ms ?? 0) >= Math.max(slowMs, slowFactor * expectedMs);
 }
 
 function faultsOf(node: NodeState): Finding[] {
@@ -270,6 +287,30 @@ function setupIn(state: GroupState): Finding[] {
     found.push(finding("versions_differ", [], `${listed(versions)}.`, advice));
   }
   return found;
+}
+
+/** A plan may share regions on purpose, as it must in a jurisdiction. */
+function regionsIn(state: GroupState, plan: Plan): Finding[] {
+  const voters = votersIn(state);
+  const planned = plan.flatMap(({ role, locationHint = "" }) => (role === "voter" ? [locationHint] : []));
+  // The region of a voter without a hint is unknown, so it counts as one of its own.
+  const regionOf = ({ id, location_hint: hint }: NodeState): string => hint ?? `/${id}`;
+  const fatal = fatalRegions(voters.map(regionOf));
+  const expected = Math.min(fatalRegions(planned).length, toleranceOf(voters.length) + 1);
+  // During a change, the status lists the old and the new voters together.
+  if (state.joint || voters.length === 0 || fatal.length >= expected) return [];
+  const sharing = voters.filter((node) => regionOf(node) === fatal[0]);
+  const loss = fatal.length === 1 ? "that region" : plural(fatal.length, "region");
+  const text = `${namesOf(sharing)} are in ${fatal[0]}, so the loss of ${loss} can stop the group.`;
+  const advice = "`raftctl members replace ID --region REGION` moves a voter to another region.";
+  return [finding("region_shared", sharing, text, advice)];
+}
+
+/** The fewest regions whose loss leaves no majority, the largest first. `regions` has the region of each voter. */
+function fatalRegions(regions: readonly string[]): string[] {
+  const votersOf = (...lost: string[]): number => regions.filter((region) => lost.includes(region)).length;
+  const largestFirst = [...new Set(regions)].toSorted((one, other) => votersOf(other) - votersOf(one));
+  return largestFirst.filter((_, at) => votersOf(...largestFirst.slice(0, at)) <= toleranceOf(regions.length));
 }
 
 function spare(voters: number, failed: number): string {

@@ -1,12 +1,13 @@
 /** The state of a group and its nodes, in the form of `GET /cluster`. */
 
-import type { Divergence, MemberRole, NodeStatus } from "../../protocol/calls.ts";
+import type { Divergence, MemberRole, NodeStatus, PeerStatus } from "../../protocol/calls.ts";
 import type { GroupReport, MemberReport } from "../routing/node-status.ts";
 
 /** The fields that the findings read. Only a reachable node has those after `reason`. */
 export interface NodeState {
   readonly id: string;
   readonly member: MemberRole;
+  readonly location_hint?: string | null;
   readonly reachable: boolean;
   readonly reason?: string;
   readonly version?: string | undefined;
@@ -14,6 +15,7 @@ export interface NodeState {
   readonly leader?: string | null;
   readonly lag?: number;
   readonly round_trip_ms?: number | null;
+  readonly median_round_trip_ms?: number | undefined;
   readonly quiescent?: boolean;
   readonly standing?: string;
   readonly store?:
@@ -35,6 +37,9 @@ export interface GroupState {
   readonly group_id: string | null;
   readonly nodes: readonly NodeState[];
 }
+
+/** A leader of an earlier release reports no median. */
+type MeasuredPeer = PeerStatus & { readonly medianRoundTripMs?: number };
 
 export function groupStateOf({ nodes, statuses, newest, commitIndex }: GroupReport): GroupState {
   return {
@@ -61,7 +66,7 @@ function problemOf({ divergence, isEmptied }: NodeStatus, atLeader: string | und
 
 function nodeJson({ member, report }: MemberReport, leader: NodeStatus | undefined, commitIndex: number): NodeState {
   const node = { id: member.id, member: member.role, location_hint: member.locationHint ?? null };
-  const peer = leader?.peers?.find(({ id }) => id === member.id);
+  const peer: MeasuredPeer | undefined = leader?.peers?.find(({ id }) => id === member.id);
   if (!("status" in report)) {
     // The node is unreachable, so only the leader's view of it is known.
     const seen = { match_index: peer?.matchIndex ?? null, last_contact_ms: peer?.lastContactMs ?? null };
@@ -88,6 +93,7 @@ function nodeJson({ member, report }: MemberReport, leader: NodeStatus | undefin
     last_contact_ms: status.lastContactMs,
     // Measured by the leader, so the leader itself has none.
     round_trip_ms: peer?.roundTripMs ?? null,
+    median_round_trip_ms: peer?.medianRoundTripMs,
     quiescent: status.quiescent,
     timing: (timing as typeof timing | undefined) && {
       heartbeat_ms: Math.round(timing.heartbeatMs),

@@ -196,7 +196,13 @@ async function ask(
     const { id, reachable, version, store } = node;
     return { id, reachable, version, store, ...(reachable && { quiescent: node.quiescent === true }) };
   });
-  const facts = { quiescent, leader, health: healthOf(state), nodes, usage: usageOf(report.statuses) };
+  const facts = {
+    quiescent,
+    leader,
+    health: healthOf(state, [], target.members),
+    nodes,
+    usage: usageOf(report.statuses),
+  };
   return { format, atMs: Date.now(), ...identityOf(report), ...facts, ...(isKept && { stamp }) };
 }
 
