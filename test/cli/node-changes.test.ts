@@ -54,3 +54,8 @@ test("only a group without a majority has survivors, and a node that has lost it
 test("a group that was only created again does not count as recovered", () => {
   expect(["ab", "ab.70.70", "ab.90", "ab.90.70"].map(recoveryOf)).toEqual([null, null, 90, 90]);
 });
+
+test("a replacement has succeeded although a rival command has left its learner", () => {
+  const members = [member("n1", "eeur"), learner("n2.2-oc"), member("n2.2-weur", "weur"), member("n3", "enam")];
+  expect(nextReplacementChanges(members, member("n2", "weur"), { id: "n2.2-weur", region: "weur" })).toBeNull();
+});

@@ -71,7 +71,8 @@ export function nextReplacementChanges(
   const leaving = members.find((member) => member.id === old);
   const joining = findSuccessor(members, old);
   if (leaving === undefined) {
-    if (joining?.id === id && (joining.role === "voter" || replaced.role === "learner")) return null;
+    const own = members.find((member) => member.id === id);
+    if (own !== undefined && (own.role === "voter" || replaced.role === "learner")) return null;
     // Another operator, or the group's own repair, has been faster.
     const rest = joining === undefined ? "" : ` Promote or remove the learner ${joining.id}.`;
     throw new CliError(`Another change has removed ${old}.${rest}`, exitCode.unmet);
