@@ -21,7 +21,7 @@ import type { DeferredCall } from "./deferred-calls.ts";
 import { Effects } from "./effects/effects.ts";
 import { FatalTimers } from "./fatal-timers.ts";
 import { KeptResults } from "./kept-results.ts";
-import { isHalfRestored } from "./marks.ts";
+import { isHalfRestored, namesMarks } from "./marks.ts";
 import { Live } from "./sockets/live.ts";
 import { type CommandRecord, decodeRecord, isOfMigration, type LogRecord } from "./log-record.ts";
 import { Messages } from "./sockets/messages.ts";
@@ -347,6 +347,8 @@ export class ClassMachine implements StateMachine {
       this.partTables.create();
       this.partsDueMs = null;
     }
+    // A mark holds the schedules.
+    if ("changes" in record && record.changes.some(namesMarks)) this.partsDueMs = null;
     switch (record.kind) {
       case "noMigration":
         this.state.postponeMigration(committed.timeMs);

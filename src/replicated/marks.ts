@@ -24,6 +24,15 @@ export function writeMark(sql: Sql, name: string, value: number): void {
   sql.exec("INSERT OR REPLACE INTO replicated_marks VALUES (?, ?)", name, value);
 }
 
+/** Deletes each mark whose name begins with `prefix`. */
+export function deleteMarks(sql: Sql, prefix: string): void {
+  if (exists(sql)) sql.exec("DELETE FROM replicated_marks WHERE instr(name, ?) = 1", prefix);
+}
+
+export function namesMarks({ statement }: { readonly statement: string }): boolean {
+  return statement.includes("replicated_marks");
+}
+
 /** Whether a restore has replaced only a part of the rows. No code of the class may see them. */
 export function isHalfRestored(sql: Sql): boolean {
   return latestCopy(sql) < 0;

@@ -1,7 +1,7 @@
 /** Runs methods of a replicated object at a later time, once each. */
 
 import type { Sql } from "../state-machine.ts";
-import { isHalfRestored } from "./marks.ts";
+import { deleteMarks, isHalfRestored, readMark, writeMark } from "./marks.ts";
 import type { Clock, CommandContext, Part } from "./parts.ts";
 import { decodeValue, encodeValue } from "./values.ts";
 
@@ -97,21 +97,28 @@ export class Schedules implements Part {
     this.sql.exec("DELETE FROM replicated_schedules WHERE id <= ?", alarmId);
   }
 
-  /** Postpones the methods that are due soon. The hold expires, because a move can be given up without notice. */
+  /** Postpones all methods. The hold expires, because a move can be given up without notice. */
   hold({ clusterMs }: Clock): void {
-    this.sql.exec("UPDATE replicated_schedules SET due_ms = ?1 WHERE due_ms < ?1", clusterMs + holdMs);
+    writeMark(this.sql, "held", clusterMs + holdMs);
   }
 
   /** Ends a hold. */
-  release({ clusterMs, timeMs }: Clock): void {
-    const update = "UPDATE replicated_schedules SET due_ms = max(0, time_ms + ?) WHERE due_ms <= ?";
-    this.sql.exec(update, clusterMs - timeMs, clusterMs + holdMs);
+  release(): void {
+    deleteMarks(this.sql, "held");
+  }
+
+  isHeld({ clusterMs }: Clock): boolean {
+    return clusterMs < this.holdEndsMs;
+  }
+
+  private get holdEndsMs(): number {
+    return readMark(this.sql, "held") ?? 0;
   }
 
   nextTimerMs(): number | null {
     const next = "SELECT min(due_ms) AS next_ms FROM replicated_schedules";
     const nextMs = this.sql.exec<{ next_ms: number | null }>(next).toArray()[0]?.next_ms ?? null;
-    return nextMs === null || isHalfRestored(this.sql) ? null : nextMs;
+    return nextMs === null || isHalfRestored(this.sql) ? null : Math.max(nextMs, this.holdEndsMs);
   }
 
   /** By how much the first method that is due is late. Unlike the cluster's time, `timeMs` goes on without a leader. */
@@ -121,7 +128,7 @@ export class Schedules implements Part {
   }
 
   timeHasCome(command: CommandContext): void {
-    if (isHalfRestored(this.sql)) return;
+    if (isHalfRestored(this.sql) || this.isHeld(command)) return;
     const due = this.sql
       .exec<{ id: number }>(
         "SELECT id FROM replicated_schedules WHERE due_ms <= ? ORDER BY due_ms, id LIMIT ?",

@@ -68,7 +68,7 @@ export class Effects implements Part, EffectQueue {
   private readonly own = { first: Infinity, last: 0 };
 
   /**
-   * @param schedules keep a result whose method the leader does not have
+   * @param schedules keep a result whose method the leader does not have, or that has to wait for a move
    * @param changed called on each node after commands were applied
    * @param givenUp reports an effect that ended without a method that learns it
    */
@@ -263,9 +263,10 @@ export class Effects implements Part, EffectQueue {
     const method = row?.method ?? null;
     if (method === null) {
       if (!result.ok) this.givenUp(id, result.error.message);
-    } else if (command.hasMethod(method) || !this.schedules.tryToAdd(method, [result], command)) {
-      command.run(method, [result]);
+      return;
     }
+    const canRun = command.hasMethod(method) && !this.schedules.isHeld(command);
+    if (canRun || !this.schedules.tryToAdd(method, [result], command)) command.run(method, [result]);
   }
 }
 

@@ -6,7 +6,7 @@ import { ByteWriter } from "../../bytes/records.ts";
 import type { Target } from "../../cluster/target.ts";
 import { encodeTimer } from "../call-codec.ts";
 import { propose, read } from "../object-calls.ts";
-import { sendPages } from "./page-calls.ts";
+import { nextCopy, sendPages } from "./page-calls.ts";
 import { type ExportAnswer, exportMethod, type ExportRange } from "./table-export.ts";
 import { exportedParts } from "./table-import.ts";
 import { type Page, pageOf } from "./table-pages.ts";
@@ -52,15 +52,12 @@ export async function restoreObject(target: Target, bytes: Uint8Array, create: (
   // An object that has never needed these two exports neither.
   const tables = [...new Map([values, schedules, ...ordered].map((page) => [page.table, page])).values()];
   const empty = tables.map(({ table: name, key, columns }) => pageOf({ name, key, columns }, null, null, []));
-  // The fraction tells two restores of one millisecond apart, so that only one of them goes on.
-  const copy = Date.now() - Math.random();
-  const send = (some: readonly Page[], isCheck: boolean): Promise<void> =>
-    sendPages(
-      target,
-      some.map((page, at) => ({ ...page, copy, version, isCheck, isLast: !isCheck && at === some.length - 1 })),
-    );
-  await send(ordered, true);
-  await send([...empty.toReversed(), ...ordered], false);
+  const copy = nextCopy();
+  const checks = ordered.map((page) => ({ ...page, copy, version, isCheck: true }));
+  const all = [...empty.toReversed(), ...ordered];
+  const steps = all.map((page, step) => ({ ...page, copy, version, step, isLast: step === all.length - 1 }));
+  await sendPages(target, checks);
+  await sendPages(target, steps);
 }
 
 function nameOf({ bounds, digest }: ExportRange): string {

@@ -3,7 +3,6 @@
 import { machineTables } from "../../node/snapshot/definitions.ts";
 import type { Sql } from "../../state-machine.ts";
 import { marksAfter, readMark, writeMark } from "../marks.ts";
-import { tableVersionIn } from "../replicated-class.ts";
 
 /** Precedes and follows the pages of each attempt to move. */
 export interface MoveCheck {
@@ -36,19 +35,11 @@ export function refuseSecondMove(sql: Sql, source: string): void {
   );
 }
 
-/** The plain object sends a range again only if it has changed there. So all earlier steps must be in this version of the tables. */
-export function countStep(sql: Sql, copy: number, step: number): void {
-  const name = `steps ${copy} ${tableVersionIn({ sql })}`;
-  if ((readMark(sql, name) ?? 0) < step) {
-    throw new Error("The replicated object was migrated, recovered or created again during the move. Repeat the move.");
-  }
-  writeMark(sql, name, step + 1);
-}
-
 /** A dropped table is not emptied, because the replicated class can depend on rows that it has seeded there. */
-export function checkMove(sql: Sql, { source, tables }: MoveCheck): void {
+export function checkMove(sql: Sql, { source, step, tables }: MoveCheck): void {
   const copiedBy = (id: string): readonly string[] => marksAfter(sql, `copied ${id} `);
-  const taken = marksAfter(sql, "moved ")
+  const taken = marksAfter(sql, "claimed ")
+    .filter((id) => id !== source)
     .flatMap(copiedBy)
     .find((table) => tables.includes(table));
   if (taken !== undefined) {
@@ -57,8 +48,11 @@ export function checkMove(sql: Sql, { source, tables }: MoveCheck): void {
     );
   }
   const dropped = copiedBy(source).find((table) => !tables.includes(table) && machineTables(sql).includes(table));
-  if (dropped === undefined) return;
-  throw new Error(
-    `The plain object has dropped the table ${dropped} since an earlier attempt copied it. Create it again, and repeat the move.`,
-  );
+  if (dropped !== undefined) {
+    throw new Error(
+      `The plain object has dropped the table ${dropped} since an earlier attempt copied it. Create it again, and repeat the move.`,
+    );
+  }
+  // The plain object passes its calls on after its last check, and can fail before it reports that.
+  if (step > 0) writeMark(sql, `claimed ${source}`, 1);
 }

@@ -5,7 +5,7 @@ import { groupTarget, type Target } from "../../cluster/target.ts";
 import { machineTables } from "../../node/snapshot/definitions.ts";
 import { groupEnvironment } from "../deployment.ts";
 import { groupOf } from "../object-names.ts";
-import { endMove, sendCheck, sendPages } from "./page-calls.ts";
+import { endMove, nextCopy, sendCheck, sendPages } from "./page-calls.ts";
 import type { Replicated } from "../replicated.ts";
 import { TableCopy } from "./table-copy.ts";
 
@@ -33,11 +33,14 @@ export async function moveTables<Class extends Replicated>(
   name: string,
   env: object = workerEnvironment,
 ): Promise<void> {
-  if (hasMoved(ctx) && ctx.storage.kv.get(untoldKey) === undefined) return;
-  // A second copy would go on after the end of the first one, and undo what the replicated object has done since.
-  const moving = running.get(ctx) ?? move(ctx, namespace, name, env).finally(() => running.delete(ctx));
-  running.set(ctx, moving);
-  await moving;
+  if (!hasMoved(ctx) || ctx.storage.kv.get(untoldKey) !== undefined) {
+    // A second copy would go on after the end of the first one, and undo what the replicated object has done since.
+    const moving = running.get(ctx) ?? move(ctx, namespace, name, env).finally(() => running.delete(ctx));
+    running.set(ctx, moving);
+    await moving;
+  }
+  const movedTo = ctx.storage.kv.get(movedKey);
+  if (movedTo !== name) throw new Error(`This object has already moved to ${JSON.stringify(movedTo)}.`);
 }
 
 async function move<Class extends Replicated>(
@@ -46,7 +49,8 @@ async function move<Class extends Replicated>(
   name: string,
   env: object,
 ): Promise<void> {
-  const target = groupTarget(groupEnvironment(namespace, env), await groupOf(name), timeoutMs);
+  const destination = ctx.storage.kv.get<string>(movedKey) ?? name;
+  const target = groupTarget(groupEnvironment(namespace, env), await groupOf(destination), timeoutMs);
   if (!hasMoved(ctx)) await copyTables(ctx, target, name);
   await endMove(target, String(ctx.id));
   ctx.storage.kv.delete(untoldKey);
@@ -54,7 +58,7 @@ async function move<Class extends Replicated>(
 
 async function copyTables(ctx: DurableObjectState, target: Target, name: string): Promise<void> {
   const { sql } = ctx.storage;
-  const attempt = { copy: Date.now(), source: String(ctx.id), step: 0 };
+  const attempt = { copy: nextCopy(), source: String(ctx.id), step: 0 };
   const copy = new TableCopy(sql, attempt.copy, async (page) => {
     await sendPages(target, [{ ...page, ...attempt }]);
     attempt.step += 1;

@@ -10,6 +10,11 @@ import { encodeValue } from "../values.ts";
 const callBytes = 1_000_000;
 const keptMs = 5 * 60_000;
 
+/** Returns the number of a new move or restore. The fraction tells two of one millisecond apart, so that only one goes on. */
+export function nextCopy(): number {
+  return Date.now() - Math.random();
+}
+
 /** Returns when all pages have taken effect, in their order. */
 export async function sendPages(target: Target, pages: readonly TablePage[]): Promise<void> {
   const sizes = pages.map((page) => encodeValue(page, "").length);

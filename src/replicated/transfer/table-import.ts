@@ -6,18 +6,11 @@ import { decodePage } from "../../node/snapshot/page-codec.ts";
 import { quoted, readShape, toRead } from "../../node/snapshot/table-shape.ts";
 import { type Exact, insertExact } from "../../sql/exact.ts";
 import type { Sql } from "../../state-machine.ts";
+import { countStep, requireEarlierSteps } from "./copy-steps.ts";
 import { orderedBy, rangeOf, readFirstRows, typesOf } from "./key-ranges.ts";
-import { latestCopy } from "../marks.ts";
+import { isHalfRestored, latestCopy } from "../marks.ts";
 import { isJournal, keepsJournal, refuseEarlierVersion } from "./migration-journals.ts";
-import {
-  checkMove,
-  countStep,
-  markCopied,
-  markMoved,
-  type MoveCheck,
-  type MoveEnd,
-  refuseSecondMove,
-} from "./move-marks.ts";
+import { checkMove, markCopied, markMoved, type MoveCheck, type MoveEnd, refuseSecondMove } from "./move-marks.ts";
 import type { Clock } from "../parts.ts";
 import { type Change, changeOf, type Recorder } from "../tables/recorder.ts";
 import { failureOf, tableVersionIn } from "../replicated-class.ts";
@@ -47,7 +40,7 @@ export interface TablePage {
   readonly types?: readonly string[];
   /** The id of the plain object that a move comes from. */
   readonly source?: string;
-  /** How many steps of that move have succeeded. */
+  /** How many steps of its move or restore have succeeded. */
   readonly step?: number;
   /** The range begins behind this key. Null: at the first one. */
   readonly after?: Row | null;
@@ -131,20 +124,18 @@ export function importPages(host: ImportHost, pages: readonly ImportStep[], now:
       continue;
     }
     if ("source" in page) refuseSecondMove(sql, page.source);
-    if ("step" in page) countStep(sql, page.copy, page.step);
-    if ("tables" in page) {
-      requireLatest(sql, page.copy, false);
-      checkMove(sql, page);
-      continue;
-    }
-    if ("source" in page) markCopied(sql, page.source, page.table);
-    const isRestore = !("position" in page) && page.version !== undefined && page.isCheck !== true;
-    requireLatest(sql, page.copy, isRestore);
-    if ("position" in page) keepPart(sql, page);
+    // Only a restore ends that state, and it would replace the moved rows.
+    if ("source" in page && isHalfRestored(sql)) throw halfRestored();
+    requireLatest(sql, page.copy, "version" in page && page.isCheck !== true);
+    if ("step" in page) requireEarlierSteps(sql, page.copy, page.step, "source" in page ? "move" : "restore");
+    if ("source" in page && "table" in page) markCopied(sql, page.source, page.table);
+    if ("tables" in page) checkMove(sql, page);
+    else if ("position" in page) keepPart(sql, page);
     // Workers of earlier releases send nothing again.
     else if (page.exact === undefined) importPage(host, page, now, () => true);
     else if (!goesOn(0) || !importPage(host, withParts(sql, page, page.exact), now, goesOn)) return at;
     else if (page.isLast === true) sql.exec("UPDATE replicated_imports SET copy = abs(copy)");
+    if ("step" in page) countStep(sql, page.copy, page.step);
   }
   return pages.length;
 }
@@ -298,9 +289,9 @@ function importPart(sql: Sql, page: TablePage, { clusterMs, timeMs }: Clock): vo
   const { condition, values } = rangeOf(shape, after, upTo);
   sql.exec(`DELETE FROM ${shape.name} ${condition}`, ...values);
   insertExact(sql, { table: shape.name, columns: shape.columns, insertion: "INSERT" }, rows);
-  // Each group has a cluster time of its own.
+  // Each group has a cluster time of its own. Overdue methods keep their order.
   if (page.table === "replicated_schedules") {
-    sql.exec(`UPDATE ${shape.name} SET due_ms = ? + max(0, time_ms - ?) ${condition}`, clusterMs, timeMs, ...values);
+    sql.exec(`UPDATE ${shape.name} SET due_ms = time_ms + ? ${condition}`, clusterMs - timeMs, ...values);
   }
 }
 

@@ -1,13 +1,15 @@
-/** Tests moves during which the plain object or the replicated one changes, in virtual time. */
+/** Tests moves and restores during which the plain object or the replicated one changes, in virtual time. */
 
 import { afterEach, beforeEach, expect, test } from "vitest";
+import { recoveryConfirmation } from "../../../src/protocol/membership.ts";
+import { isHalfRestored } from "../../../src/replicated/marks.ts";
 import { type Replica, replicas } from "../../../src/replicated/replicas.ts";
 import { Replicated } from "../../../src/replicated/replicated.ts";
 import { hasMoved, moveTables } from "../../../src/replicated/transfer/move.ts";
 import { Random } from "../../sim/random.ts";
 import { NodeSql } from "../../support/node-sql.ts";
 import { TraceHash } from "../../system/trace-hash.ts";
-import { Deployment } from "./deployment.ts";
+import { Deployment, nodes } from "./deployment.ts";
 
 const pending = "CREATE TABLE pending (cents)";
 const settled = "CREATE TABLE settled (cents)";
@@ -19,6 +21,18 @@ class Till extends Replicated {
 
   settleIn(ms: number): void {
     this.schedule(ms, "settle");
+  }
+
+  settleAfterEffect(): void {
+    this.after({ object: "GENERATED", name: "b", call: "totals", args: [], then: "settle" });
+  }
+
+  addIn(ms: number): void {
+    this.schedule(ms, "add", 1);
+  }
+
+  add(cents: number | string): void {
+    this.sql.exec("INSERT INTO pending VALUES (?)", cents);
   }
 
   settle(): void {
@@ -137,4 +151,107 @@ test.each([
   await expect(move(plain)).rejects.toThrow("during the move");
   await move(plain);
   expect(await totals()).toEqual([5, 0]);
+});
+
+const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
+
+test.each([
+  ["is scheduled", (stub: Replica<Till>) => stub.settleIn(0)],
+  ["gets the result of an effect", (stub: Replica<Till>) => stub.settleAfterEffect()],
+])("a method that %s during a move waits for its end", async (_, request) => {
+  const plain = plainObject("one", async (sql) => {
+    await request(deployment.isolate(new Random(1)).objects.get("a") as unknown as Replica<Till>);
+    await sleep(1000);
+    sql.exec("INSERT INTO settled VALUES (2)");
+  });
+  await move(plain);
+  await pass(100);
+  expect(await totals()).toEqual([0, 7]);
+});
+
+test("overdue methods run in the order of their times, after a failed move and after a restore", async () => {
+  await use((stub) => stub.settleIn(90_000).then(() => stub.addIn(60_000)));
+  const bytes = await use((stub) => stub.$admin.export());
+  const fail = (): Promise<void> => move(plainObject("one", () => Promise.reject(new Error("reset"))));
+  await expect(fail()).rejects.toThrow("reset");
+  await pass(660_000);
+  expect.soft(await totals()).toEqual([0, 6]);
+  await expect(fail()).rejects.toThrow("reset");
+  await use((stub) => stub.$admin.restore(bytes));
+  await pass(100);
+  expect(await totals()).toEqual([0, 1]);
+});
+
+test("a plain object can't replace the tables of one that has moved and has not reported it yet", async () => {
+  const plain = plainObject("one");
+  plain.blockConcurrencyWhile = (work) => work().then(() => Promise.reject(new Error("reset")));
+  await expect(move(plain)).rejects.toThrow("reset");
+  expect(hasMoved(plain)).toBe(true);
+  await use((stub) => stub.settle());
+  await expect(move(plainObject("other"))).rejects.toThrow("Another plain object has moved");
+  await move(plain);
+  expect(await totals()).toEqual([0, 5]);
+});
+
+test("of two moves that begin in the same millisecond, one succeeds with its own rows", async () => {
+  const plains = [plainObject("one"), plainObject("other")];
+  plains[1]?.storage.sql.exec("UPDATE pending SET cents = 6");
+  await inWorker((namespace, env) => Promise.allSettled(plains.map((ctx) => moveTables(ctx, namespace, "a", env))));
+  expect(plains.filter(hasMoved)).toHaveLength(1);
+  expect(await totals()).toEqual([5 + plains.findIndex(hasMoved), 0]);
+});
+
+test("an object that has moved does not report a move to another name as done", async () => {
+  const plain = plainObject("one");
+  await move(plain);
+  await expect(inWorker((namespace, env) => moveTables(plain, namespace, "b", env))).rejects.toThrow('moved to "a"');
+});
+
+/** Returns an export of 2 pending cents that takes two steps to restore, and leaves them settled. */
+async function largeExport(): Promise<Uint8Array> {
+  return await use(async (stub) => {
+    // This creates the table that `hasHalf` reads.
+    await stub.$admin.restore(await stub.$admin.export());
+    for (const cents of ["1", "1"]) await stub.add(cents.padEnd(510_000));
+    const bytes = await stub.$admin.export();
+    await stub.settle();
+    return bytes;
+  });
+}
+
+const hasHalf = (id: string): boolean => isHalfRestored(deployment.object(`a/${id}`).sql);
+
+async function untilHalfRestored(): Promise<void> {
+  while (!nodes.some(hasHalf)) await sleep(1);
+}
+
+test("a move is refused during a restore, whose repetition would replace the moved rows", async () => {
+  const [bytes, plain] = [await largeExport(), plainObject("one")];
+  await inWorker(async (namespace, env) => {
+    const moving = untilHalfRestored().then(() => moveTables(plain, namespace, "a", env));
+    const restoring = replicas(namespace, env).get("a").$admin.restore(bytes);
+    await Promise.all([expect(moving).rejects.toThrow("A restore of this object"), restoring]);
+  });
+  expect(hasMoved(plain)).toBe(false);
+  expect(await totals()).toEqual([2, 0]);
+});
+
+test("a restore fails if a recovery has lost its first step, and can be repeated", async () => {
+  const setDown = (id: string, isDown: boolean): void =>
+    Object.assign(deployment.object(`a/${id}`), { isDown, alarmLagMs: 10_000_000 }).crash();
+  for (const id of nodes) setDown(id, false);
+  const bytes = await largeExport();
+  await use(async ({ $admin }) => {
+    setDown("n3", true);
+    const recovering = untilHalfRestored().then(async () => {
+      await sleep(6);
+      for (const id of nodes) setDown(id, true);
+      await sleep(500);
+      setDown("n3", false);
+      await $admin.recover("n3", { confirm: recoveryConfirmation });
+    });
+    await Promise.all([expect($admin.restore(bytes)).rejects.toThrow("during the restore"), recovering]);
+    await $admin.restore(bytes);
+  });
+  expect(await totals()).toEqual([2, 0]);
 });
