@@ -216,6 +216,7 @@ export interface NodeState {
   /** The number of committed entries that the node has not applied. */
   readonly lag?: number;
   readonly round_trip_ms?: number | null;
+  readonly median_round_trip_ms?: number | null;
   readonly last_contact_ms?: number | null;
   readonly quiescent?: boolean;
   readonly store?: {

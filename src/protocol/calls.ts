@@ -260,6 +260,8 @@ export interface PeerStatus {
   readonly lastContactMs: number | null;
   /** The 99th percentile of the round-trip time in milliseconds. 0 until it is known. */
   readonly roundTripMs: number;
+  /** Missing if the leader runs an earlier release. */
+  readonly medianRoundTripMs?: number;
   /** Why the peer does not get a snapshot that it needs. Missing if nothing prevents it. */
   readonly problem?: string;
 }

@@ -20,7 +20,13 @@ describe("the cluster report", () => {
     const behind = { ...log, commit_index: 1, applied_index: 1 };
     const timing = { heartbeat_ms: 50, election_min_ms: 150, election_max_ms: 300 };
     const known = { reachable: true, term: 1, leader: "n1", standing: "member", quiescent: false, timing, lease: null };
-    const node = (id: string): object => ({ id, member: "voter", location_hint: regionOf(id), ...known });
+    const node = (id: string): object => ({
+      id,
+      member: "voter",
+      location_hint: regionOf(id),
+      ...known,
+      median_round_trip_ms: null,
+    });
     expect(await response.json()).toEqual({
       group: "default",
       leader: "n1",

@@ -117,6 +117,7 @@ test("a replacement that leaves a majority in one region is reported", () =>
       await operator.world.sleep(3000);
     }
     expect(codesIn(await operator.health())).toEqual(["default region_shared"]);
+    expect(await operator.cluster()).toMatchObject({ health: { findings: [{ code: "region_shared" }] } });
   }));
 
 test("notices to a monitor that stays away end after a day", () =>

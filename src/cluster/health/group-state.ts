@@ -1,6 +1,6 @@
 /** The state of a group and its nodes, in the form of `GET /cluster`. */
 
-import type { Divergence, MemberRole, NodeStatus, PeerStatus } from "../../protocol/calls.ts";
+import type { Divergence, MemberRole, NodeStatus } from "../../protocol/calls.ts";
 import type { GroupReport, MemberReport } from "../routing/node-status.ts";
 
 /** The fields that the findings read. Only a reachable node has those after `reason`. */
@@ -15,7 +15,7 @@ export interface NodeState {
   readonly leader?: string | null;
   readonly lag?: number;
   readonly round_trip_ms?: number | null;
-  readonly median_round_trip_ms?: number | undefined;
+  readonly median_round_trip_ms?: number | null;
   readonly quiescent?: boolean;
   readonly standing?: string;
   readonly store?:
@@ -37,9 +37,6 @@ export interface GroupState {
   readonly group_id: string | null;
   readonly nodes: readonly NodeState[];
 }
-
-/** A leader of an earlier release reports no median. */
-type MeasuredPeer = PeerStatus & { readonly medianRoundTripMs?: number };
 
 export function groupStateOf({ nodes, statuses, newest, commitIndex }: GroupReport): GroupState {
   return {
@@ -66,7 +63,7 @@ function problemOf({ divergence, isEmptied }: NodeStatus, atLeader: string | und
 
 function nodeJson({ member, report }: MemberReport, leader: NodeStatus | undefined, commitIndex: number): NodeState {
   const node = { id: member.id, member: member.role, location_hint: member.locationHint ?? null };
-  const peer: MeasuredPeer | undefined = leader?.peers?.find(({ id }) => id === member.id);
+  const peer = leader?.peers?.find(({ id }) => id === member.id);
   if (!("status" in report)) {
     // The node is unreachable, so only the leader's view of it is known.
     const seen = { match_index: peer?.matchIndex ?? null, last_contact_ms: peer?.lastContactMs ?? null };
@@ -93,7 +90,7 @@ function nodeJson({ member, report }: MemberReport, leader: NodeStatus | undefin
     last_contact_ms: status.lastContactMs,
     // Measured by the leader, so the leader itself has none.
     round_trip_ms: peer?.roundTripMs ?? null,
-    median_round_trip_ms: peer?.medianRoundTripMs,
+    median_round_trip_ms: peer?.medianRoundTripMs ?? null,
     quiescent: status.quiescent,
     timing: (timing as typeof timing | undefined) && {
       heartbeat_ms: Math.round(timing.heartbeatMs),
