@@ -11,8 +11,11 @@ import { type Caller, parseMessage, type Upstream } from "./upstream.ts";
 interface Waiter {
   readonly name: string;
   readonly lease: string;
+  /** Includes the calls that wait for their turn. */
   calls: number;
   withdrawals: number;
+  /** Whether a call was canceled at the store, and none has been sent since. */
+  isAbandoned?: boolean;
   /** Resolves when the deletions that were sent have ended. */
   deletions?: Promise<unknown>;
 }
@@ -23,7 +26,9 @@ type Send = (signal: AbortSignal) => Promise<JsonMessage>;
 /** The pause before each check whether the store has added a waiter. Most calls for a free lock end sooner. */
 export const entryCheckMs = 1000;
 const withdrawalMs = 30_000;
-const pauseMs = 100;
+/** Each further pause is twice as long, because the reads of a withdrawal compete with the request that it waits for. */
+const firstPauseMs = 100;
+const maxPauseMs = 3200;
 
 export class Waiters {
   private readonly upstream: Upstream;
@@ -38,12 +43,60 @@ export class Waiters {
     this.stopping = stopping;
   }
 
+  /** Removes the waiter of a canceled call, as etcd does and the store does not. */
+  async wait(client: object, caller: Caller, request: JsonMessage, send: Send): Promise<JsonMessage> {
+    const { token, signal } = caller;
+    const { name = "", lease = "0" } = request as Partial<Waiter>;
+    // The store then chooses the key and the lease.
+    if (lease === "0") return await this.inTurn(client, caller, request, () => send(signal));
+    const id = `${name} ${lease}`;
+    const waiter = this.waiters.get(id) ?? { name, lease, calls: 0, withdrawals: 0 };
+    this.waiters.set(id, waiter);
+    waiter.calls += 1;
+    const ended = new AbortController();
+    let [isSent, isPending] = [false, false];
+    const enter = async (): Promise<JsonMessage> => {
+      // A client that tries again must not join a waiter that is being deleted.
+      await waiter.deletions;
+      if (signal.aborted) throw connectionLost();
+      [isSent, isPending] = [true, true];
+      waiter.isAbandoned = false;
+      return await new Promise<JsonMessage>((resolve, reject) => {
+        signal.addEventListener("abort", () => reject(connectionLost()), { once: true });
+        send(ended.signal)
+          .finally(() => (isPending = false))
+          .then(resolve, reject);
+      });
+    };
+    try {
+      return await this.inTurn(client, caller, request, enter);
+    } finally {
+      waiter.calls -= 1;
+      waiter.isAbandoned ||= isPending;
+      // A repetition that was never sent may have stopped the withdrawal of an earlier call.
+      if (isPending || (waiter.isAbandoned && !isSent)) {
+        waiter.withdrawals += 1;
+        const withdraw = (): Promise<void> => this.withdraw(waiter, token, () => isPending);
+        // A client that disconnects cancels all its calls at once. The queue rejects only when the proxy stops.
+        await this.queue.run(this, this.stopping, withdraw).catch(() => {});
+        waiter.withdrawals -= 1;
+        ended.abort();
+      }
+      if (waiter.calls + waiter.withdrawals === 0) this.waiters.delete(id);
+    }
+  }
+
   /** The call takes a turn like other unary calls, and passes it on when it only waits for the holder. */
-  wait(client: object, caller: Caller, request: JsonMessage, send: Send): Promise<JsonMessage> {
+  private inTurn(
+    client: object,
+    caller: Caller,
+    request: JsonMessage,
+    enter: () => Promise<JsonMessage>,
+  ): Promise<JsonMessage> {
     return new Promise((resolve, reject) => {
       const takeTurn = (): Promise<unknown> => {
         let hasEnded = false;
-        const response = this.enter(caller, request, send).finally(() => (hasEnded = true));
+        const response = enter().finally(() => (hasEnded = true));
         resolve(response);
         return Promise.race([response, this.untilEntered(caller, request, () => hasEnded)]);
       };
@@ -65,53 +118,17 @@ export class Waiters {
     }
   }
 
-  /** Removes the waiter of a canceled call, as etcd does and the store does not. */
-  private async enter({ token, signal }: Caller, request: JsonMessage, send: Send): Promise<JsonMessage> {
-    const { name = "", lease = "0" } = request as Partial<Waiter>;
-    // The store then chooses the key and the lease.
-    if (lease === "0") return await send(signal);
-    const id = `${name} ${lease}`;
-    const waiter = this.waiters.get(id) ?? { name, lease, calls: 0, withdrawals: 0 };
-    this.waiters.set(id, waiter);
-    waiter.calls += 1;
-    const ended = new AbortController();
-    let isPending = false;
-    try {
-      // A client that tries again must not join a waiter that is being deleted.
-      await waiter.deletions;
-      if (signal.aborted) throw connectionLost();
-      isPending = true;
-      return await new Promise<JsonMessage>((resolve, reject) => {
-        signal.addEventListener("abort", () => reject(connectionLost()), { once: true });
-        send(ended.signal)
-          .finally(() => (isPending = false))
-          .then(resolve, reject);
-      });
-    } finally {
-      waiter.calls -= 1;
-      if (isPending) {
-        waiter.withdrawals += 1;
-        const withdraw = (): Promise<void> => this.withdraw(waiter, token, () => isPending);
-        // A client that disconnects cancels all its calls at once. The queue rejects only when the proxy stops.
-        await this.queue.run(this, this.stopping, withdraw).catch(() => {});
-        waiter.withdrawals -= 1;
-        ended.abort();
-      }
-      if (waiter.calls + waiter.withdrawals === 0) this.waiters.delete(id);
-    }
-  }
-
   /** Never rejects, and leaves the waiter to a later call. A request that is still pending may not have added it yet. */
   private async withdraw(waiter: Waiter, token: string | undefined, isPending: () => boolean): Promise<void> {
     const caller = { token, signal: AbortSignal.any([this.stopping, AbortSignal.timeout(withdrawalMs)]) };
-    while (waiter.calls === 0 && !caller.signal.aborted) {
+    for (let pauseMs = firstPauseMs; waiter.calls === 0 && !caller.signal.aborted; pauseMs *= 2) {
       const mayEnter = isPending();
       try {
         if ((await this.removeUnlessFirst(waiter, caller)) || !mayEnter) return;
       } catch (error) {
         if (!hasCode(error, grpcCode.unavailable, grpcCode.resourceExhausted)) return;
       }
-      await pause(pauseMs);
+      await pause(Math.min(pauseMs, maxPauseMs));
     }
   }
 

@@ -82,4 +82,45 @@ describe.each(["/Lock", "/Campaign"])("a burst of %s", (name) => {
     await vi.runAllTimersAsync();
     expect(sent.map(({ path }) => path)).toEqual(Array(2 * maxActiveCalls).fill("v3/kv/range"));
   });
+
+  test("that is canceled asks less and less often for a waiter that is missing", async () => {
+    (await send(name, 1))();
+    for (let step = 0; step < 100; step++) {
+      await vi.advanceTimersByTimeAsync(100);
+      sent.at(-1)!.respond({});
+    }
+    expect(sent.length).toBeLessThan(10);
+  });
+
+  describe("that is canceled and repeated while all turns are taken", () => {
+    /** Returns a function that cancels the repetition. */
+    async function repeat(queuedPuts = 0): Promise<() => void> {
+      const cancel = await send(name, 1);
+      await vi.advanceTimersByTimeAsync(maxTurnMs);
+      await send("/Put", maxActiveCalls);
+      cancel();
+      await vi.advanceTimersByTimeAsync(0);
+      await send("/Put", queuedPuts);
+      return await send(name, 1);
+    }
+
+    test("keeps its places", async () => {
+      await repeat();
+      const [first, put] = sent.splice(0);
+      put!.respond({});
+      await vi.advanceTimersByTimeAsync(0);
+      expect(sent.map(({ path }) => path)).toEqual([first!.path]);
+    });
+
+    test("withdraws if the repetition is canceled before its turn", async () => {
+      const cancel = await repeat(1);
+      // The first withdrawal yields to the repetition, and the Put takes its turn.
+      sent[1]!.respond({});
+      await vi.advanceTimersByTimeAsync(0);
+      cancel();
+      sent = [];
+      await vi.advanceTimersByTimeAsync(maxTurnMs);
+      expect(sent.map(({ path }) => path)).toEqual(["v3/kv/range"]);
+    });
+  });
 });
