@@ -65,9 +65,15 @@ const unmet = new Set([
 const unavailable = new Set(["unreachable", "unavailable", "no_leader", "timeout", "overloaded", "transfer_failed"]);
 const denied = new Set(["unauthorized", "forbidden", "no_token_configured"]);
 
+/** A word of the command line for an error. The value in `--name=value` may be secret, and errors end up in logs. */
+export function withoutValue(word: string): string {
+  return word.replace(/(?<=\S[=:\s]).+/s, "…");
+}
+
 /** The sentence of an error, without its code. */
 export function sentenceOf(error: unknown): string {
   if (error instanceof RaftError) return clientSentenceOf(error);
+  if (error instanceof CommanderError) return error.message.replace(/(?<=^error: unknown \w+ ').*(?=')/s, withoutValue);
   return error instanceof Error ? error.message : String(error);
 }
 

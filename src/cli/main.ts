@@ -55,16 +55,19 @@ void run().catch(report);
 
 async function run(): Promise<void> {
   // Node has this character in place of bytes that are not UTF-8.
-  const broken = process.argv.find((word) => word.includes("\uFFFD"));
-  if (broken !== undefined) {
+  const broken = process.argv.slice(2).findIndex((word) => word.includes("\uFFFD"));
+  if (broken >= 0) {
     const hint = "Write its bytes with --hex or --base64.";
-    throw new CliError(`${JSON.stringify(broken)} has bytes that are not UTF-8.`, exitCode.usage, hint);
+    throw new CliError(`Argument ${broken + 1} has bytes that are not UTF-8.`, exitCode.usage, hint);
   }
   const program = createProgram();
   program.hook("preSubcommand", (_, command) => {
     isListing = listings.has(command.name());
   });
-  await program.parseAsync(prepareWords(program, process.argv.slice(2)), { from: "user" });
+  const words = prepareWords(program, process.argv.slice(2), (sentence) =>
+    process.stderr.write(`raftctl: ${sentence}\n`),
+  );
+  await program.parseAsync(words, { from: "user" });
 }
 
 function report(error: unknown): void {
@@ -121,8 +124,11 @@ const replacements: Readonly<Record<string, string>> = {
 };
 
 /** The message has a second line if commander knows a similar word. */
-function describeMistake({ code, message }: CommanderError): { readonly message: string; readonly hint: string } {
-  const [sentence = "", suggestion = ""] = message.replace(/^error: /, "").split("\n");
+function describeMistake(error: CommanderError): { readonly message: string; readonly hint: string } {
+  const { code } = error;
+  const [sentence = "", suggestion = ""] = sentenceOf(error)
+    .replace(/^error: /, "")
+    .split("\n");
   const replacement =
     code === "commander.unknownCommand" ? replacements[/'(.*)'/.exec(sentence)?.[1] ?? ""] : undefined;
   if (replacement !== undefined) return { message: sentence, hint: replacement };

@@ -1,7 +1,7 @@
 /** Rewrites the parts of a command line that commander would misread. */
 
 import type { Command, Option } from "commander";
-import { CliError, exitCode } from "./exit.ts";
+import { CliError, exitCode, withoutValue } from "./exit.ts";
 
 /** The value of a flag such as `--prefix=true`, as programs in Go read it. */
 export function parseSwitch(text: string): boolean | undefined {
@@ -44,7 +44,7 @@ export function nameBehindDash(word: string): string | undefined {
 export function mistypedDash(word: string): CliError {
   const hint = "Type an option with plain hyphens. An argument that begins like this must follow --.";
   return new CliError(
-    `${JSON.stringify(word)} begins with a typographic dash or an invisible character.`,
+    `${JSON.stringify(withoutValue(word))} begins with a typographic dash or an invisible character.`,
     exitCode.usage,
     hint,
   );
@@ -56,7 +56,7 @@ function isMistypedOption(command: Command, word: string): boolean {
 }
 
 /** Spells `--prefix=true` as commander knows it. Throws if a flag can be meant for something else. */
-export function prepareWords(program: Command, given: readonly string[]): string[] {
+export function prepareWords(program: Command, given: readonly string[], warn?: (sentence: string) => void): string[] {
   const left = [...given];
   const words: string[] = [];
   const operands: string[] = [];
@@ -64,6 +64,7 @@ export function prepareWords(program: Command, given: readonly string[]): string
   let command = program;
   let asksVersion = false;
   let falseBound: CliError | undefined;
+  let doubt: string | undefined;
   for (let word = left.shift(); word !== undefined; word = left.shift()) {
     if (isMistypedOption(command, word)) throw mistypedDash(word);
     if (!isFlag(word)) {
@@ -76,7 +77,7 @@ export function prepareWords(program: Command, given: readonly string[]): string
     }
     if (command.name() === "lock" && operands.length > 1) {
       const hint = "Write raftctl lock [options] NAME -- COMMAND...";
-      throw new CliError(`${word} can belong to raftctl or to ${operands[1]}.`, exitCode.usage, hint);
+      throw new CliError(`${withoutValue(word)} can belong to raftctl or to ${operands[1]}.`, exitCode.usage, hint);
     }
     if (word === "--") {
       operands.push(...left);
@@ -90,6 +91,7 @@ export function prepareWords(program: Command, given: readonly string[]): string
     if (option?.required === false) noteSwitch(switches, option, isOn ?? true);
     if (option?.required === false && value === undefined && mayBeSwitchValue(left[0], operands.length)) {
       falseBound = valueAsBound(flag);
+      doubt = `${flag} takes no separate value, so "${left[0]}" is an argument. If you mean that, put the options last.`;
     }
     if (isOn === undefined) words.push(word);
     else if (isOn) words.push(flag);
@@ -97,6 +99,11 @@ export function prepareWords(program: Command, given: readonly string[]): string
   }
   // Neither a misspelled option nor the value of a switch may become the bound of a range.
   if (falseBound !== undefined && command.name() === "del" && operands.length > 1) throw falseBound;
+  if (doubt !== undefined) {
+    if (["cp", "mv"].includes(command.name())) throw new CliError(doubt, exitCode.usage);
+    // Scripts may rely on `put KEY --if-absent true`.
+    warn?.(doubt);
+  }
   // It would print the version of raftctl and succeed, without running the command.
   if (asksVersion && operands.length > 0) {
     throw new CliError("--version prints the version of raftctl, and takes no arguments.", exitCode.usage);
@@ -128,8 +135,9 @@ function takeValue(command: Command, { long }: Option, left: string[]): string[]
   // Other words that begin with a dash can be values, such as tokens.
   const isOption = /^(?:--|-h|--[a-z][a-z\d]*(?:-[a-z\d]+)*)(?:=|$)/.test(next) || isShortForm(command, next);
   if (!isOption && !isMistypedOption(command, next)) return left.splice(0, 1);
-  const hint = `If ${next} is the value, write ${long}=${next}`;
-  throw new CliError(`${long} needs a value, but is followed by ${next}.`, exitCode.usage, hint);
+  const shown = withoutValue(next);
+  const hint = `If ${shown} is the value, write ${long}=${shown}`;
+  throw new CliError(`${long} needs a value, but is followed by ${shown}.`, exitCode.usage, hint);
 }
 
 /** Such as `-wjson`, or several switches in one word. */

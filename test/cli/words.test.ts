@@ -1,7 +1,7 @@
 /** Tests that a mistyped option or subcommand is not taken for an argument. */
 
 import { expect, test } from "vitest";
-import { CliError } from "../../src/cli/exit.ts";
+import { CliError, sentenceOf } from "../../src/cli/exit.ts";
 import { createProgram } from "../../src/cli/program.ts";
 import { prepareWords } from "../../src/cli/words.ts";
 
@@ -60,3 +60,39 @@ test.each(["del --yes true", "del --yes 1 5", "del a true --yes", "del --yes -- 
     expect(prepare(line)).toEqual(line.split(" "));
   },
 );
+
+test.each([
+  ["put k --if-present true", 1],
+  ["put --if-absent false k", 1],
+  ["backup --allow-empty no", 1],
+  ["put k true --if-present", 0],
+  ["put k --if-present=true true", 0],
+  ["put k --if-present -- true", 0],
+])("%s gets %i warnings of a value after a switch", (line, count) => {
+  const warnings: string[] = [];
+  prepareWords(createProgram(), line.split(" "), (sentence) => warnings.push(sentence));
+  expect(warnings).toHaveLength(count);
+});
+
+test.each(["mv k --overwrite false", "copy --overwrite true k"])("%s renames no key", (line) => {
+  expect(() => prepare(line)).toThrow("no separate value");
+});
+
+test.each([
+  "get k --tokn=SECRET",
+  "get k -token=a'\nSECRET",
+  "get k --token\tSECRET",
+  "get k —token=SECRET",
+  "get k --group --token=SECRET",
+  "lock a b --token=SECRET",
+  "token=SECRET get k",
+])("the error of %j names the option without its value", (line) => {
+  let shown = "";
+  try {
+    createProgram().parse(prepare(line), { from: "user" });
+  } catch (error) {
+    shown = sentenceOf(error) + (error instanceof CliError ? error.hint : "");
+  }
+  expect(shown).toContain("tok");
+  expect(shown).not.toContain("SECRET");
+});
