@@ -3,6 +3,7 @@
 import { fstatSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { createInterface } from "node:readline/promises";
+import { setTimeout as sleep } from "node:timers/promises";
 import { CliError, exitCode } from "./exit.ts";
 import { isStandard, readable } from "./files/paths.ts";
 
@@ -25,6 +26,14 @@ export async function readStdin(what: string): Promise<Uint8Array> {
   const chunks: Uint8Array[] = [];
   for await (const chunk of process.stdin) chunks.push(chunk as Uint8Array);
   return Buffer.concat(chunks);
+}
+
+/** Whether data arrives on standard input, which it consumes. Undefined if the input stays open and silent. */
+export async function receivesInput(waitMs: number): Promise<boolean | undefined> {
+  const first = process.stdin[Symbol.asyncIterator]().next();
+  const chunk = await Promise.race([first, sleep(waitMs, undefined, { ref: false })]);
+  process.stdin.destroy();
+  return chunk === undefined ? undefined : chunk.done !== true;
 }
 
 /** Whether a user at a terminal can answer a question. */

@@ -63,6 +63,8 @@ async function notesOf(name: string, ...options: string[]): Promise<string[]> {
   });
   process.chdir(folder);
   writeFileSync("shop.ndjson", '{"export":{"format":1,"group":"shop"}}\n');
+  writeFileSync("all.ndjson", '{"export":{"format":1,"group":"default","prefix":""}}\n');
+  writeFileSync("part.ndjson", '{"export":{"format":1,"group":"default","prefix":"a/"}}\n');
   vi.stubGlobal("fetch", async () => new Response(whole, { headers: { "content-type": "application/x-ndjson" } }));
   vi.spyOn(Output.prototype, "line").mockResolvedValue();
   const note = vi.spyOn(Output.prototype, "note").mockReturnValue();
@@ -82,4 +84,24 @@ test("the backup of another group is replaced with a warning", async () => {
 
 test.each(["./list", "shop.ndjson"])("the path %s gets no warning", async (path) => {
   expect(await notesOf(path, "--group", "shop")).toEqual([]);
+});
+
+test.each([
+  ["all.ndjson", "a/", 1],
+  ["part.ndjson", "b/", 1],
+  ["part.ndjson", "a/b", 1],
+  ["part.ndjson", "a/", 0],
+  ["part.ndjson", "a", 0],
+])("%s is replaced by a backup of %s with %i warnings", async (path, prefix, count) => {
+  expect(await notesOf(path, "--prefix", prefix)).toHaveLength(count);
+});
+
+test("export warns before it replaces a backup", async () => {
+  await notesOf("./other");
+  vi.stubGlobal("fetch", async () =>
+    Response.json({ error: { code: "forbidden", message: "Refused.", ambiguous: false } }, { status: 403 }),
+  );
+  const words = ["export", "all.ndjson", "--url", "http://localhost", "--token", "t"];
+  await expect(createProgram().parseAsync(words, { from: "user" })).rejects.toThrow("Refused.");
+  expect(vi.spyOn(Output.prototype, "note").mock.calls.join()).toContain("is a backup of default");
 });

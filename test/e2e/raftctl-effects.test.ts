@@ -58,12 +58,22 @@ test.each([
   ["--group default --into other --exact --yes --prefix ''", "--prefix is empty"],
   ["--into other --only a/ --prefix ''", "--prefix is empty"],
   ["--into other < raftctl", "Standard input would be ignored"],
+  ["--group other --into other --exact --yes < raftctl", "Standard input would be ignored"],
   ["--group default --into other --exact --only a/ --prefix b/", 'replaces .*"b/" of group other .* by .*"a/" in the'],
   ["--group default --into other --exact", "of group other at .*, unless the backup of default has them"],
 ])("restore %s does not guess", async (options, sentence) => {
   const { code, errors } = await raftctl.run(`raftctl restore ${options}`);
   expect(errors).toMatch(new RegExp(sentence));
   expect(code).toBe(2);
+});
+
+test.each([
+  ["echo dump", "--exact --yes", /Standard input would be ignored/],
+  ["echo dump", "", /Standard input is not restored.*No backup/s],
+  ["true", "--exact --yes", /No backup/],
+])("a restore from the bucket notices the pipe of %s, with the options %j", async (source, options, sentence) => {
+  const { errors } = await raftctl.run(`${source} | raftctl --group unsaved restore --into unsaved ${options}`);
+  expect(errors).toMatch(sentence);
 });
 
 describe("a restore from the bucket", () => {

@@ -7,8 +7,9 @@ import { constants, createGzip, gunzipSync } from "node:zlib";
 import { type ImportOptions, type ImportResult, RaftError } from "../../client/index.ts";
 import type { Context } from "../context.ts";
 import { crc32 } from "../files/crc32.ts";
-import { refuseEmptying, writePath } from "../files/paths.ts";
+import { isStandard, refuseEmptying, statOf, writePath } from "../files/paths.ts";
 import { contentBytesOf } from "../grpc/snapshot-file.ts";
+import { canAsk, confirm } from "../input.ts";
 import { formatBytes } from "../terminal/format.ts";
 import { Progress } from "../terminal/progress.ts";
 
@@ -116,16 +117,36 @@ function endOf(tail: string): End {
 /** Includes the group in the first line of an export, even after the header of a compressed file. */
 const headBytes = 4096;
 
-/** The group that a backup was made of. Undefined for other dumps. */
-export async function groupOfFile(path: string): Promise<string | undefined> {
+interface Scope {
+  readonly group: string;
+  readonly prefix: string;
+}
+
+/** The keys that a backup was made of. Undefined for other dumps. */
+export async function scopeOfFile(path: string): Promise<Scope | undefined> {
   const head = await buffer(createReadStream(path, { end: headBytes - 1 }));
   try {
     const plain = head[0] === 0x1f ? gunzipSync(head, { finishFlush: constants.Z_SYNC_FLUSH }) : head;
-    return /^\s*\{"export":\{"format":\d+,"group":"([\w.-]+)"/.exec(new TextDecoder().decode(plain))?.[1];
+    const header = /^\s*\{"export":\{"format":\d+,"group":"([\w.-]+)"(?:,"prefix":("(?:[^"\\]|\\.)*"))?/;
+    const [, group, prefix = '""'] = header.exec(new TextDecoder().decode(plain)) ?? [];
+    return group === undefined ? undefined : { group, prefix: JSON.parse(prefix) as string };
   } catch {
     // The server names the damage.
     return undefined;
   }
+}
+
+/** The backup that a write to the path would replace. */
+export async function backupAt(path: string): Promise<Scope | undefined> {
+  if (isStandard(path, "output") || statOf(path)?.isFile() !== true) return undefined;
+  // A file can be writable without being readable.
+  return await scopeOfFile(path).catch(() => undefined);
+}
+
+/** Asks at a terminal. A script gets only a warning. */
+export async function askOrWarn(sentence: string, output: Context["output"]): Promise<void> {
+  if (canAsk()) await confirm(sentence);
+  else output.note(sentence, "yellow");
 }
 
 /** Returns the options that a restore from a file shares with one from the bucket. */

@@ -17,14 +17,25 @@ import {
 } from "../context.ts";
 import { CliError, exitCode, PartlyDone, sentenceOf } from "../exit.ts";
 import { isStandard, statOf, withFile } from "../files/paths.ts";
-import { canAsk, confirm } from "../input.ts";
+import { canAsk, confirm, receivesInput } from "../input.ts";
 import { formatBytes, formatCount, plural } from "../terminal/format.ts";
 import { showElapsed } from "../terminal/progress.ts";
-import { type BackupFlags, groupOfFile, importOptionsOf, type RestoreFlags, save, send } from "./backup-file.ts";
+import {
+  type BackupFlags,
+  askOrWarn,
+  backupAt,
+  scopeOfFile,
+  importOptionsOf,
+  type RestoreFlags,
+  save,
+  send,
+} from "./backup-file.ts";
 
 /** An interrupted restore is attempted this often, and resumes where it stopped. */
 const maxAttempts = 5;
 const retryMs = 1000;
+/** ssh and CI give each command a pipe, which may stay open without data. */
+const inputWaitMs = 1000;
 
 export function addBackupCommands(program: Command): void {
   const backup = program
@@ -78,6 +89,7 @@ export function addBackupCommands(program: Command): void {
       }
       const [source, target] = [contextOf(restore), contextOf(restore, flags.into)];
       const isNamed = restore.optsWithGlobals<{ readonly group?: string }>().group !== undefined;
+      if (path === undefined && flags.into !== undefined) await checkIgnoredInput(flags, isNamed, source);
       if (flags.exact === true && flags.into !== undefined) await confirmExact(flags, source, target, isNamed);
       if (path === undefined && flags.into !== undefined && !isNamed) checkUnnamedSource(source, target);
       const id = flags.continue ?? randomUUID();
@@ -93,18 +105,32 @@ export function addBackupCommands(program: Command): void {
     });
 }
 
-/** With neither a file nor `--group`, the user may have forgotten the `-` for standard input. */
-function checkUnnamedSource({ connection: { group }, output }: Context, target: Context): void {
-  const advice = `Add - to restore standard input, or --group ${group} for its backup in the bucket.`;
+/** The user may have forgotten the `-`. The input may also belong to a loop over groups, so only a rollback reads it. */
+async function checkIgnoredInput(
+  { exact = false }: RestoreFlags,
+  isNamed: boolean,
+  { connection, output }: Context,
+): Promise<void> {
   const input = fstatSync(0);
-  if (input.isFile() && input.size > 0) throw new CliError("Standard input would be ignored.", exitCode.usage, advice);
+  const isFile = input.isFile() && input.size > 0;
+  if (!isFile && !input.isFIFO()) return;
+  const hasData = isFile || (exact ? await receivesInput(inputWaitMs) : undefined);
+  if (hasData === false) return;
+  const advice = `To restore it, add -${exact ? " and omit --exact" : ""}. For the backup of ${connection.group} in the bucket, add </dev/null.`;
+  if (hasData === true && (exact || !isNamed)) {
+    throw new CliError("Standard input would be ignored.", exitCode.usage, advice);
+  }
+  output.note(`Standard input is not restored. ${advice}`, "yellow");
+}
+
+function checkUnnamedSource({ connection: { group }, output }: Context, target: Context): void {
   if (group === target.connection.group) return;
   output.note(`The source is the backup of ${group} in the bucket, since no file and no --group is named.`, "yellow");
 }
 
 /** The user may expect a backup to return to its own group. Scripts rely on the default, so they get only a warning. */
 async function checkUnnamedTarget(path: string, isDry: boolean, { connection, output }: Context): Promise<void> {
-  const saved = await groupOfFile(path);
+  const saved = (await scopeOfFile(path))?.group;
   if (saved === undefined || saved === connection.group) return;
   const sentence = `The file is a backup of ${saved}, but the target is ${connection.name}.`;
   const advice = `Name the target: --into ${saved} or --into ${connection.group}.`;
@@ -122,14 +148,18 @@ async function confirmExact(flags: RestoreFlags, source: Context, target: Contex
     throw new CliError("With --exact, name the source group with --group.", exitCode.usage, advice);
   }
   if (dryRun === true) return;
-  const keys = prefix === "" ? "all keys" : `the keys that begin with ${JSON.stringify(prefix)}`;
+  const keys = keysOf(prefix);
   const isMoved = prefix !== (only ?? "");
-  const backup = `${only === undefined ? "all keys" : `the keys that begin with ${JSON.stringify(only)}`} in the backup of ${from}`;
+  const backup = `${keysOf(only ?? "")} in the backup of ${from}`;
   const { name } = target.connection;
   const sentence = isMoved
     ? `This replaces ${keys} of ${name} by ${backup}.`
     : `This deletes ${keys} of ${name}, unless the backup of ${from} has them.`;
   await confirm(sentence, yes);
+}
+
+function keysOf(prefix: string): string {
+  return prefix === "" ? "all keys" : `the keys that begin with ${JSON.stringify(prefix)}`;
 }
 
 async function reportRestore(result: ImportResult, flags: RestoreFlags, target: Context): Promise<void> {
@@ -197,25 +227,29 @@ async function saveToBucket({ connection, output }: Context): Promise<void> {
 }
 
 /** The user may have meant a subcommand or a group, or forgotten `--group`. Scripts get only a warning. */
-async function checkFileName(path: string, { connection, output }: Context): Promise<void> {
+async function checkFileName(
+  path: string,
+  { prefix = "" }: BackupFlags,
+  { connection, output }: Context,
+): Promise<void> {
   const present = statOf(path);
   if (isStandard(path, "output") || present?.isFile() === false) return;
-  const warn = async (sentence: string): Promise<void> => {
-    if (canAsk()) await confirm(sentence);
-    else output.note(sentence, "yellow");
-  };
-  // A file can be writable without being readable.
-  const saved = await groupOfFile(path).catch(() => undefined);
-  if (saved !== undefined && saved !== (connection.group ?? "default")) {
-    await warn(`${path} is a backup of ${saved}. This replaces it with one of ${connection.name}.`);
+  const saved = await backupAt(path);
+  if (saved !== undefined && saved.group !== (connection.group ?? "default")) {
+    await askOrWarn(`${path} is a backup of ${saved.group}. This replaces it with one of ${connection.name}.`, output);
+  } else if (saved !== undefined && !saved.prefix.startsWith(prefix)) {
+    await askOrWarn(
+      `${path} is a backup of ${keysOf(saved.prefix)}. This replaces it with one of ${keysOf(prefix)}.`,
+      output,
+    );
   } else if (/^[\w-]+$/.test(path)) {
     const advice = `--list prints the backups, --group selects a group, and ./${path} confirms the file.`;
-    await warn(`This saves ${connection.name} to a file named ${path}. ${advice}`);
+    await askOrWarn(`This saves ${connection.name} to a file named ${path}. ${advice}`, output);
   }
 }
 
 async function saveToFile(path: string, flags: BackupFlags, context: Context): Promise<void> {
-  await checkFileName(path, context);
+  await checkFileName(path, flags, context);
   const { keys, content, bytes } = await save(path, flags, context);
   if (keys === 0) context.output.note(`The backup is empty: ${context.connection.name} has no such keys.`, "yellow");
   if (isStandard(path, "output")) context.output.note(`${plural(keys, "key")} saved`);

@@ -11,6 +11,7 @@ import { exportHeader } from "../files/table.ts";
 import type { Copy } from "../store.ts";
 import { plural } from "../terminal/format.ts";
 import { Progress } from "../terminal/progress.ts";
+import { askOrWarn, backupAt } from "./backup-file.ts";
 
 interface ExportFlags {
   readonly format?: Exclude<Format, "env" | "tsv" | "object">;
@@ -51,6 +52,13 @@ async function exportTo(
   { connection, output }: Context,
 ): Promise<void> {
   const { prefix, revision } = flags;
+  const saved = await backupAt(path);
+  if (saved !== undefined) {
+    await askOrWarn(
+      `${path} is a backup of ${saved.group}. This replaces it with an export of ${connection.name}.`,
+      output,
+    );
+  }
   let keys = 0;
   let unknown = 0;
   await connection.run(async (source) => {
