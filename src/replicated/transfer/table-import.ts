@@ -13,12 +13,12 @@ import { isJournal, keepsJournal, refuseEarlierVersion } from "./migration-journ
 import { checkMove, markCopied, markMoved, type MoveCheck, type MoveEnd, refuseSecondMove } from "./move-marks.ts";
 import type { Clock } from "../parts.ts";
 import { type Change, changeOf, type Recorder } from "../tables/recorder.ts";
-import { failureOf, tableVersionIn } from "../replicated-class.ts";
+import { failureOf, isStorageFailure, tableVersionIn } from "../replicated-class.ts";
 import type { RowCapture } from "../tables/row-capture.ts";
 import { withoutChecks, withoutTriggers } from "../tables/row-edits.ts";
 import type { Runner } from "../steps.ts";
 import { createValues } from "../tables/stored-values.ts";
-import type { WatchedTable } from "../tables/watched-schema.ts";
+import { asLargeAsCopy, type WatchedTable } from "../tables/watched-schema.ts";
 
 /** The name by which a copy calls `importPages`. No class can have a method of this name. */
 export const importMethod = "#import";
@@ -167,10 +167,25 @@ function importPage(host: ImportHost, page: TablePage, now: Clock, goesOn: (byte
   }
   if (range !== null && !deleteRange(host, table, range, goesOn)) return false;
   for (const change of insert(capture, table, columns, rows)) recorder.add(change);
+  // The rows of an export were in a replicated object before, and can't be shortened.
+  if (range !== null && page.version === undefined) refuseLargeRows(sql, table, range);
   if (sequence !== undefined && counting.includes(name) && /^-?\d+$/.test(sequence ?? "0")) {
     for (const statement of settingSequence(name, sequence)) recorder.watch(sql).exec(statement);
   }
   return true;
+}
+
+/** A plain object can store slightly larger rows than a snapshot can copy. */
+function refuseLargeRows(sql: Sql, table: WatchedTable, { key, after, upTo }: Range): void {
+  const { condition, values } = rangeOf(orderedBy(sql, table, key), after, upTo);
+  const select = `SELECT max(length(${asLargeAsCopy(table)})) FROM ${quoted(table.name)} ${condition}`;
+  try {
+    sql.exec(select, ...values).toArray();
+  } catch (error) {
+    if (failureOf(error) !== "SQLITE_TOOBIG") throw error;
+    const message = `A row of ${table.name} is too large to be copied to other nodes. Shorten it, and repeat the move.`;
+    throw new Error(message, { cause: error });
+  }
 }
 
 /** The number of rows of the source's table, if the page has them all. A page that only empties a table has no types. */
@@ -256,7 +271,7 @@ function insert(
     capture.repeat(changes);
   } catch (error) {
     const cause = error instanceof Error ? error.cause : undefined;
-    if (failureOf(cause) !== "SQLITE_CONSTRAINT") throw error;
+    if (!failureOf(cause).startsWith("SQLITE_") || isStorageFailure(cause)) throw error;
     throw new Error(`The table ${table.name} of the replicated class refuses a row. ${String(cause)}`, {
       cause: error,
     });

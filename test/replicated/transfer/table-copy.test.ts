@@ -329,3 +329,17 @@ test.each([
   await copy.update();
   expect(exactRows(replicated)).toEqual(exactRows(plain));
 });
+
+test("a move refuses a row that a call could not store either, because its snapshot would end the node", async () => {
+  const { plain, replicated, copy } = pair();
+  put(plain, 1, "x", "t".repeat(1_999_900));
+  await expect(copy.update()).rejects.toThrow("A row of items is too large");
+  expect(content(replicated)).toEqual([[], []]);
+});
+
+test("a row for which an index of the replicated table fails is reported with its table", async () => {
+  const { plain, replicated, copy } = pair();
+  replicated.exec("CREATE INDEX texts ON items (json(text))");
+  put(plain, 1, "x", "{");
+  await expect(copy.update()).rejects.toThrow(/items of the replicated class refuses a row.*malformed JSON/);
+});
