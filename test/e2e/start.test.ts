@@ -174,7 +174,10 @@ describe("a cluster", () => {
   test("deletes its data with --fresh, warns of an even number of nodes, and leaves no process after SIGKILL", async () => {
     await run("--fresh", "--nodes", "2");
     expect(process.output).toContain("2 nodes on");
-    expect(process.output).toContain("Warning: 2 voters tolerate no failure, the same as 1.");
+    // The warning follows the line that `run` waits for.
+    await expect
+      .poll(() => process.output, { timeout: 30_000 })
+      .toContain("Warning: 2 voters tolerate no failure, the same as 1.");
     expect((await fetch(`${address}/v1/kv/greeting`)).status).toBe(404);
     expect(await end("SIGKILL")).toBe(null);
   });
