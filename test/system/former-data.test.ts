@@ -26,11 +26,13 @@ async function deletedShop() {
   expect(await ask("DELETE", `${shop}?confirm=shop`)).toMatchObject({ status: 202 });
   const recreate = async () => expect(await ask("PUT", `${shop}?recreate=true`)).toMatchObject({ status: 200 });
   /** n1 returns, and reaches no peer. */
-  const bringBack = (): void => {
+  const bringBack = async (): Promise<void> => {
     for (const peer of ["shop/n2", "shop/n3"]) {
       system.network.cut(peer, "shop/n1", false);
       system.network.cut("shop/n1", peer, false);
     }
+    // A call that is already under way would tell it of the successor.
+    await system.pass(1000);
     Object.assign(n1, { isDown: false, alarmLagMs: 0 });
     deployment.isolate = new Isolate("edge", env, system.timeline);
   };
@@ -44,7 +46,7 @@ test.each(["before", "after", "changed"])("a token that gets the group %s its cr
   const { id, token } = fieldsOf(await ask("POST", "/v1/tokens", rights));
   if (when === "before") await recreate();
   if (when === "changed") await ask("PATCH", `/v1/tokens/${id}`, { groups: ["other", "shop"] });
-  bringBack();
+  await bringBack();
   const read = (more: string, as: string) => ask("GET", `${shop}/kv/a?consistency=stale${more}`, undefined, as);
   expect((await read("", token)).status).toBe(404);
   expect((await read("&node=n1", token)).status).toBeGreaterThan(500);
@@ -59,7 +61,7 @@ test("a user of etcd's API", async () => {
   await ask("POST", `${shop}/v3/auth/user/grant`, { user: "root", role: "root" });
   await ask("POST", `${shop}/v3/auth/enable`, {});
   const { token } = fieldsOf(await ask("POST", `${shop}/v3/auth/authenticate`, root));
-  bringBack();
+  await bringBack();
   const { status, text } = await ask("POST", `${shop}/v3/kv/range`, { key: btoa("a"), serializable: true }, token);
   expect([status, fieldsOf({ text }).kvs]).toEqual([200, undefined]);
 });
