@@ -47,7 +47,7 @@ const kinds = [
   ...(["timer", "sessionOpen", "trimIdempotency", "trimSessions", "reclaim", "raise"] as const),
   ...(["timerWithGrace", "sparingRevoke", "waiter"] as const),
 ];
-const waiterActions = ["leave", "renew", "renewOwn"] as const;
+const waiterActions = ["leave", "renew", "renewOwn", "addMargin", "dropMargin"] as const;
 type Kind = (typeof kinds)[number];
 
 /** Flags in the byte of the kind. */

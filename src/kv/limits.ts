@@ -61,6 +61,8 @@ export const maxAuthorLength = 256;
 export const maxQuotaPrefixes = 64;
 /** etcd's longest TTL. */
 export const maxTtlMs = 9_000_000_000 * 1000;
+/** How much longer than its TTL the lease of a waiter can last. It exceeds the time between two renewals. */
+export const waiterMarginMs = (ttlMs: number): number => Math.floor(ttlMs / 2);
 /** The most that `raise` takes. Chosen lease ids begin at 2^52, and must stay below 2^53. */
 export const maxRaisedRevision = 4e15;
 export const maxLeases = 100_000;

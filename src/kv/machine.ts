@@ -418,6 +418,7 @@ export class KeyValueMachine implements StateMachine {
     finishLater: FinishLater | undefined,
   ): Uint8Array {
     this.parts.meta.timeMs = timeMs;
+    this.watches.appliedIndex = index;
     if (command === undefined) return encodeResult(this.refused({ reason: "malformed" }));
     const { body, idempotency, origin } = command;
     const at = { index, timeMs, rules, origin };

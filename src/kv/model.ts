@@ -148,12 +148,13 @@ export type KeyBounds = readonly [from: Uint8Array, to: Uint8Array];
 
 /**
  * Deletes the key of a span that was created at a revision, or renews its lease. It is refused as `key_not_found` unless exactly
- * one key was. `renewOwn` is refused in the same way unless the lease is the key's own, so no other key gains from it.
+ * one key was. The last three actions are refused in the same way unless the lease is the key's own, so no other key gains from them.
+ * `addMargin` renews it for its TTL and `waiterMarginMs`. No renewal shortens a lease, except `dropMargin`.
  */
 export interface WaiterCommand extends KeySpan {
   readonly kind: "waiter";
   readonly createRevision: number;
-  readonly action: "leave" | "renew" | "renewOwn";
+  readonly action: "leave" | "renew" | "renewOwn" | "addMargin" | "dropMargin";
 }
 
 export type CommandBody =
@@ -393,8 +394,8 @@ export interface HistoryQuery {
 }
 
 /**
- * The two newest keys of a span that were created until a revision, the newest first, as a range without values. Its `count`
- * is the number of keys that were created before the revision. Nodes of an earlier version refuse it.
+ * The three newest keys of a span that were created until a revision, the newest first, as a range without values. Its `count`
+ * is the number of keys that were created before the revision. Nodes of an earlier version refuse it, or return two keys.
  */
 export interface RankQuery extends KeySpan {
   readonly kind: "rank";
@@ -514,6 +515,8 @@ export interface WatchRequest extends KeySpan {
   readonly progressMs: number;
   /** Allow large revisions to be split into several messages. */
   readonly fragment: boolean;
+  /** Report the progress with its `index` as soon as events are complete. Nodes of an earlier version refuse it. */
+  readonly withIndex?: true;
 }
 
 export interface WatchEvent {
@@ -536,8 +539,8 @@ export type WatchMessage =
       readonly fragment: boolean;
       readonly events: readonly WatchEvent[];
     }
-  /** All events up to `revision` were sent. */
-  | { readonly type: "progress"; readonly revision: number }
+  /** All events up to `revision` were sent. The log up to `index` contains them. It is 0 if the store knows no such index. */
+  | { readonly type: "progress"; readonly revision: number; readonly index?: number }
   /** The last message. */
   | {
       readonly type: "canceled";

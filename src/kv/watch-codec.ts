@@ -15,7 +15,7 @@ import {
 } from "./codec.ts";
 import type { WatchEvent, WatchMessage, WatchRequest } from "./model.ts";
 
-const flags = { json: 1, withPrevious: 2, noPut: 4, noDelete: 8, fragment: 16 } as const;
+const flags = { json: 1, withPrevious: 2, noPut: 4, noDelete: 8, fragment: 16, withIndex: 32 } as const;
 const types = ["created", "events", "progress", "canceled"] as const satisfies readonly WatchMessage["type"][];
 const eventTypes = ["put", "delete"] as const satisfies readonly WatchEvent["type"][];
 const reasons = ["compacted", "slow", "ended"] as const;
@@ -29,7 +29,8 @@ export function encodeWatchRequest(request: WatchRequest): Uint8Array<ArrayBuffe
     (request.withPrevious ? flags.withPrevious : 0) |
     (request.noPut ? flags.noPut : 0) |
     (request.noDelete ? flags.noDelete : 0) |
-    (request.fragment ? flags.fragment : 0);
+    (request.fragment ? flags.fragment : 0) |
+    (request.withIndex ? flags.withIndex : 0);
   const writer = new ByteWriter().u8(formatVersion).u8(set);
   return writeSpan(writer, request).u53(request.startRevision).u53(request.progressMs).finish();
 }
@@ -50,8 +51,10 @@ export function encodeWatchMessage(message: WatchMessage): Uint8Array<ArrayBuffe
     case "canceled":
       writer.u8(reasons.indexOf(message.reason)).u53(message.compactRevision).u53(message.resumeRevision);
       break;
-    case "created":
     case "progress":
+      if (message.index !== undefined) writer.u53(message.index);
+      break;
+    case "created":
       break;
   }
   return writer.finish();
@@ -64,7 +67,7 @@ export function decodeWatchMessage(bytes: Uint8Array): WatchMessage | undefined 
 
 function readRequest(reader: ByteReader): WatchRequest {
   const set = reader.u8();
-  validate(set < 32, "unknown flag of a watch");
+  validate(set < 64, "unknown flag of a watch");
   return {
     ...readSpan(reader),
     format: (set & flags.json) === 0 ? "binary" : "json",
@@ -74,6 +77,7 @@ function readRequest(reader: ByteReader): WatchRequest {
     noDelete: (set & flags.noDelete) !== 0,
     progressMs: reader.u53(),
     fragment: (set & flags.fragment) !== 0,
+    ...((set & flags.withIndex) !== 0 && { withIndex: true }),
   };
 }
 
@@ -89,8 +93,9 @@ function readMessage(reader: ByteReader): WatchMessage {
       const reason = reader.choice(reasons);
       return { type, revision, reason, compactRevision: reader.u53(), resumeRevision: reader.u53() };
     }
-    case "created":
     case "progress":
+      return { type, revision, ...(reader.remaining > 0 && { index: reader.u53() }) };
+    case "created":
       return { type, revision };
   }
 }

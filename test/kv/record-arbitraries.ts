@@ -146,7 +146,7 @@ export const body: fc.Arbitrary<CommandBody> = fc.oneof(
   fc.record({ kind: constant("leaseKeepAlive"), ids: fc.array(lease) }),
   fc.record({ kind: constant("timer"), graceMs: fc.nat(1_200_000) }, { requiredKeys: ["kind"] }),
   fc
-    .tuple(span, whole, fc.constantFrom("leave", "renew", "renewOwn"))
+    .tuple(span, whole, fc.constantFrom("leave", "renew", "renewOwn", "addMargin", "dropMargin"))
     .map(([keys, createRevision, action]) => ({ kind: "waiter" as const, ...keys, createRevision, action })),
   fc.record({ kind: constant("trimIdempotency") }),
   fc.record({ kind: constant("sessionOpen"), ttlMs: fc.integer({ min: 1, max: 604_800_000 }) }),

@@ -1,7 +1,7 @@
 /** Executes commands, and completes their results. */
 
 import type { LateSteps } from "../../state-machine.ts";
-import { maxLeases } from "../limits.ts";
+import { maxLeases, waiterMarginMs } from "../limits.ts";
 import {
   type CommandBody,
   type CommandResult,
@@ -208,11 +208,11 @@ export class Commands {
     return leases.hasKeyInAny(lease, spared) || (isForeign && !leases.hasKeyIn(lease, wholeKeyRange));
   }
 
-  private keepAlive(ids: readonly LeaseId[], { timeMs }: CommandContext): CommandEffect {
+  private keepAlive(ids: readonly LeaseId[], { timeMs }: CommandContext, marginMs?: number): CommandEffect {
     const ttlsMs = ids.map((id) => {
       const lease = this.parts.leases.find(id);
       if (lease === undefined) return null;
-      this.parts.leases.renew(lease, timeMs);
+      this.parts.leases.renew(lease, timeMs, marginMs);
       return lease.ttlMs;
     });
     return { result: { status: "keptAlive", ttlsMs }, hasEffect: ttlsMs.some((ttlMs) => ttlMs !== null) };
@@ -222,7 +222,11 @@ export class Commands {
     const found = findWaiter(this.parts, command);
     if (found === null) return refused({ reason: "key_not_found" });
     const { step, ...waiter } = found;
-    const effect = this.perform(step, at, maxAnswerBytes);
+    const { action } = command;
+    const effect =
+      action === "addMargin" || action === "dropMargin"
+        ? this.keepAlive([waiter.lease], at, action === "addMargin" ? waiterMarginMs(waiter.ttlMs) : 0)
+        : this.perform(step, at, maxAnswerBytes);
     return effect.hasEffect ? { result: { status: "waiter", ...waiter }, hasEffect: true } : effect;
   }
 

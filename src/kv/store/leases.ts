@@ -105,9 +105,10 @@ export class Leases {
     else if (this.earliest === null) this.earliest = expiresAtMs;
   }
 
-  /** Restarts its time to live. */
-  renew(lease: Lease, nowMs: number): void {
-    const expiresAtMs = nowMs + lease.ttlMs;
+  /** Restarts its time to live, with a margin. Without one, the rest of an earlier margin stays, because a waiter relies on it. */
+  renew(lease: Lease, nowMs: number, marginMs?: number): void {
+    const endMs = nowMs + lease.ttlMs;
+    const expiresAtMs = marginMs === undefined ? Math.max(endMs, lease.expiresAtMs) : endMs + marginMs;
     if (expiresAtMs === lease.expiresAtMs) return;
     this.sql.exec("UPDATE kv_leases SET expires_at_ms = ? WHERE id = ?", expiresAtMs, lease.id);
     this.moved(lease);

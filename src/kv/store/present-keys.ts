@@ -31,8 +31,8 @@ const isIncluded = "k.position NOT IN (SELECT value FROM json_each(?))";
 const filters = `k.mod_revision >= ? AND k.mod_revision <= ? AND k.create_revision >= ? AND k.create_revision <= ?`;
 const numberedFilters = "k.mod_revision BETWEEN ?6 AND ?7 AND k.create_revision BETWEEN ?8 AND ?9";
 
-/** A waiter in a queue, and the one before it. */
-const rankedKeys = 2;
+/** A waiter in a queue, and the two before it. */
+const rankedKeys = 3;
 const newestFirst = compareStates({ field: "createRevision", descending: true });
 
 /** The most rows to find at a time. SQLite returns them as one text, which has 2 MB at most. */
@@ -111,7 +111,7 @@ export class PresentKeys {
     }
   }
 
-  /** The newest keys up to a revision of creation, two or fewer, and the number of keys before that revision. */
+  /** The newest keys up to a revision of creation, three or fewer, and the number of keys before that revision. */
   rank(range: KeyRange, createRevision: number): { newest: readonly KeyState[]; earlier: number } {
     let [newest, earlier]: [KeyState[], number] = [[], 0];
     for (const { range: part, recent, replaced, existing } of this.index.presentParts(range)) {

@@ -23,6 +23,6 @@ export function findWaiter({ present, leases }: StoreParts, command: WaiterComma
   const waiter = { key: bytesFromLatin1(state.key), lease: state.lease, ahead };
   if (action === "leave") return { ...waiter, ttlMs: 0, step: single(deleteOperation(oneKey(waiter.key))) };
   const lease = leases.find(state.lease);
-  if (lease === undefined || (action === "renewOwn" && lease.ownKey === null)) return null;
+  if (lease === undefined || (action !== "renew" && lease.ownKey === null)) return null;
   return { ...waiter, ttlMs: lease.ttlMs, step: { kind: "leaseKeepAlive", ids: [lease.id] } };
 }

@@ -22,6 +22,8 @@ const lookUpRows = 64;
  * the history, so no event is lost or repeated.
  */
 export class WatchHub {
+  /** The index of the last command that this instance of the store has applied. 0 before the first. */
+  appliedIndex = 0;
   private readonly parts: StoreParts;
   private readonly limits: WatchLimits;
   private readonly groups = new WatcherGroups();
@@ -35,6 +37,8 @@ export class WatchHub {
   private published: Extent;
   /** Messages about changes that are not stored yet. */
   private held: { readonly watcher: Watcher; readonly message: Uint8Array | string }[] = [];
+  /** Watches `withIndex` that have events since the last publication. */
+  private readonly awaitingIndex = new Set<Watcher>();
   private totalPendingBytes = 0;
   private lastTickMs = Number.NEGATIVE_INFINITY;
 
@@ -73,6 +77,8 @@ export class WatchHub {
   publish(): void {
     this.sendHeld();
     this.sendLive((watcher, message) => watcher.write(message), this.limits.turnBytes);
+    for (const watcher of this.awaitingIndex) if (watcher.progress.kind === "live") this.sendIndex(watcher);
+    this.awaitingIndex.clear();
     for (const watcher of this.waiting) {
       const { progress } = watcher;
       if (progress.kind !== "waiting" || progress.revision > this.published.revision) continue;
@@ -93,7 +99,10 @@ export class WatchHub {
     sendLive(history, this.groups, this.published, extent, {
       limits: this.limits,
       largeBytes,
-      write,
+      write: (watcher, message) => {
+        write(watcher, message);
+        if (watcher.request.withIndex) this.awaitingIndex.add(watcher);
+      },
       isFull: (watcher) => this.isFull(watcher),
       fallBehind: (watcher, position, isDeferred) => this.fallBehind(watcher, position, isDeferred),
     });
@@ -248,6 +257,11 @@ export class WatchHub {
     this.groups.join(watcher);
     const { revision } = this.published;
     if (watcher.request.progressMs === promptProgressMs) watcher.send({ type: "progress", revision });
+    if (watcher.request.withIndex) this.sendIndex(watcher);
+  }
+
+  private sendIndex(watcher: Watcher): void {
+    watcher.send({ type: "progress", revision: this.published.revision, index: this.appliedIndex });
   }
 
   private fallBehind(watcher: Watcher, position: HistoryPosition, isDeferred = false): void {

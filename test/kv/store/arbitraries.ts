@@ -179,7 +179,11 @@ export const body: fc.Arbitrary<CommandBody> = fc.oneof(
   {
     weight: 3,
     arbitrary: fc
-      .tuple(span, fc.integer({ min: 1, max: 8 }), fc.constantFrom("leave", "renew", "renewOwn"))
+      .tuple(
+        span,
+        fc.integer({ min: 1, max: 8 }),
+        fc.constantFrom("leave", "renew", "renewOwn", "addMargin", "dropMargin"),
+      )
       .map(([keys, createRevision, action]) => ({ kind: "waiter" as const, ...keys, createRevision, action })),
   },
   { weight: 2, arbitrary: fc.constant({ kind: "timer" as const }) },

@@ -90,7 +90,7 @@ export class RandomLog {
   private waiter(): CommandBody {
     const [key, end] = this.span();
     const span = { key: bytes(key), rangeEnd: end === null ? null : bytes(end) };
-    const action = this.random.pick(["leave", "renew", "renewOwn"] as const);
+    const action = this.random.pick(["leave", "renew", "renewOwn", "addMargin", "dropMargin"] as const);
     return { kind: "waiter", ...span, createRevision: Math.max(1, this.revision - this.random.below(4)), action };
   }
 

@@ -182,7 +182,7 @@ export class ReferenceStore {
           const { key, rangeEnd } = query;
           const { items } = this.range(rangeOperation({ key, rangeEnd, keysOnly: true }), this.state.items);
           const until = items.filter(({ createRevision }) => createRevision <= query.createRevision);
-          const newest = until.sort((one, other) => other.createRevision - one.createRevision).slice(0, 2);
+          const newest = until.sort((one, other) => other.createRevision - one.createRevision).slice(0, 3);
           const count = until.filter(({ createRevision }) => createRevision < query.createRevision).length;
           return { status: "range", revision, range: { kind: "range", items: newest, count, more: false } };
         }
@@ -368,7 +368,7 @@ export class ReferenceStore {
         const [key, { lease }] = [fromHex(found[0]), found[1]];
         const ahead = queue.filter(([, item]) => item.createRevision < body.createRevision).length;
         const terms = body.action === "leave" ? { ttlMs: 0, ownKey: null } : draft.leases.get(lease);
-        if (terms === undefined || (body.action === "renewOwn" && terms.ownKey === null)) {
+        if (terms === undefined || (!["leave", "renew"].includes(body.action) && terms.ownKey === null)) {
           throw new RefusedError("key_not_found");
         }
         const deletion = single(deleteOperation(oneKey(key)));
@@ -378,13 +378,17 @@ export class ReferenceStore {
           index,
           timeMs,
         );
+        if (body.action.endsWith("Margin")) {
+          const share = body.action === "addMargin" ? 1.5 : 1;
+          this.state.leases.get(lease)!.expiresAtMs = timeMs + Math.floor(share * terms.ttlMs);
+        }
         const result = { status: "waiter", revision: this.revision, key, lease, ahead, ttlMs: terms.ttlMs } as const;
         return { result, changed: true };
       }
       case "leaseKeepAlive": {
         const ttlsMs = body.ids.map((id) => {
           const lease = this.state.leases.get(id);
-          if (lease !== undefined) lease.expiresAtMs = timeMs + lease.ttlMs;
+          if (lease !== undefined) lease.expiresAtMs = Math.max(lease.expiresAtMs, timeMs + lease.ttlMs);
           return lease?.ttlMs ?? null;
         });
         const changed = ttlsMs.some((ttlMs) => ttlMs !== null);
