@@ -68,7 +68,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: "a quiescent node takes itself for up to date, whatever the next in line relies on",
-    shape: "first-acquire first-acquire rest cut-off release rest heal",
+    shape: "grant grant first-acquire first-acquire rest cut-off release rest heal",
     withinSeeds: 100,
     breaks: "the next in line gets its turn",
     install: neverChecked,
@@ -161,6 +161,17 @@ export const mutants: readonly Mutant[] = [
       patchMethod(WaitQueue.prototype, "change", async (_, inputs, original) => {
         const answer = (await original(...inputs)) as Awaited<ReturnType<WaitQueue["change"]>>;
         return { ...answer, txn: { ...answer.txn, succeeded: true } };
+      }),
+  },
+  {
+    name: "a waiter takes the holder's release for its turn, though another one is ahead",
+    shape: "first-acquire acquire acquire acquire release",
+    withinSeeds: 50,
+    breaks: "a lock has one holder",
+    install: () =>
+      patchMethod(WaitQueue.prototype, "rank", async (_, inputs, original) => {
+        const rank = (await original(...inputs)) as Awaited<ReturnType<WaitQueue["rank"]>>;
+        return rank.ahead === 2 ? { ...rank, ahead: 1, before: rank.before.slice(1) } : rank;
       }),
   },
   {

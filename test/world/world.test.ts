@@ -26,6 +26,7 @@ test.each([
   ["write, new isolate, group out of memory", [90, 262, 430]],
   ["linearizable read, map B", [85, 100, 245]],
   ["stale read, new isolate, map B", [11, 19, 27]],
+  ["lock: hand-over", [80, 165, 250]],
   ["the leader is down", [1000, 0]],
   ["its region hangs", [1900, 0]],
   ["its region fails 30% of the calls", [179, 0]],

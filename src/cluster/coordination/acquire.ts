@@ -4,11 +4,12 @@ import { equalBytes } from "../../bytes/compare.ts";
 import type { LeaseId } from "../../kv/model.ts";
 import { oneKey } from "../../kv/operations.ts";
 import { pause } from "../../support/time.ts";
-import { type ApiError, hasCode, ignoring, storeRefusal } from "../errors.ts";
+import { ApiError, hasCode, ignoring, storeRefusal } from "../errors.ts";
 import type { Position } from "../routing/node-call.ts";
 import type { StoreClient } from "../store/store.ts";
-import { openWatch } from "../watch/store-watch.ts";
-import type { Contender, EnterResult, QueueMoment, Waiter, WaiterLease, WaitQueue } from "./wait-queue.ts";
+import { openWatch, type StoreWatch } from "../watch/store-watch.ts";
+import { OwnLease } from "./own-lease.ts";
+import type { Contender, EnterResult, QueueMoment, Rank, Waiter, WaitQueue } from "./wait-queue.ts";
 
 export interface AcquireRequest extends Contender {
   /** How long to wait. With 0, no waiter is added if others are in the queue. */
@@ -30,8 +31,6 @@ export type Acquired =
       readonly position: Position;
     };
 
-/** How often a lease is renewed within its TTL. */
-const renewals = 3;
 const foreignKeyPauseMs = 1000;
 const timeIsOver = new Error("the wait has timed out");
 
@@ -104,40 +103,90 @@ async function settle(
 /** The pause after a watch has ended without an event. */
 const pauseMs = 100;
 
+/** The leader has just responded. If it takes longer to open a watch, another node does. */
+const leaderOpeningMs = 1000;
+
 /**
- * Returns the moment at which the waiter was first. Undefined if the waiter is gone, for example with its lease. Each waiter watches
- * only the one before it, so a waiter that leaves wakes only one client. Throws the signal's reason, and an `ApiError` if the
- * store does not respond.
- *
- * @param isOwn whether this request renews the waiter's lease. Then one command does so and shows that its turn has come
+ * Returns the moment at which the waiter was first, and whether its own lease has its whole TTL. Undefined if the waiter is gone,
+ * for example with its lease. Throws the signal's reason, and an `ApiError` if the store does not respond.
  */
 async function untilFirst(
   queue: WaitQueue,
-  { token }: Waiter,
-  isOwn: boolean,
+  waiter: Waiter,
+  own: OwnLease | undefined,
   signal: AbortSignal,
-): Promise<(QueueMoment & { readonly ttlMs?: number }) | undefined> {
+): Promise<(QueueMoment & { readonly isFresh?: boolean }) | undefined> {
+  const { token } = waiter;
   for (;;) {
     signal.throwIfAborted();
     const rank = await unlessAborted(queue.rank(token), signal);
     if (rank.waiter === undefined) return undefined;
-    if (rank.before === undefined) return rank;
-    const from = { revision: rank.revision + 1, events: 0 };
-    const options = { ...oneKey(rank.before.key), from, noPut: true, signal };
-    const opened = openWatch(queue.store.cluster, queue.store.target, options);
-    // If the events were compacted, the current state can still be read.
-    const watch = await unlessAborted(opened, signal).catch(ignoring("compacted"));
-    if (watch === undefined) continue;
-    try {
-      const message = await unlessAborted(watch.next(), signal);
-      if (message?.type !== "events") await unlessAborted(pause(pauseMs), signal);
-      else if (isOwn && rank.ahead === 1) {
-        const renewed = await unlessAborted(queue.renew({ token }), signal);
-        if (renewed === undefined || renewed.ahead === 0) return renewed;
+    const [previous, second = previous] = rank.before;
+    if (previous === undefined || second === undefined) return rank;
+    const isNear = own !== undefined && rank.ahead === rank.before.length;
+    if (isNear) own.addMargin();
+    const turn = isNear ? await unlessAborted(watchAtLeader(queue, waiter, rank, signal), signal) : undefined;
+    if (turn === "gone") return undefined;
+    if (turn === undefined) {
+      // A waiter with its own lease wakes one turn early, to add the margin.
+      const watched = own === undefined || isNear ? previous : second;
+      if (!(await awaitDeletion(queue, watched, rank, signal)) || own === undefined || rank.ahead > 1) continue;
+    } else if (own !== undefined && (await unlessAborted(own.isFresh(), signal))) return { ...turn, isFresh: true };
+    const renewed = await unlessAborted(queue.renew({ token }), signal);
+    if (renewed === undefined || renewed.ahead === 0) return renewed && { ...renewed, isFresh: true };
+  }
+}
+
+/** Watches one waiter at any node, so a waiter that leaves a long queue wakes few clients. False if the watch ends first. */
+async function awaitDeletion({ store }: WaitQueue, { key }: Waiter, rank: Rank, signal: AbortSignal): Promise<boolean> {
+  const from = { revision: rank.revision + 1, events: 0 };
+  const opened = openWatch(store.cluster, store.target, { ...oneKey(key), from, noPut: true, signal });
+  // If the events were compacted, the current state can still be read.
+  const watch = await unlessAborted(opened, signal).catch(ignoring("compacted"));
+  if (watch === undefined) return false;
+  try {
+    if ((await unlessAborted(watch.next(), signal))?.type === "events") return true;
+    await unlessAborted(pause(pauseMs), signal);
+    return false;
+  } finally {
+    await watch.close();
+  }
+}
+
+/**
+ * Follows all deletions in the queue at the node that knows them first. Returns a moment at which the waiter existed, and those
+ * in `rank.before` were gone. Undefined if the watch fails.
+ */
+async function watchAtLeader(
+  { store, span }: WaitQueue,
+  waiter: Waiter,
+  rank: Rank,
+  signal: AbortSignal,
+): Promise<QueueMoment | "gone" | undefined> {
+  const from = { revision: rank.revision + 1, events: 0 };
+  const atLeader = { node: rank.position.node, endsWithNode: true, withIndex: true } as const;
+  const target = { ...store.target, timeoutMs: leaderOpeningMs };
+  let watch: StoreWatch | undefined;
+  try {
+    watch = await openWatch(store.cluster, target, { ...span, ...atLeader, from, noPut: true, signal });
+    for (let { before } = rank; ;) {
+      const message = await watch.next();
+      if (message?.type === "events") {
+        const isDeleted = ({ key }: Waiter): boolean => message.events.some(({ item }) => equalBytes(item.key, key));
+        if (isDeleted(waiter)) return "gone";
+        before = before.filter((one) => !isDeleted(one));
+      } else if (message?.type !== "progress") return undefined;
+      else if (before.length === 0) {
+        // Only now is the revision complete. With the index, the holder's stale reads include the writes of the one before.
+        const { revision, index = 0 } = message;
+        return index === 0 ? undefined : { revision, position: { ...watch.position, index: String(index) } };
       }
-    } finally {
-      await watch.close();
     }
+  } catch (error) {
+    if (error instanceof ApiError) return undefined;
+    throw error;
+  } finally {
+    await watch?.close();
   }
 }
 
@@ -158,7 +207,7 @@ async function unlessAborted<Value>(promise: Promise<Value>, signal: AbortSignal
 async function checkFirst(queue: WaitQueue, waiter: Waiter): Promise<Acquired | undefined> {
   const { waiter: present, before, ahead, revision, position } = await queue.rank(waiter.token);
   // A waiter that shares its token needs one of its own.
-  if (before?.token === waiter.token) return await queue.leave(waiter).then(() => undefined);
+  if (before[0]?.token === waiter.token) return await queue.leave(waiter).then(() => undefined);
   if (present === undefined || !equalBytes(present.key, waiter.key)) return undefined;
   return ahead === 0 ? { held: true, waiter, revision, position } : { held: false, waiter, ahead, position };
 }
@@ -173,7 +222,8 @@ async function awaitTurn(
   const over = new AbortController();
   const timer = setTimeout(() => over.abort(timeIsOver), request.waitMs);
   const signals = request.signal === undefined ? [over.signal] : [over.signal, request.signal];
-  const stopRenewing = keepRenewing(store, waiter, request.lease, (reason) => over.abort(reason));
+  const onEnd = (denial?: unknown): void => over.abort(denial ?? leaseEnded());
+  const own = isOwn ? new OwnLease(queue, waiter, request.lease.ttlMs, onEnd) : undefined;
   let isKept = !isOwn;
   // The client leaves the queue in any case, and a busy group should not hear from it again.
   const asEntered = (error: unknown): Acquired => {
@@ -182,10 +232,10 @@ async function awaitTurn(
   };
   try {
     const patient = queue.withTimeout(Math.max(store.target.timeoutMs, request.waitMs));
-    const lease = { isFresh: !isOwn };
-    const acquired = await untilFirst(patient, waiter, isOwn, AbortSignal.any(signals)).then(
+    const lease = { isFresh: false };
+    const acquired = await untilFirst(patient, waiter, own, AbortSignal.any(signals)).then(
       (turn): Acquired | undefined => {
-        lease.isFresh ||= turn?.ttlMs !== undefined;
+        lease.isFresh = turn?.isFresh === true;
         return turn && { held: true, waiter, revision: turn.revision, position: turn.position };
       },
       async (error: unknown) => {
@@ -195,36 +245,15 @@ async function awaitTurn(
       },
     );
     if (acquired === undefined) throw leaseEnded();
-    if (!lease.isFresh && acquired.held && !(await isRenewed(store, waiter))) throw leaseEnded();
+    if (!lease.isFresh && acquired.held && (await own?.renew()) === false) throw leaseEnded();
     if (acquired.held) isKept = true;
     return acquired.held || isKept ? acquired : { ...acquired, waiter: undefined };
   } finally {
     clearTimeout(timer);
-    stopRenewing();
+    own?.stop();
     if (!isKept) request.background(queue.abandon(waiter));
+    else if (own !== undefined) request.background(own.dropMargin());
   }
-}
-
-/** Renews a waiter's own lease while it waits. A client that uses an existing lease renews that itself. */
-function keepRenewing(
-  store: StoreClient,
-  waiter: Waiter,
-  lease: WaiterLease,
-  onEnd: (reason: unknown) => void,
-): () => void {
-  if (typeof lease !== "object") return () => undefined;
-  const renewOnce = async (): Promise<void> => {
-    if (!(await isRenewed(store, waiter))) onEnd(leaseEnded());
-  };
-  // After other errors there is time to try again, because leases do not expire without a leader.
-  const endIfDenied = (error: unknown): unknown => hasCode(error, "unauthorized", "forbidden") && onEnd(error);
-  const timer = setInterval(() => void renewOnce().catch(endIfDenied), lease.ttlMs / renewals);
-  return () => clearInterval(timer);
-}
-
-async function isRenewed(store: StoreClient, { lease }: Waiter): Promise<boolean> {
-  const { ttlsMs } = await store.keepAlive([lease]);
-  return ttlsMs[0] !== null;
 }
 
 /** The waiter has ended with its lease, so nothing is left of the request. */

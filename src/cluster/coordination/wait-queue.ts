@@ -1,7 +1,7 @@
 /** The queue behind a lock or an election: one key for each waiter, under a common prefix, in the order of creation. */
 
 import { concatenate } from "../../bytes/records.ts";
-import { covers } from "../access/access.ts";
+import { type Access, covers } from "../access/access.ts";
 import { ApiError, inDoubt } from "../errors.ts";
 import { isUnknownQuery } from "../../kv/query-codec.ts";
 import type { Item, KeySpan, LeaseId, Operation, RangeOperation, TxnOperation, WaiterCommand } from "../../kv/model.ts";
@@ -60,8 +60,8 @@ export interface EnterResult extends QueueMoment {
 export interface Rank extends QueueMoment {
   /** Without its value. Undefined if the waiter is gone. */
   readonly waiter: Waiter | undefined;
-  /** The last earlier waiter, without its value. */
-  readonly before: Waiter | undefined;
+  /** Up to two of the earlier waiters, the last one first, without their values. */
+  readonly before: readonly Waiter[];
   /** The number of earlier waiters. */
   readonly ahead: number;
 }
@@ -147,12 +147,13 @@ export class WaitQueue {
     const isKnown = !isUnknownQuery(body);
     const upToToken = rangeOperation({ ...this.span, ...newestFirst, maxCreateRevision: token, keysOnly: true });
     const { range, revision } = isKnown ? foundIn("range", { body, position }) : await this.store.range(upToToken);
-    const [newest, ...others] = range.items.map(waiterOf);
+    const found = range.items.map(waiterOf);
+    const [newest, ...others] = found;
     const waiter = newest?.token === token ? newest : undefined;
     // Keys that were written together, as by a restore, have the same token. None of them is first.
     const tied = Number(others[0]?.token === token);
     const ahead = isKnown ? range.count + tied : range.items.length - (waiter === undefined ? 0 : 1);
-    return { waiter, before: waiter === undefined ? newest : others[0], ahead, revision, position };
+    return { waiter, before: (waiter === undefined ? found : others).slice(0, 2), ahead, revision, position };
   }
 
   /** The waiter of a key at a revision, 0 for the latest. */
@@ -225,6 +226,16 @@ export class WaitQueue {
     return waiter && { waiter, ttlMs, ahead, revision, position };
   }
 
+  /** Renews a waiter's own lease with or without `waiterMarginMs`. False if that had no effect. */
+  async setMargin({ token }: Waiter, action: "addMargin" | "dropMargin"): Promise<boolean> {
+    return (await this.step({ token }, action, { harmless: true })) !== undefined;
+  }
+
+  /** Whether a caller may change all waiters. */
+  isWritableBy(access: Access | undefined): boolean {
+    return access === undefined || (covers(access.writes, this.span) && access.role !== "reader");
+  }
+
   /** Deletes a waiter that only this request knows. Uses the rights with which the request began, which may have ended since. */
   async abandon(waiter: Waiter): Promise<void> {
     const { cluster, target } = this.store;
@@ -243,9 +254,7 @@ export class WaitQueue {
     action: WaiterCommand["action"],
     repetition: Repetition,
   ): Promise<Renewed | undefined> {
-    const { access } = this.store.target;
-    const isPermitted = access === undefined || (covers(access.writes, this.span) && access.role !== "reader");
-    if (!("token" in by) || !isPermitted) return undefined;
+    if (!("token" in by) || !this.isWritableBy(this.store.target.access)) return undefined;
     const { token } = by;
     const command = { kind: "waiter", ...this.span, createRevision: token, action } as const;
     const done = await this.store.tryCommand("waiter", command, repetition).catch(ignoringFullStore);

@@ -27,6 +27,10 @@ export interface WatchOptions extends KeySpan, ReadOptions {
   readonly progressMs?: number;
   /** Returns a watch whose first revision was compacted, and which ends with that message. Missing: an `ApiError`. */
   readonly reportsCompaction?: boolean;
+  /** See `WatchRequest`. */
+  readonly withIndex?: true;
+  /** Throws an `ApiError` when its node fails, for a reader that has another way. */
+  readonly endsWithNode?: boolean;
   /** Ends the watch. */
   readonly signal?: AbortSignal;
 }
@@ -42,7 +46,11 @@ export async function openWatch(cluster: ClusterClient, target: Target, options:
   const cursor = new WatchCursor(options.from ?? present);
   const request = (): Uint8Array => encodeWatchRequest(requestOf(options, cursor.restart(), "binary"));
   const reading = { node, consistency, bounds, signal };
-  const stream = await cluster.subscribe(target, { request: request(), resume: request, ...reading });
+  const resume = (): Uint8Array => {
+    if (options.endsWithNode === true) throw new ApiError("unavailable", "The node closed the watch.");
+    return request();
+  };
+  const stream = await cluster.subscribe(target, { request: request(), resume, ...reading });
   const watch = new StoreWatch(stream, cursor);
   const first = await watch.next();
   if (first?.type === "created" && first.revision >= (options.seenRevision ?? 0)) return watch;
@@ -205,7 +213,8 @@ async function reserve(share: Share, bytes: number, signal: AbortSignal): Promis
 
 function requestOf(options: WatchOptions, startRevision: number, format: WatchRequest["format"]): WatchRequest {
   const { key, rangeEnd, withPrevious = false, noPut = false, noDelete = false, progressMs = 0 } = options;
-  return { format, key, rangeEnd, startRevision, withPrevious, noPut, noDelete, progressMs, fragment: true };
+  const request = { format, key, rangeEnd, startRevision, withPrevious, noPut, noDelete, progressMs, fragment: true };
+  return options.withIndex ? { ...request, withIndex: true } : request;
 }
 
 /** Larger messages are parts of the history, which each watch reads for itself. */

@@ -1,0 +1,80 @@
+/** Renews the lease that a request has created for its waiter. */
+
+import { waiterMarginMs } from "../../kv/limits.ts";
+import { Deadline } from "../../support/time.ts";
+import { authorized } from "../access/access.ts";
+import { hasCode } from "../errors.ts";
+import type { Waiter, WaitQueue } from "./wait-queue.ts";
+
+/** How often a lease is renewed within its TTL. */
+const renewals = 3;
+
+/** Near the front of the queue the lease gets a margin. While that lasts, a new holder has its whole TTL without a write. */
+export class OwnLease {
+  private readonly queue: WaitQueue;
+  private readonly waiter: Waiter;
+  private readonly ttlMs: number;
+  private readonly timer: ReturnType<typeof setInterval>;
+  /** The last attempt to add the margin, which never rejects. Undefined before the first. */
+  private adding: Promise<unknown> | undefined;
+  /** Counts from before the command was sent, so no delay of a message makes it end later than in the store. */
+  private margin: Deadline | undefined;
+
+  /** @param onEnd called if the lease has ended, or with the error if the caller may no longer renew it */
+  constructor(queue: WaitQueue, waiter: Waiter, ttlMs: number, onEnd: (denial?: unknown) => void) {
+    this.queue = queue;
+    this.waiter = waiter;
+    this.ttlMs = ttlMs;
+    const renewOnce = async (): Promise<void> => {
+      if (this.adding !== undefined && (await this.renewWithMargin())) return;
+      if (!(await this.renew())) onEnd();
+    };
+    // After other errors there is time to try again, because leases do not expire without a leader.
+    const endIfDenied = (error: unknown): unknown => hasCode(error, "unauthorized", "forbidden") && onEnd(error);
+    this.timer = setInterval(() => void renewOnce().catch(endIfDenied), ttlMs / renewals);
+  }
+
+  /** False if the lease has ended. */
+  async renew(): Promise<boolean> {
+    return (await this.queue.store.keepAlive([this.waiter.lease])).ttlsMs[0] !== null;
+  }
+
+  /** Adds the margin now, and with each renewal. */
+  addMargin(): void {
+    if (this.adding === undefined) void this.renewWithMargin();
+  }
+
+  /** Whether the lease is known to last its whole TTL from now, and the caller still has the right to renew it. */
+  async isFresh(): Promise<boolean> {
+    if (!this.hasMargin) await this.adding;
+    return await authorized(
+      this.queue.store.target,
+      async (access) => this.hasMargin && this.queue.isWritableBy(access),
+    );
+  }
+
+  stop(): void {
+    clearInterval(this.timer);
+  }
+
+  /** Call it after `stop`, so that a holder that fails keeps the lock no longer than its TTL. */
+  async dropMargin(): Promise<void> {
+    if (this.adding === undefined) return;
+    await this.adding;
+    await this.queue.setMargin(this.waiter, "dropMargin").catch(() => undefined);
+  }
+
+  private get hasMargin(): boolean {
+    return this.margin !== undefined && this.margin.remainingMs > 0;
+  }
+
+  private renewWithMargin(): Promise<boolean> {
+    const margin = new Deadline(waiterMarginMs(this.ttlMs));
+    const added = this.queue.setMargin(this.waiter, "addMargin").then((isAdded) => {
+      if (isAdded) this.margin = margin;
+      return isAdded;
+    });
+    this.adding = added.catch(() => undefined);
+    return added;
+  }
+}
