@@ -205,6 +205,19 @@ export class ClassMachine implements StateMachine {
     return results;
   }
 
+  /** The record has its result. One that starts anything else, such as an effect, is applied at once. */
+  predictResult({ index, command }: CommittedCommand): Uint8Array | null {
+    const record = this.proposed.has(index) ? undefined : recordIn(command);
+    if (record?.kind !== "command") return null;
+    return record.changes.some((change) => namesPartTable(change) || namesMarks(change)) ? null : record.result;
+  }
+
+  predictAfter(_earlier: readonly CommittedCommand[], command: CommittedCommand): Uint8Array | null {
+    const result = this.predictResult(command);
+    this.preparer.expectsCallers = result !== null;
+    return result;
+  }
+
   query(query: Uint8Array): Uint8Array {
     const call = decodeCall(query);
     if (call === undefined) return encodeResult({ kind: "threw", error: unknownCall() }, "");

@@ -48,6 +48,11 @@ interface PreparerHost {
 }
 
 export class CommandPreparer {
+  /**
+   * Whether several callers were answered before their calls were applied. No message leaves until that write is durable, so the next
+   * batch loses nothing by waiting for it, and takes in their next calls.
+   */
+  expectsCallers = false;
   private readonly host: PreparerHost;
   private awaited: Awaited | null = null;
   /**
@@ -93,7 +98,7 @@ export class CommandPreparer {
   private prepareNow(commands: readonly Uint8Array[], next: NextEntry): readonly Prepared[] {
     const { runs } = this.host.methods.counts;
     let first: readonly Prepared[] | null = null;
-    if (this.beginWatch(commands, next)) return [];
+    if (this.awaitStorage(commands, next)) return [];
     try {
       first = this.host.runner.now(undone(this.prepareAll(commands, next)));
       if (this.host.object.hasGoneOn === undefined || this.host.methods.counts.runs === runs) return first;
@@ -113,10 +118,11 @@ export class CommandPreparer {
     return [];
   }
 
-  /** Returns whether a method that may have ended earlier leaders has to wait until this node has stored that it runs. */
-  private beginWatch(commands: readonly Uint8Array[], next: NextEntry): boolean {
+  /** Returns whether the batch waits. A method that may have ended earlier leaders does, until this node has stored that it runs. */
+  private awaitStorage(commands: readonly Uint8Array[], next: NextEntry): boolean {
     const { sync } = this.host.object;
-    if (sync === undefined || !this.needsWatch(commands, next.timeMs)) return false;
+    if (sync === undefined || !(this.expectsCallers || this.needsWatch(commands, next.timeMs))) return false;
+    this.expectsCallers = false;
     this.awaited = { commands, next, outcome: null };
     const resume = next.postpone?.();
     // The transaction of this turn ends first.

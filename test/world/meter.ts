@@ -63,6 +63,11 @@ export class Meter {
         this.count("alarm", 1);
         return setAlarm(atMs);
       },
+      sync: () => {
+        const { timeline } = this;
+        const waitMs = Math.max(0, this.durableAtMs - timeline.nowMs);
+        return new Promise<void>((resolve) => timeline.after(waitMs, timeline.current, resolve));
+      },
       transactionSync: (body: () => unknown) => {
         const before = this.durableAtMs;
         try {
