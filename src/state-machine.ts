@@ -220,6 +220,9 @@ export interface StateMachineHooks {
    */
   readonly needsRules?: boolean;
 
+  /** The methods of a replicated class that only read. A caller learns them with the leader, from a node's status. */
+  readonly readMethods?: readonly string[];
+
   /**
    * Returns what the log stores in place of these commands: one or more entries for each, the last of which has its result, or
    * entries for the first commands only. The leader calls it when it has applied its whole log, and proposes the entries at

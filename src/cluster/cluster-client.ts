@@ -144,6 +144,15 @@ export class ClusterClient {
     });
   }
 
+  /** Whether a method of a replicated class may be a read. The search for the leader tells, which a first call needs anyway. */
+  async mayBeRead(target: Target, method: string): Promise<boolean> {
+    const { nodes } = this;
+    if (nodes.readMethods === undefined && nodes.view(target).position === undefined) {
+      await new LeaderSearch(nodes, target, readCall(internalPath.query, null)).discover();
+    }
+    return nodes.readMethods?.includes(method) ?? true;
+  }
+
   /** Sends a change of the group to its leader. */
   administer(target: Target, path: AdministrationPath, request: unknown): Promise<NodeAnswer> {
     const body = encodeJson(request);

@@ -312,6 +312,7 @@ export class Node implements Cache {
     const { firstIndex, lastIndex, lastTerm, commitIndex, appliedIndex } = raft.log;
     const { heartbeatMs, electionMinMs, electionMaxMs } = raft.timing;
     const { leaseReads, maxClockDriftMs } = raft.options;
+    const { readMethods } = driver.machine;
     const chosenLeader = this.leaderChoice.voter;
     return {
       id: raft.id,
@@ -343,6 +344,7 @@ export class Node implements Cache {
       ...(dataCenter.name !== undefined && { dataCenter: dataCenter.name }),
       ...(chosenLeader !== null && raft.configuration.voters.includes(chosenLeader) && { chosenLeader }),
       ...(this.environment.version !== undefined && { version: this.environment.version }),
+      ...(readMethods !== undefined && { readMethods }),
       usage: this.monitoring.usage,
       ...peerStatus(driver, nowMs),
     };

@@ -380,6 +380,8 @@ export interface NodeStatus {
   readonly isEmptied?: true;
   /** The voter that an operator has made the leader. Missing: the group chooses. */
   readonly chosenLeader?: string;
+  /** See `StateMachine.readMethods`. */
+  readonly readMethods?: readonly string[];
   /** Both are missing from nodes of earlier releases. */
   readonly version?: string;
   readonly usage?: NodeUsage;

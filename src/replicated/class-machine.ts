@@ -153,6 +153,10 @@ export class ClassMachine implements StateMachine {
     return this.state.isBehind;
   }
 
+  get readMethods(): readonly string[] {
+    return this.object.reads;
+  }
+
   /** All tables but those of the node. */
   get tables(): readonly string[] {
     return machineTables(this.sql);
@@ -226,7 +230,7 @@ export class ClassMachine implements StateMachine {
       if (isHalfRestored(this.partTables)) return encodeResult({ kind: "threw", error: halfRestored() }, method);
       return encodeResult({ kind: "returned", value: exportRanges(this.sql, args[0] as ExportRequest) }, method);
     }
-    if (!this.object.isRead(method)) return encodeResult({ kind: "notARead" }, method);
+    if (!this.object.reads.includes(method)) return encodeResult({ kind: "notARead" }, method);
     const needsLog = this.state.isBehind || this.object.mistake() !== null || this.object.instance?.isOutdated === true;
     const result = needsLog ? null : this.read(method, args);
     return result ?? encodeResult({ kind: "notARead", needsLog: true }, method);
@@ -244,7 +248,7 @@ export class ClassMachine implements StateMachine {
   grows(bytes: Uint8Array): boolean {
     const command = decodeCommand(bytes);
     if (command?.kind !== "call") return false;
-    return !this.object.makesRoom(command.call.method) && !this.object.isRead(command.call.method);
+    return !this.object.makesRoom(command.call.method) && !this.object.reads.includes(command.call.method);
   }
 
   /** Calls delete old results and messages, and a full object refuses calls. */
@@ -320,7 +324,7 @@ export class ClassMachine implements StateMachine {
 
   private readJson(method: string): string {
     const { object, state } = this;
-    if (!object.isRead(method)) throw new TypeError(`${method}() is not among the class's reads.`);
+    if (!object.reads.includes(method)) throw new TypeError(`${method}() is not among the class's reads.`);
     if (state.version === 0) {
       throw state.failure ?? new Error("onCreate() failed. Call any method of the object to see the error.");
     }

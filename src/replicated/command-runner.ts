@@ -41,7 +41,7 @@ export class CommandRunner {
     const command = decodeCommand(bytes);
     const unchanged = { kind: "command", timeMs: objectMs, kept: null, changes: [] } as const;
     if (command === undefined) return { ...unchanged, result: unknownCommand() };
-    if (command.kind === "call" && this.host.object.isRead(command.call.method)) {
+    if (command.kind === "call" && this.host.object.reads.includes(command.call.method)) {
       const { method, args } = command.call;
       return {
         ...unchanged,

@@ -63,7 +63,7 @@ export interface ReplicatedClass extends Transactions {
   readonly version: number;
   /** Undefined for a name that no caller may use. */
   methodOf(name: string): Code | undefined;
-  isRead(name: string): boolean;
+  readonly reads: readonly string[];
   /** Whether a method may run while the storage is nearly full. */
   makesRoom(name: string): boolean;
   /** The code that brings the tables from this version to the next one, and creates them from 0. */

@@ -422,7 +422,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
     const { version = 1, reads = [], deletes = [] } = this.constructor as ClassOptions;
     return {
       version,
-      isRead: (name) => reads.includes(name),
+      reads,
       makesRoom: (name) => deletes.includes(name),
       methodOf: (name) => {
         if (name === alarmMethod) return this.#defines("alarm") ? this.#alarmCode() : undefined;

@@ -2,14 +2,14 @@
 
 import { waitUntil } from "cloudflare:workers";
 import { ApiError } from "../cluster/errors.ts";
-import { groupTarget, type Target } from "../cluster/target.ts";
+import { countdown, groupTarget, type Target } from "../cluster/target.ts";
 import { adminOf, type ObjectAdmin } from "./admin.ts";
 import { type CallResult, callIdBytes } from "./call-codec.ts";
 import { type ConnectOptions, connectTo } from "./sockets/connect.ts";
 import { afterCall } from "./deferred-calls.ts";
 import { groupEnvironment } from "./deployment.ts";
 import { forward } from "./forward.ts";
-import { read, write } from "./object-calls.ts";
+import { clientOf, read, write } from "./object-calls.ts";
 import { unlessBroken } from "./start-failure.ts";
 
 export interface ReplicaConnections {
@@ -58,14 +58,15 @@ export function stubOf(
   const using = <Result>(work: (target: Target) => Promise<Result>): Promise<Result> =>
     afterCall(async () => await work(await found).catch(withOwnAdvice));
   const call = async (target: Target, method: string, args: readonly unknown[]): Promise<CallResult> => {
-    if (!known.has(method)) {
-      const result = await read(target, { method, args }, consistency);
+    const left = countdown(target);
+    if (!known.has(method) && (consistency === "stale" || (await clientOf(target).mayBeRead(target, method)))) {
+      const result = await read(left(), { method, args }, consistency);
       if (result.kind !== "notARead") return result;
       if (result.needsLog !== true) known.add(method);
     }
     const id = crypto.getRandomValues(new Uint8Array(callIdBytes));
     const keptMs = Math.ceil(Math.min(timeoutMs, maxKeptMs)) + keptLongerMs;
-    return await write(target, { method, args, id, keptMs });
+    return await write(left(), { method, args, id, keptMs });
   };
   const connections: ReplicaConnections = {
     get $admin() {

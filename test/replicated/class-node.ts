@@ -67,7 +67,7 @@ export class ClassNode {
     this.object = {
       version,
       checksMethods,
-      isRead: (name) => reads.includes(name),
+      reads,
       makesRoom: (name) => deletes.includes(name),
       methodOf: (name) => {
         const method: unknown = Reflect.get(instance, name);

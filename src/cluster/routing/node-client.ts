@@ -43,6 +43,8 @@ export class NodeClient {
 
   /** Where the callers of this isolate are. Null if the platform has not said so. */
   location: Location | null = null;
+  /** From the last status. All groups of one client have the same class. */
+  readMethods: readonly string[] | undefined;
 
   view({ group }: Pick<Target, "group">): GroupView {
     return this.views.ensure(group, () => new GroupView());
@@ -276,7 +278,10 @@ export class NodeClient {
     if (path === memberRecord.path) return view.seeEpoch(attempt.position.generation);
     const isStatus = attempt.kind === "answer" && (path === internalPath.status || path === internalPath.found);
     const status = isStatus ? statusIn(attempt) : undefined;
-    if (status !== undefined) view.seeEpoch(epochOf(status.groupId));
+    if (status !== undefined) {
+      view.seeEpoch(epochOf(status.groupId));
+      this.readMethods = status.readMethods;
+    }
     // A quiescent follower would not notice that its leader has failed.
     const isHearsay = status?.quiescent === true && status.leader !== node && status.leader !== view.leader;
     const namesNone = path === internalPath.quorumRead && attempt.position.leader === null && node !== view.leader;
