@@ -63,6 +63,8 @@ export interface Timing {
   readonly idleAfterMs?: number;
   /** The leader keeps its term while its group is quiescent, which then begins sooner. Missing: it does not. */
   readonly keepLeader?: boolean;
+  /** With `keepLeader`, a group becomes quiescent early even if a lease ends soon. An outage can then end that lease. */
+  readonly idleWithLeases?: boolean;
   /** The Worker reads single keys at the nearest majority, without the leader. Missing: it asks the leader. */
   readonly quorumReads?: boolean;
   /** The Worker also repeats a single write without an idempotency key. Missing: its lost call is an ambiguous error. */
@@ -161,7 +163,7 @@ export function routesWith({ RAFT_PROFILE, RAFT_TIMINGS }: Env, name: (typeof ro
 const timingNames = [
   ...routingNames,
   ...(["heartbeatMs", "electionMinMs", "electionMaxMs", "electionLimitMs"] as const),
-  ...(["idleAfterMs", "keepLeader", "leaseReads", "maxClockDriftMs"] as const),
+  ...(["idleAfterMs", "keepLeader", "idleWithLeases", "leaseReads", "maxClockDriftMs"] as const),
 ] satisfies readonly (keyof Timing)[];
 
 /** The active timing. Throws an `Error` that names the mistake. */
@@ -198,10 +200,13 @@ export function readTiming(env: Pick<Env, "RAFT_PROFILE" | "RAFT_TIMINGS">): Tim
   };
 }
 
-function readKeepLeader({ keepLeader = false, idleAfterMs, leaseReads }: Record<string, unknown>): Partial<Timing> {
+function readKeepLeader(timing: Record<string, unknown>): Partial<Timing> {
+  const { keepLeader = false, idleWithLeases = false, idleAfterMs, leaseReads } = timing;
   if (typeof keepLeader !== "boolean") throw new Error("a timing's keepLeader must be true or false");
+  if (typeof idleWithLeases !== "boolean") throw new Error("a timing's idleWithLeases must be true or false");
+  if (idleWithLeases && !keepLeader) throw new Error("a timing's idleWithLeases needs keepLeader");
   if (!keepLeader) return {};
-  if (idleAfterMs !== undefined && leaseReads !== true) return { keepLeader };
+  if (idleAfterMs !== undefined && leaseReads !== true) return { keepLeader, ...(idleWithLeases && { idleWithLeases }) };
   throw new Error("a timing's keepLeader needs idleAfterMs, and can't be combined with leaseReads");
 }
 

@@ -220,6 +220,12 @@ export interface StateMachineHooks {
    */
   readonly needsRules?: boolean;
 
+  /**
+   * The next time at which something ends unless a client renews it. Shortly before, a group with `keepLeader` does not become
+   * quiescent early, because an outage would then count as time that has passed. Missing: `nextTimerMs`.
+   */
+  nextLeaseEndMs?(): number | null;
+
   /** The methods of a replicated class that only read. A caller learns them with the leader, from a node's status. */
   readonly readMethods?: readonly string[];
 

@@ -10,7 +10,7 @@ export const usage = `Measures this project on this machine. All contestants tak
   npm run bench -- [--url URL] [--mix MIX] [--size BYTES] [--connections N] [--keys N] [--seconds N] [--rounds N]
   npm run bench -- --turns [--keys N] [--only TEXT] [--state FOLDER]
   npm run bench -- --groups [--scale N]
-  npm run bench -- --world [--only TEXT] [--map A|B] [--commit MS] [--keep-leader] [--trace] [--scale N]
+  npm run bench -- --world [--only TEXT] [--map A|B] [--commit MS] [--no-keep-leader] [--trace] [--scale N]
 
 By default: writes, and reads with and without lease reads, compared with one plain Durable Object and a Worker alone.
 
@@ -63,7 +63,7 @@ What users in several regions wait and pay, also while a region fails, in virtua
   --only TEXT      only those with this text in their names
   --map A|B        the nodes are in weur, enam and eeur (A), or in enam, weur and apac (B)
   --commit MS      how long a commit takes (15)
-  --keep-leader    with the setting keepLeader
+  --no-keep-leader without the setting keepLeader
   --trace          also prints the trips, runs or rows behind each figure
   --scale N        a part of the runs, such as 0.2 for a trial (1)
 
@@ -116,7 +116,7 @@ export function parseOptions(words: readonly string[], token: string): Options |
       world: { type: "boolean", default: false },
       map: { type: "string" },
       commit: { type: "string" },
-      "keep-leader": { type: "boolean" },
+      "no-keep-leader": { type: "boolean" },
       trace: { type: "boolean" },
       only: { type: "string", default: "" },
       seconds: { type: "string" },
@@ -155,8 +155,8 @@ export function parseOptions(words: readonly string[], token: string): Options |
   const modes = (Object.keys(chosen) as (keyof typeof chosen)[]).filter((mode) => chosen[mode]);
   if (modes.length > 1) throw new Error(`choose one of ${modes.join(" and ")}`);
   const [mode = "requests"] = modes;
-  if (!world && (values.map ?? values.commit ?? values["keep-leader"] ?? values.trace) !== undefined) {
-    throw new Error("--map, --commit, --keep-leader and --trace need --world");
+  if (!world && (values.map ?? values.commit ?? values["no-keep-leader"] ?? values.trace) !== undefined) {
+    throw new Error("--map, --commit, --no-keep-leader and --trace need --world");
   }
   if (map !== "A" && map !== "B") throw new Error(`--map takes A or B, not ${JSON.stringify(map)}`);
   const shares = parseMix(mix);
@@ -182,7 +182,7 @@ export function parseOptions(words: readonly string[], token: string): Options |
     world: {
       map,
       commitMs: parseWithin("--commit", values.commit ?? "15", 1, 1000),
-      keepLeader: values["keep-leader"] === true,
+      keepLeader: values["no-keep-leader"] !== true,
       trace: values.trace === true,
     },
   };

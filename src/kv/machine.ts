@@ -240,6 +240,10 @@ export class KeyValueMachine implements StateMachine {
     return times.length === 0 ? null : Math.min(...times);
   }
 
+  nextLeaseEndMs(): number | null {
+    return this.parts.leases.nextExpiryMs;
+  }
+
   timerCommand(whenFull?: LeaderView, rules = 0): Uint8Array {
     if (whenFull !== undefined && this.spareData.comesBeforeTimer(whenFull)) {
       return encodeCommand({ body: { kind: "reclaim" }, idempotency: null });

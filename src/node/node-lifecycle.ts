@@ -261,8 +261,7 @@ export class NodeLifecycle {
     const createMachine = (): StateMachine => snapshots.createMachine?.(create) ?? create(sql);
     const machine = createMachine();
     requireUsable(machine, stored.log.lastIndex === 0 ? snapshots : null);
-    // Commands are prepared by the rules of the peers, which only an election shows in time.
-    const keepLeader = timing.keepLeader === true && crash === null && machine.prepare === undefined;
+    const keepLeader = timing.keepLeader === true && crash === null;
     const node: Node = new Node(stored, optionsOf(name, { ...timing, keepLeader }), {
       storage: sqlStorage,
       replicaStorage: sqlStorage,

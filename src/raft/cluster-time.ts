@@ -69,6 +69,8 @@ export interface QuiescentState extends KeptLeadership {
 export class ClusterTime {
   /** The cluster time of the state machine's next timer; infinite for none. */
   timerMs = Number.POSITIVE_INFINITY;
+  /** The same for the end of its next lease. */
+  leaseEndMs = Number.POSITIVE_INFINITY;
   /** The stamp of this leader's oldest uncommitted entry; infinite for none (12). */
   uncommittedMs = Number.POSITIVE_INFINITY;
   private readonly timing: ElectionTiming;

@@ -380,7 +380,7 @@ export class Leader implements Role {
     if (!this.heartbeatDue && !reading) return false;
     this.reads.startRound(this.hasCommittedInTerm ? this.raft.log.commitIndex : null);
     this.roundTimes.start(this.reads.round, nowMs);
-    if (this.isIdle(nowMs)) this.quiescence.proposeWhenIdle(this.reads.round, nowMs, this.mayResume);
+    if (this.isIdle(nowMs)) this.quiescence.proposeWhenIdle(this.reads.round, nowMs, this.mayRestEarly(nowMs));
     // Quiescent followers may vote for another leader, so the lease ends before they are asked to become quiescent.
     if (this.quiescence.proposed) this.lease.release();
     this.lease.startRound(this.reads.round, nowMs);
@@ -442,6 +442,14 @@ export class Leader implements Role {
     this.quiescence.lingersUntilMs = untilMs;
   }
 
+  /** Only an active group notices an outage, and then stops the time of its leases. */
+  private mayRestEarly(nowMs: number): boolean {
+    if (!this.mayResume) return false;
+    const { options, clusterTime } = this.raft;
+    const { idleAfterMs = 0, idleWithLeases = false } = options;
+    return idleWithLeases || clusterTime.leaseEndMs - clusterTime.read(nowMs) > leaseIdleTimes * idleAfterMs;
+  }
+
   private get mayResume(): boolean {
     const { options, log } = this.raft;
     if (options.keepLeader !== true || this.rememberedIndex === log.lastIndex) return false;
@@ -481,6 +489,8 @@ export class Leader implements Role {
 
 /** How many election timeouts, beyond the idle time, a silent peer keeps the group awake. */
 const silentPeerTimeouts = 2;
+/** The renewals of a lease that lasts more than so many idle times would not keep the group awake anyway. */
+const leaseIdleTimes = 10;
 
 type EntryContent = Pick<Entry, "kind" | "data" | "change">;
 

@@ -29,6 +29,8 @@ export interface RaftOptions {
    * election, so a group that was active only briefly becomes quiescent long before `idleAfterMs`. Not with `leaseReads`.
    */
   readonly keepLeader?: boolean;
+  /** With `keepLeader`, a group becomes quiescent early even if a lease ends soon. An outage can then end that lease. */
+  readonly idleWithLeases?: boolean;
   /** Start an election only after a majority has agreed to vote (pre-vote; thesis, section 9.6). */
   readonly preVote: boolean;
   /** A leader steps down without a majority, and a node with a leader refuses votes. */

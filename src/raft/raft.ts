@@ -207,8 +207,9 @@ export class Raft implements Core {
     return this.leaderCheck.isProven(nowMs) || (!this.isVoter && this.quiescenceCheck.isProven(nowMs));
   }
 
-  /** Sets the cluster time at which the state machine's next timer is due; null for none. */
-  awaitTimer(timerMs: number | null): void {
+  /** Sets the cluster times at which the state machine's next timer is due and its next lease ends; null for none. */
+  awaitTimer(timerMs: number | null, leaseEndMs: number | null = null): void {
+    this.clusterTime.leaseEndMs = leaseEndMs ?? Number.POSITIVE_INFINITY;
     this.clusterTime.timerMs = timerMs ?? Number.POSITIVE_INFINITY;
   }
 

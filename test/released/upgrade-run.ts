@@ -72,7 +72,8 @@ export async function upgrade(
     listener?.(atMs, actor, what);
   });
   const drawn = drawSettings(seed);
-  const timing = { ...drawn.timing, quorumReads: seed % 2 === 1, repeatWrites: seed % 2 === 1 };
+  const keepLeader = seed % 2 === 1 && drawn.timing.idleAfterMs !== undefined && drawn.timing.leaseReads !== true;
+  const timing = { ...drawn.timing, keepLeader, quorumReads: seed % 2 === 1, repeatWrites: seed % 2 === 1 };
   const settings = { ...drawn, timing, members: ids.map((id) => ({ id, role: "voter" }) as const), grown: [] };
   const system = new SimulatedSystem(settings, trace);
   /** A node may be away for so long that it needs a snapshot from a node of the other release. */

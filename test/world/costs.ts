@@ -12,6 +12,7 @@ interface Use {
   readonly intervalOf: (world: World) => () => number;
   /** How many of these calls the figure is for. */
   readonly billed: number;
+  readonly idleWithLeases?: true;
 }
 
 type Call = (number: number) => Promise<Answer>;
@@ -22,7 +23,7 @@ function cost(name: string, target: number, use: Use, callOf: (user: User) => Ca
     unit: "$",
     targets: [target],
     measure: (conditions) =>
-      inWorld({ ...conditions, seed: 0 }, async (world) => {
+      inWorld({ ...conditions, seed: 0, idleWithLeases: use.idleWithLeases ?? false }, async (world) => {
         world.timeline.isTracing = false;
         await begin(world);
         const call = await callOf(await warm(world, "eu"));
@@ -57,6 +58,11 @@ function million(perSecond: number): Use {
 /** The client sends an `Idempotency-Key` with each write. */
 function clientWrites(user: User): Call {
   return (number) => user.put(`k${number % 500}`, { "idempotency-key": `k${number}` });
+}
+
+async function renewals(user: User): Promise<Call> {
+  const token = tokenIn(await user.ask("POST", "locks/l?ttl=60s"));
+  return () => user.ask("POST", `locks/l/renew?token=${token}`);
 }
 
 const crowd: Figure = {
@@ -103,10 +109,8 @@ const snapshot: Figure = {
 export const costs: readonly Figure[] = [
   cost("a month of one write a minute", 1, monthly(1), (user) => (number) => user.put(`k${number}`)),
   cost("a month of one read a minute", 0.3, { ...monthly(1), count: 500 }, (user) => () => user.get()),
-  cost("a month of a held lock", 4, monthly(3), async (user) => {
-    const token = tokenIn(await user.ask("POST", "locks/l?ttl=60s"));
-    return () => user.ask("POST", `locks/l/renew?token=${token}`);
-  }),
+  cost("a month of a held lock", 4, monthly(3), renewals),
+  cost("the same with idleWithLeases", 4, { ...monthly(3), idleWithLeases: true }, renewals),
   cost("a million writes of the client, at 100 a second", 7, million(100), clientWrites),
   cost("a million writes of the client, at 1 a second", 12, million(1), clientWrites),
   crowd,

@@ -20,8 +20,9 @@ export interface WorldSettings {
   readonly seed: number;
   readonly map: MapName;
   readonly commitMs: number;
-  /** Adds this setting to the shipped timing. */
+  /** These two replace the settings of the shipped timing. */
   readonly keepLeader: boolean;
+  readonly idleWithLeases?: boolean;
   readonly nodeClass?: typeof KeyValueNode;
   /** Whether the scene changes the tables of a node. */
   readonly mayDiffer?: boolean;
@@ -58,7 +59,8 @@ export class World {
     this.regions = new Map(maps[settings.map].map((region, at) => [`n${at + 1}`, region]));
     const members = [...this.regions].map(([id, locationHint]) => ({ id, locationHint, role: "voter" }));
     const vars = JSON.parse(shipped) as { readonly RAFT_TIMINGS: { readonly world: object } };
-    Object.assign(vars.RAFT_TIMINGS.world, { keepLeader: settings.keepLeader });
+    const { keepLeader, idleWithLeases = false } = settings;
+    Object.assign(vars.RAFT_TIMINGS.world, { keepLeader, idleWithLeases: keepLeader && idleWithLeases });
     this.vars = { ...vars, RAFT_MEMBERS: members, RAFT_OPEN: "loopback", ...settings.vars };
     this.random = new Random(settings.seed, "scene");
     this.network = new MapNetwork(this, new Random(settings.seed, "map"));

@@ -83,7 +83,7 @@ RAFT_COUNT_REQUESTS = true
 RAFT_PROFILE = "world"
 
 [${prefix}vars.RAFT_TIMINGS]
-world = { heartbeatMs = 500, electionMinMs = 2500, electionMaxMs = 5000, electionLimitMs = 10_000, idleAfterMs = 30_000, quorumReads = true, repeatWrites = true }
+world = { heartbeatMs = 500, electionMinMs = 2500, electionMaxMs = 5000, electionLimitMs = 10_000, idleAfterMs = 30_000, quorumReads = true, repeatWrites = true, keepLeader = true }
 laptop = { heartbeatMs = 50, electionMinMs = 150, electionMaxMs = 300, electionLimitMs = 1000, idleAfterMs = 2000 }
 
 # Shows which deploy each node runs.

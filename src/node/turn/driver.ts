@@ -15,7 +15,7 @@ import type { MemoryBudget } from "../../support/memory.ts";
 import { Outbox } from "../transport/transport.ts";
 import { RequestGate } from "./admission.ts";
 import { Applier, type ApplierHost, type ApplyObserver, type MachineHints, type Results } from "./applier.ts";
-import { Preparation } from "./preparation.ts";
+import { needsElection, Preparation } from "./preparation.ts";
 import { Proposals } from "./proposals.ts";
 import { notLeader, type Refused } from "../refusals.ts";
 import { decodeNote, emptyNote, type Skip } from "../replica/note.ts";
@@ -74,6 +74,13 @@ const divergent: Refused = {
 
 const emptied: Refused = { ...notLeader, message: "this node has deleted its state to free space for a snapshot" };
 
+/** Without its last round a leader does not continue its term. */
+function withoutRound(stored: StoredNode): StoredNode {
+  if (stored.quiescent === false) return stored;
+  const { round: _round, ...quiescent } = stored.quiescent;
+  return { ...stored, quiescent };
+}
+
 export class Driver {
   readonly raft: Raft;
   readonly proposals: Proposals;
@@ -109,7 +116,8 @@ export class Driver {
     this.subscriptions = new Subscriptions(host.machine, (work) => {
       if (this.isActive) this.guard(work);
     });
-    this.raft = new Raft(stored.identity.node, options, stored, host.storage, () => host.random(), nowMs);
+    const start = needsElection(host.machine) ? withoutRound(stored) : stored;
+    this.raft = new Raft(stored.identity.node, options, start, host.storage, () => host.random(), nowMs);
     this.snapshots = new Snapshots(host, this.raft, nowMs, {
       tables: () => this.machine.tables,
       empty: (remove, atMs) => this.replica.empty(remove, atMs),

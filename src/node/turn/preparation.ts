@@ -2,7 +2,13 @@
 
 import { firstGuardedRules } from "../../raft/entry.ts";
 import type { Raft } from "../../raft/raft.ts";
+import type { StateMachine } from "../../state-machine.ts";
 import type { Applier } from "./applier.ts";
+
+/** Whether the first command may depend on the rules of the peers, which only an election shows in time. */
+export function needsElection(machine: StateMachine): boolean {
+  return machine.prepare !== undefined && machine.needsRules !== false;
+}
 
 export class Preparation {
   /** Whether the machine is preparing commands between two turns. */

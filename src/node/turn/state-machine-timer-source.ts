@@ -51,7 +51,7 @@ export class StateMachineTimerSource {
   }
 
   /** Reports to the core when the next timer is due. Only a leader or a quiescent node needs to know. */
-  tell(machine: Pick<StateMachine, "nextTimerMs"> & { readonly timerCommand?: unknown }): void {
+  tell(machine: Pick<StateMachine, "nextTimerMs" | "nextLeaseEndMs"> & { readonly timerCommand?: unknown }): void {
     if (this.isTold || (this.raft.role !== "leader" && !this.raft.quiescent)) return;
     this.isTold = true;
     if (this.raft.term !== this.pauseTerm) {
@@ -61,7 +61,8 @@ export class StateMachineTimerSource {
     const timerMs = machine.timerCommand === undefined ? null : (machine.nextTimerMs?.() ?? null);
     // Only a command that is due again at once needs a pause.
     if (timerMs === null || timerMs > this.pauseEndsMs) this.lastPauseMs = Number.NEGATIVE_INFINITY;
-    this.raft.awaitTimer(timerMs === null ? null : Math.max(timerMs, this.pauseEndsMs));
+    const leaseEndMs = machine.nextLeaseEndMs === undefined ? timerMs : machine.nextLeaseEndMs();
+    this.raft.awaitTimer(timerMs === null ? null : Math.max(timerMs, this.pauseEndsMs), leaseEndMs);
   }
 
   /** Called at the beginning of a turn. Proposes the timer command if it is due and this node is the leader. */
