@@ -20,6 +20,7 @@ import { preventReplay } from "./membership/newcomer-state.ts";
 import { RecoveryNotices } from "./membership/peer-probes.ts";
 import { repairEnvironment } from "./membership/repairer.ts";
 import { messageOf } from "./refusals.ts";
+import { pageBytesFor } from "./snapshot/snapshot-transfer.ts";
 import { defaultSnapshotLimits } from "./snapshot/snapshots.ts";
 import { SqlNodeStorage } from "./storage/sql-storage.ts";
 import type { CallBudget } from "./transport/call-budget.ts";
@@ -266,7 +267,7 @@ export class NodeLifecycle {
       storage: sqlStorage,
       replicaStorage: sqlStorage,
       snapshots,
-      limits: { ...defaultSnapshotLimits, ...readLogLimits(env) },
+      limits: { ...defaultSnapshotLimits, maxPageBytes: pageBytesFor(timing), ...readLogLimits(env) },
       machine,
       renewMachine: createMachine,
       clock,

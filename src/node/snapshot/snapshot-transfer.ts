@@ -39,6 +39,13 @@ export interface SenderLimits {
 /** Pages are small, because reads and writes wait while one is made. */
 export const defaultSenderLimits: SenderLimits = { maxPageBytes: 256 * 1024, cutIdleMs: 30_000 };
 
+/** Each page takes a round trip, so a timing for distant nodes has larger ones. The size must outlast a restart of the sender. */
+export function pageBytesFor({ heartbeatMs }: { readonly heartbeatMs: number }): number {
+  return defaultSenderLimits.maxPageBytes * (heartbeatMs >= distantHeartbeatMs ? 4 : 1);
+}
+
+const distantHeartbeatMs = 250;
+
 /** After so many failed pages in a row, another peer may have its turn. */
 const maxFailures = 16;
 
