@@ -62,6 +62,7 @@ export interface Core {
     onVotesCounted(candidate: VoteCount, nowMs: number): void;
     onPreVoteGranted(candidate: NodeId, nowMs: number): void;
     yieldAgain(): void;
+    wake(suspect: NodeId | null, nowMs: number): void;
   };
   send(message: Message): void;
   confirmRead(read: ConfirmedRead): void;

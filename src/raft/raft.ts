@@ -282,9 +282,10 @@ export class Raft implements Core {
    */
   leaderFailed(nowMs: number): void {
     const { current, options } = this;
-    if (!(current instanceof Follower) || current.quiescent || !options.preVote) return;
+    if (!(current instanceof Follower) || !options.preVote) return;
     if (!this.voteHandler.mayVote(nowMs)) return;
     current.forgetLeader();
+    if (current.quiescent) current.wake(nowMs);
     if (!this.voteHandler.grantIgnored(current, nowMs)) this.campaign(nowMs);
   }
 

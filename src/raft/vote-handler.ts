@@ -1,6 +1,7 @@
 /** Votes, promises not to vote, and the comparison of terms: the same in every role. */
 
 import type { Core } from "./core.ts";
+import type { NodeId } from "./entry.ts";
 import { Follower } from "./follower.ts";
 import type { HardStateTracker } from "./hard-state.ts";
 import { type Heartbeat, isFromLeader, type Message, type RequestVote, type VoteReply } from "./message.ts";
@@ -86,6 +87,8 @@ export class VoteHandler {
       this.raft.becomeFollower(message.term, isFromLeader(message) ? message.from : null, nowMs);
     } else if (message.term < term) {
       this.replyToStaleMessage(message);
+      if (isFromLeader(message) && this.raft.options.keepLeader === true)
+        this.wakeForFormerLeader(message.from, role, nowMs);
       return true;
     }
     const election = message.type === "requestVote" || message.type === "voteReply";
@@ -153,6 +156,13 @@ export class VoteHandler {
     const { log } = this.raft;
     if (commitIndex <= log.commitIndex || log.term(commitIndex) !== commitTerm) return;
     if (log.unappliedChanges(commitIndex).length > 0) log.commitTo(commitIndex);
+  }
+
+  /** It was replaced during its rest, and its callers wait until it has the log of its successor. */
+  private wakeForFormerLeader(former: NodeId, role: Role, nowMs: number): void {
+    if (!role.quiescent) return;
+    if (role instanceof Follower) this.raft.elections.wake(null, nowMs);
+    else role.onVoteRefused(former, nowMs);
   }
 
   /** Replies to a message of an earlier term, if its sender would not learn of the current term otherwise. */

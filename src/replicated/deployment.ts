@@ -12,7 +12,14 @@ const defaults = {
   RAFT_PROFILE: "world",
   RAFT_TIMINGS: {
     laptop: { heartbeatMs: 50, electionMinMs: 150, electionMaxMs: 300, electionLimitMs: 1000, idleAfterMs: 2000 },
-    world: { heartbeatMs: 500, electionMinMs: 2500, electionMaxMs: 5000, electionLimitMs: 10_000, idleAfterMs: 30_000, keepLeader: true },
+    world: {
+      heartbeatMs: 500,
+      electionMinMs: 2500,
+      electionMaxMs: 5000,
+      electionLimitMs: 10_000,
+      idleAfterMs: 30_000,
+      keepLeader: true,
+    },
   },
 };
 

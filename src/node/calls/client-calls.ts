@@ -39,7 +39,9 @@ export async function answerClient(call: ClientCall, node: Node): Promise<Respon
   if (membersCalls.has(path)) {
     const outside = node.requests.nonMemberRefusal();
     if (outside !== null) return refuse(outside, node.answeredBy());
-    node.probes.checkRemoval(path === internalPath.query && headers.get(internalHeader.consistency) === "stale");
+    const isStale = headers.get(internalHeader.consistency) === "stale";
+    node.probes.checkRemoval(path === internalPath.query && isStale);
+    if (!isStale && (path === internalPath.query || path === internalPath.subscribe)) node.leaderProbe.checkAfterRest();
   }
   const rate = headers.get(internalHeader.rate) ?? "";
   if (!node.requests.rates.take(rate, node.latestMs())) return refuse(tooFrequent, node.answeredBy());

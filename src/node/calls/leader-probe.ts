@@ -99,11 +99,19 @@ export class LeaderProbe {
     driver.transfer(follower, nowMs);
   }
 
+  /** Called before a read that needs the leader. No node has watched the leader of a quiescent group. */
+  checkAfterRest(): void {
+    const { quiescent, leader } = this.host.driver.raft;
+    if (quiescent && leader !== null) void this.check(leader);
+  }
+
   /** The caller's word is no evidence, because its own connection may be at fault. */
   async check(suspect: NodeId): Promise<void> {
     const { driver } = this.host;
-    const { role, leader, isVoter, quiescent, lastContactMs, term } = driver.raft;
-    if (this.isRunning || role !== "follower" || leader !== suspect || !isVoter || quiescent) return;
+    const { id, role, leader, isVoter, quiescent, lastContactMs, term, configuration } = driver.raft;
+    // A quiescent node may have forgotten its leader at a restart.
+    const mayLead = quiescent && leader === null && suspect !== id && configuration.voters.includes(suspect);
+    if (this.isRunning || role !== "follower" || !isVoter || (leader !== suspect && !mayLead)) return;
     this.isRunning = true;
     const patienceMs = Math.max(minPatienceMs, driver.raft.timing.heartbeatMs);
     const silence = Promise.withResolvers<false>();

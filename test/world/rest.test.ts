@@ -1,0 +1,119 @@
+/** Tests what callers meet at a resting group, in the shipped timing. */
+
+import { describe, expect, test } from "vitest";
+import { costs } from "./costs.ts";
+import { latencies } from "./latencies.ts";
+import { begin, restMs, served, tokenIn } from "./scenes.ts";
+import { cartClass, User } from "./user.ts";
+import { inWorld, type World, type WorldSettings } from "./world.ts";
+
+const conditions = { map: "A", commitMs: 15, keepLeader: true, scale: 0.2 } as const;
+const nodes = ["n1", "n2", "n3"];
+
+/** The user's isolate knows the leader, and the nodes have left memory. */
+function afterRest<Value>(scene: (world: World, user: User) => Promise<Value>, more: Partial<WorldSettings> = {}) {
+  return inWorld({ ...conditions, seed: 1, ...more }, async (world) => {
+    const user = await begin(world);
+    await world.sleep(restMs);
+    return await scene(world, user);
+  });
+}
+
+describe("a leader that has failed during the rest", { timeout: 60_000 }, () => {
+  test.each([true, false])("is replaced while a write waits for it (keepLeader: %s)", async (keepLeader) => {
+    const write = (world: World, user: User) => {
+      world.network.faults.set("weur", "hanging");
+      return user.put();
+    };
+    expect(served(await afterRest(write, { keepLeader })).ms).toBeLessThan(2500);
+  });
+
+  test("is replaced at once for a watch at another node", async () => {
+    const opened = await afterRest((world) => {
+      world.network.faults.set("weur", "down");
+      return new User(world, "us").watch();
+    });
+    expect(served(opened).ms).toBeLessThan(1000);
+  });
+
+  test("wakes its successor when it returns", async () => {
+    const written = await afterRest(async (world, user) => {
+      world.network.faults.set("weur", "down");
+      served(await new User(world, "us").put());
+      await world.sleep(2 * restMs);
+      world.network.faults.clear();
+      return await user.put();
+    });
+    expect(served(written).ms).toBeLessThan(1000);
+  });
+});
+
+test.each([
+  [false, true],
+  [true, false],
+])("with idleWithLeases %s, a lock outlasts an outage of all nodes: %s", async (idleWithLeases, outlasts) => {
+  const renewAfterOutage = async (world: World, user: User) => {
+    const token = tokenIn(await user.ask("POST", "locks/l?ttl=60s"));
+    await world.sleep(15_000);
+    for (const node of nodes) world.network.faults.set(world.placeOf(`default/${node}`), "down");
+    await world.sleep(70_000);
+    world.network.faults.clear();
+    return await user.ask("POST", `locks/l/renew?token=${token}`);
+  };
+  expect((await afterRest(renewAfterOutage, { idleWithLeases })).status).toBe(outlasts ? 200 : 409);
+});
+
+test("a key with a long lifetime does not keep its group awake", async () => {
+  const rests = await afterRest(async (world, user) => {
+    served(await user.put("k?ttl=1h"));
+    await world.sleep(2000);
+    return world.object("default/n1").node?.driver.raft.quiescent;
+  });
+  expect(rests).toBe(true);
+});
+
+describe("a replicated object", { timeout: 60_000 }, () => {
+  const measure = async (name: string) =>
+    (await [...latencies, ...costs].find((figure) => figure.name === name)!.measure(conditions)).values;
+
+  test("answers a new isolate after a rest as soon as the store does", async () => {
+    const writes = await measure("write, new isolate, group out of memory");
+    const calls = await measure("replicated call, object out of memory");
+    for (const [at, writeMs] of writes.entries()) expect(calls[at]).toBeLessThan(writeMs + 3);
+  });
+
+  test("takes all callers into one batch", async () => {
+    expect((await measure("replicated calls of 20 callers"))[0]).toBeGreaterThan(270);
+  });
+
+  test("keeps a call that its leader has answered and not applied", async () => {
+    const counts = await afterRest(
+      async (world, user) => {
+        const leader = world.object("cart/n1");
+        const count = () => leader.sql.exec("SELECT 1 FROM items WHERE id = 7").toArray().length;
+        served(await user.add(7));
+        const before = count();
+        leader.crash();
+        served(await user.add(8));
+        return [before, count()];
+      },
+      { nodeClass: cartClass },
+    );
+    expect(counts).toEqual([0, 1]);
+  });
+
+  test("migrates before the first call after a deploy that it has slept through", async () => {
+    const version = await afterRest(
+      async (world, user) => {
+        for (const node of nodes) Object.assign(world.object(`cart/${node}`).nodeClass, { version: 2 });
+        served(await user.add(7));
+        return world
+          .object(`cart/${world.leader("cart")}`)
+          .sql.exec("SELECT version FROM replicated_state")
+          .toArray();
+      },
+      { nodeClass: cartClass },
+    );
+    expect(version).toEqual([{ version: 2 }]);
+  });
+});
