@@ -206,8 +206,9 @@ function readKeepLeader(timing: Record<string, unknown>): Partial<Timing> {
   if (typeof idleWithLeases !== "boolean") throw new Error("a timing's idleWithLeases must be true or false");
   if (idleWithLeases && !keepLeader) throw new Error("a timing's idleWithLeases needs keepLeader");
   if (!keepLeader) return {};
-  if (idleAfterMs !== undefined && leaseReads !== true)
+  if (idleAfterMs !== undefined && leaseReads !== true) {
     return { keepLeader, ...(idleWithLeases && { idleWithLeases }) };
+  }
   throw new Error("a timing's keepLeader needs idleAfterMs, and can't be combined with leaseReads");
 }
 

@@ -87,8 +87,9 @@ export class VoteHandler {
       this.raft.becomeFollower(message.term, isFromLeader(message) ? message.from : null, nowMs);
     } else if (message.term < term) {
       this.replyToStaleMessage(message);
-      if (isFromLeader(message) && this.raft.options.keepLeader === true)
+      if (isFromLeader(message) && this.raft.options.keepLeader === true) {
         this.wakeForFormerLeader(message.from, role, nowMs);
+      }
       return true;
     }
     const election = message.type === "requestVote" || message.type === "voteReply";

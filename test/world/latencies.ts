@@ -47,6 +47,13 @@ async function afterRest(world: World, place: Place): Promise<User> {
   return new User(world, place);
 }
 
+async function writeAfter(world: World, place: Place, pauseMs: number): Promise<Answer> {
+  const user = await warm(world, place);
+  served(await user.put());
+  await world.sleep(pauseMs);
+  return await user.put();
+}
+
 async function holder(world: World, place: Place): Promise<{ readonly user: User; readonly token: string }> {
   const user = await warm(world, place);
   const token = tokenIn(await user.ask("POST", "locks/l?ttl=60s"));
@@ -72,7 +79,8 @@ export const latencies: readonly Figure[] = [
   calculated("limit: a write to a majority", (place, map, commitMs) => (distancesFrom(place, map)[1] ?? 0) + commitMs),
   calculated("limit: the nearest node", (place, map) => distancesFrom(place, map)[0] ?? 0),
   calculated("one plain object: write", (place, map, commitMs) => roundTripMs(place, maps[map][0]) + commitMs),
-  latency("write, warm isolate", async (world, place) => (await warm(world, place)).put(), warmWrite),
+  latency("write, warm isolate", (world, place) => writeAfter(world, place, 200), warmWrite),
+  latency("write, warm isolate, resting group", (world, place) => writeAfter(world, place, 5000)),
   latency("write, new isolate", (world, place) => new User(world, place).put(), { targets: [52, 146, 239] }),
   latency(
     "write, new isolate, group out of memory",
