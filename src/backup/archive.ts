@@ -4,7 +4,8 @@ import { decodedChunks } from "../api/body/body-text.ts";
 import { endedEarly } from "../api/body/body.ts";
 import { decodeBase64Url, encodeBase64Url } from "../bytes/base64.ts";
 import { logAccess } from "../cluster/access/log.ts";
-import { ApiError } from "../cluster/errors.ts";
+import { ApiError, ignoring } from "../cluster/errors.ts";
+import { parseJson } from "../protocol/json.ts";
 import { type DumpedEntry, DumpReader } from "./dump.ts";
 import type { ImportCounts } from "./import-chunks.ts";
 import type { GroupSetup } from "./succession.ts";
@@ -147,6 +148,9 @@ export interface Restored {
 const partDigits = 6;
 /** The number of digits of 2^53, so that names have the order of revisions. */
 const revisionDigits = 16;
+/** The names that an archive writes in its folder. An operator's copy under another name has the same metadata. */
+const ownName =
+  /^(?:\d{8}T\d{6}Z\/(?:(?:keys|since|leases)-\d+\.ndjson\.gz|(?:settings|matched|lost)\.json)|restores\/[^/]+\.json)$/;
 
 /** The group whose backups an archive shows. */
 export interface Owner {
@@ -188,12 +192,22 @@ export class Archive {
   /** Whether the bucket has later changes than those of a moment, which can't be restored because an object is missing. */
   async hasLostStatesAfter({ backup, timeMs }: Moment): Promise<boolean> {
     const later: Changes[] = [];
-    for await (const { key, customMetadata = {} } of this.objects(this.folder)) {
-      const changes = readChanges(key, customMetadata);
+    const bare: string[] = [];
+    for await (const object of this.objects(this.folder)) {
+      if (lacksMetadata(object)) bare.push(object.key);
+      const changes = readChanges(object.key, object.customMetadata ?? {});
       if (changes !== null && changes.timeMs >= timeMs) later.push(changes);
     }
     // This list is the later one, so it has all that a concurrent backup has added to the first.
     const copies = (await this.listAll()).filter(({ after }) => after === null);
+    const isLaterByName = (name: string): boolean => {
+      const id = this.idOf(name);
+      const continues = Number(/\/since-(\d+)/.exec(name)?.[1]) >= lastOf(backup).revision;
+      if (id <= backup.id) return id === backup.id && continues;
+      const startMs = timeOfId(id);
+      return (continues || startMs > timeMs) && this.shows(epochOfBackup(null, startMs), this.ownEpochIn(copies));
+    };
+    if (bare.some(isLaterByName)) return true;
     return later.some((changes) => {
       const copy = copies.find(({ id }) => id === this.idOf(changes.name));
       if (copy === undefined) return this.shows(epochOfBackup(null, changes.timeMs), this.ownEpochIn(copies));
@@ -229,7 +243,7 @@ export class Archive {
   async next(timeMs: number): Promise<Pick<Backup, "id" | "epoch">> {
     const all = await this.listAll();
     const [newest] = all;
-    const newestMs = Date.parse(newest?.id.replace(/^(.{4})(..)(..)T(..)(..)/, "$1-$2-$3T$4:$5:") ?? "") || 0;
+    const newestMs = timeOfId(newest?.id ?? "");
     const id = new Date(Math.max(timeMs, newestMs + 1000)).toISOString().replaceAll(/[-:]|\.\d+/g, "");
     return { id, epoch: this.ownEpochIn(all) };
   }
@@ -312,19 +326,18 @@ export class Archive {
 
   /** The nodes and settings of the group when the backup was last continued. Null for a backup of an earlier release. */
   async setup(id: string): Promise<GroupSetup | null> {
-    const found = await this.bucket.get(`${this.folder}${id}/settings.json`).catch(bucketFailed);
-    return found === null ? null : await found.json<GroupSetup>();
+    return await this.json<GroupSetup>(`${id}/settings.json`);
   }
 
   async putSetup(id: string, setup: GroupSetup): Promise<void> {
     const text = JSON.stringify(setup);
-    if (text !== JSON.stringify(await this.setup(id))) await this.put(`${this.folder}${id}/settings.json`, text);
+    const saved = await this.setup(id).catch(ignoring("invalid_body"));
+    if (text !== JSON.stringify(saved)) await this.put(`${this.folder}${id}/settings.json`, text);
   }
 
   /** Identifies the state of the group whose keys last matched those of a backup. Null if there was no comparison. */
   async matched(id: string): Promise<string | null> {
-    const found = await this.bucket.get(`${this.folder}${id}/matched.json`).catch(bucketFailed);
-    return found === null ? null : await found.json<string>();
+    return await this.json<string>(`${id}/matched.json`);
   }
 
   async putMatched(id: string, mark: string): Promise<void> {
@@ -333,8 +346,7 @@ export class Archive {
 
   /** Whether a later group of this name is known not to continue the backup. A backup that has grown since is not lost. */
   async isMarkedLost(backup: Backup): Promise<boolean> {
-    const found = await this.bucket.get(`${this.folder}${backup.id}/lost.json`).catch(bucketFailed);
-    return found !== null && (await found.json<number>()) === lastOf(backup).revision;
+    return (await this.json<number>(`${backup.id}/lost.json`)) === lastOf(backup).revision;
   }
 
   async markLost(backup: Backup): Promise<void> {
@@ -344,8 +356,7 @@ export class Archive {
 
   /** The progress of a restore. Null for a new one. */
   async restored(name: string): Promise<Restored | null> {
-    const found = await this.bucket.get(`${this.folder}restores/${name}.json`).catch(bucketFailed);
-    return found === null ? null : await found.json<Restored>();
+    return await this.json<Restored>(`restores/${name}.json`);
   }
 
   async putRestored(name: string, restored: Restored): Promise<void> {
@@ -370,6 +381,15 @@ export class Archive {
     await this.deleteAll(names.reverse());
   }
 
+  /** Null if the object is missing. Throws an `ApiError` if it is damaged. */
+  private async json<Value>(path: string): Promise<Value | null> {
+    const found = await this.bucket.get(this.folder + path).catch(bucketFailed);
+    if (found === null) return null;
+    const value = parseJson(new Uint8Array(await found.arrayBuffer().catch(bucketFailed)));
+    if (value === undefined) throw damaged(this.folder + path);
+    return value as Value;
+  }
+
   private partName(id: string, number: number): string {
     return `${this.folder}${id}${partFile(number)}`;
   }
@@ -377,12 +397,14 @@ export class Archive {
   /** An object with keys never changes, so two calls can't mix their states in one backup. */
   private async putNew(name: string, bytes: Uint8Array, customMetadata: Record<string, string>): Promise<void> {
     const httpMetadata = { contentType: "application/gzip" };
-    const stored = await this.put(name, bytes, {
-      onlyIf: { etagDoesNotMatch: "*" },
-      customMetadata,
-      httpMetadata,
-    });
-    if (stored === null) throw new ApiError("overloaded", "Another backup of this group is in progress.");
+    const putIf = async (onlyIf: R2Conditional): Promise<boolean> =>
+      (await this.put(name, bytes, { onlyIf, customMetadata, httpMetadata })) !== null;
+    if (await putIf({ etagDoesNotMatch: "*" })) return;
+    // Such an object would block all further backups.
+    for await (const object of this.objects(name)) {
+      if (lacksMetadata(object) && (await putIf({ etagMatches: object.etag }))) return;
+    }
+    throw new ApiError("overloaded", "Another backup of this group is in progress.");
   }
 
   private put(name: string, value: Uint8Array | string, options?: R2PutOptions): Promise<R2Object | null> {
@@ -395,6 +417,7 @@ export class Archive {
     }
   }
 
+  /** Skips foreign objects, so that they are neither used nor deleted. */
   private async *objects(prefix: string): AsyncGenerator<R2Object, void> {
     let cursor: string | undefined;
     do {
@@ -405,7 +428,7 @@ export class Archive {
           ...(cursor !== undefined && { cursor }),
         })
         .catch(bucketFailed);
-      yield* page.objects;
+      yield* page.objects.filter(({ key }) => ownName.test(key.slice(this.folder.length)));
       cursor = page.truncated ? page.cursor : undefined;
     } while (cursor !== undefined);
   }
@@ -413,6 +436,15 @@ export class Archive {
 
 /** The maximum number of objects that R2 deletes in one call. */
 const maxDeleted = 1000;
+
+function timeOfId(id: string): number {
+  return Date.parse(id.replace(/^(.{4})(..)(..)T(..)(..)/, "$1-$2-$3T$4:$5:")) || 0;
+}
+
+/** An object that was downloaded and uploaded again has lost its metadata, and so belongs to no backup. */
+function lacksMetadata({ key, customMetadata }: R2Object): boolean {
+  return key.endsWith(".gz") && customMetadata?.["time"] === undefined;
+}
 
 /** An epoch is the second at which the group was created. */
 function epochOfBackup(epoch: number | null, timeMs: number): number {

@@ -101,6 +101,7 @@ export async function restoreGroup(call: GroupRequest, registrar: GroupRegistrar
     const begun = await begin(store, source, archive, moment, { ...options, epoch, earlier: earlier?.begun }, restore);
     const { differing, extra, remembered, ...counts } = await restore.run(begun);
     const { backup, revision, timeMs } = moment;
+    const keys = counts.created + counts.replaced + counts.skipped + counts.expired;
     const isCopy = revision === backup.revision && options.only.length === 0;
     return {
       backup: backup.id,
@@ -115,6 +116,7 @@ export async function restoreGroup(call: GroupRequest, registrar: GroupRegistrar
       ...(remembered && { remembered }),
       ...(isForeign && { other_deployment: true }),
       ...(!begun.isRaised && { revision_raised: false }),
+      ...(keys === 0 && system === null && { warning: noKeys(options.only) }),
     };
   };
   const result = run().finally(() => {
@@ -130,6 +132,12 @@ export async function restoreGroup(call: GroupRequest, registrar: GroupRegistrar
     undefined,
     disconnectCheckMs,
   );
+}
+
+/** An empty state equals an empty target, so `verified` does not show a mistyped prefix. */
+function noKeys(only: Uint8Array): string {
+  if (only.length === 0) return "The backup has no keys at that moment.";
+  return "The backup has no keys with this prefix at that moment. only is a literal prefix, not a pattern or a list.";
 }
 
 /** The caller may have taken `into` for the name of both groups. */
@@ -285,7 +293,7 @@ async function requireMoment(
     if (isEarlier && (await archive.hasLostStatesAfter(moment))) {
       throw noStateAfter(
         moment,
-        "because an object is missing from the bucket. Back the group up again, or give a revision",
+        "because an object is missing from the bucket, or has lost its custom metadata. Back the group up again, or give a revision",
       );
     }
     const rollsBackFurther = isInPlace && exact && moment.timeMs < (timeMs ?? 0);

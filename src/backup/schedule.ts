@@ -202,8 +202,10 @@ async function newestCopy(
 /** The newest backup from before the time stays, because moments after the time need it. */
 function expired(backups: readonly Backup[], beforeMs: number): readonly Backup[] {
   const complete = backups.filter(({ after }) => after === null);
-  const oldest = complete.findIndex((backup) => backup.timeMs <= beforeMs && isWhole(backup));
-  const kept = new Set(oldest < 0 ? complete : complete.slice(0, oldest + 1));
+  // The ids have another order than the times if an operator has renamed a backup.
+  const byTime = complete.toSorted((one, other) => other.timeMs - one.timeMs);
+  const oldest = byTime.findIndex((backup) => backup.timeMs <= beforeMs && isWhole(backup));
+  const kept = new Set(oldest < 0 ? byTime : byTime.slice(0, oldest + 1));
   const [newest] = backups;
   return backups.filter((backup) => backup !== newest && !kept.has(backup));
 }

@@ -421,6 +421,8 @@ export interface ImportResult {
   readonly revision_raised?: boolean;
   /** Whether another deployment has made the backup. */
   readonly other_deployment?: boolean;
+  /** Present if a restore has selected no key. */
+  readonly warning?: string;
   /** The signs of data loss that `accept_loss` has accepted. */
   readonly losses?: readonly string[];
 }

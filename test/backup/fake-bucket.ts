@@ -14,7 +14,7 @@ export function fakeBucket(): R2Bucket {
       value: Uint8Array<ArrayBuffer> | string,
       options: R2PutOptions = {},
     ): Promise<object | null> {
-      const isNew = "onlyIf" in options;
+      const isNew = "etagDoesNotMatch" in (options.onlyIf ?? {});
       if (isNew && objects.has(key)) return null;
       const bytes = new Uint8Array(typeof value === "string" ? new TextEncoder().encode(value) : value);
       objects.set(key, { bytes, customMetadata: options.customMetadata ?? {}, uploaded: new Date() });

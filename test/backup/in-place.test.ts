@@ -291,3 +291,13 @@ test("a key that one transaction has put and deleted stays deleted", async () =>
   expect(await client.post("/v1/restore?into=default")).toMatchObject({ revision: 3, verified: true });
   expect(await client.pairs()).toEqual(["kept=old"]);
 });
+
+test("a restore that selects no key has a warning", async () => {
+  const client = withBucket();
+  await client.put("/v1/kv/n/1", "old");
+  await client.post("/v1/backups");
+  for (const mode of ["", "&dry_run=true", "&exact=true"]) {
+    expect((await client.post(`/v1/restore?into=default&only=n/*${mode}`))["warning"]).toContain("not a pattern");
+    expect(await client.post(`/v1/restore?into=default&only=n/${mode}`)).not.toHaveProperty("warning");
+  }
+});

@@ -1,0 +1,94 @@
+/** Tests backups in a bucket whose objects an operator has copied, renamed or uploaded again. */
+
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { FakeNamespace } from "../cluster/fake-namespace.ts";
+import { BackupClient, type Json } from "./backup-client.ts";
+import { fakeBucket } from "./fake-bucket.ts";
+
+const dayMs = 86_400_000;
+let bucket: R2Bucket;
+let client: BackupClient;
+
+beforeEach(() => {
+  vi.useFakeTimers({ toFake: ["Date"], now: 1_800_000_000_000 });
+  bucket = fakeBucket();
+  client = new BackupClient(new FakeNamespace(["n1"]), { RAFT_BACKUPS: bucket, RAFT_BACKUP_PLAN: { keepDays: 3 } });
+  client.group.timeMs = Date.now();
+});
+afterEach(() => void vi.useRealTimers());
+
+async function backUp(value: string, afterMs = 1000): Promise<Json> {
+  client.group.advance(afterMs);
+  vi.setSystemTime(Date.now() + afterMs);
+  await client.put("/v1/kv/a", value);
+  return await client.post("/v1/backups");
+}
+
+async function names(): Promise<string[]> {
+  return (await bucket.list({})).objects.map(({ key }) => key);
+}
+
+/** Returns the new names. */
+async function copyObjects(part: string, rename: (name: string) => string, withMetadata = true): Promise<string[]> {
+  const objects = (await bucket.list({})).objects.filter(({ key }) => key.includes(part));
+  for (const { key, customMetadata = {} } of objects) {
+    const bytes = new Uint8Array(await (await bucket.get(key))!.arrayBuffer());
+    await bucket.put(rename(key), bytes, withMetadata ? { customMetadata } : {});
+  }
+  return objects.map(({ key }) => rename(key));
+}
+
+async function restored(query = ""): Promise<unknown> {
+  const { error } = await client.post(`/v1/groups/default/restore?into=copy${query}`);
+  return error === undefined ? (await client.pairs("copy")).join() : (error as Json)["message"];
+}
+
+test.each(["keep/$1/$2", "before-migration/$2", "$1-keep/$2", "$1/$2.bak", "$1/old/$2", "restores/$1/$2"])(
+  "a copy of a backup as %s is neither used nor deleted",
+  async (form) => {
+    await backUp("1");
+    const saved = await copyObjects("", (name) => name.replace(/(\w+Z)\/(.*)/, form));
+    expect(await restored()).toBe("a=1");
+    for (const value of ["2", "3", "4"]) await backUp(value, 2 * dayMs);
+    expect((await backUp("5"))["id"]).toMatch(/^\d{8}T\d{6}Z$/);
+    expect(await restored()).toBe("a=5");
+    expect(await names()).toEqual(expect.arrayContaining(saved));
+  },
+);
+
+test("an old backup under a later date does not make newer ones expire", async () => {
+  const { id } = await backUp("1");
+  const { revision } = await backUp("2", 2 * dayMs);
+  await backUp("3");
+  await client.send("POST", "/v1/compact", { body: JSON.stringify({ revision: client.group.revision }) });
+  await copyObjects(`${String(id)}/keys-`, (name) => name.replace("/2027", "/2099"));
+  await backUp("4", 2 * dayMs);
+  expect([await restored(`&revision=${Number(revision)}`), await restored()]).toEqual(["a=2", "a=4"]);
+});
+
+test("changes without their metadata are reported, and the next backup replaces them", async () => {
+  await backUp("1");
+  await backUp("2");
+  await copyObjects("since-", (name) => name, false);
+  expect(await restored()).toContain("custom metadata");
+  expect(await backUp("3")).not.toHaveProperty("error");
+  expect(await restored()).toBe("a=3");
+});
+
+test("a newer copy without its metadata is not passed over in silence", async () => {
+  await backUp("1");
+  const { id } = await backUp("2", dayMs);
+  await backUp("3");
+  await copyObjects(String(id), (name) => name, false);
+  expect(await restored()).toContain("custom metadata");
+  await backUp("4");
+  expect(await restored()).toBe("a=4");
+});
+
+test("damaged settings are named by a restore, and replaced by the next backup", async () => {
+  const { id } = await backUp("1");
+  await bucket.put(`default/${String(id)}/settings.json`, "");
+  expect(await restored()).toContain("settings.json of the backup is damaged");
+  expect(await backUp("2")).not.toHaveProperty("error");
+  expect(await restored()).toBe("a=2");
+});
