@@ -140,8 +140,9 @@ export function parseName(text: string): string {
   return text;
 }
 
+/** For an `InvalidArgumentError`, commander would print the text, which may be the password. */
 function parseUser(text: string): string {
-  if (!text.includes(":")) throw new InvalidArgumentError("Write the name, a colon and the password.");
+  if (!text.includes(":")) throw new CliError("--user takes the name, a colon and the password.", exitCode.usage);
   return text;
 }
 

@@ -65,9 +65,10 @@ const unmet = new Set([
 const unavailable = new Set(["unreachable", "unavailable", "no_leader", "timeout", "overloaded", "transfer_failed"]);
 const denied = new Set(["unauthorized", "forbidden", "no_token_configured"]);
 
-/** A word of the command line for an error. The value in `--name=value` may be secret, and errors end up in logs. */
+/** A word of the command line for an error. The value in `--name=value` or `-pvalue` may be secret, and errors end up in logs. */
 export function withoutValue(word: string): string {
-  return word.replace(/(?<=\S[=:\s]).+/s, "…");
+  const isShortForm = /^-[a-z]./is.test(word) && !/^-[a-z-]+=[^=]/.test(word);
+  return isShortForm ? `${word.slice(0, 2)}…` : word.replace(/(?<=\S[=:\s]).+/s, "…");
 }
 
 /** The sentence of an error, without its code. */

@@ -96,3 +96,13 @@ test.each([
   expect(shown).toContain("tok");
   expect(shown).not.toContain("SECRET");
 });
+
+test.each(["get k -pSECRET", "get k -uSECRET:x", "get k --user SECRET", "get k --user=SECRET", "lock a b -pSECRET"])(
+  "the error of %j has no password",
+  async (line) => {
+    const parse = async (): Promise<unknown> => await createProgram().parseAsync(prepare(line), { from: "user" });
+    const shown = await parse().catch(sentenceOf);
+    expect(shown).toMatch(/-[pu]/);
+    expect(shown).not.toContain("SECRET");
+  },
+);
