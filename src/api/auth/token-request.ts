@@ -1,6 +1,7 @@
 /** Reads and shows the rights of a token in JSON. */
 
 import { noQuotas, type Quotas, roles } from "../../cluster/access/access.ts";
+import { firstAdminName } from "../../cluster/access/log.ts";
 import type { StoredToken, TokenRecord } from "../../cluster/tokens/token-store.ts";
 import { isIdentifier } from "../../env.ts";
 import { maxAuthorLength, maxKeyBytes, maxTtlMs } from "../../kv/limits.ts";
@@ -115,11 +116,14 @@ export function tokenJson({ id, record }: StoredToken): Record<string, unknown> 
 }
 
 /** Names rights that are valid, but seldom what was meant. */
-export function warningOf({ groups, prefixes, quotas }: Rights): { readonly warning?: string } {
+export function warningOf({ name, groups, prefixes, quotas }: Rights): { readonly warning?: string } {
   const starred = prefixes.find((prefix) => prefix.includes("*"));
   const isUnbounded = (quotas.keys > 0 || quotas.bytes > 0) && groups.some((group) => group.endsWith("*"));
   const warnings: string[] = [];
   if (starred !== undefined) warnings.push(`The * in the prefix ${starred} is a literal character, not a pattern.`);
+  if (name === firstAdminName) {
+    warnings.push(`This token is not the secret ${name}, and does not replace it. Rename it.`);
+  }
   if (isUnbounded) {
     warnings.push("Quotas apply per group, and this token may use any number of groups. List them in groups.");
   }

@@ -20,12 +20,17 @@ export interface AccessLine {
   readonly [field: string]: string | number | null;
 }
 
+/** The author of acts with the secret of the deployment. */
+export const firstAdminName = "API_TOKEN";
+
 /** The fields that name the author of an act. Names can repeat, so `by_token` has the id of the credential. */
 export function authorOf(caller: { readonly name: string; readonly scope: string } | undefined): {
   readonly by: string;
   readonly by_token: string | null;
 } {
-  return { by: caller?.name ?? "API_TOKEN", by_token: caller?.scope ?? null };
+  if (caller === undefined) return { by: firstAdminName, by_token: null };
+  const { name, scope } = caller;
+  return { by: name === firstAdminName ? `token ${scope}` : name, by_token: scope };
 }
 
 export function logAccess(line: AccessLine): void {
