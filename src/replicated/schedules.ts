@@ -108,17 +108,13 @@ export class Schedules implements Part {
   }
 
   isHeld({ clusterMs }: Clock): boolean {
-    return clusterMs < this.holdEndsMs;
-  }
-
-  private get holdEndsMs(): number {
-    return readMark(this.sql, "held") ?? 0;
+    return clusterMs < holdEndsMs(this.sql);
   }
 
   nextTimerMs(): number | null {
     const next = "SELECT min(due_ms) AS next_ms FROM replicated_schedules";
     const nextMs = this.sql.exec<{ next_ms: number | null }>(next).toArray()[0]?.next_ms ?? null;
-    return nextMs === null || isHalfRestored(this.sql) ? null : Math.max(nextMs, this.holdEndsMs);
+    return nextMs === null || isHalfRestored(this.sql) ? null : Math.max(nextMs, holdEndsMs(this.sql));
   }
 
   /** By how much the first method that is due is late. Unlike the cluster's time, `timeMs` goes on without a leader. */
@@ -177,6 +173,11 @@ export class Schedules implements Part {
     // Timers run by the cluster's time, of which a node's clock knows nothing.
     this.sql.exec(insertion, id, clock.clusterMs + waitMs, clock.timeMs + waitMs, method, args);
   }
+}
+
+/** The cluster time until which a move holds the schedules; 0 if none does. */
+export function holdEndsMs(sql: Sql): number {
+  return readMark(sql, "held") ?? 0;
 }
 
 /** A thousand years, far below 2^53 together with any present time. */

@@ -38,7 +38,8 @@ const parts = [
 
 const localNames = [...nodeTables.map((name) => `raft_${name}`), "snapshot_definitions"];
 const partNames = parts.map((name) => `replicated_${name}`);
-const prefixes = [...derived.map((name) => `raft_${name}_`), "_cf_", "__cf_", "__miniflare_"];
+const platformPrefixes = ["_cf_", "__cf_", "__miniflare_"];
+const prefixes = [...derived.map((name) => `raft_${name}_`), ...platformPrefixes];
 const local = new RegExp(`^(?:(?:${localNames.join("|")})$|${prefixes.join("|")})`, "i");
 const ofParts = new RegExp(`^(?:${partNames.join("|")})$`, "i");
 
@@ -48,6 +49,11 @@ export const triggerPrefix = "raft_watch_on_";
 export const notesTable = "raft_watch_notes";
 const noteKeys = Array.from({ length: 32 }, (_, at) => `k${at}`);
 export const creatingNotes = `CREATE TABLE IF NOT EXISTS ${notesTable} (number, what, ${noteKeys.join(", ")})`;
+
+/** Whether the platform could have created this in any object. */
+export function isPlatformName(name: string): boolean {
+  return platformPrefixes.some((prefix) => name.startsWith(prefix));
+}
 
 /** Whether a name is not part of the replicated state. */
 export function isLocalName(name: string): boolean {

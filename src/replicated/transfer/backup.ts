@@ -55,7 +55,15 @@ export async function restoreObject(target: Target, bytes: Uint8Array, create: (
   const copy = nextCopy();
   const checks = ordered.map((page) => ({ ...page, copy, version, isCheck: true }));
   const all = [...empty.toReversed(), ...ordered];
-  const steps = all.map((page, step) => ({ ...page, copy, version, step, isLast: step === all.length - 1 }));
+  const exported = tables.map(({ table }) => table);
+  const steps = all.map((page, step) => ({
+    ...page,
+    copy,
+    version,
+    step,
+    ...(step === 0 && { exported }),
+    isLast: step === all.length - 1,
+  }));
   await sendPages(target, checks);
   await sendPages(target, steps);
 }

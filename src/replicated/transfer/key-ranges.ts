@@ -19,11 +19,9 @@ export function readFirstRows(
   upTo: Row | null,
   wanted: readonly ReadColumn[],
 ): { readonly rows: Exact[][]; readonly bytes: number; readonly hasMore: boolean } {
-  const { name, key, collations, columns } = table;
+  const { name, columns } = table;
   const { condition, values } = rangeOf(table, after, upTo);
-  // Without its table, a name in `ORDER BY` first means a column of the result.
-  const order = key.map((column, at) => `${quoted(name)}.${quoted(column)}${collations[at] ?? ""}`);
-  const source = `FROM ${quoted(name)} ${condition} ORDER BY ${order.join(", ")} LIMIT ?`;
+  const source = `FROM ${quoted(name)} ${condition} ORDER BY ${orderOf(table)} LIMIT ?`;
   const size = joined(
     columns.map((column) => `ifnull(octet_length(${quoted(column)}), 0)`),
     "+",
@@ -34,6 +32,23 @@ export function readFirstRows(
     bytes += (sizes[count]?.size ?? 0) + 5 * columns.length;
   }
   return { rows: readExact(sql, wanted, source, [...values, count]), bytes, hasMore: count < sizes.length };
+}
+
+/** Without its table, a name in `ORDER BY` first means a column of the result. */
+export function orderOf({ name, key, collations }: TableShape): string {
+  return key.map((column, at) => `${quoted(name)}.${quoted(column)}${collations[at] ?? ""}`).join(", ");
+}
+
+/** A key with a null can be in no range. Only a key from `orderedBy` can have one, and SQLite reads no rows for others. */
+export function refuseNullKeys(sql: Sql, { name, key }: TableShape): void {
+  for (const column of key) {
+    const select = `SELECT 1 FROM ${quoted(name)} WHERE ${quoted(column)} IS NULL LIMIT 1`;
+    if (sql.exec(select).toArray().length > 0) throw nullKey(name, column);
+  }
+}
+
+export function nullKey(table: string, column: string): Error {
+  return new Error(`A row of ${table} has NULL in ${column}, which the other object uses as a key. Give it a value.`);
 }
 
 /** The same table, ordered by these columns. They compare as in its primary key, or else by their bytes. */

@@ -1,9 +1,19 @@
-/** Keeps a move or a restore from making a migrator repeat migrations that the tables already have. */
+/** Keeps a move or a restore from making a migrator repeat or skip migrations. */
 
 import { quoted, type TableShape } from "../../node/snapshot/table-shape.ts";
 import type { Exact } from "../../sql/exact.ts";
 import { tokensOf } from "../../sql/tokens.ts";
 import type { Sql } from "../../state-machine.ts";
+import { readMark, writeMark } from "../marks.ts";
+
+/** Describes a page of the source's journal. */
+export interface JournalPage {
+  readonly columns: readonly string[];
+  /** The number of its rows. Null if it says nothing about the source. */
+  readonly count: number | null;
+  readonly isWhole: boolean;
+  readonly isMove: boolean;
+}
 
 /** Such as `__drizzle_migrations`, `kysely_migration` and `schema_migrations`. */
 const journalName = /^(?:_\w*|kysely_|effect_sql_|knex_|d1_|schema_)migrations?$/i;
@@ -24,17 +34,28 @@ const versionName = /^_*schema_?version$/i;
 
 /**
  * Whether a journal has to keep its rows, because those of the source have an earlier format. Drizzle 1.0 would
- * not recognize them. Throws an error if the source is at another migration, and the journal would then miss one.
- *
- * @param columns those of the source
- * @param count the number of the source's rows, or null if it is unknown
+ * not recognize them. Throws an error if the source is at another migration.
  */
-export function keepsJournal(sql: Sql, table: TableShape, columns: readonly string[], count: number | null): boolean {
+export function keepsJournal(sql: Sql, table: TableShape, { columns, count, isWhole, isMove }: JournalPage): boolean {
   const own = sql.exec<{ n: number }>(`SELECT count(*) AS n FROM ${quoted(table.name)}`).toArray()[0]?.n ?? 0;
   const declared = table.columns.slice(table.hasHiddenKey ? 1 : 0);
-  const keeps = own > 0 && declared.some((column) => !columns.includes(column));
-  if (count === null || (keeps ? count === own : count >= own)) return keeps;
+  const isOwn = isFilledByClass(sql, `journal ${table.name}`, own > 0);
+  const keeps = isOwn && declared.some((column) => !columns.includes(column));
+  if (count === null) return keeps;
+  if (keeps && !isWhole) {
+    throw new Error(
+      `The table ${table.name} is too large for a list of migrations. Give it the same columns in both classes.`,
+    );
+  }
+  if (!isWhole || (keeps || (isOwn && isMove) ? count === own : count >= own)) return keeps;
   throw mismatch(`number of migrations in ${table.name}`, own, count);
+}
+
+/** Rows that earlier pages have brought say nothing about the migrations of the class. So the state before the first one counts. */
+function isFilledByClass(sql: Sql, mark: string, isFilled: boolean): boolean {
+  const first = readMark(sql, mark);
+  if (first === undefined) writeMark(sql, mark, Number(isFilled));
+  return isFilled && first !== 0;
 }
 
 /** Whether a migrator lists its migrations in this table. workers-qb uses a name that could also be that of ordinary rows. */
@@ -43,8 +64,8 @@ export function isJournal({ name, columns, definition }: TableShape): boolean {
   return journalDefinitions.map(normalizedColumns).includes(normalizedColumns(definition));
 }
 
-/** Throws an error if these rows of the source would lower the schema version that a migrator has stored. */
-export function refuseEarlierVersion(
+/** Throws an error if these rows of the source would change the schema version that a migrator has stored. */
+export function requireSameVersion(
   sql: Sql,
   { name }: TableShape,
   columns: readonly string[],
@@ -53,8 +74,11 @@ export function refuseEarlierVersion(
   const field = (row: readonly Exact[], column: string): Exact | undefined => row[columns.indexOf(column)];
   const compare = (column: string, source: number, condition: string, ...values: string[]): void => {
     const select = `SELECT max(${column} + 0) AS version FROM ${quoted(name)} WHERE ${condition}`;
-    const own = sql.exec<{ version: number | null }>(select, ...values).toArray()[0]?.version ?? source;
-    if (source < own) throw mismatch(`schema version in ${name}`, own, source);
+    const own = sql.exec<{ version: number | null }>(select, ...values).toArray()[0]?.version ?? null;
+    const isOwn = isFilledByClass(sql, `version ${name}`, own !== null);
+    if (own !== null && (source < own || (isOwn && source > own))) {
+      throw mismatch(`schema version in ${name}`, own, source);
+    }
   };
   if (versionName.test(name) && columns.includes("version") && rows.length > 0) {
     compare("version", Math.max(...rows.map((row) => Number(field(row, "version")))), "1");
@@ -77,6 +101,6 @@ function normalizedColumns(definition: string): string {
 function mismatch(what: string, own: number, source: number): Error {
   return new Error(
     `The ${what} is ${own} in the replicated class, and ${source} in the source. ` +
-      "Give both the same migrations, or the migrator would run some twice.",
+      "Give both the same migrations, or the migrator would repeat or skip some.",
   );
 }

@@ -3,6 +3,8 @@
 import { machineTables } from "../../node/snapshot/definitions.ts";
 import type { Sql } from "../../state-machine.ts";
 import { marksAfter, readMark, writeMark } from "../marks.ts";
+import type { Clock } from "../parts.ts";
+import { holdEndsMs } from "../schedules.ts";
 
 /** Precedes and follows the pages of each attempt to move. */
 export interface MoveCheck {
@@ -33,6 +35,12 @@ export function refuseSecondMove(sql: Sql, source: string): void {
   throw new Error(
     "This object has moved before, and its storage was erased since. Another move would replace newer rows.",
   );
+}
+
+/** Without the hold, methods may have changed rows that the plain object would not send again. */
+export function requireHold(sql: Sql, { clusterMs }: Clock): void {
+  if (clusterMs < holdEndsMs(sql)) return;
+  throw new Error("The move has stalled, and the replicated object has stopped waiting for it. Repeat the move.");
 }
 
 /** A dropped table is not emptied, because the replicated class can depend on rows that it has seeded there. */

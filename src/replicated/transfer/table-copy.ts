@@ -2,6 +2,7 @@
 
 import { afterTimer, pause } from "../../support/time.ts";
 import { isVirtual, machineTables, optionOf } from "../../node/snapshot/definitions.ts";
+import { isOwnName, isPlatformName } from "../../node/snapshot/own-names.ts";
 import { readSchema, readShape, type TableShape } from "../../node/snapshot/table-shape.ts";
 import type { Sql } from "../../state-machine.ts";
 import { orderedBy } from "./key-ranges.ts";
@@ -108,6 +109,11 @@ function tablesOf(sql: Sql): readonly TableShape[] {
     throw new Error(`The virtual table ${virtual.name} has rows of its own, which can't be moved.`);
   }
   refuseShadowNames(readSchema(sql));
+  const all = sql.exec<{ name: string }>("SELECT name FROM sqlite_schema WHERE type = 'table'").toArray();
+  const reserved = all.find(({ name }) => isOwnName(name) && !isPlatformName(name));
+  if (reserved !== undefined) {
+    throw new Error(`A replicated object reserves the name ${reserved.name}. Rename that table before the move.`);
+  }
   return machineTables(sql).map((name) => readShape(sql, name));
 }
 

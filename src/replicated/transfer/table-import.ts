@@ -7,10 +7,29 @@ import { quoted, readShape, toRead } from "../../node/snapshot/table-shape.ts";
 import { type Exact, insertExact } from "../../sql/exact.ts";
 import type { Sql } from "../../state-machine.ts";
 import { countStep, requireEarlierSteps } from "./copy-steps.ts";
-import { orderedBy, rangeOf, readFirstRows, typesOf } from "./key-ranges.ts";
+import { orderedBy, rangeOf, readFirstRows } from "./key-ranges.ts";
 import { isHalfRestored, latestCopy } from "../marks.ts";
-import { isJournal, keepsJournal, refuseEarlierVersion } from "./migration-journals.ts";
-import { checkMove, markCopied, markMoved, type MoveCheck, type MoveEnd, refuseSecondMove } from "./move-marks.ts";
+import { isJournal, type JournalPage, keepsJournal, requireSameVersion } from "./migration-journals.ts";
+import {
+  checkMove,
+  markCopied,
+  markMoved,
+  type MoveCheck,
+  type MoveEnd,
+  refuseSecondMove,
+  requireHold,
+} from "./move-marks.ts";
+import {
+  type Range,
+  refuseLargeRows,
+  refuseRemainingRows,
+  requireKeys,
+  requireSameValues,
+  requireStored,
+  type SourceColumns,
+  tooLarge,
+  tryingRows,
+} from "./row-checks.ts";
 import type { Clock } from "../parts.ts";
 import { type Change, changeOf, type Recorder } from "../tables/recorder.ts";
 import { failureOf, isStorageFailure, tableVersionIn } from "../replicated-class.ts";
@@ -18,7 +37,7 @@ import type { RowCapture } from "../tables/row-capture.ts";
 import { withoutChecks, withoutTriggers } from "../tables/row-edits.ts";
 import type { Runner } from "../steps.ts";
 import { createValues } from "../tables/stored-values.ts";
-import { asLargeAsCopy, type WatchedTable } from "../tables/watched-schema.ts";
+import type { WatchedTable } from "../tables/watched-schema.ts";
 
 /** The name by which a copy calls `importPages`. No class can have a method of this name. */
 export const importMethod = "#import";
@@ -29,15 +48,10 @@ export const exportedParts: readonly string[] = ["replicated_values", "replicate
 type Row = readonly Exact[];
 
 /** The present rows of a table, from one key to another. */
-export interface TablePage {
+export interface TablePage extends SourceColumns {
   /** Grows from one copy to the next. */
   readonly copy: number;
   readonly table: string;
-  /** The columns by which the rows are ordered. */
-  readonly key: readonly string[];
-  readonly columns: readonly string[];
-  /** Those of the columns, by `typesOf`. Earlier releases send none. */
-  readonly types?: readonly string[];
   /** The id of the plain object that a move comes from. */
   readonly source?: string;
   /** How many steps of its move or restore have succeeded. */
@@ -58,6 +72,8 @@ export interface TablePage {
   readonly parts?: number;
   /** The version that the tables must have. A restore has it, and empties all tables before it sends rows. */
   readonly version?: number;
+  /** All tables of the export. The first step of a restore has them. */
+  readonly exported?: readonly string[];
   /** Whether to check only that the table would take these rows. */
   readonly isCheck?: boolean;
   /** Whether it completes its restore. */
@@ -79,12 +95,6 @@ export interface ImportHost {
   readonly recorder: Recorder;
   readonly capture: RowCapture;
   readonly runner: Pick<Runner, "undone">;
-}
-
-interface Range {
-  readonly key: readonly string[];
-  readonly after: Row | null;
-  readonly upTo: Row | null;
 }
 
 /** A call ends when it has recorded or deleted so much. The next slice or page must still fit into its record. */
@@ -128,6 +138,7 @@ export function importPages(host: ImportHost, pages: readonly ImportStep[], now:
     if ("source" in page && isHalfRestored(sql)) throw halfRestored();
     requireLatest(sql, page.copy, "version" in page && page.isCheck !== true);
     if ("step" in page) requireEarlierSteps(sql, page.copy, page.step, "source" in page ? "move" : "restore");
+    if ("source" in page && (page.step ?? 0) > 0) requireHold(sql, now);
     if ("source" in page && "table" in page) markCopied(sql, page.source, page.table);
     if ("tables" in page) checkMove(sql, page);
     else if ("position" in page) keepPart(sql, page);
@@ -149,6 +160,7 @@ function importPage(host: ImportHost, page: TablePage, now: Clock, goesOn: (byte
       `The export has tables of version ${page.version}, and this object of version ${tableVersionIn({ sql })}.`,
     );
   }
+  if (page.exported !== undefined) refuseRemainingRows(sql, capture.watch().tables, page.exported);
   if (exportedParts.includes(name)) {
     if (page.isCheck !== true) importPart(recorder.watch(sql), page, now);
     return true;
@@ -156,42 +168,39 @@ function importPage(host: ImportHost, page: TablePage, now: Clock, goesOn: (byte
   const { tables, counting } = capture.watch();
   const table = tables.find((one) => one.name === name);
   if (table === undefined) throw new Error(`The replicated class has no table ${name}. Create it in onCreate().`);
-  if (isJournal(table) && keepsJournal(sql, table, page.columns, sourceCount(page))) return true;
+  if (isJournal(table) && keepsJournal(recorder.watch(sql), table, journalIn(page))) return true;
   const { range, columns, rows } = fitted(page, table);
   requireSameValues(sql, page, table, columns);
   // A restore has the version of the class, and may take back a number that a method has raised.
-  if (page.version === undefined) refuseEarlierVersion(sql, table, columns, rows);
+  if (page.version === undefined) requireSameVersion(recorder.watch(sql), table, columns, rows);
   if (page.isCheck === true) {
-    host.runner.undone(() => insert(capture, table, columns, rows, " ON CONFLICT DO NOTHING"));
+    requireKeys(table, columns, rows);
+    host.runner.undone(() => insert(capture, table, columns, rows, tryingRows(table)));
     return true;
   }
   if (range !== null && !deleteRange(host, table, range, goesOn)) return false;
   for (const change of insert(capture, table, columns, rows)) recorder.add(change);
-  // The rows of an export were in a replicated object before, and can't be shortened.
-  if (range !== null && page.version === undefined) refuseLargeRows(sql, table, range);
+  // A restore has tried its rows before. To fail now would leave the object unusable.
+  if (range !== null && page.version === undefined) {
+    refuseLargeRows(sql, table, range);
+    // Workers of earlier releases send inexact values.
+    if (page.exact !== undefined) requireStored(sql, table, range, columns, rows);
+  }
   if (sequence !== undefined && counting.includes(name) && /^-?\d+$/.test(sequence ?? "0")) {
     for (const statement of settingSequence(name, sequence)) recorder.watch(sql).exec(statement);
   }
   return true;
 }
 
-/** A plain object can store slightly larger rows than a snapshot can copy. */
-function refuseLargeRows(sql: Sql, table: WatchedTable, { key, after, upTo }: Range): void {
-  const { condition, values } = rangeOf(orderedBy(sql, table, key), after, upTo);
-  const select = `SELECT max(length(${asLargeAsCopy(table)})) FROM ${quoted(table.name)} ${condition}`;
-  try {
-    sql.exec(select, ...values).toArray();
-  } catch (error) {
-    if (failureOf(error) !== "SQLITE_TOOBIG") throw error;
-    const message = `A row of ${table.name} is too large to be copied to other nodes. Shorten it, and repeat the move.`;
-    throw new Error(message, { cause: error });
-  }
-}
-
-/** The number of rows of the source's table, if the page has them all. A page that only empties a table has no types. */
-function sourceCount(page: TablePage): number | null {
+function journalIn(page: TablePage): JournalPage {
   const { after, upTo, rows } = contentOf(page);
-  return page.types !== undefined && after === null && upTo === null ? rows.length : null;
+  return {
+    columns: page.columns,
+    // A page that only empties a table has no types.
+    count: page.types === undefined ? null : rows.length,
+    isWhole: after === null && upTo === null,
+    isMove: page.version === undefined,
+  };
 }
 
 /** Returns whether the range is empty now. */
@@ -233,23 +242,6 @@ function fitted(
   return { range, columns: columns.slice(1), rows: rows.map((row) => row.slice(1)) };
 }
 
-/** The log has the rows as they were sent. So every node must store just those, and find them in the same order. */
-function requireSameValues(sql: Sql, page: TablePage, table: WatchedTable, columns: readonly string[]): void {
-  const varying = table.varyingDefaults.find((column) => !columns.includes(column));
-  if (varying !== undefined) {
-    throw new Error(
-      `The rows for ${table.name} lack the column ${varying}, whose default could differ from node to node. Add it to the source first.`,
-    );
-  }
-  const own = typesOf(sql, orderedBy(sql, table, page.key), page.columns);
-  const at = page.types?.findIndex((type, position) => type !== own[position]) ?? -1;
-  if (at < 0) return;
-  throw new Error(
-    `The column ${page.columns[at]} of ${table.name} is ${own[at]} in the replicated class, and ${page.types?.[at]} in the source. ` +
-      "Declare it the same way, and change it later in onMigrate().",
-  );
-}
-
 /** Returns the changes that it has made. `OR ABORT` overrides the table's own `ON CONFLICT`, which would drop rows unseen. */
 function insert(
   capture: RowCapture,
@@ -271,6 +263,7 @@ function insert(
     capture.repeat(changes);
   } catch (error) {
     const cause = error instanceof Error ? error.cause : undefined;
+    if (failureOf(cause) === "SQLITE_TOOBIG") throw tooLarge(table, error);
     if (!failureOf(cause).startsWith("SQLITE_") || isStorageFailure(cause)) throw error;
     throw new Error(`The table ${table.name} of the replicated class refuses a row. ${String(cause)}`, {
       cause: error,

@@ -5,7 +5,7 @@ import { encodePage } from "../../node/snapshot/page-codec.ts";
 import { readSchema, type TableShape, toRead } from "../../node/snapshot/table-shape.ts";
 import type { Exact } from "../../sql/exact.ts";
 import type { Sql } from "../../state-machine.ts";
-import { readFirstRows, typesOf } from "./key-ranges.ts";
+import { readFirstRows, refuseNullKeys, typesOf } from "./key-ranges.ts";
 import type { TablePage } from "./table-import.ts";
 
 export type Row = readonly Exact[];
@@ -19,9 +19,11 @@ export function readPage(
   upTo: Row | null,
 ): { readonly page: Page; readonly last: Row | null } {
   const { name, key, columns } = table;
+  if (after === null) refuseNullKeys(sql, table);
   const { rows, hasMore } = readFirstRows(sql, table, after, upTo, toRead(table, columns));
   const last = hasMore ? (rows.at(-1)?.slice(0, key.length) ?? null) : null;
-  const page = { ...pageOf(table, after, last ?? upTo, rows), types: typesOf(sql, table, columns) };
+  const generated = [...table.affinities.keys()].filter((column) => !columns.includes(column));
+  const page = { ...pageOf(table, after, last ?? upTo, rows), types: typesOf(sql, table, columns), generated };
   if ((last ?? upTo) !== null || countingTables(readSchema(sql, name)).length === 0) return { page, last };
   return { page: { ...page, sequence: readSequences(sql, [name]).get(name) ?? null }, last };
 }

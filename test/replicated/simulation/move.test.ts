@@ -255,3 +255,36 @@ test("a restore fails if a recovery has lost its first step, and can be repeated
   });
   expect(await totals()).toEqual([2, 0]);
 });
+
+test("a move fails if it has stalled for so long that scheduled methods ran", async () => {
+  const pauses = [660_000];
+  const plain = plainObject("one", () => sleep(pauses.pop() ?? 0));
+  await use((stub) => stub.settleIn(500));
+  await expect(move(plain)).rejects.toThrow("has stalled");
+  await move(plain);
+  expect(await totals()).toEqual([5, 0]);
+});
+
+function tillWith(statements: string): typeof Till {
+  return class extends Till {
+    protected override onCreate(): void {
+      super.onCreate();
+      this.sql.exec(statements);
+    }
+  };
+}
+
+test.each([
+  ["(a INT PRIMARY KEY)", "NULL", "(a INTEGER PRIMARY KEY)", "has NULL in a"],
+  ["(a, b AS (a))", "1", "(a, b)", "generated in the source"],
+  ["(a)", "zeroblob(2900)", "(a, b DEFAULT (zeroblob(1997000)))", "too large"],
+  ["(a)", "zeroblob(2900)", "(a, b DEFAULT (zeroblob(1997000))); INSERT INTO t VALUES (1, 1)", "too large"],
+  ["(a)", "1", "(a); CREATE TABLE more AS SELECT 1 AS a", "no table more"],
+])("a restore of %s with %s into %s is refused, and changes nothing", async (from, value, to, cause) => {
+  deployment.firstClass = tillWith(`CREATE TABLE t ${from}; INSERT INTO t VALUES (${value})`);
+  const bytes = await inWorker((namespace, env) => replicas(namespace, env).get("b").$admin.export());
+  deployment.firstClass = tillWith(`CREATE TABLE t ${to}`);
+  await use((stub) => stub.add(3));
+  await expect(use((stub) => stub.$admin.restore(bytes))).rejects.toThrow(cause);
+  expect(await totals()).toEqual([3, 0]);
+});

@@ -198,6 +198,8 @@ test.each([1, 2, 3])(
 test.each([
   ["(id INTEGER PRIMARY KEY)", "(id INTEGER PRIMARY KEY, token DEFAULT (random()))", "lack the column token"],
   ["(id INTEGER PRIMARY KEY)", "(id TEXT PRIMARY KEY)", "is TEXT in the replicated class"],
+  ["(a, b AS (a))", "(a, B)", "B of other is generated in the source"],
+  ["(a)", "(a, b DEFAULT (json('[]')), c AS (json_array(b)) STORED)", "lack the column b"],
   ["(id INTEGER)", "(id)", "is untyped or BLOB in the replicated class"],
   ["(id TEXT PRIMARY KEY) WITHOUT ROWID", "(id TEXT PRIMARY KEY COLLATE NOCASE) WITHOUT ROWID", "TEXT COLLATE NOCASE"],
   ["(id TEXT PRIMARY KEY COLLATE NOCASE) WITHOUT ROWID", "(id TEXT PRIMARY KEY)", "TEXT COLLATE NOCASE"],
@@ -238,6 +240,7 @@ test.each([
   ["__drizzle_migrations", earlierJournal, earlierJournal, 1],
   ["__drizzle_migrations", earlierJournal, laterJournal, 1],
   ["__drizzle_migrations", earlierJournal, laterJournal, 3],
+  ["__drizzle_migrations", earlierJournal, earlierJournal, 3],
   ["kysely_migration", "(name)", "(name)", 0],
   ["migrations", "(id INTEGER PRIMARY KEY, name, applied_at)", "(id INTEGER PRIMARY KEY, name, applied_at)", 1],
 ])("a move is refused if %s would miss a migration: %s to %s, %i rows", async (name, from, to, count) => {
@@ -249,7 +252,6 @@ test.each([
 
 test.each([
   ["__drizzle_migrations", 2],
-  ["__drizzle_migrations", 3],
   ["bird_migrations", 1],
   ["migrations", 1],
 ])("a move replaces two rows of %s with %i", async (name, count) => {
@@ -318,7 +320,7 @@ test.each([
 test.each([
   ["_schema_version", "version INTEGER PRIMARY KEY", "(?)"],
   ["metadata", "key TEXT PRIMARY KEY, value TEXT", "('other', 99), ('schema_version', ?)"],
-])("a move can't lower the schema version in %s", async (name, columns, rows) => {
+])("a move can't change the schema version in %s", async (name, columns, rows) => {
   const { plain, replicated, copy } = pair();
   for (const sql of [plain, replicated]) sql.exec(`CREATE TABLE ${name} (${columns})`);
   const store = `REPLACE INTO ${name} VALUES ${rows}`;
@@ -328,6 +330,8 @@ test.each([
   plain.exec(store, 10);
   await copy.update();
   expect(exactRows(replicated)).toEqual(exactRows(plain));
+  plain.exec(store, 11);
+  await expect(copy.update()).rejects.toThrow("is 10 in the replicated class, and 11 in the source");
 });
 
 test("a move refuses a row that a call could not store either, because its snapshot would end the node", async () => {
@@ -342,4 +346,56 @@ test("a row for which an index of the replicated table fails is reported with it
   replicated.exec("CREATE INDEX texts ON items (json(text))");
   put(plain, 1, "x", "{");
   await expect(copy.update()).rejects.toThrow(/items of the replicated class refuses a row.*malformed JSON/);
+});
+
+test.each(["raft_log", "Raft_Cut_x", "replicated_schedules"])("a table named %s is refused", async (name) => {
+  const { plain, copy } = pair();
+  plain.exec(`CREATE TABLE ${name} (id INTEGER PRIMARY KEY)`);
+  await expect(copy.update()).rejects.toThrow(`reserves the name ${name}`);
+});
+
+test.each([
+  ["(a, id INT PRIMARY KEY)", "(a, id INTEGER PRIMARY KEY)", "has NULL in id"],
+  ["(a PRIMARY KEY, id INT) WITHOUT ROWID", "(a, id INTEGER PRIMARY KEY)", "other values in id"],
+  ["(a PRIMARY KEY, rowid INT)", "(a PRIMARY KEY)", "other values in rowid"],
+])("a null of %s does not become a number in %s", async (from, to, cause) => {
+  const { plain, replicated, copy } = pair();
+  plain.exec(`CREATE TABLE other ${from}`);
+  plain.exec("INSERT INTO other VALUES (1, NULL)");
+  replicated.exec(`CREATE TABLE other ${to}`);
+  await expect(copy.update()).rejects.toThrow(cause);
+  expect(exactRows(replicated)).toEqual([]);
+});
+
+test.each([
+  ["plain", "replicated"],
+  ["replicated", "plain"],
+] as const)("a row of the %s object whose key is null does not fall between the ranges", async (side, other) => {
+  const both = pair();
+  both[side].exec("CREATE TABLE other (a PRIMARY KEY, b)");
+  both[other].exec("CREATE TABLE other (a PRIMARY KEY, b) WITHOUT ROWID");
+  both.plain.exec("INSERT INTO other VALUES (1, zeroblob(200000)), (2, 2)");
+  if (side === "plain") await both.copy.update();
+  both[side].exec("INSERT INTO other VALUES (NULL, 3)");
+  await expect(both.copy.update()).rejects.toThrow("has NULL in a");
+});
+
+test("rows are refused for which each node would draw rowids", async () => {
+  const { plain, replicated, copy } = pair();
+  plain.exec("CREATE TABLE other (a PRIMARY KEY, b) WITHOUT ROWID");
+  plain.exec("INSERT INTO other VALUES (1, zeroblob(200000)), (2, 2)");
+  replicated.exec("CREATE TABLE other (id INTEGER PRIMARY KEY, a, b)");
+  replicated.exec("INSERT INTO other VALUES (9223372036854775807, 3, 3)");
+  await expect(copy.update()).rejects.toThrow("has the highest rowid");
+});
+
+test.each([
+  [0, "2 rows"],
+  [1, "same columns"],
+])("a table with the name of a journal and %i rows of its own skips no page", async (own, outcome) => {
+  const { plain, replicated, copy } = pair();
+  createJournal(plain, "_user_migrations", "(a DEFAULT (zeroblob(200000)))", 2);
+  createJournal(replicated, "_user_migrations", "(a, b)", own);
+  const count = (): string => `${exactRows(replicated).length} rows`;
+  expect(await copy.update().then(count, String)).toContain(outcome);
 });
