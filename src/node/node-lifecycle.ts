@@ -92,13 +92,14 @@ export class NodeLifecycle {
 
   /** Returns the running node, or starts the stored one; null if there is none. */
   resume(): RunningNode | null {
-    if (!this.hasEnded && this.running?.node.pauseIsOver === true) this.stop();
+    const hasPaused = !this.hasEnded && this.running?.node.pauseIsOver === true;
+    if (hasPaused) this.stop();
     if (this.running !== null) return this.running;
     if (this.hasEnded) throw new Error("this instance has ended");
     if (this.tables.deletedEpoch !== null) return null;
     try {
       const stored = this.tables.existing()?.storage.open() ?? null;
-      if (stored !== null) this.start(stored);
+      if (stored !== null) this.start(stored, hasPaused);
     } catch (error) {
       const reason = messageOf(error);
       if (isStorageFull(reason)) crashes.record(this.name, reason, Date.now());
@@ -182,8 +183,12 @@ export class NodeLifecycle {
     }
   }
 
-  /** A node that has failed repeatedly starts with a pause. */
-  private start(stored: StoredNode): void {
+  /**
+   * A node that has failed repeatedly starts with a pause.
+   *
+   * @param hasPaused whether that pause is over. An alarm can end it while `Date.now()` stands
+   */
+  private start(stored: StoredNode, hasPaused: boolean): void {
     this.firstSettings = settingsOf(stored.configuration);
     // The node may have joined under an earlier release.
     const joined = attributesOf(stored.configuration, stored.identity.node);
@@ -193,7 +198,7 @@ export class NodeLifecycle {
     const running = this.build(stored, crash);
     const { node } = running;
     const pauseMs = crash === null ? 0 : crash.atMs + pauseMsAfter(crash) - Date.now();
-    if (crash === null || pauseMs <= 0) {
+    if (crash === null || hasPaused || pauseMs <= 0) {
       participate(running);
     } else {
       const entry = crash.entry?.index ?? node.stored.log.appliedIndex + 1;
