@@ -82,6 +82,7 @@ export async function openRaftWatch(store: StoreClient, options: WatchOptions): 
     noPut: only === "delete",
     noDelete: only === "put",
     progressMs: fields.number("progress_ms"),
+    isPlain: true,
     signal: end.signal,
   });
   return new RaftWatch(watch, end);

@@ -101,31 +101,65 @@ class Pool {
 /** Even the shortest request takes about 11 kB while it waits for its group. Measured in workerd 1.20261023. */
 export const maxOpenRequests = 5000;
 
-/** Limits the requests without a response. They have no shares, because a timer that renews one would slow down each request. */
-class OpenRequests {
-  private readonly open = new Set<{ readonly untilMs: number }>();
+/**
+ * What an open watch takes in the Worker and at its node: one that only passes its events on, and one with the state of a waiter, an
+ * observer or a stream of etcd's API. Measured for events and waiters in workerd 1.20261023.
+ */
+export const watchBytes = { plain: 12 * 1024, stateful: 24 * 1024 } as const;
+export const maxWatchesBytes = 64 * mebibyte;
+
+/** The place of a request or a watch among the open ones. */
+export interface Slot {
+  /** Counts it for this long from now, even if it has lapsed. */
+  renew(forMs: number): void;
+  release(): void;
+}
+
+/** Limits work that is open by the thousand. It has no shares, because their timers would slow down each request. */
+class Slots {
+  private readonly open = new Set<{ readonly weight: number; untilMs: number }>();
+  private readonly maxWeight: number;
+  private weight = 0;
   private sweptAtMs = 0;
 
+  constructor(maxWeight: number) {
+    this.maxWeight = maxWeight;
+  }
+
   /**
-   * Returns the function to call at the response, or null if too many are open.
+   * Returns null if too much is open.
    *
-   * @param forMs how long the request counts at most, because the platform may end it without notice
+   * @param forMs how long the slot counts at most, because the platform may end its request without notice
    */
-  enter(forMs: number): (() => void) | null {
+  enter(forMs: number, weight = 1): Slot | null {
+    if (this.weight + weight > this.maxWeight) this.sweep();
+    if (this.weight + weight > this.maxWeight) return null;
+    const entry = { weight, untilMs: 0 };
+    const renew = (durationMs: number): void => {
+      entry.untilMs = Date.now() + durationMs;
+      if (!this.open.has(entry)) this.weight += weight;
+      this.open.add(entry);
+    };
+    const release = (): void => {
+      if (this.open.delete(entry)) this.weight -= weight;
+    };
+    renew(forMs);
+    return { renew, release };
+  }
+
+  private sweep(): void {
     const nowMs = Date.now();
-    if (this.open.size >= maxOpenRequests && Math.abs(nowMs - this.sweptAtMs) >= sweepMs) {
-      this.sweptAtMs = nowMs;
-      for (const request of this.open) if (request.untilMs <= nowMs) this.open.delete(request);
-    }
-    if (this.open.size >= maxOpenRequests) return null;
-    const request = { untilMs: nowMs + forMs };
-    this.open.add(request);
-    return () => void this.open.delete(request);
+    if (Math.abs(nowMs - this.sweptAtMs) < sweepMs) return;
+    this.sweptAtMs = nowMs;
+    for (const entry of this.open) if (entry.untilMs <= nowMs && this.open.delete(entry)) this.weight -= entry.weight;
   }
 }
 
 export class MemoryBudget {
-  readonly requests = new OpenRequests();
+  /** The requests without a response. */
+  readonly requests = new Slots(maxOpenRequests);
+  /** The watches that pass through the Worker, by their `watchBytes`. */
+  readonly watches = new Slots(maxWatchesBytes);
   readonly limitBytes: number;
   private readonly pools = new Map<MemoryUse, Pool>();
   private totalBytes = 0;

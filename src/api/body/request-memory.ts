@@ -3,7 +3,14 @@
 import { ApiError } from "../../cluster/errors.ts";
 import { failureMessages } from "../../cluster/routing/refusals.ts";
 import { chunkReader } from "../../cluster/streams/chunk-reader.ts";
-import { type AnswerHolder, answerCopies, isolate, type MemoryUse, type Share } from "../../support/memory.ts";
+import {
+  type AnswerHolder,
+  answerCopies,
+  isolate,
+  type MemoryUse,
+  type Share,
+  type Slot,
+} from "../../support/memory.ts";
 
 /** A body is in memory this many times: as bytes, as text, parsed, and as a command. */
 export const bodyCopies = 4;
@@ -54,12 +61,12 @@ export class RequestMemory implements AnswerHolder {
   private askedAtMs = 0;
   /** How long the response has had nothing to send since the last answer, apart from the present pause. */
   private idleMs = 0;
-  private leave: (() => void) | null = null;
+  private slot: Slot | null = null;
 
   /** Counts this request among the open ones, once. Throws `overloaded` if there are too many. */
   enter(): void {
-    this.leave ??= isolate.memory().requests.enter(this.waitMs);
-    if (this.leave !== null) return;
+    this.slot ??= isolate.memory().requests.enter(this.waitMs);
+    if (this.slot !== null) return;
     throw new ApiError("overloaded", "Too many requests are open in this Worker. Try again later.");
   }
 
@@ -92,6 +99,13 @@ export class RequestMemory implements AnswerHolder {
     this.shortBody?.release();
     [this.body, this.shortBody] = [null, null];
     this.bodyBytes = 0;
+  }
+
+  /** Counts the request and its body until the signal, for work that goes on after the response has begun. */
+  keepUntil(signal: AbortSignal): void {
+    const held = [this.slot, this.body, this.shortBody];
+    [this.slot, this.body, this.shortBody] = [null, null, null];
+    for (const part of held) signal.addEventListener("abort", () => part?.release(), { once: true });
   }
 
   /** Waits for the next part of the body. Throws `overloaded` if a slow client holds memory that others wait for. */
@@ -128,7 +142,7 @@ export class RequestMemory implements AnswerHolder {
 
   /** A response that was built from a large answer counts until its client has read it. */
   respond(response: Response, isHead: boolean): Response {
-    this.leave?.();
+    this.slot?.release();
     const isForResponse = this.use === "exports" || this.use === "surveys";
     if (!isForResponse || !response.ok) this.releaseBody();
     if ((this.answer ?? this.body) === null || response.body === null || isHead) {
@@ -175,7 +189,7 @@ export class RequestMemory implements AnswerHolder {
   }
 
   end(): void {
-    this.leave?.();
+    this.slot?.release();
     this.phase = "ended";
     this.wait = null;
     this.releaseBody();

@@ -175,6 +175,7 @@ async function joinQueue({ c, headers, kind, name, queue, parameters }: QueueReq
     const { body, position } = await acquiring();
     return jsonResponse(201, body, position);
   }
+  memoryOf(c.req.raw).keepUntil(end.signal);
   const events = outcomeEvents("held", async () => (await acquiring()).body, writesOf(c.req.raw));
   return eventStreamResponse(events, end, undefined, keepAliveMs);
 }

@@ -115,7 +115,7 @@ async function watch({ cluster, headers, target, parameters }: GroupRequest): Pr
   }
   const end = new AbortController();
   const reportsCompaction = isEventSource(headers);
-  const opened = await openWatch(cluster, target, { ...options, reportsCompaction, signal: end.signal });
+  const opened = await openWatch(cluster, target, { ...options, reportsCompaction, isPlain: true, signal: end.signal });
   check(opened.position, () => end.abort());
   return eventStreamResponse(eventsOf(opened), end, opened.position);
 }

@@ -1,6 +1,7 @@
 /** A stream of a state machine's messages that continues at another node if its node fails. */
 
 import type { Consistency, ReadBounds } from "../../protocol/calls.ts";
+import type { Slot } from "../../support/memory.ts";
 import { Backoff } from "../../support/time.ts";
 import { authorized } from "../access/access.ts";
 import { permitWatch } from "../access/guard.ts";
@@ -28,6 +29,8 @@ export interface SubscribeOptions extends SubscribeRequest {
   resume(): Uint8Array;
   /** Ends the stream as `return` does. */
   readonly signal?: AbortSignal | undefined;
+  /** The stream renews it, and releases it at its end. */
+  readonly slot?: Slot;
 }
 
 /**
@@ -73,6 +76,7 @@ export class ResumingStream implements MessageStream {
     this.stream = first.opened;
     this.options = options;
     this.reopen = reopen;
+    this.keepSlot();
     const { signal } = options;
     if (signal?.aborted === true) this.stop();
     signal?.addEventListener("abort", () => this.stop(), { once: true });
@@ -85,7 +89,7 @@ export class ResumingStream implements MessageStream {
         this.brokenSinceMs = null;
         return { done: false, value: message };
       }
-      if (message === "ended") this.over = true;
+      if (message === "ended") this.stop();
       else await Promise.race([this.resume(), this.stopped.promise]);
     }
     return ended;
@@ -110,11 +114,18 @@ export class ResumingStream implements MessageStream {
     this.openedMs = Date.now();
     // The caller may have stopped while this stream opened.
     if (this.over) opened.cancel();
+    else this.keepSlot();
+  }
+
+  private keepSlot(): void {
+    this.stream.onCheck = () => this.options.slot?.renew(maxBreakMs);
+    this.stream.onCheck();
   }
 
   private stop(): void {
     this.over = true;
     this.stream.cancel();
+    this.options.slot?.release();
     this.stopped.resolve();
   }
 

@@ -4,7 +4,7 @@ import { equalBytes } from "../../bytes/compare.ts";
 import type { KeySpan, WatchMessage, WatchRequest } from "../../kv/model.ts";
 import { decodeWatchMessage, encodeWatchRequest } from "../../kv/watch-codec.ts";
 import { promptProgressMs } from "../../kv/watch/watch-limits.ts";
-import { answerCopies, isolate, type Share } from "../../support/memory.ts";
+import { answerCopies, isolate, type Share, watchBytes } from "../../support/memory.ts";
 import { pause } from "../../support/time.ts";
 import type { ClusterClient, MessageStream } from "../cluster-client.ts";
 import { ApiError, notUnderstood, storeRefusal } from "../errors.ts";
@@ -31,6 +31,8 @@ export interface WatchOptions extends KeySpan, ReadOptions {
   readonly withIndex?: true;
   /** Throws an `ApiError` when its node fails, for a reader that has another way. */
   readonly endsWithNode?: boolean;
+  /** Whether the caller only passes the events on, which takes less memory. */
+  readonly isPlain?: boolean;
   /** Ends the watch. */
   readonly signal?: AbortSignal;
 }
@@ -45,12 +47,18 @@ export async function openWatch(cluster: ClusterClient, target: Target, options:
   const { node, consistency, bounds, signal } = options;
   const cursor = new WatchCursor(options.from ?? present);
   const request = (): Uint8Array => encodeWatchRequest(requestOf(options, cursor.restart(), "binary"));
-  const reading = { node, consistency, bounds, signal };
   const resume = (): Uint8Array => {
     if (options.endsWithNode === true) throw new ApiError("unavailable", "The node closed the watch.");
     return request();
   };
-  const stream = await cluster.subscribe(target, { request: request(), resume, ...reading });
+  const bytes = options.isPlain === true ? watchBytes.plain : watchBytes.stateful;
+  const slot = isolate.memory().watches.enter(target.timeoutMs, bytes);
+  if (slot === null) throw new ApiError("overloaded", "Too many watches are open in this Worker. Try again later.");
+  const subscription = { request: request(), resume, node, consistency, bounds, signal, slot };
+  const stream = await cluster.subscribe(target, subscription).catch((error: unknown) => {
+    slot.release();
+    throw error;
+  });
   const watch = new StoreWatch(stream, cursor);
   const first = await watch.next();
   if (first?.type === "created" && first.revision >= (options.seenRevision ?? 0)) return watch;

@@ -1,0 +1,46 @@
+/** Tests the memory of requests that go on after their response has begun. */
+
+import { afterEach, expect, test, vi } from "vitest";
+import { maxWatchesBytes, watchBytes } from "../../src/support/memory.ts";
+import { patience } from "../support/patience.ts";
+import { useBudget } from "../support/use-budget.ts";
+import { StoreApp } from "./store-client.ts";
+
+afterEach(() => void vi.useRealTimers());
+
+const headers = { accept: "text/event-stream" };
+
+test("the value of a waiter counts until its stream ends", async () => {
+  const [budget, app] = [useBudget(1_000_000), new StoreApp()];
+  const { token } = (await app.call("POST", "locks/a")).body;
+  const sent = { headers, body: "x".repeat(70_000) };
+  const waiting = await app.fetch("POST", "locks/a?wait=1m", sent);
+  expect((await app.fetch("POST", "locks/a?wait=1m&timeout=20ms", sent)).status).toBe(429);
+  await app.call("DELETE", `locks/a?token=${String(token)}`);
+  expect(await waiting.text()).toContain("event: held");
+  expect(budget.usedBytes("waiters")).toBe(0);
+});
+
+test("an isolate that is full of watches refuses further ones until one ends, and serves other requests", async () => {
+  const [{ watches }, app] = [useBudget(), new StoreApp()];
+  watches.enter(60_000, maxWatchesBytes - watchBytes.plain);
+  const last = await app.fetch("GET", "watch");
+  expect([last.status, (await app.fetch("GET", "watch")).status]).toEqual([200, 429]);
+  expect((await app.call("POST", "locks/a")).status).toBe(201);
+  expect((await app.call("POST", "locks/a?wait=1m")).body).toMatchObject({ code: "overloaded" });
+  await vi.waitFor(async () => expect((await app.call("GET", "locks/a")).body["waiting"]).toBe(0), patience);
+  await last.body?.cancel();
+  expect((await app.fetch("GET", "watch?node=unknown&timeout=20ms")).ok).toBe(false);
+  expect(watches.enter(1, watchBytes.plain)).not.toBeNull();
+});
+
+test("a watch counts as long as its request runs", async () => {
+  vi.useFakeTimers({ shouldAdvanceTime: true });
+  const [{ watches }, app] = [useBudget(), new StoreApp()];
+  await app.fetch("GET", "watch");
+  await vi.advanceTimersByTimeAsync(120_000);
+  expect(watches.enter(1, maxWatchesBytes)).toBeNull();
+  vi.clearAllTimers();
+  vi.setSystemTime(Date.now() + 600_000);
+  expect(watches.enter(1, maxWatchesBytes)).not.toBeNull();
+});
