@@ -2,7 +2,7 @@
 
 import type { Sql } from "../state-machine.ts";
 import { type CallResult, decodeResult, encodeResult } from "./call-codec.ts";
-import { isHalfRestored } from "./marks.ts";
+import { isHalfRestored, latestCopy } from "./marks.ts";
 import { ClassSql } from "./tables/class-sql.ts";
 import { type DeferredCall, dropCalls } from "./deferred-calls.ts";
 import { type MethodRun, runAs } from "./late-code.ts";
@@ -17,6 +17,7 @@ import { enterSameWorld, type Moment } from "./same-world.ts";
 import { alarmMethod } from "./schedules.ts";
 import type { Statement } from "./tables/statement.ts";
 import { attempt, MustAwait, NeedsNewInstance, type Runner, type Steps, undone, WaitsForOutside } from "./steps.ts";
+import { refuseMovingTables } from "./transfer/move-marks.ts";
 import { halfRestored, importMethod, importPages, type ImportStep, type TablePage } from "./transfer/table-import.ts";
 import { decodeValue, encodeValue } from "./values.ts";
 import { thrownText } from "./thrown-text.ts";
@@ -186,6 +187,9 @@ export class Methods {
       if (recorder.bytes - bytes > maxChangeBytes) throw new WroteTooMuch();
     } catch (error) {
       throw error instanceof WroteTooMuch ? new WroteTooMuch(`${method}()`) : error;
+    }
+    if (command !== undefined && latestCopy(this.host.partTables) !== 0) {
+      refuseMovingTables(this.host.sql, invocation.sql.changed, command);
     }
     const result = encodeResult(
       { kind: "returned", value: invocation.hasCaller === false ? undefined : value },

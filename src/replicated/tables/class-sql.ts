@@ -46,6 +46,8 @@ export class ClassSql implements Sql {
   hasTriedToDefine = false;
   /** The rows that violate deferred foreign keys when the code has returned. Its caller compares them with those before. */
   orphans = noOrphans;
+  /** The tables that the code may have changed, when it has returned. */
+  changed: readonly { readonly name: string }[] = [];
   /** The first statements that were to change rows. */
   readonly writes: Change[] = [];
   private writtenBytes = 0;
@@ -143,6 +145,7 @@ export class ClassSql implements Sql {
     if (this.spoiled !== null) throw new Error(this.spoiled);
     if (this.changes === "nothing") return;
     const changed = this.capture.record(this.changes === "rows");
+    this.changed = changed;
     this.orphans = this.findOrphans(this.changes === "tables" ? this.capture.watch().tables : changed);
   }
 

@@ -2,7 +2,7 @@
 
 import { machineTables } from "../../node/snapshot/definitions.ts";
 import type { Sql } from "../../state-machine.ts";
-import { marksAfter, readMark, writeMark } from "../marks.ts";
+import { deleteMarks, marksAfter, readMark, writeMark } from "../marks.ts";
 import type { Clock } from "../parts.ts";
 import { holdEndsMs } from "../schedules.ts";
 
@@ -28,6 +28,7 @@ export function markMoved(sql: Sql, source: string): void {
 
 export function markCopied(sql: Sql, source: string, table: string): void {
   writeMark(sql, `copied ${source} ${table}`, 1);
+  writeMark(sql, `moving ${table}`, 1);
 }
 
 export function refuseSecondMove(sql: Sql, source: string): void {
@@ -63,4 +64,14 @@ export function checkMove(sql: Sql, { source, step, tables }: MoveCheck): void {
   }
   // The plain object passes its calls on after its last check, and can fail before it reports that.
   if (step > 0) writeMark(sql, `claimed ${source}`, 1);
+  deleteMarks(sql, "moving ");
+  if (step === 0) for (const table of tables) writeMark(sql, `moving ${table}`, 1);
+}
+
+/** Throws an error if a move could replace what a call has written to these tables. */
+export function refuseMovingTables(sql: Sql, changed: readonly { readonly name: string }[], now: Clock): void {
+  if (changed.length === 0 || now.clusterMs >= holdEndsMs(sql)) return;
+  const found = changed.find(({ name }) => readMark(sql, `moving ${name}`) !== undefined);
+  if (found === undefined) return;
+  throw new Error(`The table ${found.name} is being moved here. Call again when moveTables() has succeeded.`);
 }

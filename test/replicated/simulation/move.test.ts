@@ -288,3 +288,10 @@ test.each([
   await expect(use((stub) => stub.$admin.restore(bytes))).rejects.toThrow(cause);
   expect(await totals()).toEqual([3, 0]);
 });
+
+test("a call can't change the tables of a move until its end", async () => {
+  const stub = deployment.isolate(new Random(1)).objects.get("a") as unknown as Replica<Till>;
+  await move(plainObject("one", () => expect(stub.add(1)).rejects.toThrow("is being moved")));
+  await use((moved) => moved.add(2));
+  expect(await totals()).toEqual([7, 0]);
+});
