@@ -68,7 +68,7 @@ describe.each(["/Lock", "/Campaign"])("a burst of %s", (name) => {
 
   test("needs no reads while there are free turns", async () => {
     await send(name, maxActiveCalls - 1);
-    await vi.runAllTimersAsync();
+    await vi.advanceTimersByTimeAsync(10 * maxTurnMs);
     expect(sent.length).toBe(maxActiveCalls - 1);
   });
 
@@ -79,7 +79,7 @@ describe.each(["/Lock", "/Campaign"])("a burst of %s", (name) => {
     cancel();
     await vi.advanceTimersByTimeAsync(entryCheckMs);
     expect(sent.length).toBe(maxActiveCalls);
-    await vi.runAllTimersAsync();
+    await vi.advanceTimersByTimeAsync(10 * maxTurnMs);
     expect(sent.map(({ path }) => path)).toEqual(Array(2 * maxActiveCalls).fill("v3/kv/range"));
   });
 
