@@ -17,7 +17,7 @@ export function dollarsOf({ requests, rows, activeMs }: Bill): number {
 }
 
 /** The platform also counts the row of an index, and these tables have one. */
-const indexedTables = /INTO\s+"?(?:replicated_calls|kv_leases)\b/;
+const indexedTables = /INTO\s+"?(?:replicated_calls|kv_leases|kv_remembered)\b/;
 
 /** In favour of the product, commits overlap, and neither undone writes nor alarms hold a message. */
 export class Meter {
