@@ -1,10 +1,11 @@
 /** The budget of memory that the Worker and all nodes of an isolate share. */
 
+import { Slots } from "./slots.ts";
 import { Deadline, pause } from "./time.ts";
 
 const mebibyte = 1024 * 1024;
 
-/** An isolate has 128 MB. The rest is for code, garbage, short requests, and the fixed part of each node. */
+/** An isolate has 128 MB. The rest is for code, garbage, and the fixed part of each node. */
 export const memoryLimitBytes = 80 * mebibyte;
 
 /**
@@ -98,7 +99,8 @@ class Pool {
   waiting: Share[] = [];
 }
 
-/** Even the shortest request takes about 11 kB while it waits for its group. Measured in workerd 1.20261023. */
+/** Even the shortest request takes this much while it waits for its group. Measured in workerd 1.20261023. */
+const requestBytes = 11_000;
 export const maxOpenRequests = 5000;
 
 /**
@@ -108,58 +110,11 @@ export const maxOpenRequests = 5000;
 export const watchBytes = { plain: 12 * 1024, stateful: 24 * 1024 } as const;
 export const maxWatchesBytes = 64 * mebibyte;
 
-/** The place of a request or a watch among the open ones. */
-export interface Slot {
-  /** Counts it for this long from now, even if it has lapsed. */
-  renew(forMs: number): void;
-  release(): void;
-}
-
-/** Limits work that is open by the thousand. It has no shares, because their timers would slow down each request. */
-class Slots {
-  private readonly open = new Set<{ readonly weight: number; untilMs: number }>();
-  private readonly maxWeight: number;
-  private weight = 0;
-  private sweptAtMs = 0;
-
-  constructor(maxWeight: number) {
-    this.maxWeight = maxWeight;
-  }
-
-  /**
-   * Returns null if too much is open.
-   *
-   * @param forMs how long the slot counts at most, because the platform may end its request without notice
-   */
-  enter(forMs: number, weight = 1): Slot | null {
-    if (this.weight + weight > this.maxWeight) this.sweep();
-    if (this.weight + weight > this.maxWeight) return null;
-    const entry = { weight, untilMs: 0 };
-    const renew = (durationMs: number): void => {
-      entry.untilMs = Date.now() + durationMs;
-      if (!this.open.has(entry)) this.weight += weight;
-      this.open.add(entry);
-    };
-    const release = (): void => {
-      if (this.open.delete(entry)) this.weight -= weight;
-    };
-    renew(forMs);
-    return { renew, release };
-  }
-
-  private sweep(): void {
-    const nowMs = Date.now();
-    if (Math.abs(nowMs - this.sweptAtMs) < sweepMs) return;
-    this.sweptAtMs = nowMs;
-    for (const entry of this.open) if (entry.untilMs <= nowMs && this.open.delete(entry)) this.weight -= entry.weight;
-  }
-}
-
 export class MemoryBudget {
   /** The requests without a response. */
-  readonly requests = new Slots(maxOpenRequests);
+  readonly requests: Slots = new Slots(this, maxOpenRequests * requestBytes, requestBytes);
   /** The watches that pass through the Worker, by their `watchBytes`. */
-  readonly watches = new Slots(maxWatchesBytes);
+  readonly watches: Slots = new Slots(this, maxWatchesBytes, watchBytes.plain);
   readonly limitBytes: number;
   private readonly pools = new Map<MemoryUse, Pool>();
   private totalBytes = 0;
@@ -190,8 +145,13 @@ export class MemoryBudget {
   /** What this use may have in total at present. */
   allowedBytes(use: MemoryUse): number {
     const own = this.usedBytes(use);
-    const left = this.limitBytes - (this.totalBytes - own);
+    const left = own + Math.min(this.limitBytes - this.totalBytes, this.spareBytes);
     return Math.max(reservedPart * this.limitBytes, Math.min(maxParts[use] * this.limitBytes, left));
+  }
+
+  /** What no share and no slot has taken of an isolate's budget. */
+  get spareBytes(): number {
+    return memoryLimitBytes - this.totalBytes - this.requests.bytes - this.watches.bytes;
   }
 
   /** 1 or more when the use has all that it may have. */
@@ -218,13 +178,13 @@ export class MemoryBudget {
     this.totalBytes += bytes;
   }
 
-  /** For `Share` only. Drops the shares whose owners have stopped renewing them. */
+  /** Drops the shares and slots whose owners have stopped renewing them. */
   sweep(): void {
     const nowMs = Date.now();
     // Requests and objects of one isolate have different clocks.
     if (Math.abs(nowMs - this.sweptAtMs) < sweepMs) return;
     this.sweptAtMs = nowMs;
-    for (const share of this.all()) share.lapseBy(nowMs);
+    for (const held of [...this.all(), this.requests, this.watches]) held.lapseBy(nowMs);
   }
 
   private all(): Share[] {

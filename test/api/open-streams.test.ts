@@ -44,3 +44,23 @@ test("a watch counts as long as its request runs", async () => {
   vi.setSystemTime(Date.now() + 600_000);
   expect(watches.enter(1, maxWatchesBytes)).not.toBeNull();
 });
+
+test("watches, requests and shares have one budget", () => {
+  const budget = useBudget();
+  const mebibyte = 1024 * 1024;
+  const watches = budget.watches.enter(60_000, maxWatchesBytes);
+  expect(budget.allowedBytes("bodies")).toBe(16 * mebibyte);
+  budget.share("bodies").hold(16 * mebibyte);
+  expect(budget.requests.enter(60_000, 8 * mebibyte)).not.toBeNull();
+  expect(budget.requests.enter(60_000)).toBeNull();
+  watches?.release();
+  expect(budget.requests.enter(60_000)).not.toBeNull();
+});
+
+test("an observer of a medium value counts", async () => {
+  const [budget, app] = [useBudget(), new StoreApp()];
+  await app.fetch("POST", "elections/e/campaign", { body: "x".repeat(2000) });
+  const { body } = await app.fetch("GET", "elections/e/observe");
+  expect(budget.usedBytes("observers")).toBe(6000);
+  await body?.cancel();
+});

@@ -3,14 +3,8 @@
 import { ApiError } from "../../cluster/errors.ts";
 import { failureMessages } from "../../cluster/routing/refusals.ts";
 import { chunkReader } from "../../cluster/streams/chunk-reader.ts";
-import {
-  type AnswerHolder,
-  answerCopies,
-  isolate,
-  type MemoryUse,
-  type Share,
-  type Slot,
-} from "../../support/memory.ts";
+import { type AnswerHolder, answerCopies, isolate, type MemoryUse, type Share } from "../../support/memory.ts";
+import type { Slot } from "../../support/slots.ts";
 
 /** A body is in memory this many times: as bytes, as text, parsed, and as a command. */
 export const bodyCopies = 4;

@@ -2,7 +2,7 @@
 
 import { equalBytes } from "../../bytes/compare.ts";
 import type { KeySpan, WatchEvent } from "../../kv/model.ts";
-import { answerCopies, isolate, smallBytes } from "../../support/memory.ts";
+import { answerCopies, isolate } from "../../support/memory.ts";
 import { pause } from "../../support/time.ts";
 import { ApiError, hasCode } from "../errors.ts";
 import type { StoreClient } from "../store/store.ts";
@@ -16,6 +16,8 @@ export interface Observed extends QueueMoment {
 
 /** The pause after a watch has ended. */
 const pauseMs = 100;
+/** A value up to this length counts with the watch of its observer. */
+const freeBytes = 1024;
 
 /**
  * Yields the current first waiter, and then every value that it proclaims. First waiters that are replaced at once may be
@@ -29,7 +31,7 @@ export async function* observe(queue: WaitQueue, signal: AbortSignal): AsyncGene
     for await (const observed of changesOf(queue, signal)) {
       const length = observed.first?.value.length ?? 0;
       share.release();
-      if (length > smallBytes && !signal.aborted) {
+      if (length > freeBytes && !signal.aborted) {
         if (!share.fits(answerCopies * length)) throw new ApiError("overloaded", tooManyObservers);
         share.hold(answerCopies * length);
         share.keep();

@@ -1,7 +1,7 @@
 /** A stream of a state machine's messages that continues at another node if its node fails. */
 
 import type { Consistency, ReadBounds } from "../../protocol/calls.ts";
-import type { Slot } from "../../support/memory.ts";
+import type { Slot } from "../../support/slots.ts";
 import { Backoff } from "../../support/time.ts";
 import { authorized } from "../access/access.ts";
 import { permitWatch } from "../access/guard.ts";
