@@ -63,6 +63,14 @@ export interface QuiescentState extends KeptLeadership {
  *     is committed, neither a reading nor a jump of the own clock moves cluster time more than the margin past the stamp.
  *     So a lease that ends one margin late is not early if the clock of the leader or of that follower is right.
  *
+ * The last entry can be days old, and a leader that continues from its stamp delays every timer by as much. Two rules limit that loss:
+ *
+ * 13. If a term was skipped, a node continues from the last time that it has heard, or from its copy at its vote in the next term,
+ *     less `maxLossMs`. Neither includes a later outage. A leader in between may have counted less, so the log must have no entry
+ *     of it. By 9 the result is well before the timer that ends a quiescence.
+ * 14. An active node has its copy in memory only. So while a timer is pending, a leader that keeps its term appends an empty entry
+ *     for a read if the last stamp is older than `maxLossMs`.
+ *
  * Two errors remain possible while the group is quiescent. A wall clock may be set forward by less than the time to the
  * next timer. And an outage may begin and end before any node receives a request. Both count as time that has passed.
  */
@@ -81,7 +89,7 @@ export class ClusterTime {
   private timeMs = 0;
   /** When the cluster time was `timeMs`, on the clock of `nowMs`. */
   private atMs = 0;
-  /** The latest time that the leader has sent. */
+  /** The latest time that the leader has sent, or the time of the vote for its successor. */
   private leaderTimeMs = 0;
   private pace: "paused" | "leading" | "quiescent" = "paused";
   private led = false;
@@ -132,12 +140,24 @@ export class ClusterTime {
     this.atMs += aheadMs;
   }
 
-  /** Starts this node's leadership (1 and 2). `lastStampMs` is the stamp of its last log entry, 0 for an empty log. */
-  lead(term: number, lastStampMs: number, nowMs: number): void {
-    const known = this.term === term - 1 ? this.timeAt(nowMs) : 0;
+  /** Records that this node has voted in a term, for itself or a peer (13). */
+  voted(term: number): void {
+    if (term === this.term + 1) this.leaderTimeMs = this.timeMs;
+  }
+
+  /** Whether the log needs a newer stamp (14). */
+  needsStamp(lastStampMs: number): boolean {
+    return Number.isFinite(this.timerMs) && this.timeMs - lastStampMs > this.maxLossMs;
+  }
+
+  /** Starts this node's leadership (1, 2 and 13). `lastStampMs` and `lastTerm` are those of its last log entry, 0 for an empty log. */
+  lead(term: number, lastStampMs: number, nowMs: number, lastTerm = term - 1): void {
+    const afterSkip = this.term >= lastTerm ? this.leaderTimeMs - this.maxLossMs : 0;
+    const known = this.term === term - 1 ? this.timeAt(nowMs) : afterSkip;
     // The first leader of a group starts with its wall clock.
     this.atMs = this.clocks.latestMs(nowMs);
     this.timeMs = Math.max(lastStampMs, known) || this.atMs;
+    this.leaderTimeMs = this.timeMs;
     this.uncommittedMs = Number.POSITIVE_INFINITY;
     this.term = term;
     this.pace = "leading";
@@ -217,6 +237,10 @@ export class ClusterTime {
       case "quiescent":
         return this.timeMs + (this.isOutage(this.timeMs + passedMs) ? 0 : passedMs);
     }
+  }
+
+  private get maxLossMs(): number {
+    return 2 * outageTimeouts * this.timing.electionMaxMs;
   }
 
   private get maxJumpMs(): number {

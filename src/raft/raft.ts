@@ -431,7 +431,7 @@ export class Raft implements Core {
 
   becomeLeader(nowMs: number): void {
     this.counters.electionsWon += 1;
-    this.clusterTime.lead(this.term, this.log.timeMs(this.log.lastIndex), nowMs);
+    this.clusterTime.lead(this.term, this.log.timeMs(this.log.lastIndex), nowMs, this.log.lastTerm);
     this.current = new Leader(this, nowMs);
   }
 

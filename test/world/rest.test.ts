@@ -72,6 +72,44 @@ test("a key with a long lifetime does not keep its group awake", async () => {
   expect(rests).toBe(true);
 });
 
+describe("a key with a lifetime of a day ends in time", () => {
+  const hourMs = 3_600_000;
+  const statusAfter = (lastHour: (world: World, user: User) => Promise<void>) =>
+    afterRest(async (world, user) => {
+      served(await user.put("k?ttl=24h"));
+      await world.sleep(23 * hourMs);
+      await lastHour(world, user);
+      await world.sleep(0.9 * hourMs);
+      const before = await user.get();
+      await world.sleep(0.2 * hourMs);
+      return [before.status, (await user.get()).status];
+    });
+
+  test("if a deploy follows a read that woke the group", async () => {
+    const statuses = await statusAfter(async (world, user) => {
+      served(await user.ask("GET", "kv?prefix=k"));
+      await world.sleep(200);
+      for (const node of nodes) world.object(`default/${node}`).crash();
+    });
+    expect(statuses).toEqual([200, 404]);
+  });
+
+  test("if the first election after the rest fails", async () => {
+    const statuses = await statusAfter(async (world, user) => {
+      world.network.faults.set("weur", "down");
+      const written = user.put("other");
+      const isCandidate = (node: string) => world.object(`default/${node}`).node?.driver.raft.role === "candidate";
+      while (!nodes.some(isCandidate)) await world.sleep(5);
+      world.network.faults.set("enam", "down");
+      await world.sleep(500);
+      world.network.faults.delete("enam");
+      await written;
+      world.network.faults.clear();
+    });
+    expect(statuses).toEqual([200, 404]);
+  });
+});
+
 describe("a replicated object", { timeout: 60_000 }, () => {
   const measure = async (name: string) =>
     (await [...latencies, ...costs].find((figure) => figure.name === name)!.measure(conditions)).values;
