@@ -29,6 +29,8 @@ export interface Backup {
   readonly lagMs: number | null;
   /** Whether the backup before it is of another history, such as that of a lost deployment. */
   readonly beginsHistory: boolean;
+  /** The group that has made it, if an operator has moved it to the folder of this one. */
+  readonly otherGroup?: string | undefined;
   /** The number of keys so far. */
   readonly keys: number;
   /** See `ContentChecksum`. */
@@ -171,6 +173,7 @@ export class Archive {
   private readonly formerEpoch: number;
   private readonly isCertain: boolean;
   private readonly bucket: R2Bucket;
+  private readonly group: string;
   private readonly folder: string;
 
   constructor(bucket: R2Bucket, group: string, { epoch, formerEpoch, isCertain }: Owner) {
@@ -179,6 +182,7 @@ export class Archive {
     this.isFormer = formerEpoch !== undefined;
     this.formerEpoch = formerEpoch ?? 0;
     this.bucket = bucket;
+    this.group = group;
     this.folder = `${group}/`;
   }
 
@@ -193,7 +197,10 @@ export class Archive {
   async hasLostStatesAfter({ backup, timeMs }: Moment): Promise<boolean> {
     const later: Changes[] = [];
     const bare: string[] = [];
+    const isRenamed = backup.otherGroup !== undefined;
     for await (const object of this.objects(this.folder)) {
+      // Within this backup, an object of another group may have replaced one of its own.
+      if (this.isOfOtherGroup(object) && !isRenamed && this.idOf(object.key) !== backup.id) continue;
       if (lacksMetadata(object)) bare.push(object.key);
       const changes = readChanges(object.key, object.customMetadata ?? {});
       if (changes !== null && changes.timeMs >= timeMs) later.push(changes);
@@ -256,8 +263,11 @@ export class Archive {
 
   private async listAll(): Promise<readonly Backup[]> {
     const backups = new Map<string, Backup>();
-    for await (const { key, size, customMetadata = {} } of this.objects(this.folder)) {
+    const otherGroups = new Map<string, string | undefined>();
+    for (const object of await this.usableObjects()) {
+      const { key, size, customMetadata = {} } = object;
       const id = this.idOf(key);
+      if (this.isOfOtherGroup(object)) otherGroups.set(id, customMetadata["group"]);
       const known = backups.get(id);
       const bytes = (known?.bytes ?? 0) + size;
       const recorded = readChanges(key, customMetadata);
@@ -275,7 +285,20 @@ export class Archive {
       if (progress === null) continue;
       backups.set(id, { id, ...progress, parts: [...(known?.parts ?? []), key], bytes, changes: [], renewals: [] });
     }
-    return [...backups.values()].toReversed();
+    return [...backups.values()].map((backup) => ({ ...backup, otherGroup: otherGroups.get(backup.id) })).toReversed();
+  }
+
+  /** Objects of another group count only while this group has none, so that a renamed folder can be restored. */
+  private async usableObjects(): Promise<readonly R2Object[]> {
+    const all: R2Object[] = [];
+    for await (const object of this.objects(this.folder)) all.push(object);
+    const hasOwn = all.some(({ customMetadata }) => customMetadata?.["group"] === this.group);
+    return hasOwn ? all.filter((object) => !this.isOfOtherGroup(object)) : all;
+  }
+
+  /** An object of an earlier release does not name its group. */
+  private isOfOtherGroup({ customMetadata }: R2Object): boolean {
+    return (customMetadata?.["group"] ?? this.group) !== this.group;
   }
 
   /** Returns the name of the part. */
@@ -376,7 +399,9 @@ export class Archive {
   async delete(id: string): Promise<void> {
     if (!this.isCertain) return;
     const names: string[] = [];
-    for await (const { key } of this.objects(`${this.folder}${id}/`)) names.push(key);
+    for await (const object of this.objects(`${this.folder}${id}/`)) {
+      if (!this.isOfOtherGroup(object)) names.push(object.key);
+    }
     // The first part last, so that an interrupted deletion is found again.
     await this.deleteAll(names.reverse());
   }
@@ -395,14 +420,16 @@ export class Archive {
   }
 
   /** An object with keys never changes, so two calls can't mix their states in one backup. */
-  private async putNew(name: string, bytes: Uint8Array, customMetadata: Record<string, string>): Promise<void> {
+  private async putNew(name: string, bytes: Uint8Array, metadata: Record<string, string>): Promise<void> {
+    const customMetadata = { ...metadata, group: this.group };
     const httpMetadata = { contentType: "application/gzip" };
     const putIf = async (onlyIf: R2Conditional): Promise<boolean> =>
       (await this.put(name, bytes, { onlyIf, customMetadata, httpMetadata })) !== null;
     if (await putIf({ etagDoesNotMatch: "*" })) return;
     // Such an object would block all further backups.
     for await (const object of this.objects(name)) {
-      if (lacksMetadata(object) && (await putIf({ etagMatches: object.etag }))) return;
+      const isUnusable = lacksMetadata(object) || this.isOfOtherGroup(object);
+      if (isUnusable && (await putIf({ etagMatches: object.etag }))) return;
     }
     throw new ApiError("overloaded", "Another backup of this group is in progress.");
   }

@@ -64,6 +64,7 @@ export async function nodeHasLastState(ask: Ask, archive: Archive, backup: Backu
 
 /** Null if there is no time to compare: a raise has none, and an earlier release has stored none. */
 async function hasTimeOf(ask: Ask, backup: Backup): Promise<boolean | null> {
+  if (backup.otherGroup !== undefined) return false;
   const { revision, stampMs } = lastOf(backup);
   const ownMs = await readStampMs(ask, revision);
   if (ownMs === -1) return false;

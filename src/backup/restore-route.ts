@@ -103,6 +103,8 @@ export async function restoreGroup(call: GroupRequest, registrar: GroupRegistrar
     const { backup, revision, timeMs } = moment;
     const keys = counts.created + counts.replaced + counts.skipped + counts.expired;
     const isCopy = revision === backup.revision && options.only.length === 0;
+    const warnings = keys === 0 && system === null ? [noKeys(options.only)] : [];
+    if (backup.otherGroup !== undefined) warnings.push(`This is a backup of the group ${backup.otherGroup}.`);
     return {
       backup: backup.id,
       revision,
@@ -116,7 +118,7 @@ export async function restoreGroup(call: GroupRequest, registrar: GroupRegistrar
       ...(remembered && { remembered }),
       ...(isForeign && { other_deployment: true }),
       ...(!begun.isRaised && { revision_raised: false }),
-      ...(keys === 0 && system === null && { warning: noKeys(options.only) }),
+      ...(warnings.length > 0 && { warning: warnings.join(" ") }),
     };
   };
   const result = run().finally(() => {

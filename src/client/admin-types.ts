@@ -421,7 +421,7 @@ export interface ImportResult {
   readonly revision_raised?: boolean;
   /** Whether another deployment has made the backup. */
   readonly other_deployment?: boolean;
-  /** Present if a restore has selected no key. */
+  /** Present if a restore has selected no key, or has used the backup of another group. */
   readonly warning?: string;
   /** The signs of data loss that `accept_loss` has accepted. */
   readonly losses?: readonly string[];

@@ -92,3 +92,42 @@ test("damaged settings are named by a restore, and replaced by the next backup",
   expect(await backUp("2")).not.toHaveProperty("error");
   expect(await restored()).toBe("a=2");
 });
+
+/** Backs up the group `other` with one change, and copies objects of it to the folder of `default`. */
+async function copyOtherGroup(part = "other/"): Promise<string[]> {
+  client.nodes.group("other").timeMs = Date.now();
+  for (const value of ["1", "2"]) {
+    await client.put("/v1/groups/other/kv/b", value);
+    await client.post("/v1/groups/other/backups");
+  }
+  return await copyObjects(part, (name) => name.replace("other/", "default/"));
+}
+
+test.each(["0", "1800000000"])("a backup of another group with epoch %s is neither used nor deleted", async (epoch) => {
+  await backUp("1");
+  await backUp("2");
+  const saved = await copyOtherGroup();
+  for (const { key, customMetadata = {} } of (await bucket.list({})).objects) {
+    if (saved.includes(key) && "epoch" in customMetadata) customMetadata["epoch"] = epoch;
+  }
+  expect(await restored()).toBe("a=2");
+  for (const value of ["3", "4", "5"]) await backUp(value, 2 * dayMs);
+  expect(await restored()).toBe("a=5");
+  expect(await names()).toEqual(expect.arrayContaining(saved));
+});
+
+test("changes of another group do not continue a copy of the same second", async () => {
+  await backUp("1");
+  await copyOtherGroup("since-");
+  expect(await restored()).toContain("missing from the bucket");
+  expect(await backUp("2")).not.toHaveProperty("error");
+  expect(await restored()).toBe("a=2");
+});
+
+test("a renamed folder is restored with a warning, and is not continued", async () => {
+  const saved = await copyOtherGroup();
+  expect((await client.post("/v1/restore?into=default"))["warning"]).toContain("group other");
+  expect(await backUp("1")).not.toHaveProperty("error");
+  expect(await restored()).toBe("a=1,b=2");
+  expect(await names()).toEqual(expect.arrayContaining(saved));
+});

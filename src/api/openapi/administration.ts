@@ -166,7 +166,7 @@ export const backupDescription: ResourceDescription = {
       ...counts,
       deleted: whole,
       ...optional({ verified: truth, differing: whole, extra: whole, revoked: whole, remembered: truth }),
-      ...optional({ revision_raised: truth, other_deployment: truth, dry_run: truth }),
+      ...optional({ revision_raised: truth, other_deployment: truth, dry_run: truth, warning: text }),
     }),
     Import: objectOf({
       format: nullable(oneOf("export", "lines", "workers-kv", "consul", "etcd")),

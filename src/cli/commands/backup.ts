@@ -179,6 +179,7 @@ async function reportRestore(result: ImportResult, flags: RestoreFlags, target: 
     const isEmpty = created + replaced + skipped + expired === 0;
     if (isEmpty) output.note(`The backup of ${result.from} has no such keys at that time.`, "yellow");
     else if (!output.isJson) output.note(`from the backup of ${result.from}`);
+    if (!isEmpty && result.warning !== undefined) output.note(result.warning, "yellow");
   }
   const wantedMs = /^\d{11,}$/.test(flags.time ?? "") ? Number(flags.time) : Date.parse(flags.time ?? "");
   if (Date.parse(result.time ?? "") < wantedMs) {

@@ -1,0 +1,20 @@
+/** Tests the report of `raftctl restore` from the bucket. */
+
+import { expect, onTestFinished, test, vi } from "vitest";
+import { createProgram } from "../../src/cli/program.ts";
+import { Output } from "../../src/cli/terminal/output.ts";
+
+test("the warning of the server is printed", async () => {
+  onTestFinished(() => {
+    vi.unstubAllGlobals();
+    vi.restoreAllMocks();
+  });
+  const warning = "This is a backup of the group other.";
+  const result = { from: "shop", created: 1, replaced: 0, skipped: 0, expired: 0, warning };
+  vi.stubGlobal("fetch", async () => Response.json(result));
+  vi.spyOn(Output.prototype, "line").mockResolvedValue();
+  const note = vi.spyOn(Output.prototype, "note").mockReturnValue();
+  const words = "restore --group shop --into shop --url http://localhost --token t".split(" ");
+  await createProgram().parseAsync(words, { from: "user" });
+  expect(note).toHaveBeenCalledWith(warning, "yellow");
+});
