@@ -386,6 +386,17 @@ export class Archive {
     await this.put(`${this.folder}restores/${name}.json`, JSON.stringify(restored));
   }
 
+  /** The ids of the backups that restores have used since a time. */
+  async restoredSince(sinceMs: number): Promise<ReadonlySet<string>> {
+    const ids = new Set<string>();
+    for await (const { key, uploaded } of this.objects(`${this.folder}restores/`)) {
+      if (uploaded.getTime() < sinceMs) continue;
+      const restored = await this.json<Restored>(key.slice(this.folder.length)).catch(ignoring("invalid_body"));
+      if (restored) ids.add(restored.id);
+    }
+    return ids;
+  }
+
   /** Deletes the records of restores that began before a time. */
   async forgetRestores(beforeMs: number): Promise<void> {
     const names: string[] = [];

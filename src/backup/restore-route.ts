@@ -8,7 +8,7 @@ import { idempotencyOf } from "../api/headers.ts";
 import type { Parameters } from "../api/parameters.ts";
 import { parseMomentMs } from "../api/parse.ts";
 import { jsonResponse } from "../api/respond.ts";
-import { ApiError, groupDeleted } from "../cluster/errors.ts";
+import { ApiError, groupDeleted, ignoring } from "../cluster/errors.ts";
 import { directoryPrefix } from "../cluster/groups/directory.ts";
 import type { GroupRegistrar } from "../cluster/groups/registrar.ts";
 import { type IdempotencyKey, nameOfWrite } from "../cluster/store/idempotency.ts";
@@ -369,6 +369,8 @@ async function begin(
   const begun = earlier ?? { id: backup.id, revision, timeMs, startMs, ...ofTarget, isRaised: !succeeds, parts: 0 };
   // After the raise, the same parameters may name another state or none.
   if (name !== null && earlier === undefined) await archive.putRestored(name, begun);
+  // This record only delays the expiry of the backup, so the restore can do without it.
+  if (name === null && !dryRun) await archive.putRestored(backup.id, begun).catch(ignoring("unavailable"));
   if (!succeeds) return { ...begun, isRaised: true };
   const setup = isEmpty ? await archive.setup(backup.id) : null;
   if (setup !== null) await adoptSetup(store.cluster, store.target, setup);

@@ -9,6 +9,7 @@ import type { Ask } from "../cluster/store/past-lifetimes.ts";
 import { foundIn } from "../cluster/store/store.ts";
 import { groupTarget, storeTarget, systemTarget, type Target } from "../cluster/target.ts";
 import { type Env, systemGroup } from "../env.ts";
+import { idempotencyWindowMs } from "../kv/limits.ts";
 import { encodeQuery } from "../kv/query-codec.ts";
 import type { MemberSpecification } from "../protocol/calls.ts";
 import { Archive, type Backup, isWhole, lastOf } from "./archive.ts";
@@ -173,8 +174,12 @@ export async function backUp(
   await archive.putSetup(newest.id, await readSetup(cluster, target));
   const horizonMs = Date.now() - keepDays * dayMs;
   const own = backups.filter((backup) => !isOfOtherDeployment(backup, target.env));
-  for (const { id } of expired(own, horizonMs)) await archive.delete(id);
-  await archive.forgetRestores(horizonMs);
+  // Without its backup, a running or interrupted restore would leave its target between two states.
+  const resumableMs = Date.now() - idempotencyWindowMs;
+  const due = expired(own, horizonMs);
+  const inUse = due.length > 0 ? await archive.restoredSince(resumableMs) : new Set();
+  for (const { id } of due) if (!inUse.has(id)) await archive.delete(id);
+  await archive.forgetRestores(Math.min(horizonMs, resumableMs));
   return newest;
 }
 
