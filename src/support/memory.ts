@@ -103,12 +103,25 @@ class Pool {
 const requestBytes = 11_000;
 export const maxOpenRequests = 5000;
 
+/** What an open request takes with the copies of the keys in its URL. */
+export function requestBytesFor(url: string): number {
+  return requestBytes + 5 * Math.max(0, url.length - 256);
+}
+
 /**
  * What an open watch takes in the Worker and at its node: one that only passes its events on, and one with the state of a waiter, an
  * observer or a stream of etcd's API. Measured for events and waiters in workerd 1.20261023.
  */
-export const watchBytes = { plain: 12 * 1024, stateful: 24 * 1024 } as const;
+export const watchBytes = { plain: 13 * 1024, stateful: 24 * 1024 } as const;
 export const maxWatchesBytes = 64 * mebibyte;
+
+/** What an open watch takes with the copies of its key and of the end of its range, which have this length together. */
+export function watchBytesFor(kind: keyof typeof watchBytes, keyBytes: number): number {
+  return watchBytes[kind] + 6 * Math.max(0, keyBytes - 64);
+}
+
+/** A body of any size fits beside slots of this size, and a body of this size beside any slots. */
+const modestBytes = 16 * mebibyte;
 
 export class MemoryBudget {
   /** The requests without a response. */
@@ -152,6 +165,14 @@ export class MemoryBudget {
   /** What no share and no slot has taken of an isolate's budget. */
   get spareBytes(): number {
     return memoryLimitBytes - this.totalBytes - this.requests.bytes - this.watches.bytes;
+  }
+
+  /** Whether open requests and watches leave too little for a share, even if it has its use to itself. Only new work is refused. */
+  isCrowdedOut(use: MemoryUse, bytes: number): boolean {
+    if (bytes <= modestBytes || (use !== "bodies" && use !== "imports")) return false;
+    this.sweep();
+    const slotBytes = this.requests.bytes + this.watches.bytes;
+    return slotBytes > modestBytes && slotBytes + bytes > memoryLimitBytes;
   }
 
   /** 1 or more when the use has all that it may have. */
@@ -252,9 +273,10 @@ export class Share {
     this.hold(bytes);
   }
 
-  /** Whether this share may have this size now. One that has its use to itself may have any, so the largest request works. */
+  /** Whether this share may have this size now. One that has its use to itself may exceed its part, so the largest request works. */
   fits(bytes: number): boolean {
     if (bytes <= this.bytes) return true;
+    if (this.budget.isCrowdedOut(this.use, bytes)) return false;
     const allowed = this.budget.allowedBytes(this.use);
     const others = this.pool.bytes - this.countedBytes;
     // Shares that wait to grow can't release anything before one of them has finished.
@@ -271,7 +293,8 @@ export class Share {
     const deadline = new Deadline(waitMs);
     try {
       while (bytes > this.bytes && !(isNext() && this.fits(bytes))) {
-        if (deadline.remainingMs <= 0) return false;
+        // Watches can stay for hours, and smaller shares would wait behind this one.
+        if (deadline.remainingMs <= 0 || this.budget.isCrowdedOut(this.use, bytes)) return false;
         await sleep(Math.min((this.queue() + 1) * pollMs, maxPollMs, deadline.timeoutMs));
       }
       this.hold(bytes);

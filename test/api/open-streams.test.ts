@@ -1,7 +1,7 @@
 /** Tests the memory of requests that go on after their response has begun. */
 
 import { afterEach, expect, test, vi } from "vitest";
-import { maxWatchesBytes, watchBytes } from "../../src/support/memory.ts";
+import { maxOpenRequests, maxWatchesBytes, watchBytes } from "../../src/support/memory.ts";
 import { patience } from "../support/patience.ts";
 import { useBudget } from "../support/use-budget.ts";
 import { StoreApp } from "./store-client.ts";
@@ -63,4 +63,29 @@ test("an observer of a medium value counts", async () => {
   const { body } = await app.fetch("GET", "elections/e/observe");
   expect(budget.usedBytes("observers")).toBe(6000);
   await body?.cancel();
+});
+
+test("a watch counts with its keys", async () => {
+  const [{ watches }, app] = [useBudget(), new StoreApp()];
+  const { body } = await app.fetch("GET", `watch?prefix=${"k".repeat(2000)}`);
+  expect(watches.bytes).toBeGreaterThan(36_000);
+  await body?.cancel();
+});
+
+test("a request counts with its URL", async () => {
+  const [{ requests }, app] = [useBudget(), new StoreApp()];
+  for (let count = 1; count < maxOpenRequests; count += 1) requests.enter(60_000);
+  expect((await app.fetch("GET", `kv?prefix=${"k".repeat(2000)}`)).status).toBe(429);
+  expect((await app.fetch("GET", "kv?prefix=k")).status).toBe(200);
+});
+
+test.each(["bodies", "imports"] as const)("a single share of %s can't have the memory of open watches", async (use) => {
+  const budget = useBudget();
+  const [share, sleep] = [budget.share(use), vi.fn<() => Promise<void>>()];
+  const watches = budget.watches.enter(60_000, maxWatchesBytes);
+  expect([share.fits(16e6), share.fits(30e6), await share.take(30e6, 100, sleep)]).toEqual([true, false, false]);
+  expect(sleep).not.toHaveBeenCalled();
+  watches?.release();
+  budget.watches.enter(60_000, 1000 * watchBytes.plain);
+  expect(share.fits(100e6)).toBe(true);
 });

@@ -3,7 +3,14 @@
 import { ApiError } from "../../cluster/errors.ts";
 import { failureMessages } from "../../cluster/routing/refusals.ts";
 import { chunkReader } from "../../cluster/streams/chunk-reader.ts";
-import { type AnswerHolder, answerCopies, isolate, type MemoryUse, type Share } from "../../support/memory.ts";
+import {
+  type AnswerHolder,
+  answerCopies,
+  isolate,
+  type MemoryUse,
+  requestBytesFor,
+  type Share,
+} from "../../support/memory.ts";
 import type { Slot } from "../../support/slots.ts";
 
 /** A body is in memory this many times: as bytes, as text, parsed, and as a command. */
@@ -58,8 +65,8 @@ export class RequestMemory implements AnswerHolder {
   private slot: Slot | null = null;
 
   /** Counts this request among the open ones, once. Throws `overloaded` if there are too many. */
-  enter(): void {
-    this.slot ??= isolate.memory().requests.enter(this.waitMs);
+  enter(url = ""): void {
+    this.slot ??= isolate.memory().requests.enter(this.waitMs, requestBytesFor(url));
     if (this.slot !== null) return;
     throw new ApiError("overloaded", "Too many requests are open in this Worker. Try again later.");
   }

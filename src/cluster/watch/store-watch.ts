@@ -4,7 +4,7 @@ import { equalBytes } from "../../bytes/compare.ts";
 import type { KeySpan, WatchMessage, WatchRequest } from "../../kv/model.ts";
 import { decodeWatchMessage, encodeWatchRequest } from "../../kv/watch-codec.ts";
 import { promptProgressMs } from "../../kv/watch/watch-limits.ts";
-import { answerCopies, isolate, type Share, watchBytes } from "../../support/memory.ts";
+import { answerCopies, isolate, type Share, watchBytesFor } from "../../support/memory.ts";
 import { pause } from "../../support/time.ts";
 import type { ClusterClient, MessageStream } from "../cluster-client.ts";
 import { ApiError, notUnderstood, storeRefusal } from "../errors.ts";
@@ -51,7 +51,8 @@ export async function openWatch(cluster: ClusterClient, target: Target, options:
     if (options.endsWithNode === true) throw new ApiError("unavailable", "The node closed the watch.");
     return request();
   };
-  const bytes = options.isPlain === true ? watchBytes.plain : watchBytes.stateful;
+  const keyBytes = options.key.length + (options.rangeEnd?.length ?? 0);
+  const bytes = watchBytesFor(options.isPlain === true ? "plain" : "stateful", keyBytes);
   const slot = isolate.memory().watches.enter(target.timeoutMs, bytes);
   if (slot === null) throw new ApiError("overloaded", "Too many watches are open in this Worker. Try again later.");
   const subscription = { request: request(), resume, node, consistency, bounds, signal, slot };
