@@ -42,7 +42,7 @@ export class LiveError extends Error {
 
 /** A message waits this long for its response, across reconnections. */
 const responseTimeoutMs = 60_000;
-/** If a message has no response for this long, the connection is replaced. */
+/** If the handshake or a message has no response for this long, the connection is replaced. */
 const checkIntervalMs = 15_000;
 const maxMessageLength = 65_536;
 const firstPauseMs = 200;
@@ -89,6 +89,7 @@ export class LiveConnection {
   private readonly topics = new Map<string, Map<string, Connection>>();
   private pauseMs = firstPauseMs;
   private pinger: Pinger | undefined;
+  /** When the handshake began, and then when it ended. */
   private openedMs = 0;
   private isClosed = false;
   private readonly timer: ReturnType<typeof setInterval>;
@@ -127,6 +128,7 @@ export class LiveConnection {
     if (this.seen !== null) this.address.searchParams.set("after", String(this.seen));
     const socket = new WebSocket(this.address.href);
     this.socket = socket;
+    this.openedMs = Date.now();
     const isCurrent = (): boolean => this.socket === socket;
     socket.addEventListener("open", () => {
       if (!isCurrent()) return;
@@ -146,13 +148,14 @@ export class LiveConnection {
       this.pinger?.read(text);
       this.pauseMs = firstPauseMs;
       if (text === "pong") return;
-      for (const line of text.split("\n")) if (isCurrent() && !this.isClosed) this.takeLine(line);
+      for (const line of text.split("\n")) if (isCurrent() && !this.isClosed) reporting(() => this.take(frameIn(line)));
     });
-    // An error is followed by a close.
-    socket.addEventListener("error", () => undefined);
-    socket.addEventListener("close", () => {
-      if (isCurrent()) this.reopen();
-    });
+    // If the handshake fails, Node 22.20 reports only the error.
+    for (const event of ["error", "close"] as const) {
+      socket.addEventListener(event, () => {
+        if (isCurrent()) this.reopen();
+      });
+    }
   }
 
   private reopen(): void {
@@ -161,7 +164,7 @@ export class LiveConnection {
     this.socket = null;
     this.pinger?.stop();
     socket?.close();
-    this.options.onStatus?.(false);
+    reporting(() => this.options.onStatus?.(false));
     setTimeout(
       () => {
         if (!this.isClosed) this.open();
@@ -178,21 +181,10 @@ export class LiveConnection {
       this.pending.delete(id);
       reject(new LiveError("There was no response in time. The message may have taken effect."));
     }
-    if (this.socket?.readyState !== 1) return;
+    if (this.socket === null || nowMs - this.openedMs < checkIntervalMs) return;
     const [oldest] = this.pending.values();
-    const isStuck = oldest !== undefined && nowMs - Math.max(oldest.sinceMs, this.openedMs) >= checkIntervalMs;
-    if (isStuck) this.reopen();
-  }
-
-  /** Reports the error of a handler like that of any listener, so that the following lines are still processed. */
-  private takeLine(line: string): void {
-    try {
-      this.take(frameIn(line));
-    } catch (error) {
-      queueMicrotask(() => {
-        throw error;
-      });
-    }
+    const isStuck = oldest !== undefined && nowMs - oldest.sinceMs >= checkIntervalMs;
+    if (isStuck || this.socket.readyState !== 1) this.reopen();
   }
 
   private take(frame: Frame): void {
@@ -234,7 +226,7 @@ export class LiveConnection {
   }
 
   private notifyConnections(topic: string): void {
-    this.options.onConnections?.([...(this.topics.get(topic)?.values() ?? [])], topic);
+    reporting(() => this.options.onConnections?.([...(this.topics.get(topic)?.values() ?? [])], topic));
   }
 
   private fail(error: LiveError): void {
@@ -251,6 +243,17 @@ export class LiveConnection {
     this.socket?.close();
     for (const { reject } of this.pending.values()) reject(reason);
     this.pending.clear();
+  }
+}
+
+/** Reports the error of a handler like that of any listener, so that the connection continues. */
+function reporting(work: () => void): void {
+  try {
+    work();
+  } catch (error) {
+    queueMicrotask(() => {
+      throw error;
+    });
   }
 }
 

@@ -1,0 +1,62 @@
+/** Tests that `live` reconnects and reports its state, whatever its WebSocket and its handlers do. */
+
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { live } from "../../src/live/index.ts";
+
+const sockets: Socket[] = [];
+
+class Socket extends EventTarget {
+  readonly readyState = 0;
+
+  constructor() {
+    super();
+    sockets.push(this);
+  }
+
+  send(): void {}
+
+  close(): void {}
+}
+
+function fail(): never {
+  throw new Error("mine");
+}
+
+beforeEach(() => {
+  sockets.length = 0;
+  vi.useFakeTimers();
+  vi.stubGlobal("WebSocket", Socket);
+});
+
+afterEach(() => {
+  vi.useRealTimers();
+  vi.unstubAllGlobals();
+});
+
+test.each([[["error"]], [["error", "close"]]])("it reconnects once after the events %j", (events) => {
+  live("http://localhost");
+  for (const event of events) sockets[0]?.dispatchEvent(new Event(event));
+  vi.advanceTimersByTime(1000);
+  expect(sockets).toHaveLength(2);
+});
+
+test("it replaces a connection that does not open", () => {
+  live("http://localhost");
+  vi.advanceTimersByTime(14_000);
+  expect(sockets).toHaveLength(1);
+  vi.advanceTimersByTime(17_000);
+  expect(sockets).toHaveLength(2);
+});
+
+test("the error of a handler is reported, and stops neither the state nor the next connection", () => {
+  const reported = vi.fn<() => void>();
+  vi.stubGlobal("queueMicrotask", reported);
+  const states: unknown[] = [];
+  live("http://localhost", { onStatus: fail, onConnections: fail, onState: (state) => void states.push(state) });
+  const data = JSON.stringify({ type: "state", number: 0, connected: { lines: [] }, state: 5 });
+  sockets[0]?.dispatchEvent(new MessageEvent("message", { data }));
+  sockets[0]?.dispatchEvent(new Event("close"));
+  vi.advanceTimersByTime(1000);
+  vi.unstubAllGlobals();
+  expect([states, sockets.length, reported.mock.calls.length]).toEqual([[5], 2, 2]);
+});
