@@ -207,8 +207,10 @@ export class Methods {
       // A method would see some of the moving rows, and later pages would replace some of its writes.
       if (steps.some((step) => "source" in step)) this.host.parts.schedules.hold(command);
       const isRestored = (pages[taken - 1] as TablePage | undefined)?.isLast === true;
-      if (isRestored || steps.some((step) => "moved" in step)) this.host.parts.schedules.release();
-      if (isRestored) this.host.parts.messages.restart(command);
+      if (isRestored || steps.some((step) => "moved" in step)) {
+        this.host.parts.schedules.release();
+        this.host.parts.messages.restart(command);
+      }
       if (!command.isInDeploy || !isHalfRestored(this.host.sql)) return taken;
       // A leader of an earlier release would serve the half state.
       throw new Error("A restore of this size needs this release on every node. Call again when the deploy is over.");

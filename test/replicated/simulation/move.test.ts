@@ -10,6 +10,7 @@ import { Random } from "../../sim/random.ts";
 import { NodeSql } from "../../support/node-sql.ts";
 import { TraceHash } from "../../system/trace-hash.ts";
 import { Deployment, nodes } from "./deployment.ts";
+import { Watcher } from "./watcher.ts";
 
 const pending = "CREATE TABLE pending (cents)";
 const settled = "CREATE TABLE settled (cents)";
@@ -294,4 +295,12 @@ test("a call can't change the tables of a move until its end", async () => {
   await move(plainObject("one", () => expect(stub.add(1)).rejects.toThrow("is being moved")));
   await use((moved) => moved.add(2));
   expect(await totals()).toEqual([7, 0]);
+});
+
+test("a client that has connected before the end of a move gets the state again", async () => {
+  const [watcher, isolate] = [new Watcher("a"), deployment.isolate(new Random(1))];
+  deployment.timeline.after(0, isolate.actor, () => void watcher.listen(isolate));
+  await move(plainObject("one", () => sleep(1000)));
+  await pass(1000);
+  expect([watcher.first, watcher.hasMissed]).toEqual([0, true]);
 });
