@@ -66,3 +66,15 @@ test("a restarted object that has asked for its mark keeps it through deleteAll"
     expect(hasMoved(state)).toBe(true);
   });
 });
+
+test("a refusal in the last pass of a move does not reset the plain object", async () => {
+  await runInDurableObject(SINK.getByName("refused"), async (_, state) => {
+    const block = state.blockConcurrencyWhile.bind(state);
+    state.blockConcurrencyWhile = (work) => {
+      state.storage.sql.exec("CREATE TABLE unknown (a)");
+      return block(work);
+    };
+    await expect(moveTables(state, CART, "refused")).rejects.toThrow("no table unknown");
+    expect(hasMoved(state)).toBe(false);
+  });
+});

@@ -69,13 +69,21 @@ async function copyTables(ctx: DurableObjectState, target: Target, name: string)
   for (let updates = 0; updates < maxUpdates; updates += 1) {
     if ((await copy.update()) <= fewPages) break;
   }
-  await ctx.blockConcurrencyWhile(async () => {
-    await copy.update();
+  await whileCallsWait(ctx, async () => {
+    do await copy.update();
+    while (!copy.isComplete);
     await check();
     ctx.storage.kv.put(movedKey, name);
     ctx.storage.kv.put(untoldKey, true);
     keepMark(ctx.storage, name);
   });
+}
+
+/** The platform resets an object whose callback throws, which would fail all waiting calls. */
+async function whileCallsWait(ctx: DurableObjectState, work: () => Promise<void>): Promise<void> {
+  const errors: unknown[] = [];
+  await ctx.blockConcurrencyWhile(() => work().catch((error: unknown) => void errors.push(error)));
+  if (errors.length > 0) throw errors[0];
 }
 
 /**

@@ -17,12 +17,12 @@ interface Range {
   readonly upTo: Row | null;
   /** Of its page. Null if it was not sent yet. */
   readonly digest: string | null;
+  /** Set if a unique index has refused its page. The replicated object then has no rows in this range. */
+  readonly collision?: unknown;
 }
 
 /** Other calls come in between after this much was read. */
 const breakAfterBytes = 2_000_000;
-/** A table whose unique values collide so often in one update does not fit the replicated one. */
-const maxRestarts = 5;
 
 export class TableCopy {
   private readonly sql: Sql;
@@ -41,8 +41,23 @@ export class TableCopy {
     this.ranges = tablesOf(sql).map(whole);
   }
 
-  /** Sends what has changed since the last call, and returns the number of pages. The first call sends everything. */
+  /** False if the last update has left out a range, because the tables changed meanwhile. */
+  get isComplete(): boolean {
+    return this.ranges.every(({ collision }) => collision === undefined);
+  }
+
+  /** Sends what has changed since the last call, and returns the number of changed pages. The first call sends everything. */
   async update(): Promise<number> {
+    const changed = await this.sendChanges();
+    if (this.isComplete) return changed;
+    // A unique value can move to another range, as with each REPLACE. The first pass has deleted the outdated rows.
+    const changedSince = await this.sendChanges();
+    const refused = this.ranges.find(({ collision }) => collision !== undefined);
+    if (refused !== undefined && changedSince === 0) throw refused.collision;
+    return changed + changedSince;
+  }
+
+  private async sendChanges(): Promise<number> {
     let ranges: Range[] = [];
     const tables = tablesOf(this.sql);
     // A table that was altered meanwhile is sent again.
@@ -51,8 +66,7 @@ export class TableCopy {
     );
     const isNew = ({ name }: TableShape): boolean => !kept.some(({ table }) => table.name === name);
     let open = [...kept, ...tables.filter(isNew).map(whole)];
-    let [sent, readBytes] = [0, 0];
-    const restarts = new Map<string, number>();
+    let [changed, readBytes] = [0, 0];
     for (let before = open.shift(); before !== undefined; before = open.shift()) {
       const { table } = before;
       for (let after = before.after, isOver = false; !isOver;) {
@@ -61,16 +75,16 @@ export class TableCopy {
         const upTo = last ?? before.upTo;
         const digest = digestOf(page);
         const isSame = after === before.after && isOver && digest === before.digest;
-        if (!isSame) sent += 1;
-        const again = isSame ? null : await this.sendRange(table, page, restarts.get(table.name) ?? 0);
-        if (again !== null) {
-          restarts.set(table.name, (restarts.get(table.name) ?? 0) + 1);
-          const isOther = (range: Range): boolean => range.table !== table;
+        if (!isSame) changed += 1;
+        const range = { table, after, upTo, digest };
+        const sent = isSame && before.collision === undefined ? range : await this.sendRange(range, page);
+        if (sent.table !== table) {
+          const isOther = (other: Range): boolean => other.table !== table;
           ranges = ranges.filter(isOther);
-          open = [whole(again), ...open.filter(isOther)];
+          open = [sent, ...open.filter(isOther)];
           break;
         }
-        ranges.push({ table, after, upTo, digest });
+        ranges.push(sent);
         after = upTo;
         readBytes += page.exact.length;
         if (readBytes < breakAfterBytes) continue;
@@ -79,21 +93,21 @@ export class TableCopy {
       }
     }
     this.ranges = ranges;
-    return sent;
+    return changed;
   }
 
-  /** Returns the table in the form in which it has to be sent again from its beginning, or null. */
-  private async sendRange(table: TableShape, page: Page, restarts: number): Promise<TableShape | null> {
+  /** Returns the range as it was sent, or the whole table if it has to be sent again in another form. */
+  private async sendRange(range: Range, page: Page): Promise<Range> {
+    const { table, after, upTo } = range;
     try {
       await this.send({ ...page, copy: this.copy });
-      return null;
+      return range;
     } catch (error) {
       const hasRowids = table.hasHiddenKey && String(error).includes(`has no column ${table.key[0]}.`);
-      if (hasRowids) return byPrimaryKey(this.sql, table, error);
-      if (restarts === maxRestarts || !String(error).includes("UNIQUE constraint failed")) throw error;
-      // A row has a unique value that an old row of a later range still has there.
-      await this.send({ ...pageOf(table, null, null, []), copy: this.copy });
-      return table;
+      if (hasRowids) return whole(byPrimaryKey(this.sql, table, error));
+      if (!String(error).includes("UNIQUE constraint failed")) throw error;
+      await this.send({ ...pageOf(table, after, upTo, []), copy: this.copy });
+      return { ...range, collision: error };
     }
   }
 }

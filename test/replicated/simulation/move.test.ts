@@ -304,3 +304,25 @@ test("a client that has connected before the end of a move gets the state again"
   await pass(1000);
   expect([watcher.first, watcher.hasMissed]).toEqual([0, true]);
 });
+
+test("a table moves while REPLACE keeps giving its first rows new rowids", async () => {
+  const table = "CREATE TABLE t (name TEXT PRIMARY KEY, body)";
+  deployment.firstClass = tillWith(table);
+  const state = { isBlocked: false };
+  const plain = plainObject("one", () => (state.isBlocked = true));
+  const { sql } = plain.storage;
+  sql.exec(table);
+  for (let name = 0; name < 1000; name += 1) sql.exec("INSERT INTO t VALUES (?, 0)", name);
+  sql.exec("INSERT INTO t VALUES ('large', zeroblob(200000))");
+  await inWorker((namespace, env) => {
+    const write = async (): Promise<void> => {
+      for (; !state.isBlocked; await sleep(2)) {
+        sql.exec("REPLACE INTO t SELECT * FROM t WHERE body = 0 ORDER BY rowid LIMIT 1");
+      }
+    };
+    return Promise.all([write(), moveTables(plain, namespace, "a", env)]);
+  });
+  await pass(1000);
+  const select = "SELECT rowid, name FROM t ORDER BY rowid";
+  expect(deployment.object("a/n1").sql.exec(select).toArray()).toEqual(sql.exec(select).toArray());
+});
