@@ -10,7 +10,7 @@ export const keptLeaderMutants: readonly Mutant[] = [
     name: "a leader that wakes sends entries before it has stored that",
     hazard: null,
     withinSeeds: 100,
-    adjust: withRestingLeaders,
+    adjust: (settings) => withoutSuspicions(withRestingLeaders(settings)),
     install: () => patchGetter(ClusterTime.prototype, "isResumable", false),
   },
 ];
@@ -23,6 +23,7 @@ export function withKeptLeaders(settings: Settings): Settings {
     ...settings,
     options: { ...options, idleAfterMs, keepLeader: true, leaseReads: false },
     clients: { ...clients, count: Math.min(2, clients.count), thinkMs: 4 * options.heartbeatMs },
+    faults: { ...settings.faults, suspicions: true },
     faultyMs: 3 * settings.faultyMs,
   };
 }
@@ -33,4 +34,9 @@ export function withRestingLeaders(settings: Settings): Settings {
   const weights = { ...settings.faults.weights, crash: 2, eviction: 4 };
   const faults = { weights, everyMs: electionMaxMs / 2, lastsMs: electionMaxMs / 10 };
   return withKeptLeaders({ ...settings, storage: "memory", store: null, timers: false, faults });
+}
+
+export function withoutSuspicions(settings: Settings): Settings {
+  const { faults } = settings;
+  return faults.suspicions === true ? { ...settings, faults: { ...faults, suspicions: false } } : settings;
 }

@@ -15,6 +15,8 @@ import type { SimulatedNode } from "./simulated-node.ts";
 /** The maximum number of steps before a crash in a turn. A turn has about ten. */
 const maxSteps = 40;
 const slowDisk = 30;
+/** The mean interval between two suspicions, in election timeouts. */
+const suspicionTimeouts = 4;
 
 export class Nemesis {
   private readonly setup: Setup;
@@ -31,14 +33,40 @@ export class Nemesis {
   }
 
   start(): void {
+    this.scheduleFault();
+    if (this.setup.settings.faults.suspicions === true) this.scheduleSuspicion();
+  }
+
+  private scheduleFault(): void {
     const { settings, world, random } = this.setup;
     const { everyMs, weights } = settings.faults;
     if (everyMs === Number.POSITIVE_INFINITY || faultKinds.every((kind) => weights[kind] === 0)) return;
     world.after(random.faults.exponential(everyMs), () => {
       if (this.stopped) return;
       this.cause(this.drawKind());
-      this.start();
+      this.scheduleFault();
     });
+  }
+
+  /** Some nodes find at about the same time that their leader has failed, as `LeaderProbe` does. They may be wrong. */
+  private scheduleSuspicion(): void {
+    const { settings, world, random } = this.setup;
+    const { electionMaxMs, heartbeatMs } = settings.options;
+    world.after(random.suspicions.exponential(suspicionTimeouts * electionMaxMs), () => {
+      if (this.stopped) return;
+      for (const node of this.nodes.filter(() => random.suspicions.chance(0.7))) {
+        world.after(random.suspicions.between(0, heartbeatMs), () => this.suspectLeader(node));
+      }
+      this.scheduleSuspicion();
+    });
+  }
+
+  private suspectLeader({ id, instance }: SimulatedNode): void {
+    if (this.stopped || instance?.driver?.raft.role !== "follower") return;
+    const { nowMs } = instance;
+    this.setup.world.count("suspicion");
+    this.setup.world.note(id, "takes its leader for failed");
+    instance.enter((driver) => driver.turn(nowMs, () => driver.raft.leaderFailed(nowMs)));
   }
 
   /** Causes no more faults, and ends none. */

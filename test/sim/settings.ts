@@ -108,6 +108,8 @@ export interface FaultSettings {
   readonly weights: Readonly<Record<FaultKind, number>>;
   /** The mean duration of a fault. */
   readonly lastsMs: number;
+  /** Whether followers also take their leader for failed at random times, with or without a reason. */
+  readonly suspicions?: boolean;
 }
 
 /** The settings of a search, as `Priorities` uses them. Times are milliseconds. */

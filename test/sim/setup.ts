@@ -20,6 +20,7 @@ export interface Streams {
   readonly gates: Random;
   readonly clients: Random;
   readonly faults: Random;
+  readonly suspicions: Random;
   readonly search: Random;
 }
 

@@ -1,12 +1,14 @@
 /** Simplifies the world of a failed run, as long as it fails by the same rule. */
 
 import { Violation } from "./check/violation.ts";
+import { withoutSuspicions } from "./kept-leaders.ts";
 import { runSeed, type RunOptions, type RunResult } from "./run-seed.ts";
 import { faultKinds, type SearchSettings, type Settings } from "./settings.ts";
 
 /** The possible simplifications by their names on the command line. The most effective come first. */
 const simplifications: ReadonlyMap<string, (settings: Settings) => Settings> = new Map([
   ["faults", (settings) => withFaults(settings, faultKinds)],
+  ["suspicions", (settings) => withoutSuspicions(settings)],
   ["learners", (settings) => ({ ...settings, learners: [] })],
   ["watchers", (settings) => withSearch(withStore(settings, { watchers: 0 }), { watchers: 0 })],
   ["quiet-times", (settings) => withSearch(settings, { busyMs: 0, quietMs: 0 })],

@@ -60,6 +60,7 @@ export class Simulation {
       gates: new Random(seed, "gates"),
       clients: new Random(seed, "clients"),
       faults: new Random(seed, "faults"),
+      suspicions: new Random(seed, "suspicions"),
       search: new Random(seed, "search"),
     };
     const language = settings.storage === "memory" ? registerLanguage : keyValueLanguage;
