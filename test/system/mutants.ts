@@ -75,8 +75,10 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: "a follower that hears its leader takes itself for heard",
-    shape: "first-acquire first-acquire ambush release rest",
-    withinSeeds: 200,
+    // A client waits for 60 s with a granted lease, and the node of its watch can no longer send. A write each second
+    // keeps the group awake. Otherwise the heartbeats would end, and the node would notice that.
+    shape: `grant first-acquire.17 first-acquire.27 rest cut-off.119 put pause release${" put pause.2090".repeat(45)}`,
+    withinSeeds: 20,
     breaks: "the next in line gets its turn",
     install: () => patchMethod(LeaderCheck.prototype, "isProven", () => true),
   },
