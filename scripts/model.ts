@@ -6,7 +6,15 @@ import { basename, join } from "node:path";
 import { parseArgs } from "node:util";
 import { type ModelMutant, modelMutants, mutate } from "../test/model/model-mutants.ts";
 import { divergenceOf } from "../test/model/replay.ts";
-import { type Machine, protocol, replacement, sample, type Sampled } from "../test/model/sample.ts";
+import {
+  type Machine,
+  protocol,
+  repetition,
+  replacement,
+  resumption,
+  sample,
+  type Sampled,
+} from "../test/model/sample.ts";
 import { readTrace } from "../test/model/trace.ts";
 import { memberMutants } from "../test/sim/member-mutants.ts";
 import { mutants } from "../test/sim/mutants.ts";
@@ -25,8 +33,14 @@ const mutantSamples = 1000;
 const mutantBatch = 100;
 /** The number of traces in which a mistake in the core must show. */
 const mutantTraces = 100;
-/** The number of steps that cover a replacement and its effects. */
-const replacedSteps = 60;
+/** The core alone has no second instance, no crash within a turn and no attempts, so these traces are not replayed. */
+const extensions = [
+  { machine: replacement, story: "a leader was replaced and its old instance continued" },
+  { machine: resumption, story: "leaders continued their terms after restarts" },
+  { machine: repetition, story: "writes without a key were repeated" },
+];
+/** The number of steps that cover such a story and its effects. */
+const extensionSteps = 60;
 /** With fewer samples, a witness may be missing by chance. */
 const enoughSamples = 150;
 
@@ -72,7 +86,7 @@ async function run(): Promise<boolean> {
     `every invariant held in ${totals.steps} steps, and the core agreed with the model in each, in ${seconds} s`,
   );
   if (!saysEnough(protocol, totals.witnessed)) return false;
-  return (await holdsWhenReplaced()) && (values.mutants ? await findMutants() : true);
+  return (await extensionsHold()) && (values.mutants ? await findMutants() : true);
 }
 
 function saysEnough({ witnesses }: Machine, witnessed: ReadonlyMap<string, number>): boolean {
@@ -83,14 +97,20 @@ function saysEnough({ witnesses }: Machine, witnessed: ReadonlyMap<string, numbe
   return false;
 }
 
-/** The core has no second instance, so these traces are not replayed. */
-async function holdsWhenReplaced(): Promise<boolean> {
-  const sampled = await sample({ machine: replacement, samples, steps: replacedSteps, seed: firstSeed, folder: null });
-  if (!isClean(sampled, firstSeed)) return false;
-  console.log(
-    `every invariant held in ${samples} samples in which a leader was replaced and its old instance continued`,
-  );
-  return saysEnough(replacement, sampled.witnessed);
+/** Quint needs seconds to read each model, so they run at the same time. */
+async function extensionsHold(): Promise<boolean> {
+  const held = extensions.map(async ({ machine, story }) => {
+    const sampled = await sample({ machine, samples, steps: extensionSteps, seed: firstSeed, folder: null });
+    if (sampled.violated.length > 0) {
+      console.log(
+        `${basename(machine.path)} violates ${sampled.violated.join(", ")}: --seed ${firstSeed} --samples ${samples}`,
+      );
+      return false;
+    }
+    console.log(`every invariant held in ${samples} samples in which ${story}`);
+    return saysEnough(machine, sampled.witnessed);
+  });
+  return (await Promise.all(held)).every(Boolean);
 }
 
 async function sampleBatch(count: number, seed: number): Promise<Sampled> {
@@ -124,7 +144,7 @@ function replayAll({ traces, witnessed }: Sampled, totals: Totals, seed: number)
 /** One seed of the search is one run of Quint, with `mutantBatch` samples. */
 async function findInModel(mutant: ModelMutant): Promise<Finding> {
   const { machine = protocol } = mutant;
-  // One file imports the other by name.
+  // Other files import these by name.
   for (const { path } of [protocol, replacement]) copyFileSync(path, join(folder, basename(path)));
   const path = join(folder, basename(machine.path));
   writeFileSync(path, mutate(readFileSync(machine.path, "utf8"), mutant));

@@ -1,6 +1,6 @@
 /** Mistakes in the model, which sampling must find. */
 
-import { type Machine, replacement } from "./sample.ts";
+import { type Machine, repetition, replacement, resumption } from "./sample.ts";
 
 export interface ModelMutant {
   readonly name: string;
@@ -70,6 +70,84 @@ export const modelMutants: readonly ModelMutant[] = [
     from: "| Remove(id) => { voters: members.voters.exclude(Set(id)), ",
     to: `| Remove(id) => {
       voters: members.voters.exclude(if (members.voters.exclude(Set(id, "n2", "n3")).size() > 0) Set(id, "n2", "n3") else Set(id)), `,
+  },
+  {
+    name: "a leader that wakes sends entries before it has deleted its stored round",
+    machine: resumption,
+    from: "bool = not(hasStoredRound(node))",
+    to: "bool = true",
+  },
+  {
+    name: "a leader continues its term although it was awake",
+    machine: resumption,
+    from: "if (hasStoredRound(node)) awaitChanges",
+    to: "if (node.role == Leader) awaitChanges",
+  },
+  {
+    name: "the rounds of a continued term begin anew",
+    machine: resumption,
+    from: "round: node.round, askedRest: node.round",
+    to: "round: 0, askedRest: 1",
+  },
+  {
+    name: "a replaced instance wakes for a read without a write",
+    machine: resumption,
+    from: "val lives = not(hasWritten(former.node, done.node))",
+    to: "val lives = isRead",
+  },
+  {
+    name: "a replaced instance that wakes sends entries before its write fails",
+    machine: resumption,
+    from: "not(lives) and maySendEarly(former.node)",
+    to: "not(lives)",
+  },
+  {
+    name: "a leader takes an attempt that names an earlier term",
+    machine: repetition,
+    from: "attempt.term != term",
+    to: "attempt.term > term",
+  },
+  {
+    name: "a leader takes an attempt after a later one",
+    machine: repetition,
+    from: "attempt.number <= last[0].number",
+    to: "attempt.number == last[0].number",
+  },
+  {
+    name: "a leader takes the same attempt twice",
+    machine: repetition,
+    from: "attempt.number <= last[0].number",
+    to: "attempt.number < last[0].number",
+  },
+  {
+    name: "a leader searches only its applied entries for an earlier attempt",
+    machine: repetition,
+    from: "isFound(leader.log, attempt)",
+    to: "isFound(leader.log.slice(0, leader.applied), attempt)",
+  },
+  {
+    name: "the search starts at the index of the last attempt instead of the first",
+    machine: repetition,
+    from: "noIndex) last.sinceIndex",
+    to: "noIndex) last.seenIndex",
+  },
+  {
+    name: "a leader takes any attempt of a write that it has forgotten",
+    machine: repetition,
+    from: ", forgottenIndex: leader.taken.head().lastIndex",
+    to: "",
+  },
+  {
+    name: "a leader that continues its term takes attempts from before its restart",
+    machine: repetition,
+    from: "forgottenIndex: leader.log.length() - 1",
+    to: "forgottenIndex: leader.log.length() - 2",
+  },
+  {
+    name: "a leader continues its term although the last attempt has left no entry",
+    machine: repetition,
+    from: "leader.rememberedIndex != leader.log.length(),",
+    to: "",
   },
 ];
 

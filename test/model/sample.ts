@@ -12,29 +12,12 @@ export interface Machine {
   readonly module: string;
   readonly init: string;
   readonly step: string;
+  readonly invariants: readonly string[];
   /** The witnesses that some samples must reach. Otherwise the samples cover too little. */
   readonly witnesses: readonly string[];
 }
 
-/** The whole protocol. */
-export const protocol: Machine = {
-  path: resolve(import.meta.dirname, "raft.qnt"),
-  module: "raft",
-  init: "init",
-  step: "step",
-  witnesses: ["oneLeader", "twoLeaders", "threeTerms", "membersChanged", "twoChanges", "readServed", "leaderRests"],
-};
-
-/** The same with two instances of one node. The old one has lost its storage. */
-export const replacement: Machine = {
-  path: resolve(import.meta.dirname, "replaced.qnt"),
-  module: "replaced",
-  init: "initLed",
-  step: "stepReplaced",
-  witnesses: ["overtaken", "readInThePast"],
-};
-
-export const invariants = [
+const safety = [
   "electionSafety",
   "logMatching",
   "leaderCompleteness",
@@ -44,6 +27,46 @@ export const invariants = [
   "restIsComplete",
   "quorumReadIsFresh",
 ] as const;
+
+/** The whole protocol. */
+export const protocol: Machine = {
+  path: resolve(import.meta.dirname, "raft.qnt"),
+  module: "raft",
+  init: "init",
+  step: "step",
+  invariants: safety,
+  witnesses: ["oneLeader", "twoLeaders", "threeTerms", "membersChanged", "twoChanges", "readServed", "leaderRests"],
+};
+
+/** The same with two instances of one node. The old one has lost its storage. */
+export const replacement: Machine = {
+  path: resolve(import.meta.dirname, "replaced.qnt"),
+  module: "replaced",
+  init: "initLed",
+  step: "stepReplaced",
+  invariants: safety,
+  witnesses: ["overtaken", "readInThePast"],
+};
+
+/** The same with leaders that continue their terms after restarts. */
+export const resumption: Machine = {
+  path: resolve(import.meta.dirname, "resumed.qnt"),
+  module: "resumed",
+  init: "initResumed",
+  step: "stepResumed",
+  invariants: safety,
+  witnesses: ["resumedCommits", "resumedReads", "resumedInThePast", "termShared", "writeLost"],
+};
+
+/** Repeated writes without a key, on top of the logs that the protocol guarantees. */
+export const repetition: Machine = {
+  path: resolve(import.meta.dirname, "repeated.qnt"),
+  module: "repeated",
+  init: "init",
+  step: "step",
+  invariants: ["atMostOnce", "attemptsInOrder"],
+  witnesses: ["foundByNextLeader", "proposedAgain", "lateRefused", "resumedRefuses", "resumedProposes"],
+};
 
 export interface Sampling {
   readonly machine: Machine;
@@ -71,7 +94,7 @@ export async function sample({ machine, samples, steps, seed, folder }: Sampling
   const quint = createRequire(import.meta.url).resolve("@informalsystems/quint/dist/src/cli.js");
   const traces = folder === null ? [] : [`--n-traces=${samples}`, `--out-itf=${join(folder, "trace-{seq}.itf.json")}`];
   const bounds = [`--max-samples=${samples}`, `--max-steps=${steps}`, `--seed=${seed}`];
-  const { path, module, init, step, witnesses } = machine;
+  const { path, module, init, step, invariants, witnesses } = machine;
   const checked = ["--invariants", ...invariants, "--witnesses", ...witnesses];
   const how = [`--main=${module}`, `--init=${init}`, `--step=${step}`, `--backend=${backend}`, "--verbosity=1"];
   const words = [quint, "run", path, ...how, ...bounds, ...checked, ...traces];
