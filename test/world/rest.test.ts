@@ -1,6 +1,7 @@
 /** Tests what callers meet at a resting group, in the shipped timing. */
 
 import { describe, expect, test } from "vitest";
+import { CallBudget } from "../../src/node/transport/call-budget.ts";
 import { costs } from "./costs.ts";
 import { latencies } from "./latencies.ts";
 import { begin, restMs, served, tokenIn } from "./scenes.ts";
@@ -154,4 +155,25 @@ describe("a replicated object", { timeout: 60_000 }, () => {
     );
     expect(version).toEqual([{ version: 2 }]);
   });
+});
+
+test("a node of five finds the nodes of another object behind two that hang", async () => {
+  const reached = await inWorld({ ...conditions, seed: 1 }, async (world) => {
+    const budget = new CallBudget();
+    budget.configure(["n2", "n3", "n4", "n5"], 500);
+    const call = (callee: string) => {
+      const signal = AbortSignal.timeout(600);
+      const make = () =>
+        new Promise<boolean>((resolve) => {
+          signal.addEventListener("abort", () => resolve(false));
+          if (callee.startsWith("healthy")) setTimeout(() => resolve(true), 100);
+        });
+      return budget.run(callee, make, signal).catch(() => false);
+    };
+    const search = () => Promise.all(["hanging1", "hanging2", "healthy1", "healthy2"].map(call));
+    await world.sleep(1);
+    await search();
+    return await search();
+  });
+  expect(reached).toEqual([false, false, true, true]);
 });

@@ -120,12 +120,18 @@ export class CallBudget {
     const call = { callee, start: resolve };
     const giveUp = (): void => reject(signal?.reason);
     signal?.addEventListener("abort", giveUp);
+    const addedMs = Date.now();
     this.add(call);
     try {
       await promise;
       return await make();
     } finally {
       signal?.removeEventListener("abort", giveUp);
+      // A call that has spent most of its time in this queue does not show that its callee is silent.
+      const progress = this.running.get(call);
+      if (progress !== undefined) {
+        progress.isSuperseded ||= progress.startedMs - addedMs > Date.now() - progress.startedMs;
+      }
       this.end(call, signal?.aborted === true ? "silent" : "answered");
     }
   }
