@@ -60,7 +60,7 @@ export interface QuiescentState extends KeptLeadership {
  * 11. Cluster time runs by the latest reading of any clock (`OtherClocks`). So a stamp is right if the caller's clock is.
  *     That clock may also be ahead, so one reading counts for at most the margin.
  * 12. A follower reads its clock after the entry was stamped, and its acknowledgement carries the reading. Until the entry
- *     is committed, neither a reading nor a jump of the own clock moves cluster time more than the margin past the stamp.
+ *     is committed, cluster time stays within the margin of the stamp: overdue timers let a clock catch up in steps of any size.
  *     So a lease that ends one margin late is not early if the clock of the leader or of that follower is right.
  *
  * The last entry can be days old, and a leader that continues from its stamp delays every timer by as much. Two rules limit that loss:
@@ -230,10 +230,8 @@ export class ClusterTime {
     switch (this.pace) {
       case "paused":
         return this.timeMs;
-      case "leading": {
-        const countedMs = passedMs > this.marginMs ? Math.min(passedMs, this.maxJumpMs) : passedMs;
-        return this.timeMs + Math.min(countedMs, this.timing.electionMaxMs);
-      }
+      case "leading":
+        return this.timeMs + Math.min(passedMs, this.maxJumpMs, this.timing.electionMaxMs);
       case "quiescent":
         return this.timeMs + (this.isOutage(this.timeMs + passedMs) ? 0 : passedMs);
     }

@@ -282,11 +282,13 @@ describe("a leader whose clock lags", () => {
     expect(time.read(0)).toBe(1000 + countedMs);
   });
 
-  test("counts jumps for at most the margin while an entry is uncommitted, and small steps in full", () => {
+  test("counts at most the margin while an entry is uncommitted, in jumps or in small steps", () => {
     const time = leading();
     time.uncommittedMs = time.read(0);
     for (const readingMs of [30, 60]) time.observeClock(readingMs, 0);
-    expect([0, 150, 170].map((nowMs) => time.read(nowMs))).toEqual([1040, 1040, 1060]);
+    expect([0, 150, 170].map((nowMs) => time.read(nowMs))).toEqual([1040, 1040, 1040]);
+    time.uncommittedMs = Number.POSITIVE_INFINITY;
+    expect(time.read(190)).toBe(1060);
   });
 });
 
