@@ -48,7 +48,7 @@ export type {
   ServiceEffect,
 } from "./replicated/effects/effect.ts";
 export type { ObjectAdmin, ObjectNode, ObjectStatus } from "./replicated/admin.ts";
-export { hasMoved, moveTables } from "./replicated/transfer/move.ts";
+export { guardMove, hasMoved, moveTables } from "./replicated/transfer/move.ts";
 export { type Replica, type Replicas, replicas } from "./replicated/replicas.ts";
 export type { ConnectOptions } from "./replicated/sockets/connect.ts";
 export type { Connection } from "./replicated/sockets/presence.ts";

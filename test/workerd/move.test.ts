@@ -3,7 +3,7 @@
 import { reset, runInDurableObject } from "cloudflare:test";
 import { env } from "cloudflare:workers";
 import { afterEach, expect, test } from "vitest";
-import { hasMoved, moveTables } from "../../src/replicated/transfer/move.ts";
+import { guardMove, hasMoved, moveTables } from "../../src/replicated/transfer/move.ts";
 import { replicas } from "../../src/replicated/replicas.ts";
 import type { Cart } from "./cart.ts";
 import type { Sink } from "./gate-objects.ts";
@@ -77,4 +77,33 @@ test("a refusal in the last pass of a move does not reset the plain object", asy
     await expect(moveTables(state, CART, "refused")).rejects.toThrow("no table unknown");
     expect(hasMoved(state)).toBe(false);
   });
+});
+
+function expectOnlyReads({ sql }: DurableObjectStorage): void {
+  const writes = ["DELETE FROM items", "UPDATE items SET count = 9 RETURNING sku", "DELETE FROM items; SELECT 1"];
+  for (const write of writes) expect(() => sql.exec(write)).toThrow("has moved");
+  expect(() => sql.exec(insert, "late", 1)).toThrow("has moved");
+  const rows = sql.exec("SELECT DISTINCT count FROM items UNION SELECT 7 ORDER BY 1 DESC");
+  expect([...rows.raw()]).toEqual([[7], [2], [1]]);
+}
+
+test("a guarded object refuses writes from its move on, also after a restart", async () => {
+  await runInDurableObject(SINK.getByName("guarded"), async (_, state) => {
+    const { sql } = state.storage;
+    sql.exec("CREATE TABLE items (sku TEXT PRIMARY KEY, count INTEGER NOT NULL, added TEXT NOT NULL)");
+    guardMove(state);
+    sql.exec(insert, "book", 1);
+    sql.exec(insert, "pen", 2);
+    await moveTables(state, CART, "guarded");
+    expectOnlyReads(state.storage);
+  });
+  await runInDurableObject(SINK.getByName("guarded"), (_, state) => state.abort("restart")).catch(() => undefined);
+  await runInDurableObject(SINK.getByName("guarded"), async (_, state) => {
+    guardMove(state);
+    expectOnlyReads(state.storage);
+    state.storage.sql.exec("DROP TABLE items");
+    await state.storage.deleteAll();
+    expect(hasMoved(state)).toBe(true);
+  });
+  expect(await replicas(CART).get("guarded").total()).toBe(3);
 });

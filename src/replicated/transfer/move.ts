@@ -19,6 +19,7 @@ const timeoutMs = 25_000;
 /** The copies of the objects in this isolate. */
 const running = new WeakMap<DurableObjectState, Promise<void>>();
 const keeping = new WeakSet<DurableObjectStorage>();
+const guarded = new WeakSet<DurableObjectStorage>();
 
 /**
  * Copies all SQL tables of a plain object into the replicated object of this name. Meanwhile the plain one serves. At the end its
@@ -76,6 +77,7 @@ async function copyTables(ctx: DurableObjectState, target: Target, name: string)
     ctx.storage.kv.put(movedKey, name);
     ctx.storage.kv.put(untoldKey, true);
     keepMark(ctx.storage, name);
+    if (guarded.has(ctx.storage)) refuseWrites(ctx.storage);
   });
 }
 
@@ -87,9 +89,31 @@ async function whileCallsWait(ctx: DurableObjectState, work: () => Promise<void>
 }
 
 /**
- * Whether `moveTables` has moved this plain object. From then on it must pass its calls to the replicated one. Call it in the
- * constructor, too: only an instance that has seen the mark of the move keeps it through `deleteAll`.
+ * Call it in the constructor of a plain object, after its tables are set up. Once the object has moved, a statement that changes
+ * rows throws, because the replicated object would never get them. `deleteAll` keeps the mark of the move.
  */
+export function guardMove(ctx: DurableObjectState): void {
+  if (guarded.has(ctx.storage)) return;
+  guarded.add(ctx.storage);
+  if (hasMoved(ctx)) refuseWrites(ctx.storage);
+}
+
+/** Triggers would outlast the instance, and fail a constructor that writes its initial rows again. */
+function refuseWrites(storage: DurableObjectStorage): void {
+  const exec = storage.sql.exec.bind(storage.sql);
+  const countChanges = (): unknown => exec("SELECT total_changes() AS count").one()["count"];
+  storage.sql.exec = <Row extends Record<string, SqlStorageValue>>(query: string, ...bindings: unknown[]) =>
+    storage.transactionSync(() => {
+      const before = countChanges();
+      const cursor = exec<Row>(query, ...bindings);
+      // A statement with RETURNING is counted after its last row.
+      if (cursor.rowsWritten > 0) cursor.toArray();
+      if (countChanges() === before) return cursor;
+      throw new Error("This object has moved, so nothing was written. Pass the call to the replicated object.");
+    });
+}
+
+/** Whether `moveTables` has moved this plain object. From then on it must pass its calls to the replicated one. */
 export function hasMoved(ctx: DurableObjectState): boolean {
   const name = ctx.storage.kv.get(movedKey);
   if (name !== undefined) keepMark(ctx.storage, name);
