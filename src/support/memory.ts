@@ -48,6 +48,8 @@ const maxParts = {
   unread: 0.5,
   /** Recent messages of WebSockets whose clients can't prove that they read. */
   paced: 0.3,
+  /** Pages of snapshots, until their receiver has answered. */
+  snapshots: 0.3,
   /** Whatever can be read again. It never waits: its owner shrinks it (`Share.allowanceBytes`). */
   caches: 0.3,
 } as const;
@@ -302,6 +304,20 @@ export class Share {
     } finally {
       this.stopWaiting();
     }
+  }
+
+  /**
+   * Like `take`, for empty shares of about one size whose owners ask only now and then. Older ones that wait get room left for them.
+   *
+   * @param withinMs a refused share keeps its place for this long
+   */
+  tryTake(bytes: number, withinMs: number): boolean {
+    const ahead = this.queue();
+    const leftBytes = this.budget.allowedBytes(this.use) - this.pool.bytes;
+    const isTaken = ahead === 0 ? this.fits(bytes) : (ahead + 1) * bytes <= leftBytes;
+    if (isTaken) this.stopWaiting();
+    this.hold(isTaken ? bytes : 0, withinMs);
+    return isTaken;
   }
 
   release(): void {

@@ -12,6 +12,7 @@ import type { NodeId } from "../../src/raft/entry.ts";
 import type { Message } from "../../src/raft/message.ts";
 import { defaultOptions } from "../../src/raft/options.ts";
 import type { Sql, StateMachine } from "../../src/state-machine.ts";
+import { MemoryBudget } from "../../src/support/memory.ts";
 import { NodeSql } from "../support/node-sql.ts";
 import { proposeOne } from "./propose-one.ts";
 import { unlimitedCapacity } from "./unlimited-capacity.ts";
@@ -42,6 +43,7 @@ export type Event =
 export type Delivery = "lost" | "twice" | "held" | undefined;
 
 export interface GroupOptions {
+  readonly memory?: MemoryBudget;
   readonly learners?: readonly NodeId[];
   readonly createMachine?: (sql: Sql) => StateMachine;
 }
@@ -107,6 +109,7 @@ export class Member {
       storage,
       snapshots: new SqlSnapshots(this.sql),
       limits: this.group.limits,
+      memory: this.group.memory ?? new MemoryBudget(),
       machine: this.group.createMachine(this.sql),
       toSystemMs: (timeMs) => timeMs,
       configured: () => true,
@@ -156,6 +159,7 @@ export class SnapshotGroup {
   readonly learners: readonly NodeId[];
   readonly createMachine: (sql: Sql) => StateMachine;
   readonly limits: SnapshotLimits;
+  readonly memory: MemoryBudget | undefined;
   readonly members: ReadonlyMap<NodeId, Member>;
   nowMs = 1000;
   /** Determines the delivery of each message. */
@@ -175,6 +179,7 @@ export class SnapshotGroup {
     this.learners = options.learners ?? [];
     this.createMachine = options.createMachine ?? ((sql) => new WordList(sql));
     this.ids = ids;
+    this.memory = options.memory;
     this.limits = { ...limits, ...more };
     this.members = new Map(ids.map((id) => [id, new Member(id, this)]));
     for (const member of this.members.values()) member.start();

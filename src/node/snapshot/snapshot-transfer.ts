@@ -5,6 +5,7 @@ import { assert } from "../../raft/assert.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { InstallSnapshot } from "../../raft/message.ts";
 import type { Raft } from "../../raft/raft.ts";
+import type { MemoryBudget, Share } from "../../support/memory.ts";
 import type { Capacity } from "../capacity/capacity-keeper.ts";
 import { drawId } from "../membership/identity.ts";
 import type { NodeStorage } from "../storage/storage.ts";
@@ -23,6 +24,7 @@ export interface TransferHost {
   readonly snapshots: SnapshotStore;
   readonly limits: SenderLimits;
   readonly capacity: Capacity;
+  readonly memory?: MemoryBudget;
   /** Sends a page to a peer. One call of `answered` reports the outcome. */
   sendPart(to: NodeId, part: SnapshotPage): void;
   /** Returns evenly distributed numbers from 0 (included) to 1 (excluded). */
@@ -49,28 +51,40 @@ const distantHeartbeatMs = 250;
 /** After so many failed pages in a row, another peer may have its turn. */
 const maxFailures = 16;
 
-/** The state of the transfer after an answer; `over` if it had already ended. */
-export type Sending = "sending" | "delivered" | "failed" | "over";
+/** A page is in memory as it was read, as the body of its call, and as the platform's copy of that. */
+const pageCopies = 3;
+/** Longer than any call to a peer. */
+const pageLeaseMs = 15_000;
+/** A receiver gets this many reminders within `cutIdleMs`, so some may be lost. */
+const reminders = 6;
+
+/** The state of the transfer after an answer; `waiting` for memory; `over` if it had already ended. */
+export type Sending = "sending" | "waiting" | "delivered" | "failed" | "over";
 
 /**
  * Sends to one peer at a time: a second one that needs a snapshot asks again until it is its turn. A failed transfer
  * ends, and the core requests it again when the peer is heard. It then continues where it stopped, even after a crash
- * of either side, as long as the log still reaches back to the snapshot.
+ * of either side, as long as the log still reaches back to the snapshot. A transfer without memory for its next page
+ * ends and continues in the same way.
  */
 export class SnapshotSender {
   private readonly host: TransferHost;
-  private readonly log: Raft["log"];
+  private readonly raft: Pick<Raft, "log" | "timing">;
   private cut: OutgoingSnapshot | null;
   /** The page that is being sent. */
   private underWay: SnapshotPage | null = null;
+  /** The memory of that page, or the next one's place in the queue. Each page has a new share, so transfers take turns. */
+  private share: Share | undefined;
+  /** When the receiver was last sent a page or a reminder. */
+  private sentAtMs = Number.NEGATIVE_INFINITY;
   private idleSinceMs: number;
   private isBare = false;
   /** The pages that have failed in a row. */
   private failures = 0;
 
-  constructor(host: TransferHost, log: Raft["log"], nowMs: number) {
+  constructor(host: TransferHost, raft: Pick<Raft, "log" | "timing">, nowMs: number) {
     this.host = host;
-    this.log = log;
+    this.raft = raft;
     this.cut = host.snapshots.cut();
     this.idleSinceMs = nowMs;
   }
@@ -91,12 +105,13 @@ export class SnapshotSender {
   }
 
   /**
-   * Starts or resumes sending a snapshot to the receiver of the message. Returns false if another transfer is running.
+   * Starts or resumes sending a snapshot to the receiver of the message. Returns false if another transfer is running,
+   * or if memory is short.
    *
    * @param message with the snapshot of the present state
    * @param cutFits whether this node has space to preserve its state. Otherwise a cut is bare (`SnapshotStore.openBareCut`)
    */
-  begin(message: InstallSnapshot, tables: readonly string[], cutFits: () => boolean): boolean {
+  begin(message: InstallSnapshot, tables: readonly string[], cutFits: () => boolean, nowMs: number): boolean {
     if (this.underWay !== null) return false;
     if (this.failures >= maxFailures || this.cut?.peer !== message.to) this.failures = 0;
     if (!this.canContinue(message.to)) {
@@ -107,8 +122,7 @@ export class SnapshotSender {
       this.host.storage.transaction(() => snapshots[open]?.(id, message.to, message.snapshot, tables));
       this.cut = snapshots.cut();
     }
-    this.sendPage(message);
-    return true;
+    return this.sendPage(message, nowMs);
   }
 
   /** The peer that was sent a page since this time, and whether so many have failed that others should have their turn. */
@@ -129,10 +143,10 @@ export class SnapshotSender {
    */
   answered(part: SnapshotPage, answer: PageAnswer | null, wanted: boolean, nowMs: number): Sending {
     if (part !== this.underWay) return "over";
-    this.underWay = null;
+    this.dropPage();
     this.idleSinceMs = nowMs;
     this.failures = answer?.result === "staged" ? 0 : this.failures + 1;
-    if (answer?.result === "staged") return this.staged(part, answer.sequence, wanted);
+    if (answer?.result === "staged") return this.staged(part, answer.sequence, wanted, nowMs);
     if (answer?.result === "installed" || answer?.result === "corrupt") this.close();
     return answer?.result === "installed" ? "delivered" : "failed";
   }
@@ -152,19 +166,19 @@ export class SnapshotSender {
   /** Called when this node's state was replaced, which also deleted the snapshot. */
   replaced(): void {
     this.cut = null;
-    this.underWay = null;
+    this.dropPage();
   }
 
   /** Whether the open cut serves this peer. */
   canContinue(peer: NodeId): boolean {
-    return this.cut?.peer === peer && this.log.firstIndex <= this.cut.snapshot.index + 1 && !this.isOutdated;
+    return this.cut?.peer === peer && this.raft.log.firstIndex <= this.cut.snapshot.index + 1 && !this.isOutdated;
   }
 
   private get isOutdated(): boolean {
-    return this.isBare && this.cut !== null && this.cut.snapshot.index !== this.log.appliedIndex;
+    return this.isBare && this.cut !== null && this.cut.snapshot.index !== this.raft.log.appliedIndex;
   }
 
-  private staged(part: SnapshotPage, sequence: number, wanted: boolean): Sending {
+  private staged(part: SnapshotPage, sequence: number, wanted: boolean, nowMs: number): Sending {
     if (this.cut === null || this.isOutdated) return "failed";
     // The last page is kept until the receiver has installed the snapshot.
     if (part.page.done && sequence === part.sequence + 1) return "failed";
@@ -174,8 +188,7 @@ export class SnapshotSender {
       return "failed";
     }
     if (!wanted) return "failed";
-    this.sendPage(part.message);
-    return "sending";
+    return this.sendPage(part.message, nowMs) ? "sending" : "waiting";
   }
 
   /**
@@ -198,14 +211,46 @@ export class SnapshotSender {
     });
   }
 
-  private sendPage(message: InstallSnapshot): void {
+  /** Returns false if the page has to wait for memory. */
+  private sendPage(message: InstallSnapshot, nowMs: number): boolean {
     const { cut, host } = this;
     assert(cut !== null, "no cut is open");
+    this.share ??= host.memory?.share("snapshots");
+    if (this.share?.tryTake(pageCopies * host.limits.maxPageBytes, this.raft.timing.electionMaxMs) === false) {
+      this.keepOpen(message, cut, nowMs);
+      return false;
+    }
     const page = host.snapshots.readCut(host.limits.maxPageBytes);
+    this.share?.hold(pageCopies * page.bytes.length, pageLeaseMs);
     const checksum = addPage(cut.sequence === 0 ? emptyChecksum : cut.checksum, page);
     const { id: cutId, sequence, snapshot } = cut;
     this.underWay = { message: { ...message, snapshot }, cutId, sequence, checksum, page };
+    this.sentAtMs = nowMs;
     host.sendPart(message.to, this.underWay);
+    return true;
+  }
+
+  /**
+   * Both sides delete an idle transfer, so one that waits long for each page would never end. The receiver's reminder is an empty
+   * page out of order, which no release stages.
+   */
+  private keepOpen(message: InstallSnapshot, { id, sequence, snapshot }: OutgoingSnapshot, nowMs: number): void {
+    this.idleSinceMs = nowMs;
+    if (sequence === 0 || nowMs - this.sentAtMs < this.host.limits.cutIdleMs / reminders) return;
+    this.sentAtMs = nowMs;
+    this.host.sendPart(message.to, {
+      message: { ...message, snapshot },
+      cutId: id,
+      sequence: Number.MAX_SAFE_INTEGER,
+      checksum: emptyChecksum,
+      page: { bytes: new Uint8Array(), done: false },
+    });
+  }
+
+  private dropPage(): void {
+    this.underWay = null;
+    this.share?.release();
+    this.share = undefined;
   }
 
   private close(): void {

@@ -105,7 +105,7 @@ export class Snapshots {
     this.state = state;
     this.idle = { index: raft.log.appliedIndex, sinceMs: nowMs, isLong: false };
     this.compaction = new LogCompaction(host.storage, host.limits);
-    this.sender = new SnapshotSender(host, raft.log, nowMs);
+    this.sender = new SnapshotSender(host, raft, nowMs);
     this.receiver = new SnapshotReceiver(host, nowMs);
   }
 
@@ -122,7 +122,8 @@ export class Snapshots {
     // If another transfer is running, this peer waits. The core asks again when it hears from the peer.
     const [votes, heardMs] = [isVoter(configuration, to), leadership?.peers.get(to)?.lastContactMs ?? 0];
     const mayBegin = (votes || heardMs - this.voterWaitedMs >= timing.electionMinMs) && this.refusal(to) === null;
-    if (mayBegin && this.hasTurn(to, heardMs) && this.sender.begin(message, tables, () => this.cutFits())) return;
+    const hasTurn = mayBegin && this.hasTurn(to, heardMs);
+    if (hasTurn && this.sender.begin(message, tables, () => this.cutFits(), heardMs)) return;
     if (mayBegin && votes) this.voterWaitedMs = heardMs;
     this.raft.reportSnapshot(to, false);
   }
@@ -153,7 +154,7 @@ export class Snapshots {
     const { raft } = this;
     const { id: from, term } = raft;
     const message = { type: "installSnapshot", from, to, term, snapshot: raft.snapshot(), round: 0 } as const;
-    this.sender.begin(message, tables, () => this.cutFits());
+    this.sender.begin(message, tables, () => this.cutFits(), this.divergent.get(to) ?? 0);
   }
 
   /**
@@ -183,9 +184,9 @@ export class Snapshots {
     const state = this.raft.leadership?.peers.get(to)?.state;
     const wanted = state === "snapshot" || (state !== undefined && this.isDivergent(to));
     const sending = this.sender.answered(part, answer, wanted, nowMs);
-    if (sending !== "delivered" && sending !== "failed") return;
+    if (sending === "sending" || sending === "over") return;
     this.raft.reportSnapshot(to, sending === "delivered");
-    this.host.observer.snapshotSent(to, sending === "delivered");
+    if (sending !== "waiting") this.host.observer.snapshotSent(to, sending === "delivered");
   }
 
   /** Receives a page. After the last one, the core installs the snapshot and answers the leader. */
