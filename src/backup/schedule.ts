@@ -1,7 +1,7 @@
 /** Backs up the groups of a deployment when the Worker's cron trigger fires. */
 
 import { ClusterClient } from "../cluster/cluster-client.ts";
-import { ApiError, groupDeleted } from "../cluster/errors.ts";
+import { ApiError, groupDeleted, ignoring } from "../cluster/errors.ts";
 import { GroupDirectory, type GroupPage } from "../cluster/groups/directory.ts";
 import { backupMade, type BackupOutcome, noteBackups } from "../cluster/health/backup-age.ts";
 import { readNewestStatus } from "../cluster/routing/node-status.ts";
@@ -183,7 +183,7 @@ export async function backUp(
   return newest;
 }
 
-/** Completes an interrupted copy if its revision can still be read, and deletes it otherwise. */
+/** Completes an interrupted copy if its revision can still be read. Otherwise deletes it, or failing attempts would pile up. */
 async function newestCopy(
   cluster: ClusterClient,
   target: Target,
@@ -194,21 +194,32 @@ async function newestCopy(
   const [newest] = backups;
   if (newest === undefined) return undefined;
   if (newest.after === null) return newest;
+  const complete = backups.find(({ after }) => after === null);
   try {
     const isOwn = await hasLastState(cluster, target, archive, { ...newest, changes: [] });
     if (isOwn === true) return await completeCopy(cluster, target, archive, newest, present);
+    if (isOwn === false) return complete;
   } catch (error) {
     if (!(error instanceof ApiError) || !["compacted", "future_revision"].includes(error.code)) throw error;
   }
-  await archive.delete(newest.id);
-  return backups.find(({ after }) => after === null);
+  if (!isOfOtherDeployment(newest, target.env) && !(await wasFinished(archive, newest))) {
+    await archive.delete(newest.id);
+  }
+  return complete;
 }
 
-/** The newest backup from before the time stays, because moments after the time need it. */
+/** A copy that has lost its last part looks like an interrupted one, but only a finished copy gets changes and settings. */
+async function wasFinished(archive: Archive, { id, changes }: Backup): Promise<boolean> {
+  return changes.length > 0 || (await archive.setup(id).catch(ignoring("invalid_body"))) !== null;
+}
+
+/**
+ * The newest whole backup from before the time stays, because moments after the time need it. So do later incomplete ones,
+ * because an operator may be putting their objects back.
+ */
 function expired(backups: readonly Backup[], beforeMs: number): readonly Backup[] {
-  const complete = backups.filter(({ after }) => after === null);
   // The ids have another order than the times if an operator has renamed a backup.
-  const byTime = complete.toSorted((one, other) => other.timeMs - one.timeMs);
+  const byTime = backups.toSorted((one, other) => other.timeMs - one.timeMs);
   const oldest = byTime.findIndex((backup) => backup.timeMs <= beforeMs && isWhole(backup));
   const kept = new Set(oldest < 0 ? byTime : byTime.slice(0, oldest + 1));
   const [newest] = backups;

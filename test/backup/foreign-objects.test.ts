@@ -1,6 +1,8 @@
 /** Tests backups in a bucket whose objects an operator has copied, renamed or uploaded again. */
 
-import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
+import { CompressedExport } from "../../src/backup/compressed-export.ts";
+import { maxPageItems } from "../../src/kv/limits.ts";
 import { FakeNamespace } from "../cluster/fake-namespace.ts";
 import { BackupClient, type Json } from "./backup-client.ts";
 import { fakeBucket } from "./fake-bucket.ts";
@@ -130,4 +132,49 @@ test("a renamed folder is restored with a warning, and is not continued", async 
   expect(await backUp("1")).not.toHaveProperty("error");
   expect(await restored()).toBe("a=1,b=2");
   expect(await names()).toEqual(expect.arrayContaining(saved));
+});
+
+/** Makes a copy of two parts, and one more backup for each further value. Returns the last one. */
+async function backUpInParts(values: readonly string[]): Promise<Json> {
+  const large = vi.spyOn(CompressedExport.prototype, "isLarge", "get").mockReturnValue(true);
+  onTestFinished(() => large.mockRestore());
+  await client.fill(maxPageItems);
+  let backup: Json = {};
+  for (const value of values) backup = await backUp(value);
+  await client.delete("/v1/kv?prefix=k");
+  await client.send("POST", "/v1/compact", { body: JSON.stringify({ revision: client.group.revision }) });
+  return backup;
+}
+
+async function moveAway(parts: readonly string[]): Promise<void> {
+  for (const part of parts) {
+    const moved = await copyObjects(part, (name) => `away/${name}`);
+    await bucket.delete(moved.map((name) => name.replace("away/", "")));
+  }
+}
+
+test.each([
+  { kind: "the newest copy", values: ["1"], away: ["keys-000002"] },
+  { kind: "a copy with changes", values: ["0", "1"], away: ["keys-000002", "settings"] },
+  { kind: "an older copy", values: ["1"], away: ["keys-000002", "settings"], isOlder: true },
+  { kind: "the copy of a lost group", values: ["1"], away: ["keys-000002", "settings"], isLost: true },
+])("$kind stays while its last part is away", async ({ values, away, isOlder, isLost }) => {
+  const { until } = await backUpInParts(values);
+  if (isOlder === true) await backUp("2");
+  if (isLost === true) client = new BackupClient(new FakeNamespace(["n1"]), { RAFT_BACKUPS: bucket });
+  await moveAway(away);
+  await backUp("3");
+  expect(await restored()).toBe("a=3");
+  await copyObjects("away/", (name) => name.replace("away/", ""));
+  expect(await restored(`&only=a&time=${String(until)}`)).toBe("a=1");
+});
+
+test.each([
+  { kind: "was interrupted is deleted at once", away: ["keys-000002", "settings"], pausesMs: [1000] },
+  { kind: "has lost its last part expires", away: ["keys-000002"], pausesMs: [1000, 4 * dayMs] },
+])("a compacted copy that $kind", async ({ away, pausesMs }) => {
+  const { id } = await backUpInParts(["1"]);
+  await moveAway(away);
+  for (const afterMs of pausesMs) await backUp("2", afterMs);
+  expect((await names()).filter((name) => name.startsWith(`default/${String(id)}`))).toEqual([]);
 });
