@@ -67,6 +67,8 @@ const denied = new Set(["unauthorized", "forbidden", "no_token_configured"]);
 
 /** A word of the command line for an error. The value in `--name=value` or `-pvalue` may be secret, and errors end up in logs. */
 export function withoutValue(word: string): string {
+  // The space before a token may be missing. A short rest is a misspelling, as in `--tokens`.
+  if (/^--token[^=:\s]{3}/.test(word)) return "--token…";
   const isShortForm = /^-[a-z]./is.test(word) && !/^-[a-z-]+=[^=]/.test(word);
   return isShortForm ? `${word.slice(0, 2)}…` : word.replace(/(?<=\S[=:\s]).+/s, "…");
 }

@@ -22,3 +22,9 @@ test.each([40, 12])("a secret of %i digits names its token, and is not sent", as
   await createProgram().parseAsync(words, { from: "user" });
   expect(requests).toEqual([`DELETE /v1/tokens/${id}`]);
 });
+
+test.each([" ", "Bearer ", "RAFT_TOKEN="])("the error for a secret behind %j does not repeat it", async (before) => {
+  vi.stubGlobal("fetch", async () => Response.json({ tokens: [], cursor: null }));
+  const words = ["token", "revoke", `${before}dr_${id}_abcdef`, "--url", "http://localhost", "--token", "t"];
+  await expect(createProgram().parseAsync(words, { from: "user" })).rejects.toThrow(`"${before}dr_${id}_…"`);
+});

@@ -80,6 +80,9 @@ test.each(["mv k --overwrite false", "copy --overwrite true k"])("%s renames no 
 
 test.each([
   "get k --tokn=SECRET",
+  "get k --tokenSECRET",
+  "get k --tokenSECRET==",
+  "lock a b --tokenSECRET",
   "get k -token=a'\nSECRET",
   "get k --token\tSECRET",
   "get k —token=SECRET",

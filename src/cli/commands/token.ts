@@ -160,8 +160,10 @@ async function idOf(named: string, admin: RaftAdmin): Promise<string> {
   const ids = (await listTokens(admin)).filter(({ name }) => name === named).map(({ id }) => id);
   const [id] = ids;
   if (id !== undefined && ids.length === 1) return id;
+  // A secret may have been pasted with the text before it.
+  const shown = named.replace(/(?<=dr_[0-9a-f]{16}_).+/s, "…");
   throw id === undefined
-    ? new CliError(`There is no token "${named}".`, exitCode.unmet, "`raftctl token list` prints all of them.")
+    ? new CliError(`There is no token "${shown}".`, exitCode.unmet, "`raftctl token list` prints all of them.")
     : new CliError(`Several tokens are named ${named}: ${ids.join(", ")}.`, exitCode.usage, "Give the id of one.");
 }
 
