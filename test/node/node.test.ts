@@ -63,6 +63,7 @@ beforeEach(() => {
       sendPart: () => Promise.resolve({ result: "unreachable", detail: "no node responds" }),
       ask: () => Promise.resolve(false),
       end: () => void (callsEnded += 1),
+      reclaimCapacityFor: () => false,
       rulesOf: (peer) => rulesOfPeers[peer] ?? 0,
       sizes: new PeerSizes(),
     },

@@ -53,6 +53,7 @@ export class CallBudget {
   private readonly silent = new BoundedMap<string, number>(maxRemembered);
   private failures = 0;
   private readonly replacedMs = new BoundedMap<string, number>(maxRemembered);
+  private readonly reclaimedMs = new BoundedMap<string, number>(maxRemembered);
   private readonly limited = new WeakMap<DurableObjectNamespace, DurableObjectNamespace>();
   private stallTimer: ReturnType<typeof setTimeout> | null = null;
   private readonly ownName: string | undefined;
@@ -81,15 +82,15 @@ export class CallBudget {
   /** Returns whether a further call of the protocol to this peer can start. Aborts its newest one for that, if it is overdue. */
   claimCapacityFor(peer: string): boolean {
     if (this.mayStart({ callee: peer, abort: ignore, start: ignore })) return true;
-    const [newest, progress] =
-      [...this.running].findLast(([{ callee, abort }]) => callee === peer && abort !== undefined) ?? [];
-    const nowMs = Date.now();
-    if (progress === undefined || !this.responds(peer) || nowMs < progress.startedMs + this.stallMs) return false;
-    if (nowMs < (this.replacedMs.get(peer) ?? -Infinity) + replaceEveryMs) return false;
-    this.replacedMs.set(peer, nowMs);
-    progress.isSuperseded = true;
-    newest?.abort?.();
-    return true;
+    return this.responds(peer) && this.abortOverdue(peer, this.replacedMs);
+  }
+
+  /**
+   * Aborts an overdue call to a peer that is needed for a majority, and returns whether it did. The peer may have stopped hanging
+   * since that call was lost. So this also applies to a silent peer, and soon after `claimCapacityFor` has replaced a call.
+   */
+  reclaimCapacityFor(peer: string): boolean {
+    return this.abortOverdue(peer, this.reclaimedMs);
   }
 
   /** Starts a call of the protocol before it returns, if a slot is free. `end` must follow in any case. */
@@ -172,6 +173,21 @@ export class CallBudget {
     return Math.max(minOtherCalls, maxCalls - this.peers.length);
   }
 
+  /** @param lastMs when a call to each peer was last aborted for the same reason */
+  private abortOverdue(peer: string, lastMs: BoundedMap<string, number>): boolean {
+    const calls = [...this.running].filter(([{ callee, abort }]) => callee === peer && abort !== undefined);
+    const nowMs = Date.now();
+    if (nowMs < (calls.at(-1)?.[1].startedMs ?? Infinity) + this.stallMs) return false;
+    if (nowMs < (lastMs.get(peer) ?? -Infinity) + replaceEveryMs) return false;
+    lastMs.set(peer, nowMs);
+    this.replacedMs.set(peer, nowMs);
+    // The next call counts as the first to a responding peer, so no other takes the slot.
+    this.silent.delete(peer);
+    for (const [, progress] of calls) progress.isSuperseded = true;
+    calls.at(-1)?.[0].abort?.();
+    return true;
+  }
+
   private observe(call: BudgetedCall, how: CallEnd): void {
     if (how === "answered") {
       this.silent.delete(call.callee);
@@ -227,8 +243,11 @@ export class CallBudget {
     return abort !== undefined && this.responds(callee) && !this.isCalling(callee);
   }
 
+  /** Superseded calls do not count. They are probably lost, and the peer would have no call until they time out. */
   private isCalling(peer: string): boolean {
-    for (const { callee, abort } of this.running.keys()) if (callee === peer && abort !== undefined) return true;
+    for (const [{ callee, abort }, { isSuperseded }] of this.running) {
+      if (callee === peer && abort !== undefined && !isSuperseded) return true;
+    }
     return false;
   }
 

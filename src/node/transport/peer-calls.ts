@@ -109,6 +109,11 @@ export class PeerCalls {
     });
   }
 
+  /** See `CallBudget.reclaimCapacityFor`. */
+  reclaimCapacityFor(peer: NodeId): boolean {
+    return this.budget.reclaimCapacityFor(objectName(this.stored.identity.group, peer));
+  }
+
   /** Sends a page of a snapshot to a peer, and returns its answer. Never throws. */
   async sendPart(to: NodeId, part: SnapshotPage): Promise<PartOutcome> {
     const body = encodeSnapshotPage(this.frame(to, [part.message]), part);

@@ -1,8 +1,9 @@
 /** Calls the peers of a node: sends them messages and pages of snapshots, and observes how the calls end. */
 
 import { internalPath } from "../../protocol/calls.ts";
-import { members } from "../../raft/configuration.ts";
+import { isVoter, members } from "../../raft/configuration.ts";
 import { firstGuardedRules, type NodeId } from "../../raft/entry.ts";
+import { majorityReached } from "../../raft/quorum.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { Message } from "../../raft/message.ts";
 import { LeaderHealth } from "../calls/leader-health.ts";
@@ -18,7 +19,7 @@ import { type CallAnswer, type CallFailure, SparePeers, Transport } from "./tran
 
 export interface PeerEnvironment {
   readonly membership: GroupMembership;
-  readonly calls: Pick<PeerCalls, "ask" | "call" | "sendPart" | "rulesOf" | "sizes" | "end">;
+  readonly calls: Pick<PeerCalls, "ask" | "call" | "sendPart" | "rulesOf" | "sizes" | "reclaimCapacityFor" | "end">;
   /** See `CallBudget.claimCapacityFor`. */
   claimCapacityFor(peer: NodeId): boolean;
   /** Called when these nodes are the members. */
@@ -46,6 +47,8 @@ export class Peers {
   private readonly spares: SparePeers;
   /** How many requests the node had accepted when it sent the last page of a snapshot. */
   private requestsBefore = 0;
+  /** For each peer, when the first call since its last response began. */
+  private readonly awaitedSinceMs = new Map<NodeId, number>();
 
   constructor(host: PeersHost) {
     this.host = host;
@@ -61,6 +64,7 @@ export class Peers {
     this.transport = new Transport({
       call: async (to, messages) => {
         const startMs = host.nowMs();
+        if (!this.awaitedSinceMs.has(to)) this.awaitedSinceMs.set(to, startMs);
         const answer = await host.environment.calls.call(to, messages);
         for (const observer of observers) {
           if (host.driver.isActive) observer.called(to, answer.result === "ok", host.nowMs() - startMs);
@@ -69,6 +73,7 @@ export class Peers {
         return answer;
       },
       claimCapacityFor: (peer) => host.environment.claimCapacityFor(peer),
+      reclaimCapacityFor: (peer) => this.isNeeded(peer) && host.environment.calls.reclaimCapacityFor(peer),
       receive: (messages) => void host.driver.receive(messages, null, host.nowMs()),
       scheduler: host.scheduler,
       isSpare: (peer) => this.spares.includes(peer, host.nowMs()),
@@ -131,9 +136,18 @@ export class Peers {
     }
   }
 
+  /** Whether the peer is a voter, and the voters without an overdue response are not a majority. */
+  private isNeeded(peer: NodeId): boolean {
+    const { configuration, timing } = this.host.driver.raft;
+    const nowMs = this.host.nowMs();
+    const sinceMs = majorityReached(configuration, (voter) => this.awaitedSinceMs.get(voter) ?? nowMs);
+    return isVoter(configuration, peer) && nowMs - sinceMs > timing.electionMinMs / 2;
+  }
+
   private observe(peer: NodeId, answer: { readonly result: "ok" } | CallFailure, messages: readonly Message[]): void {
     this.host.events.called(peer, answer, messages);
     if (answer.result !== "ok") return;
+    this.awaitedSinceMs.delete(peer);
     this.agreeOnRules();
     const { capacity, driver } = this.host;
     capacity.reclaim();

@@ -25,6 +25,8 @@ export interface TransportHost {
   call(to: NodeId, messages: readonly Message[]): Promise<CallAnswer>;
   /** Returns whether a further call to this peer can start (`CallBudget`). Missing: it can. */
   claimCapacityFor?(peer: NodeId): boolean;
+  /** Called if no further call can start. Returns whether an overdue one was aborted to free its slot. */
+  reclaimCapacityFor?(peer: NodeId): boolean;
   receive(messages: readonly Message[]): void;
   readonly scheduler: Scheduler;
   /** Whether entries for this peer can wait, because the others are a majority. */
@@ -109,9 +111,10 @@ export class Transport {
   }
 
   private pump(to: NodeId, line: Line): void {
-    if (!line.urgent || line.calls >= maxCallsPerPeer) return;
+    if (!line.urgent) return;
+    const isFull = line.calls >= maxCallsPerPeer || (line.calls > 0 && this.host.claimCapacityFor?.(to) === false);
     // Messages that wait here travel together.
-    if (line.calls > 0 && this.host.claimCapacityFor?.(to) === false) return;
+    if (isFull && this.host.reclaimCapacityFor?.(to) !== true) return;
     const messages = line.waiting;
     drop(line);
     line.calls += 1;

@@ -95,6 +95,7 @@ class SmallStore {
           sendPart: () => Promise.resolve(unreachable),
           ask: () => Promise.resolve(false),
           end: () => {},
+          reclaimCapacityFor: () => false,
           rulesOf: () => newestRules,
           sizes: new PeerSizes(),
         },

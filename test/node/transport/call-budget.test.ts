@@ -111,6 +111,27 @@ test("a peer that has answered a later call is not silent when a lost one times 
   expect(caller.callees).toContain("p2");
 });
 
+test("a peer that has answered a later call keeps a slot beside its lost ones", () => {
+  const caller = new Caller(2);
+  const [, , later] = ["p0", "p0", "p0", "p1", "p1", "p1", "p1"].map((peer) => caller.call(peer));
+  caller.end(later!, "answered");
+  const next = caller.call("p0");
+  expect(caller.running).toContain(next);
+});
+
+test("a silent peer that is needed gets a new call, which gets its whole time", () => {
+  const caller = new Caller(2);
+  caller.end(caller.call("p0"), "silent");
+  for (const peer of ["p0", "p1", "p1", "p1", "p1", "p1", "p1"]) caller.call(peer);
+  expect(caller.budget.reclaimCapacityFor("p0")).toBe(false);
+  vi.advanceTimersByTime(stallMs);
+  expect(caller.budget.reclaimCapacityFor("p0")).toBe(true);
+  const next = caller.call("p0");
+  vi.advanceTimersByTime(9999);
+  expect([caller.budget.claimCapacityFor("p0"), caller.budget.reclaimCapacityFor("p0")]).toEqual([false, false]);
+  expect(caller.running).toContain(next);
+});
+
 test.each([
   [2, 3],
   [4, 1],
