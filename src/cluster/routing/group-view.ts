@@ -54,6 +54,7 @@ export class GroupView {
   private readonly heardAtMs = new BoundedMap<string, number>(maxSilentNodes);
   private reportsEndMs = Number.NEGATIVE_INFINITY;
   private doubtedAskedAtMs = Number.NEGATIVE_INFINITY;
+  private leaderCheckedAtMs = Number.NEGATIVE_INFINITY;
   private outdatedAtMs = Number.NEGATIVE_INFINITY;
   private readonly pausedUntilMs = { reads: 0, writes: 0 };
   private readonly quorumRead = { runsUntilMs: 0, pausedUntilMs: 0 };
@@ -163,6 +164,12 @@ export class GroupView {
   mayOutdateReport(): boolean {
     if (Date.now() - this.outdatedAtMs < outdatingPauseMs) return false;
     this.outdatedAtMs = Date.now();
+    return true;
+  }
+
+  mayCheckLeader(): boolean {
+    if (Date.now() - this.leaderCheckedAtMs < promptMs) return false;
+    this.leaderCheckedAtMs = Date.now();
     return true;
   }
 

@@ -30,6 +30,8 @@ const maxGroups = 10_000;
 const maxLoggedErrors = 100;
 /** A request polls, because it must not wait for a promise of another request. */
 const successorPollMs = 100;
+/** A deposed leader soon learns the outcome of its writes from its successor. One that was also removed never does. */
+const maxDeposedMs = 2500;
 
 /** The first call to an object decides where it runs, so each call names the region. */
 export const regionalRecords = regions.map((region): MemberSpecification => {
@@ -151,7 +153,8 @@ export class NodeClient {
 
   /**
    * Waits for a call to the leader, and reports the leader if it is silent. A write that can't be repeated makes no further call,
-   * so the nodes might otherwise never learn of that. One that can ends when the silent leader has a successor.
+   * so the nodes might otherwise never learn of that. One that can ends when a silent leader has a successor, or when
+   * a deposed leader is late.
    */
   async awaitLeader(
     target: Target,
@@ -162,9 +165,14 @@ export class NodeClient {
     const report = (): Promise<void> => this.view(target).report(leader.id, () => this.report(target, leader));
     const keep = (work: Promise<void>): void => target.keepAlive?.(work);
     const { promise: ended, resolve, reject } = Promise.withResolvers<CallResult>();
+    const sentAt = this.view(target).position;
+    const untilMs = Date.now() + maxDeposedMs;
     const awaitSuccessor = (): void => {
-      const isReplaced = this.view(target).doubts(leader.id) && this.knownLeader(target) !== undefined;
-      if (isReplaced) resolve({ kind: "unreachable", reason: "timeout" });
+      const view = this.view(target);
+      if (view.mayCheckLeader()) keep(this.check(target, leader).then(report));
+      const isReplaced = view.doubts(leader.id) && this.knownLeader(target) !== undefined;
+      const isDeposed = view.leader !== leader.id && Number(view.position?.term) > Number(sentAt?.term);
+      if (isReplaced || (isDeposed && Date.now() >= untilMs)) resolve({ kind: "unreachable", reason: "timeout" });
       else timer = setTimeout(awaitSuccessor, successorPollMs);
     };
     let timer = setTimeout(() => {
@@ -179,11 +187,18 @@ export class NodeClient {
     return result;
   }
 
+  /** The response to another call ends the doubt. Only a new call shows that the leader has failed or was deposed since. */
+  private async check(target: Target, leader: MemberSpecification): Promise<void> {
+    if (this.view(target).doubts(leader.id)) return;
+    await this.call(leader, statusCall({ ...target, memory: undefined }, promptMs));
+  }
+
   /** Names a leader to all nodes each second while it is in doubt. If it responds, a last call shows it that it was heard. */
   private async report(target: Target, leader: MemberSpecification): Promise<void> {
     const view = this.view(target);
     const call = statusCall({ ...target, memory: undefined }, promptMs);
-    for (let round = 0; round < maxReports && view.leader === leader.id; round += 1) {
+    // During an election the nodes name no leader. A waiting write learns the successor only from these calls.
+    for (let round = 0; round < maxReports && (view.leader ?? leader.id) === leader.id; round += 1) {
       if (!view.doubts(leader.id)) return void (await this.call(leader, call));
       await Promise.all([this.callEach(this.members(target), { ...call, doubted: leader.id }), pause(promptMs)]);
     }
