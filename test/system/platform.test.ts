@@ -22,6 +22,11 @@ test.each([
   expect((await run(seed, { plot: parsePlot(`on-network far ${steps}`, seed) })).failure).toBeNull();
 });
 
+test("a sole voter is elected again while its learners still name it", { timeout: 60_000 }, async () => {
+  const [seed, steps] = [950_397, "grant.8939 rest.4713 wipe.5207 demote.4654 lag.7939 demote.7931 keep-leader.0"];
+  expect((await run(seed, { plot: parsePlot(steps, seed) })).failure).toBeNull();
+});
+
 test("the seventh call waits for one of the six, and the seventeenth of a chain fails", async () => {
   const invocation = new Invocation();
   const ends: (() => void)[] = [];

@@ -241,8 +241,10 @@ export class LeaderSearch {
    * time: together they would split the vote.
    */
   private async requestElection(answered: readonly MemberSpecification[]): Promise<void> {
-    const candidates = answered.filter(({ id, role }) => role === "voter" && id !== this.suspect);
-    const chosen = candidates[this.electionRequests % candidates.length];
+    const voters = answered.filter(({ role }) => role === "voter");
+    const candidates = voters.filter(({ id }) => id !== this.suspect);
+    // Learners go on naming a sole voter that has lost its leadership at a restart.
+    const chosen = candidates[this.electionRequests % candidates.length] ?? voters[0];
     if (chosen === undefined) return;
     this.electionRequests += 1;
     await this.nodes.call(chosen, { ...statusCall(this.target, this.discoveryMs), suspect: this.suspect ?? "" });
