@@ -61,3 +61,20 @@ test("a write leaves a leader that hangs after it has answered an earlier one", 
   });
   expect(served(written).ms).toBeLessThan(4000);
 });
+
+test("a write leaves a removed leader whose successor is down", async () => {
+  const written = await inWorld(settings, async (world) => {
+    const operator = await begin(world);
+    world.regions.set("n4", "apac");
+    served(await operator.ask("POST", "cluster/members?force=true", { body: '{"id":"n4"}' }));
+    await world.sleep(restMs);
+    world.network.faults.set("weur", "hanging");
+    served(await operator.put());
+    served(await operator.ask("DELETE", "cluster/members/n1?force=true"));
+    await world.sleep(restMs);
+    world.network.faults.clear();
+    world.network.faults.set(world.placeOf(`default/${world.leader()}`), "down");
+    return await new User(world, "eu").put();
+  });
+  expect(served(written).ms).toBeLessThan(8000);
+});

@@ -171,7 +171,7 @@ export class NodeClient {
       const view = this.view(target);
       if (view.mayCheckLeader()) keep(this.check(target, leader).then(report));
       const isReplaced = view.doubts(leader.id) && this.knownLeader(target) !== undefined;
-      const isDeposed = view.leader !== leader.id && Number(view.position?.term) > Number(sentAt?.term);
+      const isDeposed = Number(view.position?.term) > Number(sentAt?.term);
       if (isReplaced || (isDeposed && Date.now() >= untilMs)) resolve({ kind: "unreachable", reason: "timeout" });
       else timer = setTimeout(awaitSuccessor, successorPollMs);
     };
