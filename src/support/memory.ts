@@ -11,7 +11,7 @@ export const memoryLimitBytes = 80 * mebibyte;
 /**
  * The largest part of the budget that each use may have. Together they exceed it, so that one use can take what others leave.
  * Work waits only for uses further down this list, and each use can always make progress, so no wait is part of a cycle. Frames
- * between nodes belong to none: they never wait.
+ * between nodes never wait.
  */
 const maxParts = {
   /** Arguments that have arrived and wait: of calls through a binding, and messages to a replicated object. */
@@ -48,6 +48,8 @@ const maxParts = {
   unread: 0.5,
   /** Recent messages of WebSockets whose clients can't prove that they read. */
   paced: 0.3,
+  /** Entries that leaders have in flight. They never wait: each leader sends fewer at a time. */
+  appends: 0.3,
   /** Pages of snapshots, until their receiver has answered. */
   snapshots: 0.3,
   /** Whatever can be read again. It never waits: its owner shrinks it (`Share.allowanceBytes`). */

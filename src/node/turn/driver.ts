@@ -24,6 +24,7 @@ import { Replica, type ReplicaObserver } from "../replica/replica.ts";
 import { Headroom } from "../capacity/headroom.ts";
 import { ReadRequests, ReadSteps } from "./reads.ts";
 import type { PageAnswer, SnapshotPage } from "../snapshot/snapshot-page.ts";
+import { AppendWindow } from "./append-window.ts";
 import { type SnapshotObserver, Snapshots, type SnapshotsHost } from "../snapshot/snapshots.ts";
 import type { Scheduler } from "./scheduler.ts";
 import { StateMachineTimerSource } from "./state-machine-timer-source.ts";
@@ -94,6 +95,7 @@ export class Driver {
   readonly scheduler: Scheduler;
   readonly subscriptions: Subscriptions;
   readonly snapshots: Snapshots;
+  private readonly window: AppendWindow;
   readonly replica: Replica;
   private readonly host: DriverHost;
   private readonly headroom: Headroom;
@@ -117,7 +119,9 @@ export class Driver {
       if (this.isActive) this.guard(work);
     });
     const start = needsElection(host.machine) ? withoutRound(stored) : stored;
-    this.raft = new Raft(stored.identity.node, options, start, host.storage, () => host.random(), nowMs);
+    this.window = new AppendWindow(host.memory);
+    const fitted = this.window.fit(options);
+    this.raft = new Raft(stored.identity.node, fitted, start, host.storage, () => host.random(), nowMs);
     this.snapshots = new Snapshots(host, this.raft, nowMs, {
       tables: () => this.machine.tables,
       empty: (remove, atMs) => this.replica.empty(remove, atMs),
@@ -330,6 +334,7 @@ export class Driver {
         if (this.configuration !== this.raft.configuration || isRebuilt) this.configurationChanged(nowMs);
       }
       this.applier.turnEnded();
+      this.window.count(this.raft);
       this.publish();
       this.subscriptions.tick(nowMs, this.raft.isInTouch(nowMs));
       this.timer.tell(this.applier.machine);
