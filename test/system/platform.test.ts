@@ -22,8 +22,18 @@ test.each([
   expect((await run(seed, { plot: parsePlot(`on-network far ${steps}`, seed) })).failure).toBeNull();
 });
 
-test("a sole voter is elected again while its learners still name it", { timeout: 60_000 }, async () => {
-  const [seed, steps] = [950_397, "grant.8939 rest.4713 wipe.5207 demote.4654 lag.7939 demote.7931 keep-leader.0"];
+test.each([
+  [
+    "a sole voter is elected again while its learners still name it",
+    "grant.8939 rest.4713 wipe.5207 demote.4654 lag.7939 demote.7931 keep-leader.0",
+    950_397,
+  ],
+  [
+    "a request for a lock that spans a forced recovery gets the new token",
+    "grant.6275 count-keyless.7994 ambush.3577 get.5824 acquire.9506 recover.8983 count-keyless.1831",
+    950_454,
+  ],
+])("%s", { timeout: 60_000 }, async (_, steps, seed) => {
   expect((await run(seed, { plot: parsePlot(steps, seed) })).failure).toBeNull();
 });
 

@@ -54,6 +54,8 @@ export interface EnterResult extends QueueMoment {
   readonly count: number;
   /** Whether the waiter was added now, and so is the last one. */
   readonly isNew: boolean;
+  /** Whether this may be the remembered result of an attempt before a forced recovery, which gave the waiter another token. */
+  readonly mayBeOutdated: boolean;
 }
 
 /** The rank of a waiter in the queue. */
@@ -125,9 +127,11 @@ export class WaitQueue {
     const reads = [rangeOperation(oneKey(key)), rangeOperation({ ...this.span, countOnly: true })];
     const compares = [{ ...keyHas(key, "create", 0), ...(alone && this.span) }];
     const entering = { kind: "txn", compares, success: [put, ...reads], failure: reads } as const;
-    const { txn, revision, position } = await this.store.txn(entering, repetition);
+    const { txn, revision, position, ambiguous } = await this.store.txn(entering, repetition);
     const [own, all] = txn.results.filter((result) => result.kind === "range");
-    return { waiter: own?.items.map(waiterOf)[0], count: all?.count ?? 0, isNew: txn.succeeded, revision, position };
+    const waiter = own?.items.map(waiterOf)[0];
+    const mayBeOutdated = ambiguous && position.generation > 0;
+    return { waiter, count: all?.count ?? 0, isNew: txn.succeeded, mayBeOutdated, revision, position };
   }
 
   /** The first waiter, if there is one. */

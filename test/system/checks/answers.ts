@@ -47,7 +47,7 @@ function checkCondition(asked: RequestOf<"put" | "claim">, committed: CommittedH
 function checkAcquire(asked: RequestOf<"acquire">, committed: CommittedHistory): void {
   if (asked.intent.lease === null) return;
   const made = committed.puts(asked.intent.marker).filter(({ revision, created }) => revision === created);
-  const tokens = made.map(({ created }) => created);
+  const tokens = made.map(({ created, renumbered }) => renumbered ?? created);
   demand(made.length <= 1, "once means once", () => `${describe(asked)} took the places ${tokens.join(", ")}`);
   const hasPlace = asked.reply?.body["place"] !== undefined;
   if (isDenied(asked) && !hasPlace) {
