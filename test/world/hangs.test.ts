@@ -1,6 +1,7 @@
 /** Tests writes at the beginning and the end of a hang. */
 
 import { expect, test } from "vitest";
+import { regionalRecords } from "../../src/cluster/routing/node-client.ts";
 import { begin, restMs, served } from "./scenes.ts";
 import { User } from "./user.ts";
 import { inWorld } from "./world.ts";
@@ -75,6 +76,24 @@ test("a write leaves a removed leader whose successor is down", async () => {
     world.network.faults.clear();
     world.network.faults.set(world.placeOf(`default/${world.leader()}`), "down");
     return await new User(world, "eu").put();
+  });
+  expect(served(written).ms).toBeLessThan(8000);
+});
+
+test("a write finds the nodes that have joined since its isolate knew only the leader", async () => {
+  const written = await inWorld(settings, async (world) => {
+    const operator = await begin(world);
+    for (const id of ["n2", "n3"]) served(await operator.ask("DELETE", `cluster/members/${id}?force=true`));
+    const user = new User(world, "eu");
+    served(await user.put());
+    world.regions.set("n4", "enam").set("n5", "eeur");
+    for (const id of ["_members", ...regionalRecords.map((record) => record.id)]) world.regions.set(id, "eeur");
+    for (const id of ["n4", "n5"]) {
+      served(await operator.ask("POST", "cluster/members?force=true", { body: JSON.stringify({ id, promote: true }) }));
+    }
+    await world.sleep(restMs);
+    world.network.faults.set("weur", "hanging");
+    return await user.put();
   });
   expect(served(written).ms).toBeLessThan(8000);
 });

@@ -200,7 +200,12 @@ export class NodeClient {
     // During an election the nodes name no leader. A waiting write learns the successor only from these calls.
     for (let round = 0; round < maxReports && (view.leader ?? leader.id) === leader.id; round += 1) {
       if (!view.doubts(leader.id)) return void (await this.call(leader, call));
-      await Promise.all([this.callEach(this.members(target), { ...call, doubted: leader.id }), pause(promptMs)]);
+      const reported = this.callEach(this.members(target), { ...call, doubted: leader.id });
+      const [asked] = await Promise.all([reported, pause(promptMs)]);
+      // The group may have grown since this isolate learned its members.
+      if (round > 0 && asked.every(({ attempt }) => attempt.kind === "unreachable")) {
+        await this.askRecorded({ ...target, memory: undefined }, promptMs);
+      }
     }
   }
 
