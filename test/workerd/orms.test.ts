@@ -8,6 +8,7 @@ import { exactRows } from "../replicated/copies.ts";
 import { drawStatement, ordinarySchema } from "../replicated/ordinary-sql.ts";
 import { Random } from "../sim/random.ts";
 import { LAB, lab } from "./lab.ts";
+import { rowsOf } from "./node-rows.ts";
 import type { Ported, Unawaiting, WithDrizzle, WithFetch, WithKysely } from "./orms.ts";
 
 const { DRIZZLE, KYSELY, FETCHING, GATE } = env as unknown as {
@@ -19,18 +20,6 @@ const { DRIZZLE, KYSELY, FETCHING, GATE } = env as unknown as {
 const brisk = { ...env, RAFT_PROFILE: "laptop" };
 
 afterEach(() => reset());
-
-/** Waits until all nodes have the same rows, and returns them. */
-async function rowsOf(namespace: unknown, name: string): Promise<readonly string[]> {
-  const ofNode = (node: string): Promise<readonly string[]> =>
-    runInDurableObject((namespace as DurableObjectNamespace).getByName(`${name}/${node}`), (_, { storage }) =>
-      exactRows(storage.sql),
-    );
-  const different = async (): Promise<number> =>
-    new Set((await Promise.all(["n1", "n2", "n3"].map(ofNode))).map(String)).size;
-  await expect.poll(different, { timeout: 10_000 }).toBe(1);
-  return await ofNode("n1");
-}
 
 test("Drizzle runs with its migrator", async () => {
   const object = replicas(DRIZZLE, brisk).get("d");
