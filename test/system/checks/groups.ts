@@ -52,12 +52,19 @@ function isComplete({ reply }: RecordedRequest): boolean {
   return reply?.body["state"] === "deleted";
 }
 
-/** Of two writes, one after the other, the later one has the higher revision, whatever happens between them. */
+/**
+ * Of two writes, one after the other, the later one has the higher revision, whatever happens between them. A group that a later
+ * recovery has replaced may serve until it learns of that. Its revisions are then lower, and must still differ.
+ */
 function checkNumbers(asked: readonly RequestOf<"tenant">[]): void {
   const puts = asked.filter(({ intent }) => intent.action === "put").filter(isDone);
   const revisionOf = ({ reply }: RecordedRequest): number => Number(reply?.body["revision"]);
   for (const later of puts) {
-    const wrong = puts.find((one) => one.reply.atMs < later.atMs && revisionOf(one) >= revisionOf(later));
+    const wrong = puts.find((one) => {
+      if (one.reply.atMs >= later.atMs) return false;
+      const isReplaced = later.reply.generation < one.reply.generation;
+      return isReplaced ? revisionOf(one) === revisionOf(later) : revisionOf(one) >= revisionOf(later);
+    });
     demand(
       wrong === undefined,
       "tokens and leases are given once",
