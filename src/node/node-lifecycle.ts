@@ -17,7 +17,7 @@ import { askStatus, MemberRecord, recordMembers, visitRecorded } from "./members
 import { MemberRecorder } from "./membership/member-recorder.ts";
 import { MembershipStorage } from "./membership/membership-storage.ts";
 import { preventReplay } from "./membership/newcomer-state.ts";
-import { RecoveryNotices } from "./membership/peer-probes.ts";
+import { RecoveryNotices } from "./membership/recovery-notices.ts";
 import { repairEnvironment } from "./membership/repairer.ts";
 import { messageOf } from "./refusals.ts";
 import { pageBytesFor } from "./snapshot/snapshot-transfer.ts";
@@ -229,9 +229,13 @@ export class NodeLifecycle {
     const callTimeoutMs = Math.min(Math.max(2 * timing.electionMaxMs, minCallTimeoutMs), maxCallTimeoutMs);
     const listed = new Map(readMembers(env).map(({ id, locationHint }) => [id, locationHint]));
     const timer = new ObservedTimer(storage, clock);
-    const recorder = new MemberRecorder(memberships, {
-      nowMs: () => clock.nowMs(),
+    const background = {
       isMember: () => node.driver.isActive && membership.status === "member",
+      arm: (deadlineMs: number) => timer.arm(deadlineMs),
+    };
+    const recorder = new MemberRecorder(memberships, {
+      ...background,
+      nowMs: () => clock.nowMs(),
       record: (ids) => {
         const { identity } = stored;
         const region = ids.includes(identity.node) ? membership.hintOf(identity.node) : undefined;
@@ -240,9 +244,7 @@ export class NodeLifecycle {
           region === undefined ? null : recordMembers(this.limitedEnv, identity, [identity.node], { region }),
         ]);
       },
-      arm: (deadlineMs) => timer.arm(deadlineMs),
     });
-    timer.onFired = () => recorder.send();
     const membership: GroupMembership = new GroupMembership(memberships, stored, {
       view: () => node.view(),
       onRetired: (retirement) => node.retired(retirement),
@@ -325,10 +327,19 @@ export class NodeLifecycle {
       noteFor: (peer) => node.driver.replica.noteFor(peer),
       heard: (peer, note) => node.driver.receiveNote(peer, note, node.nowMs()),
     };
-    if (generationOf(stored.identity.groupId) > 0) {
+    const generation = generationOf(stored.identity.groupId);
+    if (generation > 0) {
       memberships.saveMissingRecovery(members(membership.first).filter((id) => id !== stored.identity.node));
     }
-    const notices = new RecoveryNotices(memberships, (peer) => calls.call(peer, []));
+    const notices = new RecoveryNotices(memberships, {
+      ...background,
+      recoveredAtMs: generation * 1000,
+      call: (peer) => calls.call(peer, []),
+    });
+    timer.onFired = () => {
+      recorder.send();
+      notices.repeat(clock.nowMs());
+    };
     return { node, calls, notices, recorder };
   }
 
@@ -356,6 +367,7 @@ function optionsOf(name: string, timing: ReturnType<typeof readTiming>): RaftOpt
 function participate({ node, notices, recorder }: RunningNode): void {
   void node.probes.learnStoragesBeforeElections();
   notices.send(node.nowMs());
+  notices.repeat(node.nowMs());
   recorder.send();
 }
 

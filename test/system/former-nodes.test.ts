@@ -143,6 +143,49 @@ test("members that the survivor of a recovery has never heard of stop when they 
   expect(await ask(0, "GET", "/kv/order")).toBe(200);
 });
 
+test("a former majority that has removed the survivor stops, although no client calls the recovered group", async () => {
+  expect(await ask(0, "PUT", "/kv/old")).toBe(201);
+  await system.pass(500);
+  setDown(true, "n1", "n2");
+  expect(await recover("n3")).toBe(200);
+  let isCut = true;
+  system.network.rules.add(({ from, to }) =>
+    isCut && [from, to].includes("tenant/n3") ? { kind: "lost", noticedAfterMs: 5 } : null,
+  );
+  setDown(false, "n1", "n2");
+  system.newIsolate();
+  expect(await ask(2, "DELETE", "/cluster/members/n3?force=true")).toBe(200);
+  await system.pass(8 * 60_000);
+  isCut = false;
+  await system.pass(61_000);
+  const standings = ["n1", "n2"].map((id) =>
+    system.deployment.objectNamed(`tenant/${id}`).sql.exec("SELECT * FROM raft_membership").toArray(),
+  );
+  expect(standings.map((rows) => JSON.stringify(rows).includes("superseded"))).toEqual([true, true]);
+  await system.pass(hourMs);
+  expect(await countRequests(10 * hourMs)).toBe(0);
+});
+
+test("former members that never return cost an idle group a call an hour, and after a month nothing", async () => {
+  expect(await ask(0, "PUT", "/kv/old")).toBe(201);
+  await system.pass(500);
+  setDown(true, "n1", "n2");
+  expect(await recover("n3")).toBe(200);
+  let calls = 0;
+  system.network.rules.add(({ from, to }) => {
+    if (from === "tenant/n3" && to === "tenant/n1") calls += 1;
+    return null;
+  });
+  await system.pass(24 * hourMs);
+  calls = 0;
+  await system.pass(10 * hourMs);
+  expect(calls).toBe(10);
+  await system.pass(30 * 24 * hourMs);
+  calls = 0;
+  await system.pass(10 * hourMs);
+  expect(calls).toBe(0);
+});
+
 /** Moves the group to n4, n5 and n6. n1 misses that, and the last write. */
 async function leaveFirstNodeBehind(): Promise<void> {
   expect(await ask(0, "PUT", "/kv/old")).toBe(201);

@@ -43,4 +43,9 @@ export const knownSeeds: readonly KnownSeed[] = [
     plot: "watch.6913 watch.9962 watch.19 rest.1918 wipe.3499",
     says: "a new isolate finds no leader of a quiescent group whose leader has lost its storage, while a learner responds before the voters",
   },
+  {
+    seed: 956791,
+    plot: "on-network.0 first-acquire.714 recover.1928 put-and-get.3185 other-side.1786 count-keyless.3425 remove.134 revoke.3787",
+    says: "the former majority removes the survivor of a recovery, and neither group learns of the other",
+  },
 ];

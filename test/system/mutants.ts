@@ -16,7 +16,7 @@ import { FrameValidator } from "../../src/node/membership/group-membership.ts";
 import { supersedes } from "../../src/node/membership/identity.ts";
 import { LifecycleCalls } from "../../src/node/calls/lifecycle-calls.ts";
 import { ClientRequests } from "../../src/node/calls/client-requests.ts";
-import { RecoveryNotices } from "../../src/node/membership/peer-probes.ts";
+import { RecoveryNotices } from "../../src/node/membership/recovery-notices.ts";
 import type { NodeLifecycle } from "../../src/node/node-lifecycle.ts";
 import { CapacityKeeper } from "../../src/node/capacity/capacity-keeper.ts";
 import { Outbox, Transport, type TransportHost } from "../../src/node/transport/transport.ts";

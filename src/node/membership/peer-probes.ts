@@ -6,11 +6,10 @@ import type { Raft } from "../../raft/raft.ts";
 import type { Timers } from "../timers.ts";
 import type { Peers } from "../transport/peers.ts";
 import type { Driver } from "../turn/driver.ts";
-import type { CallAnswer } from "../transport/transport.ts";
+import { type CallAnswer, isAnswered } from "../transport/transport.ts";
 import type { GroupMembership } from "./group-membership.ts";
 import { generationOf } from "./identity.ts";
 import { maxPostponementMs, type VisitOptions } from "./member-record.ts";
-import type { MembershipStorage } from "./membership-storage.ts";
 
 export interface PeerProbesHost {
   readonly driver: Driver;
@@ -204,50 +203,3 @@ export class RemovalCheck {
 
 /** Clients that only read stale states must not keep a quiescent group in memory. */
 const inquiryEveryMs = 60_000;
-
-/**
- * A recovered node has no other reason to call a former member. Without notices, a majority that was cut off but not
- * lost, or another recovered node, would continue as a second group of the same name.
- *
- * A notice is an empty frame: each node learns from the other's identity which group continues. Notices are sent when a
- * node starts and while clients call it, so an idle group sends none.
- */
-export class RecoveryNotices {
-  private readonly storage: MembershipStorage;
-  private readonly call: (to: NodeId) => Promise<CallAnswer>;
-  private untold: readonly NodeId[];
-  private readonly called = new Set<NodeId>();
-  private lastMs = Number.NEGATIVE_INFINITY;
-
-  /** @param call sends a peer an empty frame */
-  constructor(storage: MembershipStorage, call: (to: NodeId) => Promise<CallAnswer>) {
-    this.storage = storage;
-    this.call = call;
-    this.untold = storage.recovery().untold;
-  }
-
-  /** Calls all members that may not know of the recovery, unless they were called a moment ago. */
-  send(nowMs: number): void {
-    if (this.untold.length === 0 || nowMs - this.lastMs < pauseMs) return;
-    this.lastMs = nowMs;
-    for (const id of this.untold) if (!this.called.has(id)) void this.notify(id);
-  }
-
-  private async notify(id: NodeId): Promise<void> {
-    this.called.add(id);
-    const answer = await this.call(id);
-    this.called.delete(id);
-    // A node of another group evaluates the frame before it refuses it. A member of this group accepts it.
-    if (!isAnswered(answer)) return;
-    this.untold = this.untold.filter((other) => other !== id);
-    this.storage.saveRecovery({ ...this.storage.recovery(), untold: this.untold });
-  }
-}
-
-const isAnswered = ({ result }: CallAnswer): boolean => result === "ok" || result === "refused";
-
-/**
- * Two groups that can reach each other coexist for this long, plus the timeout of a lost call. Calls to a lost member
- * cost less than calls to a live one.
- */
-const pauseMs = 1000;

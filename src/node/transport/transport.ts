@@ -17,6 +17,9 @@ export interface CallFailure {
 
 export type CallAnswer = { readonly result: "ok"; readonly messages: readonly Message[] } | CallFailure;
 
+/** Whether the peer has evaluated the frame. */
+export const isAnswered = ({ result }: CallAnswer): boolean => result === "ok" || result === "refused";
+
 export interface TransportHost {
   /**
    * Makes one call, and never throws. It must start before it returns, so that it runs in parallel with a following

@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { MembershipStorage } from "../../../src/node/membership/membership-storage.ts";
-import { RecoveryNotices } from "../../../src/node/membership/peer-probes.ts";
+import { RecoveryNotices } from "../../../src/node/membership/recovery-notices.ts";
 import type { CallAnswer } from "../../../src/node/transport/transport.ts";
 import { NodeSql } from "../../support/node-sql.ts";
 
@@ -14,9 +14,14 @@ test("each former member is called until it answers, through restarts and not al
   const results: Record<string, CallAnswer["result"]> = { n2: "refused", n3: "timeout", n4: "ok" };
   const called: string[] = [];
   const begin = (): RecoveryNotices =>
-    new RecoveryNotices(storage, async (to) => {
-      called.push(to);
-      return { result: results[to]!, detail: "", messages: [] };
+    new RecoveryNotices(storage, {
+      recoveredAtMs: 0,
+      isMember: () => true,
+      arm: () => undefined,
+      call: async (to) => {
+        called.push(to);
+        return { result: results[to]!, detail: "", messages: [] };
+      },
     });
   const notices = begin();
   notices.send(0);
