@@ -90,6 +90,8 @@ test.each(["removal", "recovery"])("a %s in an outage of the monitor is reported
       for (const id of ["n1", "n2"]) operator.stop(`default/${id}`);
       const body = JSON.stringify({ node: "n3", confirm: recoveryConfirmation });
       served(await user.ask("POST", "cluster/recover", { body }));
+      // The survivor has alarms until it has notified them.
+      for (const id of ["n1", "n2"]) operator.resume(`default/${id}`);
     }
     await world.sleep(restMs);
     const requests = (): number => world.object("default/n3").requests;
