@@ -101,7 +101,7 @@ function describe(error: unknown): { readonly message: string; readonly hint: st
   // After a deletion, a read and a repetition would reach a successor of the group.
   if (error.ambiguous && error.code !== "group_deleted") {
     const doubt = message.includes("may have taken effect") ? "" : "The write may have taken effect. ";
-    return { message, hint: `${doubt}Read the key before you repeat the command.` };
+    return { message, hint: `${doubt}Check its outcome before you repeat the command.` };
   }
   const hints: Readonly<Record<string, string>> = {
     unauthorized: "Run `raftctl login`, or set RAFT_TOKEN.",
