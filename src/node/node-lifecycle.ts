@@ -98,7 +98,7 @@ export class NodeLifecycle {
     if (this.hasEnded) throw new Error("this instance has ended");
     if (this.tables.deletedEpoch !== null) return null;
     try {
-      const stored = this.tables.existing()?.storage.open() ?? null;
+      const stored = this.tables.existing()?.storage.open(crashes.of(this.name, Date.now()) === null) ?? null;
       if (stored !== null) this.start(stored, hasPaused);
     } catch (error) {
       const reason = messageOf(error);
@@ -205,6 +205,7 @@ export class NodeLifecycle {
       node.startPause({ reason: crash.reason, count: crash.count, entry, endsAtMs: node.nowMs() + pauseMs });
     }
     this.running = running;
+    countStartSoon(node);
     this.host.started(node);
   }
 
@@ -319,6 +320,7 @@ export class NodeLifecycle {
         return entry === undefined ? null : { ...entry, reason };
       },
     });
+    calls.beforeFrame = () => sqlStorage.countStart();
     calls.notes = {
       clock: () => node.clockHeader,
       observeClock: (header) => node.observeClock(header),
@@ -362,6 +364,12 @@ function optionsOf(name: string, timing: ReturnType<typeof readTiming>): RaftOpt
       return crashes.of(name, Date.now()) === null ? defaultOptions.maxApplyBytes : 0;
     },
   };
+}
+
+/** The first response of an idle node would otherwise wait for a commit. A status and a read need none. */
+function countStartSoon(node: Node): void {
+  const { storage, timers } = node.environment;
+  if (!storage.isStartCounted) timers.start(() => node.driver.turn(node.nowMs(), () => storage.countStart()), 0);
 }
 
 function participate({ node, notices, recorder }: RunningNode): void {

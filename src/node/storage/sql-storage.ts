@@ -50,6 +50,7 @@ export class SqlNodeStorage implements NodeStorage, ReplicaStorage, LeaderChoice
   rowsWritten = 0;
   replica = firstRecord;
   leaderChoice: string | null = null;
+  isStartCounted = true;
   /** The record of `NodeMonitoring` as it was last stored. */
   monitoring: string | null = null;
   /** Returns the present record, or null to store none. */
@@ -99,12 +100,17 @@ export class SqlNodeStorage implements NodeStorage, ReplicaStorage, LeaderChoice
     return state === undefined ? null : identityIn(state);
   }
 
-  /** Starts a new incarnation of the stored node. Returns null if there is none. */
-  open(): StoredNode | null {
-    this.sql.exec("UPDATE raft_state SET incarnation = incarnation + 1");
+  /**
+   * Starts a new incarnation of the stored node. Returns null if there is none.
+   *
+   * @param mayCountLater whether a quiescent node leaves that write to `countStart`
+   */
+  open(mayCountLater = false): StoredNode | null {
     const state = this.sql.exec<StateRow>("SELECT * FROM raft_state").toArray()[0];
     if (state === undefined) return null;
     assert(state.schema_version === schemaVersion, `storage of schema ${state.schema_version}, not ${schemaVersion}`);
+    this.isStartCounted = false;
+    if (!mayCountLater || state.quiescent === null) this.countStart();
     this.columns = new Set(Object.keys(state));
     this.monitoring = state.monitoring ?? null;
     this.recordMonitoring = null;
@@ -117,7 +123,7 @@ export class SqlNodeStorage implements NodeStorage, ReplicaStorage, LeaderChoice
     this.endBytes = last?.end_bytes ?? 0;
     return {
       identity: identityIn(state),
-      incarnation: state.incarnation,
+      incarnation: state.incarnation + 1,
       // Only this class writes this column.
       configuration: JSON.parse(state.configuration) as Configuration,
       hardState: {
@@ -135,6 +141,13 @@ export class SqlNodeStorage implements NodeStorage, ReplicaStorage, LeaderChoice
         appliedIndex: state.applied_index,
       },
     };
+  }
+
+  /** Stores the number of this incarnation. Until then the next one can get the same number, so it must not reach a peer. */
+  countStart(): void {
+    if (this.isStartCounted) return;
+    this.sql.exec("UPDATE raft_state SET incarnation = incarnation + 1");
+    this.isStartCounted = true;
   }
 
   /** Returns the same SQL for the state machine, and counts its written rows, too. */

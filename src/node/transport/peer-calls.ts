@@ -63,6 +63,8 @@ export class PeerCalls {
   readonly sizes = new PeerSizes();
   /** Null until the node runs. */
   notes: PeerNotes | null = null;
+  /** Stores the incarnation, which numbers the reads in a frame. The output gate then holds the frame. */
+  beforeFrame: (() => void) | null = null;
   private readonly rules = new Map<NodeId, number>();
   private readonly shortBodyReaders = new ShortBodyReaders();
   private ended = false;
@@ -158,6 +160,7 @@ export class PeerCalls {
 
   /** Builds a frame of messages to one peer. */
   frame(to: NodeId, messages: readonly Message[]): Frame {
+    if (!this.ended) this.beforeFrame?.();
     const { incarnation, identity } = this.stored;
     const { groupId, storageId, node: from } = identity;
     const toStorageId = this.membership.frameValidator.storageIdOf(to, messages);
