@@ -377,7 +377,7 @@ export class ClusterClient {
     const generations = target.writes?.generations;
     search.refuseDuringOverload();
     for (;;) {
-      const leader = this.nodes.knownLeader(target) ?? (await search.discover());
+      const leader = search.knownLeader() ?? (await search.discover());
       const known = isProposal(call.path) ? generations?.get(target.group) : undefined;
       if (known !== undefined && known < (this.lastPosition(target.group)?.generation ?? 0)) {
         await this.refuseSuccessor(target, search, known);

@@ -2,6 +2,7 @@
 
 import { describe, expect, test } from "vitest";
 import { CallBudget } from "../../src/node/transport/call-budget.ts";
+import { internalPath } from "../../src/protocol/calls.ts";
 import { costs } from "./costs.ts";
 import { latencies } from "./latencies.ts";
 import { begin, restMs, served, tokenIn } from "./scenes.ts";
@@ -29,6 +30,34 @@ describe("a leader that has failed during the rest", { timeout: 60_000 }, () => 
     expect(served(await afterRest(write, { keepLeader })).ms).toBeLessThan(2500);
   });
 
+  test.each(["hanging", "down"] as const)(
+    "takes no write twice that was sent on a follower's word: %s",
+    async (fault) => {
+      const [written, read] = await afterRest(async (world) => {
+        const deliveryOf = world.network.deliveryOf.bind(world.network);
+        // The first attempt arrives when the successor has committed the second.
+        world.network.deliveryOf = (passage) =>
+          passage.to === "default/n1" && passage.what === internalPath.propose
+            ? { kind: "arrives", afterMs: 3000 }
+            : deliveryOf(passage);
+        world.network.faults.set("weur", fault);
+        const answer = await new User(world, "us").ask("POST", "kv/count/increment");
+        world.network.faults.clear();
+        await world.sleep(5000);
+        return [answer, await new User(world, "eu").ask("GET", "kv/count")];
+      });
+      expect([written.status, read.text]).toEqual([201, "1"]);
+    },
+  );
+
+  test("gets no write that can't be repeated", async () => {
+    const answer = await afterRest((world) => {
+      world.network.faults.set("weur", "hanging");
+      return new User(world, "us").ask("POST", "batch", { body: '{"put":{"key":"k","value":"v"}}\n' });
+    });
+    expect(served(answer).text).not.toContain("error");
+  });
+
   test("is replaced at once for a watch at another node", async () => {
     const opened = await afterRest((world) => {
       world.network.faults.set("weur", "down");
@@ -47,6 +76,27 @@ describe("a leader that has failed during the rest", { timeout: 60_000 }, () => 
     });
     expect(served(written).ms).toBeLessThan(1000);
   });
+});
+
+test("a resting node stores the count of its start after its first response, and before its first frame", async () => {
+  const counts = await afterRest(async (world) => {
+    const object = world.object("default/n2");
+    const stored = (): number =>
+      object.sql.exec<{ at: number }>("SELECT incarnation AS at FROM raft_state").toArray()[0]!.at;
+    const before = stored();
+    served(await new User(world, "us").get());
+    await world.sleep(restMs);
+    const afterRead = stored();
+    const atFrames: number[] = [];
+    const deliveryOf = world.network.deliveryOf.bind(world.network);
+    world.network.deliveryOf = (passage) => {
+      if (passage.from === "default/n2" && passage.what === internalPath.raft) atFrames.push(stored());
+      return deliveryOf(passage);
+    };
+    served(await new User(world, "us").get("?node=n2"));
+    return [afterRead, ...new Set(atFrames)].map((count) => count - before);
+  });
+  expect(counts).toEqual([1, 2]);
 });
 
 test.each([

@@ -23,7 +23,8 @@ function termOf(world: World): number | undefined {
 }
 
 test.each([
-  ["write, new isolate, group out of memory", [90, 262, 430]],
+  ["write, new isolate, group out of memory", [80, 175, 415]],
+  ["linearizable read, group out of memory", [29, 97, 197]],
   ["linearizable read, map B", [85, 100, 245]],
   ["stale read, new isolate, map B", [11, 19, 27]],
   ["lock: hand-over", [80, 165, 250]],

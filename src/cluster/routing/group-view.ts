@@ -22,8 +22,6 @@ const sameMs = 20;
 const overloadPauseMs = 100;
 const maxDiscoveries = 4;
 const maxSilentNodes = 16;
-const recordPauseMs = 5000;
-const outdatingPauseMs = 10_000;
 /** After a quorum read has failed, reads go to the leader for this time. */
 const quorumPauseMs = 10_000;
 /** The records of all regions take many calls, and most groups have none. */
@@ -37,12 +35,24 @@ const heardForMs = 3000;
 /** Enough for the leader to hand over, even if this isolate has heard it a moment ago. */
 export const maxReports = 7;
 
+/** The least time between two calls of a kind. All other requests use what such a call finds. */
+const pausesMs = {
+  readRecord: 5000,
+  outdateReport: 10_000,
+  checkLeader: promptMs,
+  askDoubted: maxDiscoveryMs,
+} as const;
+
+type OccasionalCall = keyof typeof pausesMs;
+
 export class GroupView {
   readonly bundler = new CallBundler();
   /** From the last response. */
   position: Position | undefined;
   /** Null if no leader was named, or the named one has failed since. */
   leader: string | null = null;
+  /** The leader that a quiescent follower has named last. Such a follower would not notice that it has failed. */
+  restingLeader: string | null = null;
   /** That of the newest group of this name that a node or the record of members has reported. */
   epoch = 0;
   /** Null while only the nodes in wrangler.toml are known. */
@@ -53,12 +63,10 @@ export class GroupView {
   /** For each node, when its last prompt response arrived. */
   private readonly heardAtMs = new BoundedMap<string, number>(maxSilentNodes);
   private reportsEndMs = Number.NEGATIVE_INFINITY;
-  private doubtedAskedAtMs = Number.NEGATIVE_INFINITY;
-  private leaderCheckedAtMs = Number.NEGATIVE_INFINITY;
-  private outdatedAtMs = Number.NEGATIVE_INFINITY;
+  /** When each kind of call in `pausesMs` was last made. */
+  private readonly madeAtMs: Partial<Record<OccasionalCall, number>> = {};
   private readonly pausedUntilMs = { reads: 0, writes: 0 };
   private readonly quorumRead = { runsUntilMs: 0, pausedUntilMs: 0 };
-  private recordReadAtMs = Number.NEGATIVE_INFINITY;
   private regionsReadAtMs = Number.NEGATIVE_INFINITY;
   /** The platform may drop a request whose client has left. Its discovery then counts until its deadline. */
   private discoveries: readonly { readonly untilMs: number }[] = [];
@@ -99,10 +107,10 @@ export class GroupView {
     this.reported = null;
   }
 
-  /** Whether a request may ask the group's record of members now. All others use what that one finds. */
-  mayReadRecord(): boolean {
-    if (Date.now() - this.recordReadAtMs < recordPauseMs) return false;
-    this.recordReadAtMs = Date.now();
+  /** Whether a request may make this call now. If so, the pause begins. */
+  may(call: OccasionalCall): boolean {
+    if (Date.now() - (this.madeAtMs[call] ?? Number.NEGATIVE_INFINITY) < pausesMs[call]) return false;
+    this.madeAtMs[call] = Date.now();
     return true;
   }
 
@@ -148,6 +156,11 @@ export class GroupView {
     return sinceMs !== undefined && Date.now() - sinceMs > maxSilenceMs;
   }
 
+  /** Whether a call to a node is under way, and has not brought it into doubt yet. */
+  awaits(node: string): boolean {
+    return this.silentSinceMs.has(node) && !this.doubts(node);
+  }
+
   /** Only one runs at a time. Concurrent reads go to the leader, because they share calls and rounds there. */
   beginQuorumRead(): boolean {
     const { quorumRead } = this;
@@ -159,24 +172,6 @@ export class GroupView {
   endQuorumRead(hasSucceeded: boolean): void {
     this.quorumRead.runsUntilMs = 0;
     if (!hasSucceeded) this.quorumRead.pausedUntilMs = Date.now() + quorumPauseMs;
-  }
-
-  mayOutdateReport(): boolean {
-    if (Date.now() - this.outdatedAtMs < outdatingPauseMs) return false;
-    this.outdatedAtMs = Date.now();
-    return true;
-  }
-
-  mayCheckLeader(): boolean {
-    if (Date.now() - this.leaderCheckedAtMs < promptMs) return false;
-    this.leaderCheckedAtMs = Date.now();
-    return true;
-  }
-
-  mayAskDoubted(): boolean {
-    if (Date.now() - this.doubtedAskedAtMs < maxDiscoveryMs) return false;
-    this.doubtedAskedAtMs = Date.now();
-    return true;
   }
 
   /** Records the latency of a response that waited for nothing else. */

@@ -83,6 +83,13 @@ interface Discovered {
  */
 type OpenCalls = Map<string, Promise<CallResult>>;
 
+/** The state of a search that `askForLeader` continues. */
+interface Inquiry {
+  readonly suspect: string | null;
+  readonly openCalls: OpenCalls;
+  readonly knownLeader: () => MemberSpecification | undefined;
+}
+
 const firstBackoffMs = 10;
 /** An election after a crash or a restart takes some 200 ms. */
 const maxBackoffMs = 80;
@@ -121,6 +128,8 @@ export class LeaderSearch {
   private position: Position | undefined;
   /** The node that failed last as leader. A node of a quiescent group that knows no other leader starts an election. */
   private suspect: string | null = null;
+  /** The quiescent nodes on whose word the last attempt was made. They can start an election if it has failed. */
+  private witnesses: readonly MemberSpecification[] = [];
   private attemptLimitMs = maxAttemptMs;
   /** How many nodes were asked to start an election. */
   private electionRequests = 0;
@@ -180,6 +189,13 @@ export class LeaderSearch {
     return this.nodes.view(this.target);
   }
 
+  /** The node for the next attempt, if one is known. Only a call that may be repeated can risk a leader that has failed unnoticed. */
+  readonly knownLeader = (): MemberSpecification | undefined => {
+    const { nodes, target } = this;
+    const mayPresume = this.mayRepeat && this.suspect === null;
+    return nodes.knownLeader(target) ?? (mayPresume ? nodes.presumedLeader(target) : undefined);
+  };
+
   /** Throws `overloaded` if the leader has just refused a call like this one for its load. */
   refuseDuringOverload(): void {
     const isPaused = this.view.isOverloaded(kindOf(this.call)) && isOrdinary(this.call);
@@ -195,11 +211,19 @@ export class LeaderSearch {
    */
   discover(): Promise<MemberSpecification | undefined> {
     return this.view.discover(2 * this.discoveryMs, async () => {
-      const found = await askForLeader(this.nodes, this.target, this.discoveryMs, this.suspect, this.openCalls);
+      const { witnesses } = this;
+      this.witnesses = [];
+      if (this.suspect !== null) await this.requestElection(witnesses);
+      const found = await askForLeader(this.nodes, this.target, this.discoveryMs, {
+        suspect: this.suspect,
+        openCalls: this.openCalls,
+        knownLeader: this.knownLeader,
+      });
       const { leader, failure, failed } = found;
       if (failure === "group_deleted" && (await this.nodes.hasSuccessor(this.target, this.discoveryMs, failed))) {
         return undefined;
       }
+      if (leader !== undefined && leader.id !== this.view.leader) this.witnesses = found.answered;
       // If a leader is named, the reason why the last attempt failed stays the most precise one.
       if (leader === undefined) this.foundNoLeader(found);
       else if (leader.id !== this.suspect) return leader;
@@ -371,7 +395,7 @@ export class LeaderSearch {
   /** The monitor keeps its report on an idle group until a node wakes, and no node that is down does that. */
   private outdateReport(): void {
     const { env, group, keepAlive, isMonitored = false } = this.target;
-    if (keepAlive === undefined || !isMonitored || !this.view.mayOutdateReport()) return;
+    if (keepAlive === undefined || !isMonitored || !this.view.may("outdateReport")) return;
     keepAlive(askMonitor(env, { kind: "woke", group }));
   }
 
@@ -395,14 +419,17 @@ export class LeaderSearch {
 
 /**
  * Asks all nodes for their status, until one names a leader. If it names the suspect, this also waits for a voter that can
- * start an election. A leader that is in doubt, or that only quiescent nodes name, counts when it has responded itself.
+ * start an election. A leader that is in doubt counts when it has responded itself.
  */
 export function askForLeader(
   nodes: NodeClient,
   target: Target,
   timeoutMs: number,
-  suspect: string | null = null,
-  openCalls: OpenCalls = new Map(),
+  { suspect, openCalls, knownLeader }: Inquiry = {
+    suspect: null,
+    openCalls: new Map(),
+    knownLeader: () => nodes.knownLeader(target),
+  },
 ): Promise<Discovered> {
   const view = nodes.view(target);
   const isDoubted = view.leader !== null && view.doubts(view.leader);
@@ -429,7 +456,7 @@ export function askForLeader(
       if (status?.quiescent === true && !doubted.has(status.chosenLeader ?? "")) chosen ??= status.chosenLeader;
       const isOther = typeof status?.leader === "string" && status.leader !== member.id;
       if (isOther) named = { leader: status.leader, isHearsay: named?.isHearsay === true || status.quiescent };
-      const leader = nodes.knownLeader(target);
+      const leader = knownLeader();
       const awaited = named?.isHearsay === true ? named.leader : chosen;
       const isAwaited = awaited !== undefined && awaited !== suspect && unheard.has(awaited);
       // If a majority of the voters knows no leader, no node leads, or one was only just elected. Learners do not count:

@@ -87,6 +87,12 @@ export class NodeClient {
     return leader === null || view.doubts(leader) ? undefined : this.members(target).find(({ id }) => id === leader);
   }
 
+  /** The leader that only a quiescent follower has named, while its own response may still come in time. */
+  presumedLeader(target: Target): MemberSpecification | undefined {
+    const view = this.view(target);
+    return this.members(target).find(({ id }) => id === view.restingLeader && view.awaits(id));
+  }
+
   /**
    * Sorts the nearest nodes first, and those in doubt last. Equally near ones keep their order. A node in doubt is asked for its
    * status from time to time, because no request would find out that it is back.
@@ -95,7 +101,7 @@ export class NodeClient {
     const { location } = this;
     const view = this.view(target);
     const doubted = members.filter(({ id }) => view.doubts(id));
-    if (doubted.length > 0 && doubted.length < members.length && view.mayAskDoubted()) {
+    if (doubted.length > 0 && doubted.length < members.length && view.may("askDoubted")) {
       const asked = this.callEach(doubted, statusCall({ ...target, memory: undefined }, maxDiscoveryMs));
       target.keepAlive?.(asked);
     }
@@ -154,7 +160,7 @@ export class NodeClient {
   /**
    * Waits for a call to the leader, and reports the leader if it is silent. A write that can't be repeated makes no further call,
    * so the nodes might otherwise never learn of that. One that can ends when a silent leader has a successor, or when
-   * a deposed leader is late.
+   * a deposed leader is late. A call to a `presumedLeader` ends when the search for it would have.
    */
   async awaitLeader(
     target: Target,
@@ -169,7 +175,7 @@ export class NodeClient {
     const untilMs = Date.now() + maxDeposedMs;
     const awaitSuccessor = (): void => {
       const view = this.view(target);
-      if (view.mayCheckLeader()) keep(this.check(target, leader).then(report));
+      if (view.may("checkLeader")) keep(this.check(target, leader).then(report));
       const isReplaced = view.doubts(leader.id) && this.knownLeader(target) !== undefined;
       const isDeposed = Number(view.position?.term) > Number(sentAt?.term);
       if (isReplaced || (isDeposed && Date.now() >= untilMs)) resolve({ kind: "unreachable", reason: "timeout" });
@@ -179,8 +185,16 @@ export class NodeClient {
       keep(report());
       if (isRepeatable && isWrite) awaitSuccessor();
     }, promptMs);
+    const leaveIfSilent = (): void => {
+      if (this.view(target).doubts(leader.id)) resolve({ kind: "unreachable", reason: "timeout" });
+    };
+    const isPresumed = this.view(target).leader !== leader.id && isRepeatable;
+    const presumption = isPresumed ? setTimeout(leaveIfSilent, firstDiscoveryMs) : undefined;
     sent.then(resolve, reject);
-    const result = await ended.finally(() => clearTimeout(timer));
+    const result = await ended.finally(() => {
+      clearTimeout(timer);
+      if (presumption !== undefined) clearTimeout(presumption);
+    });
     // In a busy isolate, the next request finds out before.
     const isLast = result.kind === "unreachable" && result.platform === undefined && !isRepeatable;
     if (isLast || result.kind === "overloaded") keep(pause(promptMs).then(report));
@@ -224,7 +238,7 @@ export class NodeClient {
     { skipsRegions = false, onMember }: RecordSearch = {},
   ): Promise<void> {
     const view = this.view(target);
-    if (!view.mayReadRecord()) return;
+    if (!view.may("readRecord")) return;
     const asked = new Set(this.members(target).map(({ id }) => id));
     const ask = async (id: string): Promise<void> => {
       if (asked.has(id)) return;
@@ -302,8 +316,8 @@ export class NodeClient {
       view.seeEpoch(epochOf(status.groupId));
       this.readMethods = status.readMethods;
     }
-    // A quiescent follower would not notice that its leader has failed.
     const isHearsay = status?.quiescent === true && status.leader !== node && status.leader !== view.leader;
+    view.restingLeader = isHearsay ? status.leader : null;
     const namesNone = path === internalPath.quorumRead && attempt.position.leader === null && node !== view.leader;
     view.see(isHearsay || namesNone ? { ...attempt.position, leader: view.leader } : attempt.position);
     const members = attempt.kind === "refusal" ? attempt.refusal.members : status?.members;
