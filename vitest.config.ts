@@ -80,6 +80,7 @@ export default defineConfig({
               durableObjects: {
                 GATE: { className: "Gate", useSQLite: true },
                 SINK: { className: "Sink", useSQLite: true },
+                MOVING: { className: "Moving", useSQLite: true },
                 NUMBERS: { className: "NumberNode", useSQLite: true },
                 CART: { className: "Cart", useSQLite: true },
                 CARTS: { className: "ShoppingCart", useSQLite: true },

@@ -3,12 +3,16 @@
 import { reset, runInDurableObject } from "cloudflare:test";
 import { env } from "cloudflare:workers";
 import { afterEach, expect, test } from "vitest";
-import { guardMove, hasMoved, moveTables } from "../../src/replicated/transfer/move.ts";
+import { type MoveOptions, moveTables } from "../../src/replicated/transfer/move.ts";
+import { guardMove, hasMoved } from "../../src/replicated/transfer/moved-object.ts";
 import { replicas } from "../../src/replicated/replicas.ts";
 import type { Cart } from "./cart.ts";
 import type { Sink } from "./gate-objects.ts";
+import { LAB, lab } from "./lab.ts";
+import { type Moving, movingTables } from "./moving.ts";
 
-const { CART, SINK } = env as unknown as {
+const { CART, MOVING, SINK } = env as unknown as {
+  readonly MOVING: DurableObjectNamespace<Moving>;
   readonly CART: DurableObjectNamespace<Cart>;
   readonly SINK: DurableObjectNamespace<Sink>;
 };
@@ -100,10 +104,51 @@ test("a guarded object refuses writes from its move on, also after a restart", a
   await runInDurableObject(SINK.getByName("guarded"), (_, state) => state.abort("restart")).catch(() => undefined);
   await runInDurableObject(SINK.getByName("guarded"), async (_, state) => {
     guardMove(state);
+    await scheduler.wait(0);
     expectOnlyReads(state.storage);
     state.storage.sql.exec("DROP TABLE items");
     await state.storage.deleteAll();
     expect(hasMoved(state)).toBe(true);
   });
   expect(await replicas(CART).get("guarded").total()).toBe(3);
+});
+
+/** A plain object without a name, and the replicated one that it is to become. */
+function movingPair(name: string) {
+  const id = MOVING.newUniqueId();
+  return { plain: () => MOVING.get(id), successor: lab(name, movingTables) };
+}
+
+test("a constructor migrates a moved object, and no way to write is open from the first call on", async () => {
+  const { plain } = movingPair("ways");
+  const refusals = Array.from({ length: 7 }, () => expect.stringContaining("has moved") as unknown);
+  await runInDurableObject(plain(), (_, state) => moveTables(state, LAB, "ways"));
+  expect(await plain().writeInEachWay()).toEqual(refusals);
+  await runInDurableObject(plain(), (_, state) => state.abort("restart")).catch(() => undefined);
+  expect(await plain().writeInEachWay()).toEqual(refusals);
+  expect(await plain().describe()).toEqual({ starts: 2, name: "ways" });
+});
+
+test("values move with the last rows, so that no concurrent write is lost", async () => {
+  const { plain, successor } = movingPair("values");
+  const increment = ({ kv }: DurableObjectStorage): void => kv.put("count", (kv.get<number>("count") ?? 0) + 1);
+  const add = () =>
+    runInDurableObject(plain(), async (_, state) =>
+      hasMoved(state) ? await successor.run(({ storage }) => increment(storage)) : increment(state.storage),
+    );
+  const move = (options: MoveOptions) =>
+    runInDurableObject(plain(), (_, state) => moveTables(state, LAB, "values", env, options));
+  await add();
+  await expect(move({})).rejects.toThrow('values of put(), such as "count"');
+  await expect(move({ passValue: 1 } as MoveOptions)).rejects.toThrow("no option passValue");
+  await expect(move({ passValues: () => Promise.reject(new Error("not yet")) })).rejects.toThrow("not yet");
+  const moving = move({
+    passValues: (values) => successor.run(({ storage }) => void storage.put(Object.fromEntries(values))),
+  }).then(() => true);
+  let added = 1;
+  for (let isOver = false; !isOver; isOver = await Promise.race([moving, scheduler.wait(5).then(() => false)])) {
+    await add();
+    added += 1;
+  }
+  expect(await successor.read(({ storage }) => [...storage.kv.list()])).toEqual([["count", added]]);
 });

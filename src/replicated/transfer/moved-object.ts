@@ -1,0 +1,122 @@
+/** Keeps a plain object that has moved from taking writes again. */
+
+/** Begins the keys that the library stores in a plain object. */
+export const movedKey = "durable-raft:moved";
+
+const keeping = new WeakSet<DurableObjectStorage>();
+const guarded = new WeakSet<DurableObjectStorage>();
+const refusing = new WeakSet<DurableObjectStorage>();
+
+/** The name of the replicated object to which `moveTables` has moved this plain one. Undefined if it has not moved. */
+export function movedTo(ctx: DurableObjectState): string | undefined {
+  const name = ctx.storage.kv.get<string>(movedKey);
+  if (name !== undefined) keepMark(ctx.storage);
+  return name;
+}
+
+/** Whether `moveTables` has moved this plain object. From then on it must pass its calls to the replicated one. */
+export function hasMoved(ctx: DurableObjectState): boolean {
+  return movedTo(ctx) !== undefined;
+}
+
+/**
+ * Call it first in the constructor of a plain object. Once the object has moved, a change of rows or values throws, because the
+ * replicated object would never get it. The constructor and its `blockConcurrencyWhile` can still set up and migrate the tables.
+ * `deleteAll` keeps the mark of the move.
+ */
+export function guardMove(ctx: DurableObjectState): void {
+  const { storage } = ctx;
+  if (guarded.has(storage)) return;
+  guarded.add(storage);
+  // At once, because the class may keep these functions.
+  guardStatements(storage);
+  for (const values of [storage, storage.kv]) guardValues(values, storage);
+  guardTransactions(storage);
+  keepMark(storage);
+  if (hasMoved(ctx)) afterSetup(ctx, () => refusing.add(storage));
+}
+
+/** Calls `work` when the constructor and all of its `blockConcurrencyWhile` have ended, which is before any call. */
+function afterSetup(ctx: DurableObjectState, work: () => void): void {
+  const block = ctx.blockConcurrencyWhile.bind(ctx);
+  let open = 0;
+  ctx.blockConcurrencyWhile = (callback) => {
+    open += 1;
+    return block(async () => {
+      const result = await callback();
+      open -= 1;
+      if (open === 0) {
+        ctx.blockConcurrencyWhile = block;
+        work();
+      }
+      return result;
+    });
+  };
+  // It runs after the constructor, and after the callbacks that were given before.
+  void ctx.blockConcurrencyWhile(() => Promise.resolve());
+}
+
+export function isGuarded({ storage }: DurableObjectState): boolean {
+  return guarded.has(storage);
+}
+
+export function markAsMoved({ storage }: DurableObjectState, name: string): void {
+  storage.kv.put(movedKey, name);
+  keepMark(storage);
+  refusing.add(storage);
+}
+
+function refusal(): Error {
+  return new Error("This object has moved, so nothing was written. Pass the call to the replicated object.");
+}
+
+/** Triggers would outlast the instance, and fail a constructor that writes its initial rows again. */
+function guardStatements(storage: DurableObjectStorage): void {
+  const exec = storage.sql.exec.bind(storage.sql);
+  const countChanges = (): unknown => exec("SELECT total_changes() AS count").one()["count"];
+  storage.sql.exec = <Row extends Record<string, SqlStorageValue>>(query: string, ...bindings: unknown[]) => {
+    if (!refusing.has(storage)) return exec<Row>(query, ...bindings);
+    return storage.transactionSync(() => {
+      const before = countChanges();
+      const cursor = exec<Row>(query, ...bindings);
+      // A statement with RETURNING is counted after its last row.
+      if (cursor.rowsWritten > 0) cursor.toArray();
+      if (countChanges() === before) return cursor;
+      throw refusal();
+    });
+  };
+}
+
+/** The functions with promises throw at once too, because callers rarely await a write. */
+function guardValues(values: object, storage: DurableObjectStorage): void {
+  for (const name of ["put", "delete"]) {
+    const write = Reflect.get(values, name) as (...args: unknown[]) => unknown;
+    Reflect.set(values, name, (key: unknown, ...rest: unknown[]) => {
+      if (refusing.has(storage) && !(typeof key === "string" && key.startsWith(movedKey))) throw refusal();
+      return write.call(values, key, ...rest);
+    });
+  }
+}
+
+function guardTransactions(storage: DurableObjectStorage): void {
+  const transaction = storage.transaction.bind(storage);
+  storage.transaction = (work) =>
+    transaction((values) => {
+      guardValues(values, storage);
+      return work(values);
+    });
+}
+
+/** Without the mark, writes would go to the plain object again. So `deleteAll` leaves it, in an instance that has seen it. */
+function keepMark(storage: DurableObjectStorage): void {
+  if (keeping.has(storage)) return;
+  keeping.add(storage);
+  const deleteAll = storage.deleteAll.bind(storage);
+  storage.deleteAll = async (options) => {
+    const name = storage.kv.get(movedKey);
+    const deleted = deleteAll(options);
+    // The platform commits both together.
+    if (name !== undefined) storage.kv.put(movedKey, name);
+    await deleted;
+  };
+}
