@@ -6,9 +6,10 @@ import { knownBytes, readItems } from "../store/items.ts";
 import { exists, type KeyState } from "../store/key-state.ts";
 import { bytesFromLatin1 } from "../store/key-text.ts";
 import { AnswerBudget } from "../store/sizes.ts";
+import { countFitting } from "./messages.ts";
 import type { WatchLimits } from "./watch-limits.ts";
 
-export type EventOptions = Pick<WatchRequest, "withPrevious" | "noPut" | "noDelete" | "fragment">;
+export type EventOptions = Pick<WatchRequest, "withPrevious" | "noPut" | "noDelete" | "fragment" | "format">;
 
 export interface EventMessage {
   readonly message: WatchMessage & { readonly type: "events" };
@@ -48,9 +49,10 @@ const nothing: Load = { events: 0, bytes: 0 };
 export function* eventMessages(
   history: History,
   changes: Iterable<Change>,
-  { withPrevious, fragment }: EventOptions,
-  { messageBytes, maxWholeBytes, messageEvents }: WatchLimits,
+  { withPrevious, fragment, format }: EventOptions,
+  { messageBytes, maxWholeBytes, maxTextBytes, messageEvents }: WatchLimits,
 ): Generator<EventMessage, void> {
+  const textBytes = format === "binary" ? unlimited : maxTextBytes;
   let pending: SizedChange[] = [];
   let message = nothing;
   /** The part of the message that belongs to its last revision. */
@@ -60,7 +62,7 @@ export function* eventMessages(
     const isSame = sized.state.modRevision === last?.state.modRevision;
     const [load, maxBytes] = isSame && !fragment ? [revision, maxWholeBytes] : [message, messageBytes];
     if (last !== undefined && (load.bytes >= maxBytes || load.events >= messageEvents)) {
-      yield messageOf(history, pending, last, isSame);
+      yield* messagesOf(history, pending, isSame, textBytes);
       pending = [];
       message = nothing;
       revision = nothing;
@@ -69,22 +71,32 @@ export function* eventMessages(
     message = plus(message, sized);
     revision = plus(isSame ? revision : nothing, sized);
   }
-  const last = pending.at(-1);
-  if (last !== undefined) yield messageOf(history, pending, last, false);
+  yield* messagesOf(history, pending, false, textBytes);
 }
 
 function plus({ events, bytes }: Load, more: SizedChange): Load {
   return { events: events + 1, bytes: bytes + more.bytes };
 }
 
-function messageOf(
+/**
+ * Yields one message, or several if its text would take too much memory.
+ *
+ * @param continues whether the last revision has further changes
+ */
+function* messagesOf(
   history: History,
   changes: readonly SizedChange[],
-  { state: { modRevision, position } }: SizedChange,
-  fragment: boolean,
-): EventMessage {
-  const events = readEvents(history, changes);
-  return { message: { type: "events", revision: modRevision, fragment, events }, lastPosition: position };
+  continues: boolean,
+  maxTextBytes: number,
+): Generator<EventMessage, void> {
+  const unsent = readEvents(history, changes);
+  for (let sent = 0; unsent.length > 0;) {
+    const events = unsent.splice(0, countFitting(unsent, maxTextBytes));
+    sent += events.length;
+    const { modRevision: revision, position } = (changes[sent - 1] as SizedChange).state;
+    const fragment = unsent.length === 0 ? continues : changes[sent]?.state.modRevision === revision;
+    yield { message: { type: "events", revision, fragment, events }, lastPosition: position };
+  }
 }
 
 function readEvents(history: History, changes: readonly SizedChange[]): WatchEvent[] {

@@ -1,11 +1,28 @@
 /** Encodes the messages of a watch in the requested format. */
 
-import { itemJson, keyJson } from "../item-json.ts";
+import { itemJson, keyJson, shownBytes } from "../item-json.ts";
 import type { WatchEvent, WatchMessage, WatchRequest } from "../model.ts";
 import { encodeWatchMessage } from "../watch-codec.ts";
 
 export function encodeMessage(message: WatchMessage, format: WatchRequest["format"]): Uint8Array | string {
   return format === "binary" ? encodeWatchMessage(message) : JSON.stringify(messageJson(message));
+}
+
+/** An escape has six characters, and one character beyond Latin-1 makes all of a text take two bytes each. */
+const maxTextBytesPerByte = 12;
+
+/** Returns how many of the first events fit into a text that takes this much memory. One always does. */
+export function countFitting(events: readonly WatchEvent[], maxTextBytes: number): number {
+  const bytes = events.reduce((sum, { item, previous }) => sum + shownBytes(item) + shownBytes(previous), 0);
+  if (bytes * maxTextBytesPerByte <= maxTextBytes) return events.length;
+  let [length, width] = [0, 1];
+  for (const [at, event] of events.entries()) {
+    const text = JSON.stringify(eventJson(event));
+    length += text.length;
+    if (/[\u0100-\uffff]/.test(text)) width = 2;
+    if (at > 0 && length * width > maxTextBytes) return at;
+  }
+  return events.length;
 }
 
 /**

@@ -16,7 +16,9 @@ export interface WatchLimits {
   readonly messageBytes: number;
   /** A larger revision is split into fragments, even if the watch did not ask for them. */
   readonly maxWholeBytes: number;
-  /** The same two limits for the number of events. */
+  /** So is one whose JSON takes more memory than this. Escapes can make it many times as long as its values. */
+  readonly maxTextBytes: number;
+  /** Like `messageBytes` and `maxWholeBytes`, for the number of events. */
   readonly messageEvents: number;
   /** How many rows of the history are read at a time, at most. */
   readonly windowRows: number;
@@ -38,6 +40,7 @@ export const defaultWatchLimits: WatchLimits = {
   maxIdleMs: 10_000,
   messageBytes: 256 * 1024,
   maxWholeBytes: 16 * 1024 * 1024,
+  maxTextBytes: 24 * 1024 * 1024,
   messageEvents: 1000,
   windowRows: 2048,
   watchRows: 16_384,

@@ -261,6 +261,22 @@ describe("large revisions", () => {
     expect(parts.events).toEqual(whole.events);
   });
 
+  test.each([
+    ["plain", "v".repeat(1000), 1],
+    ["escaped", "\u0001".repeat(1000), 4],
+    ["escaped and wide", `€${"\u0001".repeat(997)}`, 10],
+  ])("are split by the memory of their JSON: %s", (_, value, count) => {
+    const store = new TestStore({ watch: { ...limits, maxTextBytes: 20_000 } });
+    for (let key = 0; key < 10; key += 1) write(store, `k${key}=${Buffer.from(value).toString("latin1")}`);
+    const reader = watching(store, "", "\0", { format: "json", withPrevious: true });
+    store.run(txn([remove("", "\0")]));
+    const sent = reader.messages.slice(1).map((text) => JSON.parse(text as string) as { fragment?: true; events: [] });
+    expect(sent.map(({ fragment }) => fragment)).toEqual([...Array.from({ length: count - 1 }, () => true), undefined]);
+    expect(sent.flatMap(({ events }) => events)).toMatchObject(
+      Array.from({ length: 10 }, (__, key) => ({ key: `k${key}`, previous: { value } })),
+    );
+  });
+
   test("above the limit are always sent in fragments", () => {
     const store = filled(400);
     const reader = watching(store, "", "\0");
