@@ -242,6 +242,8 @@ export class FrameValidator {
     }
     this.checkGroup();
     if (frame.to !== node) throw refused({ code: "bad_request", message: `this is node ${node}` });
+    // A removed node may know this one by a storage that was replaced since.
+    this.checkAsker(frame);
     if (frame.toStorageId !== "" && frame.toStorageId !== storageId) {
       this.membership.replaced(frame.from);
       throw refused({ code: "replaced", message: `the storage of ${node} is not the one that ${frame.from} knows` });
@@ -256,7 +258,6 @@ export class FrameValidator {
       const message = `${frame.from} is known by another storage: remove it from the group and add it again`;
       throw refused({ code: "stranger", message });
     }
-    this.checkAsker(frame);
   }
 
   /** Evaluates an object's answer to the request to join this group. */
@@ -276,7 +277,7 @@ export class FrameValidator {
         this.membership.replaced(peer);
         break;
       case "removed":
-        this.considerRemoval(refusal);
+        this.considerRemoval(refusal, peer);
         break;
       case "deleted":
         this.considerDeletion(refusal.epoch);
@@ -319,10 +320,10 @@ export class FrameValidator {
    */
   private checkAsker({ from, messages }: Frame): void {
     const { leads, leader, appliedIndex } = this.host.view();
-    // A replaced node often returns, and does not know its successor, which may be the leader.
+    // A replaced node often returns, and all nodes that it knows may have been replaced as well.
     const isBehind = (message: Message): boolean =>
       message.type === "requestVote" && message.lastLogIndex < appliedIndex;
-    if (leader === null || (!leads && !messages.some(isBehind))) return;
+    if (!leads && !messages.some(isBehind)) return;
     if (messages.some(({ type }) => type !== "requestVote" && type !== "readIndexRequest")) return;
     const { members } = this.membership;
     if (members.some(({ id }) => id === from)) return;
@@ -368,12 +369,15 @@ export class FrameValidator {
   }
 
   /**
-   * Committed entries are the same everywhere, so a leader with a higher applied index knows this node's future. This
-   * node is still a member at its own index, but no longer at the leader's.
+   * Committed entries are the same everywhere, so a peer with a higher applied index knows this node's future. This
+   * node is still a member at its own index, but no longer at the peer's.
    */
-  private considerRemoval({ appliedIndex, leader, members }: Extract<FrameRefusal, { code: "removed" }>): void {
+  private considerRemoval(
+    { appliedIndex, leader, members }: Extract<FrameRefusal, { code: "removed" }>,
+    peer: NodeId,
+  ): void {
     if (this.membership.status !== "member" || appliedIndex <= this.host.view().appliedIndex) return;
-    const reason = `the group has removed this node, according to its leader ${leader}`;
+    const reason = `the group has removed this node, according to ${leader === null ? peer : `its leader ${leader}`}`;
     this.membership.retire({ standing: "removed", reason, leader, members });
   }
 }

@@ -203,11 +203,11 @@ export type FrameRefusal = { readonly message: string } & (
   | { readonly code: "replaced" }
   /** The group was deleted, up to this epoch. */
   | { readonly code: "deleted"; readonly epoch: number }
-  /** The refusing node leads, and at this index of its log the sender is no member. */
+  /** At this index of the refusing node's log, the sender is not a member. */
   | {
       readonly code: "removed";
       readonly appliedIndex: number;
-      readonly leader: NodeId;
+      readonly leader: NodeId | null;
       readonly members: readonly MemberStatus[];
     }
 );
