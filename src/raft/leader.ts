@@ -423,6 +423,8 @@ export class Leader implements Role {
 
   /** Records activity. If followers may be quiescent, a heartbeat wakes them. */
   wake(nowMs: number): void {
+    // Replies from before the rest say nothing about the present, and would double the time until a cut-off leader steps down.
+    if (this.quiescent) this.replication.forgetActivity();
     if (!this.quiescence.onActivity(nowMs)) return;
     this.raft.clusterTime.resume(nowMs);
     this.lease.resume(this.reads.round + 1);

@@ -48,8 +48,12 @@ export class Replication {
     const isActive = (voter: NodeId): number =>
       voter === this.raft.id || this.peers.get(voter)?.recentlyActive === true ? 1 : 0;
     const quorum = majorityReached(this.raft.configuration, isActive) >= 1;
-    for (const progress of this.peers.values()) progress.recentlyActive = false;
+    this.forgetActivity();
     return quorum;
+  }
+
+  forgetActivity(): void {
+    for (const progress of this.peers.values()) progress.recentlyActive = false;
   }
 
   /**
