@@ -15,11 +15,18 @@ import { epochOf } from "../protocol/membership.ts";
 import { endsAtHeader, limitedMark } from "../protocol/stream.ts";
 import { Deadline } from "../support/time.ts";
 import { encodeLimitedStream } from "./access/access-codec.ts";
-import { type Access, authorized, callerHeaders, openingAgeMs, requireRole } from "./access/access.ts";
+import {
+  type Access,
+  authorized,
+  callerHeaders,
+  openingAgeMs,
+  requireRole,
+  requireSameRights,
+} from "./access/access.ts";
 import { type LeaseLookup, permitCommands, permitQuery, permitWatch, permitWhole, scopedName } from "./access/guard.ts";
 import { ApiError, notUnderstood, sentenceOf } from "./errors.ts";
 import { KnownGroups } from "./groups/known-groups.ts";
-import { firstDiscoveryMs, maxDiscoveryMs } from "./routing/group-view.ts";
+import { firstDiscoveryMs, maxDiscoveryMs, promptMs } from "./routing/group-view.ts";
 import { askForLeader, Attempts, isProposal, type LeaderCall, LeaderSearch } from "./routing/leader-search.ts";
 import {
   type CallResult,
@@ -158,7 +165,7 @@ export class ClusterClient {
     const body = encodeJson(request);
     return this.authorized(target, (access) => {
       requireRole(access, "admin", "administer groups");
-      return this.askLeader(target, { path, body, repeatable: false });
+      return this.askLeader({ ...target, access }, { path, body, repeatable: false });
     });
   }
 
@@ -322,8 +329,21 @@ export class ClusterClient {
 
   private read(target: Target, query: Uint8Array, send: () => Promise<NodeAnswer>): Promise<NodeAnswer> {
     return this.authorized(target, (access) => {
-      return access === undefined ? send() : permitQuery(access, query, this.leaseLookup(target)).then(send);
+      return access === undefined ? send() : this.readAs({ ...target, access }, query, send);
     });
+  }
+
+  /** A read can wait for longer than a revoked token may work, and would then show later writes. */
+  private async readAs(
+    target: Target & { readonly access: Access },
+    query: Uint8Array,
+    send: () => Promise<NodeAnswer>,
+  ): Promise<NodeAnswer> {
+    const startMs = Date.now();
+    await permitQuery(target.access, query, this.leaseLookup(target));
+    const answer = await send();
+    if (Date.now() - startMs >= promptMs) await requireSameRights(target);
+    return answer;
   }
 
   private leaseLookup(target: Target): LeaseLookup {
@@ -339,11 +359,13 @@ export class ClusterClient {
     name: string | undefined,
   ): Promise<BatchAnswer> {
     return this.authorized(target, async (access) => {
-      const sender = (write: string | undefined): Send => this.sender(target, travel, repeatable, write);
-      if (access === undefined) return { answers: await sender(name)(commands, target.timeoutMs) };
+      if (access === undefined) {
+        return { answers: await this.sender(target, travel, repeatable, name)(commands, target.timeoutMs) };
+      }
       const verdicts = await permitCommands(access, commands, this.leaseLookup(target), travel === "lines");
       const permitted = verdicts.filter((verdict) => verdict instanceof Uint8Array);
-      const send = sender(name === undefined ? name : await scopedName(access, name));
+      const write = name === undefined ? name : await scopedName(access, name);
+      const send = this.sender({ ...target, access }, travel, repeatable, write);
       // There is one answer for each permitted command.
       const sent = (await sendWithOrigin(access.origin, permitted, target.timeoutMs, send)).values();
       return { answers: verdicts.map((one) => (one instanceof ApiError ? one : (sent.next().value as CommandAnswer))) };
@@ -378,6 +400,7 @@ export class ClusterClient {
     search.refuseDuringOverload();
     for (;;) {
       const leader = search.knownLeader() ?? (await search.discover());
+      if (leader !== undefined && target.access !== undefined && search.mayWrite) await requireSameRights(target);
       const known = isProposal(call.path) ? generations?.get(target.group) : undefined;
       if (known !== undefined && known < (this.lastPosition(target.group)?.generation ?? 0)) {
         await this.refuseSuccessor(target, search, known);

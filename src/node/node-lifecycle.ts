@@ -325,6 +325,7 @@ export class NodeLifecycle {
       clock: () => node.clockHeader,
       observeClock: (header) => node.observeClock(header),
       missed: (peer) => node.leaderProbe.reported(peer),
+      takeReport: (peer) => node.leaderProbe.takeReport(peer),
       choice: node.leaderChoice,
       noteFor: (peer) => node.driver.replica.noteFor(peer),
       heard: (peer, note) => node.driver.receiveNote(peer, note, node.nowMs()),

@@ -250,6 +250,7 @@ const takeFrame: Take = (body, { node, calls }, headers) => {
   calls.sizes.called(from, headers.get(internalHeader.store));
   node.driver.receiveNote(from, headers.get(internalHeader.note), node.nowMs());
   if (node.driver.isActive) node.leaderChoice.heard(headers.get(internalHeader.choice));
+  if (headers.has(internalHeader.missed)) node.leaderProbe.reported(from);
   if (messages.some(({ type }) => type === "timeoutNow")) node.leaderPlacement.transferred();
   return [from, encodeFrame(calls.frame(from, node.driver.receive(messages, from, node.nowMs())))];
 };

@@ -91,6 +91,18 @@ export function authorized<Value>(
   return access === undefined ? work(access) : presentAccess(access, group).then(work);
 }
 
+/** For a request that has waited since its check. Throws an `ApiError` if its caller may no longer do all that it could then. */
+export async function requireSameRights({ access, group }: Parameters<typeof authorized>[0]): Promise<void> {
+  if (access === undefined) return;
+  const present = await presentAccess(access, group);
+  const isKept = (kind: "reads" | "writes"): boolean => {
+    const [before, now] = [access[kind], present[kind]];
+    return now === null || (before?.every((range) => coversRange(now, range)) ?? false);
+  };
+  if (roles.indexOf(present.role) >= roles.indexOf(access.role) && isKept("reads") && isKept("writes")) return;
+  throw new ApiError("unavailable", "The rights of this token were narrowed during the request. Repeat it.");
+}
+
 /** No pattern includes the system group: a caller that could write there could give itself any right. */
 export function hasGroup({ groups }: Pick<Grant, "groups">, group: string): boolean {
   if (group === systemGroup) return false;

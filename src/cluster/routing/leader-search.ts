@@ -162,6 +162,10 @@ export class LeaderSearch {
     return this.call.repeatable || this.isKeyless;
   }
 
+  get mayWrite(): boolean {
+    return !harmlessPaths.has(this.call.path) && this.call.path !== internalPath.confirm;
+  }
+
   get remainingMs(): number {
     return this.deadline.remainingMs;
   }
@@ -300,6 +304,7 @@ export class LeaderSearch {
         return { body: result.body, position: result.position, ambiguous: this.ambiguous };
       case "overloaded":
         this.view.overloaded(kindOf(this.call));
+        this.nodes.reportLater(this.target, leader);
         // The connection may have broken during an earlier attempt of the platform's own. Only its last error is known.
         this.ambiguous ||= isRetried(this.call.path);
         throw this.error("overloaded", overloadedSentence);
@@ -386,6 +391,8 @@ export class LeaderSearch {
   exhausted(): ApiError {
     const { failure, platform, ambiguous, position } = this;
     if (failure !== "group_deleted" && failure !== "overloaded") this.outdateReport();
+    const missed = this.suspect ?? this.view.leader;
+    if (missed !== null && platform === undefined) this.nodes.reportLater(this.target, missed);
     const sentence = this.reason ?? failureMessages[failure];
     if (platform === undefined || failure === "group_deleted") return this.error(failure, sentence);
     const message = failure === "unavailable" ? platform.sentence : `${sentence} ${platform.sentence}`;

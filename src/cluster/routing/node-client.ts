@@ -168,7 +168,7 @@ export class NodeClient {
     sent: Promise<CallResult>,
     { isRepeatable, isWrite }: { readonly isRepeatable: boolean; readonly isWrite: boolean },
   ): Promise<CallResult> {
-    const report = (): Promise<void> => this.view(target).report(leader.id, () => this.report(target, leader));
+    const report = (): Promise<void> => this.reportIfInDoubt(target, leader);
     const keep = (work: Promise<void>): void => target.keepAlive?.(work);
     const { promise: ended, resolve, reject } = Promise.withResolvers<CallResult>();
     const sentAt = this.view(target).position;
@@ -177,7 +177,8 @@ export class NodeClient {
       const view = this.view(target);
       if (view.may("checkLeader")) keep(this.check(target, leader).then(report));
       const isReplaced = view.doubts(leader.id) && this.knownLeader(target) !== undefined;
-      const isDeposed = Number(view.position?.term) > Number(sentAt?.term);
+      const hasSteppedDown = view.position?.node === leader.id && view.position.leader === null;
+      const isDeposed = hasSteppedDown || Number(view.position?.term) > Number(sentAt?.term);
       if (isReplaced || (isDeposed && Date.now() >= untilMs)) resolve({ kind: "unreachable", reason: "timeout" });
       else timer = setTimeout(awaitSuccessor, successorPollMs);
     };
@@ -191,14 +192,21 @@ export class NodeClient {
     const isPresumed = this.view(target).leader !== leader.id && isRepeatable;
     const presumption = isPresumed ? setTimeout(leaveIfSilent, firstDiscoveryMs) : undefined;
     sent.then(resolve, reject);
-    const result = await ended.finally(() => {
+    return await ended.finally(() => {
       clearTimeout(timer);
       if (presumption !== undefined) clearTimeout(presumption);
     });
+  }
+
+  /** Called when a request gives up on a leader. Requests that are short or rare would never gather the evidence against it. */
+  reportLater(target: Target, leader: string): void {
+    const member = this.members(target).find(({ id }) => id === leader);
     // In a busy isolate, the next request finds out before.
-    const isLast = result.kind === "unreachable" && result.platform === undefined && !isRepeatable;
-    if (isLast || result.kind === "overloaded") keep(pause(promptMs).then(report));
-    return result;
+    if (member !== undefined) target.keepAlive?.(pause(promptMs).then(() => this.reportIfInDoubt(target, member)));
+  }
+
+  private reportIfInDoubt(target: Target, leader: MemberSpecification): Promise<void> {
+    return this.view(target).report(leader.id, () => this.report(target, leader));
   }
 
   /** The response to another call ends the doubt. Only a new call shows that the leader has failed or was deposed since. */

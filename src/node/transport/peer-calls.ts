@@ -41,6 +41,7 @@ export interface PeerNotes {
   observeClock(header: string | null): void;
   /** See `internalHeader.missed`. */
   missed(peer: NodeId): void;
+  takeReport(peer: NodeId): boolean;
   readonly choice: Pick<LeaderChoice, "header" | "heard">;
   noteFor(peer: NodeId): string;
   /** @param note null if the response had none */
@@ -176,6 +177,8 @@ export class PeerCalls {
     const own = {
       ...(choice !== null && { [internalHeader.choice]: choice }),
       ...(store !== null && { [internalHeader.store]: store }),
+      // A quiescent leader makes no call whose response could carry it.
+      ...(path === internalPath.raft && this.notes?.takeReport(to) === true && { [internalHeader.missed]: "1" }),
       ...(this.notes !== null && {
         [internalHeader.note]: this.notes.noteFor(to),
         [internalHeader.clock]: this.notes.clock(),

@@ -1,0 +1,108 @@
+/** Tests resting groups whose nodes or callers can reach only some of the others. */
+
+import { describe, expect, test } from "vitest";
+import type { Passage } from "../system/network.ts";
+import { begin, restMs, served } from "./scenes.ts";
+import { User } from "./user.ts";
+import { inWorld, type World } from "./world.ts";
+
+function afterRest<Value>(scene: (world: World, admin: User) => Promise<Value>): Promise<Value> {
+  return inWorld({ seed: 1, map: "A", commitMs: 15, keepLeader: true }, async (world) => {
+    world.timeline.isTracing = false;
+    const admin = await begin(world);
+    await world.sleep(restMs);
+    return await scene(world, admin);
+  });
+}
+
+/** Loses these passages, and returns the function that ends that. */
+function lose(world: World, isLost: (passage: Passage) => boolean, noticedAfterMs: number | null = 20): () => void {
+  const deliveryOf = world.network.deliveryOf.bind(world.network);
+  world.network.deliveryOf = (passage) => (isLost(passage) ? { kind: "lost", noticedAfterMs } : deliveryOf(passage));
+  return () => void (world.network.deliveryOf = deliveryOf);
+}
+
+const leader = "default/n1";
+
+test.each([
+  ["new nodes", ["n4", "n5", "n6"]],
+  ["nodes of the same names", ["n4", "n2", "n3"]],
+])("a node rests after its return, although %s have replaced all that it knows", async (_, successors) => {
+  const requests = await afterRest(async (world, admin) => {
+    const heal = lose(world, ({ from, to }) => from === leader || to === leader);
+    const operator = new User(world, "us");
+    served(await operator.put());
+    for (const [at, id] of successors.entries()) {
+      for (const change of [{ remove: `n${at + 1}` }, { add: { id, promote: true } }]) {
+        const body = JSON.stringify({ changes: [change] });
+        served(await operator.ask("POST", "cluster/members?force=true&timeout=30s", { body }));
+        await world.sleep(5000);
+      }
+    }
+    await world.sleep(restMs);
+    heal();
+    served(await admin.put());
+    await world.sleep(2 * restMs);
+    const before = world.bill().requests;
+    await world.sleep(600_000);
+    return world.bill().requests - before;
+  });
+  expect(requests).toBe(0);
+});
+
+describe.each([
+  ["its calls fail", ({ from, to }: Passage) => to === leader && from.includes("worker"), 20],
+  ["its calls vanish", ({ from, to }: Passage) => to === leader && from.includes("worker"), null],
+  ["its responses vanish", ({ from, to }: Passage) => from === leader && to.includes("worker"), null],
+])("a leader that only its peers reach, because for a Worker %s,", (_, isLost, noticedAfterMs) => {
+  test.each([true, false])("is replaced after one short request (new isolate: %s)", async (isNew) => {
+    const second = await afterRest(async (world, admin) => {
+      lose(world, isLost, noticedAfterMs);
+      const put = () => (isNew ? new User(world, "eu") : admin).put("k?timeout=1s");
+      await Promise.all([put(), world.sleep(60_000)]);
+      return await put();
+    });
+    expect(second.status).toBe(200);
+  });
+
+  test("is replaced within one write", async () => {
+    const written = await afterRest((world, admin) => {
+      lose(world, isLost, noticedAfterMs);
+      return admin.put();
+    });
+    expect(written.status).toBe(200);
+  });
+});
+
+test.each(["PUT kv/k", "GET kv"])("%s leaves a leader that has lost its peers", async (request) => {
+  const [method = "", path = ""] = request.split(" ");
+  const answer = await afterRest((world, admin) => {
+    const ends = ({ from, to }: Passage): string[] => [from, to].filter((end) => end.startsWith("default/n"));
+    lose(world, (passage) => ends(passage).length === 2 && ends(passage).includes(leader), null);
+    return admin.ask(method, path, method === "PUT" ? { body: "v" } : {});
+  });
+  expect(answer.status).toBe(200);
+});
+
+test.each([
+  ["PUT", "DELETE", undefined, 401],
+  ["GET", "DELETE", undefined, 401],
+  ["PUT", "PATCH", '{"role":"reader"}', 503],
+  ["GET", "PATCH", '{"prefixes":["other/"]}', 503],
+  ["GET", "PATCH", '{"name":"renamed"}', 200],
+])("a %s that has waited meets a %s of its token with %s", async (method, change, body, status) => {
+  const seen = await afterRest(async (world, admin) => {
+    const created = served(await admin.ask("POST", "tokens", { body: '{"name":"t","role":"writer"}' }));
+    const { id, token } = JSON.parse(created.text) as { readonly id: string; readonly token: string };
+    const heal = lose(world, ({ from, to }) => from.startsWith("us.worker") && to.startsWith("default/"));
+    const sent = { headers: { authorization: `Bearer ${token}` }, ...(method === "PUT" && { body: "late" }) };
+    const waiting = new User(world, "us").ask(method, "kv/k?timeout=60s", sent);
+    await world.sleep(500);
+    served(await admin.ask(change, `tokens/${id}`, body === undefined ? {} : { body }));
+    await world.sleep(11_000);
+    served(await admin.ask("PUT", "kv/k", { body: "new" }));
+    heal();
+    return [(await waiting).status, (await admin.get()).text];
+  });
+  expect(seen).toEqual([status, "new"]);
+});
