@@ -66,7 +66,7 @@ export class Comparison {
   differing = 0;
   private readonly startMs: number;
 
-  /** @param startMs when the first key was written, at the earliest */
+  /** @param startMs when the request began to write. A key whose lifetime is shorter than the time since may be missing */
   constructor(startMs: number) {
     this.startMs = startMs;
   }

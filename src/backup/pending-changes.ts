@@ -1,5 +1,6 @@
-/** Backs up the changes of a group around a raise of its revisions, which can end its history. */
+/** Backs up the changes of a group around a restore, whose writes or raise of the revisions can end its history. */
 
+import { ApiError } from "../cluster/errors.ts";
 import type { StoreClient } from "../cluster/store/store.ts";
 import type { Archive } from "./archive.ts";
 import { openArchive } from "./open-archive.ts";
@@ -20,6 +21,27 @@ export async function backUpPendingChanges(store: StoreClient): Promise<boolean>
   const archive = await openOwnArchive(store);
   if (archive !== null) await backUp(store.cluster, store.target, archive, withoutPlan);
   return archive !== null;
+}
+
+/**
+ * Runs the writes of a restore between two backups, so that the first keeps what they replace, and the second is the newest
+ * state. A damaged backup or a full group is a reason to restore, so a failure of either only adds a warning.
+ */
+export async function betweenBackups<Result>(
+  store: StoreClient,
+  warnings: string[],
+  write: () => Promise<Result>,
+): Promise<Result> {
+  const attempt = (when: string): Promise<boolean> =>
+    backUpPendingChanges(store).catch((error: unknown) => {
+      if (!(error instanceof ApiError)) throw error;
+      warnings.push(`The target could not be backed up ${when} the restore. ${error.message}`);
+      return false;
+    });
+  const hasBackup = await attempt("before");
+  const result = await write();
+  if (hasBackup) await attempt("after");
+  return result;
 }
 
 /** Null if the group has no backup. Marks that of a lost group of this name, so that restores still recognize it after a raise. */

@@ -24,10 +24,10 @@ import { maxImportKeyLength } from "./import.ts";
 import { findMoment, hasRevision, isBeyond, type WantedMoment } from "./moment.ts";
 import { permittedArchive, readEpoch } from "./open-archive.ts";
 import { isOfLostGroup } from "./own-state.ts";
-import { backUpPendingChanges, openOwnArchive } from "./pending-changes.ts";
+import { backUpPendingChanges, betweenBackups, openOwnArchive } from "./pending-changes.ts";
 import { askLeader, type Present, readPresent, readStampMs } from "./present.ts";
 import { recordChanges } from "./record.ts";
-import { Restore, type RestoreOptions } from "./restore.ts";
+import { Restore, type RestoreOptions, type RestoreResult } from "./restore.ts";
 import { leaseTtlMsOf } from "./routes.ts";
 import { backupTimeoutMs } from "./schedule.ts";
 import { adoptSetup, isUnused, raisedRevision, raiseRevision } from "./succession.ts";
@@ -68,7 +68,7 @@ export async function restoreGroup(call: GroupRequest, registrar: GroupRegistrar
   const source = new StoreClient(cluster, { ...target, timeoutMs: Math.min(target.timeoutMs, sourceTimeoutMs) });
   const { dryRun } = chosen;
   // From the first answer of a group on, the writes of a request can't reach a successor.
-  await store.query("status", { kind: "status" });
+  const before = await store.query("status", { kind: "status" });
   const epoch = given === null || dryRun ? 0 : await readEpoch(cluster, written);
   // The nodes refuse only commands of a retry. It must neither set up a successor, nor take the backups of one.
   const isSuccessor = (group: string, of: number): boolean => of > (firstAttempts.get(group) ?? of);
@@ -99,11 +99,19 @@ export async function restoreGroup(call: GroupRequest, registrar: GroupRegistrar
   const restore = new Restore(store, archive, state, options);
   const run = async (): Promise<object> => {
     const begun = await begin(store, source, archive, moment, { ...options, epoch, earlier: earlier?.begun }, restore);
-    const { differing, extra, remembered, ...counts } = await restore.run(begun);
+    const warnings: string[] = [];
+    // A backup of the source would change the newest state, which a repetition takes.
+    const takesNewest = into === target.group && wanted.timeMs === undefined && wanted.revision === undefined;
+    // `begin` has done this for a target whose revisions it raises.
+    const keepsTarget = !dryRun && !takesNewest && !isUnused(before) && (begun.raisedTo ?? 0) === 0;
+    const write = (): Promise<RestoreResult> => restore.run(begun);
+    const { differing, extra, remembered, ...counts } = await (keepsTarget
+      ? betweenBackups(store, warnings, write)
+      : write());
     const { backup, revision, timeMs } = moment;
     const keys = counts.created + counts.replaced + counts.skipped + counts.expired;
     const isCopy = revision === backup.revision && options.only.length === 0;
-    const warnings = keys === 0 && system === null ? [noKeys(options.only)] : [];
+    if (keys === 0 && system === null) warnings.push(noKeys(options.only));
     if (backup.otherGroup !== undefined) warnings.push(`This is a backup of the group ${backup.otherGroup}.`);
     return {
       backup: backup.id,

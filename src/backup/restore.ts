@@ -105,13 +105,14 @@ export class Restore {
 
   async run(begun: Restored): Promise<RestoreResult> {
     const { importer, options } = this;
+    // A key that has expired since an earlier attempt is missing, like one that was deleted since.
+    const comparison = new Comparison(Date.now());
     this.targetRevision = begun.targetRevision;
     Object.assign(importer.counts, begun.counts);
     if (this.nestsAllKeys) await this.check();
     // The keys that will be deleted may have filled the group.
     if (options.exact) importer.counts.deleted += await this.deleteExtra();
     await this.write(begun);
-    const comparison = new Comparison(begun.startMs);
     let extra = 0;
     for await (const pairs of options.dryRun ? [] : this.pairs()) {
       for (const [expected, item] of pairs) {

@@ -124,6 +124,9 @@ test("a revision that the lost group and its replacement both had is refused, wi
   const { error } = await client.post(`${restore}&revision=6`);
   expect(error).toHaveProperty("code", "invalid_parameter");
   const times = JSON.stringify(error).match(/[\d-]+T[\d:.]+Z/g) ?? [];
+  // The backup after a restore has its writes, which must be later than these times.
+  vi.setSystemTime(Date.now() + 1000);
+  client.nodes.group("shop").timeMs = Date.now();
   expect(await client.post(`${restore}&time=${times[0]}`)).toMatchObject({ revision: 6, verified: true });
   expect(await client.pairs("shop")).toEqual(["a=precious"]);
   expect(await client.post(`${restore}&time=${times[1]}`)).toMatchObject({ revision: 6, verified: true });

@@ -81,6 +81,21 @@ describe("a repeated restore", () => {
     expect(await (await client.import(text, "", once, "file")).json()).toMatchObject(refusal);
   });
 
+  test("counts the keys that have expired since the first one as missing", async () => {
+    const { client } = await backedUp();
+    await client.put("/v1/kv/session?ttl=60s", "1");
+    await client.post("/v1/backups");
+    const restore = (query: string) => client.post(`/v1/restore?${query}`, once);
+    const queries = ["into=whole", "into=part&only=session"];
+    for (const query of queries) expect(await restore(query)).toMatchObject({ verified: true });
+    for (const group of ["whole", "part"]) await client.delete(`/v1/groups/${group}/kv/session`);
+    vi.useFakeTimers({ toFake: ["Date"], now: Date.now() + 120_000 });
+    expect([await restore(queries[0]!), await restore(queries[1]!)]).toMatchObject([
+      { verified: false, differing: 1 },
+      { error: { code: "idempotency_key_reused" } },
+    ]);
+  });
+
   test("writes to its object in the bucket once, however many objects it reads", async () => {
     const { client, bucket } = await backedUp();
     for (let hour = 0; hour < 5; hour += 1) {
@@ -95,6 +110,34 @@ describe("a repeated restore", () => {
 });
 
 describe("a restore", () => {
+  test.each(["", "&only=a/"])(
+    "to a revision can be undone, although the history is gone afterwards %s",
+    async (only) => {
+      const { client } = await backedUp();
+      const { revision } = await (await client.put("/v1/kv/a/order", "paid")).json<{ revision: number }>();
+      const rolledBack = await client.post(`/v1/restore?into=default&exact=true&revision=${revision - 1}${only}`);
+      expect(rolledBack).toMatchObject({ verified: true, deleted: 1 });
+      expect((await client.send("POST", "/v1/compact", { body: `{"revision":${revision + 1}}` })).status).toBe(200);
+      await client.post(`/v1/restore?into=undone&revision=${revision}`);
+      await client.post("/v1/restore?into=newest");
+      const old = ["a/1=old", "a/2=old", "b/1=old"];
+      expect([await client.pairs("undone"), await client.pairs("newest")]).toEqual([
+        old.toSpliced(2, 0, "a/order=paid"),
+        old,
+      ]);
+    },
+  );
+
+  test("to a revision goes on with a warning if its target can't be backed up", async () => {
+    const { client, bucket } = await backedUp();
+    const { revision } = await (await client.put("/v1/kv/a/1", "new")).json<{ revision: number }>();
+    vi.spyOn(bucket, "put").mockRejectedValue(new Error("read only"));
+    expect(await client.post(`/v1/restore?into=default&exact=true&revision=${revision - 1}`)).toMatchObject({
+      verified: true,
+      warning: expect.stringContaining("could not be backed up before") as unknown,
+    });
+  });
+
   test("rolls back one prefix or the whole group in place", async () => {
     const { client } = await backedUp();
     for (const key of ["a/1", "a/3", "b/1", "b/2"]) await client.put(`/v1/kv/${key}`, "new");
