@@ -205,7 +205,10 @@ export class RaftAdmin {
 
   /** Streams all keys at one revision as lines of JSON. The export is complete only if its last line has `end`. */
   async exportKeys(options: types.ExportOptions = {}): Promise<Response> {
-    return await this.request("export", requestOf("GET", options));
+    const response = await this.request("export", requestOf("GET", options));
+    if (/ndjson|gzip/.test(response.headers.get("content-type") ?? "")) return response;
+    await response.body?.cancel();
+    throw unexpected(false);
   }
 
   /** Writes the keys of an export, or of a dump of etcd, Consul or Workers KV. `timeoutMs` limits each step of the server. */
