@@ -1,7 +1,8 @@
 /** The keys that a group had at a moment of its backup. */
 
 import { type KeyText, latin1FromBytes } from "../kv/store/key-text.ts";
-import type { Archive, Moment } from "./archive.ts";
+import type { Archive } from "./archive.ts";
+import type { Moment } from "./backup.ts";
 import type { ArchiveMemory } from "./archive-memory.ts";
 import { type Expected, expectedOf } from "./comparison.ts";
 import type { DumpedEntry } from "./dump.ts";

@@ -2,7 +2,8 @@
 
 import type { ClusterClient } from "../cluster/cluster-client.ts";
 import type { Target } from "../cluster/target.ts";
-import type { Archive, Backup, Progress } from "./archive.ts";
+import type { Archive } from "./archive.ts";
+import type { Backup, Progress } from "./backup.ts";
 import { CompressedExport } from "./compressed-export.ts";
 import { ContentChecksum } from "./entry.ts";
 import { RevisionReader } from "./export.ts";

@@ -1,7 +1,7 @@
 /** Tells the backups of this deployment from those of another one with the same bucket. */
 
 import type { Env } from "../env.ts";
-import type { Backup } from "./archive.ts";
+import type { Backup } from "./backup.ts";
 
 /** Each Worker has a namespace of its own, whose ids differ from all others. Null for an emulated namespace. */
 export function deploymentOf({ RAFT_NODE: nodes }: Env): string | null {

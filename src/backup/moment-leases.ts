@@ -2,7 +2,8 @@
 
 import { leftMsAt } from "../cluster/store/past-lifetimes.ts";
 import { type KeyText, latin1FromBytes } from "../kv/store/key-text.ts";
-import { type Archive, lagGrowthMs, lastReading, type Moment, type Reading } from "./archive.ts";
+import type { Archive } from "./archive.ts";
+import { lagGrowthMs, lastReading, type Moment, type Reading } from "./backup.ts";
 import type { Entry, Terms } from "./entry.ts";
 import { nameOfLease, readRenewals, renewalsIntactUntilMs } from "./renewals.ts";
 

@@ -1,7 +1,8 @@
 /** Finds the state in an archive that a revision or a time names. */
 
 import { ApiError } from "../cluster/errors.ts";
-import { type Archive, type Backup, type Changes, lagGrowthMs, lastOf, lastReading, type Moment } from "./archive.ts";
+import type { Archive } from "./archive.ts";
+import { type Backup, type Changes, lagGrowthMs, lastOf, lastReading, type Moment } from "./backup.ts";
 
 /** A change may count as this much later than it was, as after an election, before a restore reports the doubt. */
 const toleratedMs = 5000;

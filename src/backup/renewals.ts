@@ -6,7 +6,8 @@ import { type Found, foundIn } from "../cluster/store/store.ts";
 import type { LeaseId, RenewedLease } from "../kv/model.ts";
 import { isUnknownQuery } from "../kv/query-codec.ts";
 import { parseJson } from "../protocol/json.ts";
-import { type Archive, type Backup, damaged, lagGrowthMs, lastOf, lastReading } from "./archive.ts";
+import { type Archive, damaged } from "./archive.ts";
+import { type Backup, lagGrowthMs, lastOf, lastReading } from "./backup.ts";
 import type { Terms } from "./entry.ts";
 import type { Present } from "./present.ts";
 
