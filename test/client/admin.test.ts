@@ -25,6 +25,11 @@ test.each([
   expect(fetch).toHaveBeenCalledTimes(3);
 });
 
+test("a sign-in page does not pass for an export", async () => {
+  const admin = adminWith(async () => new Response("<h1>Sign in</h1>", { headers: { "content-type": "text/html" } }));
+  await expect(admin.exportKeys()).rejects.toMatchObject({ code: "unexpected_response", ambiguous: false });
+});
+
 test.each(["", ".", ".."])("the name %j reaches no other route", async (name) => {
   const fetch = vi.fn<Fetch>();
   const admin = adminWith(fetch);

@@ -223,8 +223,9 @@ async function saveToBucket({ connection, output }: Context): Promise<void> {
   const request = connection.administer((admin) => admin.createBackup());
   const stored = await showElapsed("saving", request);
   const keys = plural(stored.until_keys ?? stored.keys, "key");
-  if ((stored.until_keys ?? stored.keys) === 0)
+  if ((stored.until_keys ?? stored.keys) === 0) {
     output.note(`${connection.name} has no keys. Check the name of the group.`, "yellow");
+  }
   if (output.isJson) await output.json(stored);
   else await output.line(`${keys} saved to the bucket, ${formatBytes(stored.bytes)}`);
 }

@@ -267,7 +267,8 @@ describe("large revisions", () => {
     ["escaped and wide", `€${"\u0001".repeat(997)}`, 10],
   ])("are split by the memory of their JSON: %s", (_, value, count) => {
     const store = new TestStore({ watch: { ...limits, maxTextBytes: 20_000 } });
-    for (let key = 0; key < 10; key += 1) write(store, `k${key}=${Buffer.from(value).toString("latin1")}`);
+    const latin1 = String.fromCharCode(...new TextEncoder().encode(value));
+    for (let key = 0; key < 10; key += 1) write(store, `k${key}=${latin1}`);
     const reader = watching(store, "", "\0", { format: "json", withPrevious: true });
     store.run(txn([remove("", "\0")]));
     const sent = reader.messages.slice(1).map((text) => JSON.parse(text as string) as { fragment?: true; events: [] });
