@@ -13,11 +13,11 @@ import {
   type Progress,
   readChanges,
   readProgress,
-  readRenewals,
+  readRenewalTimes,
   type Renewals,
   writeChanges,
   writeProgress,
-  writeRenewals,
+  writeRenewalTimes,
 } from "./backup.ts";
 import { type DumpedEntry, DumpReader } from "./dump.ts";
 import type { ImportCounts } from "./import-chunks.ts";
@@ -190,7 +190,7 @@ export class Archive {
       if (known !== undefined && recorded !== null && recorded.since <= reached && reached < recorded.revision) {
         backups.set(id, { ...known, bytes, changes: [...known.changes, recorded] });
       }
-      const renewed = readRenewals(key, customMetadata);
+      const renewed = readRenewalTimes(key, customMetadata);
       if (known !== undefined && renewed !== null) {
         backups.set(id, { ...known, bytes, renewals: [...known.renewals, renewed] });
       }
@@ -228,7 +228,7 @@ export class Archive {
 
   async putRenewals(id: string, bytes: Uint8Array, renewals: Omit<Renewals, "name">): Promise<void> {
     const name = `${this.folder}${id}/leases-${String(renewals.fromMs).padStart(revisionDigits, "0")}.ndjson.gz`;
-    await this.putNew(name, bytes, writeRenewals(renewals));
+    await this.putNew(name, bytes, writeRenewalTimes(renewals));
   }
 
   /** The text of an object. Throws an `ApiError` if it is gone or can't be decoded. */

@@ -154,7 +154,7 @@ export function writeChanges({
   };
 }
 
-export function writeRenewals({
+export function writeRenewalTimes({
   fromMs,
   toMs,
   revision,
@@ -165,7 +165,7 @@ export function writeRenewals({
 }
 
 /** Null for an object without renewals. */
-export function readRenewals(name: string, { from, to, at, time, lag }: Record<string, string>): Renewals | null {
+export function readRenewalTimes(name: string, { from, to, at, time, lag }: Record<string, string>): Renewals | null {
   if (from === undefined) return null;
   return {
     name,

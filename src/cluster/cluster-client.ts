@@ -15,18 +15,11 @@ import { epochOf } from "../protocol/membership.ts";
 import { endsAtHeader, limitedMark } from "../protocol/stream.ts";
 import { Deadline } from "../support/time.ts";
 import { encodeLimitedStream } from "./access/access-codec.ts";
-import {
-  type Access,
-  authorized,
-  callerHeaders,
-  openingAgeMs,
-  requireRole,
-  requireSameRights,
-} from "./access/access.ts";
+import { type Access, authorized, callerHeaders, laterCheck, openingAgeMs, requireRole } from "./access/access.ts";
 import { type LeaseLookup, permitCommands, permitQuery, permitWatch, permitWhole, scopedName } from "./access/guard.ts";
 import { ApiError, notUnderstood, sentenceOf } from "./errors.ts";
 import { KnownGroups } from "./groups/known-groups.ts";
-import { firstDiscoveryMs, maxDiscoveryMs, promptMs } from "./routing/group-view.ts";
+import { firstDiscoveryMs, maxDiscoveryMs } from "./routing/group-view.ts";
 import { askForLeader, Attempts, isProposal, type LeaderCall, LeaderSearch } from "./routing/leader-search.ts";
 import {
   type CallResult,
@@ -165,7 +158,8 @@ export class ClusterClient {
     const body = encodeJson(request);
     return this.authorized(target, (access) => {
       requireRole(access, "admin", "administer groups");
-      return this.askLeader({ ...target, access }, { path, body, repeatable: false });
+      const checkAgain = access && laterCheck(access, target.group);
+      return this.askLeader({ ...target, checkAgain }, { path, body, repeatable: false });
     });
   }
 
@@ -329,21 +323,12 @@ export class ClusterClient {
 
   private read(target: Target, query: Uint8Array, send: () => Promise<NodeAnswer>): Promise<NodeAnswer> {
     return this.authorized(target, (access) => {
-      return access === undefined ? send() : this.readAs({ ...target, access }, query, send);
+      if (access === undefined) return send();
+      const checkAgain = laterCheck(access, target.group);
+      // A read can wait for longer than a revoked token may work, and would then show later writes.
+      const checked = (answer: NodeAnswer): Promise<NodeAnswer> => checkAgain().then(() => answer);
+      return permitQuery(access, query, this.leaseLookup(target)).then(send).then(checked);
     });
-  }
-
-  /** A read can wait for longer than a revoked token may work, and would then show later writes. */
-  private async readAs(
-    target: Target & { readonly access: Access },
-    query: Uint8Array,
-    send: () => Promise<NodeAnswer>,
-  ): Promise<NodeAnswer> {
-    const startMs = Date.now();
-    await permitQuery(target.access, query, this.leaseLookup(target));
-    const answer = await send();
-    if (Date.now() - startMs >= promptMs) await requireSameRights(target);
-    return answer;
   }
 
   private leaseLookup(target: Target): LeaseLookup {
@@ -365,7 +350,7 @@ export class ClusterClient {
       const verdicts = await permitCommands(access, commands, this.leaseLookup(target), travel === "lines");
       const permitted = verdicts.filter((verdict) => verdict instanceof Uint8Array);
       const write = name === undefined ? name : await scopedName(access, name);
-      const send = this.sender({ ...target, access }, travel, repeatable, write);
+      const send = this.sender({ ...target, checkAgain: laterCheck(access, target.group) }, travel, repeatable, write);
       // There is one answer for each permitted command.
       const sent = (await sendWithOrigin(access.origin, permitted, target.timeoutMs, send)).values();
       return { answers: verdicts.map((one) => (one instanceof ApiError ? one : (sent.next().value as CommandAnswer))) };
@@ -400,7 +385,7 @@ export class ClusterClient {
     search.refuseDuringOverload();
     for (;;) {
       const leader = search.knownLeader() ?? (await search.discover());
-      if (leader !== undefined && target.access !== undefined && search.mayWrite) await requireSameRights(target);
+      if (leader !== undefined && target.checkAgain !== undefined) await target.checkAgain();
       const known = isProposal(call.path) ? generations?.get(target.group) : undefined;
       if (known !== undefined && known < (this.lastPosition(target.group)?.generation ?? 0)) {
         await this.refuseSuccessor(target, search, known);

@@ -91,9 +91,18 @@ export function authorized<Value>(
   return access === undefined ? work(access) : presentAccess(access, group).then(work);
 }
 
-/** For a request that has waited since its check. Throws an `ApiError` if its caller may no longer do all that it could then. */
-export async function requireSameRights({ access, group }: Parameters<typeof authorized>[0]): Promise<void> {
-  if (access === undefined) return;
+/** A request is not checked again for so long. */
+const checkedForMs = 1000;
+
+/** Returns a check for a request that may wait. It throws an `ApiError` if the caller may no longer do all that it may now. */
+export function laterCheck(access: Access, group: string): () => Promise<void> {
+  const checkedAtMs = Date.now();
+  return async () => {
+    if (Date.now() - checkedAtMs >= checkedForMs) await requireSameRights(access, group);
+  };
+}
+
+async function requireSameRights(access: Access, group: string): Promise<void> {
   const present = await presentAccess(access, group);
   const isKept = (kind: "reads" | "writes"): boolean => {
     const [before, now] = [access[kind], present[kind]];

@@ -162,10 +162,6 @@ export class LeaderSearch {
     return this.call.repeatable || this.isKeyless;
   }
 
-  get mayWrite(): boolean {
-    return !harmlessPaths.has(this.call.path) && this.call.path !== internalPath.confirm;
-  }
-
   get remainingMs(): number {
     return this.deadline.remainingMs;
   }

@@ -68,7 +68,7 @@ export class LeaderProbe {
 
   /** Whether to report to this peer that a caller has missed it. Each report is made once. */
   takeReport(peer: NodeId): boolean {
-    if (this.missedLeader !== peer) return false;
+    if (this.missedLeader !== peer || this.host.driver.raft.leader !== peer) return false;
     this.missedLeader = null;
     this.lastReport = { term: this.host.driver.raft.term, atMs: this.host.nowMs() };
     return true;
