@@ -152,3 +152,19 @@ test("values move with the last rows, so that no concurrent write is lost", asyn
   }
   expect(await successor.read(({ storage }) => [...storage.kv.list()])).toEqual([["count", added]]);
 });
+
+test("a method that goes on during the last pass loses neither its row nor its value", async () => {
+  const { plain, successor } = movingPair("resumed");
+  await runInDurableObject(plain(), async (_, state) => {
+    const waits = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+    void waits[0]!.promise.then(() => state.storage.sql.exec("INSERT INTO notes VALUES ('late')"));
+    void waits[1]!.promise.then(() => state.storage.kv.put("late", 1));
+    const passValues = (values: Map<string, unknown>) => {
+      waits.shift()?.resolve();
+      return successor.run(({ storage }) => void storage.put(Object.fromEntries(values)));
+    };
+    await moveTables(state, LAB, "resumed", env, { passValues });
+  });
+  expect(await successor.exec("SELECT * FROM notes")).toEqual([["late"]]);
+  expect(await successor.read(({ storage }) => storage.kv.get("late"))).toBe(1);
+});

@@ -5,7 +5,7 @@ import { groupTarget, type Target } from "../../cluster/target.ts";
 import { machineTables } from "../../node/snapshot/definitions.ts";
 import { groupEnvironment } from "../deployment.ts";
 import { groupOf } from "../object-names.ts";
-import { hasMoved, isGuarded, markAsMoved, movedKey, movedTo } from "./moved-object.ts";
+import { countChanges, hasMoved, isGuarded, markAsMoved, movedKey, movedTo } from "./moved-object.ts";
 import { endMove, nextCopy, sendCheck, sendPages } from "./page-calls.ts";
 import type { Replicated } from "../replicated.ts";
 import { TableCopy } from "./table-copy.ts";
@@ -13,7 +13,7 @@ import { TableCopy } from "./table-copy.ts";
 export interface MoveOptions {
   /**
    * Gets the values of `put`, which do not move by themselves. It runs after the last rows are copied, while calls of the plain
-   * object wait. If it throws, the object has not moved.
+   * object wait, and again if the object has written meanwhile. If it throws, the object has not moved.
    */
   readonly passValues?: (values: Map<string, unknown>) => unknown;
 }
@@ -23,6 +23,7 @@ const untoldKey = `${movedKey}-untold`;
 /** So many times the tables are compared while calls go on. Then few changes are left. */
 const maxUpdates = 5;
 const fewPages = 5;
+const maxLastPasses = 10;
 const timeoutMs = 25_000;
 /** The copies of the objects in this isolate. */
 const running = new WeakMap<DurableObjectState, Promise<void>>();
@@ -82,13 +83,20 @@ async function copyTables(ctx: DurableObjectState, target: Target, name: string,
     if ((await copy.update()) <= fewPages) break;
   }
   await whileCallsWait(ctx, async () => {
-    do await copy.update();
-    while (!copy.isComplete);
-    refuseLeftValues(ctx, options);
-    await options.passValues?.(new Map(valuesOf(ctx)));
-    await check();
-    markAsMoved(ctx, name);
-    ctx.storage.kv.put(untoldKey, true);
+    // The platform holds back new events. A method can still go on if this work settles its promise, as a bundle of calls does.
+    for (let pass = 0; pass < maxLastPasses; pass += 1) {
+      const changes = countChanges(sql);
+      do await copy.update();
+      while (!copy.isComplete);
+      refuseLeftValues(ctx, options);
+      await options.passValues?.(new Map(valuesOf(ctx)));
+      await check();
+      if (countChanges(sql) !== changes) continue;
+      markAsMoved(ctx, name);
+      ctx.storage.kv.put(untoldKey, true);
+      return;
+    }
+    throw new Error("The object goes on writing while its calls wait, perhaps in passValues. Repeat the move.");
   });
 }
 

@@ -66,6 +66,11 @@ export function markAsMoved({ storage }: DurableObjectState, name: string): void
   refusing.add(storage);
 }
 
+/** Grows with each change of a row, or of a value of `put`. */
+export function countChanges(sql: Pick<SqlStorage, "exec">): unknown {
+  return sql.exec("SELECT total_changes() AS count").toArray()[0]?.["count"];
+}
+
 function refusal(): Error {
   return new Error("This object has moved, so nothing was written. Pass the call to the replicated object.");
 }
@@ -73,15 +78,14 @@ function refusal(): Error {
 /** Triggers would outlast the instance, and fail a constructor that writes its initial rows again. */
 function guardStatements(storage: DurableObjectStorage): void {
   const exec = storage.sql.exec.bind(storage.sql);
-  const countChanges = (): unknown => exec("SELECT total_changes() AS count").one()["count"];
   storage.sql.exec = <Row extends Record<string, SqlStorageValue>>(query: string, ...bindings: unknown[]) => {
     if (!refusing.has(storage)) return exec<Row>(query, ...bindings);
     return storage.transactionSync(() => {
-      const before = countChanges();
+      const before = countChanges({ exec });
       const cursor = exec<Row>(query, ...bindings);
       // A statement with RETURNING is counted after its last row.
       if (cursor.rowsWritten > 0) cursor.toArray();
-      if (countChanges() === before) return cursor;
+      if (countChanges({ exec }) === before) return cursor;
       throw refusal();
     });
   };
