@@ -2,10 +2,10 @@
 
 import { readText, textChunks } from "../api/body/body-text.ts";
 import { parseStrictJson } from "../api/body/json-fields.ts";
-import { bodyCopies, RequestMemory } from "../api/body/request-memory.ts";
+import { bodyCopies, outOfMemory, RequestMemory } from "../api/body/request-memory.ts";
 import { JsonSplitter } from "../bytes/json-splitter.ts";
 import { jsonMistake } from "../support/json-mistake.ts";
-import { smallBytes } from "../support/memory.ts";
+import { isolate, smallBytes } from "../support/memory.ts";
 import { invalidArgument, statusOf } from "./status.ts";
 
 /** etcd takes 1.5 MiB, which is 2 MiB in base64. The rest is for the names of fields. */
@@ -13,8 +13,52 @@ export const maxDocumentBytes = (2 * 1024 + 128) * 1024;
 
 /** An empty body is an empty object. Throws a `StatusError` if the body is invalid JSON or too large. */
 export async function readDocument(request: Request): Promise<unknown> {
+  return parseJson(await textOf(request));
+}
+
+/** The same for a stream with a single request, which reads it before it begins. */
+export async function readOnlyDocument(request: Request): Promise<AsyncIterable<unknown>> {
+  const text = await textOf(request);
+  const kept = new KeptRequest();
+  const document = kept.parse(text);
+  return (async function* () {
+    try {
+      yield document;
+    } finally {
+      kept.release();
+    }
+  })();
+}
+
+async function textOf(request: Request): Promise<string> {
   const text = await readText(request, { maxBytes: maxDocumentBytes, message: "request is too large" }).catch(refuse);
-  return text.trim() === "" ? {} : parseJson(text);
+  return text.trim() === "" ? "{}" : text;
+}
+
+/** The requests of usual clients take no share. */
+const freeBytes = 8 * 1024;
+/** As bytes, as a text of two bytes a character, and as the strings that are parsed from it. */
+const textCopies = 5;
+const bytesPerValue = 64;
+
+/** Code that waits on a stream still refers to the last request in each of its forms. So the largest one counts until the end. */
+class KeptRequest {
+  private readonly share = isolate.memory().share("streamRequests");
+
+  /** Throws a `StatusError` if the text is invalid JSON, or if the isolate has no memory for it. */
+  parse(text: string): unknown {
+    let values = 0;
+    for (const start = /[{[,]/g; start.test(text);) values += 1;
+    const bytes = Math.max(this.share.bytes, textCopies * text.length + bytesPerValue * values);
+    if (bytes > freeBytes && !this.share.fits(bytes)) refuse(outOfMemory());
+    const document = parseJson(text);
+    this.share.holdBeyond(freeBytes, bytes);
+    return document;
+  }
+
+  release(): void {
+    this.share.release();
+  }
 }
 
 /** Yields each document when it is complete. Throws a `StatusError` if one is invalid or too large. */
@@ -28,6 +72,7 @@ export async function* readDocuments(request: Request): AsyncGenerator {
   } catch (error) {
     refuse(error);
   } finally {
+    reader.kept.release();
     memory.releaseBody();
   }
 }
@@ -54,6 +99,8 @@ export function parseJson(text: string): unknown {
 
 /** Splits a stream of JSON objects into the text of each. Whitespace between them is optional. */
 export class DocumentReader extends JsonSplitter {
+  /** Release it at the end of the stream. */
+  readonly kept = new KeptRequest();
   private readonly maxBytes: number;
   private readonly decoder = new TextDecoder();
   private readonly documents: string[] = [];
@@ -74,7 +121,7 @@ export class DocumentReader extends JsonSplitter {
   /** Yields the documents that end in this chunk, one piece of it at a time. A long document waits for memory. */
   async *parse(chunk: Uint8Array | string, memory: RequestMemory): AsyncGenerator {
     for (let at = 0; at < chunk.length; at += smallBytes) {
-      for (const text of this.take(chunk.slice(at, at + smallBytes))) yield parseJson(text);
+      for (const text of this.take(chunk.slice(at, at + smallBytes))) yield this.kept.parse(text);
       if (this.openLength > smallBytes) await memory.reserve(bodyCopies * this.openLength);
       else memory.releaseBody();
     }

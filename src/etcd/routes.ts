@@ -17,7 +17,7 @@ import { statusOf, StatusError } from "./status.ts";
 import { lineStream, socketStream } from "./streams.ts";
 import type { StreamMethod } from "./method.ts";
 import { administeringMethods, authenticatePath, methods, rolesOfMethods, unauthenticatedMethods } from "./methods.ts";
-import { readDocument, readDocuments } from "./request-body.ts";
+import { readDocument, readDocuments, readOnlyDocument } from "./request-body.ts";
 import { etcdClusterVersion, etcdVersion } from "./services/maintenance.ts";
 
 /** The part of the path before `/v3/`. A client appends its next calls to it. */
@@ -91,18 +91,13 @@ function overSocket(called: StreamMethod, call: Call, request: Request): Respons
 }
 
 async function overHttp(called: StreamMethod, call: Call, request: Request): Promise<Response> {
-  // A stream with a single request reads it before it begins.
-  const requests = called.kind === "oneToMany" ? just(await readDocument(request)) : readDocuments(request);
+  const requests = called.kind === "oneToMany" ? await readOnlyDocument(request) : readDocuments(request);
   return await lineStream(
     (send, left) =>
       called.serve({ ...call, maxSilenceMs, signal: AbortSignal.any([call.signal, left]) }, requests, send),
     // Without this header, `wrangler dev` compresses JSON and holds lines back.
     { ...answerHeaders, "content-encoding": "identity" },
   );
-}
-
-async function* just(value: unknown): AsyncGenerator {
-  yield value;
 }
 
 interface Site extends Pick<Target, "env" | "group" | "keepAlive"> {

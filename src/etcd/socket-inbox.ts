@@ -52,6 +52,7 @@ export class SocketInbox {
         else await this.next(memory);
       }
     } finally {
+      this.documents.kept.release();
       memory.releaseBody();
       this.end();
     }

@@ -30,6 +30,8 @@ const maxParts = {
   surveys: 0.3,
   /** The values that observers of elections have seen last. They never wait. */
   observers: 0.5,
+  /** The largest request of each open stream of etcd's API. They never wait. */
+  streamRequests: 0.3,
   /** The open watches of etcd's streams that have many. They never wait. */
   watches: 0.5,
   /** The streams from nodes that serve single watches of etcd's API. They never wait: their connection has fewer at a time. */

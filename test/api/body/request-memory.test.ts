@@ -182,6 +182,20 @@ test("an observer of a large value counts until it leaves, and one that does not
   await vi.waitFor(() => expect(budget.usedBytes("observers")).toBe(0));
 });
 
+test("the long request of an etcd stream counts until the stream ends, and one that does not fit gets 429", async () => {
+  const budget = useBudget(1_000_000);
+  const client = new TestClient();
+  const post = (path: string, body: object) => client.send("POST", `/v3/${path}`, { body: JSON.stringify(body) });
+  await post("lease/grant", { ID: 7, TTL: 60 });
+  await post("election/campaign", { name: "ZQ==", lease: 7 });
+  const observe = (padding: string) => post("election/observe", { name: "ZQ==", padding });
+  const responses = [await observe(large), await observe(large), await observe("")];
+  expect(responses.map(({ status }) => status)).toEqual([200, 429, 200]);
+  expect((await post("lease/keepalive", { ID: 7, padding: large })).status).toBe(429);
+  for (const { body } of responses) await body!.cancel();
+  await vi.waitFor(() => expect(budget.usedBytes("streamRequests")).toBe(0));
+});
+
 test("the memory of an export counts until its response has been read", async () => {
   const budget = useBudget();
   const memory = Object.assign(new RequestMemory(), { use: "exports" });
