@@ -39,7 +39,7 @@ export class Waiters {
 
   /** @param incarnation how often this node has started; it makes the numbers of reads unique across restarts */
   constructor(incarnation: number) {
-    this.nextRead = incarnation * readsPerIncarnation;
+    this.nextRead = (incarnation % incarnations) * readsPerIncarnation;
   }
 
   /** The earliest deadline of a waiting caller; infinite without callers. */
@@ -147,5 +147,9 @@ export class Waiters {
   }
 }
 
-/** The numbers of 2^21 incarnations stay below 2^53. */
+/**
+ * A node of a resting group starts for each request, so the numbers have to repeat in order to stay below 2^53. No reply is late by a
+ * million starts.
+ */
+const incarnations = 2 ** 20;
 const readsPerIncarnation = 2 ** 32;

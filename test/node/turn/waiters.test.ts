@@ -201,8 +201,8 @@ describe("a read that must see an index", () => {
   });
 });
 
-test("reads of another incarnation have other names", () => {
-  const names = [1, 2, 3].flatMap((incarnation) => {
+test.each([1, 2 ** 20 - 1, 2 ** 21, 2 ** 40])("reads have other names in each incarnation from %i on", (first) => {
+  const names = [first, first + 1, first + 2].flatMap((incarnation) => {
     const incarnate = new Waiters(incarnation);
     return Array.from({ length: 50 }, () => incarnate.addRead(new Map(), reading("a", 0)));
   });
