@@ -13,7 +13,7 @@ import { callFounder, type Tables } from "./membership/bootstrap.ts";
 import { AlarmTimer, MonotonicClock, type Timers } from "./timers.ts";
 import { GroupMembership } from "./membership/group-membership.ts";
 import { generationOf } from "./membership/identity.ts";
-import { askStatus, MemberRecord, recordMembers, visitRecorded } from "./membership/member-record.ts";
+import { askStatus, MemberRecord, recordMembers, visitRecorded, wakeThrough } from "./membership/member-record.ts";
 import { MemberRecorder } from "./membership/member-recorder.ts";
 import { MembershipStorage } from "./membership/membership-storage.ts";
 import { preventReplay } from "./membership/newcomer-state.ts";
@@ -307,6 +307,7 @@ export class NodeLifecycle {
       storeSize: size,
       repair: repairEnvironment(this.limitedEnv),
       askStatus: (peer) => askStatus(this.limitedEnv, stored.identity.group, peer),
+      wake: (status) => wakeThrough(this.limitedEnv, status),
       visitRecorded: (visit, options) => visitRecorded(this.limitedEnv, stored.identity, visit, options),
       version: versionOf(env.RAFT_VERSION),
       notifyMonitor: () => notifyMonitor(this.limitedEnv, stored.identity.group),

@@ -46,6 +46,7 @@ export interface NodeEnvironment
   /** Missing or null: the group does not repair itself. */
   readonly repair?: RepairEnvironment | null;
   askStatus?(peer: NodeId): Promise<NodeStatus | null>;
+  wake?(status: NodeStatus): Promise<unknown>;
   visitRecorded?(visit: (status: NodeStatus) => Promise<void>, options: VisitOptions): Promise<void>;
   /** The size of this node's storage. */
   storeSize(): StoreSize;
@@ -186,6 +187,7 @@ export class Node implements Cache {
     if (this.pause !== null) this.environment.timer.arm(this.pause.endsAtMs);
     this.driver.onTimer(this.nowMs());
     this.repairer?.alarm();
+    void this.probes.searchForGroup();
     this.capacity.reclaim();
     this.limitCaches();
   }

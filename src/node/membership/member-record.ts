@@ -174,3 +174,10 @@ export async function askStatus(
   // Only nodes set that header.
   return parseJson(body) as NodeStatus;
 }
+
+/** Wakes a group as the Worker would: by a read if this node knows the leader, and otherwise by an election. */
+export function wakeThrough(env: Env, { group, id: node, leader }: NodeStatus): Promise<unknown> {
+  const path = leader === null ? internalPath.status : internalPath.confirm;
+  const headers = leader === null ? { [internalHeader.suspect]: "" } : {};
+  return callObject(env.RAFT_NODE, { group, node }, path, callTimeoutMs, { headers });
+}

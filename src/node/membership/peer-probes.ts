@@ -1,6 +1,7 @@
 /** Sends other nodes empty frames, whose identities show lost storages, removals and recoveries. */
 
 import type { NodeStatus } from "../../protocol/calls.ts";
+import { members as memberIds } from "../../raft/configuration.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { Timers } from "../timers.ts";
@@ -19,6 +20,8 @@ export interface PeerProbesHost {
   readonly environment: {
     readonly timers: Timers;
     askStatus?(peer: NodeId): Promise<NodeStatus | null>;
+    /** Wakes the group through this node. */
+    wake?(status: NodeStatus): Promise<unknown>;
     /** Rejects if a recorded node does not respond. */
     visitRecorded?(visit: (status: NodeStatus) => Promise<void>, options: VisitOptions): Promise<void>;
   };
@@ -32,6 +35,8 @@ export class PeerProbes {
   private readonly peersBeingAsked = new Set<NodeId>();
   /** Infinite while a search runs. */
   private nextSearchMs = Number.NEGATIVE_INFINITY;
+  /** Since when this node has campaigned in vain, and when it searches next. */
+  private leaderless: { readonly sinceMs: number; searchMs: number } | null = null;
 
   constructor(host: PeerProbesHost) {
     this.host = host;
@@ -116,6 +121,34 @@ export class PeerProbes {
     this.nextSearchMs = this.host.nowMs() + searchPauseMs;
   }
 
+  /**
+   * Called at each alarm. The peers of a node that was away may all have been replaced, and need not know what became of it. So a node
+   * whose elections fail for long asks the recorded nodes. Otherwise it would campaign for good.
+   */
+  async searchForGroup(): Promise<void> {
+    const { driver, membership, environment } = this.host;
+    const { leader, quiescent, isVoter, configuration, log } = driver.raft;
+    const nowMs = this.host.nowMs();
+    // A node without a log has a search of its own.
+    const mayCampaign = isVoter && membership.status === "member" && log.lastIndex > membership.startIndex;
+    if (leader !== null || quiescent || !mayCampaign) this.leaderless = null;
+    else this.leaderless ??= { sinceMs: nowMs, searchMs: nowMs + searchPauseMs };
+    if (!driver.isActive || this.leaderless === null || nowMs < this.leaderless.searchMs) return;
+    const pauseMs = Math.min(searchPauseMs + pauseShare * (nowMs - this.leaderless.sinceMs), maxSearchPauseMs);
+    this.leaderless.searchMs = nowMs + pauseMs;
+    const except = memberIds(configuration);
+    await Promise.allSettled([environment.visitRecorded?.((status) => this.rejoin(status), { except })]);
+  }
+
+  /** Learns of a removal or a recovery, or wakes the group, whose leader then sends the missing entries. */
+  private async rejoin(status: NodeStatus): Promise<void> {
+    const { driver, membership, environment } = this.host;
+    const isOwnGroup = status.groupId === membership.identity.groupId;
+    if (isOwnGroup && status.log.appliedIndex <= driver.raft.log.appliedIndex) return;
+    await this.askRecorded(status);
+    if (isOwnGroup && driver.isActive && membership.status === "member") await environment.wake?.(status);
+  }
+
   private isDue(check: RemovalCheck, evenAsLeader: boolean): boolean {
     const { driver, membership } = this.host;
     return membership.status === "member" && check.isDue(driver.raft, this.host.nowMs(), evenAsLeader);
@@ -171,6 +204,9 @@ export class PeerProbes {
 
 /** A search costs a call to the record, and one to each node in it that is no member. */
 const searchPauseMs = 10_000;
+/** Without a leader, the pause grows by this share of the time since the first failed election. */
+const pauseShare = 1 / 8;
+const maxSearchPauseMs = 600_000;
 
 /**
  * A voter that missed its removal starts an election, and the leader's refusal notifies it. A learner and a quiescent

@@ -169,9 +169,13 @@ describe("hazard-36 a peer", () => {
     // It may lead a later term, by a configuration that is not known here.
     expect(subject.takes("n9", { messages: [beat] })).toBeNull();
     subject.within = { term: 3, leads: false, leader: "n2", appliedIndex: 20 };
-    // A follower can only tell if it has applied more than the sender's log.
-    expect(subject.takes("n9", { messages: [{ ...vote("n9"), lastLogIndex: 20 } as Message] })).toBeNull();
-    expect(subject.takes("n9", { messages: [{ ...vote("n9"), lastLogIndex: 19 } as Message] })).toBe("removed");
+    // A follower can only tell if it has applied more than the sender has committed.
+    expect(
+      subject.takes("n9", { messages: [{ ...vote("n9"), lastLogIndex: 30, commitIndex: 20 } as Message] }),
+    ).toBeNull();
+    expect(subject.takes("n9", { messages: [{ ...vote("n9"), lastLogIndex: 30, commitIndex: 19 } as Message] })).toBe(
+      "removed",
+    );
   });
 
   test.each<[string, readonly Message[]]>([
