@@ -131,9 +131,10 @@ export class ClusterClient {
    * changes. So the leader first confirms that it leads and has applied all committed entries. Its status can only be newer.
    */
   leaderStatus(target: Target): Promise<GroupStatus> {
-    return this.authorized(target, async () => {
+    return this.authorized(target, async (access) => {
+      const checkAgain = access && laterCheck(access, target.group);
       for (const deadline = new Deadline(target.timeoutMs); ;) {
-        const { position } = await this.confirmLeader(target, deadline.remainingMs);
+        const { position } = await this.confirmLeader({ ...target, checkAgain }, deadline.remainingMs);
         const leader = this.members(target).find(({ id }) => id === position.node);
         const result = leader && (await this.nodes.call(leader, statusCall(target, deadline.remainingMs)));
         const status = result && statusIn(result);

@@ -28,7 +28,7 @@ export interface Target {
   readonly keepAlive?: KeepAlive | undefined;
   /** For a caller that may be a Durable Object. */
   readonly passOutputGate?: PassOutputGate | undefined;
-  /** Called before each attempt of a write. Throws an `ApiError` if the caller has lost rights since the request was checked. */
+  /** Called before each attempt at the leader. Throws an `ApiError` if the caller has lost rights since the request was checked. */
   readonly checkAgain?: (() => Promise<void>) | undefined;
   /** The caller's rights. Missing: all. */
   readonly access?: Access | undefined;

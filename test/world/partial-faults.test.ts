@@ -50,6 +50,50 @@ test.each([
   expect(requests).toBe(0);
 });
 
+test.each([
+  ["n1", "removed"],
+  ["n2 n3 n1", "removed"],
+  ["n2 n3", "member"],
+])(
+  "a leader with uncommitted writes that misses the replacement of %s ends as %s, and rests",
+  async (order, standing) => {
+    const seen = await afterRest(async (world, admin) => {
+      served(await admin.put());
+      const heal = lose(world, ({ from, to }) => [from, to].includes(leader) && !(from + to).includes("worker"));
+      await Promise.all(Array.from({ length: 40 }, (_, at) => admin.put(`${at}?timeout=300ms`)));
+      lose(world, ({ from, to }) => [from, to].includes(leader));
+      const operator = new User(world, "us");
+      served(await operator.put());
+      for (const [at, remove] of order.split(" ").entries()) {
+        const body = JSON.stringify({ changes: [{ add: { id: `n${at + 4}` } }, { remove }] });
+        served(await operator.ask("POST", "cluster/members?force=true&timeout=30s", { body }));
+        await world.sleep(10_000);
+      }
+      served(await operator.ask("POST", "cluster/transfer", { body: '{"to":"n4"}' }));
+      await world.sleep(3 * restMs);
+      heal();
+      await world.sleep(5 * restMs);
+      const before = world.bill().requests;
+      await world.sleep(600_000);
+      const requests = world.bill().requests - before;
+      await admin.get("?consistency=stale&node=n1");
+      return [world.object(leader).node?.membership.status, requests];
+    });
+    expect(seen).toEqual([standing, 0]);
+  },
+);
+
+test("a request with a short timeout finds a group whose listed nodes are replaced and down", async () => {
+  const written = await afterRest(async (world, admin) => {
+    const body = JSON.stringify({ nodes: ["n4", "n5", "n6"].map((id) => ({ id })) });
+    served(await admin.ask("PUT", "groups/default?timeout=30s", { body }));
+    await world.sleep(restMs);
+    lose(world, ({ to }) => /^default\/n[123]$/.test(to));
+    return await new User(world, "eu").put("k?timeout=2s");
+  });
+  expect(written.status).toBe(200);
+});
+
 describe.each([
   ["its calls fail", ({ from, to }: Passage) => to === leader && from.includes("worker"), 20],
   ["its calls vanish", ({ from, to }: Passage) => to === leader && from.includes("worker"), null],

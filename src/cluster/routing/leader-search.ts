@@ -227,7 +227,11 @@ export class LeaderSearch {
       // If a leader is named, the reason why the last attempt failed stays the most precise one.
       if (leader === undefined) this.foundNoLeader(found);
       else if (leader.id !== this.suspect) return leader;
-      const recordsAfterMs = found.answered.length === 0 ? maxSilenceMs : maxElectionMs;
+      // A short request must have time left for the nodes that the records name.
+      const recordsAfterMs = Math.min(
+        found.answered.length === 0 ? maxSilenceMs : maxElectionMs,
+        this.target.timeoutMs / 4,
+      );
       if (leader === undefined && this.passedMs >= recordsAfterMs) await this.askRecorded(found);
       this.suspect = found.silent ?? this.suspect;
       await this.requestElection(found.answered);
