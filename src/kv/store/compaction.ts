@@ -156,6 +156,9 @@ export class AutoCompaction {
   /** The time of the first change after the compacted revision. It stays valid until the next compaction. */
   private first: { readonly compactRevision: number; readonly timeMs: number } | null = null;
 
+  /** When the history was last found to be short although its numbers are far apart. Most turns then need no search. */
+  private counted: { readonly revisions: number; readonly revision: number } | null = null;
+
   /** @param retention a function returns the present one, which can change */
   constructor(parts: StoreParts, retention: Retention | (() => Retention)) {
     this.parts = parts;
@@ -169,7 +172,7 @@ export class AutoCompaction {
   /** The time at which a compaction is due. Null if there is nothing to compact. */
   get dueMs(): number | null {
     const { retention } = this;
-    const { revision, compactRevision, timeMs } = this.parts.meta;
+    const { timeMs } = this.parts.meta;
     switch (retention.kind) {
       case "forever":
         return null;
@@ -177,10 +180,8 @@ export class AutoCompaction {
         const firstMs = this.firstChangeMs();
         return firstMs === null ? null : firstMs + retention.ageMs + Math.ceil(retention.ageMs / slackDivisor);
       }
-      case "revisions": {
-        const { revisions } = retention;
-        return revision - compactRevision > revisions + Math.ceil(revisions / slackDivisor) ? timeMs : null;
-      }
+      case "revisions":
+        return this.exceeds(retention.revisions) ? timeMs : null;
     }
   }
 
@@ -188,10 +189,37 @@ export class AutoCompaction {
   get target(): number {
     const { retention, dueMs } = this;
     const { meta, history } = this.parts;
-    if (retention.kind === "revisions") return meta.revision - retention.revisions;
+    if (retention.kind === "revisions") return this.revisionBack(retention.revisions);
     const ageMs = retention.kind === "age" ? retention.ageMs : Number.POSITIVE_INFINITY;
     // The newest entry may be older than the time at which the compaction became due.
     return history.revisionAt(Math.max(meta.timeMs, dueMs ?? 0) - ageMs, meta);
+  }
+
+  /** Whether the history has so many revisions, and the slack. */
+  private exceeds(revisions: number): boolean {
+    const { revision, compactRevision } = this.parts.meta;
+    const slack = Math.ceil(revisions / slackDivisor);
+    if (revision - compactRevision <= revisions + slack) return false;
+    if (this.counted?.revisions === revisions && revision < this.counted.revision + slack) return false;
+    const isDue = this.revisionBack(revisions) - compactRevision > slack;
+    this.counted = isDue ? null : { revisions, revision };
+    return isDue;
+  }
+
+  /**
+   * Goes back by so many revisions. A restore can skip far more than that, and would lose the values that it has replaced. So a skip
+   * in which the count would end does not count.
+   */
+  private revisionBack(count: number): number {
+    const { meta, history } = this.parts;
+    let target = meta.revision - count;
+    while (target > meta.compactRevision) {
+      const position = history.firstPosition(target, meta);
+      const next = history.after(position - 1)?.revision ?? meta.revision + 1;
+      if (next === target) break;
+      target -= next - history.revisionBefore(position) - 1;
+    }
+    return target;
   }
 
   private firstChangeMs(): number | null {

@@ -241,6 +241,12 @@ export class History {
     return later === null ? newest.revision : later.revision - 1;
   }
 
+  /** The revision of the last written row before a position. 0 if there is none. */
+  revisionBefore(position: number): number {
+    const statement = "SELECT revision FROM kv_revisions WHERE position < ? ORDER BY position DESC LIMIT 1";
+    return this.sql.exec<{ revision: number }>(statement, position).toArray()[0]?.revision ?? 0;
+  }
+
   /** The first row after a position. Null if there is none. */
   after(position: number): PositionRow | null {
     const statement =

@@ -146,6 +146,33 @@ describe("automatic compaction", () => {
     expect(store.rows("kv_revisions")).toBeLessThan(25);
   });
 
+  test.each([
+    [0, [1e15]],
+    [100, [1e15]],
+    [100, [500, 1e9, 1e15]],
+  ])("keeps as many revisions after %i writes and skips to %j", (writes, skips) => {
+    const store = new TestStore({ retention: { kind: "revisions", revisions: 20 } });
+    const written: number[] = [];
+    const readable: number[] = [];
+    const write = (count: number): void => {
+      for (let left = count; left > 0; left -= 1) {
+        written.push(store.run(txn([put("a", "")])).revision);
+        settle(store);
+        const { compactRevision } = store.query({ kind: "status" }) as { compactRevision: number };
+        if (written.length > 20) readable.push(written.filter((revision) => revision >= compactRevision).length);
+      }
+    };
+    write(writes);
+    for (const revision of skips) {
+      store.run({ kind: "raise", revision });
+      settle(store);
+      write(3);
+    }
+    write(100);
+    expect(Math.min(...readable)).toBe(21);
+    expect(Math.max(...readable)).toBeLessThanOrEqual(25);
+  });
+
   test("leaves time for leases and large deletions, however often it is due", () => {
     const store = new TestStore({ index: tinyIndex, retention: { kind: "revisions", revisions: 10 } });
     store.run({ kind: "leaseGrant", id: "7", ttlMs: 2000 });
