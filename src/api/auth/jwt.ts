@@ -137,12 +137,12 @@ function withoutNamespace(name: string): string {
 }
 
 /** The claims that the token itself calls unverified. Some providers send the text "false". */
-function unverifiedIn(claims: Claims): readonly string[] {
-  const names = Object.keys(claims);
+function unverifiedIn(claims: Claims, outer: readonly Claims[] = []): readonly string[] {
+  const entries = [claims, ...outer].flatMap((level) => Object.entries(level));
   const denied = new Set(
-    names.filter((name) => claims[name] !== true && claims[name] !== "true").map(withoutNamespace),
+    entries.filter(([, value]) => value !== true && value !== "true").map(([name]) => withoutNamespace(name)),
   );
-  return names.filter((name) => {
+  return Object.keys(claims).filter((name) => {
     const plain = withoutNamespace(name);
     return verifiedClaims.has(plain) && denied.has(`${plain}_verified`);
   });
@@ -193,11 +193,11 @@ function matches(claims: Claims, name: string, value: unknown): boolean {
 }
 
 /** A dot leads into an object, unless a claim has the whole name: Auth0's names are URLs. */
-function claimAt(claims: Claims, name: string): unknown {
-  if (Object.hasOwn(claims, name)) return unverifiedIn(claims).includes(name) ? undefined : claims[name];
+function claimAt(claims: Claims, name: string, outer: readonly Claims[] = []): unknown {
+  if (Object.hasOwn(claims, name)) return unverifiedIn(claims, outer).includes(name) ? undefined : claims[name];
   for (let dot = name.lastIndexOf("."); dot > 0; dot = name.lastIndexOf(".", dot - 1)) {
     const inner = Object.hasOwn(claims, name.slice(0, dot)) ? claims[name.slice(0, dot)] : undefined;
-    const found = isObject(inner) ? claimAt(inner, name.slice(dot + 1)) : undefined;
+    const found = isObject(inner) ? claimAt(inner, name.slice(dot + 1), [claims, ...outer]) : undefined;
     if (found !== undefined) return found;
   }
   return undefined;

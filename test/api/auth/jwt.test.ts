@@ -280,6 +280,8 @@ test.each<[string, unknown, JWTPayload, boolean]>([
   ["phone_number", "+1", { phone_number: "+1", phone_number_verified: false }, false],
   ["https://a.example/email", "k@a", { "https://a.example/email": "k@a", phone_number_verified: false }, true],
   ["https://a.example/email", "k@a", { "https://a.example/email": "k@a", email_verified: false }, false],
+  ["user.email", "k@a", { user: { email: "k@a" }, email_verified: false }, false],
+  ["user.email", "k@a", { user: { email: "k@a" }, email_verified: true }, true],
   ["custom:email", "k@a", { "custom:email": "k@a", "custom:email_verified": false }, false],
   ["email", "k@a", { email: "k@a", "https://a.example/email_verified": false }, false],
 ])("a rule for %s = %s and the claims %j: %s", async (claim, value, claims, isMatch) => {
