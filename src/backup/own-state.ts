@@ -39,7 +39,7 @@ export async function hasLastState(
   return await hasSum(archive, backup, own, target.timeoutMs);
 }
 
-/** Whether a backup is known to be of another history, even if a raise has ended that of this group since. */
+/** Whether a backup is known to be of another history, even if that of this group was compacted since. */
 export async function isOfLostGroup(
   cluster: ClusterClient,
   target: Target,

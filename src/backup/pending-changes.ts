@@ -1,4 +1,4 @@
-/** Backs up the changes of a group around a restore, whose writes or raise of the revisions can end its history. */
+/** Backs up the changes of a group around a restore, whose writes can displace its history. */
 
 import { ApiError } from "../cluster/errors.ts";
 import type { StoreClient } from "../cluster/store/store.ts";

@@ -103,8 +103,7 @@ export async function restoreGroup(call: GroupRequest, registrar: GroupRegistrar
     const warnings: string[] = [];
     // A backup of the source would change the newest state, which a repetition takes.
     const takesNewest = into === target.group && wanted.timeMs === undefined && wanted.revision === undefined;
-    // `begin` has done this for a target whose revisions it raises.
-    const keepsTarget = !dryRun && !takesNewest && !isUnused(before) && (begun.raisedTo ?? 0) === 0;
+    const keepsTarget = !dryRun && !takesNewest && !isUnused(before);
     const write = (): Promise<RestoreResult> => restore.run(begun);
     const { differing, extra, remembered, ...counts } = await (keepsTarget
       ? betweenBackups(store, warnings, write)
@@ -113,6 +112,9 @@ export async function restoreGroup(call: GroupRequest, registrar: GroupRegistrar
     const keys = counts.created + counts.replaced + counts.skipped + counts.expired;
     const isCopy = revision === backup.revision && options.only.length === 0;
     if (keys === 0 && system === null) warnings.push(noKeys(options.only));
+    if (target.group === systemGroup && system === null) {
+      warnings.push(`The readers of ${into} can now read the records of all tokens and users.`);
+    }
     if (backup.otherGroup !== undefined) warnings.push(`This is a backup of the group ${backup.otherGroup}.`);
     return {
       backup: backup.id,

@@ -55,7 +55,7 @@ export async function adoptSetup(
  *
  * @param reached the last revision of the other group that is known
  * @param isEmpty an empty group skips to a number that the present time gives, as after a recovery, because the other group
- *   may have continued. A group with keys does not, because that would end a history that is limited in revisions
+ *   may have continued. A group with keys does not, because under an earlier release that ends a history that is limited in revisions
  */
 export async function raiseRevision(
   cluster: ClusterClient,

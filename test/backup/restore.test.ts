@@ -128,6 +128,15 @@ describe("a restore", () => {
     },
   );
 
+  test("from another group becomes the newest backup of its target", async () => {
+    const { client } = await backedUp();
+    await client.put("/v1/groups/live/kv/a/1", "damaged");
+    await client.post("/v1/groups/live/backups");
+    await client.post("/v1/groups/default/restore?into=live&exact=true");
+    await client.post("/v1/groups/live/restore?into=check");
+    expect(await client.pairs("check")).toEqual(["a/1=old", "a/2=old", "b/1=old"]);
+  });
+
   test("to a revision goes on with a warning if its target can't be backed up", async () => {
     const { client, bucket } = await backedUp();
     const { revision } = await (await client.put("/v1/kv/a/1", "new")).json<{ revision: number }>();
