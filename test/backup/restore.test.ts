@@ -131,6 +131,7 @@ describe("a restore", () => {
   test("from another group becomes the newest backup of its target", async () => {
     const { client } = await backedUp();
     await client.put("/v1/groups/live/kv/a/1", "damaged");
+    client.runClock("live");
     await client.post("/v1/groups/live/backups");
     await client.post("/v1/groups/default/restore?into=live&exact=true");
     await client.post("/v1/groups/live/restore?into=check");
