@@ -204,7 +204,11 @@ export class Raft implements Core {
     if (nowMs - this.deadlineMs > timing.electionMaxMs) return false;
     if (quiescent) return !this.quiescenceCheck.isLate(nowMs);
     if (role !== "follower") return role === "leader";
-    return this.leaderCheck.isProven(nowMs) || (!this.isVoter && this.quiescenceCheck.isProven(nowMs));
+    // Between two failed elections a node is a follower, and may still have a proof from a leader that was cut off with it.
+    return (
+      (this.leader !== null && this.leaderCheck.isProven(nowMs)) ||
+      (!this.isVoter && this.quiescenceCheck.isProven(nowMs))
+    );
   }
 
   /** Sets the cluster times at which the state machine's next timer is due and its next lease ends; null for none. */

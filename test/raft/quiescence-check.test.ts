@@ -121,7 +121,10 @@ test("a quiescent minority does not consider itself up to date", () => {
   serve(cluster, "n2");
   cluster.partition("n1", "n2");
   cluster.run(everyMs + 8000);
-  expect(isInTouch(cluster, "n2")).toBe(false);
+  for (let step = 0; step < 100; step += 1) {
+    expect(isInTouch(cluster, "n2")).toBe(false);
+    cluster.run(50);
+  }
 });
 
 test("a node that starts with subscribers checks at once", () => {
