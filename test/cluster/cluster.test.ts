@@ -305,7 +305,7 @@ describe("a linearizable read", () => {
     client.group.faults.set("n1", faults.throwing);
     const { value, elapsedMs } = await elapse(client.get("/v1/kv/a?timeout=2s"));
     expect(await failure(value)).toEqual({ status: 503, code: "unavailable", ambiguous: false });
-    expect(new Set(client.nodes.asked())).toEqual(new Set(["n1"]));
+    expect(new Set(client.nodes.asked())).toEqual(new Set(["n1", "_members"]));
     expect(elapsedMs).toBeLessThanOrEqual(2000);
   });
 });

@@ -227,12 +227,7 @@ export class LeaderSearch {
       // If a leader is named, the reason why the last attempt failed stays the most precise one.
       if (leader === undefined) this.foundNoLeader(found);
       else if (leader.id !== this.suspect) return leader;
-      // A short request must have time left for the nodes that the records name.
-      const recordsAfterMs = Math.min(
-        found.answered.length === 0 ? maxSilenceMs : maxElectionMs,
-        this.target.timeoutMs / 4,
-      );
-      if (leader === undefined && this.passedMs >= recordsAfterMs) await this.askRecorded(found);
+      if (leader === undefined && this.passedMs >= this.recordsAfterMs(found)) await this.askRecorded(found);
       this.suspect = found.silent ?? this.suspect;
       await this.requestElection(found.answered);
       // That node may be the leader, and further calls would only add to its load.
@@ -242,6 +237,12 @@ export class LeaderSearch {
       this.suspect = found.silent;
       return undefined;
     });
+  }
+
+  /** A short request must have time left for the nodes that the records name. */
+  private recordsAfterMs({ answered }: Discovered): number {
+    const shortenedMs = Math.max(this.target.timeoutMs / 4, firstDiscoveryMs / 2);
+    return Math.min(answered.length === 0 ? maxSilenceMs : maxElectionMs, shortenedMs);
   }
 
   /** Returns as soon as a recorded member responds. */
