@@ -1,7 +1,6 @@
 /** Sends other nodes empty frames, whose identities show lost storages, removals and recoveries. */
 
 import type { NodeStatus } from "../../protocol/calls.ts";
-import { members as memberIds } from "../../raft/configuration.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { Timers } from "../timers.ts";
@@ -127,17 +126,16 @@ export class PeerProbes {
    */
   async searchForGroup(): Promise<void> {
     const { driver, membership, environment } = this.host;
-    const { leader, quiescent, isVoter, configuration, log } = driver.raft;
+    const { leader, quiescent, isVoter, log } = driver.raft;
     const nowMs = this.host.nowMs();
-    // A node without a log has a search of its own.
-    const mayCampaign = isVoter && membership.status === "member" && log.lastIndex > membership.startIndex;
-    if (leader !== null || quiescent || !mayCampaign) this.leaderless = null;
+    if (leader !== null || quiescent || !isVoter || membership.status !== "member") this.leaderless = null;
     else this.leaderless ??= { sinceMs: nowMs, searchMs: nowMs + searchPauseMs };
     if (!driver.isActive || this.leaderless === null || nowMs < this.leaderless.searchMs) return;
     const pauseMs = Math.min(searchPauseMs + pauseShare * (nowMs - this.leaderless.sinceMs), maxSearchPauseMs);
     this.leaderless.searchMs = nowMs + pauseMs;
-    const except = memberIds(configuration);
-    await Promise.allSettled([environment.visitRecorded?.((status) => this.rejoin(status), { except })]);
+    // Its peers are asked too, because their names may belong to new nodes, which refuse its frames.
+    const isEmpty = log.lastIndex <= membership.startIndex;
+    await Promise.allSettled([environment.visitRecorded?.((status) => this.rejoin(status), { isEmpty })]);
   }
 
   /** Learns of a removal or a recovery, or wakes the group, whose leader then sends the missing entries. */
