@@ -79,7 +79,27 @@ export function parsedBytes(json: string | Uint8Array): number {
       typeof json === "string" ? json.indexOf(bracket, from) : json.indexOf(bracket.charCodeAt(0), from);
     for (let at = find(0); at !== -1; at = find(at + 1)) count += 1;
   }
-  return count * objectBytes;
+  return count === 0 ? 0 : count * objectBytes + numberedBytes(typeof json === "string" ? json : decoder.decode(json));
+}
+
+const decoder = new TextDecoder();
+/** V8 gives an object with a field such as "1000" a list of that length, if RPC builds it. With larger numbers it uses a table. */
+const numbered = { bytesEach: 12, maxFirst: 1024, maxLast: 5000 } as const;
+
+function numberedBytes(json: string): number {
+  const open: { readonly first: number; readonly last: number }[] = [];
+  let bytes = 0;
+  for (const [token, digits] of json.matchAll(/[{}]|"(\d{1,4})"\s*:/g)) {
+    if (token === "{") {
+      open.push({ first: Number.POSITIVE_INFINITY, last: 0 });
+      continue;
+    }
+    const { first = Number.POSITIVE_INFINITY, last = 0 } = open.pop() ?? {};
+    if (digits !== undefined)
+      open.push({ first: Math.min(first, Number(digits)), last: Math.max(last, Number(digits)) });
+    else if (first <= numbered.maxFirst) bytes += numbered.bytesEach * Math.min(last, numbered.maxLast);
+  }
+  return bytes;
 }
 
 /** The memory of these items as entries, with their parsed metadata. Their keys and values count with the answer. */

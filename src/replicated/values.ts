@@ -299,13 +299,21 @@ class ValueDecoder {
   }
 
   private fields<Value extends object>(value: Value, depth: number): Value {
+    let isSparse = false;
     for (let left = this.reader.u32(); left > 0; left -= 1) {
       if (this.reader.u8() !== tag.text) throw new MalformedError("a field without a name");
       const name = this.text();
+      if (!isSparse && !Array.isArray(value) && /^\d{2,4}$/.test(name)) isSparse = makeSparse(value);
       // `__proto__` is a field like any other here.
       const field = { value: this.read(depth + 1), enumerable: true, configurable: true, writable: true };
       Object.defineProperty(value, name, field);
     }
     return value;
   }
+}
+
+/** V8 would allocate 12 kB for a field named "1000". An object that has had a very large index keeps its numbered fields in a table. */
+function makeSparse(value: object): boolean {
+  const index = 2 ** 30;
+  return Object.hasOwn(value, index) || (Reflect.set(value, index, 0) && Reflect.deleteProperty(value, index));
 }

@@ -1,7 +1,7 @@
 /** Tests that calls through a binding count in the memory of their isolate. */
 
 import { beforeEach, expect, test, vi } from "vitest";
-import { holdingAnswers, reserveResult } from "../../src/binding/call-memory.ts";
+import { holdingAnswers, parsedBytes, reserveResult } from "../../src/binding/call-memory.ts";
 import { getMany, list } from "../../src/binding/reading.ts";
 import { type BindingProps, openStore } from "../../src/binding/session.ts";
 import { openRaftWatch } from "../../src/binding/watch.ts";
@@ -124,4 +124,14 @@ test.for([false, true])("a result that no isolate could hold is refused (written
   const bytes = useBudget().limitBytes + 1;
   const reserved = holdingAnswers(storeOf(new FakeNamespace(), 1), (held) => reserveResult(held, bytes, ambiguous));
   await expect(reserved).rejects.toMatchObject({ code: "answer_too_large", ambiguous });
+});
+
+test.each([
+  ['{"a1000":1}', 64],
+  ['{"1000":1}', 12_064],
+  ['{"2000":{},"1000":{}}', 24_192],
+  ['{"1":1,"2":1,"3":1}', 100],
+  ['{"2026":1}', 64],
+])("%s counts as the %i bytes that RPC builds for it", (json, bytes) => {
+  expect([parsedBytes(json), parsedBytes(new TextEncoder().encode(json))]).toEqual([bytes, bytes]);
 });

@@ -9,6 +9,15 @@ export function createValues(sql: Sql): void {
   sql.exec("CREATE TABLE IF NOT EXISTS replicated_values (key TEXT PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID");
 }
 
+/** Like the platform, a clone keeps the fields of an object and drops its class. It can take far more memory than its original. */
+function encodeForPut(value: unknown): Uint8Array {
+  try {
+    return encodeStored(value, "The value contains");
+  } catch {
+    return encodeStored(structuredClone(value), "The value contains");
+  }
+}
+
 export interface KeyRange {
   readonly start: string | null;
   readonly startAfter: string | null;
@@ -41,10 +50,7 @@ export class StoredValues {
   /** Stores nothing if one of the values can't be stored. */
   put(entries: readonly (readonly [string, unknown])[]): void {
     if (entries.some(([, value]) => value === undefined)) throw new TypeError("put() called with undefined value.");
-    // Like the platform, the clone keeps the fields of an object and drops its class.
-    const rows = entries.map(
-      ([key, value]) => [key, encodeStored(structuredClone(value), "The value contains")] as const,
-    );
+    const rows = entries.map(([key, value]) => [key, encodeForPut(value)] as const);
     if (!this.exists) createValues(this.sql);
     for (const row of rows) this.sql.exec("INSERT OR REPLACE INTO replicated_values VALUES (?, ?)", ...row);
   }
