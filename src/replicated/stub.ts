@@ -41,6 +41,21 @@ const writes = new WeakMap<object, Set<string>>();
 /** Calls of several requests travel together, so none may end before its answer. */
 const keepAlive = (work: Promise<unknown>): void => waitUntil(work);
 
+let unbundled = 0;
+
+/**
+ * Meanwhile new stubs send each call by itself. In `blockConcurrencyWhile`, an answer that another request has fetched would wait
+ * for the end of that block.
+ */
+export async function withoutBundles(work: () => unknown): Promise<void> {
+  unbundled += 1;
+  try {
+    await work();
+  } finally {
+    unbundled -= 1;
+  }
+}
+
 /** Any other property of the stub calls the method of that name. */
 export function stubOf(
   namespace: DurableObjectNamespace,
@@ -51,7 +66,7 @@ export function stubOf(
   const known = writes.get(namespace) ?? new Set();
   writes.set(namespace, known);
   const targetOf = (name: string): Target => ({
-    ...groupTarget(groupEnvironment(namespace, env), name, timeoutMs, keepAlive),
+    ...groupTarget(groupEnvironment(namespace, env), name, timeoutMs, unbundled > 0 ? undefined : keepAlive),
     passOutputGate,
   });
   const found = typeof group === "string" ? targetOf(group) : group.then(targetOf);

@@ -168,3 +168,20 @@ test("a method that goes on during the last pass loses neither its row nor its v
   expect(await successor.exec("SELECT * FROM notes")).toEqual([["late"]]);
   expect(await successor.read(({ storage }) => storage.kv.get("late"))).toBe(1);
 });
+
+test.each([
+  ["DROP", ({ sql }: DurableObjectStorage) => void sql.exec("DROP TABLE notes")],
+  ["deleteAll", (storage: DurableObjectStorage) => storage.deleteAll()],
+])("nor is its %s lost", async (name, erase) => {
+  const { plain, successor } = movingPair(name);
+  await runInDurableObject(plain(), async (_, state) => {
+    state.storage.sql.exec("INSERT INTO notes VALUES ('erased')");
+    const erasures = [erase];
+    const passValues = async (): Promise<void> => {
+      await erasures.pop()?.(state.storage);
+      state.storage.sql.exec(movingTables);
+    };
+    await moveTables(state, LAB, name, env, { passValues });
+  });
+  expect(await successor.exec("SELECT * FROM notes")).toEqual([]);
+});

@@ -6,6 +6,7 @@ import { ByteWriter } from "../../bytes/records.ts";
 import type { Target } from "../../cluster/target.ts";
 import { encodeTimer } from "../call-codec.ts";
 import { propose, read } from "../object-calls.ts";
+import { maxChangeBytes } from "../tables/recorder.ts";
 import { nextCopy, sendPages } from "./page-calls.ts";
 import { type ExportAnswer, exportMethod, type ExportRange } from "./table-export.ts";
 import { exportedParts } from "./table-import.ts";
@@ -23,6 +24,8 @@ const digestBytes = 32;
 /** An isolate has 128 MB, and holds an export up to three times. */
 const maxExportBytes = 32_000_000;
 const maxRounds = 10;
+/** Only local workerd takes such rows. A step also records its statements, and the keys at the ends of its range. */
+const maxPageBytes = maxChangeBytes - 100_000;
 
 /** Reads all rows, and then again those that have changed, until one read has seen them all at one moment. */
 export async function exportObject(target: Target): Promise<Uint8Array> {
@@ -45,6 +48,9 @@ export async function exportObject(target: Target): Promise<Uint8Array> {
 /** Checks the bytes, and lets the object try every row, before it changes anything. */
 export async function restoreObject(target: Target, bytes: Uint8Array, create: () => Promise<void>): Promise<void> {
   const { version, pages } = await decodeExport(bytes);
+  const large = pages.find(({ exact }) => exact.length > maxPageBytes);
+  if (large !== undefined)
+    throw new RangeError(`A row of ${large.table} is too large for a restore. Nothing was changed.`);
   await create();
   const ordered = pages.toSorted((one, other) => exportedParts.indexOf(one.table) - exportedParts.indexOf(other.table));
   const values = { table: "replicated_values", key: ["key"], columns: ["key"] };

@@ -4,8 +4,9 @@ import { env as workerEnvironment } from "cloudflare:workers";
 import { groupTarget, type Target } from "../../cluster/target.ts";
 import { machineTables } from "../../node/snapshot/definitions.ts";
 import { groupEnvironment } from "../deployment.ts";
+import { withoutBundles } from "../stub.ts";
 import { groupOf } from "../object-names.ts";
-import { countChanges, hasMoved, isGuarded, markAsMoved, movedKey, movedTo } from "./moved-object.ts";
+import { changeMarkOf, hasMoved, isGuarded, markAsMoved, movedKey, movedTo } from "./moved-object.ts";
 import { endMove, nextCopy, sendCheck, sendPages } from "./page-calls.ts";
 import type { Replicated } from "../replicated.ts";
 import { TableCopy } from "./table-copy.ts";
@@ -85,13 +86,13 @@ async function copyTables(ctx: DurableObjectState, target: Target, name: string,
   await whileCallsWait(ctx, async () => {
     // The platform holds back new events. A method can still go on if this work settles its promise, as a bundle of calls does.
     for (let pass = 0; pass < maxLastPasses; pass += 1) {
-      const changes = countChanges(sql);
+      const mark = changeMarkOf(ctx);
       do await copy.update();
       while (!copy.isComplete);
       refuseLeftValues(ctx, options);
-      await options.passValues?.(new Map(valuesOf(ctx)));
+      await withoutBundles(() => options.passValues?.(new Map(valuesOf(ctx))));
       await check();
-      if (countChanges(sql) !== changes) continue;
+      if (changeMarkOf(ctx) !== mark) continue;
       markAsMoved(ctx, name);
       ctx.storage.kv.put(untoldKey, true);
       return;

@@ -1,9 +1,13 @@
 /** Keeps a plain object that has moved from taking writes again. */
 
+import { machineTables } from "../../node/snapshot/definitions.ts";
+import { quoted } from "../../node/snapshot/table-shape.ts";
+
 /** Begins the keys that the library stores in a plain object. */
 export const movedKey = "durable-raft:moved";
 
-const keeping = new WeakSet<DurableObjectStorage>();
+/** How often `deleteAll` was called since `keepMark`. */
+const erasures = new WeakMap<DurableObjectStorage, number>();
 const guarded = new WeakSet<DurableObjectStorage>();
 const refusing = new WeakSet<DurableObjectStorage>();
 
@@ -66,8 +70,17 @@ export function markAsMoved({ storage }: DurableObjectState, name: string): void
   refusing.add(storage);
 }
 
-/** Grows with each change of a row, or of a value of `put`. */
-export function countChanges(sql: Pick<SqlStorage, "exec">): unknown {
+/** Differs after each change of a row, a value or a table. SQLite does not count the rows that `DROP` and `deleteAll` remove. */
+export function changeMarkOf({ storage }: DurableObjectState): string {
+  const { sql } = storage;
+  keepMark(storage);
+  const hasRows = (table: string): number => sql.exec(`SELECT 1 FROM ${quoted(table)} LIMIT 1`).toArray().length;
+  const schema = sql.exec("SELECT rootpage, sql FROM sqlite_schema").toArray();
+  return JSON.stringify([countChanges(sql), erasures.get(storage), schema, machineTables(sql).map(hasRows)]);
+}
+
+/** Values of `put` are rows, too. */
+function countChanges(sql: Pick<SqlStorage, "exec">): unknown {
   return sql.exec("SELECT total_changes() AS count").toArray()[0]?.["count"];
 }
 
@@ -113,12 +126,13 @@ function guardTransactions(storage: DurableObjectStorage): void {
 
 /** Without the mark, writes would go to the plain object again. So `deleteAll` leaves it, in an instance that has seen it. */
 function keepMark(storage: DurableObjectStorage): void {
-  if (keeping.has(storage)) return;
-  keeping.add(storage);
+  if (erasures.has(storage)) return;
+  erasures.set(storage, 0);
   const deleteAll = storage.deleteAll.bind(storage);
   storage.deleteAll = async (options) => {
     const name = storage.kv.get(movedKey);
     const deleted = deleteAll(options);
+    erasures.set(storage, (erasures.get(storage) ?? 0) + 1);
     // The platform commits both together.
     if (name !== undefined) storage.kv.put(movedKey, name);
     await deleted;
