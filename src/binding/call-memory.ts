@@ -95,8 +95,8 @@ function numberedBytes(json: string): number {
       continue;
     }
     const { first = Number.POSITIVE_INFINITY, last = 0 } = open.pop() ?? {};
-    if (digits !== undefined)
-      open.push({ first: Math.min(first, Number(digits)), last: Math.max(last, Number(digits)) });
+    const name = Number(digits);
+    if (digits !== undefined) open.push({ first: Math.min(first, name), last: Math.max(last, name) });
     else if (first <= numbered.maxFirst) bytes += numbered.bytesEach * Math.min(last, numbered.maxLast);
   }
   return bytes;

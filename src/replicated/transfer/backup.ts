@@ -49,8 +49,9 @@ export async function exportObject(target: Target): Promise<Uint8Array> {
 export async function restoreObject(target: Target, bytes: Uint8Array, create: () => Promise<void>): Promise<void> {
   const { version, pages } = await decodeExport(bytes);
   const large = pages.find(({ exact }) => exact.length > maxPageBytes);
-  if (large !== undefined)
+  if (large !== undefined) {
     throw new RangeError(`A row of ${large.table} is too large for a restore. Nothing was changed.`);
+  }
   await create();
   const ordered = pages.toSorted((one, other) => exportedParts.indexOf(one.table) - exportedParts.indexOf(other.table));
   const values = { table: "replicated_values", key: ["key"], columns: ["key"] };
