@@ -102,7 +102,8 @@ export async function restoreGroup(call: GroupRequest, registrar: GroupRegistrar
     const begun = await begin(store, source, archive, moment, { ...options, epoch, earlier: earlier?.begun }, restore);
     const warnings: string[] = [];
     // A backup of the source would change the newest state, which a repetition takes.
-    const takesNewest = into === target.group && wanted.timeMs === undefined && wanted.revision === undefined;
+    const isInPlace = into === target.group && !archive.isFormer;
+    const takesNewest = isInPlace && wanted.timeMs === undefined && wanted.revision === undefined;
     const keepsTarget = !dryRun && !takesNewest && !isUnused(before);
     const write = (): Promise<RestoreResult> => restore.run(begun);
     const { differing, extra, remembered, ...counts } = await (keepsTarget
@@ -367,7 +368,9 @@ async function begin(
   const targetStampMs =
     name === null ? null : await readStampMs(askLeader(store.cluster, store.target), status.revision);
   const backedUp = Math.max(...(await archive.list()).map((one) => lastOf(one).revision));
-  const isSource = store.target.group === source.target.group && !archive.isFormer && status.revision >= backedUp;
+  const hasName = store.target.group === source.target.group;
+  const mayBeSource = hasName && !archive.isFormer && status.revision >= backedUp;
+  const isSource = mayBeSource && (dryRun || !(await isOfLostGroup(store.cluster, store.target, archive, backup)));
   // A group that is in use and takes a part of the keys does not replace the source. It keeps its history.
   const succeeds = !dryRun && !isSource && (isUnused(status) || only.length + prefix.length === 0);
   const hasHistory = succeeds && !isUnused(status);
@@ -375,7 +378,7 @@ async function begin(
   else if (succeeds) await openOwnArchive(store);
   const hasBackup = hasHistory && (await backUpPendingChanges(store));
   const isEmpty = status.keys === 0;
-  const raisedTo = succeeds ? await revisionAbove(source, archive, backedUp, isEmpty) : 0;
+  const raisedTo = succeeds ? await revisionAbove(isEmpty || hasName || archive.isFormer ? null : source, backedUp) : 0;
   const ofTarget = { targetRevision: status.revision, targetStampMs, targetEpoch: epoch, raisedTo };
   const begun = earlier ?? { id: backup.id, revision, timeMs, startMs, ...ofTarget, isRaised: !succeeds, parts: 0 };
   // After the raise, the same parameters may name another state or none.
@@ -391,15 +394,15 @@ async function begin(
   return { ...begun, isRaised };
 }
 
-/** The revision that a target must reach to replace the source. */
-async function revisionAbove(
-  source: StoreClient,
-  archive: Archive,
-  backedUp: number,
-  isEmpty: boolean,
-): Promise<number> {
-  const present = isEmpty || archive.isFormer ? null : await unlessLost(source.query("status", { kind: "status" }));
-  return raisedRevision(Math.max(backedUp, present?.revision ?? 0), isEmpty);
+/**
+ * The revision that a target must reach to replace the source. A lost source may have gone far beyond its backup.
+ *
+ * @param source null if it is not to be asked
+ */
+async function revisionAbove(source: StoreClient | null, backedUp: number): Promise<number> {
+  const present = source && (await unlessLost(source.query("status", { kind: "status" })));
+  const { revision = 0 } = present ?? {};
+  return raisedRevision(Math.max(backedUp, revision), revision < backedUp);
 }
 
 /** Null if the source of a restore does not answer. */

@@ -55,7 +55,7 @@ export async function adoptSetup(
  *
  * @param reached the last revision of the other group that is known
  * @param isEmpty an empty group skips to a number that the present time gives, as after a recovery, because the other group
- *   may have continued. A group with keys does not, because under an earlier release that ends a history that is limited in revisions
+ *   may have continued. A group with keys goes only as far as `reached`
  */
 export async function raiseRevision(
   cluster: ClusterClient,
@@ -75,9 +75,9 @@ export async function raiseRevision(
   return true;
 }
 
-/** The revision that `raiseRevision` gives a group now. */
-export function raisedRevision(reached: number, isEmpty: boolean): number {
-  return Math.min(maxRaisedRevision, Math.max(reached, isEmpty ? Date.now() * numbersPerMs : 0));
+/** The revision that `raiseRevision` gives a group now. @param byTime whether it is at least the number that the present time gives */
+export function raisedRevision(reached: number, byTime: boolean): number {
+  return Math.min(maxRaisedRevision, Math.max(reached, byTime ? Date.now() * numbersPerMs : 0));
 }
 
 /** Whether a group has neither keys nor a history that higher revisions could end. */

@@ -127,6 +127,7 @@ test("a revision that the lost group and its replacement both had is refused, wi
   // The backup after a restore has its writes, which must be later than these times.
   vi.setSystemTime(Date.now() + 1000);
   client.nodes.group("shop").timeMs = Date.now();
+  client.runClock("shop");
   expect(await client.post(`${restore}&time=${times[0]}`)).toMatchObject({ revision: 6, verified: true });
   expect(await client.pairs("shop")).toEqual(["a=precious"]);
   expect(await client.post(`${restore}&time=${times[1]}`)).toMatchObject({ revision: 6, verified: true });
@@ -422,4 +423,19 @@ test("a trigger that a deletion overtakes does not store the successor as a back
   const env = client.nodes.env({ RAFT_BACKUPS: bucket, RAFT_BACKUP_PLAN: { groups: ["shop"] } });
   await expect(runBackups(env)).rejects.toThrow("shop: This group was deleted.");
   expect(await (await client.get("/v1/groups/shop/backups?former=true")).json()).toEqual({ backups: [] });
+});
+
+test.each([
+  ["shop", 1],
+  ["shop", 20],
+  ["other", 1],
+])("the numbers of %s pass those of the lost group, although it has taken %i writes", async (into, writes) => {
+  const lost = deploy();
+  await backUp(lost, "precious");
+  for (let count = 0; count < 40; count += 1) await lost.put("/v1/groups/shop/kv/unsaved", "1");
+  const client = deploy();
+  client.runClock(into);
+  for (let count = 0; count < writes; count += 1) await client.put(`/v1/groups/${into}/kv/early`, "1");
+  expect(await client.post(`/v1/groups/shop/restore?into=${into}&exact=true`)).toMatchObject({ verified: true });
+  expect(client.nodes.group(into).revision).toBeGreaterThan(lost.nodes.group("shop").revision);
 });
