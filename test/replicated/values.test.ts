@@ -107,3 +107,12 @@ test("an array with named properties is not stored without them", () => {
   expect(() => encodeStored({ list: Object.assign([1], { total: 5 }) }, "It has")).toThrow("named properties");
   expect(decodeValue(encodeStored([[], [1]], ""))).toEqual([[], [1]]);
 });
+
+test("an object with numbers as names keeps exactly its fields", () => {
+  for (const value of [
+    { 1000: 1, a: 2 },
+    { 12: 1, [2 ** 30]: 2 },
+  ]) {
+    expect(decodeValue(encodeValue(value, ""))).toStrictEqual(value);
+  }
+});
