@@ -114,30 +114,32 @@ test("a guarded object refuses writes from its move on, also after a restart", a
 });
 
 /** A plain object without a name, and the replicated one that it is to become. */
-function movingPair(name: string) {
+function movingPair() {
   const id = MOVING.newUniqueId();
-  return { plain: () => MOVING.get(id), successor: lab(name, movingTables) };
+  // The nodes of an earlier run can outlive `reset`, and would refuse new ones of their names.
+  const name = String(id).slice(0, 16);
+  return { name, plain: () => MOVING.get(id), successor: lab(name, movingTables) };
 }
 
 test("a constructor migrates a moved object, and no way to write is open from the first call on", async () => {
-  const { plain } = movingPair("ways");
+  const { name, plain } = movingPair();
   const refusals = Array.from({ length: 7 }, () => expect.stringContaining("has moved") as unknown);
-  await runInDurableObject(plain(), (_, state) => moveTables(state, LAB, "ways"));
+  await runInDurableObject(plain(), (_, state) => moveTables(state, LAB, name));
   expect(await plain().writeInEachWay()).toEqual(refusals);
   await runInDurableObject(plain(), (_, state) => state.abort("restart")).catch(() => undefined);
   expect(await plain().writeInEachWay()).toEqual(refusals);
-  expect(await plain().describe()).toEqual({ starts: 2, name: "ways" });
+  expect(await plain().describe()).toEqual({ starts: 2, name, listed: 0 });
 });
 
 test("values move with the last rows, so that no concurrent write is lost", async () => {
-  const { plain, successor } = movingPair("values");
+  const { name, plain, successor } = movingPair();
   const increment = ({ kv }: DurableObjectStorage): void => kv.put("count", (kv.get<number>("count") ?? 0) + 1);
   const add = () =>
     runInDurableObject(plain(), async (_, state) =>
       hasMoved(state) ? await successor.run(({ storage }) => increment(storage)) : increment(state.storage),
     );
   const move = (options: MoveOptions) =>
-    runInDurableObject(plain(), (_, state) => moveTables(state, LAB, "values", env, options));
+    runInDurableObject(plain(), (_, state) => moveTables(state, LAB, name, env, options));
   await add();
   await expect(move({})).rejects.toThrow('values of put(), such as "count"');
   await expect(move({ passValue: 1 } as MoveOptions)).rejects.toThrow("no option passValue");
@@ -154,7 +156,7 @@ test("values move with the last rows, so that no concurrent write is lost", asyn
 });
 
 test("a method that goes on during the last pass loses neither its row nor its value", async () => {
-  const { plain, successor } = movingPair("resumed");
+  const { name, plain, successor } = movingPair();
   await runInDurableObject(plain(), async (_, state) => {
     const waits = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
     void waits[0]!.promise.then(() => state.storage.sql.exec("INSERT INTO notes VALUES ('late')"));
@@ -163,7 +165,7 @@ test("a method that goes on during the last pass loses neither its row nor its v
       waits.shift()?.resolve();
       return successor.run(({ storage }) => void storage.put(Object.fromEntries(values)));
     };
-    await moveTables(state, LAB, "resumed", env, { passValues });
+    await moveTables(state, LAB, name, env, { passValues });
   });
   expect(await successor.exec("SELECT * FROM notes")).toEqual([["late"]]);
   expect(await successor.read(({ storage }) => storage.kv.get("late"))).toBe(1);
@@ -172,8 +174,8 @@ test("a method that goes on during the last pass loses neither its row nor its v
 test.each([
   ["DROP", ({ sql }: DurableObjectStorage) => void sql.exec("DROP TABLE notes")],
   ["deleteAll", (storage: DurableObjectStorage) => storage.deleteAll()],
-])("nor is its %s lost", async (name, erase) => {
-  const { plain, successor } = movingPair(name);
+])("nor is its %s lost", async (_name, erase) => {
+  const { name, plain, successor } = movingPair();
   await runInDurableObject(plain(), async (_, state) => {
     state.storage.sql.exec("INSERT INTO notes VALUES ('erased')");
     const erasures = [erase];

@@ -19,8 +19,11 @@ export class Moving extends DurableObject {
     });
   }
 
-  describe(): { starts: number; name: string | undefined } {
-    return { starts: this.exec("SELECT * FROM starts").toArray().length, name: movedTo(this.ctx) };
+  async describe(): Promise<{ starts: number; name: string | undefined; listed: number }> {
+    const { storage } = this.ctx;
+    const lists = [storage.kv.list(), await storage.list(), await storage.transaction((values) => values.list())];
+    const listed = lists.flatMap((list) => [...list]).length;
+    return { starts: this.exec("SELECT * FROM starts").toArray().length, name: movedTo(this.ctx), listed };
   }
 
   /** Returns the error of each way, or "written". */

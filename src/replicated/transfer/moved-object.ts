@@ -35,6 +35,11 @@ export function guardMove(ctx: DurableObjectState): void {
   // At once, because the class may keep these functions.
   guardStatements(storage);
   for (const values of [storage, storage.kv]) guardValues(values, storage);
+  hideMarks(storage);
+  const list = storage.kv.list.bind(storage.kv);
+  storage.kv.list = function* <Value>(options?: SyncKvListOptions) {
+    for (const entry of list<Value>(options)) if (!entry[0].startsWith(movedKey)) yield entry;
+  };
   guardTransactions(storage);
   keepMark(storage);
   if (hasMoved(ctx)) afterSetup(ctx, () => refusing.add(storage));
@@ -115,11 +120,19 @@ function guardValues(values: object, storage: DurableObjectStorage): void {
   }
 }
 
+/** A class that walks through all its values would delete the mark of the move, or fail on it. */
+function hideMarks(values: Pick<DurableObjectTransaction, "list">): void {
+  const list = values.list.bind(values);
+  values.list = async <Value>(options?: DurableObjectListOptions) =>
+    new Map([...(await list<Value>(options))].filter(([key]) => !key.startsWith(movedKey)));
+}
+
 function guardTransactions(storage: DurableObjectStorage): void {
   const transaction = storage.transaction.bind(storage);
   storage.transaction = (work) =>
     transaction((values) => {
       guardValues(values, storage);
+      hideMarks(values);
       return work(values);
     });
 }
