@@ -89,7 +89,9 @@ const numbered = { bytesEach: 12, maxFirst: 1024, maxLast: 5000 } as const;
 function numberedBytes(json: string): number {
   const open: { readonly first: number; readonly last: number }[] = [];
   let bytes = 0;
-  for (const [token, digits] of json.matchAll(/[{}]|"(\d{1,4})"\s*:/g)) {
+  for (const [token, text = "", colon] of json.matchAll(/[{}]|"([^"\\]*(?:\\.[^"\\]*)*)"?(\s*:)?/g)) {
+    const digits = colon === undefined ? undefined : /^\d{1,4}$/.exec(text.replaceAll("\\u003", ""))?.[0];
+    if (token.startsWith('"') && digits === undefined) continue;
     if (token === "{") {
       open.push({ first: Number.POSITIVE_INFINITY, last: 0 });
       continue;

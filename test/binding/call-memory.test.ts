@@ -132,6 +132,8 @@ test.each([
   ['{"2000":{},"1000":{}}', 24_192],
   ['{"1":1,"2":1,"3":1}', 100],
   ['{"2026":1}', 64],
+  ['{"1000":"{"}', 12_128],
+  [String.raw`{"a":"\"}","\u0031000":1}`, 12_064],
 ])("%s counts as the %i bytes that RPC builds for it", (json, bytes) => {
   expect([parsedBytes(json), parsedBytes(new TextEncoder().encode(json))]).toEqual([bytes, bytes]);
 });
