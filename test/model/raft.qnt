@@ -275,11 +275,12 @@ module raft {
     peersOf(node).forall(peer => node.matched.get(peer) == node.log.length()),
   }
 
-  // Handles a new request: a quiescent leader becomes active again.
+  // Handles a new request: a quiescent leader becomes active again, and counts no earlier reply for its quorum.
   pure def wakeLeader(node: NodeState): NodeState = {
     ...node,
     calm: 0, askedRest: 0, restingPeers: Set(), resting: false,
     heartbeatDue: node.heartbeatDue or node.askedRest > 0,
+    active: if (node.resting) Set() else node.active,
   }
 
   pure def restWithPeers(node: NodeState): NodeState = {
