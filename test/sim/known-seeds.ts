@@ -36,7 +36,7 @@ export const knownSeeds: Readonly<Record<string, number>> = {
   "a configuration is applied but not stored": 4,
   "a snapshot does not install its configuration": 14,
   "a node that lost its storage still counts as a member": 14,
-  "a node refuses a leader that rejoined with a new storage": 2052,
+  "a node refuses a leader that rejoined with a new storage": 5008,
   "an entry is stamped by its leader's wall clock": 2,
   "a new leader continues from an outdated cluster time": 152,
   "a leader that wakes sends entries before it has stored that": 10,
