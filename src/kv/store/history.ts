@@ -241,7 +241,7 @@ export class History {
     return later === null ? newest.revision : later.revision - 1;
   }
 
-  /** The revision of the last written row before a position. 0 if there is none. */
+  /** Returns the revision of the last row before `position`, or 0 if no row precedes it. */
   revisionBefore(position: number): number {
     const statement = "SELECT revision FROM kv_revisions WHERE position < ? ORDER BY position DESC LIMIT 1";
     return this.sql.exec<{ revision: number }>(statement, position).toArray()[0]?.revision ?? 0;

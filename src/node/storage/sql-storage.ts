@@ -101,7 +101,7 @@ export class SqlNodeStorage implements NodeStorage, ReplicaStorage, LeaderChoice
   }
 
   /**
-   * Starts a new incarnation of the stored node. Returns null if there is none.
+   * Loads the stored node and starts its next incarnation. Returns null if the storage holds no node.
    *
    * @param mayCountLater whether a quiescent node leaves that write to `countStart`
    */
