@@ -283,6 +283,15 @@ export function readHistoryLimit(env: Pick<Env, "RAFT_HISTORY">): Retention {
   return name === "keepMs" ? { kind: "age", ageMs: value } : { kind: "revisions", revisions: value };
 }
 
+/** Null if the group has no setting of its own. */
+export function retentionOf({
+  keepRevisions,
+  keepMs,
+}: Partial<Record<"keepRevisions" | "keepMs", number>>): Retention | null {
+  if (keepRevisions !== undefined) return { kind: "revisions", revisions: keepRevisions };
+  return keepMs === undefined ? null : { kind: "age", ageMs: keepMs };
+}
+
 /** What the platform allows an object to store. */
 export const defaultStoreBytes = 10_000_000_000;
 /** A smaller store would have no space for a single large command. */

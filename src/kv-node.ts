@@ -1,21 +1,13 @@
 /** The node of the key-value store: a Durable Object that replicates a `KeyValueMachine`. */
 
 import { StreamReader } from "./api/streamed-commands.ts";
-import { clockMarginMsOf, readHistoryLimit, readTiming } from "./env.ts";
+import { clockMarginMsOf, readHistoryLimit, readTiming, retentionOf } from "./env.ts";
 import { KeyValueMachine } from "./kv/machine.ts";
-import type { Retention } from "./kv/store/compaction.ts";
-import type { GroupSettings } from "./protocol/membership.ts";
 import type { MessageReader } from "./protocol/stream.ts";
 import type { Sql, StateMachine } from "./state-machine.ts";
 import { ReplicatedObject } from "./node/replicated-object.ts";
 import type { SnapshotStore } from "./node/snapshot/snapshot-store.ts";
 import { SqlSnapshots } from "./node/snapshot/sql-snapshots.ts";
-
-/** Null if the group has no setting of its own. */
-function retentionOf({ keepRevisions, keepMs }: GroupSettings): Retention | null {
-  if (keepRevisions !== undefined) return { kind: "revisions", revisions: keepRevisions };
-  return keepMs === undefined ? null : { kind: "age", ageMs: keepMs };
-}
 
 export class KeyValueNode extends ReplicatedObject {
   protected override createStateMachine(sql: Sql): StateMachine {

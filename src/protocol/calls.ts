@@ -59,6 +59,8 @@ export const internalPath = {
   diagnose: "/diagnose-node",
   /** Makes a follower find out whether only its leader is sick. The response is empty and comes at once. Called by a leader. */
   survey: "/survey-leader",
+  /** Makes a leader call the member that the body names. Returns whether that has responded in time. Called by that member. */
+  callBack: "/call-back",
   /** Prepares this object to become a member: `JoinRequest`, `JoinAnswer`. Called by a leader. */
   join: "/join",
   /** Makes this node the only member of a new group: `RecoverRequest`, `RecoverAnswer`. */
@@ -421,3 +423,6 @@ export function decodeAttempt(header: string | null): Attempt | null {
 
 /** A smaller answer takes no share of the isolate's memory. */
 export const largeAnswerBytes = 64 * 1024;
+
+/** From this share of its limit on, a node's state machine is asked for data that it can do without. */
+export const shortAt = 0.8;

@@ -1,7 +1,7 @@
 /** Copies and moves: a key travels whole, and none is lost or overwritten unasked. */
 
 import { beforeEach, describe, expect, test } from "vitest";
-import { maxCopiedKeys } from "../../src/cluster/copy/copy-page.ts";
+import { maxCopiedKeys } from "../../src/cluster/copy/plan.ts";
 import { maxKeyBytes, maxMetadataBytes, maxValueBytes } from "../../src/kv/limits.ts";
 import { trimRules } from "../../src/kv/rules.ts";
 import { maxCommandBytes } from "../../src/node/calls/client-requests.ts";

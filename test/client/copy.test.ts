@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { connect, type RaftClient } from "../../src/client/index.ts";
-import { maxCopiedKeys } from "../../src/cluster/copy/copy-page.ts";
+import { maxCopiedKeys } from "../../src/cluster/copy/plan.ts";
 import { TestClient } from "../api/client.ts";
 
 async function withTwoPages(worker = new TestClient()): Promise<RaftClient> {

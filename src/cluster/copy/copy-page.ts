@@ -11,10 +11,9 @@ import { permitReads } from "../access/guard.ts";
 import { emptyTxn, fingerprintOf, type IdempotencyKey } from "../store/idempotency.ts";
 import { leftMsAt, readLeases, readTimeMs } from "../store/past-lifetimes.ts";
 import type { StoreClient, StoreOutcome } from "../store/store.ts";
-import { type Copy, type Plan, planPage, spanOf, type Step, type TimedStore } from "./plan.ts";
+import { type Copy, maxCopiedKeys, type Plan, planPage, spanOf, type Step, type TimedStore } from "./plan.ts";
+import { refuseLossOfSource } from "./source-history.ts";
 
-/** With their deletions, these are as many rows as a timer command writes. */
-export const maxCopiedKeys = 250;
 const maxAttempts = 8;
 /** The refusals of a transaction whose plan is out of date. */
 const outdated = ["future_revision", "lease_not_found", "compacted"] as const;
@@ -35,7 +34,7 @@ export async function copyPage(
   for (let attempt = 0; attempt < maxAttempts; attempt += 1) {
     // Fewer keys are less likely to change meanwhile.
     const limit = Math.max(1, maxCopiedKeys >> attempt);
-    const plan = await planPage(timed, copy, limit).catch(returning(...ofState));
+    const plan = await checkedPlan(timed, copy, limit).catch(returning(...ofState));
     if (plan instanceof ApiError) {
       return await timed().recall("txn", request, { idempotencyKey: attempt === 0 ? idempotencyKey : once }, plan);
     }
@@ -52,6 +51,12 @@ export async function copyPage(
     "precondition_failed",
     "Other clients keep changing these keys. Try again when they have stopped.",
   );
+}
+
+async function checkedPlan(store: TimedStore, copy: Copy, limit: number): Promise<Plan> {
+  const plan = await planPage(store, copy, limit);
+  if (plan.more && copy.revision > 0 && copy.after === null) await refuseLossOfSource(store, copy);
+  return plan;
 }
 
 /**

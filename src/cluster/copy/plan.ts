@@ -46,8 +46,10 @@ export type TimedStore = () => StoreClient;
 /** `expiresAtMs` is the end of the source's own lease, from which `ttlMs` follows. */
 type Lifetime = Partial<Pick<PutOperation, "lease" | "ttlMs">> & { readonly expiresAtMs?: number };
 
+/** With their deletions, these are as many rows as a timer command writes. */
+export const maxCopiedKeys = 250;
 /** With its operations and the remembered result, a page fits into an entry of the log. */
-const maxPageBytes = 1_400_000;
+export const maxPageBytes = 1_400_000;
 /** A transaction names a key and its new name up to three times each. */
 const namesPerKey = 3;
 const none = new Uint8Array(0);
@@ -93,11 +95,16 @@ async function readSources(
   }
   const page = await store.query("list", listQuery({ prefix: from, after, limit, revision }));
   let bytes = 0;
-  const items = page.items.filter(({ key, valueBytes, contentType, metadata }, at) => {
-    bytes += namesPerKey * (2 * key.length + to.length) + valueBytes + contentType.length + metadata.length;
+  const items = page.items.filter((item, at) => {
+    bytes += pageBytesOf(item, to);
     return at === 0 || bytes <= maxPageBytes;
   });
   return { items, revision: revision || page.revision, more: page.next !== null || items.length < page.items.length };
+}
+
+/** What a key takes in the transaction that gives it the prefix `to`. */
+export function pageBytesOf({ key, valueBytes, contentType, metadata }: Item, to: Uint8Array): number {
+  return namesPerKey * (2 * key.length + to.length) + valueBytes + contentType.length + metadata.length;
 }
 
 function newName({ from, to, isPrefix, revision }: Copy, key: Uint8Array): Uint8Array {

@@ -1,10 +1,7 @@
 /** Tracks the sizes of the storages of a node and its peers. */
 
-import type { StoreStatus } from "../../protocol/calls.ts";
+import { shortAt, type StoreStatus } from "../../protocol/calls.ts";
 import type { NodeId } from "../../raft/entry.ts";
-
-/** From this share of its limit on, a node's state machine is asked for data that it can do without. */
-export const shortAt = 0.8;
 
 /**
  * From this share on, the leader refuses commands that enlarge the state. The rest is for all that must go on: deletions,

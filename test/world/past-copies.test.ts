@@ -1,0 +1,32 @@
+/** Tests that putting a deleted folder back never compacts the only copy of its keys. */
+
+import { expect, test } from "vitest";
+import { begin, served } from "./scenes.ts";
+import { inWorld } from "./world.ts";
+
+const keys = 600;
+
+test.each([
+  [{ RAFT_STORE: { maxBytes: 10_000_000 } }, "max_bytes"],
+  [{ RAFT_HISTORY: { keepRevisions: 2 } }, "keep_revisions"],
+  [{ RAFT_STORE: { maxBytes: 40_000_000 }, RAFT_HISTORY: { keepRevisions: 20 } }, null],
+])("with %j, the copy of a deleted folder is complete or writes nothing", async (vars, setting) => {
+  await inWorld({ seed: 1, map: "A", commitMs: 15, keepLeader: true, vars }, async (world) => {
+    const admin = await begin(world);
+    const post = (path: string, body: object) => admin.ask("POST", path, { body: JSON.stringify(body) });
+    const count = async (query: string) =>
+      JSON.parse(served(await admin.ask("GET", `kv?prefix=a/&keys_only=true&limit=1000${query}`)).text).items.length;
+    for (let first = 0; first < keys; first += 50) {
+      const put = (_: unknown, at: number) => ({ put: { key: `a/${first + at}`, value: "v".repeat(8000) } });
+      served(await post("txn", { then: Array.from({ length: 50 }, put) }));
+    }
+    const revision = JSON.parse(served(await admin.ask("DELETE", "kv?prefix=a/")).text).revision - 1;
+    let page: { cursor?: string | null; error?: { message: string } } = { cursor: "" };
+    while (typeof page.cursor === "string") {
+      await world.sleep(3000);
+      page = JSON.parse((await post("copy", { prefix: "a/", to: "a/", revision, cursor: page.cursor })).text);
+    }
+    expect(page.error?.message.match(/(\w+)\.$/)?.[1] ?? null).toBe(setting);
+    expect([await count(""), await count(`&revision=${revision}`)]).toEqual([setting === null ? keys : 0, keys]);
+  });
+});
