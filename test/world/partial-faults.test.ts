@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from "vitest";
 import type { Passage } from "../system/network.ts";
-import { begin, restMs, served } from "./scenes.ts";
+import { begin, every, restMs, served } from "./scenes.ts";
 import { User } from "./user.ts";
 import { inWorld, type World } from "./world.ts";
 
@@ -149,4 +149,27 @@ test.each([
     return [(await waiting).status, (await admin.get()).text];
   });
   expect(seen).toEqual([status, "new"]);
+});
+
+test.each([600, 1200, 2000])("a leader whose own calls alone take %i ms longer hands over", async (addedMs) => {
+  const { answers, leaders } = await afterRest(async (world, admin) => {
+    const deliveryOf = world.network.deliveryOf.bind(world.network);
+    world.network.deliveryOf = (passage) => {
+      const delivery = deliveryOf(passage);
+      const isSlow = passage.from === leader && passage.way === "request" && delivery.kind === "arrives";
+      return isSlow ? { ...delivery, afterMs: delivery.afterMs + addedMs } : delivery;
+    };
+    return {
+      answers: await every(
+        world,
+        () => 500,
+        120,
+        () => admin.put(),
+      ),
+      leaders: world.leaders.get("default"),
+    };
+  });
+  expect(answers.filter(({ status }) => status !== 200)).toEqual([]);
+  expect(Math.max(...answers.slice(30).map(({ ms }) => ms))).toBeLessThan(200);
+  expect(leaders).toHaveLength(2);
 });

@@ -126,6 +126,11 @@ async function serve({ request, path, body, subscribers, commands }: ClientCall,
       if (typeof leader === "string") void node.leaderSurvey.run(leader);
       return answer(null, node.answeredBy());
     }
+    case internalPath.callBack: {
+      const voter = node.driver.raft.configuration.voters.find((id) => id === parseJson(body));
+      if (voter === undefined) return badRequest("The body does not name a voter.", node.answeredBy());
+      return answerJson(await node.leaderSurvey.respondsInTime(voter), node.answeredBy());
+    }
     case internalPath.metrics:
       return answer(node.metricsText(), node.answeredBy(), "text/plain");
     case internalPath.promiseNotice:
@@ -148,6 +153,7 @@ const membersCalls: ReadonlySet<string> = new Set([
   internalPath.members,
   internalPath.transfer,
   internalPath.survey,
+  internalPath.callBack,
 ]);
 
 async function answerAsVoter(query: Uint8Array, node: Node, headers: Headers, timeoutMs: number): Promise<Response> {

@@ -9,7 +9,7 @@ import { slowCallMs } from "./leader-health.ts";
 
 export interface LeaderSurveyHost {
   readonly driver: Driver;
-  readonly peers: Pick<Peers, "probe" | "askForLeadership">;
+  readonly peers: Pick<Peers, "probe" | "askForLeadership" | "failsToCallBack">;
   readonly environment: { readonly timers: Timers };
   nowMs(): number;
 }
@@ -20,6 +20,8 @@ const sickScore = 10;
 const otherWeight = 3;
 const maxRounds = 40;
 const probesPerRound = 2;
+/** If no call to the leader is bad in so many rounds, the further ones test the leader's own calls. */
+const roundsOneWay = 4;
 /** A voter with so many open probes gets no more: they would hold the calls that an object may make at once. */
 const maxOpenProbes = 4;
 const transferAttempts = 5;
@@ -74,11 +76,17 @@ export class LeaderSurvey {
     const repeats = others.length === 1 ? probesPerRound : 1;
     const weight = (probesPerRound * others.length) / (repeats * needed);
     const best = (): NodeId[] => others.toSorted((one, other) => badOf(one) - badOf(other)).slice(0, needed);
+    let isReversed = false;
+    const isBad = async (voter: NodeId): Promise<boolean> =>
+      isReversed && voter === leader
+        ? await this.host.peers.failsToCallBack(leader)
+        : !(await this.respondsInTime(voter));
     const probe = async (voter: NodeId): Promise<void> => {
-      if (!(await this.respondsInTime(voter))) bad.set(voter, badOf(voter) + (voter === leader ? 1 : weight));
+      if (await isBad(voter)) bad.set(voter, badOf(voter) + (voter === leader ? 1 : weight));
     };
     if (others.length < needed) return false;
     for (let round = 0; round < maxRounds && isCurrent(); round += 1) {
+      if (round === roundsOneWay) isReversed = badOf(leader) === 0;
       const probed = Array.from({ length: probesPerRound }, (_, at) => [
         leader,
         ...(at < repeats ? best() : []),
@@ -90,7 +98,7 @@ export class LeaderSurvey {
     return false;
   }
 
-  private async respondsInTime(voter: NodeId): Promise<boolean> {
+  async respondsInTime(voter: NodeId): Promise<boolean> {
     const count = (change: number): void => void this.openProbes.set(voter, (this.openProbes.get(voter) ?? 0) + change);
     const { promise, resolve } = Promise.withResolvers<boolean>();
     const cancel = this.host.environment.timers.start(() => resolve(false), slowCallMs);

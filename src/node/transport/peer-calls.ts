@@ -135,13 +135,13 @@ export class PeerCalls {
     return JSON.parse(new TextDecoder().decode(body)) as JoinAnswer | Refusal;
   }
 
-  /** Makes a call as the Worker would. Returns whether the peer has responded, and never throws. */
-  async ask(to: NodeId, path: string, request: unknown): Promise<boolean> {
+  /** Makes a call as the Worker would. Returns the text of the response, or null without one. It never throws. */
+  async ask(to: NodeId, path: string, request: unknown): Promise<string | null> {
     const callee = { group: this.stored.identity.group, node: to, hint: this.membership.hintOf(to) };
     const body = JSON.stringify(request);
     return await callObject(this.budget.limit(this.namespace), callee, path, this.timeoutMs, { body }).then(
-      ({ by }) => by === to,
-      () => false,
+      (response) => (response.by === to ? new TextDecoder().decode(response.body) : null),
+      () => null,
     );
   }
 

@@ -55,8 +55,8 @@ export class Peers {
     this.spares = new SparePeers(() => host.driver.raft);
     const health = new LeaderHealth({
       raft: () => host.driver.raft,
-      askForSurvey: (follower) =>
-        host.environment.calls.ask(follower, internalPath.survey, { leader: host.driver.raft.id }),
+      askForSurvey: async (follower) =>
+        (await host.environment.calls.ask(follower, internalPath.survey, { leader: host.driver.raft.id })) !== null,
       hasJustTakenOver: () => host.leaderSurvey.hasJustTakenOver,
       nowMs: () => host.nowMs(),
     });
@@ -91,8 +91,15 @@ export class Peers {
   }
 
   /** Asks the leader to transfer the leadership to this node. Returns whether it has responded. */
-  askForLeadership(leader: NodeId): Promise<boolean> {
-    return this.host.environment.calls.ask(leader, internalPath.transfer, { to: this.host.driver.raft.id });
+  async askForLeadership(leader: NodeId): Promise<boolean> {
+    const { environment, driver } = this.host;
+    return (await environment.calls.ask(leader, internalPath.transfer, { to: driver.raft.id })) !== null;
+  }
+
+  /** Asks the leader to probe this node. Returns whether it reports that its call has failed or was slow. */
+  async failsToCallBack(leader: NodeId): Promise<boolean> {
+    const { environment, driver } = this.host;
+    return (await environment.calls.ask(leader, internalPath.callBack, driver.raft.id)) === "false";
   }
 
   async sendPart(to: NodeId, part: SnapshotPage): Promise<void> {
