@@ -4,7 +4,7 @@ import { maxFullMs } from "../../node/streams/unread-bytes.ts";
 import type { Sink, Subscription } from "../../state-machine.ts";
 import { decodeLiveRequest, encodeLiveRequest, type LiveRequest } from "./live-request.ts";
 import type { Messages, SentMessage } from "./messages.ts";
-import type { PresentConnections } from "./presence.ts";
+import { maxPresenceBytes, presenceBytesOf, type PresentConnections } from "./presence.ts";
 import { thrownText } from "../thrown-text.ts";
 
 export interface LiveHost {
@@ -54,6 +54,10 @@ export class Live {
   private last = 0;
   /** The messages that were read last: most connections need the same ones. */
   private lastRead: { readonly after: number; readonly frames: readonly Frame[] } | null = null;
+  /** What the connections that end here count towards `maxPresenceBytes`. They are reported only later. */
+  private presenceBytes = 0;
+  /** The same for all nodes, as of a message. Each change of it sends one. */
+  private stored = { presenceBytes: 0, last: Number.NaN };
 
   constructor(messages: Messages, presence: PresentConnections, host: LiveHost) {
     this.messages = messages;
@@ -141,16 +145,31 @@ export class Live {
 
   private open(viewer: Viewer): void {
     this.early.delete(viewer);
+    // The state can be long. A new connection is full while the isolate has no memory for unread messages.
+    if (viewer.sink.pendingBytes > maxPendingBytes && !this.canContinue(viewer.request)) return viewer.sink.end();
     try {
+      if (viewer.request.isPresent) this.checkPresence(viewer.request);
       this.begin(viewer);
     } catch (error) {
       this.fail(viewer.sink, thrownText(error));
       return;
     }
     this.viewers.add(viewer);
+    this.presenceBytes += presenceBytesOf(viewer.request);
     this.check();
     this.proceed(viewer);
     if (viewer.request.isPresent) this.host.changed(this, false);
+  }
+
+  /** Throws if the object has no room for another present connection. One that comes back keeps its place. */
+  private checkPresence(request: LiveRequest): void {
+    if (request.topics.every((topic) => this.presence.has(topic, request.id))) return;
+    const { last } = this.messages;
+    if (this.stored.last !== last) this.stored = { presenceBytes: this.presence.totalBytes(), last };
+    if (Math.max(this.presenceBytes, this.stored.presenceBytes) + presenceBytesOf(request) <= maxPresenceBytes) return;
+    throw new RangeError(
+      `The present connections of an object can have at most ${maxPresenceBytes} bytes. The data of each counts once for each topic.`,
+    );
   }
 
   private check(): void {
@@ -167,21 +186,28 @@ export class Live {
   private remove(viewer: Viewer): void {
     this.early.delete(viewer);
     this.waiting.delete(viewer);
-    if (this.viewers.delete(viewer) && viewer.request.isPresent) this.host.changed(this, true);
+    if (!this.viewers.delete(viewer) || !viewer.request.isPresent) return;
+    this.presenceBytes -= presenceBytesOf(viewer.request);
+    this.host.changed(this, true);
   }
 
   /** Sends the state, unless the client goes on from one that it has. */
   private begin(viewer: Viewer): void {
     const { after } = viewer.request;
-    if (after !== null && this.messages.hasAllAfter(after)) viewer.position = after;
+    if (this.canContinue(viewer.request)) viewer.position = after ?? 0;
     else this.sendState(viewer, after !== null);
+  }
+
+  private canContinue({ after }: LiveRequest): boolean {
+    return after !== null && this.messages.hasAllAfter(after);
   }
 
   private sendState(viewer: Viewer, hasMissed: boolean): void {
     const { id, topics, state } = viewer.request;
     const { last } = this.messages;
-    const connected = Object.fromEntries(topics.map((topic) => [topic, this.presence.in(topic)]));
-    const opening = JSON.stringify({ type: "state", number: last, missed: hasMissed, id, connected }).slice(0, -1);
+    const connected = topics.map((topic) => `${JSON.stringify(topic)}:${this.presence.jsonOf(topic)}`);
+    const head = JSON.stringify({ type: "state", number: last, missed: hasMissed, id }).slice(0, -1);
+    const opening = `${head},"connected":{${connected.join(",")}}`;
     viewer.sink.write(state === null ? `${opening}}` : `${opening},"state":${this.host.read(state)}}`);
     viewer.position = last;
   }

@@ -28,6 +28,8 @@ const deletionInterval = 16;
 const deletedAtOnce = { message: 3 * deletionInterval, timer: 100 } as const;
 
 const maxMessageLength = 65_536;
+/** A message that announces many connections can have more than a megabyte. */
+const maxReadBytes = 1024 * 1024;
 export const maxTopicLength = 256;
 /** After the loss of a majority, others may have seen so many messages that are gone. */
 const recoveryGap = 1_000_000;
@@ -103,10 +105,13 @@ export class Messages {
     return number <= this.last && number >= this.number("min") - 1;
   }
 
+  /** Returns up to `limit` messages, and no further one after `maxReadBytes`. */
   after(number: number, limit: number): readonly SentMessage[] {
-    const select =
-      "SELECT number, topic, event, body FROM replicated_messages WHERE number > ? ORDER BY number LIMIT ?";
-    return this.sql.exec<MessageRow>(select, number, limit).toArray();
+    const following = "FROM replicated_messages WHERE number > ? ORDER BY number LIMIT ?";
+    const sizes = this.sql.exec<{ bytes: number }>(`SELECT octet_length(body) AS bytes ${following}`, number, limit);
+    let sum = 0;
+    const count = sizes.toArray().findIndex(({ bytes }) => (sum += bytes) >= maxReadBytes) + 1 || limit;
+    return this.sql.exec<MessageRow>(`SELECT number, topic, event, body ${following}`, number, count).toArray();
   }
 
   /** Uses no number again that a lost node may have given to another message. */

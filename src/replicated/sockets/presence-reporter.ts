@@ -29,12 +29,14 @@ const applyMs = 50;
 /** A client whose connection was lost comes back soon. */
 const goneAfterMs = 1000;
 const joiningPerCommand = 100;
+/** With the longest topics and the joining ones, a report still fits into a command. */
+const leavingPerCommand = 400;
 
 export class PresenceReporter {
   private readonly host: PresenceReporterHost;
   private attended: Attended | null = null;
   /** The connections that this instance has reported. */
-  private reported = new Set<string>();
+  private readonly reported = new Set<string>();
   private reportedMs = Number.NEGATIVE_INFINITY;
   private reportedIndex = 0;
   private isReporting = false;
@@ -68,14 +70,11 @@ export class PresenceReporter {
     const { attended, host } = this;
     if (attended === null || this.isReporting) return;
     if (attended.appliedIndex() < this.reportedIndex) return this.checkAfter(applyMs);
-    const present = new Map(attended.present().flatMap(presencesOf));
-    const known = attended.presence.of(host.node);
-    const left = known.filter((presence) => !present.has(nameOf(presence)));
-    const joined = this.newOnes(present, known, attended.presence).slice(0, joiningPerCommand);
-    const isDue = present.size > 0 && host.nowMs() - this.reportedMs >= repeatMs;
+    const { joined, left, hasPresent } = this.changesOf(attended);
+    const isDue = hasPresent && host.nowMs() - this.reportedMs >= repeatMs;
     if (joined.length === 0 && left.length === 0 && !isDue) {
       // Without connections the object rests.
-      if (present.size > 0) this.checkAfter(this.reportedMs + repeatMs - host.nowMs());
+      if (hasPresent) this.checkAfter(this.reportedMs + repeatMs - host.nowMs());
       return;
     }
     this.isReporting = true;
@@ -85,16 +84,26 @@ export class PresenceReporter {
     if (index !== null) {
       this.reportedMs = startMs;
       this.reportedIndex = index;
-      this.reported = new Set([...this.reported].filter((name) => present.has(name)).concat(joined.map(nameOf)));
+      for (const presence of joined) this.reported.add(nameOf(presence));
     }
     this.checkAfter(index === null ? retryMs : pauseMs);
   }
 
+  /** Returns the next changes to report. The lists of all connections do not stay in memory while the report waits. */
+  private changesOf(attended: Attended): Omit<Attendance, "node"> & { readonly hasPresent: boolean } {
+    const present = new Map(attended.present().flatMap(presencesOf));
+    const known = attended.presence.of(this.host.node);
+    for (const name of this.reported) if (!present.has(name)) this.reported.delete(name);
+    const left = known.filter((presence) => !present.has(nameOf(presence))).slice(0, leavingPerCommand);
+    const joined = this.newOnes(present, known, attended.presence).slice(0, joiningPerCommand);
+    return { joined, left: left.map(({ topic, id }) => ({ topic, id })), hasPresent: present.size > 0 };
+  }
+
   /** A connection that has come back at another node is reported by that one alone. */
   private newOnes(present: Map<string, Presence>, known: readonly Presence[], all: PresentConnections): Presence[] {
-    const same = new Set(known.map((presence) => `${nameOf(presence)} ${presence.data}`));
+    const stored = new Map(known.map((presence) => [nameOf(presence), presence.data]));
     return Array.from(present)
-      .filter(([name, { data }]) => !same.has(`${name} ${data}`))
+      .filter(([name, { data }]) => stored.get(name) !== data)
       .filter(([name, { topic, id }]) => !this.reported.has(name) || !all.has(topic, id))
       .map(([, presence]) => presence);
   }

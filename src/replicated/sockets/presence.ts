@@ -2,6 +2,7 @@
 
 import { type ByteReader, ByteWriter } from "../../bytes/records.ts";
 import type { Sql } from "../../state-machine.ts";
+import type { LiveRequest } from "./live-request.ts";
 import type { Messages } from "./messages.ts";
 import type { CommandContext, Part } from "../parts.ts";
 
@@ -33,6 +34,18 @@ export const attendanceMs = 15_000;
 /** So many connections of a lost node leave at a time, so that calls come in between. */
 const leavingPerCommand = 100;
 
+/** Each node holds its part in memory for a report, and a client can get all of it in one message. */
+export const maxPresenceBytes = 4_000_000;
+const rowBytes = 100;
+
+const encoder = new TextEncoder();
+
+/** What a connection counts towards `maxPresenceBytes`. */
+export function presenceBytesOf({ isPresent, topics, data }: LiveRequest): number {
+  if (!isPresent) return 0;
+  return topics.length * (rowBytes + encoder.encode(data).length) + encoder.encode(topics.join("")).length;
+}
+
 type PresenceRow = { topic: string; id: string; node: string; data: string };
 
 export class PresentConnections implements Part {
@@ -50,9 +63,18 @@ export class PresentConnections implements Part {
   }
 
   in(topic: string): Connection[] {
+    return JSON.parse(this.jsonOf(topic)) as Connection[];
+  }
+
+  jsonOf(topic: string): string {
     const select = "SELECT id, data FROM replicated_presence WHERE topic = ? ORDER BY id";
-    const rows = this.sql.exec<{ id: string; data: string }>(select, topic).toArray();
-    return rows.map(({ id, data }) => ({ id, data: JSON.parse(data) as unknown }));
+    return listJson(this.sql.exec<{ id: string; data: string }>(select, topic).toArray());
+  }
+
+  /** The sum of `presenceBytesOf` for the connections of all nodes. */
+  totalBytes(): number {
+    const select = "SELECT total(? + octet_length(topic) + octet_length(data)) AS bytes FROM replicated_presence";
+    return this.sql.exec<{ bytes: number }>(select, rowBytes).toArray()[0]?.bytes ?? 0;
   }
 
   /** The connections of a node, as far as the object knows. */
@@ -131,13 +153,15 @@ export class PresentConnections implements Part {
   /** Sends each topic one message, however many have come or gone. */
   private tell(event: "joined" | "left", all: readonly Partial<Presence>[], context: CommandContext): void {
     const topics = Map.groupBy(all, ({ topic = "" }) => topic);
-    for (const [topic, connections] of topics) {
-      const bodies = connections.map(
-        ({ id, data }) => `{"id":${JSON.stringify(id)}${data === undefined ? "" : `,"data":${data}`}}`,
-      );
-      this.messages.add(topic, event, `[${bodies.join(",")}]`, context);
-    }
+    for (const [topic, connections] of topics) this.messages.add(topic, event, listJson(connections), context);
   }
+}
+
+function listJson(connections: readonly Partial<Presence>[]): string {
+  const bodies = connections.map(
+    ({ id, data }) => `{"id":${JSON.stringify(id)}${data === undefined ? "" : `,"data":${data}`}}`,
+  );
+  return `[${bodies.join(",")}]`;
 }
 
 export function encodeAttendance({ node, joined, left }: Attendance): Uint8Array<ArrayBuffer> {

@@ -125,8 +125,9 @@ test("the results of a full connection wait until it has room", () => {
   };
   const live = new Live({ last: 0 } as Messages, {} as PresentConnections, host as unknown as LiveHost);
   const onMessage = vi.fn<NonNullable<Sink["onMessage"]>>();
-  const reader = Object.assign(new Reader(), { onMessage, pendingBytes: 2_000_000 });
+  const reader = Object.assign(new Reader(), { onMessage });
   live.subscribe(encodeLiveRequest({ ...request, topics: [], state: null }), reader);
+  reader.pendingBytes = 2_000_000;
   void onMessage.mock.calls[0]?.[0]("");
   expect(reader.frames).toMatchObject([{ type: "state" }]);
   reader.read();
@@ -235,4 +236,22 @@ test("whatever happens to connections and nodes, each client knows all posts in 
     }),
     { seed: 7, numRuns: 10 },
   );
+});
+
+test("present connections beyond the limit are refused until one leaves", () => {
+  const node = newNode();
+  const topics = Array.from({ length: 100 }, (_, at) => `${at}`);
+  const join = (id: string, isPresent = true) => open(node, { id, topics, isPresent, data: `"${"x".repeat(13_000)}"` });
+  const clients = ["a", "b", "c", "d"].map((id) => join(id));
+  expect(clients.map(({ reader }) => reader.isOver)).toEqual([false, false, false, true]);
+  expect(clients[3]?.reader.frames[0]?.["reason"]).toContain("at most 4000000 bytes");
+  expect(join("watcher", false).reader.isOver).toBe(false);
+  clients[0]?.subscription.close();
+  expect(join("d").reader.isOver).toBe(false);
+});
+
+test("no state is sent while the isolate has no memory for unread messages", () => {
+  const reader = Object.assign(new Reader(), { pendingBytes: 2_000_000 });
+  newNode().machine.subscribe(encodeLiveRequest(request), reader);
+  expect([reader.frames, reader.isOver]).toEqual([[], true]);
 });
