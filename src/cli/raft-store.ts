@@ -213,13 +213,20 @@ export class RaftStore implements Store {
     return (await written).revision;
   }
 
-  async putBack({ keyBytes }: Entry, deletion: number): Promise<void> {
-    // The revision that wrote the key may be compacted.
-    await this.revert(keyBytes, deletion - 1, { ifAbsent: true });
+  async putBack({ keyBytes, value, contentType, metadata, lease }: Entry, deletion: number): Promise<void> {
+    try {
+      // The revision that wrote the key may be compacted.
+      await this.revert(keyBytes, deletion - 1, { ifAbsent: true });
+    } catch (error) {
+      // Only the history knows the lifetime of a key.
+      if (!(error instanceof RaftError) || error.code !== "compacted" || lease !== null || value === null) throw error;
+      await this.put(keyBytes, value, { contentType, ...(metadata !== null && { metadata }), ifAbsent: true });
+    }
   }
 
   async copy(verb: "copy" | "move", from: CopySource, to: Uint8Array, options: CopyOptions): Promise<CopyResult> {
-    return await this.client[verb](from, to, { ...options, signal: this.absent });
+    const signal = AbortSignal.any([this.absent, options.signal ?? this.absent]);
+    return await this.client[verb](from, to, { ...options, signal });
   }
 
   async compact(revision: number): Promise<void> {

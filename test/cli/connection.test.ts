@@ -110,3 +110,18 @@ test("the JSON of an entry has all digits of its metadata", async () => {
   });
   expect(text).toContain(metadata);
 });
+
+test.each([{}, { contentType: "image/png", metadata: { by: "me" } }])(
+  "a taken key with %j is put back although its deletion is compacted",
+  async (details) => {
+    const raft = serve();
+    await raft.put("job", Uint8Array.of(255, 0), details);
+    const { value, contentType, metadata } = (await raft.get("job"))!;
+    await connection(false).run(async (store) => {
+      const { results, revision } = await store.txn({ success: [{ delete: { key: "job", previous: true } }] });
+      await new RaftAdmin(raft).compact((await raft.put("later", "")).revision);
+      for (const entry of results[0]?.previous ?? []) await store.putBack(entry, revision, () => {});
+    });
+    expect(await raft.get("job")).toMatchObject({ value, contentType, metadata });
+  },
+);

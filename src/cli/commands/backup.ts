@@ -195,6 +195,9 @@ async function reportRestore(result: ImportResult, flags: RestoreFlags, target: 
   if (result.remembered === true) {
     output.note("An earlier attempt already wrote some keys. They were not written again.");
   }
+  if (flags.continue !== undefined && result.remembered !== true && flags.dryRun !== true) {
+    output.note("No earlier attempt with this id had written keys, so the restore began anew.", "yellow");
+  }
   if (result.revision_raised === false) {
     const cause = "the nodes run an earlier release, or the bucket is unavailable. Repeat the restore later.";
     output.note(`Fencing tokens may be lower than those of the source, because ${cause}`, "yellow");

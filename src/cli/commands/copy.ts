@@ -3,7 +3,7 @@
 import type { Command } from "commander";
 import { type CopyResult, RaftError } from "../../client/index.ts";
 import { toKey } from "../bytes.ts";
-import { contextOf, parseCount, reportChange, show, warnOfOldTokens } from "../context.ts";
+import { contextOf, parseCount, reportChange, show, untilInterrupted, warnOfOldTokens } from "../context.ts";
 import { CliError, exitCode, exitCodeOf, PartlyDone, sentenceOf } from "../exit.ts";
 import { plural } from "../terminal/format.ts";
 import { Progress } from "../terminal/progress.ts";
@@ -49,7 +49,9 @@ async function copyKeys(command: Command, verb: Verb, names: [string, string], f
   const { prefix = false, revision, overwrite = false, keepExisting = false } = flags;
   if (revision !== undefined) warnOfOldTokens(context);
   const progress = new Progress(forms[verb].doing);
+  const signal = untilInterrupted();
   const options = {
+    signal,
     existing: overwrite ? "replace" : keepExisting ? "skip" : "refuse",
     ...(revision !== undefined && { revision }),
     onProgress: ({ keys, skipped }: CopyResult) => progress.update(keys + skipped),
@@ -57,6 +59,8 @@ async function copyKeys(command: Command, verb: Verb, names: [string, string], f
   const result = await connection
     .run((store) => store.copy(verb, prefix ? { prefix: from } : from, to, options))
     .catch((error: unknown) => {
+      if (signal.aborted) context.output.note(`The ${verb} may be partly done. Repeat the command to continue.`, "red");
+      signal.throwIfAborted();
       throw explain(error, prefix);
     })
     .finally(() => progress.end());

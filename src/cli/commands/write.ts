@@ -1,5 +1,8 @@
 /** `put`, `incr`, `take` and `del`: change keys. */
 
+import { mkdtempSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { type Command, Option } from "commander";
 import { type Entry, type Json, type PutOptions, RaftError, type Span } from "../../client/index.ts";
 import { textOf, toBytes, toKey } from "../bytes.ts";
@@ -208,8 +211,19 @@ async function putBack(entry: Entry, deletion: number, store: Store): Promise<st
     await store.putBack(entry, deletion, (sentence) => sentences.push(sentence));
     return sentences.join("\n");
   } catch (error) {
-    const advice = `\`raftctl log\` shows its value at revision ${entry.modRevision}.`;
-    return `The key was deleted, and putting it back failed: ${sentenceOf(error)}\n${advice}`;
+    const advice = `\`raftctl log\` shows its value at revision ${entry.modRevision}, unless that is compacted.`;
+    return `The key was deleted, and putting it back failed: ${sentenceOf(error)}\n${rescue(entry)} ${advice}`;
+  }
+}
+
+/** This process may have the last copy of the entry. Only the user can open the new folder. */
+function rescue(entry: Entry): string {
+  try {
+    const path = join(mkdtempSync(join(tmpdir(), "raftctl-")), "taken.json");
+    writeFileSync(path, `${JSON.stringify(entryJson(entry))}\n`);
+    return `It is saved in ${path}.`;
+  } catch (error) {
+    return `It cannot be saved to a file: ${sentenceOf(error)}`;
   }
 }
 
