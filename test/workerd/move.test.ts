@@ -187,3 +187,24 @@ test.each([
   });
   expect(await successor.exec("SELECT * FROM notes")).toEqual([]);
 });
+
+test("values of several megabytes come in parts of one pass, unless one of them would change", async () => {
+  const { name, plain } = movingPair();
+  await runInDurableObject(plain(), async (_, state) => {
+    const keys = Array.from({ length: 25 }, (_key, at) => `k${100 + at}`);
+    for (const key of keys) state.storage.kv.put(key, "v".repeat(99_000));
+    const parts: { keys: string[]; pass: number }[] = [];
+    const move = () =>
+      moveTables(state, LAB, name, env, {
+        passValues: (values, pass) => parts.push({ keys: [...values.keys()], pass }),
+      });
+    state.storage.kv.put("match", /a/.exec("a"));
+    await expect(move()).rejects.toThrow('"match" contains an array with named properties');
+    const [failed] = parts.splice(0);
+    state.storage.kv.delete("match");
+    await move();
+    expect(parts.map((part) => part.keys)).toEqual([keys.slice(0, 10), keys.slice(10, 20), keys.slice(20)]);
+    expect([...new Set(parts.map(({ pass }) => pass))].map((pass) => pass > failed!.pass)).toEqual([true]);
+    state.storage.sql.exec("DROP TABLE notes");
+  });
+});

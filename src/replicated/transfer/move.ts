@@ -5,6 +5,7 @@ import { groupTarget, type Target } from "../../cluster/target.ts";
 import { machineTables } from "../../node/snapshot/definitions.ts";
 import { groupEnvironment } from "../deployment.ts";
 import { withoutBundles } from "../stub.ts";
+import { encodeStored } from "../values.ts";
 import { groupOf } from "../object-names.ts";
 import { changeMarkOf, hasMoved, isGuarded, markAsMoved, movedKey, movedTo } from "./moved-object.ts";
 import { endMove, nextCopy, sendCheck, sendPages } from "./page-calls.ts";
@@ -13,10 +14,12 @@ import { TableCopy } from "./table-copy.ts";
 
 export interface MoveOptions {
   /**
-   * Gets the values of `put`, which do not move by themselves. It runs after the last rows are copied, while calls of the plain
-   * object wait, and again if the object has written meanwhile. If it throws, the object has not moved.
+   * Gets the values of `put`, which do not move by themselves: at least once, and in parts that fit into a call. It runs after the
+   * last rows are copied, while calls of the plain object wait. If it throws, the object has not moved.
+   *
+   * @param pass the same for all parts. A greater one begins again, because the object has written or the move has failed
    */
-  readonly passValues?: (values: Map<string, unknown>) => unknown;
+  readonly passValues?: (values: Map<string, unknown>, pass: number) => unknown;
 }
 
 /** Is set with the mark of the move, until the replicated object knows of it. */
@@ -25,6 +28,7 @@ const untoldKey = `${movedKey}-untold`;
 const maxUpdates = 5;
 const fewPages = 5;
 const maxLastPasses = 10;
+const maxPart = { values: 2000, bytes: 1_000_000 } as const;
 const timeoutMs = 25_000;
 /** The copies of the objects in this isolate. */
 const running = new WeakMap<DurableObjectState, Promise<void>>();
@@ -90,7 +94,7 @@ async function copyTables(ctx: DurableObjectState, target: Target, name: string,
       do await copy.update();
       while (!copy.isComplete);
       refuseLeftValues(ctx, options);
-      await withoutBundles(() => options.passValues?.(new Map(valuesOf(ctx))));
+      await withoutBundles(() => passInParts(ctx, options, attempt.copy + pass / maxLastPasses));
       await check();
       if (changeMarkOf(ctx) !== mark) continue;
       markAsMoved(ctx, name);
@@ -108,9 +112,36 @@ async function whileCallsWait(ctx: DurableObjectState, work: () => Promise<void>
   if (errors.length > 0) throw errors[0];
 }
 
+async function passInParts(ctx: DurableObjectState, { passValues }: MoveOptions, pass: number): Promise<void> {
+  if (passValues === undefined) return;
+  let part = readPart(ctx, {});
+  do {
+    // `passValues` may change the map.
+    const startAfter = [...part.keys()].at(-1) ?? "";
+    await passValues(part, pass);
+    part = readPart(ctx, { startAfter });
+  } while (part.size > 0);
+}
+
+/** Throws an error for a value that a call would change. */
+function readPart(ctx: DurableObjectState, range: SyncKvListOptions): Map<string, unknown> {
+  const part = new Map<string, unknown>();
+  let bytes = 0;
+  for (const [key, value] of valuesOf(ctx, range)) {
+    // The platform lists a lone surrogate as another character, so the next part could begin anywhere.
+    if (part.has(key) || (key.includes("\uFFFD") && ctx.storage.kv.get(key) === undefined)) {
+      throw new TypeError(`The key ${JSON.stringify(key)} is not valid Unicode, so it can't be moved.`);
+    }
+    bytes += encodeStored([key, value], `The value of ${JSON.stringify(key)} contains`).length;
+    if (part.size >= maxPart.values || (part.size > 0 && bytes > maxPart.bytes)) break;
+    part.set(key, value);
+  }
+  return part;
+}
+
 /** The values of `put`, without those of the library. */
-function* valuesOf({ storage }: DurableObjectState): Generator<[string, unknown]> {
-  for (const entry of storage.kv.list()) if (!entry[0].startsWith(movedKey)) yield entry;
+function* valuesOf({ storage }: DurableObjectState, range: SyncKvListOptions = {}): Generator<[string, unknown]> {
+  for (const entry of storage.kv.list(range)) if (!entry[0].startsWith(movedKey)) yield entry;
 }
 
 /** Programs of earlier releases have no guard, and may leave values behind on purpose. */
