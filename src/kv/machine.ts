@@ -223,14 +223,16 @@ export class KeyValueMachine implements StateMachine {
   }
 
   cachedBytes(): number {
-    return this.parts.index.cachedBytes + this.parts.history.cache.bytes;
+    return this.parts.index.cachedBytes + this.parts.history.cache.bytes + this.parts.usages.cachedBytes;
   }
 
   /** A merge costs rows that a key which changes again would have saved, so the values go first. */
   trimCache(maxBytes: number): void {
-    const { index, history, meta } = this.parts;
-    history.cache.trim(Math.max(0, maxBytes - index.cachedBytes));
-    if (index.cachedBytes <= maxBytes) return;
+    const { index, history, usages, meta } = this.parts;
+    usages.trim(maxBytes / 2);
+    const leftBytes = maxBytes - usages.cachedBytes;
+    history.cache.trim(Math.max(0, leftBytes - index.cachedBytes));
+    if (index.cachedBytes <= leftBytes) return;
     index.mergeAll();
     writeMeta(this.sql, meta);
   }

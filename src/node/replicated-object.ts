@@ -114,6 +114,7 @@ export abstract class ReplicatedObject extends DurableObject<Env> {
   override async alarm(info?: AlarmInvocationInfo): Promise<void> {
     try {
       const running = this.lifecycle.resume();
+      this.subscribers.memory.renew();
       // An object without a node has no deadlines.
       if (running !== null) running.node.alarm(info?.scheduledTime);
     } catch (error) {
@@ -147,6 +148,7 @@ export abstract class ReplicatedObject extends DurableObject<Env> {
 
   override async fetch(request: Request): Promise<Response> {
     this.#timers.requestArrived();
+    this.subscribers.memory.renew();
     const path = request.url.slice(internalOrigin.length);
     const bytes = commandPaths.has(path) ? Number(request.headers.get("content-length")) : 0;
     if (bytes <= smallBytes) return await this.#serve(request, path);

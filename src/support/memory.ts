@@ -34,6 +34,8 @@ const maxParts = {
   streamRequests: 0.3,
   /** The open watches of etcd's streams that have many. They never wait. */
   watches: 0.5,
+  /** The requests of the WebSockets that nodes serve. They never wait. */
+  sockets: 0.4,
   /** The streams from nodes that serve single watches of etcd's API. They never wait: their connection has fewer at a time. */
   streams: 0.2,
   /** Commands that a node has received and not answered, and their results while they wait in a stream. */

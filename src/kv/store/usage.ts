@@ -27,6 +27,7 @@ const maxPrefixBytes = 256;
  * to date in memory. So nodes agree on it, whichever prefixes each of them has in memory.
  */
 export class Usages {
+  cachedBytes = 0;
   private readonly sql: Sql;
   private readonly index: KeyIndex;
   /** In the order of their use, the latest last. */
@@ -92,13 +93,22 @@ export class Usages {
     for (const prefix of this.known.keys()) if (!isDisjoint(rangeOf(prefix), range)) this.forget(prefix);
   }
 
+  trim(maxBytes: number): void {
+    for (const oldest of this.known.keys()) {
+      if (this.cachedBytes <= maxBytes) return;
+      this.forget(oldest);
+    }
+  }
+
   private remember(prefix: KeyText, usage: Usage): void {
+    this.cachedBytes += heapBytesOf(prefix);
     this.known.set(prefix, usage);
     this.lengths.set(prefix.length, (this.lengths.get(prefix.length) ?? 0) + 1);
   }
 
   private forget(prefix: KeyText): void {
     if (!this.known.delete(prefix)) return;
+    this.cachedBytes -= heapBytesOf(prefix);
     const count = (this.lengths.get(prefix.length) ?? 0) - 1;
     if (count > 0) this.lengths.set(prefix.length, count);
     else this.lengths.delete(prefix.length);
@@ -115,6 +125,10 @@ export class Usages {
       .toArray();
     return keys === 0 ? noUsage : { keys, bytes: bytes + detailBytesIn(this.sql, isCounted, bindings, keys) };
   }
+}
+
+function heapBytesOf(prefix: KeyText): number {
+  return 150 + 2 * prefix.length;
 }
 
 function rangeOf(prefix: KeyText): KeyRange {

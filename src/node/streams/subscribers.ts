@@ -21,6 +21,7 @@ import { SocketDrain } from "./socket-drain.ts";
 import { OpeningSocket } from "./opening-socket.ts";
 import { Pacer, type PacerClock } from "./pacer.ts";
 import { StreamConnection } from "./stream-connection.ts";
+import { SubscriberMemory } from "./subscriber-memory.ts";
 import { UnreadBytes } from "./unread-bytes.ts";
 
 /** Distinguishes these sockets from those of subscribers. */
@@ -44,10 +45,16 @@ interface ConnectionOptions extends Pick<SocketHost, "onGone" | "onKept" | "ends
   readonly to?: HibernatableSocket | undefined;
 }
 
+const noRoom = refusal("overloaded", "Other WebSockets are using the memory of this node.");
+
 export class Subscribers {
+  readonly memory: SubscriberMemory;
   private readonly ctx: DurableObjectState;
   private readonly running: () => Node | null;
-  private readonly sockets = new Map<WebSocket, { connection: SocketConnection; leave: () => void }>();
+  private readonly sockets = new Map<
+    WebSocket,
+    { connection: SocketConnection; leave: () => void; requestBytes: number }
+  >();
   /** Each with its `callerHeader`. */
   private readonly streams = new Map<StreamConnection, string | null>();
   private readonly lively = new Set<StreamConnection>();
@@ -60,6 +67,7 @@ export class Subscribers {
   constructor(ctx: DurableObjectState, timers: Timers, running: () => Node | null) {
     this.ctx = ctx;
     this.running = running;
+    this.memory = new SubscriberMemory(ctx.id.name ?? String(ctx.id));
     const clock: PacerClock = {
       nowMs: () => Date.now(),
       schedule: (work, afterMs) => void timers.start(work, afterMs),
@@ -90,6 +98,7 @@ export class Subscribers {
   /** Continues the WebSockets of the previous instance with a new node. */
   resume(node: Node): void {
     this.sockets.clear();
+    this.memory.clear();
     for (const socket of this.ctx.getWebSockets()) {
       const isSubscriber = !this.ctx.getTags(socket).includes(commandTag);
       const request = isSubscriber ? requestKept(socket) : null;
@@ -174,6 +183,7 @@ export class Subscribers {
 
   /** The platform keeps the value of `endsAtHeader` as the first tag of the socket. */
   private openSocket(request: Uint8Array, node: Node, headers: Headers): Response {
+    if (!this.memory.fits(request)) return refuse(noRoom, node.answeredBy());
     const endsAt = headers.get(endsAtHeader);
     const { 0: client, 1: server } = new WebSocketPair();
     const opening = new OpeningSocket(server);
@@ -196,11 +206,13 @@ export class Subscribers {
       to,
       endsAtMs: endsAt === null ? undefined : Number(endsAt),
     });
-    this.sockets.set(socket, { connection, leave: node.driver.subscribe(request, connection, node.nowMs()) });
+    const leave = node.driver.subscribe(request, connection, node.nowMs());
+    this.sockets.set(socket, { connection, leave, requestBytes: request.length });
+    this.memory.add(request.length);
   }
 
   private serveAgain(socket: WebSocket, request: Uint8Array, node: Node): void {
-    if (node.requests.mayServe() !== null) {
+    if (node.requests.mayServe() !== null || !this.memory.fits(request)) {
       socket.close(closeCodes.elsewhere, "this node no longer serves the stream");
       return;
     }
@@ -216,7 +228,7 @@ export class Subscribers {
     const served = this.sockets.get(socket);
     served?.connection.release();
     served?.leave();
-    this.sockets.delete(socket);
+    if (this.sockets.delete(socket)) this.memory.add(-(served?.requestBytes ?? 0));
   }
 
   /**

@@ -26,6 +26,10 @@ const maxRequests = 2;
 const messageCopies = 2;
 /** Up to this load of the budget a client's first long message is accepted, so that a fast client cannot stop the others. */
 const firstMessageLoad = 1.5;
+/** The same for a client whose messages are short together. */
+const shortMessagesLoad = 1.75;
+/** The event and the call of a message take as much memory as so many characters. */
+const overheadLength = 1024;
 
 interface ClientMessage {
   readonly id: number;
@@ -35,7 +39,7 @@ interface ClientMessage {
 
 interface Inbox {
   readonly waiting: ClientMessage[];
-  /** The characters of the messages whose calls have not ended. */
+  /** The characters of the messages whose calls have not ended, each with `overheadLength`. */
   length: number;
   /** Resolves when all messages have answers. */
   done: Promise<void> | null;
@@ -80,8 +84,7 @@ export class ClientCalls {
       live.end(viewer);
       return Promise.resolve();
     }
-    const maxLoad = inbox.length > smallBytes ? 1 : firstMessageLoad;
-    if (inbox.length + read.text.length > smallBytes && isolate.memory().load("arguments") >= maxLoad) {
+    if (isolate.memory().load("arguments") >= maxLoadFor(inbox, read)) {
       inbox.hasFailed = true;
       if (inbox.done === null) live.end(viewer);
       return Promise.resolve();
@@ -92,7 +95,7 @@ export class ClientCalls {
       return Promise.resolve();
     }
     inbox.waiting.push(read);
-    this.count(inbox, read.text.length);
+    this.count(inbox, read.text.length + overheadLength);
     const { key } = viewer.request;
     this.busy.set(key, live);
     inbox.done ??= this.empty(inbox, live, viewer).finally(() => {
@@ -119,7 +122,7 @@ export class ClientCalls {
         inbox.hasFailed = true;
         waiting.length = 0;
       }
-      this.count(inbox, -length);
+      this.count(inbox, -length - batch.length * overheadLength);
     }
   }
 
@@ -155,6 +158,11 @@ export class ClientCalls {
     }
     this.requests -= 1;
   }
+}
+
+function maxLoadFor(inbox: Inbox, { text }: ClientMessage): number {
+  if (inbox.length > smallBytes) return 1;
+  return inbox.length + text.length > smallBytes ? firstMessageLoad : shortMessagesLoad;
 }
 
 function sizeOfBatch(waiting: readonly ClientMessage[]): number {

@@ -2,7 +2,6 @@
 
 import { isOwnName } from "../../node/snapshot/own-names.ts";
 import { type Token, tokensOf } from "../../sql/tokens.ts";
-import { BoundedMap } from "../../support/bounded-map.ts";
 
 export interface Statement {
   readonly text: string;
@@ -22,7 +21,10 @@ const kinds = new Map<string, Statement["kind"]>([
 ]);
 
 /** The texts of a class are few, unless it writes values into them. */
-const known = new BoundedMap<string, readonly Statement[]>(1000);
+const known = new Map<string, readonly Statement[]>();
+let knownLength = 0;
+/** The tokens take up to 50 bytes for each character. */
+const maxTotalLength = 60_000;
 const maxKnownLength = 2000;
 
 /** Returns one statement at least. */
@@ -30,7 +32,14 @@ export function readStatements(text: string): readonly Statement[] {
   const before = known.get(text);
   if (before !== undefined) return before;
   const found = divide(text);
-  if (text.length <= maxKnownLength) known.set(text, found);
+  if (text.length > maxKnownLength) return found;
+  knownLength += text.length;
+  for (const oldest of known.keys()) {
+    if (knownLength <= maxTotalLength) break;
+    known.delete(oldest);
+    knownLength -= oldest.length;
+  }
+  known.set(text, found);
   return found;
 }
 

@@ -38,3 +38,15 @@ test("a transaction leaves no long prefix in memory", () => {
   expect(ofPrefix.mock.calls).toEqual([["a/"]]);
   ofPrefix.mockRestore();
 });
+
+test("the usages of prefixes count as a cache, and are right after it was trimmed", () => {
+  const store = new TestStore();
+  store.run(txn([put("a/1", "12")]));
+  usedBytes(store);
+  for (let at = 0; at < 500; at += 1) store.query({ kind: "usage", prefixes: [bytes(`${at}`.padEnd(250))] });
+  expect(store.machine.cachedBytes()).toBeGreaterThan(500 * 250);
+  store.machine.trimCache(10_000);
+  expect(store.machine.cachedBytes()).toBeLessThan(10_000);
+  store.run(txn([put("a/2", "12")]));
+  expect(usedBytes(store)).toBe(2 * 5);
+});

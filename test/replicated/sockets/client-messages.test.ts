@@ -107,3 +107,17 @@ test("a waiting call keeps no parsed message", async () => {
   expect(called[0]?.args[1]).toEqual([{}]);
   expect(called[0]?.args[1]).not.toBe(called[0]?.args[1]);
 });
+
+test("the short messages of a crowd are accepted only as far as they find memory", async () => {
+  useBudget(1_000_000);
+  let called = 0;
+  const calls = new ClientCalls({ callAll: (made) => Promise.resolve(made.map(() => (called += 1) > 0)) });
+  const live = { await: () => {}, end: () => {} } as unknown as Live;
+  const sent = Array.from({ length: 200 }, (_, at) => {
+    const viewer = new Viewer({ ...request, key: `${at}` }, { pendingBytes: 0, write: () => {}, end: () => {} });
+    return [1, 2, 3, 4, 5].map((id) => calls.receive(live, viewer, JSON.stringify({ id })));
+  });
+  await Promise.all(sent.flat());
+  expect(called).toBeGreaterThan(200);
+  expect(called).toBeLessThan(300);
+});

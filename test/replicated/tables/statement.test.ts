@@ -28,3 +28,9 @@ test.each([
 ])("%s may vary: %s", (text, expected) => {
   expect(mayVary(tokensOf(text))).toBe(expected);
 });
+
+test("texts with values in them displace each other by their length", () => {
+  const read = (at: number) => readStatements(`SELECT ${at}${",1".repeat(900)}`);
+  const all = Array.from({ length: 50 }, (_, at) => read(at));
+  expect([read(49) === all[49], read(0) === all[0]]).toEqual([true, false]);
+});
