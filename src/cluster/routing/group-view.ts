@@ -27,7 +27,7 @@ const quorumPauseMs = 10_000;
 /** The records of all regions take many calls, and most groups have none. */
 const regionalPauseMs = 60_000;
 /** A node is in doubt if it has answered no call for so long: more than a write around the world takes. */
-const maxSilenceMs = 400;
+export const maxSilenceMs = 400;
 /** A response that takes longer is late. */
 export const promptMs = 1000;
 /** For so long a response shows that this isolate hears its node. */

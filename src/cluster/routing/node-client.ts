@@ -10,7 +10,7 @@ import { pause } from "../../support/time.ts";
 import { logAccess } from "../access/log.ts";
 import { ApiError } from "../errors.ts";
 import type { Target } from "../target.ts";
-import { firstDiscoveryMs, GroupView, maxDiscoveryMs, maxReports, promptMs } from "./group-view.ts";
+import { firstDiscoveryMs, GroupView, maxDiscoveryMs, maxReports, maxSilenceMs, promptMs } from "./group-view.ts";
 import { type CallResult, type NodeCall, type Opening, type Position, statusIn } from "./node-call.ts";
 
 /** The outcome of a call to one of several nodes. */
@@ -30,6 +30,8 @@ const maxGroups = 10_000;
 const maxLoggedErrors = 100;
 /** A request polls, because it must not wait for a promise of another request. */
 const successorPollMs = 100;
+/** A silent leader is in doubt by then, also if the timer is slightly early. */
+const firstReportMs = maxSilenceMs + 5;
 /** A deposed leader soon learns the outcome of its writes from its successor. One that was also removed never does. */
 const maxDeposedMs = 2500;
 
@@ -182,10 +184,14 @@ export class NodeClient {
       if (isReplaced || (isDeposed && Date.now() >= untilMs)) resolve({ kind: "unreachable", reason: "timeout" });
       else timer = setTimeout(awaitSuccessor, successorPollMs);
     };
-    let timer = setTimeout(() => {
+    const late = (): void => {
       keep(report());
       if (isRepeatable && isWrite) awaitSuccessor();
-    }, promptMs);
+    };
+    let timer = setTimeout(() => {
+      keep(report());
+      timer = setTimeout(late, promptMs - firstReportMs);
+    }, firstReportMs);
     const leaveIfSilent = (): void => {
       if (this.view(target).doubts(leader.id)) resolve({ kind: "unreachable", reason: "timeout" });
     };

@@ -14,6 +14,8 @@ export interface LeaderProbeHost {
 
 /** More than a round trip around the world with a commit. */
 const minPatienceMs = 400;
+/** After a silence of this share of the patience, as much again suffices: a heartbeat is missing by then. */
+const overdueShare = 0.6;
 /** Calls also fail in a healthy region, but rarely twice in a row. */
 const attempts = 2;
 /** A leader hands over when callers have missed it for so long, and none has heard it. Callers try again within a few seconds. */
@@ -113,7 +115,10 @@ export class LeaderProbe {
     const mayLead = quiescent && leader === null && suspect !== id && configuration.voters.includes(suspect);
     if (this.isRunning || role !== "follower" || !isVoter || (leader !== suspect && !mayLead)) return;
     this.isRunning = true;
-    const patienceMs = Math.max(minPatienceMs, driver.raft.timing.heartbeatMs);
+    const usualMs = Math.max(minPatienceMs, driver.raft.timing.heartbeatMs);
+    const isOverdue =
+      !quiescent && lastContactMs !== null && this.host.nowMs() - lastContactMs > overdueShare * usualMs;
+    const patienceMs = isOverdue ? overdueShare * usualMs : usualMs;
     const silence = Promise.withResolvers<false>();
     const cancel = this.host.environment.timers.start(() => silence.resolve(false), patienceMs);
     const responds = await Promise.race([this.responds(suspect), silence.promise]);
