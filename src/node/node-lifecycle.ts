@@ -205,7 +205,6 @@ export class NodeLifecycle {
       node.startPause({ reason: crash.reason, count: crash.count, entry, endsAtMs: node.nowMs() + pauseMs });
     }
     this.running = running;
-    countStartSoon(node);
     this.host.started(node);
   }
 
@@ -366,12 +365,6 @@ function optionsOf(name: string, timing: ReturnType<typeof readTiming>): RaftOpt
       return crashes.of(name, Date.now()) === null ? defaultOptions.maxApplyBytes : 0;
     },
   };
-}
-
-/** The first response of an idle node would otherwise wait for a commit. A status and a read need none. */
-function countStartSoon(node: Node): void {
-  const { storage, timers } = node.environment;
-  if (!storage.isStartCounted) timers.start(() => node.driver.turn(node.nowMs(), () => storage.countStart()), 0);
 }
 
 function participate({ node, notices, recorder }: RunningNode): void {

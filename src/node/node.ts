@@ -293,6 +293,7 @@ export class Node implements Cache {
 
   metricsText(): string {
     const { driver, isPaused, environment } = this;
+    if (this.driver.isActive) this.environment.storage.countStart();
     const { identity, incarnation } = this.stored;
     const alarmsSet = environment.timer.armed;
     const rowsWritten = environment.storage.rowsWritten + alarmsSet;

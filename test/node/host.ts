@@ -243,7 +243,8 @@ class JournaledStorage implements NodeStorage {
     this.storage.saveConfiguration(configuration);
   }
 
-  saveQuiescent(quiescent: QuiescentState | false): void {
+  saveQuiescent(quiescent: QuiescentState | false, appliedIndex?: number): void {
+    if (appliedIndex !== undefined) this.saveAppliedIndex(appliedIndex);
     this.note(quiescent === false ? "save awake" : `save rest in term ${quiescent.term}`);
     this.storage.saveQuiescent(quiescent);
   }

@@ -6,6 +6,15 @@ import { inWorld } from "./world.ts";
 
 const keys = 600;
 
+function bodyOf({ text }: { text: string }) {
+  return JSON.parse(text) as {
+    items: unknown[];
+    revision: number;
+    cursor?: string | null;
+    error?: { message: string };
+  };
+}
+
 test.each([
   [{ RAFT_STORE: { maxBytes: 10_000_000 } }, "max_bytes"],
   [{ RAFT_HISTORY: { keepRevisions: 2 } }, "keep_revisions"],
@@ -15,16 +24,17 @@ test.each([
     const admin = await begin(world);
     const post = (path: string, body: object) => admin.ask("POST", path, { body: JSON.stringify(body) });
     const count = async (query: string) =>
-      JSON.parse(served(await admin.ask("GET", `kv?prefix=a/&keys_only=true&limit=1000${query}`)).text).items.length;
+      bodyOf(served(await admin.ask("GET", `kv?prefix=a/&keys_only=true&limit=1000${query}`))).items.length;
     for (let first = 0; first < keys; first += 50) {
       const put = (_: unknown, at: number) => ({ put: { key: `a/${first + at}`, value: "v".repeat(8000) } });
+      // oxlint-disable-next-line unicorn/no-thenable -- a field of the API
       served(await post("txn", { then: Array.from({ length: 50 }, put) }));
     }
-    const revision = JSON.parse(served(await admin.ask("DELETE", "kv?prefix=a/")).text).revision - 1;
+    const revision = bodyOf(served(await admin.ask("DELETE", "kv?prefix=a/"))).revision - 1;
     let page: { cursor?: string | null; error?: { message: string } } = { cursor: "" };
     while (typeof page.cursor === "string") {
       await world.sleep(3000);
-      page = JSON.parse((await post("copy", { prefix: "a/", to: "a/", revision, cursor: page.cursor })).text);
+      page = bodyOf(await post("copy", { prefix: "a/", to: "a/", revision, cursor: page.cursor }));
     }
     expect(page.error?.message.match(/(\w+)\.$/)?.[1] ?? null).toBe(setting);
     expect([await count(""), await count(`&revision=${revision}`)]).toEqual([setting === null ? keys : 0, keys]);

@@ -78,7 +78,7 @@ describe("a leader that has failed during the rest", { timeout: 60_000 }, () => 
   });
 });
 
-test("a resting node stores the count of its start after its first response, and before its first frame", async () => {
+test("a resting node stores the count of its start before its first frame, and not for a read", async () => {
   const counts = await afterRest(async (world) => {
     const object = world.object("default/n2");
     const stored = (): number =>
@@ -96,7 +96,7 @@ test("a resting node stores the count of its start after its first response, and
     served(await new User(world, "us").get("?node=n2"));
     return [afterRead, ...new Set(atFrames)].map((count) => count - before);
   });
-  expect(counts).toEqual([1, 2]);
+  expect(counts).toEqual([0, 1]);
 });
 
 test.each([

@@ -25,6 +25,7 @@ export class DiagnosisCalls {
 
   async answer(request: unknown, node: Node): Promise<Response> {
     const { step, incarnation: named } = fieldsIn(request);
+    node.environment.storage.countStart();
     const { incarnation } = node.stored;
     const known = { incarnation, clockMs: Date.now(), clockMarginMs: node.driver.raft.options.clockMarginMs };
     const respond = (found: Partial<DiagnosisAnswer> = {}): Response =>

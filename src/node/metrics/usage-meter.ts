@@ -42,10 +42,10 @@ export class UsageMeter {
     this.incarnation = incarnation;
     this.count = count;
     this.awakeSinceMs = isAwake ? nowMs : null;
-    // Each start writes a row. An instance that has saved nothing had at least one request.
+    // An instance that has saved nothing but its start had a request and a row. An idle node stores its start when it wakes.
     const starts = incarnation - last;
     const counted = count();
-    this.counted = { ...counted, rows: counted.rows - starts };
+    this.counted = { ...counted, rows: counted.rows - starts + (isAwake ? 0 : 1) };
     this.requests = starts - 1;
   }
 

@@ -43,6 +43,8 @@ type StateRow = {
 type LogRow = { first_index: number; last_index: number; end_bytes: number; entries: ArrayBuffer };
 type BatchRow = Pick<LogRow, "last_index" | "end_bytes">;
 
+const nextIncarnation = "incarnation = incarnation + 1";
+
 const noTerms: { readonly first: number; readonly terms: readonly number[] } = { first: 0, terms: [] };
 
 /** Cloudflare bills rows written. So a batch of entries is one row, and this class counts the rows. */
@@ -50,7 +52,7 @@ export class SqlNodeStorage implements NodeStorage, ReplicaStorage, LeaderChoice
   rowsWritten = 0;
   replica = firstRecord;
   leaderChoice: string | null = null;
-  isStartCounted = true;
+  private isStartCounted = true;
   /** The record of `NodeMonitoring` as it was last stored. */
   monitoring: string | null = null;
   /** Returns the present record, or null to store none. */
@@ -103,7 +105,7 @@ export class SqlNodeStorage implements NodeStorage, ReplicaStorage, LeaderChoice
   /**
    * Loads the stored node and starts its next incarnation. Returns null if the storage holds no node.
    *
-   * @param mayCountLater whether a quiescent node leaves that write to `countStart`
+   * @param mayCountLater whether a quiescent node leaves that write to `countStart` or to its waking
    */
   open(mayCountLater = false): StoredNode | null {
     const state = this.sql.exec<StateRow>("SELECT * FROM raft_state").toArray()[0];
@@ -146,7 +148,7 @@ export class SqlNodeStorage implements NodeStorage, ReplicaStorage, LeaderChoice
   /** Stores the number of this incarnation. Until then the next one can get the same number, so it must not reach a peer. */
   countStart(): void {
     if (this.isStartCounted) return;
-    this.sql.exec("UPDATE raft_state SET incarnation = incarnation + 1");
+    this.sql.exec(`UPDATE raft_state SET ${nextIncarnation}`);
     this.isStartCounted = true;
   }
 
@@ -169,10 +171,16 @@ export class SqlNodeStorage implements NodeStorage, ReplicaStorage, LeaderChoice
     this.saveWithReplica("applied_index = ?", index);
   }
 
-  saveQuiescent(quiescent: QuiescentState | false): void {
-    const value = quiescent === false ? null : JSON.stringify(quiescent);
-    if (!this.renewMonitoring(quiescent === false)) return this.saveWithReplica("quiescent = ?", value);
-    this.saveWithReplica("quiescent = ?, monitoring = ?", value, this.monitoring);
+  saveQuiescent(quiescent: QuiescentState | false, appliedIndex?: number): void {
+    const columns = {
+      quiescent: quiescent === false ? null : JSON.stringify(quiescent),
+      ...(appliedIndex !== undefined && { applied_index: appliedIndex }),
+      ...(this.renewMonitoring(quiescent === false) && { monitoring: this.monitoring }),
+    };
+    const assignments = Object.keys(columns).map((name) => `${name} = ?`);
+    if (!this.isStartCounted) assignments.push(nextIncarnation);
+    this.saveWithReplica(assignments.join(", "), ...Object.values(columns));
+    this.isStartCounted = true;
   }
 
   saveMonitoring(isAwake: boolean): void {

@@ -49,7 +49,8 @@ export interface NodeStorage extends LogReader {
   saveEntries(entries: readonly Entry[]): void;
   saveAppliedIndex(index: number): void;
   saveConfiguration(configuration: Configuration): void;
-  saveQuiescent(quiescent: QuiescentState | false): void;
+  /** @param appliedIndex is saved in the same row, because each row is billed */
+  saveQuiescent(quiescent: QuiescentState | false, appliedIndex?: number): void;
   /** Deletes the log up to `point`, which must be the end of a batch. */
   compactTo(point: SnapshotPoint): void;
   /** Empties the log, which now begins after the snapshot. Its index is applied, and its configuration is in force. */

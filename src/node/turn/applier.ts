@@ -6,6 +6,7 @@ import { equalBytes } from "../../bytes/compare.ts";
 import type { SkippedEntries } from "../../protocol/calls.ts";
 import type { CommittedCommand, StateMachine } from "../../state-machine.ts";
 import { assert } from "../../raft/assert.ts";
+import type { QuiescentState } from "../../raft/cluster-time.ts";
 import { type Entry, firstGuardedRules } from "../../raft/entry.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { Ready } from "../../raft/ready.ts";
@@ -85,6 +86,8 @@ export class Applier {
   stateIndex = 0;
   /** The end of the log when this instance started. For a follower, when it met its first committed command. */
   foundIndex = 0;
+  /** The entry that has last woken this node, in a group that rests right after its requests. */
+  wakingIndex = 0;
   /** While true, this node changes nothing and sends nothing. It answers stale reads. */
   isPaused = false;
   /** Entries that have no effect. */
@@ -251,8 +254,9 @@ export class Applier {
    *
    * @param isFollowed whether this turn applies later entries too. The core already counts them as applied, so reads
    *   wait for them.
+   * @param quiescent is stored in one row with the applied index
    */
-  applyDeferred(nowMs: number, isFollowed = false): void {
+  applyDeferred(nowMs: number, isFollowed = false, quiescent?: QuiescentState): void {
     const { held } = this;
     const last = held.at(-1);
     if (last === undefined || this.isPaused) return;
@@ -260,7 +264,8 @@ export class Applier {
     const { storage } = this.host;
     const results = storage.transaction(() => {
       const applied = this.apply(held.map(({ entry }) => entry));
-      storage.saveAppliedIndex(last.entry.index);
+      if (quiescent === undefined) storage.saveAppliedIndex(last.entry.index);
+      else storage.saveQuiescent(quiescent, last.entry.index);
       return applied;
     });
     for (const { entry, result } of held) {
@@ -360,11 +365,14 @@ export class Applier {
   }
 
   private hold(entry: Entry, result: Uint8Array | null, nowMs: number): void {
-    if (!this.isBehind) this.heldSinceMs = nowMs;
+    // The next heartbeat applies it. After a single write that one also begins the rest, which saves a row.
+    const awaitsHeartbeat = result === null && entry.index === this.wakingIndex;
+    const sinceMs = awaitsHeartbeat ? nowMs + this.driver.raft.timing.heartbeatMs / 2 : nowMs;
+    this.heldSinceMs = this.isBehind ? Math.min(this.heldSinceMs, sinceMs) : sinceMs;
     this.held.push({ entry, result });
     this.heldBytes += entry.data.length;
     this.predicted = null;
-    this.driver.scheduler.after(aloneAfterMs, this.applyOverdue);
+    if (!awaitsHeartbeat) this.driver.scheduler.after(aloneAfterMs, this.applyOverdue);
   }
 
   private canHold(entries: readonly Entry[]): boolean {

@@ -14,7 +14,14 @@ import type { TransferOutcome } from "../../raft/transfer.ts";
 import type { MemoryBudget } from "../../support/memory.ts";
 import { Outbox } from "../transport/transport.ts";
 import { RequestGate } from "./admission.ts";
-import { Applier, type ApplierHost, type ApplyObserver, type MachineHints, type Results } from "./applier.ts";
+import {
+  Applier,
+  type ApplierHost,
+  type ApplyObserver,
+  type MachineHints,
+  onlySendsMessages,
+  type Results,
+} from "./applier.ts";
 import { needsElection, Preparation } from "./preparation.ts";
 import { Proposals } from "./proposals.ts";
 import { notLeader, type Refused } from "../refusals.ts";
@@ -371,6 +378,17 @@ export class Driver {
       this.write({ ...ready, committed: [] });
       return outbox.collect(ready.messages);
     }
+    const { quiescent } = ready;
+    if (quiescent === false && raft.options.keepLeader === true) applier.wakingIndex = raft.log.appliedIndex + 1;
+    if (
+      quiescent !== null &&
+      quiescent !== false &&
+      applier.isBehind &&
+      onlySendsMessages({ ...ready, quiescent: null })
+    ) {
+      applier.applyDeferred(nowMs, false, this.bySystemTime(quiescent));
+      return this.perform({ ...ready, early: [], quiescent: null }, nowMs);
+    }
     const applies = ready.committed.length > 0 || ready.snapshot !== null;
     if (applies || !mayWait || !applier.mayWait(ready, leads, nowMs)) applier.applyDeferred(nowMs, applies);
     if (applier.changesTables(ready.committed)) snapshots.endSending();
@@ -394,23 +412,23 @@ export class Driver {
     snapshots.compaction.saved(entries);
     return storage.transaction(() => {
       if (hardState !== null) storage.saveHardState(hardState);
-      if (quiescent !== null) storage.saveQuiescent(this.bySystemTime(quiescent));
       if (snapshot !== null) {
         applier.replace(snapshots.install(snapshot, keepsLog === true), snapshot.index);
         replica.replaced();
       }
       storage.saveEntries(entries);
-      if (lastCommitted === undefined) return new Map();
-      const results = applier.apply(committed);
-      storage.saveAppliedIndex(lastCommitted.index);
-      if (configuration !== null) storage.saveConfiguration(configuration);
+      const results: Results = lastCommitted === undefined ? new Map() : applier.apply(committed);
+      if (quiescent !== null) {
+        storage.saveQuiescent(quiescent !== false && this.bySystemTime(quiescent), lastCommitted?.index);
+      } else if (lastCommitted !== undefined) storage.saveAppliedIndex(lastCommitted.index);
+      if (lastCommitted !== undefined && configuration !== null) storage.saveConfiguration(configuration);
       return results;
     });
   }
 
   /** Converts the time to the system's clock: after a restart, the node's clock no longer has its lead over it. */
-  private bySystemTime(state: QuiescentState | false): QuiescentState | false {
-    return state !== false && { ...state, sinceMs: this.host.toSystemMs(state.sinceMs) };
+  private bySystemTime(state: QuiescentState): QuiescentState {
+    return { ...state, sinceMs: this.host.toSystemMs(state.sinceMs) };
   }
 
   /** Why a suspended node serves nothing. */

@@ -103,7 +103,8 @@ export class MemoryEngine implements DiskEngine, NodeStorage {
     this.save("configuration", JSON.stringify(configuration));
   }
 
-  saveQuiescent(quiescent: QuiescentState | false): void {
+  saveQuiescent(quiescent: QuiescentState | false, appliedIndex?: number): void {
+    if (appliedIndex !== undefined) this.saveAppliedIndex(appliedIndex);
     this.save("quiescent", JSON.stringify(quiescent));
   }
 
