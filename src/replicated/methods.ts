@@ -68,8 +68,7 @@ export class Methods {
 
   /** Runs a method that only reads. Returns its encoded result. */
   *read(method: string, args: readonly unknown[], moment: Moment): Steps<Uint8Array> {
-    const sql = this.sqlFor("nothing");
-    return yield* caught(method, this.deferring(sql, undone(this.call({ method, args, moment, sql }))));
+    return yield* this.resultOf(method, args, "nothing", (given) => undone(this.call({ ...given, method, moment })));
   }
 
   /** Returns the encoded result, or the error of a method that threw and therefore has no effect. */
@@ -80,9 +79,10 @@ export class Methods {
     command: CommandContext,
     hasCaller = true,
   ): Steps<Uint8Array> {
-    const invocation = { method, args, moment, command, hasCaller, sql: this.sqlFor("rows") };
-    const steps = this.host.object.checksMethods ? this.check(invocation) : this.write(invocation);
-    return yield* caught(method, this.deferring(invocation.sql, steps));
+    return yield* this.resultOf(method, args, "rows", (given) => {
+      const invocation = { ...given, method, moment, command, hasCaller };
+      return this.host.object.checksMethods ? this.check(invocation) : this.write(invocation);
+    });
   }
 
   /** Runs `onCreate` or `onMigrate`. */
@@ -108,6 +108,23 @@ export class Methods {
     }
   }
 
+  /** A run that has lost a cursor is undone, and the next one needs none. */
+  private *resultOf(
+    method: string,
+    args: readonly unknown[],
+    changes: Scope["changes"],
+    run: (given: Pick<Invocation, "args" | "sql">) => Steps<Uint8Array>,
+  ): Steps<Uint8Array> {
+    // The method may change its arguments.
+    const saved = args.some((one) => typeof one === "object") ? encodeValue(args, "") : null;
+    const sql = this.sqlFor(changes);
+    const result = yield* caught(method, this.deferring(sql, run({ args, sql })));
+    if (!sql.hasLostCursor) return result;
+    const next = Object.assign(this.sqlFor(changes), { readsAhead: true });
+    const again = saved === null ? args : (decodeValue(saved) as readonly unknown[]);
+    return yield* caught(method, this.deferring(next, run({ args: again, sql: next })));
+  }
+
   private *deferring(sql: ClassSql, steps: Steps<Uint8Array>): Steps<Uint8Array> {
     const result = yield* steps;
     if (sql.deferred.length > 0 && decodeResult(result).kind === "returned") this.deferred.push(...sql.deferred);
@@ -125,7 +142,7 @@ export class Methods {
       undone(this.observe({ ...invocation, moment: at, sql, command: command.copy() }));
     const [sql, startMs] = [this.sqlFor("rows"), Date.now()];
     const difference = differenceOf(method, yield* rehearse(this.sqlFor("rows")), yield* rehearse(sql));
-    if (difference !== null && !sql.mayHaveVaried) {
+    if (difference !== null && !sql.mayHaveVaried && !sql.hasLostCursor) {
       // Locally the clock advances during a call, so `new Date()` may be all that differs.
       const clock = { reads: 0 };
       if (Date.now() !== startMs) yield* rehearse(this.sqlFor("rows"), { ...moment, clock });

@@ -42,6 +42,11 @@ export class ClassSql implements Sql {
   lastError: unknown = null;
   /** Whether a transaction of the class was undone by the error of one of its statements. */
   hasUndoneError = false;
+  /** Whether each statement reads all its rows at once. */
+  readsAhead = false;
+  /** See `checkCursors`. */
+  hasLostCursor = false;
+  private hasUndoneAfterRead = false;
   /** Whether the code has tried to change the tables outside of a migration. */
   hasTriedToDefine = false;
   /** The rows that violate deferred foreign keys when the code has returned. Its caller compares them with those before. */
@@ -104,6 +109,7 @@ export class ClassSql implements Sql {
     try {
       return transaction();
     } catch (error) {
+      this.hasUndoneAfterRead ||= this.cursors.length > 0;
       this.hasUndoneError ||= this.lastError !== lastError;
       throw error;
     }
@@ -142,6 +148,7 @@ export class ClassSql implements Sql {
 
   /** Records the changed rows. Call it when the code has returned. */
   finish(): void {
+    this.checkCursors();
     if (this.spoiled !== null) throw new Error(this.spoiled);
     if (this.changes === "nothing") return;
     const changed = this.capture.record(this.changes === "rows");
@@ -151,6 +158,7 @@ export class ClassSql implements Sql {
 
   /** Call it when the code has ended, in any way. */
   close(): void {
+    this.checkCursors();
     this.closeCursors();
     this.pragmas.close();
     this.capture.lastWrite.forget();
@@ -271,18 +279,32 @@ export class ClassSql implements Sql {
 
   private keep<Row extends SqlRow>(cursor: SqlStorageCursor<Row>): SqlStorageCursor<Row> {
     // A migration can drop a table before it has read these rows.
-    if (this.changes === "tables") return new ReadCursor(cursor);
+    if (this.changes === "tables" || this.readsAhead) return new ReadCursor(cursor);
     this.cursors.push(cursor);
     return cursor;
   }
 
+  /**
+   * After any definition in the platform's transaction, SQLite aborts all cursors when the class undoes one of its own. The node
+   * makes such definitions, as when it first leads, and the outcome of a call must not depend on that.
+   */
+  private checkCursors(): void {
+    if (!this.hasUndoneAfterRead) return;
+    this.hasUndoneAfterRead = false;
+    if (this.cursors.every((cursor) => endsWithin(cursor, 1) === true)) return;
+    const probe = this.sql.exec("SELECT 1 FROM sqlite_schema");
+    this.runner.undone(() => undefined);
+    this.hasLostCursor = endsWithin(probe, maxUnreadRows) === "failed";
+    if (this.hasLostCursor) this.spoiled ??= "A cursor was aborted by the rollback of a transaction.";
+  }
+
   /** An open cursor would keep the node from dropping tables, as snapshots and migrations do. */
   private closeCursors(): void {
-    const long = this.cursors.splice(0).filter((cursor) => !skipRows(cursor, manyUnreadRows));
+    const long = this.cursors.splice(0).filter((cursor) => endsWithin(cursor, manyUnreadRows) === false);
     if (long.length === 0) return;
     // When SQLite undoes a definition, it aborts all statements that read tables.
     this.runner.undone(() => this.sql.exec("CREATE VIEW raft_watch_abort AS SELECT 1"));
-    for (const cursor of long) skipRows(cursor, maxUnreadRows);
+    for (const cursor of long) endsWithin(cursor, maxUnreadRows);
   }
 
   private refuseSearchSettings({ tokens }: Statement): void {
@@ -315,15 +337,15 @@ export class ClassSql implements Sql {
   }
 }
 
-/** Returns whether the cursor has ended. */
-function skipRows(cursor: Iterable<unknown>, most: number): boolean {
+/** Skips up to so many rows. */
+function endsWithin(cursor: Iterable<unknown>, most: number): boolean | "failed" {
   try {
     const rows = cursor[Symbol.iterator]();
     for (let left = most; left > 0; left -= 1) if (rows.next().done === true) return true;
     return false;
   } catch {
     // The class has not asked for the row that failed.
-    return true;
+    return "failed";
   }
 }
 

@@ -1,0 +1,34 @@
+/** Tests that the node's own definitions do not abort the cursors of a class. */
+
+import { reset } from "cloudflare:test";
+import { afterEach, expect, test } from "vitest";
+import { type Kept, lab } from "./lab.ts";
+
+afterEach(() => reset());
+
+const tables = `CREATE TABLE jobs (id INTEGER PRIMARY KEY); CREATE TABLE done (id CHECK (id <> 2));
+  INSERT INTO jobs VALUES (1), (2), (3), (4), (5)`;
+
+function ignoringErrors(work: () => unknown): void {
+  try {
+    work();
+  } catch {
+    // The class goes on.
+  }
+}
+
+function doJobs({ sql, storage }: Kept): void {
+  for (const { id } of sql.exec("SELECT id FROM jobs")) {
+    ignoringErrors(() => storage.transactionSync(() => sql.exec("INSERT INTO done VALUES (?)", id)));
+  }
+}
+
+test.each([
+  ["as the first call", "run", doJobs],
+  ["in an async method", "wait", doJobs],
+  ["within a catch", "run", (kept: Kept) => ignoringErrors(() => doJobs(kept))],
+] as const)("a loop over a cursor outlives an undone transaction %s", async (_, call, work) => {
+  const object = lab(crypto.randomUUID(), tables);
+  await object[call](work);
+  expect(await object.exec("SELECT id FROM done")).toEqual([[1], [3], [4], [5]]);
+});
