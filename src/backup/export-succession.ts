@@ -30,7 +30,9 @@ export class ExportSuccession {
     if (this.hasBegun || dump.revision === null) return;
     this.hasBegun = true;
     const status = await store.query("status", { kind: "status" });
-    if (isUnused(status) && status.revision < dump.revision) await raiseRevision(store.cluster, store.target, 0, true);
+    // The writes can displace the history, which may have the only copy of the values that they replace.
+    if (!isUnused(status)) await backUpPendingChanges(store).catch(ignoring("unavailable"));
+    else if (status.revision < dump.revision) await raiseRevision(store.cluster, store.target, 0, true);
   }
 
   /** Call it when the whole dump is written. Returns false if the revisions have to stay below those of the export. */
