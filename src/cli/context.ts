@@ -202,11 +202,23 @@ export function parseSize(text: string): number {
   return Number(amount) * (sizeUnits[unit] ?? 1);
 }
 
+const repeatedSignalMs = 200;
+
+/** Ends the process by the signal that has aborted `untilInterrupted`, whatever it still waits for. */
+export function endBy({ reason }: AbortSignal): void {
+  process.removeAllListeners(String(reason)).kill(process.pid, String(reason));
+}
+
 /** Aborts when the user presses Ctrl-C, or the process is asked to terminate. */
 export function untilInterrupted(): AbortSignal {
   const controller = new AbortController();
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
-    process.once(signal, () => controller.abort(signal));
+    const interrupt = (): void => {
+      controller.abort(signal);
+      // `timeout` and npm can deliver one signal twice. A later one ends the process at once.
+      setTimeout(() => process.off(signal, interrupt), repeatedSignalMs).unref();
+    };
+    process.on(signal, interrupt);
   }
   return controller.signal;
 }

@@ -364,6 +364,13 @@ describe.skipIf(process.platform !== "linux")("an output that fills up", () => {
     expect(await raft.getText("fill")).toBe(value);
   });
 
+  test("makes take put its key back at a signal", async () => {
+    await raft.put("blocked", "v".repeat(900_000));
+    const reader = "head -c 1 >/dev/null; kill $(cat pid); until grep -q . said; do sleep 0.1; done";
+    await raftctl.run(`sh -c 'echo $$ >pid; exec raftctl take blocked 2>said' | { ${reader}; }`);
+    expect(await raft.getText("blocked")).toHaveLength(900_000);
+  });
+
   test("makes take with etcd's API put its key back on its lease, or say that this has ended", async () => {
     const { id: lease } = await raft.grantLease(600_000);
     await raft.put("fill/leased", value, { lease });

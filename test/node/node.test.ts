@@ -61,7 +61,7 @@ beforeEach(() => {
     calls: {
       call: (to, messages) => Promise.resolve((peers[to] ?? obeys)(messages)),
       sendPart: () => Promise.resolve({ result: "unreachable", detail: "no node responds" }),
-      ask: () => Promise.resolve(false),
+      ask: () => Promise.resolve(null),
       end: () => void (callsEnded += 1),
       reclaimCapacityFor: () => false,
       rulesOf: (peer) => rulesOfPeers[peer] ?? 0,

@@ -3,7 +3,7 @@
 import { type Command, Option } from "commander";
 import { type Json, type Operation, RaftError } from "../../client/index.ts";
 import { jsonOf, maxKeyBytes, maxStoredValueBytes, maxValueBytes, textOf, toBytes } from "../bytes.ts";
-import { type Context, contextOf, reportChange, show, warnOfOldTokens } from "../context.ts";
+import { type Context, contextOf, endBy, reportChange, show, untilInterrupted, warnOfOldTokens } from "../context.ts";
 import { CliError, exitCode, exitCodeOf, PartlyDone, sentenceOf } from "../exit.ts";
 import { refuseBinary } from "../files/decode-text.ts";
 import { type Format, formatOf, formats, readRecords } from "../files/read-file.ts";
@@ -183,6 +183,13 @@ async function store(records: readonly FileRecord[], flags: ImportFlags, context
   const failures: Failure[] = [];
   let stored = 0;
   let kept = 0;
+  const signal = untilInterrupted();
+  signal.addEventListener("abort", () => {
+    progress.end();
+    const share = `${stored} of ${plural(records.length, "key")}`;
+    context.output.note(`At least ${share} had been stored. Repeat the command to store the rest.`, "red");
+    endBy(signal);
+  });
   await context.connection.run(async (target) => {
     const requests = requestsOf(records, target.maxWrites);
     const work = async (): Promise<void> => {

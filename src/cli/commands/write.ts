@@ -1,5 +1,6 @@
 /** `put`, `incr`, `take` and `del`: change keys. */
 
+import { once } from "node:events";
 import { mkdtempSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -8,6 +9,7 @@ import { type Entry, type Json, type PutOptions, RaftError, type Span } from "..
 import { textOf, toBytes, toKey } from "../bytes.ts";
 import {
   contextOf,
+  endBy,
   isZero,
   mayBeAllKeys,
   type Context,
@@ -19,6 +21,7 @@ import {
   show,
   type SpanFlags,
   spanOf,
+  untilInterrupted,
 } from "../context.ts";
 import { CliError, exitCode, sentenceOf } from "../exit.ts";
 import { hasRoundedNumber } from "../files/record.ts";
@@ -141,11 +144,20 @@ export function addWriteCommands(program: Command): void {
         const { entry, revision } = await takeEntry(key, store);
         if (entry === undefined) throw noSuchKey(key);
         surviveOutputErrors();
-        try {
+        const signal = untilInterrupted();
+        const print = async (): Promise<void> => {
           if (!context.output.isJson) await printValue(entry, context);
           await reportChange(context, entryJson(entry));
+        };
+        try {
+          await Promise.race([print(), once(signal, "abort").then(() => signal.throwIfAborted())]);
         } catch (error) {
           const outcome = await putBack(entry, revision, store);
+          if (signal.aborted) {
+            context.output.note(outcome, "red");
+            // The rest of the value would keep the process alive.
+            endBy(signal);
+          }
           throw new CliError(`The output cannot be written: ${sentenceOf(error)}`, exitCode.output, outcome);
         }
       });

@@ -93,7 +93,7 @@ class SmallStore {
             return this.hasSilentPeer && peer === "n3" ? unreachable : obeys(messages);
           },
           sendPart: () => Promise.resolve(unreachable),
-          ask: () => Promise.resolve(false),
+          ask: () => Promise.resolve(null),
           end: () => {},
           reclaimCapacityFor: () => false,
           rulesOf: () => newestRules,
