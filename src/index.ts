@@ -48,7 +48,7 @@ export type {
   ServiceEffect,
 } from "./replicated/effects/effect.ts";
 export type { ObjectAdmin, ObjectNode, ObjectStatus } from "./replicated/admin.ts";
-export { type MoveOptions, moveTables } from "./replicated/transfer/move.ts";
+export { moveTables } from "./replicated/transfer/move.ts";
 export { guardMove, hasMoved, movedTo } from "./replicated/transfer/moved-object.ts";
 export { type Replica, type Replicas, replicas } from "./replicated/replicas.ts";
 export type { ConnectOptions } from "./replicated/sockets/connect.ts";

@@ -16,6 +16,7 @@ import type { RowCapture } from "./tables/row-capture.ts";
 import { enterSameWorld, type Moment } from "./same-world.ts";
 import { alarmMethod } from "./schedules.ts";
 import type { Statement } from "./tables/statement.ts";
+import { valuesTable } from "./tables/stored-values.ts";
 import { attempt, MustAwait, NeedsNewInstance, type Runner, type Steps, undone, WaitsForOutside } from "./steps.ts";
 import { refuseMovingTables } from "./transfer/move-marks.ts";
 import { halfRestored, importMethod, importPages, type ImportStep, type TablePage } from "./transfer/table-import.ts";
@@ -197,7 +198,7 @@ export class Methods {
     const code = method === importMethod && command !== undefined ? this.importing(command) : object.methodOf(method);
     if (code === undefined) throw missingMethod(method);
     if (method !== importMethod && isHalfRestored(this.host.partTables)) throw halfRestored();
-    const { bytes } = recorder;
+    const { bytes, length } = recorder;
     let value: unknown;
     try {
       value = yield* this.invoke(code, invocation, command === undefined ? "nothing" : "rows");
@@ -206,7 +207,13 @@ export class Methods {
       throw error instanceof WroteTooMuch ? new WroteTooMuch(`${method}()`) : error;
     }
     if (command !== undefined && latestCopy(this.host.partTables) !== 0) {
-      refuseMovingTables(this.host.sql, invocation.sql.changed, command);
+      const hasPut =
+        method !== importMethod && recorder.since(length).some(({ statement }) => statement.includes(valuesTable));
+      refuseMovingTables(
+        this.host.sql,
+        [...invocation.sql.changed, ...(hasPut ? [{ name: valuesTable }] : [])],
+        command,
+      );
     }
     const result = encodeResult(
       { kind: "returned", value: invocation.hasCaller === false ? undefined : value },

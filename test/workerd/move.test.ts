@@ -2,8 +2,8 @@
 
 import { reset, runInDurableObject } from "cloudflare:test";
 import { env } from "cloudflare:workers";
-import { afterEach, expect, test } from "vitest";
-import { type MoveOptions, moveTables } from "../../src/replicated/transfer/move.ts";
+import { afterEach, expect, test, vi } from "vitest";
+import { moveTables } from "../../src/replicated/transfer/move.ts";
 import { guardMove, hasMoved } from "../../src/replicated/transfer/moved-object.ts";
 import { replicas } from "../../src/replicated/replicas.ts";
 import type { Cart } from "./cart.ts";
@@ -131,22 +131,15 @@ test("a constructor migrates a moved object, and no way to write is open from th
   expect(await plain().describe()).toEqual({ starts: 2, name, listed: 0 });
 });
 
-test("values move with the last rows, so that no concurrent write is lost", async () => {
+test("values move with the rows, so that no concurrent write is lost", async () => {
   const { name, plain, successor } = movingPair();
   const increment = ({ kv }: DurableObjectStorage): void => kv.put("count", (kv.get<number>("count") ?? 0) + 1);
   const add = () =>
     runInDurableObject(plain(), async (_, state) =>
       hasMoved(state) ? await successor.run(({ storage }) => increment(storage)) : increment(state.storage),
     );
-  const move = (options: MoveOptions) =>
-    runInDurableObject(plain(), (_, state) => moveTables(state, LAB, name, env, options));
   await add();
-  await expect(move({})).rejects.toThrow('values of put(), such as "count"');
-  await expect(move({ passValue: 1 } as MoveOptions)).rejects.toThrow("no option passValue");
-  await expect(move({ passValues: () => Promise.reject(new Error("not yet")) })).rejects.toThrow("not yet");
-  const moving = move({
-    passValues: (values) => successor.run(({ storage }) => void storage.put(Object.fromEntries(values))),
-  }).then(() => true);
+  const moving = runInDurableObject(plain(), (_, state) => moveTables(state, LAB, name)).then(() => true);
   let added = 1;
   for (let isOver = false; !isOver; isOver = await Promise.race([moving, scheduler.wait(5).then(() => false)])) {
     await add();
@@ -155,17 +148,25 @@ test("values move with the last rows, so that no concurrent write is lost", asyn
   expect(await successor.read(({ storage }) => [...storage.kv.list()])).toEqual([["count", added]]);
 });
 
+/** Moves the object, and runs `meanwhile` with each call of the last pass. */
+function moveWith(state: DurableObjectState, name: string, meanwhile: () => unknown): Promise<void> {
+  const blocks = vi.spyOn(state, "blockConcurrencyWhile");
+  const getByName = (node: string) => ({
+    fetch: async (url: string, init: RequestInit) => {
+      if (blocks.mock.calls.length > 0 && !hasMoved(state)) await meanwhile();
+      return await LAB.getByName(node).fetch(url, init);
+    },
+  });
+  return moveTables(state, { getByName } as unknown as typeof LAB, name).finally(() => blocks.mockRestore());
+}
+
 test("a method that goes on during the last pass loses neither its row nor its value", async () => {
   const { name, plain, successor } = movingPair();
   await runInDurableObject(plain(), async (_, state) => {
     const waits = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
     void waits[0]!.promise.then(() => state.storage.sql.exec("INSERT INTO notes VALUES ('late')"));
     void waits[1]!.promise.then(() => state.storage.kv.put("late", 1));
-    const passValues = (values: Map<string, unknown>) => {
-      waits.shift()?.resolve();
-      return successor.run(({ storage }) => void storage.put(Object.fromEntries(values)));
-    };
-    await moveTables(state, LAB, name, env, { passValues });
+    await moveWith(state, name, () => waits.shift()?.resolve());
   });
   expect(await successor.exec("SELECT * FROM notes")).toEqual([["late"]]);
   expect(await successor.read(({ storage }) => storage.kv.get("late"))).toBe(1);
@@ -179,32 +180,41 @@ test.each([
   await runInDurableObject(plain(), async (_, state) => {
     state.storage.sql.exec("INSERT INTO notes VALUES ('erased')");
     const erasures = [erase];
-    const passValues = async (): Promise<void> => {
+    await moveWith(state, name, async () => {
       await erasures.pop()?.(state.storage);
       state.storage.sql.exec(movingTables);
-    };
-    await moveTables(state, LAB, name, env, { passValues });
+    });
   });
   expect(await successor.exec("SELECT * FROM notes")).toEqual([]);
 });
 
-test("values of several megabytes come in parts of one pass, unless one of them would change", async () => {
-  const { name, plain } = movingPair();
-  await runInDurableObject(plain(), async (_, state) => {
-    const keys = Array.from({ length: 25 }, (_key, at) => `k${100 + at}`);
-    for (const key of keys) state.storage.kv.put(key, "v".repeat(99_000));
-    const parts: { keys: string[]; pass: number }[] = [];
-    const move = () =>
-      moveTables(state, LAB, name, env, {
-        passValues: (values, pass) => parts.push({ keys: [...values.keys()], pass }),
-      });
-    state.storage.kv.put("match", /a/.exec("a"));
-    await expect(move()).rejects.toThrow('"match" contains an array with named properties');
-    const [failed] = parts.splice(0);
-    state.storage.kv.delete("match");
-    await move();
-    expect(parts.map((part) => part.keys)).toEqual([keys.slice(0, 10), keys.slice(10, 20), keys.slice(20)]);
-    expect([...new Set(parts.map(({ pass }) => pass))].map((pass) => pass > failed!.pass)).toEqual([true]);
-    state.storage.sql.exec("DROP TABLE notes");
+test("values of many pages arrive as they are at the end, also after a failed attempt", async () => {
+  const { name, plain, successor } = movingPair();
+  const all = await runInDurableObject(plain(), async (_, state) => {
+    const { kv } = state.storage;
+    for (let at = 0; at < 12; at += 1) kv.put(`k${at}é`, new Map([[BigInt(at), "v".repeat(99_000)]]));
+    kv.put("match", /a/.exec("a"));
+    await expect(moveTables(state, LAB, name)).rejects.toThrow('"match" contains an array with named properties');
+    await expect(successor.run(({ storage }) => storage.kv.put("own", 1))).rejects.toThrow("is being moved here");
+    for (const key of ["match", "k0é"]) kv.delete(key);
+    const changes = [() => kv.delete("k1é"), () => kv.put("", new Date(5)), () => kv.put("k4é", null)];
+    await moveWith(state, name, () => changes.shift()?.());
+    return [...kv.list()];
   });
+  expect(all).toHaveLength(11);
+  expect(await successor.read(({ storage }) => [...storage.kv.list()])).toEqual(all);
+});
+
+test("a second object that moves to a name leaves its values alone", async () => {
+  const { name, plain, successor } = movingPair();
+  await runInDurableObject(plain(), (_, state) => moveTables(state, LAB, name));
+  await successor.run(({ storage }) => storage.kv.put("own", 1));
+  await runInDurableObject(SINK.getByName(name), async (_, state) => {
+    guardMove(state);
+    state.storage.kv.put("other", 2);
+    await expect(moveTables(state, LAB, name)).rejects.toThrow("would replace the values");
+    state.storage.kv.delete("other");
+    await moveTables(state, LAB, name);
+  });
+  expect(await successor.read(({ storage }) => [...storage.kv.list()])).toEqual([["own", 1]]);
 });

@@ -4,6 +4,8 @@ import { compareBytes } from "../../bytes/compare.ts";
 import type { Sql } from "../../state-machine.ts";
 import { decodeValue, encodeStored } from "../values.ts";
 
+export const valuesTable = "replicated_values";
+
 /** The log creates the table when it is first needed, because nodes of earlier releases don't. */
 export function createValues(sql: Sql): void {
   sql.exec("CREATE TABLE IF NOT EXISTS replicated_values (key TEXT PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID");

@@ -8,8 +8,8 @@ import type { Sql } from "../../state-machine.ts";
 type Row = readonly Exact[];
 
 /** The last row can exceed this, and a row has 2 MB at most. */
-const sliceBytes = 200_000;
-const sliceRows = 5000;
+export const sliceBytes = 200_000;
+export const sliceRows = 5000;
 
 /** Returns the columns `wanted` of the first rows of a range, and the size of these rows with all their columns. */
 export function readFirstRows(

@@ -5,6 +5,7 @@ import type { Sql } from "../../state-machine.ts";
 import { deleteMarks, marksAfter, readMark, writeMark } from "../marks.ts";
 import type { Clock } from "../parts.ts";
 import { holdEndsMs } from "../schedules.ts";
+import { valuesTable } from "../tables/stored-values.ts";
 
 /** Precedes and follows the pages of each attempt to move. */
 export interface MoveCheck {
@@ -27,8 +28,17 @@ export function markMoved(sql: Sql, source: string): void {
 }
 
 export function markCopied(sql: Sql, source: string, table: string): void {
+  if (table === valuesTable) refuseLaterValues(sql, source);
   writeMark(sql, `copied ${source} ${table}`, 1);
   writeMark(sql, `moving ${table}`, 1);
+}
+
+/** An object that is in use may have stored values of its own. */
+function refuseLaterValues(sql: Sql, source: string): void {
+  if (marksAfter(sql, "claimed ").every((id) => id === source)) return;
+  throw new Error(
+    "Another plain object has moved here, and this move would replace the values of put(). Move to another name.",
+  );
 }
 
 export function refuseSecondMove(sql: Sql, source: string): void {
@@ -47,16 +57,20 @@ export function requireHold(sql: Sql, { clusterMs }: Clock): void {
 /** A dropped table is not emptied, because the replicated class can depend on rows that it has seeded there. */
 export function checkMove(sql: Sql, { source, step, tables }: MoveCheck): void {
   const copiedBy = (id: string): readonly string[] => marksAfter(sql, `copied ${id} `);
-  const taken = marksAfter(sql, "claimed ")
-    .filter((id) => id !== source)
-    .flatMap(copiedBy)
-    .find((table) => tables.includes(table));
+  const others = marksAfter(sql, "claimed ").filter((id) => id !== source);
+  const [hasValues, hadValues] = [tables.includes(valuesTable), copiedBy(source).includes(valuesTable)];
+  if (hasValues) refuseLaterValues(sql, source);
+  if (hadValues && !hasValues && others.length === 0 && machineTables(sql).includes(valuesTable))
+    sql.exec(`DELETE FROM ${valuesTable}`);
+  const taken = others.flatMap(copiedBy).find((table) => tables.includes(table));
   if (taken !== undefined) {
     throw new Error(
       `Another plain object has moved its table ${taken} here, and this move would replace those rows. Move to another name.`,
     );
   }
-  const dropped = copiedBy(source).find((table) => !tables.includes(table) && machineTables(sql).includes(table));
+  const dropped = copiedBy(source).find(
+    (table) => table !== valuesTable && !tables.includes(table) && machineTables(sql).includes(table),
+  );
   if (dropped !== undefined) {
     throw new Error(
       `The plain object has dropped the table ${dropped} since an earlier attempt copied it. Create it again, and repeat the move.`,

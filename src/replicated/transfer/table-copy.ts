@@ -6,6 +6,7 @@ import { isOwnName, isPlatformName } from "../../node/snapshot/own-names.ts";
 import { readSchema, readShape, type TableShape } from "../../node/snapshot/table-shape.ts";
 import type { Sql } from "../../state-machine.ts";
 import { orderedBy } from "./key-ranges.ts";
+import { hasValues, readValues, valuesShape } from "./plain-values.ts";
 import type { TablePage } from "./table-import.ts";
 import { digestOf, type Page, pageOf, readPage, type Row } from "./table-pages.ts";
 import { refuseShadowNames } from "../tables/watched-schema.ts";
@@ -28,17 +29,25 @@ export class TableCopy {
   private readonly sql: Sql;
   private readonly copy: number;
   private readonly send: (page: TablePage) => Promise<void>;
+  private readonly kv: SyncKvStorage | undefined;
   private ranges: readonly Range[];
 
   /**
    * @param copy a number that is larger than that of all earlier copies
    * @param send returns when the page has taken effect
+   * @param kv its values are copied, too
    */
-  constructor(sql: Sql, copy: number, send: (page: TablePage) => Promise<void>) {
+  constructor(sql: Sql, copy: number, send: (page: TablePage) => Promise<void>, kv?: SyncKvStorage) {
+    this.kv = kv;
     this.sql = sql;
     this.copy = copy;
     this.send = send;
-    this.ranges = tablesOf(sql).map(whole);
+    this.ranges = this.tables().map(whole);
+  }
+
+  /** The tables that the plain object has now. */
+  tables(): readonly TableShape[] {
+    return [...tablesOf(this.sql), ...(this.kv !== undefined && hasValues(this.kv) ? [valuesShape] : [])];
   }
 
   /** False if the last update has left out a range, because the tables changed meanwhile. */
@@ -59,7 +68,8 @@ export class TableCopy {
 
   private async sendChanges(): Promise<number> {
     let ranges: Range[] = [];
-    const tables = tablesOf(this.sql);
+    const { sql, kv } = this;
+    const tables = this.tables();
     // A table that was altered meanwhile is sent again.
     const kept = this.ranges.filter(({ table }) =>
       tables.every(({ name, definition }) => name !== table.name || definition === table.definition),
@@ -70,7 +80,10 @@ export class TableCopy {
     for (let before = open.shift(); before !== undefined; before = open.shift()) {
       const { table } = before;
       for (let after = before.after, isOver = false; !isOver;) {
-        const { page, last } = readPage(this.sql, table, after, before.upTo);
+        const { page, last } =
+          table === valuesShape && kv !== undefined
+            ? readValues(kv, after, before.upTo)
+            : readPage(sql, table, after, before.upTo);
         isOver = last === null;
         const upTo = last ?? before.upTo;
         const digest = digestOf(page);

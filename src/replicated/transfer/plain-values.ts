@@ -1,0 +1,60 @@
+/** Reads what a plain object has stored with `put`, as pages of the table in which a replicated object keeps it. */
+
+import { encodeStored } from "../values.ts";
+import { valuesTable } from "../tables/stored-values.ts";
+import { sliceBytes, sliceRows } from "./key-ranges.ts";
+import { type Page, pageOf, type Row } from "./table-pages.ts";
+import type { TableShape } from "../../node/snapshot/table-shape.ts";
+
+export const valuesShape: TableShape = {
+  name: valuesTable,
+  key: ["key"],
+  columns: ["key", "value"],
+  collations: [],
+  hasHiddenKey: false,
+  affinities: new Map(),
+  conflicts: [],
+  hasHiddenConflicts: false,
+  uniqueColumns: new Set(),
+  definition: "",
+  indexes: [],
+};
+
+/** A snapshot has to copy the row, and a row has 2 MB at most. */
+const maxMovedValueBytes = 1_990_000;
+
+export function hasValues(kv: SyncKvStorage): boolean {
+  const [first] = kv.list();
+  return first !== undefined;
+}
+
+/** Like `readPage`. Throws an error for a key or a value that would change. */
+export function readValues(
+  kv: SyncKvStorage,
+  after: Row | null,
+  upTo: Row | null,
+): { readonly page: Page; readonly last: Row | null } {
+  const range = { ...(after && { startAfter: after[0] as string }), ...(upTo && { end: `${upTo[0] as string}\0` }) };
+  const rows = new Map<string, Uint8Array>();
+  let bytes = 0;
+  let last: Row | null = null;
+  for (const [key, value] of kv.list(range)) {
+    if (rows.size >= sliceRows || bytes >= sliceBytes) {
+      last = [...rows.keys()].slice(-1);
+      break;
+    }
+    // The platform lists a lone surrogate as other characters.
+    if (rows.has(key) || (key.includes("\uFFFD") && kv.get(key) === undefined)) {
+      throw new TypeError(`The key ${JSON.stringify(key)} is not valid Unicode, so it can't be moved.`);
+    }
+    const encoded = encodeStored(value, `The value of ${JSON.stringify(key)} contains`);
+    if (encoded.length + 2 * key.length > maxMovedValueBytes) {
+      throw new RangeError(
+        `The value of ${JSON.stringify(key)} has more than ${maxMovedValueBytes} bytes, so it can't be moved.`,
+      );
+    }
+    rows.set(key, encoded);
+    bytes += key.length + encoded.length;
+  }
+  return { page: pageOf(valuesShape, after, last ?? upTo, [...rows]), last };
+}
