@@ -12,6 +12,8 @@ export interface DeferredCall {
 
 /** They compute their results without reaching anything. */
 const pure = new Set<string | symbol>(["idFromName", "idFromString", "newUniqueId"]);
+/** The receiver refuses deeper arguments, and its error says more than an overflow of the stack. */
+const maxCopiedDepth = 256;
 /** The value that each stand-in has, or will have. */
 const standIns = new WeakMap<object, () => unknown>();
 /** The list of the method that is running in this isolate. */
@@ -62,6 +64,39 @@ export function afterCall<Result>(work: () => Promise<Result>): Promise<Result> 
   };
   list.push({ make: () => resolve(work()), refuse });
   return promise;
+}
+
+/** Copies the arguments of a call that is made later, because the caller can change them meanwhile. */
+export function asOfNow(args: readonly unknown[]): readonly unknown[] {
+  return args.some((one) => typeof one === "object") ? (copyOf(args, new Map()) as readonly unknown[]) : args;
+}
+
+/** Functions, stubs, streams and instances of other classes stay the same. */
+function copyOf(value: unknown, copies: Map<object, unknown>, depth = 0): unknown {
+  const inner = (item: unknown): unknown => copyOf(item, copies, depth + 1);
+  if (depth > maxCopiedDepth || typeof value !== "object" || value === null || standIns.has(value)) return value;
+  if (copies.has(value)) return copies.get(value);
+  const keep = <Copy>(copy: Copy): Copy => {
+    copies.set(value, copy);
+    return copy;
+  };
+  if (value instanceof Date || value instanceof ArrayBuffer || ArrayBuffer.isView(value)) {
+    return keep(value instanceof Uint8Array ? new Uint8Array(value) : structuredClone(value));
+  }
+  if (value instanceof Map) {
+    const map = keep(new Map<unknown, unknown>());
+    for (const [key, item] of value) map.set(inner(key), inner(item));
+    return map;
+  }
+  if (value instanceof Set) {
+    const set = keep(new Set<unknown>());
+    for (const item of value) set.add(inner(item));
+    return set;
+  }
+  if (isBinding(value) && Object.getPrototypeOf(value) !== null) return value;
+  const copy = keep<object>(Array.isArray(value) ? value.slice() : { ...value });
+  for (const [name, item] of Object.entries(value)) Reflect.set(copy, name, inner(item));
+  return copy;
 }
 
 /** Empties the list of a run that has failed. Code that waited for these calls forever would keep its locks, such as Kysely's. */
@@ -139,7 +174,8 @@ function standIn(valueOf: () => unknown, known?: unknown): unknown {
             return isStub(made) ? standIn(() => made, made) : made;
           }
           let result: unknown;
-          list.push({ make: () => void (result = call(args)), refuse: (error) => rejectFor(name, args, error) });
+          const held = asOfNow(args);
+          list.push({ make: () => void (result = call(held)), refuse: (error) => rejectFor(name, args, error) });
           return standIn(() => result);
         };
       },

@@ -6,7 +6,7 @@ import { countdown, groupTarget, type Target } from "../cluster/target.ts";
 import { adminOf, type ObjectAdmin } from "./admin.ts";
 import { type CallResult, callIdBytes } from "./call-codec.ts";
 import { type ConnectOptions, connectTo } from "./sockets/connect.ts";
-import { afterCall } from "./deferred-calls.ts";
+import { afterCall, asOfNow } from "./deferred-calls.ts";
 import { groupEnvironment } from "./deployment.ts";
 import { forward } from "./forward.ts";
 import { clientOf, read, write } from "./object-calls.ts";
@@ -41,21 +41,6 @@ const writes = new WeakMap<object, Set<string>>();
 /** Calls of several requests travel together, so none may end before its answer. */
 const keepAlive = (work: Promise<unknown>): void => waitUntil(work);
 
-let unbundled = 0;
-
-/**
- * Meanwhile new stubs send each call by itself. In `blockConcurrencyWhile`, an answer that another request has fetched would wait
- * for the end of that block.
- */
-export async function withoutBundles(work: () => unknown): Promise<void> {
-  unbundled += 1;
-  try {
-    await work();
-  } finally {
-    unbundled -= 1;
-  }
-}
-
 /** Any other property of the stub calls the method of that name. */
 export function stubOf(
   namespace: DurableObjectNamespace,
@@ -66,7 +51,7 @@ export function stubOf(
   const known = writes.get(namespace) ?? new Set();
   writes.set(namespace, known);
   const targetOf = (name: string): Target => ({
-    ...groupTarget(groupEnvironment(namespace, env), name, timeoutMs, unbundled > 0 ? undefined : keepAlive),
+    ...groupTarget(groupEnvironment(namespace, env), name, timeoutMs, keepAlive),
     passOutputGate,
   });
   const found = typeof group === "string" ? targetOf(group) : group.then(targetOf);
@@ -95,8 +80,10 @@ export function stubOf(
       // An object with a method `then` would count as a promise.
       if (typeof method !== "string" || method === "then") return undefined;
       if (Object.hasOwn(own, method)) return own[method as keyof ReplicaConnections];
-      return (...args: unknown[]) =>
-        using(async (target) => valueOf(await unlessBroken(target, call(target, method, args))));
+      return (...given: unknown[]) => {
+        const args = asOfNow(given);
+        return using(async (target) => valueOf(await unlessBroken(target, call(target, method, args))));
+      };
     },
   });
 }
