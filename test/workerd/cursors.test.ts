@@ -32,3 +32,17 @@ test.each([
   await object[call](work);
   expect(await object.exec("SELECT id FROM done")).toEqual([[1], [3], [4], [5]]);
 });
+
+const megabytes =
+  "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 20) SELECT zeroblob(1000000) FROM n";
+
+test("a migration reads a long cursor to its end, and gets an error if it has dropped a table meanwhile", async () => {
+  const object = lab(crypto.randomUUID(), ({ sql }) => {
+    sql.exec("CREATE TABLE seen (what); CREATE TABLE old (a)");
+    sql.exec("INSERT INTO seen VALUES (?)", sql.exec(megabytes).toArray().length);
+    const cursor = sql.exec(megabytes);
+    sql.exec("DROP TABLE old");
+    ignoringErrors(() => sql.exec("INSERT INTO seen VALUES (?)", cursor.toArray().length));
+  });
+  expect(await object.exec("SELECT * FROM seen")).toEqual([[20]]);
+});

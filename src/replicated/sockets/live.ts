@@ -161,7 +161,7 @@ export class Live {
     if (viewer.request.isPresent) this.host.changed(this, false);
   }
 
-  /** Throws if the object has no room for another present connection. One that comes back keeps its place. */
+  /** Throws if the object has no space for another present connection. One that comes back keeps its place. */
   private checkPresence(request: LiveRequest): void {
     if (request.topics.every((topic) => this.presence.has(topic, request.id))) return;
     const { last } = this.messages;

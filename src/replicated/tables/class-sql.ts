@@ -25,6 +25,9 @@ const manyUnreadRows = 10_000;
 /** One that reads no table any more can't fail, and may have no end. */
 const maxUnreadRows = 1_000_000;
 
+/** Each cursor with more rows halves it for the next ones, so all of them together hold twice as much. */
+const maxAheadBytes = 16_000_000;
+
 /** Two runs of a method are compared by so much of their statements, and then by their rows. */
 const maxKeptBytes = 256 * 1024;
 
@@ -42,8 +45,8 @@ export class ClassSql implements Sql {
   lastError: unknown = null;
   /** Whether a transaction of the class was undone by the error of one of its statements. */
   hasUndoneError = false;
-  /** Whether each statement reads all its rows at once. */
-  readsAhead = false;
+  /** Whether each statement reads its rows at once, up to `maxAheadBytes`. */
+  readsAhead: boolean;
   /** See `checkCursors`. */
   hasLostCursor = false;
   private hasUndoneAfterRead = false;
@@ -60,8 +63,10 @@ export class ClassSql implements Sql {
   readonly deferred: DeferredCall[] = [];
   /** The last error that looks like a full disk, and is the mistake of the class. */
   private lackOfRowids: unknown = null;
-  private readonly statements = new Set<Statement>();
+  private hasVarying = false;
+  private hasReplacing = false;
   private readonly cursors: Iterable<unknown>[] = [];
+  private readonly unfinished: { abandon(): void }[] = [];
   private readonly pragmas: ClassPragmas;
   private readonly runner: Runner;
   /** Why the whole call must be undone, even if the code goes on. */
@@ -82,6 +87,8 @@ export class ClassSql implements Sql {
     this.runner = runner;
     this.pragmas = new ClassPragmas(sql);
     this.changes = changes;
+    // A migration can drop a table before it has read its rows.
+    this.readsAhead = changes === "tables";
     this.rewrite = rewrite;
   }
 
@@ -132,7 +139,7 @@ export class ClassSql implements Sql {
   get mayHaveVaried(): boolean {
     const { hasVaryingCode, tables } = this.capture.watch();
     const hasDefaults = tables.some(({ varyingDefaults }) => varyingDefaults.length > 0);
-    return hasVaryingCode || hasDefaults || [...this.statements].some(({ tokens }) => mayVary(tokens));
+    return hasVaryingCode || hasDefaults || this.hasVarying;
   }
 
   /**
@@ -143,7 +150,7 @@ export class ClassSql implements Sql {
     const { hasReactions, hasReplacements, mayRefuseRows, tables } = this.capture.watch();
     if (hasReactions || (mayRefuseRows && this.writes.length > 0)) return true;
     if (tables.every(({ conflicts }) => conflicts.length === 1)) return false;
-    return hasReplacements || [...this.statements].some(({ tokens }) => replaces(tokens));
+    return hasReplacements || this.hasReplacing;
   }
 
   /** Records the changed rows. Call it when the code has returned. */
@@ -168,7 +175,10 @@ export class ClassSql implements Sql {
   private run<Row extends SqlRow>(statement: Statement, bindings: readonly Value[] | null): SqlStorageCursor<Row> {
     const { kind, text, tokens } = statement;
     const { capture, changes } = this;
-    this.statements.add(statement);
+    if (changes !== "nothing") {
+      this.hasVarying ||= mayVary(tokens);
+      this.hasReplacing ||= replaces(tokens);
+    }
     const values = (bindings ?? []).map(valueOf);
     const open = (chosen = text): SqlStorageCursor<Row> =>
       this.sql.exec<Row>(chosen, ...values) as SqlStorageCursor<Row>;
@@ -278,10 +288,11 @@ export class ClassSql implements Sql {
   }
 
   private keep<Row extends SqlRow>(cursor: SqlStorageCursor<Row>): SqlStorageCursor<Row> {
-    // A migration can drop a table before it has read these rows.
-    if (this.changes === "tables" || this.readsAhead) return new ReadCursor(cursor);
+    const ahead = this.readsAhead ? new ReadCursor(cursor, maxAheadBytes / 2 ** this.unfinished.length) : null;
+    if (ahead?.rest === null) return ahead;
+    if (ahead !== null) this.unfinished.push(ahead);
     this.cursors.push(cursor);
-    return cursor;
+    return ahead ?? cursor;
   }
 
   /**
@@ -289,7 +300,7 @@ export class ClassSql implements Sql {
    * makes such definitions, as when it first leads, and the outcome of a call must not depend on that.
    */
   private checkCursors(): void {
-    if (!this.hasUndoneAfterRead) return;
+    if (!this.hasUndoneAfterRead || this.readsAhead) return;
     this.hasUndoneAfterRead = false;
     if (this.cursors.every((cursor) => endsWithin(cursor, 1) === true)) return;
     const probe = this.sql.exec("SELECT 1 FROM sqlite_schema");
@@ -300,6 +311,7 @@ export class ClassSql implements Sql {
 
   /** An open cursor would keep the node from dropping tables, as snapshots and migrations do. */
   private closeCursors(): void {
+    for (const cursor of this.unfinished.splice(0)) cursor.abandon();
     const long = this.cursors.splice(0).filter((cursor) => endsWithin(cursor, manyUnreadRows) === false);
     if (long.length === 0) return;
     // When SQLite undoes a definition, it aborts all statements that read tables.

@@ -1,26 +1,46 @@
-/** The rows that a statement has returned, all read: as long as some are not, SQLite can't end a transaction. */
+/** The rows that a statement has returned, read ahead: as long as some are not, SQLite can't end a transaction. */
 
 import type { SqlRow, SqlValue } from "../../state-machine.ts";
+
+/** What a value takes beside its text or bytes. */
+const slotBytes = 48;
 
 export class ReadCursor<Row extends SqlRow> implements SqlStorageCursor<Row> {
   readonly columnNames: string[];
   readonly rowsRead: number;
   rowsWritten: number;
-  private readonly rows: readonly SqlValue[][];
+  /** The rows beyond `maxBytes`, which the platform's cursor still has. */
+  rest: Iterator<SqlValue[]> | null;
+  private readonly rows: SqlValue[][] = [];
   private position = 0;
 
-  constructor(cursor: SqlStorageCursor<Row>) {
+  constructor(cursor: SqlStorageCursor<Row>, maxBytes = Number.POSITIVE_INFINITY) {
     this.columnNames = cursor.columnNames;
-    this.rows = [...cursor.raw()];
+    this.rest = cursor.raw()[Symbol.iterator]();
+    for (let bytes = 0; bytes < maxBytes;) {
+      const row = this.readOn();
+      if (row === undefined) break;
+      this.rows.push(row);
+      for (const value of row)
+        bytes +=
+          slotBytes + (typeof value === "string" ? value.length : value instanceof ArrayBuffer ? value.byteLength : 0);
+    }
     this.rowsRead = cursor.rowsRead;
     this.rowsWritten = cursor.rowsWritten;
   }
 
+  /** Called before the platform's cursor is closed, so that the missing rows are not taken for the end. */
+  abandon(): void {
+    this.rest &&= {
+      next: () => {
+        throw new Error("This cursor was closed before all its rows were read. Read them before a DROP.");
+      },
+    };
+  }
+
   next(): IteratorResult<Row, undefined> {
-    const row = this.rows[this.position];
-    if (row === undefined) return { done: true, value: undefined };
-    this.position += 1;
-    return { done: false, value: this.named(row) };
+    const row = this.take();
+    return row === undefined ? { done: true, value: undefined } : { done: false, value: this.named(row) };
   }
 
   toArray(): Row[] {
@@ -37,15 +57,22 @@ export class ReadCursor<Row extends SqlRow> implements SqlStorageCursor<Row> {
   }
 
   *raw<Values extends SqlValue[]>(): IterableIterator<Values> {
-    while (this.position < this.rows.length) {
-      const row = this.rows[this.position];
-      this.position += 1;
-      yield row as Values;
-    }
+    for (let row = this.take(); row !== undefined; row = this.take()) yield row as Values;
   }
 
   *[Symbol.iterator](): IterableIterator<Row> {
     for (const row of this.raw()) yield this.named(row);
+  }
+
+  private take(): SqlValue[] | undefined {
+    this.position += 1;
+    return this.rows[this.position - 1] ?? this.readOn();
+  }
+
+  private readOn(): SqlValue[] | undefined {
+    const next = this.rest?.next();
+    if (next?.done === true) this.rest = null;
+    return next?.value as SqlValue[] | undefined;
   }
 
   private named(row: readonly SqlValue[]): Row {

@@ -5,12 +5,13 @@ import { folded } from "../../sql/tokens.ts";
 import { mayCascadeInOtherOrder, mayPassUnstored, readsSearch, replacedUnseen, withTriggers } from "./reach.ts";
 import { type Change, changeOf } from "./recorder.ts";
 import { withoutChecks } from "./row-edits.ts";
-import { mayVary, type Statement, variesBesideDates, withoutClock } from "./statement.ts";
+import { mayVary, readStatements, type Statement, variesBesideDates, withoutClock } from "./statement.ts";
 import type { WatchedSchema } from "./watched-schema.ts";
 
 /** A statement that has written, with those before it. */
 export interface Written {
-  readonly statement: Statement;
+  /** Its tokens are not kept, because they take fifty times the memory of its text. */
+  readonly isDeletion: boolean;
   /** Null if it has failed after it had written something. */
   readonly change: Change | null;
   readonly before: Written | null;
@@ -22,7 +23,7 @@ export const statementsMark = "SELECT 'raft_statements'";
 /** The order in which they visit their rows does not matter. */
 export function onlyDeletes(last: Written | null): boolean {
   for (let written = last; written !== null; written = written.before) {
-    if (written.statement.tokens[0]?.key !== "delete") return false;
+    if (!written.isDeletion) return false;
   }
   return true;
 }
@@ -36,7 +37,8 @@ export function onlyDeletes(last: Written | null): boolean {
 export function repeatable(last: Written | null, schema: WatchedSchema, takesDates: boolean): readonly Change[] | null {
   const changes: Change[] = [];
   for (let written = last; written !== null; written = written.before) {
-    const { statement, change } = written;
+    const { change } = written;
+    const [statement] = readStatements(change?.statement ?? "") as [Statement];
     if (
       change === null ||
       // The log has statements as UTF-8, and the platform passes a lone surrogate on to SQLite.

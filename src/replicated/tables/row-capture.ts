@@ -178,7 +178,8 @@ export class RowCapture {
       const isRelevant = succeeded || notes > open.notes;
       const bytes = open.bytes + (succeeded ? change.bindings.length + bytesPerChange : 0);
       const isKept = succeeded && bytes <= maxChangeBytes;
-      const written = isKept ? { statement, change, before: open.last } : { statement, change: null, before: null };
+      const isDeletion = statement.tokens[0]?.key === "delete";
+      const written = isKept ? { isDeletion, change, before: open.last } : { isDeletion, change: null, before: null };
       const mayReplace = open.mayReplace || schema.hasReplacements || replaces(statement.tokens);
       this.open = { sequences: open.sequences, notes, last: isRelevant ? written : open.last, bytes, mayReplace };
       return own - open.notes;
