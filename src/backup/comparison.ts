@@ -1,7 +1,8 @@
 /** Compares the keys of a group with the entries that an import or a restore wrote. */
 
 import { equalBytes } from "../bytes/compare.ts";
-import { ApiError } from "../cluster/errors.ts";
+import { ApiError, ignoring } from "../cluster/errors.ts";
+import { type FoundLease, readLeases } from "../cluster/store/past-lifetimes.ts";
 import type { StoreClient } from "../cluster/store/store.ts";
 import { maxGetKeys } from "../kv/limits.ts";
 import { type Item, noLease } from "../kv/model.ts";
@@ -59,11 +60,21 @@ export async function visitItems<Kind extends Entry>(
   await Promise.all(parts.map(readPart));
 }
 
+/** The revision that wrote an item may be compacted. So may the present one, but only after another write. */
+export async function readPresentLeases(store: StoreClient, items: readonly Item[]): Promise<(FoundLease | null)[]> {
+  if (items.length === 0) return [];
+  const { revision } = await store.query("status", { kind: "status" });
+  const leases = await readLeases(store.ask, items, revision).catch(ignoring("compacted"));
+  return leases ?? (await readPresentLeases(store, items));
+}
+
 export class Comparison {
   /** The keys that the group has as they were to be written. */
   equal = 0;
   /** The keys that are missing or different. */
   differing = 0;
+  /** The equal keys whose lifetimes are not compared yet, without their values. */
+  private readonly leased: { readonly item: Item; readonly leftMs: number }[] = [];
   private readonly startMs: number;
 
   /** @param startMs when the request began to write. A key whose lifetime is shorter than the time since may be missing */
@@ -78,12 +89,30 @@ export class Comparison {
       if (content !== null && !hasExpired) this.differing += 1;
     } else if (content === contentOf(entryOf(item, null)) && (leftMs === null) === (item.lease === noLease)) {
       this.equal += 1;
+      if (leftMs !== null) this.leased.push({ item: { ...item, value: null }, leftMs });
     } else this.differing += 1;
   }
 
   /** Reads the keys of these entries, and adds them. */
   async read(store: StoreClient, entries: readonly Entry[]): Promise<void> {
     await visitItems(store, entries, (entry, item) => this.add(expectedOf(entry), item));
+    await this.compareLifetimes(store);
+  }
+
+  /** Call it after some keys were added. One differs if its lease can never have had the expected time left. */
+  async compareLifetimes(store: StoreClient): Promise<void> {
+    const leased = this.leased.splice(0);
+    const leases = await readPresentLeases(
+      store,
+      leased.map(({ item }) => item),
+    );
+    const { length } = leased.filter(({ leftMs }, at) => {
+      const lease = leases[at] ?? null;
+      // Joined exports can give one lease different times.
+      return lease !== null && lease.ttlMs < (lease.isOwn ? leftMs : leftMs / 2);
+    });
+    this.equal -= length;
+    this.differing += length;
   }
 
   /** Throws for a repeated request that has written nothing, if the group has nothing left of the earlier one. */

@@ -1,11 +1,9 @@
 /** Compares the keys of a group with the entries that were saved from them. */
 
-import { ignoring } from "../cluster/errors.ts";
-import { type FoundLease, readLeases } from "../cluster/store/past-lifetimes.ts";
 import { foundIn, type StoreClient } from "../cluster/store/store.ts";
 import { type Item, type LeaseId, noLease } from "../kv/model.ts";
 import { isUnknownQuery } from "../kv/query-codec.ts";
-import { hasContent, visitItems } from "./comparison.ts";
+import { hasContent, readPresentLeases, visitItems } from "./comparison.ts";
 import { type Entry, hasEnded } from "./entry.ts";
 import type { Chunk, ImportedEntry } from "./import-chunks.ts";
 
@@ -42,14 +40,6 @@ export async function withKeptParts(store: StoreClient, chunks: readonly Chunk[]
     if ((terms[at]?.ttlMs ?? Number.POSITIVE_INFINITY) < (entry.lifetime?.leftMs ?? 0)) mark(entry);
   }
   return chunks.map((chunk) => ({ ...chunk, entries: chunk.entries.map((entry) => marked.get(entry) ?? entry) }));
-}
-
-/** The revision that wrote an item may be compacted. So may the present one, but only after another write. */
-async function readPresentLeases(store: StoreClient, items: readonly Item[]): Promise<(FoundLease | null)[]> {
-  if (items.length === 0) return [];
-  const { revision } = await store.query("status", { kind: "status" });
-  const leases = await readLeases(store.ask, items, revision).catch(ignoring("compacted"));
-  return leases ?? (await readPresentLeases(store, items));
 }
 
 /** 0 if it is unknown, as for a lease or for nodes of an earlier release. */

@@ -119,6 +119,7 @@ export class Restore {
         if (expected === null) extra += 1;
         else comparison.add(expected, item);
       }
+      await comparison.compareLifetimes(this.store);
     }
     const remembered = begun.parts > 0 || importer.remembered > 0;
     if (remembered && importer.done === importer.remembered) comparison.refuseIfUndone(importer.counts.deleted > 0);

@@ -604,3 +604,12 @@ test.each(["1798443786", "202612280743", "1798443786000000&exact=true"])(
     });
   },
 );
+
+test("a key that a restore leaves with a shorter lifetime is not verified", async () => {
+  const client = new BackupClient(new FakeNamespace(), { RAFT_BACKUPS: fakeBucket() });
+  await client.put("/v1/kv/k?ttl=1d", "v");
+  await client.post("/v1/backups");
+  await client.put("/v1/kv/k?ttl=1m", "v");
+  expect(await client.post("/v1/restore?into=default&if_absent=true")).toMatchObject({ verified: false, differing: 1 });
+  expect(await client.post("/v1/restore?into=default")).toMatchObject({ verified: true });
+});
