@@ -1,6 +1,6 @@
 /** A driver for unstorage, the storage layer of Nitro and Nuxt. */
 
-import { checked, invalid } from "../client/arguments.ts";
+import { checked, invalid, resembles } from "../client/arguments.ts";
 import { textOf } from "../client/bytes.ts";
 import {
   connect,
@@ -88,6 +88,10 @@ export function raftDriver(options: RaftDriverOptions = {}): RaftDriver {
   const { base = "", ownsPrefix = false, ttl: defaultTtl = 0, ...connection } = own;
   // Other drivers have this name for it. Without a base, `clear` would delete the items of other storages.
   if ("prefix" in connection) throw invalid("Unknown option `prefix`. Use base.");
+  for (const name of Object.keys(connection)) {
+    const meant = ["base", "ownsPrefix", "ttl"].find((known) => resembles(name, known));
+    if (meant !== undefined) throw invalid(`Unknown option \`${name}\`. Use ${meant}.`);
+  }
   const raft = connect(connection);
   const namespace = new Namespace(base, ownsPrefix);
   if (namespace.isShared) {

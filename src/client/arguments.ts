@@ -81,8 +81,11 @@ export function checked<Options extends object>(
     if (value === undefined) continue;
     if (known?.includes(name) === false) {
       const sentence = `Unknown option \`${name}\`.${advice}`;
-      // A read that ignores `revision` returns the wrong state.
-      if (isStrict || name === "revision" || known.some((one) => resembles(name, one))) throw invalid(sentence);
+      // A read that ignores `revision` returns the wrong state, and a write that ignores these changes what it should not.
+      const isProtective =
+        value !== false && /^(?:dry_?run|if|ifRevision|ifMatch)$/i.test(name) && known.includes("idempotencyKey");
+      if (isStrict || isProtective || name === "revision" || known.some((one) => resembles(name, one)))
+        throw invalid(sentence);
       warn(sentence);
     } else if (value === null && name === "group") warn('The group is "null".');
     else if (value !== null || !nullable.includes(name)) checkArguments({ [name]: value });
@@ -94,7 +97,7 @@ export function checked<Options extends object>(
 const nullable = [...callOptions, "bookmark", "ifAbsent", "ifPresent"];
 
 /** Whether a name looks like a misspelling of another, as `gruop`, `Token`, `prefx` and `ttl` do. */
-function resembles(name: string, known: string): boolean {
+export function resembles(name: string, known: string): boolean {
   const [given, meant] = [name.toLowerCase(), known.toLowerCase()];
   const foreign = given.split("").filter((letter) => !meant.includes(letter));
   return given[0] === meant[0] && Math.abs(given.length - meant.length) < 3 && foreign.length < 2;

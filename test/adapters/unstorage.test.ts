@@ -97,6 +97,7 @@ test("dispose ends the watches", async () => {
 test("Nitro's name of the driver is the only foreign option that passes", () => {
   expect(raftDriver({ driver: "durable-raft/unstorage" } as never).name).toBe("durable-raft");
   expect(() => raftDriver({ prefix: "app:" } as never)).toThrow("Unknown option `prefix`");
+  for (const name of ["bsae", "Base"]) expect(() => raftDriver({ [name]: "app:" })).toThrow("Use base.");
 });
 
 test("a base or a lifetime that would be misread is refused", async () => {

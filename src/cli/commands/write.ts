@@ -141,15 +141,16 @@ export function addWriteCommands(program: Command): void {
       const context = contextOf(take);
       const key = toKey(name, context.notation);
       await context.connection.run(async (store) => {
+        const signal = untilInterrupted();
         const { entry, revision } = await takeEntry(key, store);
         if (entry === undefined) throw noSuchKey(key);
         surviveOutputErrors();
-        const signal = untilInterrupted();
         const print = async (): Promise<void> => {
           if (!context.output.isJson) await printValue(entry, context);
           await reportChange(context, entryJson(entry));
         };
         try {
+          signal.throwIfAborted();
           await Promise.race([print(), once(signal, "abort").then(() => signal.throwIfAborted())]);
         } catch (error) {
           const outcome = await putBack(entry, revision, store);
@@ -231,9 +232,10 @@ async function putBack(entry: Entry, deletion: number, store: Store): Promise<st
 /** This process may have the last copy of the entry. Only the user can open the new folder. */
 function rescue(entry: Entry): string {
   try {
-    const path = join(mkdtempSync(join(tmpdir(), "raftctl-")), "taken.json");
-    writeFileSync(path, `${JSON.stringify(entryJson(entry))}\n`);
-    return `It is saved in ${path}.`;
+    const path = join(mkdtempSync(join(tmpdir(), "raftctl-")), "taken.ndjson");
+    const { key, key_encoding, value, encoding, content_type, metadata } = entryJson(entry);
+    writeFileSync(path, `${JSON.stringify({ key, key_encoding, value, encoding, content_type, metadata })}\n`);
+    return `\`raftctl restore ${path}\` brings it back${entry.lease === null ? "" : ", without its lifetime"}.`;
   } catch (error) {
     return `It cannot be saved to a file: ${sentenceOf(error)}`;
   }
