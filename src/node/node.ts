@@ -1,6 +1,6 @@
 /** A running node: connects the driver with its storage, clock, alarm, peers, metrics and log. */
 
-import { type FailedEntry, type NodeStatus, objectName, type SkippedEntries } from "../protocol/calls.ts";
+import { fullAt, type FailedEntry, type NodeStatus, objectName, type SkippedEntries } from "../protocol/calls.ts";
 import type { RecoverAnswer } from "../protocol/membership.ts";
 import { type Configuration, isJoint, members } from "../raft/configuration.ts";
 import type { NodeId } from "../raft/entry.ts";
@@ -29,7 +29,7 @@ import { dataCenter } from "./data-center.ts";
 import { type PeerEnvironment, Peers } from "./transport/peers.ts";
 import type { StoredNode } from "./storage/storage.ts";
 import { CapacityKeeper, type CapacityHost } from "./capacity/capacity-keeper.ts";
-import { encodeStoreSize, fullAt, StoreGauge, type StoreSize } from "./capacity/store-size.ts";
+import { encodeStoreSize, StoreGauge, type StoreSize } from "./capacity/store-size.ts";
 import { fitLimits } from "./snapshot/snapshots.ts";
 import { runtimeTimers, Scheduler } from "./turn/scheduler.ts";
 
@@ -411,6 +411,7 @@ export class Node implements Cache {
       observer: this.events,
       roleChanged: (change) => {
         this.events.log("role", change);
+        this.leaderProbe.roleChanged(change);
         // A node may know its leader from the start, in the turn before the driver is known here.
         if ((this.driver as Driver | undefined) === undefined) return;
         if (change.leader !== null) this.probes.learnStorages();

@@ -59,7 +59,7 @@ export const internalPath = {
   diagnose: "/diagnose-node",
   /** Makes a follower find out whether only its leader is sick. The response is empty and comes at once. Called by a leader. */
   survey: "/survey-leader",
-  /** Makes a leader call the member that the body names. Returns whether that has responded in time. Called by that member. */
+  /** Makes a voter commit and then call the member that the body names. Returns whether that has responded in time. Called by that member. */
   callBack: "/call-back",
   /** Prepares this object to become a member: `JoinRequest`, `JoinAnswer`. Called by a leader. */
   join: "/join",
@@ -426,3 +426,9 @@ export const largeAnswerBytes = 64 * 1024;
 
 /** From this share of its limit on, a node's state machine is asked for data that it can do without. */
 export const shortAt = 0.8;
+
+/**
+ * From this share on, the leader refuses commands that enlarge the state. The rest is for all that must go on: deletions,
+ * which add rows before a compaction frees them, the log, votes, ends of leases, and membership changes.
+ */
+export const fullAt = 0.9;

@@ -126,6 +126,7 @@ test.each(["PUT kv/k", "GET kv"])("%s leaves a leader that has lost its peers", 
     return admin.ask(method, path, method === "PUT" ? { body: "v" } : {});
   });
   expect(answer.status).toBe(200);
+  expect(answer.ms).toBeLessThan(3500);
 });
 
 test.each([
@@ -171,5 +172,56 @@ test.each([600, 1200, 2000])("a leader whose own calls alone take %i ms longer h
   });
   expect(answers.filter(({ status }) => status !== 200)).toEqual([]);
   expect(Math.max(...answers.slice(30).map(({ ms }) => ms))).toBeLessThan(200);
+  expect(leaders).toHaveLength(2);
+});
+
+test("a leader whose commits alone are slow hands over, although writes are rare", async () => {
+  const answers = await afterRest((world, admin) => {
+    Object.assign(world.meters()[0]!, { commitMs: 700 });
+    return every(
+      world,
+      () => 8000,
+      6,
+      () => admin.put(),
+    );
+  });
+  expect(answers.at(-1)?.ms).toBeLessThan(200);
+});
+
+test.each([800, 825, 850, 875, 900, 950])(
+  "a leader that stalls for %i ms costs no election timeout",
+  async (stallMs) => {
+    const answers = await afterRest(async (world, admin) => {
+      const write = (count: number) =>
+        every(
+          world,
+          () => 200,
+          count,
+          () => admin.put(),
+        );
+      await write(5);
+      world.meters()[0]!.durableAtMs = world.nowMs + stallMs;
+      return await write(8);
+    });
+    expect(Math.max(...answers.map((answer) => served(answer).ms))).toBeLessThan(2500);
+  },
+);
+
+test("callers that alternate move the leader once, although the group leaves memory in between", async () => {
+  const leaders = await inWorld({ seed: 1, map: "B", commitMs: 15, keepLeader: true }, async (world) => {
+    world.timeline.isTracing = false;
+    served(await new User(world, "eu").put());
+    for (const place of ["us", "eu", "us"] as const) {
+      const user = new User(world, place);
+      await every(
+        world,
+        () => 1500,
+        30,
+        () => user.put(),
+      );
+      await world.sleep(20_000);
+    }
+    return world.leaders.get("default");
+  });
   expect(leaders).toHaveLength(2);
 });

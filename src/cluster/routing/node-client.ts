@@ -181,12 +181,14 @@ export class NodeClient {
       const isReplaced = view.doubts(leader.id) && this.knownLeader(target) !== undefined;
       const hasSteppedDown = view.position?.node === leader.id && view.position.leader === null;
       const isDeposed = hasSteppedDown || Number(view.position?.term) > Number(sentAt?.term);
-      if (isReplaced || (isDeposed && Date.now() >= untilMs)) resolve({ kind: "unreachable", reason: "timeout" });
+      // A read ends with the time of its attempt, and its next one knows the successor.
+      const isOver = isWrite && (isReplaced || (isDeposed && Date.now() >= untilMs));
+      if (isOver) resolve({ kind: "unreachable", reason: "timeout" });
       else timer = setTimeout(awaitSuccessor, successorPollMs);
     };
     const late = (): void => {
       keep(report());
-      if (isRepeatable && isWrite) awaitSuccessor();
+      if (isRepeatable) awaitSuccessor();
     };
     let timer = setTimeout(() => {
       keep(report());
@@ -218,7 +220,12 @@ export class NodeClient {
   /** The response to another call ends the doubt. Only a new call shows that the leader has failed or was deposed since. */
   private async check(target: Target, leader: MemberSpecification): Promise<void> {
     if (this.view(target).doubts(leader.id)) return;
-    await this.call(leader, statusCall({ ...target, memory: undefined }, promptMs));
+    const call = statusCall({ ...target, memory: undefined }, promptMs);
+    const others = this.members(target).filter(({ id, role }) => id !== leader.id && role === "voter");
+    // A leader that has lost its peers responds, and only they know its successor.
+    const asked = this.call(leader, call);
+    target.keepAlive?.(this.callEach(others, { ...call, doubted: leader.id }));
+    await asked;
   }
 
   /** Names a leader to all nodes each second while it is in doubt. If it responds, a last call shows it that it was heard. */

@@ -129,6 +129,8 @@ async function serve({ request, path, body, subscribers, commands }: ClientCall,
     case internalPath.callBack: {
       const voter = node.driver.raft.configuration.voters.find((id) => id === parseJson(body));
       if (voter === undefined) return badRequest("The body does not name a voter.", node.answeredBy());
+      // The output gate holds the call, so a slow storage counts too.
+      node.environment.storage.writeWithoutEffect();
       return answerJson(await node.leaderSurvey.respondsInTime(voter), node.answeredBy());
     }
     case internalPath.metrics:

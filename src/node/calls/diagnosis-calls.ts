@@ -34,7 +34,7 @@ export class DiagnosisCalls {
       case "echo":
         return respond();
       case "commit":
-        this.writeWithoutEffect();
+        node.environment.storage.writeWithoutEffect();
         return respond();
       case "hold":
         return respond({ openCalls: await this.hold(node.environment.timers) });
@@ -46,12 +46,6 @@ export class DiagnosisCalls {
       default:
         return badRequest("The body is not a valid step of a diagnosis.", node.answeredBy());
     }
-  }
-
-  /** SQLite skips a write of the same value. The platform commits both statements together, and they need no space. */
-  private writeWithoutEffect(): void {
-    this.ctx.storage.sql.exec("UPDATE raft_state SET incarnation = incarnation + 1");
-    this.ctx.storage.sql.exec("UPDATE raft_state SET incarnation = incarnation - 1");
   }
 
   private async hold(timers: Timers): Promise<number> {

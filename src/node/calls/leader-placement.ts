@@ -4,6 +4,7 @@ import { decodeLocation, estimateRoundTripMs, type Location, locationOf } from "
 import type { NodeId } from "../../raft/entry.ts";
 import { majority } from "../../raft/quorum.ts";
 import type { GroupMembership } from "../membership/group-membership.ts";
+import type { SqlNodeStorage } from "../storage/sql-storage.ts";
 import type { Driver } from "../turn/driver.ts";
 import { slowCallMs } from "./leader-health.ts";
 
@@ -11,6 +12,8 @@ export interface LeaderPlacementHost {
   readonly driver: Driver;
   readonly membership: Pick<GroupMembership, "hintOf">;
   readonly leaderChoice: { readonly voter: NodeId | null };
+  readonly environment: { readonly storage: Pick<SqlNodeStorage, "transferredMs" | "saveTransferred"> };
+  readonly capacity: { freeBytesWhenFull(): number };
   nowMs(): number;
 }
 
@@ -49,15 +52,16 @@ export class LeaderPlacement {
   private readonly host: LeaderPlacementHost;
   private period: Period | null = null;
   private best: { readonly voter: NodeId; readonly periods: number } | null = null;
-  private calmUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(host: LeaderPlacementHost) {
     this.host = host;
   }
 
-  /** Called when a transfer to or from this node begins. */
+  /** Called when a transfer to or from this node begins. The time is stored, because the node leaves memory in each pause. */
   transferred(): void {
-    this.calmUntilMs = this.host.nowMs() + calmMs;
+    const { driver, environment, capacity } = this.host;
+    if (driver.isActive)
+      environment.storage.saveTransferred(this.host.nowMs(), Number.isFinite(capacity.freeBytesWhenFull()));
   }
 
   /** Records requests that only a leader serves. */
@@ -89,7 +93,8 @@ export class LeaderPlacement {
     const voter = isWhole ? this.bestVoter(last, accepted - last.accepted) : undefined;
     const before = this.best !== null && this.best.voter === voter ? this.best.periods : 0;
     this.best = voter === undefined ? null : { voter, periods: before + 1 };
-    if (voter !== undefined && before + 1 >= periods && nowMs >= this.calmUntilMs && leadership?.transferee === null) {
+    const isCalm = Math.abs(nowMs - this.host.environment.storage.transferredMs) < calmMs;
+    if (voter !== undefined && before + 1 >= periods && !isCalm && leadership?.transferee === null) {
       this.transferred();
       driver.transfer(voter, nowMs);
     }

@@ -1,6 +1,7 @@
 /** Replaces a leader that callers can't reach: its followers check it, and it hands over if only its own calls work. */
 
 import type { NodeId } from "../../raft/entry.ts";
+import type { Raft } from "../../raft/raft.ts";
 import type { Timers } from "../timers.ts";
 import type { Peers } from "../transport/peers.ts";
 import type { Driver } from "../turn/driver.ts";
@@ -36,6 +37,8 @@ interface Outage {
 }
 
 export class LeaderProbe {
+  /** The term that this node leads, if any. */
+  private ledTerm = Number.NaN;
   private readonly host: LeaderProbeHost;
   private isRunning = false;
   /** The leader that a caller has missed since the last response to it. */
@@ -99,6 +102,24 @@ export class LeaderProbe {
       this.lastHandOver = { term, atMs: nowMs };
     }
     driver.transfer(follower, nowMs);
+  }
+
+  /**
+   * A leader can respond again between a pre-vote and its election. Its followers then refuse their votes, and the candidate's term
+   * deposes it all the same. So if no successor appears, it starts a pre-vote without waiting for its election timeout.
+   */
+  roleChanged({ role, term }: Pick<Raft, "role" | "term">): void {
+    const { driver, environment } = this.host;
+    const isDeposed = term > this.ledTerm;
+    this.ledTerm = role === "leader" ? term : Number.NaN;
+    const hasNoSuccessor = (): boolean =>
+      driver.raft.term === term && (driver.raft.leader ?? driver.raft.vote) === null;
+    if (!isDeposed || !hasNoSuccessor()) return;
+    const campaign = (): void => {
+      const nowMs = this.host.nowMs();
+      if (hasNoSuccessor()) driver.turn(nowMs, () => driver.raft.leaderFailed(nowMs));
+    };
+    environment.timers.start(campaign, Math.max(minPatienceMs, driver.raft.timing.heartbeatMs));
   }
 
   /** Called before a read that needs the leader. No node has watched the leader of a quiescent group. */

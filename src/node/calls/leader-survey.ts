@@ -9,7 +9,7 @@ import { slowCallMs } from "./leader-health.ts";
 
 export interface LeaderSurveyHost {
   readonly driver: Driver;
-  readonly peers: Pick<Peers, "probe" | "askForLeadership" | "failsToCallBack">;
+  readonly peers: Pick<Peers, "probe" | "askForLeadership" | "callsBack">;
   readonly environment: { readonly timers: Timers };
   nowMs(): number;
 }
@@ -20,8 +20,10 @@ const sickScore = 10;
 const otherWeight = 3;
 const maxRounds = 40;
 const probesPerRound = 2;
-/** If no call to the leader is bad in so many rounds, the further ones test the leader's own calls. */
+/** If no call to the leader is bad in so many rounds in a row, the further ones test the voters' own commits and calls. */
 const roundsOneWay = 4;
+/** These write rows, so a survey ends if so many of them find nothing. */
+const cleanRoundsBack = 3;
 /** A voter with so many open probes gets no more: they would hold the calls that an object may make at once. */
 const maxOpenProbes = 4;
 const transferAttempts = 5;
@@ -76,22 +78,24 @@ export class LeaderSurvey {
     const repeats = others.length === 1 ? probesPerRound : 1;
     const weight = (probesPerRound * others.length) / (repeats * needed);
     const best = (): NodeId[] => others.toSorted((one, other) => badOf(one) - badOf(other)).slice(0, needed);
-    let isReversed = false;
-    const isBad = async (voter: NodeId): Promise<boolean> =>
-      isReversed && voter === leader
-        ? await this.host.peers.failsToCallBack(leader)
-        : !(await this.respondsInTime(voter));
+    let [isReversed, cleanRounds] = [false, 0];
+    // A missing report never counts against the leader.
+    const isWell = async (voter: NodeId): Promise<boolean> =>
+      isReversed ? ((await this.host.peers.callsBack(voter)) ?? voter === leader) : await this.respondsInTime(voter);
     const probe = async (voter: NodeId): Promise<void> => {
-      if (await isBad(voter)) bad.set(voter, badOf(voter) + (voter === leader ? 1 : weight));
+      if (!(await isWell(voter))) bad.set(voter, badOf(voter) + (voter === leader ? 1 : weight));
     };
     if (others.length < needed) return false;
     for (let round = 0; round < maxRounds && isCurrent(); round += 1) {
-      if (round === roundsOneWay) isReversed = badOf(leader) === 0;
+      if (cleanRounds === roundsOneWay + cleanRoundsBack) return false;
+      isReversed ||= cleanRounds === roundsOneWay;
+      const before = badOf(leader);
       const probed = Array.from({ length: probesPerRound }, (_, at) => [
         leader,
         ...(at < repeats ? best() : []),
       ]).flat();
       await Promise.all(probed.map(probe));
+      cleanRounds = badOf(leader) === before ? cleanRounds + 1 : 0;
       const score = badOf(leader) - otherWeight * Math.max(...best().map(badOf));
       if (score < 0 || score >= sickScore) return score > 0;
     }

@@ -1,11 +1,11 @@
 /** Keeps a group from filling its members' storages: refuses what would, and lets the state machine delete old data. */
 
-import { shortAt } from "../../protocol/calls.ts";
+import { fullAt, shortAt } from "../../protocol/calls.ts";
 import type { Entry, NodeId } from "../../raft/entry.ts";
 import type { LeaderView } from "../../state-machine.ts";
 import { refusal, type Refused } from "../refusals.ts";
 import type { MachineHints } from "../turn/applier.ts";
-import { fullAt, isFarFromFull, type Mark, nearlyFull, reaches, reserve, type StoreSize } from "./store-size.ts";
+import { isFarFromFull, type Mark, nearlyFull, reaches, reserve, type StoreSize } from "./store-size.ts";
 
 /** The same with what the state machine is still going to write (`StateMachine.deferredBytes`). */
 const fullLaterAt = 0.93;

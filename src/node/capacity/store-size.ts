@@ -1,13 +1,7 @@
 /** Tracks the sizes of the storages of a node and its peers. */
 
-import { shortAt, type StoreStatus } from "../../protocol/calls.ts";
+import { fullAt, shortAt, type StoreStatus } from "../../protocol/calls.ts";
 import type { NodeId } from "../../raft/entry.ts";
-
-/**
- * From this share on, the leader refuses commands that enlarge the state. The rest is for all that must go on: deletions,
- * which add rows before a compaction frees them, the log, votes, ends of leases, and membership changes.
- */
-export const fullAt = 0.9;
 
 /** The space that is left at a mark: this share of the limit, and in a small store at least these bytes. */
 export type Mark = { readonly share: number; readonly bytes: number };

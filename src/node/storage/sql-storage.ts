@@ -38,6 +38,7 @@ type StateRow = {
   replica?: string | null;
   leader_choice?: string | null;
   monitoring?: string | null;
+  transferred_ms?: string | null;
 };
 
 type LogRow = { first_index: number; last_index: number; end_bytes: number; entries: ArrayBuffer };
@@ -52,6 +53,8 @@ export class SqlNodeStorage implements NodeStorage, ReplicaStorage, LeaderChoice
   rowsWritten = 0;
   replica = firstRecord;
   leaderChoice: string | null = null;
+  /** When a transfer of the leadership to or from this node last began. */
+  transferredMs = Number.NEGATIVE_INFINITY;
   private isStartCounted = true;
   /** The record of `NodeMonitoring` as it was last stored. */
   monitoring: string | null = null;
@@ -120,6 +123,7 @@ export class SqlNodeStorage implements NodeStorage, ReplicaStorage, LeaderChoice
     this.replica = typeof state.replica === "string" ? (JSON.parse(state.replica) as ReplicaRecord) : firstRecord;
     this.savedReplica = this.replica;
     this.leaderChoice = state.leader_choice ?? null;
+    this.transferredMs = Number(state.transferred_ms ?? Number.NEGATIVE_INFINITY);
     const last = this.lastBatch();
     this.lastIndex = last?.last_index ?? state.first_index - 1;
     this.endBytes = last?.end_bytes ?? 0;
@@ -150,6 +154,12 @@ export class SqlNodeStorage implements NodeStorage, ReplicaStorage, LeaderChoice
     if (this.isStartCounted) return;
     this.sql.exec(`UPDATE raft_state SET ${nextIncarnation}`);
     this.isStartCounted = true;
+  }
+
+  /** SQLite skips a write of the same value. The platform commits both statements together, and they need no space. */
+  writeWithoutEffect(): void {
+    this.write("UPDATE raft_state SET incarnation = incarnation + 1");
+    this.write("UPDATE raft_state SET incarnation = incarnation - 1");
   }
 
   /** Returns the same SQL for the state machine, and counts its written rows, too. */
@@ -202,6 +212,16 @@ export class SqlNodeStorage implements NodeStorage, ReplicaStorage, LeaderChoice
       this.write("UPDATE raft_state SET leader_choice = ?", choice);
     });
     this.leaderChoice = choice;
+  }
+
+  /** @param isFull a full disk may have no space for the column, so the time then stays in memory */
+  saveTransferred(nowMs: number, isFull: boolean): void {
+    this.transferredMs = nowMs;
+    if (isFull) return;
+    this.transaction(() => {
+      this.ensureColumn("transferred_ms");
+      this.write("UPDATE raft_state SET transferred_ms = ?", String(nowMs));
+    });
   }
 
   saveConfiguration(configuration: Configuration): void {
@@ -296,7 +316,7 @@ export class SqlNodeStorage implements NodeStorage, ReplicaStorage, LeaderChoice
   }
 
   /** These are not in `CREATE TABLE`: an earlier release could not create a node in a table that has them. */
-  private ensureColumn(name: "leader_choice" | "monitoring" | "replica"): void {
+  private ensureColumn(name: "leader_choice" | "monitoring" | "replica" | "transferred_ms"): void {
     if (!this.columns.has(name)) this.write(`ALTER TABLE raft_state ADD COLUMN ${name} TEXT`);
     this.columns.add(name);
   }

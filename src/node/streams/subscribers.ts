@@ -45,7 +45,7 @@ interface ConnectionOptions extends Pick<SocketHost, "onGone" | "onKept" | "ends
   readonly to?: HibernatableSocket | undefined;
 }
 
-const noRoom = refusal("overloaded", "Other WebSockets are using the memory of this node.");
+const noSocketMemory = refusal("overloaded", "Other WebSockets are using the memory of this node.");
 
 export class Subscribers {
   readonly memory: SubscriberMemory;
@@ -183,7 +183,7 @@ export class Subscribers {
 
   /** The platform keeps the value of `endsAtHeader` as the first tag of the socket. */
   private openSocket(request: Uint8Array, node: Node, headers: Headers): Response {
-    if (!this.memory.fits(request)) return refuse(noRoom, node.answeredBy());
+    if (!this.memory.fits(request)) return refuse(noSocketMemory, node.answeredBy());
     const endsAt = headers.get(endsAtHeader);
     const { 0: client, 1: server } = new WebSocketPair();
     const opening = new OpeningSocket(server);

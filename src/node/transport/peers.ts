@@ -96,10 +96,11 @@ export class Peers {
     return (await environment.calls.ask(leader, internalPath.transfer, { to: driver.raft.id })) !== null;
   }
 
-  /** Asks the leader to probe this node. Returns whether it reports that its call has failed or was slow. */
-  async failsToCallBack(leader: NodeId): Promise<boolean> {
+  /** Asks a voter to commit and to probe this node. Returns whether it did so in time, or null without its report. */
+  async callsBack(voter: NodeId): Promise<boolean | null> {
     const { environment, driver } = this.host;
-    return (await environment.calls.ask(leader, internalPath.callBack, driver.raft.id)) === "false";
+    const report = await environment.calls.ask(voter, internalPath.callBack, driver.raft.id);
+    return report === "true" || (report === "false" ? false : null);
   }
 
   async sendPart(to: NodeId, part: SnapshotPage): Promise<void> {
