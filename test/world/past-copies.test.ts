@@ -40,3 +40,21 @@ test.each([
     expect([await count(""), await count(`&revision=${revision}`)]).toEqual([setting === null ? keys : 0, keys]);
   });
 });
+
+test.each([
+  ["copy", '{"key":"large","to":"large","revision":REVISION}'],
+  ["kv/large?revert=REVISION", ""],
+])("POST %s for which there is no space keeps the history", async (path, body) => {
+  const vars = { RAFT_STORE: { maxBytes: 5_000_000 } };
+  await inWorld({ seed: 1, map: "A", commitMs: 15, keepLeader: true, vars }, async (world) => {
+    const admin = await begin(world);
+    served(await admin.ask("PUT", "kv/large", { body: "v".repeat(1_000_000) }));
+    for (let at = 0; at < 20; at += 1) served(await admin.ask("PUT", `kv/${at}`, { body: "v".repeat(90_000) }));
+    const revision = String(bodyOf(served(await admin.ask("DELETE", "kv/large"))).revision - 1);
+    const refused = await admin.ask("POST", path.replace("REVISION", revision), {
+      body: body.replace("REVISION", revision),
+    });
+    await world.sleep(10_000);
+    expect([refused.status, (await admin.ask("GET", `kv/large?revision=${revision}`)).status]).toEqual([507, 200]);
+  });
+});

@@ -11,14 +11,23 @@ import { permitReads } from "../access/guard.ts";
 import { emptyTxn, fingerprintOf, type IdempotencyKey } from "../store/idempotency.ts";
 import { leftMsAt, readLeases, readTimeMs } from "../store/past-lifetimes.ts";
 import type { StoreClient, StoreOutcome } from "../store/store.ts";
-import { type Copy, maxCopiedKeys, type Plan, planPage, spanOf, type Step, type TimedStore } from "./plan.ts";
-import { refuseLossOfSource } from "./source-history.ts";
+import {
+  type Copy,
+  maxCopiedKeys,
+  pageBytesOf,
+  type Plan,
+  planPage,
+  spanOf,
+  type Step,
+  type TimedStore,
+} from "./plan.ts";
+import { refuseFillingWrite, refuseLossOfSource } from "./source-history.ts";
 
 const maxAttempts = 8;
 /** The refusals of a transaction whose plan is out of date. */
 const outdated = ["future_revision", "lease_not_found", "compacted"] as const;
 /** The refusals of a plan that an earlier attempt may have caused, or escaped. */
-const ofState = ["key_not_found", "precondition_failed", "compacted", "invalid_key"] as const;
+const ofState = ["key_not_found", "precondition_failed", "compacted", "invalid_key", "store_full"] as const;
 
 /** The Worker reads the keys and proposes ordinary puts and deletes, so rights, quotas and watches apply as to those. */
 export async function copyPage(
@@ -55,7 +64,10 @@ export async function copyPage(
 
 async function checkedPlan(store: TimedStore, copy: Copy, limit: number): Promise<Plan> {
   const plan = await planPage(store, copy, limit);
-  if (plan.more && copy.revision > 0 && copy.after === null) await refuseLossOfSource(store, copy);
+  if (copy.revision === 0 || copy.after !== null) return plan;
+  const puts = plan.steps.filter(({ kind }) => kind === "put");
+  const bytes = puts.reduce((sum, { source }) => sum + pageBytesOf(source, copy.to), 0);
+  await (plan.more ? refuseLossOfSource(store, copy) : refuseFillingWrite(store(), puts.length, bytes));
   return plan;
 }
 

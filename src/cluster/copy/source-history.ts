@@ -1,11 +1,12 @@
-/** Refuses the copy of a past revision whose own writes would compact that revision before its last page. */
+/** Refuses to write the keys of a past revision if that would compact the revision before all of them are stored. */
 
-import { readHistoryLimit, retentionOf } from "../../env.ts";
+import { minStoreBytes, readHistoryLimit, retentionOf } from "../../env.ts";
 import { maxPageItems } from "../../kv/limits.ts";
 import { keysWithPrefix, listQuery, rangeOperation } from "../../kv/operations.ts";
-import { shortAt } from "../../protocol/calls.ts";
+import { fullAt, shortAt } from "../../protocol/calls.ts";
 import { ApiError } from "../errors.ts";
 import { reportGroup } from "../routing/node-status.ts";
+import type { StoreClient } from "../store/store.ts";
 import { type Copy, maxCopiedKeys, maxPageBytes, pageBytesOf, type TimedStore } from "./plan.ts";
 
 /** The keys after so many count with the mean size of those before, so that the check fits into one request. */
@@ -14,6 +15,27 @@ const maxMeasuredKeys = 20 * maxPageItems;
 const rowBytes = 200;
 /** The state and the log each store a key, in pages of the database that are not full. */
 const storedCopies = 2.25;
+
+/** A shorter write takes not even the smallest store from `shortAt` to `fullAt`. */
+const minFillingBytes = ((fullAt - shortAt) * minStoreBytes) / storedCopies;
+
+/**
+ * Called before a single write of past keys. The leader gives up the history for a write that does not fit, and may refuse it all the same.
+ * A store that is short of space loses its history in any case.
+ */
+export async function refuseFillingWrite({ cluster, target }: StoreClient, keys: number, bytes: number): Promise<void> {
+  if (bytes + rowBytes * keys < minFillingBytes) return;
+  const { statuses } = await reportGroup(cluster, target);
+  const sizes = statuses.flatMap(({ store }) => store ?? []);
+  const reaches = (share: number, moreBytes: number): boolean =>
+    sizes.some((size) => size.bytes + moreBytes >= share * size.limit);
+  if (reaches(shortAt, 0) || !reaches(fullAt, storedCopies * bytes + rowBytes * keys)) return;
+  throw new ApiError(
+    "store_full",
+    "This write may not fit beside the history, which may have the only copy of its keys. " +
+      "Read them at their revision and write them again, or raise the group's max_bytes.",
+  );
+}
 
 /** Called before the first of several pages. The history may have the only copy of these keys. */
 export async function refuseLossOfSource(store: TimedStore, copy: Copy): Promise<void> {

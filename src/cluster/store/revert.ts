@@ -12,7 +12,8 @@ import {
 import { conditional, oneKey, putOperation, rangeOperation, single } from "../../kv/operations.ts";
 import { decodeResult } from "../../kv/result-codec.ts";
 import { Deadline } from "../../support/time.ts";
-import { ApiError, ignoring, inDoubt, returning } from "../errors.ts";
+import { refuseFillingWrite } from "../copy/source-history.ts";
+import { ApiError, inDoubt, returning } from "../errors.ts";
 import { type IdempotencyKey, keyOfRead, nameOfWrite } from "./idempotency.ts";
 import { leftMsAt, mayJoin, readLeases, readTimeMs } from "./past-lifetimes.ts";
 import {
@@ -41,23 +42,30 @@ export async function revertKeyTo(
   const deadline = new Deadline(store.target.timeoutMs);
   const timed = (): StoreClient => store.withTimeout(deadline.timeoutMs);
   const read = rangeOperation({ ...oneKey(key), revision });
+  const recall = async (past: Item, reason: ApiError): Promise<KeyWrite<"put">> => {
+    const earlier = conditional(restore(past, null), compares, key);
+    return reverted(await timed().recall("txn", earlier, conditions, reason), conditions);
+  };
   const found = await store.range(read).catch(returning("compacted"));
   if (found instanceof ApiError) {
     const remembered = idempotencyKey === null ? undefined : await readOnce(timed(), read, idempotencyKey);
     if (remembered === undefined) throw found;
     // The earlier request has come as far as its write.
     if (remembered === "forgotten") throw inDoubt(found);
-    const earlier = conditional(restore(remembered, null), compares, key);
-    return reverted(await timed().recall("txn", earlier, conditions, found), conditions);
+    return await recall(remembered, found);
   }
   const { range, position } = found;
   const [item] = range.items;
   if (item === undefined) {
     throw new ApiError("key_not_found", `The key did not exist at revision ${revision}.`, { position });
   }
+  const lifetime = await lifetimeAt(timed(), item, revision).catch(returning("compacted"));
+  if (lifetime instanceof ApiError) return await recall(item, lifetime);
+  // With an idempotency key the store also remembers the value that was read.
+  const bytes = (idempotencyKey === null ? 1 : 1.5) * item.valueBytes;
+  const refusal = await refuseFillingWrite(timed(), 1, bytes).catch(returning("store_full"));
+  if (refusal instanceof ApiError) return await recall(item, refusal);
   if (idempotencyKey !== null) await readOnce(timed(), read, idempotencyKey);
-  // After a compaction, the result of an earlier attempt must still be found.
-  const lifetime = (await lifetimeAt(timed(), item, revision).catch(ignoring("compacted"))) ?? null;
   // The fingerprint is that of the command for the time 0. It leaves out the lifetime, which may differ between attempts.
   const build = (nowMs: number): TxnOperation =>
     conditional(restore(item, nowMs === 0 ? null : lifetime), compares, key);
