@@ -208,6 +208,25 @@ export class CallBudget {
       next.start();
     }
     if (this.waiting.some((call) => this.isFirst(call))) this.stallTimer ??= setTimeout(this.stalled, this.stallMs);
+    if (this.waiting.some(({ abort, callee }) => abort === undefined && !this.mayHang(callee))) this.abortSurplus();
+  }
+
+  /** Further calls to a peer that has begun to hang would keep the object's own commands waiting until their timeouts. */
+  private abortSurplus(): void {
+    const toPeers = [...this.running.keys()].filter(({ abort }) => abort !== undefined);
+    if (this.running.size - toPeers.length >= minOtherCalls) return;
+    const isFurther = (call: BudgetedCall): boolean => toPeers.find(({ callee }) => callee === call.callee) !== call;
+    toPeers.findLast((call) => isFurther(call) && this.isOverdue(call))?.abort?.();
+  }
+
+  private isOverdue(call: BudgetedCall): boolean {
+    return Date.now() - (this.running.get(call)?.startedMs ?? Infinity) >= this.stallMs;
+  }
+
+  private mayHang(callee: string): boolean {
+    const isLate = (call: BudgetedCall): boolean =>
+      call.callee === callee && call.abort !== undefined && this.isOverdue(call);
+    return this.peers.includes(callee) && (!this.responds(callee) || [...this.running.keys()].some(isLate));
   }
 
   private takeNext(): BudgetedCall | undefined {
@@ -230,7 +249,11 @@ export class CallBudget {
     const isSpare = free > responding.filter((peer) => !this.isCalling(peer)).length;
     const getsTurn = isSpare || this.peers.length + minOtherCalls > maxCalls;
     const count = (counts: (other: BudgetedCall) => boolean): number => [...this.running.keys()].filter(counts).length;
-    if (call.abort === undefined) return getsTurn && count(({ abort }) => abort === undefined) < this.maxOtherCalls;
+    if (call.abort === undefined) {
+      // A search for the leader asks silent peers too. If they took the last slot, the leader would seem silent as well.
+      const kept = Number(this.mayHang(call.callee));
+      return getsTurn && count(({ abort }) => abort === undefined) + kept < this.maxOtherCalls;
+    }
     if (this.responds(call.callee) || responding.length === 0) return isSpare;
     const toSilent = count(({ callee, abort }) => abort !== undefined && !this.responds(callee));
     // Without a majority, nothing is more urgent than to find the peers that are back. The others share one slot.

@@ -182,3 +182,13 @@ test("an object can cancel its calls to itself, and no others, and their own sig
   budget.cancelOwnCalls();
   expect([aborted(), Object.keys(signals).length]).toEqual([["late", "own"], 3]);
 });
+
+test("two hanging peers of four leave a call for the object's own command", async () => {
+  const caller = new Caller(4);
+  for (const peer of ["p0", "p1", "p0", "p1"]) caller.call(peer);
+  await vi.advanceTimersByTimeAsync(stallMs);
+  for (const peer of ["p0", "p1"]) void caller.budget.run(peer, () => new Promise(() => {}));
+  caller.call("itself");
+  await vi.advanceTimersByTimeAsync(0);
+  expect(caller.callees).toContain("itself");
+});
