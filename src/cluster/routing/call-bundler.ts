@@ -72,7 +72,7 @@ export class CallBundler {
   private readonly unsupported = new Map<string, number>();
   private readonly readers = new ShortBodyReaders();
 
-  async call(member: MemberSpecification, call: NodeCall): Promise<CallResult> {
+  async call(member: MemberSpecification, call: NodeCall, hasPassedGate = false): Promise<CallResult> {
     if (call.keepAlive === undefined || !isBundled(call) || Date.now() < (this.unsupported.get(member.id) ?? 0)) {
       return callNode(member, call, this.readers);
     }
@@ -83,19 +83,17 @@ export class CallBundler {
       return await this.occupy(lane, () => callNode(member, call, this.readers));
     }
     const deadline = new Deadline(call.timeoutMs);
-    if (call.passOutputGate !== undefined) {
+    if (call.passOutputGate !== undefined && !hasPassedGate) {
       // Another request may carry this call, and only the output gate of that request would hold it.
       await call.passOutputGate();
-      return await this.call(member, { ...call, passOutputGate: undefined, timeoutMs: deadline.timeoutMs });
+      return await this.call(member, { ...call, timeoutMs: deadline.timeoutMs }, true);
     }
-    const { promise: answer, resolve: settle } = Promise.withResolvers<CallResult>();
-    const timer = setTimeout(() => settle({ kind: "unreachable", reason: "timeout" }), call.timeoutMs);
+    const { answer, settle } = awaitAnswer(call);
     lane.waiting.push({ call, deadline, settle });
     // If the sender has not sent by now, the platform has ended its request.
     const hasSender = lane.sender !== null && nowMs - lane.sender.sinceMs < maxBusyMs;
     if (!hasSender) call.keepAlive(this.sendWaiting(lane, member, call));
     const result = await answer;
-    clearTimeout(timer);
     if (!isBadRequest(result)) return result;
     return await callNode(member, { ...call, timeoutMs: deadline.remainingMs }, this.readers);
   }
@@ -117,8 +115,7 @@ export class CallBundler {
     const { promise, resolve } = Promise.withResolvers<void>();
     const own = { sinceMs: Date.now(), wake: resolve };
     lane.sender = own;
-    setTimeout(resolve, maxWaitMs);
-    await promise;
+    await Promise.race([promise, pause(maxWaitMs)]);
     // The clients that have just received a response send their next requests, which join this bundle.
     await pause(0);
     if (lane.sender === own) lane.sender = null;
@@ -134,6 +131,28 @@ export class CallBundler {
     if (isBadRequest(unanswered)) this.unsupported.set(member.id, Date.now() + unsupportedMs);
     for (const { settle } of calls) settle(unanswered);
   }
+}
+
+/**
+ * Within `blockConcurrencyWhile`, a promise that another request has settled waits for the end of that block (seen in workerd,
+ * 2026-12). So a caller that may be an object also looks for its answer with a timer of its own.
+ */
+function awaitAnswer({
+  timeoutMs,
+  passOutputGate,
+}: NodeCall): Pick<WaitingCall, "settle"> & { answer: Promise<CallResult> } {
+  const [told, found] = [Promise.withResolvers<CallResult>(), Promise.withResolvers<CallResult>()];
+  let result: CallResult | undefined;
+  let timer: ReturnType<typeof setTimeout>;
+  const look = (waitedMs: number): void => {
+    if (result !== undefined || waitedMs >= timeoutMs)
+      return found.resolve(result ?? { kind: "unreachable", reason: "timeout" });
+    const nextMs = passOutputGate === undefined ? timeoutMs : Math.min(timeoutMs, Math.max(maxBusyMs, 2 * waitedMs));
+    timer = setTimeout(() => look(nextMs), nextMs - waitedMs);
+  };
+  look(0);
+  const answer = Promise.race([told.promise, found.promise]).finally(() => clearTimeout(timer));
+  return { answer, settle: (given) => told.resolve((result ??= given)) };
 }
 
 function isBundled({ path, consistency, body, timeoutMs, sinceIndex }: NodeCall): boolean {

@@ -84,7 +84,8 @@ export class ClientCalls {
       live.end(viewer);
       return Promise.resolve();
     }
-    if (isolate.memory().load("arguments") >= maxLoadFor(inbox, read)) {
+    // The results of a client that does not read stay awaited.
+    if (viewer.awaited.size > maxOpenMessages || isolate.memory().load("arguments") >= maxLoadFor(inbox, read)) {
       inbox.hasFailed = true;
       if (inbox.done === null) live.end(viewer);
       return Promise.resolve();

@@ -25,7 +25,7 @@ const known = new Map<string, readonly Statement[]>();
 let knownLength = 0;
 /** The tokens take up to 50 bytes for each character. */
 const maxTotalLength = 60_000;
-const maxKnownLength = 2000;
+const maxKnownLength = 10_000;
 
 /** Returns one statement at least. */
 export function readStatements(text: string): readonly Statement[] {
