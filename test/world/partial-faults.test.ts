@@ -225,3 +225,30 @@ test("callers that alternate move the leader once, although the group leaves mem
   });
   expect(leaders).toHaveLength(2);
 });
+
+test("a resting leader whose own calls fail is replaced within one write", async () => {
+  const written = await afterRest((world) => {
+    lose(world, ({ from, way }) => from === leader && way === "request");
+    return new User(world, "eu").put();
+  });
+  expect(served(written).ms).toBeLessThan(3500);
+});
+
+test.each([600, 900])("a leader that all calls reach %i ms late hands over", async (addedMs) => {
+  const answers = await afterRest(async (world, admin) => {
+    await admin.put();
+    const deliveryOf = world.network.deliveryOf.bind(world.network);
+    world.network.deliveryOf = (passage) => {
+      const delivery = deliveryOf(passage);
+      const isSlow = passage.to === leader && passage.way === "request" && delivery.kind === "arrives";
+      return isSlow ? { ...delivery, afterMs: delivery.afterMs + addedMs } : delivery;
+    };
+    return await every(
+      world,
+      () => 500,
+      40,
+      () => admin.put(),
+    );
+  });
+  expect(Math.max(...answers.slice(30).map((answer) => served(answer).ms))).toBeLessThan(250);
+});

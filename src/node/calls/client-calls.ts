@@ -35,7 +35,10 @@ export async function answerClient(call: ClientCall, node: Node): Promise<Respon
   const { path, request } = call;
   const { headers } = request;
   const missed = headers.get(internalHeader.doubted) ?? headers.get(internalHeader.suspect);
-  node.leaderProbe.called(missed, !headers.has(internalHeader.unheard), membersCalls.has(path));
+  // The call of a peer does not show that Workers reach this node.
+  if (path !== internalPath.callBack) {
+    node.leaderProbe.called(missed, !headers.has(internalHeader.unheard), membersCalls.has(path));
+  }
   if (membersCalls.has(path)) {
     const outside = node.requests.nonMemberRefusal();
     if (outside !== null) return refuse(outside, node.answeredBy());
@@ -103,7 +106,10 @@ async function serve({ request, path, body, subscribers, commands }: ClientCall,
       const suspect = headers.get(internalHeader.suspect);
       if (suspect !== null) node.driver.wakeGroup(suspect === "" ? null : suspect, node.nowMs());
       const doubted = headers.get(internalHeader.doubted);
-      if (doubted !== null) void node.leaderProbe.check(doubted);
+      if (doubted !== null) {
+        void node.leaderProbe.check(doubted);
+        node.leaderSurvey.doubted(doubted);
+      }
       return answerJson(node.status(), node.answeredBy());
     }
     case internalPath.members: {

@@ -20,7 +20,7 @@ const minBadCalls = 2;
 const rememberedCalls = 8;
 /** Trouble that is not the leader's goes on, so the pause between two surveys doubles. */
 const firstPauseMs = 2000;
-const maxPauseMs = 30_000;
+export const maxPauseMs = 30_000;
 
 interface Link {
   /** Whether each of the latest calls has failed or was slow. */

@@ -8,8 +8,9 @@ import type { Driver } from "../turn/driver.ts";
 
 export interface LeaderProbeHost {
   readonly driver: Driver;
-  readonly peers: Pick<Peers, "probe">;
+  readonly peers: Pick<Peers, "probe" | "callsBack">;
   readonly environment: { readonly timers: Timers };
+  readonly leaderPlacement: { transferred(): void };
   nowMs(): number;
 }
 
@@ -125,11 +126,11 @@ export class LeaderProbe {
   /** Called before a read that needs the leader. No node has watched the leader of a quiescent group. */
   checkAfterRest(): void {
     const { quiescent, leader } = this.host.driver.raft;
-    if (quiescent && leader !== null) void this.check(leader);
+    if (quiescent && leader !== null) void this.check(leader, false);
   }
 
   /** The caller's word is no evidence, because its own connection may be at fault. */
-  async check(suspect: NodeId): Promise<void> {
+  async check(suspect: NodeId, isDoubted = true): Promise<void> {
     const { driver } = this.host;
     const { id, role, leader, isVoter, quiescent, lastContactMs, term, configuration } = driver.raft;
     // A quiescent node may have forgotten its leader at a restart.
@@ -145,7 +146,14 @@ export class LeaderProbe {
     const responds = await Promise.race([this.responds(suspect), silence.promise]);
     cancel();
     this.isRunning = false;
-    if (responds || driver.raft.term !== term || driver.raft.lastContactMs !== lastContactMs) return;
+    const hasNews = (): boolean => driver.raft.term !== term || driver.raft.lastContactMs !== lastContactMs;
+    if (hasNews()) return;
+    // A leader whose own calls fail still responds, and a quiescent follower has no timer that would notice.
+    const isMute = async (): Promise<boolean> =>
+      isDoubted && quiescent && (await this.host.peers.callsBack(suspect)) === false;
+    if (responds && (!(await isMute()) || hasNews())) return;
+    // As a follower it will look healthy, and would get the leadership back.
+    if (responds) this.host.leaderPlacement.transferred();
     const nowMs = this.host.nowMs();
     driver.turn(nowMs, () => driver.raft.leaderFailed(nowMs));
   }

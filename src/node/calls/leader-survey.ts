@@ -5,7 +5,7 @@ import { majority } from "../../raft/quorum.ts";
 import type { Timers } from "../timers.ts";
 import type { Peers } from "../transport/peers.ts";
 import type { Driver } from "../turn/driver.ts";
-import { slowCallMs } from "./leader-health.ts";
+import { maxPauseMs, slowCallMs } from "./leader-health.ts";
 
 export interface LeaderSurveyHost {
   readonly driver: Driver;
@@ -28,12 +28,16 @@ const cleanRoundsBack = 3;
 const maxOpenProbes = 4;
 const transferAttempts = 5;
 const calmMs = 600_000;
+/** A single slow call causes doubts for less than this. */
+const minDoubtMs = 1500;
 
 export class LeaderSurvey {
   private readonly host: LeaderSurveyHost;
   private readonly openProbes = new Map<NodeId, number>();
   private isRunning = false;
   private askedAtMs = Number.NEGATIVE_INFINITY;
+  /** Since when callers have doubted the leader of a term, and when that next causes a survey. */
+  private doubts = { term: Number.NaN, sinceMs: 0, lastMs: Number.NEGATIVE_INFINITY, nextMs: 0 };
 
   constructor(host: LeaderSurveyHost) {
     this.host = host;
@@ -43,19 +47,40 @@ export class LeaderSurvey {
     return this.host.nowMs() - this.askedAtMs < calmMs;
   }
 
+  /** Called when a caller doubts a leader. That one notices nothing if only the calls to it are slow or lost. */
+  doubted(leader: NodeId): void {
+    const { raft } = this.host.driver;
+    if (raft.leader !== leader) return;
+    const nowMs = this.host.nowMs();
+    if (
+      nowMs - this.doubts.lastMs > calmMs ||
+      (raft.term !== this.doubts.term && this.doubts.lastMs - this.doubts.sinceMs < minDoubtMs)
+    ) {
+      this.doubts = { term: raft.term, sinceMs: nowMs, lastMs: nowMs, nextMs: nowMs + minDoubtMs };
+    }
+    const { doubts } = this;
+    // A leader with too much work looks slow as well, and so would each successor in turn.
+    if (raft.term !== doubts.term) return;
+    doubts.lastMs = nowMs;
+    if (nowMs < doubts.nextMs) return;
+    doubts.nextMs = nowMs + Math.min(maxPauseMs, nowMs - doubts.sinceMs);
+    void this.run(leader, roundsOneWay);
+  }
+
   /**
    * It only asks for an ordinary transfer, so a wrong verdict costs time and nothing else.
    *
    * @param leader the caller. During a pre-vote this node knows no leader, and a slow leader causes such pre-votes
+   * @param maxCleanRounds it ends after so many rounds in a row without a bad call of the leader
    */
-  async run(leader: NodeId): Promise<void> {
+  async run(leader: NodeId, maxCleanRounds = roundsOneWay + cleanRoundsBack): Promise<void> {
     const { driver, peers } = this.host;
     const { role, isVoter, term } = driver.raft;
     if (this.isRunning || role === "leader" || (driver.raft.leader ?? leader) !== leader || !isVoter) return;
     const isCurrent = (): boolean => driver.isActive && driver.readRefusal === null && driver.raft.term === term;
     this.isRunning = true;
     try {
-      if (!(await this.isSick(leader, isCurrent))) return;
+      if (!(await this.isSick(leader, maxCleanRounds, isCurrent))) return;
       for (let attempt = 0; attempt < transferAttempts && isCurrent(); attempt += 1) {
         this.askedAtMs = this.host.nowMs();
         if (await peers.askForLeadership(leader)) return;
@@ -66,7 +91,7 @@ export class LeaderSurvey {
   }
 
   /** The voters are probed at the same moments, so that a stall of this node counts against all of them. */
-  private async isSick(leader: NodeId, isCurrent: () => boolean): Promise<boolean> {
+  private async isSick(leader: NodeId, maxCleanRounds: number, isCurrent: () => boolean): Promise<boolean> {
     const { id, configuration } = this.host.driver.raft;
     const others = configuration.voters.filter((voter) => voter !== id && voter !== leader);
     // As leader, this node would need so many of the others.
@@ -87,7 +112,7 @@ export class LeaderSurvey {
     };
     if (others.length < needed) return false;
     for (let round = 0; round < maxRounds && isCurrent(); round += 1) {
-      if (cleanRounds === roundsOneWay + cleanRoundsBack) return false;
+      if (cleanRounds === maxCleanRounds) return false;
       isReversed ||= cleanRounds === roundsOneWay;
       const before = badOf(leader);
       const probed = Array.from({ length: probesPerRound }, (_, at) => [
