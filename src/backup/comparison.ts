@@ -16,11 +16,18 @@ export interface Expected {
   /** Null for a key without an end. 0 if its lifetime is unknown. */
   readonly leftMs: number | null;
   readonly valueBytes: number;
+  /** Whether its lifetime is that of a granted lease, whose keys can have different times in one backup. */
+  readonly sharesLease: boolean;
 }
 
 export function expectedOf(entry: Entry): Expected {
   const leftMs = entry.lifetime === null ? null : (entry.lifetime.leftMs ?? 0);
-  return { content: entry.value && contentOf(entry), leftMs, valueBytes: entry.value?.length ?? 0 };
+  return {
+    content: entry.value && contentOf(entry),
+    leftMs,
+    sharesLease: (entry.lifetime?.lease ?? null) !== null,
+    valueBytes: entry.value?.length ?? 0,
+  };
 }
 
 /** Not a CRC: all records of one length that end with their own CRC would have the same one. */
@@ -74,7 +81,7 @@ export class Comparison {
   /** The keys that are missing or different. */
   differing = 0;
   /** The equal keys whose lifetimes are not compared yet, without their values. */
-  private readonly leased: { readonly item: Item; readonly leftMs: number }[] = [];
+  private readonly leased: { readonly item: Item; readonly leftMs: number; readonly sharesLease: boolean }[] = [];
   private readonly startMs: number;
 
   /** @param startMs when the request began to write. A key whose lifetime is shorter than the time since may be missing */
@@ -83,13 +90,13 @@ export class Comparison {
   }
 
   /** @param item null if the key is missing */
-  add({ content, leftMs }: Expected, item: Item | null): void {
+  add({ content, leftMs, sharesLease }: Expected, item: Item | null): void {
     if (item === null) {
       const hasExpired = leftMs !== null && leftMs > 0 && leftMs <= Date.now() - this.startMs;
       if (content !== null && !hasExpired) this.differing += 1;
     } else if (content === contentOf(entryOf(item, null)) && (leftMs === null) === (item.lease === noLease)) {
       this.equal += 1;
-      if (leftMs !== null) this.leased.push({ item: { ...item, value: null }, leftMs });
+      if (leftMs !== null) this.leased.push({ item: { ...item, value: null }, leftMs, sharesLease });
     } else this.differing += 1;
   }
 
@@ -106,10 +113,9 @@ export class Comparison {
       store,
       leased.map(({ item }) => item),
     );
-    const { length } = leased.filter(({ leftMs }, at) => {
+    const { length } = leased.filter(({ leftMs, sharesLease }, at) => {
       const lease = leases[at] ?? null;
-      // Joined exports can give one lease different times.
-      return lease !== null && lease.ttlMs < (lease.isOwn ? leftMs : leftMs / 2);
+      return lease !== null && (lease.isOwn || !sharesLease) && lease.ttlMs < leftMs;
     });
     this.equal -= length;
     this.differing += length;
