@@ -86,8 +86,9 @@ export function raftDriver(options: RaftDriverOptions = {}): RaftDriver {
   // Nitro passes the name of the driver along.
   const { driver: _, ...own }: RaftDriverOptions & { readonly driver?: unknown } = checked(options);
   const { base = "", ownsPrefix = false, ttl: defaultTtl = 0, ...connection } = own;
-  // Other drivers have this name for it. Without a base, `clear` would delete the items of other storages.
-  if ("prefix" in connection) throw invalid("Unknown option `prefix`. Use base.");
+  // Other drivers have these names for it. Without a base, `clear` would delete the items of other storages.
+  const foreign = ["prefix", "keyPrefix", "namespace"].find((name) => name in connection);
+  if (foreign !== undefined) throw invalid(`Unknown option \`${foreign}\`. Use base.`);
   for (const name of Object.keys(connection)) {
     const meant = ["base", "ownsPrefix", "ttl"].find((known) => resembles(name, known));
     if (meant !== undefined) throw invalid(`Unknown option \`${name}\`. Use ${meant}.`);
@@ -102,7 +103,8 @@ export function raftDriver(options: RaftDriverOptions = {}): RaftDriver {
   }
   const watches = new Set<AbortController>();
   const itemOf = (entry: Entry | null | undefined) => (entry?.value ? textOf(entry.value) : null);
-  const put: RaftDriver["setItemRaw"] = async (key, value, { ttl = defaultTtl, ifAbsent = false } = {}) => {
+  const put: RaftDriver["setItemRaw"] = async (key, value, given = {}) => {
+    const { ttl = defaultTtl, ifAbsent = false } = checked(given, ["ttl", "ifAbsent"]);
     await raft.put(base + key, value, { ifAbsent, ...namespace.mark, ...lifetimeOf(ttl) });
   };
   return {

@@ -97,12 +97,13 @@ test("dispose ends the watches", async () => {
 test("Nitro's name of the driver is the only foreign option that passes", () => {
   expect(raftDriver({ driver: "durable-raft/unstorage" } as never).name).toBe("durable-raft");
   expect(() => raftDriver({ prefix: "app:" } as never)).toThrow("Unknown option `prefix`");
-  for (const name of ["bsae", "Base"]) expect(() => raftDriver({ [name]: "app:" })).toThrow("Use base.");
+  for (const name of ["bsae", "Base", "namespace"]) expect(() => raftDriver({ [name]: "app:" })).toThrow("Use base.");
 });
 
 test("a base or a lifetime that would be misread is refused", async () => {
   expect(() => driverOf({ base: null as never })).toThrow("`base` must be text");
   expect(() => driverOf({ base: "app", ownsPrefix: "false" as never })).toThrow("`ownsPrefix` must be true or false");
+  await expect(driverOf({}).setItem("a", "1", { ifabsent: true } as never)).rejects.toThrow("Unknown option");
   await expect(driverOf({}).setItem("a", "1", { ttl: "1h" as never })).rejects.toThrow("`ttl` must be a number");
   await expect(driverOf({ ttl: Number.NaN }).setItem("a", "1")).rejects.toThrow("`ttl` must be a number");
   expect(await storedKeys()).toEqual([]);
