@@ -8,6 +8,7 @@ import { maxGetKeys } from "../kv/limits.ts";
 import { type Item, noLease } from "../kv/model.ts";
 import { RowHash } from "../sql/row-hash.ts";
 import { type Entry, entryOf } from "./entry.ts";
+import { ReadBack } from "./read-back.ts";
 
 /** The parts of an entry that a comparison needs. */
 export interface Expected {
@@ -82,6 +83,7 @@ export class Comparison {
   differing = 0;
   /** The equal keys whose lifetimes are not compared yet, without their values. */
   private readonly leased: { readonly item: Item; readonly leftMs: number; readonly sharesLease: boolean }[] = [];
+  private readonly readBack = new ReadBack();
   private readonly startMs: number;
 
   /** @param startMs when the request began to write. A key whose lifetime is shorter than the time since may be missing */
@@ -102,8 +104,22 @@ export class Comparison {
 
   /** Reads the keys of these entries, and adds them. */
   async read(store: StoreClient, entries: readonly Entry[]): Promise<void> {
-    await visitItems(store, entries, (entry, item) => this.add(expectedOf(entry), item));
+    const found: Item[] = [];
+    await visitItems(store, entries, (entry, item) => {
+      const { equal } = this;
+      this.add(expectedOf(entry), item);
+      if (item !== null && this.equal > equal) found.push(item);
+    });
+    this.readBack.add(
+      entries.map(({ key }) => key),
+      found,
+    );
     await this.compareLifetimes(store);
+  }
+
+  /** Call it after the last `read`. */
+  async finish(store: StoreClient): Promise<void> {
+    this.differing += await this.readBack.countChanged(store);
   }
 
   /** Call it after some keys were added. One differs if its lease can never have had the expected time left. */

@@ -122,6 +122,7 @@ async function importKeys({ cluster, request, headers, target, parameters }: Gro
     await system?.settle(merged);
     await importer.flush();
     isRaised = (await succession?.finish()) ?? true;
+    await comparison.finish(store);
   } catch (error) {
     // A client that sends too slowly gets `overloaded`, and must not be waited for.
     if (!hasCode(error, "overloaded")) await upload.discardRest();
