@@ -21,13 +21,19 @@ export function networkOver(
 ): Env["RAFT_NODE"] {
   const network = {
     getByName: (to: string, options?: Options) => ({
-      fetch: (url: string, init: RequestInit) => {
+      fetch: (input: string | Request, given: RequestInit = {}) => {
+        const url = typeof input === "string" ? input : input.url;
+        const init = typeof input === "string" ? given : { ...initOf(input), ...given };
         const send = (sent = init): Promise<Response> => namespace.getByName(to, options).fetch(url, sent);
         return carry({ to, url, init, locationHint: options?.locationHint, send });
       },
     }),
   };
   return network as unknown as Env["RAFT_NODE"];
+}
+
+function initOf({ method, headers, body, signal }: Request): RequestInit {
+  return { method, headers: Object.fromEntries(headers), body, signal };
 }
 
 /** A call whose request or response is lost. It ends when the caller gives up. */

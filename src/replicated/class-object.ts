@@ -20,6 +20,11 @@ export class ClassObject extends ReplicatedObject {
     return this.callBudget;
   }
 
+  /** The binding of the class, for calls that this object makes beside those of the protocol. */
+  get namespace(): DurableObjectNamespace {
+    return this.callBudget.limit(this.env.RAFT_NODE);
+  }
+
   get isLeader(): boolean {
     return this.leads;
   }

@@ -131,7 +131,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
     this.#instance = { hasMigrated: false, hasLed: false, isOutdated: false, hanging: new Set(), restart };
     const [group = ""] = (ctx.id.name ?? "").split("/");
     const { budget } = this.#node;
-    const limitedEnv = { ...this.#nodeEnv, RAFT_NODE: budget.limit(this.#nodeEnv.RAFT_NODE) };
+    const limitedEnv = { ...this.#nodeEnv, RAFT_NODE: this.#node.namespace };
     this.#effects = new EffectRunner(effectHost(limitedEnv, group, budget, () => this.#node.isLeader));
     this.#clients = liveClients(limitedEnv, ctx.id.name ?? "");
   }
@@ -179,7 +179,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
   async #answer(request: Request): Promise<Response> {
     if (this.onRequest === undefined) return new Response("This class has no method onRequest().", { status: 501 });
     const [group = ""] = (this.ctx.id.name ?? "").split("/");
-    const namespace = this.#node.budget.limit(this.#nodeEnv.RAFT_NODE);
+    const namespace = this.#node.namespace;
     const self = stubOf(namespace, this.#nodeEnv, group);
     // Requests to a node would hold all its calls, and wait for one.
     self.fetch = (next) => afterCall(() => this.#answer(next));
