@@ -72,7 +72,7 @@ export async function revertKeyTo(
   return reverted(await timed().command("txn", build, conditions), conditions);
 }
 
-type PastLifetime = Partial<Pick<PutOperation, "lease" | "ttlMs">>;
+type PastLifetime = Partial<Pick<PutOperation, "lease" | "ttlMs">> & { readonly hasLeftLease?: boolean };
 
 /** The lease that the item shared if it still exists, or else what was left of its lifetime. Null if that is unknown. */
 async function lifetimeAt(store: StoreClient, item: Item, revision: number): Promise<PastLifetime | null> {
@@ -80,7 +80,7 @@ async function lifetimeAt(store: StoreClient, item: Item, revision: number): Pro
   const [terms = null] = await readLeases(store.ask, [item], revision);
   if (terms === null) return null;
   if (!terms.isOwn && (await mayJoin(store, item))) return { lease: item.lease };
-  return { ttlMs: leftMsAt(terms, await readTimeMs(store.ask, revision)) };
+  return { ttlMs: leftMsAt(terms, await readTimeMs(store.ask, revision)), hasLeftLease: !terms.isOwn };
 }
 
 /**
@@ -112,12 +112,13 @@ function reverted(written: StoreOutcome<"txn">, conditions: KeyConditions): KeyW
 /** A key keeps its lease if it is still the one of then, or if the lifetime of then is unknown. */
 function restore({ key, value, contentType, metadata, lease }: Item, lifetime: PastLifetime | null): TxnOperation {
   const put = putOperation({ key, value: value ?? new Uint8Array(0), contentType, metadata });
-  // A command can't hold a large value twice.
-  const isPlain = lease === noLease || put.value.length > maxValueBytes / 2;
-  if (lifetime !== null && isPlain) return single({ ...put, ...lifetime });
+  const { hasLeftLease = false, ...terms } = lifetime ?? {};
+  // The id of a granted lease that the key may not join can be that of a later one. A command can't hold a large value twice.
+  const isPlain = hasLeftLease || lease === noLease || put.value.length > maxValueBytes / 2;
+  if (lifetime !== null && isPlain) return single({ ...put, ...terms });
   const keeps: Compare =
     lifetime === null
       ? { ...oneKey(key), target: "version", result: "greater", operand: 0 }
       : { ...oneKey(key), target: "lease", result: "equal", operand: lease };
-  return { ...single({ ...put, ignoreLease: true }), compares: [keeps], failure: [{ ...put, ...lifetime }] };
+  return { ...single({ ...put, ignoreLease: true }), compares: [keeps], failure: [{ ...put, ...terms }] };
 }
