@@ -239,7 +239,9 @@ function getOf(parts: Parts): GetOperation {
   const [limit = 0, revision = 0] = ["--limit", "--rev"].map((flag) => {
     const text = flags.get(flag) ?? "0";
     // etcdctl reads a leading zero as octal.
-    if (!/^(?:0|[1-9]\d{0,14})$/.test(text)) throw wrong(line, `has an invalid number for ${flag}.`);
+    if (!/^(?:0|[1-9]\d*)$/.test(text) || !Number.isSafeInteger(Number(text))) {
+      throw wrong(line, `has an invalid number for ${flag}.`);
+    }
     return Number(text);
   });
   const choose = <Choice>(flag: string, choices: Readonly<Record<string, Choice>>): Choice | undefined => {
