@@ -169,7 +169,8 @@ export class ClassMachine implements StateMachine {
   /** Runs the commands one after the other, and undoes what they have changed. Returns nothing while their code may go on. */
   prepare(commands: readonly Uint8Array[], next: NextEntry): readonly (readonly Uint8Array[])[] {
     if (this.preparer.isWaiting) return [];
-    this.capture.startNoting();
+    // Until the new triggers are committed, a rollback of the class would abort its cursors.
+    if (this.capture.startNoting() && !this.state.isBehind) this.preparer.awaitsCommit = true;
     this.capture.isInDeploy = hasEarlierRelease(next.rules);
     this.planAlike(next.rules);
     if (this.partTables.areNeeded) this.partTables.create();
@@ -218,7 +219,8 @@ export class ClassMachine implements StateMachine {
 
   predictAfter(_earlier: readonly CommittedCommand[], command: CommittedCommand): Uint8Array | null {
     const result = this.predictResult(command);
-    this.preparer.expectsCallers = result !== null;
+    // No message leaves until these calls are applied durably, so the next batch loses nothing by waiting, and takes in more calls.
+    this.preparer.awaitsCommit = result !== null;
     return result;
   }
 

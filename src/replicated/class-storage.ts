@@ -27,7 +27,7 @@ export function classStorage(sql: GuardedStorage["sql"], present: () => Scope): 
     get: (key: unknown) => present().parts.values.get(textOf(key)),
     put: (key: unknown, value: unknown) => writing().parts.values.put([[textOf(key), value]]),
     delete: (key: unknown) => writing().parts.values.delete(textOf(key)),
-    list: (options?: ListOptions) => present().parts.values.list(rangeOf(options)).values(),
+    list: (options?: ListOptions) => present().parts.values.list(rangeOf(options)),
   };
   const storage = {
     sql,

@@ -48,11 +48,8 @@ interface PreparerHost {
 }
 
 export class CommandPreparer {
-  /**
-   * Whether several callers were answered before their calls were applied. No message leaves until that write is durable, so the next
-   * batch loses nothing by waiting for it, and takes in their next calls.
-   */
-  expectsCallers = false;
+  /** Whether the next batch waits until the earlier writes are durable. */
+  awaitsCommit = false;
   private readonly host: PreparerHost;
   private awaited: Awaited | null = null;
   /**
@@ -121,8 +118,8 @@ export class CommandPreparer {
   /** Returns whether the batch waits. A method that may have ended earlier leaders does, until this node has stored that it runs. */
   private awaitStorage(commands: readonly Uint8Array[], next: NextEntry): boolean {
     const { sync } = this.host.object;
-    if (sync === undefined || !(this.expectsCallers || this.needsWatch(commands, next.timeMs))) return false;
-    this.expectsCallers = false;
+    if (sync === undefined || !(this.awaitsCommit || this.needsWatch(commands, next.timeMs))) return false;
+    this.awaitsCommit = false;
     this.awaited = { commands, next, outcome: null };
     const resume = next.postpone?.();
     // The transaction of this turn ends first.

@@ -53,7 +53,8 @@ export class ConstructorSetup {
     // Variables outside of the object can't be seen. Callbacks that leave the storage empty were there to fill some.
     const isEmpty =
       parts.schedules.alarmMs === null &&
-      sql.exec("SELECT 1 FROM sqlite_schema LIMIT 1").toArray().length + parts.values.list({ limit: 1 }).length === 0;
+      sql.exec("SELECT 1 FROM sqlite_schema LIMIT 1").toArray().length + [...parts.values.list({ limit: 1 })].length ===
+        0;
     if (field === undefined && !isEmpty) return;
     throw new TypeError(
       `The constructor's blockConcurrencyWhile() ${field === undefined ? "stores nothing" : `sets the field ${field}`}, but it runs ` +

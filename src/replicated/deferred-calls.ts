@@ -83,6 +83,7 @@ function copyOf(value: unknown, copies: Map<object, unknown>, depth = 0): unknow
   if (value instanceof Date || value instanceof ArrayBuffer || ArrayBuffer.isView(value)) {
     return keep(value instanceof Uint8Array ? new Uint8Array(value) : structuredClone(value));
   }
+  if (value instanceof URL) return keep(new URL(value));
   if (value instanceof Map) {
     const map = keep(new Map<unknown, unknown>());
     for (const [key, item] of value) map.set(inner(key), inner(item));

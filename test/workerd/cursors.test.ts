@@ -46,3 +46,13 @@ test("a migration reads a long cursor to its end, and gets an error if it has dr
   });
   expect(await object.exec("SELECT * FROM seen")).toEqual([[20]]);
 });
+
+test("values are listed in pages, in both directions", async () => {
+  const object = lab(crypto.randomUUID(), "");
+  await object.run(({ storage }) => ["", "a", "b", "é"].map((key) => storage.kv.put(key, "v".repeat(1_000_000))));
+  const keys = (options: SyncKvListOptions) =>
+    object.read(({ storage }) => Array.from(storage.kv.list(options), ([key]) => key));
+  expect(await keys({})).toEqual(["", "a", "b", "é"]);
+  expect(await keys({ reverse: true })).toEqual(["é", "b", "a", ""]);
+  expect(await keys({ start: "a", limit: 2 })).toEqual(["a", "b"]);
+});

@@ -25,8 +25,8 @@ interface Recorded extends Change {
 /** What a method writes is in the log at once, and in the memory of the nodes. */
 export const maxChangeBytes = 8_000_000;
 
-/** The keys of the changed rows are in memory at once. */
-export const maxChangedRows = 400_000;
+/** The changed rows are in memory at once, each with about 500 bytes beside its values. */
+export const maxChangedRows = 100_000;
 
 /** What a statement adds to the log beside its bindings. */
 export const bytesPerChange = 12;

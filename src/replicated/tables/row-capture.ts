@@ -84,14 +84,15 @@ export class RowCapture {
     recorder.beforeWrite = () => this.lastWrite.hold();
   }
 
-  /** Call it before code of the class may write, outside of a transaction that is undone. */
-  startNoting(): void {
-    if (this.isNoting === true) return;
+  /** Call it before code of the class may write, outside of a transaction that is undone. Returns whether it began now. */
+  startNoting(): boolean {
+    if (this.isNoting === true) return false;
     this.sql.exec(creatingNotes);
     this.lastWrite.createTable();
     this.isNoting = true;
     this.watched = null;
     this.watch();
+    return true;
   }
 
   /** Call it before the statements of a leader of an earlier release, outside of a transaction that is undone. */
@@ -391,6 +392,7 @@ export class RowCapture {
     for (const table of tables.filter(({ number }) => numbers.includes(number))) {
       const edits: TableEdits = { table, deleted: [], columns: table.columns, inserted: [], updated: [] };
       all.push(edits);
+      if (count > fewNotes && this.notedKeyBytes(table) > maxChangeBytes) return null;
       const notes = this.readNotes(table, count);
       if (notes.some(({ what }) => what.includes(noted.added))) bytes += this.addInserts(edits, maxChangeBytes - bytes);
       for (const { key, what } of notes) {
@@ -399,6 +401,16 @@ export class RowCapture {
       }
     }
     return all;
+  }
+
+  private notedKeyBytes({ number, key }: WatchedTable): number {
+    const names = key.map((_, at) => `k${at}`);
+    const size = joined(
+      names.map((name) => `ifnull(octet_length(${name}), 0)`),
+      "+",
+    );
+    const select = `SELECT total(${size}) AS bytes FROM (SELECT DISTINCT ${names.join(", ")} FROM ${notesTable} WHERE number = ?)`;
+    return this.sql.exec<{ bytes: number }>(select, number).toArray()[0]?.bytes ?? 0;
   }
 
   /** Returns what has happened to each key of a table. `count` is that of all notes. */

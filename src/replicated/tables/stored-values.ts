@@ -1,7 +1,7 @@
 /** Keeps the keys and values of `ctx.storage.put` in a table, so that every node has them. */
 
 import { compareBytes } from "../../bytes/compare.ts";
-import type { Sql } from "../../state-machine.ts";
+import type { Sql, SqlRow } from "../../state-machine.ts";
 import { decodeValue, encodeStored } from "../values.ts";
 
 export const valuesTable = "replicated_values";
@@ -19,6 +19,10 @@ function encodeForPut(value: unknown): Uint8Array {
     return encodeStored(structuredClone(value), "The value contains");
   }
 }
+
+const [pageRows, pageBytes] = [1000, 1_000_000];
+
+type ListedRow = { key: string; exact: ArrayBuffer; value: ArrayBuffer };
 
 export interface KeyRange {
   readonly start: string | null;
@@ -64,22 +68,35 @@ export class StoredValues {
     );
   }
 
-  list(range: Partial<KeyRange>): [string, unknown][] {
-    const { start = null, startAfter = null, end = null, prefix = "", reverse = false, limit = null } = range;
-    if (!this.exists) return [];
+  /** Reads a page at a time, because all values may not fit into memory. */
+  *list(range: Partial<KeyRange>): Generator<[string, unknown], undefined> {
+    let last: ArrayBuffer | undefined;
+    for (let left = range.limit ?? Infinity; left > 0 && this.exists;) {
+      const rows = this.page(range, last, Math.min(left, pageRows));
+      last = rows.at(-1)?.exact;
+      if (last === undefined) return;
+      for (const { key, value } of rows) yield [key, decodeValue(new Uint8Array(value))];
+      left -= rows.length;
+    }
+  }
+
+  /** @param last the bytes of the key before, whose text may not be valid Unicode */
+  private page(range: Partial<KeyRange>, last: ArrayBuffer | undefined, limit: number): ListedRow[] {
+    const { start, prefix = "", reverse = false } = range;
+    const [startAfter = null, end = null] = reverse
+      ? [range.startAfter, last ?? range.end]
+      : [last ?? range.startAfter, range.end];
     // No text has the byte 255.
-    const select = `SELECT key, value FROM replicated_values
-      WHERE key >= max(?1, ?2) AND key <> ifnull(?3, x'') AND key < min(ifnull(?4, x''), ?2 || CAST(x'ff' AS TEXT))
-      ORDER BY key ${reverse ? "DESC" : ""} LIMIT ?5`;
-    const rows = this.sql.exec<{ key: string; value: ArrayBuffer }>(
-      select,
-      startAfter ?? start ?? "",
-      prefix,
-      startAfter,
-      end,
-      limit ?? -1,
-    );
-    return rows.toArray().map(({ key, value }) => [key, decodeValue(new Uint8Array(value))]);
+    const source = `FROM replicated_values WHERE key >= max(CAST(?1 AS TEXT), ?2) AND key <> ifnull(CAST(?3 AS TEXT), x'')
+      AND key < min(ifnull(CAST(?4 AS TEXT), x''), ?2 || CAST(x'ff' AS TEXT)) ORDER BY key ${reverse ? "DESC" : ""} LIMIT ?5`;
+    const read = <Row extends SqlRow>(columns: string, count: number): Row[] =>
+      this.sql
+        .exec<Row>(`SELECT ${columns} ${source}`, startAfter ?? start ?? "", prefix, startAfter, end, count)
+        .toArray();
+    const sizes = read<{ bytes: number }>("length(value) AS bytes", limit);
+    let sum = 0;
+    const count = sizes.findIndex(({ bytes }) => (sum += bytes) >= pageBytes) + 1 || sizes.length;
+    return count === 0 ? [] : read<ListedRow>("key, CAST(key AS BLOB) AS exact, value", count);
   }
 
   private get exists(): boolean {
