@@ -15,7 +15,7 @@ export interface AuthStore {
 export interface AuthStorage {
   get(key: string): Promise<string | null>;
   /** `ttl` is in seconds. */
-  set(key: string, value: string, ttl?: number): Promise<void>;
+  set(key: string, value: string, ttl?: number | null): Promise<void>;
   delete(key: string): Promise<void>;
   /** If several callers race, only one gets the value. */
   getAndDelete(key: string): Promise<string | null>;
@@ -48,7 +48,7 @@ export function raftStorage(raft: AuthStore, options: { readonly prefix?: string
   return {
     get: async (key) => await raft.getText(await keyOf(prefix, key)),
     set: async (key, value, ttl) => {
-      await raft.put(await keyOf(prefix, key), value, ttl === undefined ? {} : { ttlMs: ttlMsOf(ttl) });
+      await raft.put(await keyOf(prefix, key), value, ttl === undefined || ttl === null ? {} : { ttlMs: ttlMsOf(ttl) });
     },
     delete: async (name) => void (await raft.delete(await keyOf(prefix, name), { previous: false })),
     getAndDelete: async (name) => {
