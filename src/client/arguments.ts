@@ -84,8 +84,9 @@ export function checked<Options extends object>(
       // A read that ignores `revision` returns the wrong state, and a write that ignores these changes what it should not.
       const isProtective =
         value !== false && /^(?:dry_?run|if|ifRevision|ifMatch)$/i.test(name) && known.includes("idempotencyKey");
-      if (isStrict || isProtective || name === "revision" || known.some((one) => resembles(name, one)))
+      if (isStrict || isProtective || name === "revision" || known.some((one) => resembles(name, one))) {
         throw invalid(sentence);
+      }
       warn(sentence);
     } else if (value === null && name === "group") warn('The group is "null".');
     else if (value !== null || !nullable.includes(name)) checkArguments({ [name]: value });

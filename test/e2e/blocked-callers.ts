@@ -23,6 +23,7 @@ export class Caller extends DurableObject<Bindings> {
   }
 }
 
+// oxlint-disable-next-line import/no-default-export -- the entry of a Worker
 export default {
   async fetch(_: Request, { CALLER, ECHO }: Bindings): Promise<Response> {
     await replicas(ECHO).get("one").echo(0);

@@ -145,8 +145,9 @@ function awaitAnswer({
   let result: CallResult | undefined;
   let timer: ReturnType<typeof setTimeout>;
   const look = (waitedMs: number): void => {
-    if (result !== undefined || waitedMs >= timeoutMs)
+    if (result !== undefined || waitedMs >= timeoutMs) {
       return found.resolve(result ?? { kind: "unreachable", reason: "timeout" });
+    }
     const nextMs = passOutputGate === undefined ? timeoutMs : Math.min(timeoutMs, Math.max(maxBusyMs, 2 * waitedMs));
     timer = setTimeout(() => look(nextMs), nextMs - waitedMs);
   };

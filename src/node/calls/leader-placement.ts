@@ -60,8 +60,9 @@ export class LeaderPlacement {
   /** Called when a transfer to or from this node begins. The time is stored, because the node leaves memory in each pause. */
   transferred(): void {
     const { driver, environment, capacity } = this.host;
-    if (driver.isActive)
+    if (driver.isActive) {
       environment.storage.saveTransferred(this.host.nowMs(), Number.isFinite(capacity.freeBytesWhenFull()));
+    }
   }
 
   /** Records requests that only a leader serves. */

@@ -21,9 +21,10 @@ export class ReadCursor<Row extends SqlRow> implements SqlStorageCursor<Row> {
       const row = this.readOn();
       if (row === undefined) break;
       this.rows.push(row);
-      for (const value of row)
+      for (const value of row) {
         bytes +=
           slotBytes + (typeof value === "string" ? value.length : value instanceof ArrayBuffer ? value.byteLength : 0);
+      }
     }
     this.rowsRead = cursor.rowsRead;
     this.rowsWritten = cursor.rowsWritten;

@@ -60,8 +60,9 @@ export function checkMove(sql: Sql, { source, step, tables }: MoveCheck): void {
   const others = marksAfter(sql, "claimed ").filter((id) => id !== source);
   const [hasValues, hadValues] = [tables.includes(valuesTable), copiedBy(source).includes(valuesTable)];
   if (hasValues) refuseLaterValues(sql, source);
-  if (hadValues && !hasValues && others.length === 0 && machineTables(sql).includes(valuesTable))
+  if (hadValues && !hasValues && others.length === 0 && machineTables(sql).includes(valuesTable)) {
     sql.exec(`DELETE FROM ${valuesTable}`);
+  }
   const taken = others.flatMap(copiedBy).find((table) => tables.includes(table));
   if (taken !== undefined) {
     throw new Error(

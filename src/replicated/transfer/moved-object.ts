@@ -31,8 +31,9 @@ export function hasMoved(ctx: DurableObjectState): boolean {
 export function guardMove(ctx: DurableObjectState): void {
   const { storage } = ctx;
   // The move would not recognize the guard, and leave the values behind.
-  if (storage !== ctx.storage)
+  if (storage !== ctx.storage) {
     throw new TypeError("guardMove() needs the object's own ctx, not a proxy of an instrumentation.");
+  }
   if (guarded.has(storage)) return;
   guarded.add(storage);
   // At once, because the class may keep these functions.
