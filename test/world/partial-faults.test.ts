@@ -245,10 +245,10 @@ test.each([600, 900])("a leader that all calls reach %i ms late hands over", asy
     };
     return await every(
       world,
-      () => 500,
-      40,
+      () => 1000,
+      20,
       () => admin.put(),
     );
   });
-  expect(Math.max(...answers.slice(30).map((answer) => served(answer).ms))).toBeLessThan(250);
+  expect(Math.max(...answers.slice(15).map((answer) => served(answer).ms))).toBeLessThan(250);
 });

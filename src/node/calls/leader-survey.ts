@@ -28,8 +28,8 @@ const cleanRoundsBack = 3;
 const maxOpenProbes = 4;
 const transferAttempts = 5;
 const calmMs = 600_000;
-/** A single slow call causes doubts for less than this. */
-const minDoubtMs = 1500;
+/** A survey that the leader asks for comes first, because it chooses the nearest follower. */
+const minDoubtMs = 6000;
 
 export class LeaderSurvey {
   private readonly host: LeaderSurveyHost;
@@ -133,9 +133,10 @@ export class LeaderSurvey {
     const cancel = this.host.environment.timers.start(() => resolve(false), slowCallMs);
     if ((this.openProbes.get(voter) ?? 0) < maxOpenProbes) {
       count(1);
-      void this.host.peers.probe(voter).then(({ result }) => {
+      void this.host.peers.probe(voter).then((answer) => {
         count(-1);
-        resolve(result === "ok");
+        // The load would follow each successor.
+        resolve(answer.result === "ok" || answer.isOverloaded === true);
       });
     }
     const isInTime = await promise;
