@@ -84,15 +84,17 @@ export class RowCapture {
     recorder.beforeWrite = () => this.lastWrite.hold();
   }
 
-  /** Call it before code of the class may write, outside of a transaction that is undone. Returns whether it began now. */
+  /** Call it before code of the class may write, outside of a transaction that is undone. Returns whether it has created anything. */
   startNoting(): boolean {
     if (this.isNoting === true) return false;
+    const countDefinitions = (): number => this.sql.exec("SELECT 1 FROM sqlite_schema").toArray().length;
+    const before = countDefinitions();
     this.sql.exec(creatingNotes);
     this.lastWrite.createTable();
     this.isNoting = true;
     this.watched = null;
     this.watch();
-    return true;
+    return countDefinitions() !== before;
   }
 
   /** Call it before the statements of a leader of an earlier release, outside of a transaction that is undone. */
