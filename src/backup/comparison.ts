@@ -76,6 +76,9 @@ export async function readPresentLeases(store: StoreClient, items: readonly Item
   return leases ?? (await readPresentLeases(store, items));
 }
 
+/** A key with less time left may expire before its import ends. */
+const lastingMs = 15 * 60_000;
+
 export class Comparison {
   /** The keys that the group has as they were to be written. */
   equal = 0;
@@ -102,18 +105,21 @@ export class Comparison {
     } else this.differing += 1;
   }
 
-  /** Reads the keys of these entries, and adds them. */
-  async read(store: StoreClient, entries: readonly Entry[]): Promise<void> {
+  /** Reads the keys of these entries, and adds them. @param isKept whether `finish` checks them again */
+  async read(store: StoreClient, entries: readonly Entry[], isKept: boolean): Promise<void> {
     const found: Item[] = [];
     await visitItems(store, entries, (entry, item) => {
       const { equal } = this;
       this.add(expectedOf(entry), item);
-      if (item !== null && this.equal > equal) found.push(item);
+      const lasts = entry.lifetime === null || (entry.lifetime.leftMs ?? 0) >= lastingMs;
+      if (item !== null && this.equal > equal && lasts) found.push(item);
     });
-    this.readBack.add(
-      entries.map(({ key }) => key),
-      found,
-    );
+    if (isKept) {
+      this.readBack.add(
+        entries.map(({ key }) => key),
+        found,
+      );
+    }
     await this.compareLifetimes(store);
   }
 

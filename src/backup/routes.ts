@@ -98,7 +98,9 @@ async function importKeys({ cluster, request, headers, target, parameters }: Gro
     prepare: async () => await succession?.begin(),
     // Only an export can be verified.
     settled: async (entries, areRemembered) => {
-      if (areRemembered || dump.format === "export") await comparison.read(store, entries);
+      if (areRemembered || dump.format === "export") {
+        await comparison.read(store, entries, dump.format === "export");
+      }
     },
   });
   const merged = dryRun ? null : new Uint8Array(0);

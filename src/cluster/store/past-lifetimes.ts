@@ -34,7 +34,9 @@ export async function readTimeMs(ask: Ask, revision: number): Promise<number> {
   const answer = await ask({ kind: "times", first: revision, limit: revision === 0 ? 0 : 1 });
   if (isUnknownQuery(answer.body)) return Date.now();
   const { times, nowMs } = foundIn("times", answer);
-  return times[0]?.timeMs ?? nowMs;
+  if (revision === 0) return nowMs;
+  // A revision to which a restore has skipped has no change, and so no time. By the time 0, keys have their whole time to live left.
+  return times[0]?.revision === revision ? times[0].timeMs : 0;
 }
 
 /**
