@@ -184,7 +184,7 @@ export function decoded<Result>(writes: boolean, decode: () => Result): Result {
 }
 
 export function unexpected(writes: boolean, cause?: unknown): RaftError {
-  const sentence = "The response is not from durable-raft. Check the url, and any sign-in page or proxy.";
+  const sentence = "The response is not from durable-raft. Check the url.";
   return new RaftError("unexpected_response", sentence, { ambiguous: writes, cause });
 }
 
@@ -235,7 +235,7 @@ export function refusalIn(
   const refusal = errorIn(text);
   if (refusal !== undefined) return errorOf(refusal, rename);
   const code = status === 429 || status >= 500 ? "unreachable" : "unexpected_response";
-  const sentence = `The response has status ${status}, and is not from durable-raft.`;
+  const sentence = `The response is not from durable-raft: status ${status}.`;
   return new RaftError(code, sentence, { ambiguous: writes && status >= 500 });
 }
 

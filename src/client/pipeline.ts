@@ -162,7 +162,7 @@ export class Pipeline {
 
   async #dial(): Promise<Socket | undefined> {
     this.#session ??= await this.#openSession();
-    const wanted = { path: "/stream", query: { session: this.#session } };
+    const wanted = { path: "/stream", query: { session: encodeURIComponent(this.#session) } };
     return await openSocket(this.#server, wanted, new AbortController().signal);
   }
 

@@ -146,7 +146,7 @@ function hasWrites(txn: Txn): boolean {
 }
 
 function checkOperation(operation: unknown): void {
-  if (!isObject(operation)) throw invalid("An operation must be an object, such as { put: { key, value } }.");
+  if (!isObject(operation)) throw invalid("An operation must be an object: {put:{key,value}}.");
   // A bound without a value may come from a variable that was never set, and deletes to the end of the store.
   const { start, end } = { start: "", end: "", ...fieldsOf((operation as { readonly delete: object }).delete) };
   if (![start, end].some(Boolean)) return;
