@@ -1,6 +1,6 @@
 /** Tests how a request finds the leader, what it retries, and which errors it returns. */
 
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { regions, systemGroup } from "../../src/env.ts";
 import { internalHeader, internalPath } from "../../src/protocol/calls.ts";
 import { type ErrorBody, failure, TestClient } from "../api/client.ts";
@@ -115,6 +115,9 @@ describe("the leader", () => {
   });
 
   test("is looked up less often the longer it is unknown", async () => {
+    // The bounds are for pauses of the mean length.
+    const jitter = vi.spyOn(Math, "random").mockReturnValue(0.5);
+    onTestFinished(() => jitter.mockRestore());
     const silent = new TestClient();
     silent.group.fail(faults.hanging);
     const { elapsedMs } = await elapse(silent.get("/v1/kv/a?timeout=60s"));

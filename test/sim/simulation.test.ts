@@ -1,5 +1,6 @@
 /** Runs the whole node in worlds with all kinds of faults. */
 
+import { randomInt } from "node:crypto";
 import { describe, expect, test } from "vitest";
 import type { NodeStorage } from "../../src/node/storage/storage.ts";
 import { extent, isLong } from "../support/extent.ts";
@@ -32,7 +33,7 @@ describe("every rule holds", () => {
   });
 
   test.runIf(isLong)(`in ${freshSeeds} fresh seeds`, { timeout: 180_000 }, async () => {
-    const first = Math.floor(Math.random() * 2 ** 31);
+    const first = randomInt(2 ** 31);
     console.log(`simulating seeds ${first} to ${first + freshSeeds - 1}`);
     const tally = await runSeeds(seedsFrom(first, freshSeeds));
     expect(await tellFailures(tally)).toBe("");
