@@ -17,7 +17,7 @@ export interface Expected {
   /** Null for a key without an end. 0 if its lifetime is unknown. */
   readonly leftMs: number | null;
   readonly valueBytes: number;
-  /** Whether its lifetime is that of a granted lease, whose keys can have different times in one backup. */
+  /** Whether its lease may be granted with the time of another key. The keys of a lease can have different times in one backup. */
   readonly sharesLease: boolean;
 }
 
@@ -26,7 +26,7 @@ export function expectedOf(entry: Entry): Expected {
   return {
     content: entry.value && contentOf(entry),
     leftMs,
-    sharesLease: (entry.lifetime?.lease ?? null) !== null,
+    sharesLease: (entry.lifetime?.lease ?? null) !== null && entry.lifetime?.leaseLeftMs !== leftMs,
     valueBytes: entry.value?.length ?? 0,
   };
 }

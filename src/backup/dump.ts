@@ -95,8 +95,10 @@ export class DumpReader {
   /** Whether the exports so far have different prefixes. */
   hasMixedPrefixes = false;
   private firstPrefix: string | undefined;
-  /** The export that has named each lease, if any. Groups have the same ids for different leases. */
-  private readonly leases = new Map<LeaseId, ExportSource | null>();
+  /** The export that has named each lease last, if any. Groups have the same ids for different leases. */
+  private readonly leases = new Map<LeaseId, { source: ExportSource | undefined; leftMs: number | null }>();
+  /** At least the number of leases that an import grants. */
+  private leaseCount = 0;
   private content = new ContentChecksum(0);
 
   /** Waits for the memory of so many characters. Called for long lines and values, once after each, and for many leases. */
@@ -131,7 +133,7 @@ export class DumpReader {
     for await (const text of piecesOf(this.chunks)) {
       if (divider !== null) {
         yield this.read(divider.take(text));
-        const heldLength = divider.openLength + this.leases.size * leaseLength;
+        const heldLength = divider.openLength + this.leaseCount * leaseLength;
         const length = Math.floor(heldLength / reservedStep) * reservedStep;
         if (length !== reserved) await this.reserve((reserved = length));
         continue;
@@ -310,20 +312,25 @@ export class DumpReader {
     if (isObject(frame) && name === "export") return null;
     const entry = readEntry(json, path);
     this.section?.check(entry, path);
-    this.checkLease(entry.lifetime?.lease ?? null, path);
     this.unframedKeys += 1;
     this.hasUncheckedLines ||= this.section === null;
-    return entry;
+    return this.withLease(entry, path);
   }
 
-  private checkLease(lease: LeaseId | null, path: string): void {
-    if (lease === null) return;
-    const source = this.section?.source ?? null;
-    const first = this.leases.get(lease) ?? source;
-    this.leases.set(lease, first);
-    if (source === null || first?.group === source.group) return;
-    const cause = `${path} has a lease with the same id as one of another group's export.`;
-    throw new ApiError("invalid_body", `${cause} Import each export by itself.`);
+  private withLease(entry: Entry, path: string): Entry {
+    const { lifetime } = entry;
+    if (lifetime === null || lifetime.lease === null) return entry;
+    const source = this.section?.source;
+    const last = this.leases.get(lifetime.lease);
+    if (source !== undefined && (last?.source ?? source).group !== source.group) {
+      const cause = `${path} has a lease with the same id as one of another group's export.`;
+      throw new ApiError("invalid_body", `${cause} Import each export by itself.`);
+    }
+    const isSameExport = source !== undefined && last?.source === source;
+    const leftMs = (isSameExport && last.leftMs) || lifetime.leftMs;
+    if (leftMs !== last?.leftMs) this.leaseCount += 1;
+    this.leases.set(lifetime.lease, { source: source ?? last?.source, leftMs });
+    return leftMs === null ? entry : { ...entry, lifetime: { ...lifetime, leaseLeftMs: leftMs } };
   }
 
   private checkEnd(): void {

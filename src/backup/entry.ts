@@ -28,6 +28,11 @@ export interface Lifetime {
   readonly leftMs: number | null;
   /** The lease that the key shares with others. Null for a lifetime of its own. */
   readonly lease: LeaseId | null;
+  /**
+   * What the first key of this lease has left in the same export. It tells leases of one id apart in joined exports, between
+   * which a lease may have been renewed or granted again. Missing in a state of an archive, which is of one moment.
+   */
+  readonly leaseLeftMs?: number;
   /** The terms that give the remaining lifetime at another time. Only an archive stores them. */
   readonly terms?: Terms;
 }

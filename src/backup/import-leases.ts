@@ -12,7 +12,7 @@ import type { CommandBody, LeaseId } from "../kv/model.ts";
 import { deleteOperation, oneKey } from "../kv/operations.ts";
 import { decodeResult } from "../kv/result-codec.ts";
 import { bytesFromLatin1, wholeKeyRange } from "../kv/store/key-text.ts";
-import { hasEnded } from "./entry.ts";
+import { hasEnded, type Lifetime } from "./entry.ts";
 import type { Chunk, ImportedEntry } from "./import-chunks.ts";
 import { Retries } from "./retries.ts";
 
@@ -24,10 +24,10 @@ export class ImportLeases {
   private readonly cluster: ClusterClient;
   private readonly target: Target;
   private readonly once: IdempotencyKey;
-  /** The new ids by the old ones. */
-  private readonly granted = new Map<LeaseId, LeaseId>();
+  /** The new ids by `nameOf`. */
+  private readonly granted = new Map<string, LeaseId>();
   /** The leases that were first granted for the present chunks, each with the number of its grants. */
-  private readonly recent = new Map<LeaseId, number>();
+  private readonly recent = new Map<string, number>();
   private isTtlChecked = false;
 
   constructor(cluster: ClusterClient, target: Target, once: IdempotencyKey) {
@@ -36,9 +36,9 @@ export class ImportLeases {
     this.once = once;
   }
 
-  /** Returns the new id of a lease. */
-  idOf(lease: LeaseId): LeaseId {
-    return this.granted.get(lease) ?? lease;
+  /** Returns the new id of a lease. Null for a lifetime of a single key. */
+  idOf(lifetime: Lifetime): LeaseId | null {
+    return this.granted.get(nameOf(lifetime)) ?? lifetime.lease;
   }
 
   /**
@@ -85,17 +85,16 @@ export class ImportLeases {
 
   /** Grants the new leases of these keys. Renews one that an earlier request has granted, because it may be about to end. */
   async grant(chunks: readonly Chunk[], retries: Retries): Promise<void> {
-    const wanted = new Map<LeaseId, number>();
+    const wanted = new Map<string, { lease: LeaseId; ttlMs: number }>();
     const { access } = this.target;
     for (const { key, lifetime } of chunks.flatMap(({ entries }) => entries.filter(needsLease))) {
-      const { lease, leftMs } = lifetime ?? { lease: null, leftMs: null };
-      if (lease === null || leftMs === null || leftMs <= 0 || this.granted.has(lease)) continue;
+      if (lifetime === null || lifetime.lease === null || this.granted.has(nameOf(lifetime))) continue;
       // The lease of a forbidden key would stay, and count towards the caller's quota.
       if (access !== undefined) permitReads(access, { ...emptyTxn, success: [deleteOperation(oneKey(key))] });
-      wanted.set(lease, leftMs);
+      wanted.set(nameOf(lifetime), { lease: lifetime.lease, ttlMs: lifetime.leaseLeftMs ?? lifetime.leftMs ?? 0 });
     }
     const leases = await Promise.all(
-      Array.from(wanted, async ([lease, ttlMs]) => ({ lease, ttlMs, id: await this.newId(lease, ttlMs) })),
+      Array.from(wanted, async ([name, { lease, ttlMs }]) => ({ name, ttlMs, id: await this.newId(lease, ttlMs) })),
     );
     const existing = new Set<LeaseId>();
     await retries.run(leases, async (open) => {
@@ -106,7 +105,7 @@ export class ImportLeases {
         return encodeCommand({ body, idempotency: null });
       });
       const { answers } = await this.cluster.proposeAll(this.target, commands, true);
-      return open.filter(({ lease, id }, at) => {
+      return open.filter(({ name, id }, at) => {
         const answer = retries.answered(answers[at]);
         if (answer === null) return true;
         const result = decodeResult(answer.body);
@@ -115,8 +114,8 @@ export class ImportLeases {
           return true;
         }
         outcomeIn(existing.has(id) ? "keptAlive" : "lease", result, answer);
-        this.granted.set(lease, id);
-        this.recent.set(lease, (this.recent.get(lease) ?? 0) + 1);
+        this.granted.set(name, id);
+        this.recent.set(name, (this.recent.get(name) ?? 0) + 1);
         return false;
       });
     });
@@ -128,8 +127,10 @@ export class ImportLeases {
    */
   async withoutEnded(chunk: Chunk): Promise<Chunk> {
     const store = new StoreClient(this.cluster, this.target);
-    const shared = new Set(chunk.entries.filter(needsLease).flatMap(({ lifetime }) => lifetime?.lease ?? []));
-    const ended = new Set<LeaseId>();
+    const shared = new Set(
+      chunk.entries.filter(needsLease).flatMap(({ lifetime }) => (lifetime ? nameOf(lifetime) : [])),
+    );
+    const ended = new Set<string>();
     for (const lease of shared) {
       const id = this.granted.get(lease);
       if (id === undefined) continue;
@@ -139,8 +140,10 @@ export class ImportLeases {
       else ended.add(lease);
     }
     const entries = chunk.entries.map((entry): ImportedEntry => {
-      const lease = needsLease(entry) ? (entry.lifetime?.lease ?? null) : null;
-      return lease !== null && ended.has(lease) ? { ...entry, lifetime: { lease, leftMs: 0 } } : entry;
+      const lifetime = needsLease(entry) ? entry.lifetime : null;
+      return lifetime !== null && ended.has(nameOf(lifetime))
+        ? { ...entry, lifetime: { ...lifetime, leftMs: 0 } }
+        : entry;
     });
     return { ...chunk, entries };
   }
@@ -159,4 +162,9 @@ export class ImportLeases {
 
 function needsLease(entry: ImportedEntry): boolean {
   return entry.keeps === undefined && !hasEnded(entry);
+}
+
+/** The keys of one name get one lease. */
+function nameOf({ lease, leaseLeftMs }: Lifetime): string {
+  return `${lease} ${leaseLeftMs}`;
 }

@@ -327,8 +327,8 @@ export class Importer {
     // Its result differs from that of a skipped key.
     if (keeps === "all") return single(emptyTxn);
     if (keeps === "lease") return putOperation({ key, value, contentType, metadata, ignoreLease: true });
-    const shared = lifetime?.lease ?? null;
-    const lease = shared === null ? {} : { lease: this.leases.idOf(shared) };
+    const shared = lifetime && this.leases.idOf(lifetime);
+    const lease = shared === null ? {} : { lease: shared };
     const ttl = lifetime !== null && shared === null ? { ttlMs: lifetime.leftMs ?? 0 } : {};
     const put = putOperation({ key, value, contentType, metadata, ...lease, ...ttl });
     if (this.options.ifAbsent) {

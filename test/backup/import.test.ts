@@ -227,6 +227,26 @@ test("several exports in one file are refused where their keys or leases would b
   expect(await messageOf(await client.import(users + other))).toContain("a lease with the same id");
 });
 
+test.each([
+  ["joined exports", ["1h", "5s"], /./],
+  ["joined exports", ["5s", "1h"], /./],
+  ["lines", ["1h", "5s"], /^\{"key"/],
+])("in %s, the keys of two leases with one id keep their own times: %j", async (_, ttls, kept) => {
+  const client = new BackupClient();
+  let dump = "";
+  for (const ttl of ttls) {
+    await client.send("POST", `/v1/leases?ttl=${ttl}&id=7`);
+    for (const key of ["a", "b"]) await client.put(`/v1/kv/${ttl}/${key}?lease=7`, "1");
+    dump += await (await client.get("/v1/export")).text();
+    await client.send("DELETE", "/v1/leases/7");
+  }
+  const lines = dump.split("\n").filter((line) => kept.test(line));
+  expect(await client.imported(lines.join("\n"))).toMatchObject({ created: 4 });
+  expect(await (await client.get("/v1/groups/copy/leases")).json()).toMatchObject({ leases: [{}, {}] });
+  client.nodes.group("copy").advance(60_000);
+  expect(await client.pairs("copy")).toEqual(["1h/a=1", "1h/b=1"]);
+});
+
 test("another dump with the same idempotency key is refused before any of its keys is written", async () => {
   const client = new BackupClient();
   const once = { "idempotency-key": "restore-1" };
