@@ -62,6 +62,7 @@ export function readShippedProject(path: string): Project {
  */
 export function readProject(file: string, environment?: string, path = dirname(file)): Project {
   const wrangler = loadTool("wrangler", path);
+  refuseMisplaced(file, wrangler.experimental_readRawConfig({ config: file }).rawConfig);
   const config = wrangler.unstable_readConfig({ config: file, env: environment ?? "" }) as Configuration;
   const { workerOptions, main, define } = wrangler.unstable_getMiniflareWorkerOptions(config as never, environment);
   const { name, compatibility_date: compatibilityDate, compatibility_flags: compatibilityFlags, assets } = config;
@@ -89,4 +90,16 @@ export function readProject(file: string, environment?: string, path = dirname(f
   const members = readMembers(groupEnvironment(undefined as never, variables));
   const classes = Object.fromEntries(own.map((binding) => [binding.name, binding.class_name]));
   return { path, worker, companions: [], members, classes, define, files: [file, join(dirname(file), ".dev.vars")] };
+}
+
+/** Wrangler at most warns of a setting outside of `vars`, and the Worker never sees it. A guard would stay off. */
+function refuseMisplaced(file: string, table: unknown, path = ""): void {
+  if (typeof table !== "object" || table === null) return;
+  for (const [name, value] of Object.entries(table)) {
+    const place = path + name;
+    if (/^(?:env\.[^.]+\.)?(?:previews\.)?(?:vars|define)$/.test(place)) continue;
+    if (/^(?:RAFT_|API_TOKEN$)/.test(name))
+      throw new Error(`${file} has ${place}, which has no effect: move it to vars.${name}`);
+    refuseMisplaced(file, value, `${place}.`);
+  }
 }

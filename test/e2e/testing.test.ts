@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { jurisdictions } from "../../src/cli/init/layouts.ts";
+import { readProject } from "../../src/local/project.ts";
 import { wranglerToml } from "../../src/cli/init/wrangler-toml.ts";
 import { startCluster, type TestCluster } from "../../src/local/testing.ts";
 import { projectPath } from "../support/source-tree.ts";
@@ -77,4 +78,14 @@ test("resets data and faults, at the same address", async () => {
   await cluster.reset();
   expect((await cluster.fetch("/v1/kv/key")).status).toBe(404);
   expect(await count()).toBe(1);
+});
+
+test.each([
+  ["[RAFT_ACCESS]\ncreateGroupsByUse = false", "RAFT_ACCESS"],
+  ["[env.staging.var.RAFT_ACCESS]\ncreateGroupsByUse = false", "env.staging.var.RAFT_ACCESS"],
+  ['[[migrations]]\ntag = "v1"\nAPI_TOKEN = "secret"', "migrations.0.API_TOKEN"],
+])("a setting outside of vars is refused: %j", (text, place) => {
+  const file = join(folder, "misplaced.toml");
+  writeFileSync(file, text);
+  expect(() => readProject(file)).toThrow(`has ${place}, which has no effect`);
 });
