@@ -83,7 +83,7 @@ export function checked<Options extends object>(
       const sentence = `Unknown option \`${name}\`.${advice}`;
       // A read that ignores `revision` returns the wrong state, and a write that ignores these changes what it should not.
       const isProtective =
-        value !== false && ["dryRun", "if", "ifRevision", "ifMatch"].includes(name) && known.includes("idempotencyKey");
+        value !== false && /^(dryRun|existing|if|ifRevision|ifMatch)$/.test(name) && known.includes("idempotencyKey");
       if (isStrict || isProtective || name === "revision" || known.some((one) => resembles(name, one))) {
         throw invalid(sentence);
       }

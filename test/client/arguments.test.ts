@@ -129,6 +129,7 @@ test.each<[string, readonly unknown[], string]>([
   ["lock", ["l", { value: { host: "a" } }], "`value` must be text or bytes"],
   ["withLock", ["l", { ttlMs: 1000 }, work], "`work` must be a function"],
   ["withLock", ["l", work, { waitMs: "5000" }], "`waitMs` must be a number"],
+  ["revert", ["a", 2, { existing: "skip" }], "Unknown option `existing`"],
   ["deleteMany", [{ prefix: "a" }, { dryRun: true }], "Unknown option `dryRun`"],
   ["deleteMany", [{ prefix: "a" }, { ifRevision: 5 }], "Unknown option `ifRevision`"],
 ])("%s refuses %j", async (method, values, message) => {

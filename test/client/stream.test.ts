@@ -7,11 +7,13 @@ import { patience } from "../support/patience.ts";
 type Listener = (event: object) => void;
 
 /** A WebSocket that passes each message to `serve`. It returns the answer, null to lose the connection, or undefined. */
-function stubSocket(serve: (commands: readonly object[]) => object | null | undefined): void {
+function stubSocket(serve: (commands: readonly object[]) => object | null | undefined): URL[] {
+  const opened: URL[] = [];
   class FakeSocket {
     private readonly listeners = new Map<string, Listener>();
 
-    constructor() {
+    constructor(address: string) {
+      opened.push(new URL(address));
       setTimeout(() => this.tell("open", {}));
     }
 
@@ -34,6 +36,7 @@ function stubSocket(serve: (commands: readonly object[]) => object | null | unde
     }
   }
   vi.stubGlobal("WebSocket", FakeSocket);
+  return opened;
 }
 
 /** Answers requests, whose addresses it keeps. */
@@ -256,4 +259,14 @@ test("a write fails at once if its token has ended, and is ambiguous only if it 
   const raft = connect({ stream: true, timeoutMs: 3000 });
   await expect(raft.put("a", "1")).rejects.toMatchObject({ code: "unauthorized", ambiguous: true });
   await expect(raft.put("a", "2")).rejects.toMatchObject({ code: "unauthorized", ambiguous: false });
+});
+
+test("the id of a session arrives unchanged, although it has the escaped name of its owner", async () => {
+  const id = "ann%40example.com.1";
+  vi.stubGlobal("fetch", async () => Response.json({ id }));
+  const opened = stubSocket(() => ({ put: {}, revision: 2 }));
+  const raft = connect({ stream: true });
+  await raft.put("a", "1");
+  raft.close();
+  expect(opened.map(({ searchParams }) => searchParams.get("session"))).toEqual([id]);
 });
