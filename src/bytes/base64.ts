@@ -38,7 +38,7 @@ export function decodeBase64Url(text: string): Uint8Array | undefined {
   const bytes = nativeBytes.fromBase64?.(text, { alphabet: "base64url" });
   if (bytes !== undefined) return bytes;
   const binary = atob(text.replaceAll("-", "+").replaceAll("_", "/"));
-  return Uint8Array.from(binary, (character) => character.charCodeAt(0));
+  return new Uint8Array(binary.length).map((_, at) => binary.charCodeAt(at));
 }
 
 /**

@@ -69,9 +69,8 @@ export class NodeSql implements Sql {
 
   /** The size of all used pages, as `ctx.storage.sql.databaseSize`. */
   get databaseSize(): number {
-    const count = `SELECT (SELECT page_count FROM pragma_page_count) - (SELECT freelist_count FROM pragma_freelist_count)
-      AS used`;
-    return Number(this.prepare(count).get()?.["used"]) * pageBytes;
+    const read = (name: string): number => Number(this.prepare(`PRAGMA ${name}`).get()?.[name]);
+    return (read("page_count") - read("freelist_count")) * pageBytes;
   }
 
   /** Writes fail beyond this size. */
@@ -170,7 +169,9 @@ function allRows(
 }
 
 function rowOf(row: Record<string, unknown>): SqlRow {
-  return Object.fromEntries(Object.entries(row).map(([name, value]) => [name, valueOf(value)]));
+  const converted: Record<string, SqlValue> = {};
+  for (const name of Object.keys(row)) converted[name] = valueOf(row[name]);
+  return converted;
 }
 
 function valueOf(value: unknown): SqlValue {
