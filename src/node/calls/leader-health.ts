@@ -21,10 +21,13 @@ const rememberedCalls = 8;
 /** Trouble that is not the leader's goes on, so the pause between two surveys doubles. */
 const firstPauseMs = 2000;
 export const maxPauseMs = 30_000;
+/** A leader with too much work looks slow, and so would each successor in turn. One that is well for so long can bear the load. */
+export const probationMs = 10_000;
+
+type Outcome = "good" | "slow" | "failed";
 
 interface Link {
-  /** Whether each of the latest calls has failed or was slow. */
-  readonly calls: boolean[];
+  readonly calls: Outcome[];
   quickestMs: number;
 }
 
@@ -35,6 +38,7 @@ export class LeaderHealth {
   /** The surveys since the trouble began. */
   private surveys = 0;
   private nextSurveyMs = Number.NEGATIVE_INFINITY;
+  private probationEndMs = Number.NEGATIVE_INFINITY;
 
   constructor(host: LeaderHealthHost) {
     this.host = host;
@@ -44,27 +48,38 @@ export class LeaderHealth {
   called(peer: NodeId, hasResponded: boolean, tookMs: number): void {
     const { role, term } = this.host.raft();
     if (role !== "leader") return;
+    const nowMs = this.host.nowMs();
     if (term !== this.term) {
+      this.probationEndMs = nowMs + probationMs;
       this.links.clear();
       [this.term, this.surveys, this.nextSurveyMs] = [term, 0, Number.NEGATIVE_INFINITY];
     }
     const link = this.links.get(peer) ?? { calls: [], quickestMs: Number.POSITIVE_INFINITY };
     this.links.set(peer, link);
     if (hasResponded) link.quickestMs = Math.min(link.quickestMs, tookMs);
-    // A leader with too much work looks slow as well, and so would each successor in turn.
-    const isBad = !hasResponded || (tookMs > slowCallMs && !this.host.hasJustTakenOver());
-    if (link.calls.push(isBad) > rememberedCalls) link.calls.shift();
-    if (isBad && this.host.nowMs() >= this.nextSurveyMs) void this.askIfTroubled();
+    const outcome = hasResponded ? (tookMs > slowCallMs ? "slow" : "good") : "failed";
+    if (link.calls.push(outcome) > rememberedCalls) link.calls.shift();
+    if (outcome === "good" || !this.isTroubledBy(["slow", "failed"])) return;
+    if (nowMs < this.probationEndMs && this.host.hasJustTakenOver()) {
+      this.probationEndMs = nowMs + probationMs;
+      if (!this.isTroubledBy(["failed"])) return;
+    }
+    if (nowMs >= this.nextSurveyMs) void this.askForSurveys();
   }
 
-  private async askIfTroubled(): Promise<void> {
+  /** Whether the voters without such calls are a minority. */
+  private isTroubledBy(outcomes: readonly Outcome[]): boolean {
+    const { voters } = this.host.raft().configuration;
+    const countBad = (peer: NodeId): number =>
+      this.links.get(peer)?.calls.filter((outcome) => outcomes.includes(outcome)).length ?? 0;
+    return voters.filter((voter) => countBad(voter) < minBadCalls).length < majority(voters.length);
+  }
+
+  private async askForSurveys(): Promise<void> {
     const { id, configuration, leadership } = this.host.raft();
     const { voters } = configuration;
     if (voters.length < 3 || leadership?.transferee !== null) return;
     const followers = voters.filter((voter) => voter !== id);
-    const isTroubled = (peer: NodeId): boolean =>
-      (this.links.get(peer)?.calls.filter((isBad) => isBad).length ?? 0) >= minBadCalls;
-    if (voters.length - followers.filter(isTroubled).length >= majority(voters.length)) return;
     const nowMs = this.host.nowMs();
     if (nowMs > this.nextSurveyMs + maxPauseMs) this.surveys = 0;
     // The callers are probably near this leader, so the nearest follower is asked first. A survey can outlast the first pause.

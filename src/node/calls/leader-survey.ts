@@ -5,7 +5,7 @@ import { majority } from "../../raft/quorum.ts";
 import type { Timers } from "../timers.ts";
 import type { Peers } from "../transport/peers.ts";
 import type { Driver } from "../turn/driver.ts";
-import { maxPauseMs, slowCallMs } from "./leader-health.ts";
+import { maxPauseMs, probationMs, slowCallMs } from "./leader-health.ts";
 
 export interface LeaderSurveyHost {
   readonly driver: Driver;
@@ -38,6 +38,7 @@ export class LeaderSurvey {
   private askedAtMs = Number.NEGATIVE_INFINITY;
   /** Since when callers have doubted the leader of a term, and when that next causes a survey. */
   private doubts = { term: Number.NaN, sinceMs: 0, lastMs: Number.NEGATIVE_INFINITY, nextMs: 0 };
+  private probationEndMs = Number.NEGATIVE_INFINITY;
 
   constructor(host: LeaderSurveyHost) {
     this.host = host;
@@ -52,14 +53,12 @@ export class LeaderSurvey {
     const { raft } = this.host.driver;
     if (raft.leader !== leader) return;
     const nowMs = this.host.nowMs();
-    if (
-      nowMs - this.doubts.lastMs > calmMs ||
-      (raft.term !== this.doubts.term && this.doubts.lastMs - this.doubts.sinceMs < minDoubtMs)
-    ) {
+    const isOnProbation = nowMs < this.probationEndMs;
+    this.probationEndMs = nowMs + probationMs;
+    if (nowMs - this.doubts.lastMs > calmMs || (raft.term !== this.doubts.term && !isOnProbation)) {
       this.doubts = { term: raft.term, sinceMs: nowMs, lastMs: nowMs, nextMs: nowMs + minDoubtMs };
     }
     const { doubts } = this;
-    // A leader with too much work looks slow as well, and so would each successor in turn.
     if (raft.term !== doubts.term) return;
     doubts.lastMs = nowMs;
     if (nowMs < doubts.nextMs) return;
