@@ -252,3 +252,55 @@ test.each([600, 900])("a leader that all calls reach %i ms late hands over", asy
   });
   expect(Math.max(...answers.slice(15).map((answer) => served(answer).ms))).toBeLessThan(250);
 });
+
+test("a successor that has been well hands over when its own region becomes slow", async () => {
+  const answers = await afterRest(async (world, admin) => {
+    const write = (pauseMs: number, count: number) =>
+      every(
+        world,
+        () => pauseMs,
+        count,
+        () => admin.put(),
+      );
+    world.network.faults.set("weur", "failing");
+    await write(300, 30);
+    world.network.faults.clear();
+    await write(1000, 15);
+    expect(world.leader()).toBe("n3");
+    world.network.faults.set("eeur", "slow");
+    return await write(1000, 15);
+  });
+  expect(Math.max(...answers.slice(10).map((answer) => served(answer).ms))).toBeLessThan(250);
+});
+
+test("slowness that follows the leadership moves it only once", async () => {
+  const leaders = await afterRest(async (world, admin) => {
+    const deliveryOf = world.network.deliveryOf.bind(world.network);
+    world.network.deliveryOf = (passage) => {
+      const delivery = deliveryOf(passage);
+      const isSlow = passage.to === `default/${world.leader()}` && delivery.kind === "arrives";
+      return isSlow ? { ...delivery, afterMs: delivery.afterMs + 550 } : delivery;
+    };
+    await every(
+      world,
+      () => 200,
+      300,
+      () => admin.put(),
+    );
+    return world.leaders.get("default");
+  });
+  expect(leaders).toHaveLength(2);
+});
+
+test.each(["eeur", "enam"] as const)("the chosen leader stays through a rest while %s is down", async (region) => {
+  const answers = await afterRest((world) => {
+    world.network.faults.set(region, "down");
+    return every(
+      world,
+      () => 90_000,
+      2,
+      () => new User(world, "eu").put(),
+    );
+  });
+  expect(answers.map((answer) => served(answer).node)).toEqual(["n1", "n1"]);
+});

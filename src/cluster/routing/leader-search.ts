@@ -71,8 +71,10 @@ interface Discovered {
   /** The nodes that responded, first the one that an operator has chosen as leader. */
   readonly answered: readonly MemberSpecification[];
   readonly failed: readonly Unserved[];
-  /** The leader that they have named, if it has not responded itself. */
+  /** The leader that they have named, if it has not responded as leader itself. */
   readonly silent: string | null;
+  /** That node, if it has responded as a quiescent voter. */
+  readonly restarted: MemberSpecification | undefined;
   /** Whether most voters have responded as members. */
   readonly hasMajority: boolean;
 }
@@ -228,13 +230,15 @@ export class LeaderSearch {
       if (leader === undefined) this.foundNoLeader(found);
       else if (leader.id !== this.suspect) return leader;
       if (leader === undefined && this.passedMs >= this.recordsAfterMs(found)) await this.askRecorded(found);
-      this.suspect = found.silent ?? this.suspect;
-      await this.requestElection(found.answered);
+      // A quiescent leader that has lost its term at a restart gets the first chance to lead again.
+      const former = this.electionRequests === 0 && this.suspect === null ? found.restarted : undefined;
+      if (former === undefined) this.suspect = found.silent ?? this.suspect;
+      await this.requestElection(former === undefined ? found.answered : [former]);
       // That node may be the leader, and further calls would only add to its load.
       if (leader === undefined && found.overloaded) throw this.error("overloaded", overloadedSentence);
       if (leader !== undefined) this.view.forgetLeader(leader.id);
       // The next leader that is named gets a call, even if it is the same node, unless that one is still silent.
-      this.suspect = found.silent;
+      this.suspect = former === undefined ? found.silent : null;
       return undefined;
     });
   }
@@ -450,6 +454,7 @@ export function askForLeader(
   const isVoter = ({ role }: MemberSpecification): boolean => role === "voter";
   const answered: MemberSpecification[] = [];
   const failed: Unserved[] = [];
+  const quiescent: MemberSpecification[] = [];
   let serving = 0;
   // The last calls of a request have too little time to show that the members are gone.
   const isCutShort = timeoutMs < Math.min(firstDiscoveryMs, target.timeoutMs / 2);
@@ -460,6 +465,7 @@ export function askForLeader(
       unheard.delete(member.id);
       const status = statusIn(attempt);
       if (status?.standing === "member" && isVoter(member)) serving += 1;
+      if (status?.quiescent === true && isVoter(member)) quiescent.push(member);
       // A chosen leader that hangs is awaited only once.
       if (status?.quiescent === true && !doubted.has(status.chosenLeader ?? "")) chosen ??= status.chosenLeader;
       const isOther = typeof status?.leader === "string" && status.leader !== member.id;
@@ -490,6 +496,7 @@ export function askForLeader(
         failed,
         answered: answered.toSorted((one, other) => Number(other.id === chosen) - Number(one.id === chosen)),
         silent,
+        restarted: quiescent.find(({ id }) => id === silent),
         hasMajority: 2 * serving > members.filter(isVoter).length,
       });
     };
