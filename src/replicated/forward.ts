@@ -1,7 +1,8 @@
 /** Lets a node of an object answer a request with `onRequest`. */
 
+import { ApiError } from "../cluster/errors.ts";
 import type { Target } from "../cluster/target.ts";
-import { objectName } from "../protocol/calls.ts";
+import { internalPath, objectName } from "../protocol/calls.ts";
 import { encodeCall } from "./call-codec.ts";
 import { clientOf } from "./object-calls.ts";
 
@@ -11,6 +12,7 @@ export const forwardedHeader = "x-replicated-request";
 /** Any read does: it only finds a copy that is there. */
 const greeting = encodeCall({ method: "", args: [] });
 const attempts = 3;
+const minPatienceMs = 5000;
 
 export async function forward(target: Target, request: Request): Promise<Response> {
   const cluster = clientOf(target);
@@ -22,9 +24,25 @@ export async function forward(target: Target, request: Request): Promise<Respons
     const forwarded = new Request(request);
     forwarded.headers.set(forwardedHeader, "1");
     try {
-      return await target.env.RAFT_NODE.getByName(objectName(target.group, position.node)).fetch(forwarded);
+      const sent = target.env.RAFT_NODE.getByName(objectName(target.group, position.node)).fetch(forwarded);
+      return await whileResponding(target, position.node, sent);
     } catch (error) {
       if (!isRepeatable || attempt === attempts) throw error;
     }
   }
+}
+
+/** `onRequest` may take any time, so only a node that also leaves another call unanswered counts as hanging. */
+async function whileResponding(target: Target, id: string, sent: Promise<Response>): Promise<Response> {
+  const { promise, resolve, reject } = Promise.withResolvers<Response>();
+  const patienceMs = Math.max(target.timeoutMs / 2, minPatienceMs);
+  const check = async (): Promise<void> => {
+    const result = await clientOf(target).askNode({ ...target, timeoutMs: patienceMs }, id, internalPath.status, null);
+    if (result.kind !== "unreachable" || result.reason !== "timeout") return;
+    const message = `The node ${id} has stopped responding. The request may still take effect.`;
+    reject(new ApiError("timeout", message, { ambiguous: true }));
+  };
+  const timer = setInterval(() => void check(), patienceMs);
+  sent.then(resolve, reject);
+  return await promise.finally(() => clearInterval(timer));
 }
