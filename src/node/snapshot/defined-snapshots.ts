@@ -29,6 +29,9 @@ export const definitionsTable = "snapshot_definitions";
 /** That table and its cut take four pages of the database. */
 const emptyDefinitionsBytes = 4 * 4096;
 
+/** Definitions travel by name. A statement without effect has the order of creation, because any receiver can run it. */
+const positionMark = "SELECT 'raft_position' WHERE 0 LIMIT ";
+
 export class DefinedSnapshots implements SnapshotStore {
   protected readonly sql: Sql;
   /** Sends the rows. */
@@ -124,7 +127,9 @@ export class DefinedSnapshots implements SnapshotStore {
     // The outgoing snapshot belongs to the replaced state.
     this.closeCut();
     const staged = this.staged();
-    const referring = staged.filter(({ definition }) => hasForeignKeys(definition));
+    const referring = staged
+      .filter(({ definition }) => hasForeignKeys(definition))
+      .toSorted((one, other) => positionOf(one) - positionOf(other));
     const statements = staged.flatMap(({ indexes }) => indexes);
     // A foreign key can refer to a unique index, and triggers must not see the rows arrive.
     const isIndex = (statement: string): boolean => /^CREATE (?:UNIQUE )?INDEX\b/.test(statement);
@@ -161,8 +166,12 @@ export class DefinedSnapshots implements SnapshotStore {
   }
 
   private definitionRows(tables: readonly string[]): readonly (readonly string[])[] {
-    const all = readDefinitions(this.sql, tables, this.schema());
-    return all.map(({ table, definition, indexes }) => [table, definition, JSON.stringify(indexes)]);
+    const schema = this.schema();
+    return readDefinitions(this.sql, tables, schema).map(({ table, definition, indexes }) => {
+      const position = schema.findIndex(({ type, name }) => type === "table" && name === table);
+      const statements = hasForeignKeys(definition) ? [positionMark + position, ...indexes] : indexes;
+      return [table, definition, JSON.stringify(statements)];
+    });
   }
 
   /** The tables that are being filled. */
@@ -177,4 +186,8 @@ function definitionsIn({ rows }: RowBlock): readonly Definition[] {
     const [table = "", definition = "", indexes = "[]"] = row as readonly string[];
     return { table, definition, indexes: JSON.parse(indexes) as readonly string[] };
   });
+}
+
+function positionOf({ indexes: [first = ""] }: Definition): number {
+  return first.startsWith(positionMark) ? Number(first.slice(positionMark.length)) : 0;
 }
