@@ -68,8 +68,8 @@ export function readExact(
   const names = columns.map((_, at) => `${prefix}${at}`);
   const read = (form: (column: ReadColumn) => string): Value[][] => {
     const list = columns.map((column, at) => `${form(column)} AS ${names[at]}`).join(", ");
-    const rows = sql.exec(`SELECT ${list} ${source}`, ...values).toArray();
-    return rows.map((row) => names.map((name) => row[name] ?? null));
+    const rows = sql.exec(`SELECT ${list} ${source}`, ...values);
+    return Array.from(rows, (row) => names.map((name) => row[name] ?? null));
   };
   // Nearly all values are exact as they are, and the marked form takes twice as long.
   const plain = read(plainForm);

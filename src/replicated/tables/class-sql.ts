@@ -219,7 +219,7 @@ export class ClassSql implements Sql {
     this.pragmas.allowWrite(statement, capture.watch());
     const change = changeOf(text, values);
     if (this.writtenBytes < maxKeptBytes) this.writes.push(change);
-    this.writtenBytes += change.bindings.length + bytesPerChange;
+    this.writtenBytes += text.length + change.bindings.length + bytesPerChange;
     try {
       const [cursor, notes] = capture.write(statement, change, () => new ReadCursor(open()));
       cursor.rowsWritten -= notes;

@@ -27,6 +27,8 @@ export const maxChangeBytes = 8_000_000;
 
 /** The changed rows are in memory at once, each with about 500 bytes beside its values. */
 export const maxChangedRows = 100_000;
+/** A value takes up to 100 bytes of memory, however short it is. */
+export const maxChangedValues = 500_000;
 
 /** What a statement adds to the log beside its bindings. */
 export const bytesPerChange = 12;
@@ -39,7 +41,7 @@ export class WroteTooMuch extends RangeError {
 
 export function tooManyRows(): RangeError {
   return new RangeError(
-    `The changed rows have more than ${maxChangeBytes} bytes or ${maxChangedRows} changes, and the statements could do something ` +
+    `The changed rows have more than ${maxChangeBytes} bytes, ${maxChangedValues} values or ${maxChangedRows} changes, and the statements could do something ` +
       "else on another node. Divide the work into several calls.",
   );
 }

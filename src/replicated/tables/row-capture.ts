@@ -7,6 +7,7 @@ import { compareKey, listed, quoted, toRead } from "../../node/snapshot/table-sh
 import { type Exact, joined, maxValues, readExact, sizeOf } from "../../sql/exact.ts";
 import type { Value } from "../../sql/insert-rows.ts";
 import type { Sql } from "../../state-machine.ts";
+import { BoundedMap } from "../../support/bounded-map.ts";
 import type { Frame } from "./class-pragmas.ts";
 import { createFence } from "./fence.ts";
 import { LastWrite } from "./last-write.ts";
@@ -17,6 +18,7 @@ import {
   changeOf,
   maxChangeBytes,
   maxChangedRows,
+  maxChangedValues,
   type Recorder,
   repeat,
   tooManyRows,
@@ -25,7 +27,14 @@ import {
 import { onlyDeletes, repeatable, statementsMark, type Written } from "./repeatable.ts";
 import { statementsOf, type TableEdits, withoutChecks, withoutTriggers } from "./row-edits.ts";
 import { mayVary, readStatements, replaces, type Statement } from "./statement.ts";
-import { noted, readWatchedSchema, triggersOn, type WatchedSchema, type WatchedTable } from "./watched-schema.ts";
+import {
+  noted,
+  readWatchedSchema,
+  refuseConvertedKeys,
+  triggersOn,
+  type WatchedSchema,
+  type WatchedTable,
+} from "./watched-schema.ts";
 
 /** What has happened since the last record of rows. */
 interface Open {
@@ -34,6 +43,8 @@ interface Open {
   readonly last: Written | null;
   /** The size of these statements in the log. Beyond `maxChangeBytes` they are not kept, because only rows could fit. */
   readonly bytes: number;
+  /** The latest texts that `bytes` includes. */
+  readonly texts: BoundedMap<string, true>;
   /**
    * Whether a new row may have replaced one with its key. No trigger can tell: SQLite computes the rowid once for the triggers before
    * an insert, and again for the row.
@@ -45,6 +56,7 @@ interface Open {
 const manyNotes = 10_000;
 /** Up to so many, JavaScript groups them faster than SQLite sets up its temporary tables. */
 const fewNotes = 100;
+const maxTexts = 64;
 const maxRowid = String(2n ** 63n - 1n);
 /** One statement can count from here to the last rowid, with rows that it ignores or deletes again. */
 const highRowid = 2n ** 63n - 2n ** 32n;
@@ -167,9 +179,9 @@ export class RowCapture {
    * @param change the same statement with its bindings
    */
   write<Result>(statement: Statement, change: Change, run: () => Result): readonly [Result, number] {
+    const schema = this.watchFor(statement, true);
     const open = this.open ?? this.begin();
     if (open.bytes > maxChangeBytes && open.notes > maxChangedRows) throw new WroteTooMuch();
-    const schema = this.watchFor(statement);
     const listedTables = replacedUnseen(statement, schema);
     for (const table of listedTables) this.listKeys(table);
     this.lastWrite.restore(schema.hasVaryingCode || mayVary(statement.tokens));
@@ -179,12 +191,12 @@ export class RowCapture {
       for (const table of listedTables) this.noteMissing(table);
       const notes = listedTables.length === 0 ? own : this.lastNote();
       const isRelevant = succeeded || notes > open.notes;
-      const bytes = open.bytes + (succeeded ? change.bindings.length + bytesPerChange : 0);
+      const bytes = open.bytes + (succeeded ? bytesOf(change, open.texts) : 0);
       const isKept = succeeded && bytes <= maxChangeBytes;
       const isDeletion = statement.tokens[0]?.key === "delete";
       const written = isKept ? { isDeletion, change, before: open.last } : { isDeletion, change: null, before: null };
       const mayReplace = open.mayReplace || schema.hasReplacements || replaces(statement.tokens);
-      this.open = { sequences: open.sequences, notes, last: isRelevant ? written : open.last, bytes, mayReplace };
+      this.open = { ...open, notes, last: isRelevant ? written : open.last, bytes, mayReplace };
       return own - open.notes;
     };
     let result: Result;
@@ -307,11 +319,13 @@ export class RowCapture {
   }
 
   /** Like `watch`, and creates the triggers that this statement needs. */
-  private watchFor(statement: Statement): WatchedSchema {
+  private watchFor(statement: Statement, isOfClass = false): WatchedSchema {
     const schema = this.watch();
     const { only, sql } = this;
     if (only === null) return schema;
     const missing = changedBy(statement, schema).filter((table) => !only.includes(table));
+    // The end of a migration may no longer have these definitions.
+    if (isOfClass) for (const table of missing) refuseConvertedKeys(table, schema);
     const triggers = missing.flatMap((table) => triggersOn(sql, table, schema, this.isNoting === true));
     for (const trigger of triggers) sql.exec(trigger);
     this.only = [...only, ...missing];
@@ -322,7 +336,8 @@ export class RowCapture {
     const { counting } = this.watch();
     this.lastWrite.hold();
     this.sql.exec(`INSERT INTO ${notesTable} (rowid) VALUES (1)`);
-    return { sequences: readSequences(this.sql, counting), notes: 1, last: null, bytes: 0, mayReplace: false };
+    const texts = new BoundedMap<string, true>(maxTexts);
+    return { sequences: readSequences(this.sql, counting), notes: 1, last: null, bytes: 0, texts, mayReplace: false };
   }
 
   private lastNote(): number {
@@ -390,29 +405,35 @@ export class RowCapture {
             .toArray()
             .map((row) => row["number"]);
     const all: TableEdits[] = [];
-    let bytes = 0;
+    let [bytes, values] = [0, 0];
     for (const table of tables.filter(({ number }) => numbers.includes(number))) {
       const edits: TableEdits = { table, deleted: [], columns: table.columns, inserted: [], updated: [] };
       all.push(edits);
-      if (count > fewNotes && this.notedKeyBytes(table) > maxChangeBytes) return null;
+      if (count > fewNotes && !this.keysFit(table)) return null;
       const notes = this.readNotes(table, count);
-      if (notes.some(({ what }) => what.includes(noted.added))) bytes += this.addInserts(edits, maxChangeBytes - bytes);
+      const added = notes.filter(({ what }) => what.includes(noted.added)).length;
+      values += added * table.columns.length;
+      if (values > maxChangedValues) return null;
+      if (added > 0) bytes += this.addInserts(edits, maxChangeBytes - bytes);
       for (const { key, what } of notes) {
-        bytes += this.addEdit(edits, key, what, mayReplace).reduce<number>((sum, value) => sum + sizeOf(value) + 2, 0);
-        if (bytes > maxChangeBytes) return null;
+        const edited = this.addEdit(edits, key, what, mayReplace);
+        bytes += edited.reduce<number>((sum, value) => sum + sizeOf(value) + 2, 0);
+        values += edited.length;
+        if (bytes > maxChangeBytes || values > maxChangedValues) return null;
       }
     }
     return all;
   }
 
-  private notedKeyBytes({ number, key }: WatchedTable): number {
+  private keysFit({ number, key }: WatchedTable): boolean {
     const names = key.map((_, at) => `k${at}`);
     const size = joined(
       names.map((name) => `ifnull(octet_length(${name}), 0)`),
       "+",
     );
-    const select = `SELECT total(${size}) AS bytes FROM (SELECT DISTINCT ${names.join(", ")} FROM ${notesTable} WHERE number = ?)`;
-    return this.sql.exec<{ bytes: number }>(select, number).toArray()[0]?.bytes ?? 0;
+    const select = `SELECT total(${size}) AS bytes, count(*) AS keys FROM (SELECT DISTINCT ${names.join(", ")} FROM ${notesTable} WHERE number = ?)`;
+    const [{ bytes = 0, keys = 0 } = {}] = this.sql.exec<{ bytes: number; keys: number }>(select, number).toArray();
+    return bytes <= maxChangeBytes && keys * key.length <= maxChangedValues;
   }
 
   /** Returns what has happened to each key of a table. `count` is that of all notes. */
@@ -505,4 +526,11 @@ function tooManyRowsInDeploy(): RangeError {
 
 function keyColumns(key: readonly string[]): string {
   return key.map((_, at) => `k${at}`).join(", ");
+}
+
+/** The log has each text once. */
+function bytesOf({ statement, bindings }: Change, texts: Open["texts"]): number {
+  const textBytes = texts.has(statement) ? 0 : statement.length;
+  texts.set(statement, true);
+  return textBytes + bindings.length + bytesPerChange;
 }

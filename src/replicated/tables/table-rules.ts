@@ -17,6 +17,7 @@ import type { Runner } from "../steps.ts";
 import {
   asLargeAsCopy,
   expressionsOf,
+  refuseConvertedKeys,
   refuseShadowNames,
   type WatchedSchema,
   type WatchedTable,
@@ -45,6 +46,7 @@ export function requireCopies(sql: Sql, capture: RowCapture, runner: Runner): vo
   for (const table of schema.tables) {
     refuseVaryingChecks(table);
     refuseRepeatedKeys(sql, table);
+    refuseConvertedKeys(table, schema);
   }
   for (const search of schema.entries.filter(isVirtual)) requireRowNumbers(sql, search);
   try {

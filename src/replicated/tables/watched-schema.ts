@@ -16,6 +16,7 @@ import { joined } from "../../sql/exact.ts";
 import { folded, type Token, tokensOf } from "../../sql/tokens.ts";
 import type { Sql } from "../../state-machine.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
+import { type ConvertedKey, convertedKeys, type KeyTypes, readKeyTypes } from "./converted-keys.ts";
 import { modeTable } from "./fence.ts";
 import { makesJson, mayVary, replaces } from "./statement.ts";
 
@@ -26,6 +27,7 @@ export interface WatchedTable extends TableShape {
   readonly looseColumns: readonly string[];
   /** The tables that it refers to. */
   readonly parents: readonly string[];
+  readonly keyTypes: KeyTypes;
   /** The columns whose defaults may differ from node to node. */
   readonly varyingDefaults: readonly string[];
   /** Whether a check, a generated column or an index tells the result of a JSON function from the same text, as it is stored. */
@@ -114,12 +116,12 @@ export function readWatchedSchema(sql: Sql): WatchedSchema {
 export function triggersOn(
   sql: Sql,
   table: WatchedTable,
-  { entries, hasReactions }: WatchedSchema,
+  { entries, tables, hasReactions }: WatchedSchema,
   notes: boolean,
 ): readonly string[] {
   const searches = entries.filter((entry) => isVirtual(entry) && optionOf(entry, "content") === folded(table.name));
   const triggers = [
-    ...(notes ? noting(table) : []),
+    ...(notes ? noting(table, convertedKeys(table, tables)) : []),
     ...guarding(table),
     ...(notes || hasReactions ? mentioning(sql, table) : []),
     ...searches.flatMap((search) => indexing(sql, search, table)),
@@ -153,6 +155,17 @@ export function refuseShadowNames(entries: readonly SchemaEntry[]): void {
   }
 }
 
+/** The library's triggers would note the key of another row, or remove other words from a full-text index. */
+export function refuseConvertedKeys(table: WatchedTable, { tables, entries }: WatchedSchema): void {
+  const searches = entries.filter((entry) => isVirtual(entry) && optionOf(entry, "content") === folded(table.name));
+  const needed = [...table.key.map(folded), ...searches.flatMap(({ sql }) => tokensOf(sql).map(({ value }) => value))];
+  const found = convertedKeys(table, tables).find(({ column }) => needed.includes(column));
+  if (found === undefined) return;
+  throw new Error(
+    `The numeric column ${found.child} refers to ${table.name}.${found.column}, which can hold text, so other nodes could miss changes. Give both the same type.`,
+  );
+}
+
 function readTable(sql: Sql, name: string): Omit<WatchedTable, "number"> {
   const shape = readShape(sql, name);
   const select = "SELECT name, dflt_value AS text FROM pragma_table_xinfo(?) WHERE dflt_value IS NOT NULL";
@@ -160,11 +173,13 @@ function readTable(sql: Sql, name: string): Omit<WatchedTable, "number"> {
   const generated = "SELECT name, type FROM pragma_table_xinfo(?) WHERE hidden > 1";
   const computedKeys = `SELECT 1 FROM pragma_index_list(?) AS i, pragma_index_xinfo(i.name) AS c
     WHERE i."unique" AND (i.partial OR c.cid = -2)`;
+  const parents = parentsOf(shape.definition);
   const used = new Set(expressionsOf(shape).map(({ value }) => value));
   return {
     ...shape,
     looseColumns: shape.columns.filter((column) => !shape.uniqueColumns.has(column)),
-    parents: parentsOf(shape.definition),
+    parents,
+    keyTypes: readKeyTypes(sql, name, parents.length > 0),
     varyingDefaults: defaults.filter(({ text }) => mayVary(tokensOf(text))).map((column) => column.name),
     tellsJson: [...used].some((value) => /^jsonb?_(?:array|object|quote|insert|replace|set)$/.test(value)),
     tellsReals: [...shape.affinities].some(([column, affinity]) => affinity === "none" && used.has(folded(column))),
@@ -199,7 +214,7 @@ export function expressionsOf(
  * `OR REPLACE` deletes rows without their triggers, so those in the way of a new row are noted before. SQLite runs the newest
  * trigger first, so no trigger of the class can skip these with `RAISE(IGNORE)`.
  */
-function noting(table: WatchedTable): readonly string[] {
+function noting(table: WatchedTable, converted: readonly ConvertedKey[]): readonly string[] {
   const { name, number, key, columns, looseColumns, conflicts, hasHiddenConflicts } = table;
   const into = `INSERT INTO ${notesTable} (number, what, ${key.map((_, at) => `k${at}`).join(", ")})`;
   const note = (what: string, row: string, source = ""): string =>
@@ -213,7 +228,9 @@ function noting(table: WatchedTable): readonly string[] {
     note(`'${noted.inTheWay}'`, "t.", `FROM ${quoted(name)} AS t WHERE ${conflict}`),
   );
   const unique = columns.filter((column) => !looseColumns.includes(column));
-  const moves = joined(unique.map(differs), "OR");
+  // Two different texts can have become the same number.
+  const unsure = converted.map(({ column }) => `typeof(NEW.${quoted(column)}) IN ('integer', 'real')`);
+  const moves = joined([...unique.map(differs), ...new Set(unsure)], "OR");
   const digits = joined(["''", ...looseColumns.map(differs)], "||");
   const fits = `SELECT ${asLargeAsCopy(table, "NEW.")};`;
   return [

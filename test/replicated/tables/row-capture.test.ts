@@ -1159,3 +1159,52 @@ test("no node computes a partial index for a row that is outside of it", () => {
   ]);
   expect(nodes).toEqual([plain, plain, plain]);
 });
+
+const numericChild = ["CREATE TABLE child (id INTEGER REFERENCES parent)", "CREATE INDEX by_parent ON child (id)"];
+
+test.each(["TEXT", ""])("a key of the type '%s' changes, although a trigger sees both values as one number", (type) => {
+  const schema = [`CREATE TABLE parent (id ${type} PRIMARY KEY)`, ...numericChild, "INSERT INTO parent VALUES ('007')"];
+  const node = new ClassNode(new Any(schema));
+  // SQLite searches the children of the new key only while a foreign key is violated.
+  node.apply(
+    write(
+      "run",
+      "PRAGMA defer_foreign_keys = ON",
+      "INSERT INTO child VALUES (1)",
+      "UPDATE parent SET id = '07'",
+      "DELETE FROM child",
+    ),
+  );
+  expect(node.sql.exec("SELECT id FROM parent").toArray()).toEqual([{ id: "07" }]);
+});
+
+test.each([
+  [" WITHOUT ROWID", []],
+  [" WITHOUT ROWID", ["INSERT INTO parent VALUES ('007')", "DROP TABLE child"]],
+  ["", ["CREATE VIRTUAL TABLE search USING fts5(id, content = 'parent')"]],
+])("a numeric foreign key to a text that the nodes need exactly is refused: %s %j", (option, rest) => {
+  const failure = failureOf(`CREATE TABLE parent (id TEXT PRIMARY KEY)${option}`, ...numericChild, ...rest);
+  expect(failure).toContain("The numeric column child.id refers to parent.id");
+});
+
+test("the actions of foreign keys keep their order through a snapshot", () => {
+  const schema = [
+    "CREATE TABLE z (id INTEGER PRIMARY KEY)",
+    "CREATE TABLE y (id INTEGER PRIMARY KEY REFERENCES z ON DELETE CASCADE)",
+    "CREATE TABLE x (id INTEGER REFERENCES z ON DELETE CASCADE REFERENCES y ON DELETE RESTRICT)",
+  ];
+  const sender = new ClassNode(new Any(schema));
+  sender.apply(write("run", ...["z", "y", "x"].map((table) => `INSERT INTO ${table} VALUES (1)`)));
+  for (const node of [bySnapshot(sender, new Any(schema)), sender]) {
+    expect(node.apply(write("run", "DELETE FROM z"))).toEqual({ kind: "returned", value: ["done"] });
+  }
+});
+
+test("rows with too many values are refused, however short those are", () => {
+  const node = new ClassNode(new Any([`CREATE TABLE t (${Array.from({ length: 90 }, (_, at) => `c${at}`).join()})`]));
+  const insert = `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 6000)
+    INSERT INTO t (c0) SELECT random() FROM n`;
+  expect(node.apply(write("run", insert))).toMatchObject({
+    error: { message: expect.stringContaining("500000 values") },
+  });
+});
