@@ -26,7 +26,7 @@ export class Api {
   /** Sends commands over a WebSocket. Null for a client that sends each command as a request. */
   readonly pipeline: Pipeline | null;
   /** Whether the pipeline has written since the latest bookmark. Its replies carry no bookmark. */
-  hasUnmarkedWrites = false;
+  needsBookmark = false;
   /** The number of reads in flight that will return a bookmark for such writes. */
   #marking = 0;
   /** Empty for none. */
@@ -58,15 +58,15 @@ export class Api {
       const query = { ...wanted.query, ...readQuery(read) };
       return this.call({ writes: false, isCacheable: true, ...wanted, query, headers }, options, decode);
     };
-    if (!this.hasUnmarkedWrites && this.#marking === 0) return await send(options);
+    if (!this.needsBookmark && this.#marking === 0) return await send(options);
     // A write that is made meanwhile sets it again.
-    this.hasUnmarkedWrites = false;
+    this.needsBookmark = false;
     this.#marking += 1;
     try {
       const { consistency, maxStalenessMs: _, ...linearizable } = options;
       return await send(consistency === "stale" ? linearizable : options);
     } catch (error) {
-      this.hasUnmarkedWrites = true;
+      this.needsBookmark = true;
       throw error;
     } finally {
       this.#marking -= 1;
@@ -74,8 +74,8 @@ export class Api {
   }
 
   /** Sends a write that takes effect once, however often it is retried. It stays in order with the commands of a stream. */
-  async write<Result>(wanted: Wanted, options: WriteOptions & CallOptions, decode: Decode<Result>): Promise<Result> {
-    return await this.inOrder({ writes: true, request: (left) => this.writeNow(wanted, left, decode) }, options);
+  write<Result>(wanted: Wanted, options: WriteOptions & CallOptions, decode: Decode<Result>): Promise<Result> {
+    return this.inOrder({ writes: true, request: (left) => this.writeNow(wanted, left, decode) }, options);
   }
 
   /** Like `write`, for a call that has reached the front of the queue. */

@@ -167,7 +167,7 @@ export interface WaiterJson {
 
 export function holderOf(waiter: WaiterJson): Holder {
   const { token, lease } = waiter;
-  if (typeof token !== "number") throw new TypeError("unknown place");
+  if (typeof token !== "number") throw new TypeError("unknown result");
   return { token, lease, key: entryOf(waiter).key, value: valueOf(waiter) ?? new Uint8Array(0) };
 }
 

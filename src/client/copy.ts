@@ -51,29 +51,33 @@ export async function copy(
   const isPrefix = isObject(from) && bytesOf(from) === undefined;
   const name = isPrefix ? checked(from as { readonly prefix: Bytes }, ["prefix"], true).prefix : from;
   const names = { [isPrefix ? "prefix" : "key"]: encoded(name), to: encoded(to), key_encoding: "base64" };
-  let done: CopyResult = { keys: 0, skipped: 0, expired: 0, revision: 0 };
-  for (let [cursor, count]: [string | null, number] = ["", 1]; cursor !== null; count += 1) {
-    // The revision is text, because JSON has null for NaN, and null means the latest.
-    const wanted = {
-      method: "POST",
-      path,
-      body: jsonText({ ...names, existing, revision: revision === undefined ? undefined : String(revision), cursor }),
-    } as const;
-    // oxlint-disable-next-line typescript/strict-boolean-expressions -- An empty key stays empty, so the server refuses it.
-    const once = { ...call, idempotencyKey: idempotencyKey && `${idempotencyKey}/${count}` } as CallOptions;
-    const page: PageJson = await api
-      .write(wanted, once, (text) => jsonWith<PageJson>(text, "keys", "cursor", "revision"))
-      .catch(after(done.keys));
-    done = {
-      keys: done.keys + page.keys,
-      skipped: done.skipped + page.skipped,
-      expired: done.expired + page.expired,
-      revision: page.revision,
-    };
-    cursor = page.cursor;
-    onProgress?.(done);
-  }
-  return done;
+  // All pages take one place in the order of a stream.
+  const request = async (): Promise<CopyResult> => {
+    let done: CopyResult = { keys: 0, skipped: 0, expired: 0, revision: 0 };
+    for (let [cursor, count]: [string | null, number] = ["", 1]; cursor !== null; count += 1) {
+      // The revision is text, because JSON has null for NaN, and null means the latest.
+      const wanted = {
+        method: "POST",
+        path,
+        body: jsonText({ ...names, existing, revision: revision === undefined ? undefined : String(revision), cursor }),
+      } as const;
+      // oxlint-disable-next-line typescript/strict-boolean-expressions -- An empty key stays empty, so the server refuses it.
+      const once = { ...call, idempotencyKey: idempotencyKey && `${idempotencyKey}/${count}` } as CallOptions;
+      const page: PageJson = await api
+        .writeNow(wanted, once, (text) => jsonWith<PageJson>(text, "keys", "cursor", "revision"))
+        .catch(after(done.keys));
+      done = {
+        keys: done.keys + page.keys,
+        skipped: done.skipped + page.skipped,
+        expired: done.expired + page.expired,
+        revision: page.revision,
+      };
+      cursor = page.cursor;
+      onProgress?.(done);
+    }
+    return done;
+  };
+  return await api.inOrder({ writes: true, line: null, request }, call);
 }
 
 function encoded(key: unknown): string {

@@ -167,7 +167,7 @@ let takesCache: boolean | undefined;
  */
 function cacheOf(cache: CacheMode = "no-store"): object {
   try {
-    takesCache ??= new Request("http://localhost", { cache: "no-store" }).url !== "";
+    takesCache ??= new Request("http://a", { cache: "no-store" }).url !== "";
   } catch {
     takesCache = false;
   }
@@ -206,8 +206,8 @@ export function addressOf({ url, group }: Server, path: string, query: Query = {
   // These would be the path of another group.
   if (/^\.{0,2}$/.test(group ?? "-")) throw new RaftError("invalid_group", "A group must not be empty, . or ..");
   const given = Object.entries(query).flatMap(([name, value]) => (value === undefined ? [] : `${name}=${value}`));
-  const scope = group === undefined ? "/v1" : `/v1/groups/${encodeURIComponent(group)}`;
-  return `${url}${scope}${path}${given.length === 0 ? "" : `?${given.join("&")}`}`;
+  const scope = group === undefined ? "" : `/groups/${encodeURIComponent(group)}`;
+  return `${url}/v1${scope}${path}${given.length === 0 ? "" : `?${given.join("&")}`}`;
 }
 
 export function headersOf({ token }: Server, { headers }: Pick<ApiRequest, "headers">): Record<string, string> {

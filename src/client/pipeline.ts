@@ -19,14 +19,15 @@ const maxRefusals = 3;
 /** The two transports of a call: a line of the stream, or a request. */
 export interface Transports<Result> {
   readonly writes: boolean;
-  /** Missing if only a request can carry the call. */
-  readonly line?: { readonly operation: JsonObject; decode(reply: JsonObject): Result } | undefined;
+  /** Missing or null if only a request can carry the call. If it is missing, such requests in a row go side by side. */
+  readonly line?: { readonly operation: JsonObject; decode(reply: JsonObject): Result } | null | undefined;
   request(options: CallOptions): Promise<Result>;
 }
 
 interface Command {
   /** Empty if only a request can carry it. */
   readonly text: string;
+  readonly line: Transports<unknown>["line"];
   readonly writes: boolean;
   /** Whether an earlier connection has sent it. */
   wasSent: boolean;
@@ -76,9 +77,10 @@ export class Pipeline {
       return await new Promise<Result>((resolve, reject) => {
         if (limit.isOver) throw endedError(options.signal, false);
         this.#id += 1;
-        const text = line === undefined ? "" : jsonText({ id: this.#id, ...line.operation });
+        const text = line ? jsonText({ id: this.#id, ...line.operation }) : "";
         const command: Command = {
           text: text.length > maxLineChars ? "" : text,
+          line,
           writes,
           wasSent: false,
           isGivenUp: false,
@@ -115,8 +117,9 @@ export class Pipeline {
     const [first] = this.#waiting;
     if (this.#isClosing && this.#waiting.every(({ isGivenUp }) => isGivenUp)) this.#socket?.close();
     if (first === undefined) return;
-    if (!this.isStreaming) this.#during(this.#request(this.#waiting.length));
-    else if (first.text === "") this.#during(this.#request(this.#waiting.findIndex(({ text }) => text !== "")));
+    if (!this.isStreaming) this.#during(this.#request(-1));
+    else if (first.text === "")
+      this.#during(this.#request(this.#waiting.findIndex(({ line }) => line !== undefined) || 1));
     else if (this.#socket === undefined) this.#during(this.#connect());
     else this.#flush(this.#socket);
   }

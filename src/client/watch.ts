@@ -99,7 +99,10 @@ export class RaftWatch implements AsyncIterable<WatchMessage> {
       end.signal,
       withinMs,
     );
-    const feed = socket === undefined ? this.eventFeed(id) : socketFeed(socket, start ?? { revision: 0, changes: 0 });
+    const feed =
+      socket === undefined
+        ? eventFeed(openEvents(server, "/watch", query, id, end.signal))
+        : socketFeed(socket, start ?? { revision: 0, changes: 0 });
     for await (const message of feed) {
       if (message.type === "created") {
         this.id ??= String(query["from"] === undefined ? message.revision : Number(query["from"]) - 1);
@@ -109,22 +112,22 @@ export class RaftWatch implements AsyncIterable<WatchMessage> {
       yield message;
     }
   }
+}
 
-  private async *eventFeed(lastId: string | undefined): Feed {
-    const held: Change[] = [];
-    for await (const events of openEvents(this.server, "/watch", this.query, lastId, this.end.signal)) {
-      for (const event of events) {
-        if (event.event === "put" || event.event === "delete") {
-          held.push(changeOf(event.data as JsonObject, event.id ?? ""));
-          continue;
-        }
-        if (held.length > 0) yield { type: "changes", changes: held.splice(0) };
-        yield messageOf(event);
+async function* eventFeed(stream: AsyncIterable<readonly ServerEvent[]>): Feed {
+  const held: Change[] = [];
+  for await (const events of stream) {
+    for (const event of events) {
+      if (event.event === "put" || event.event === "delete") {
+        held.push(changeOf(event.data as JsonObject, event.id ?? ""));
+        continue;
       }
-      // Whole revisions, unless there are too many changes.
-      const whole = held.length > maxHeldChanges ? held.length : held.findLastIndex(({ id }) => !id.includes(".")) + 1;
-      if (whole > 0) yield { type: "changes", changes: held.splice(0, whole) };
+      if (held.length > 0) yield { type: "changes", changes: held.splice(0) };
+      yield messageOf(event);
     }
+    // Whole revisions, unless there are too many changes.
+    const whole = held.length > maxHeldChanges ? held.length : held.findLastIndex(({ id }) => !id.includes(".")) + 1;
+    if (whole > 0) yield { type: "changes", changes: held.splice(0, whole) };
   }
 }
 

@@ -37,7 +37,7 @@ function lineOf(api: Api, txn: Txn, writes: boolean): Transports<TxnResult>["lin
   const isPlain = Object.values<readonly unknown[] | undefined>(others).every((list = []) => list.length === 0);
   const [single] = isPlain && success.length === 1 ? success : [];
   const decode = (reply: JsonObject): TxnResult => {
-    api.hasUnmarkedWrites ||= writes;
+    api.needsBookmark ||= writes;
     const revision = Number(reply["revision"]);
     if (single !== undefined) return { succeeded: true, results: [resultOf(reply)], revision };
     return { ...txnResultOf(reply["txn"] as TxnJson), revision };

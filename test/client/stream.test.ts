@@ -270,3 +270,21 @@ test("the id of a session arrives unchanged, although it has the escaped name of
   raft.close();
   expect(opened.map(({ searchParams }) => searchParams.get("session"))).toEqual([id]);
 });
+
+test("all pages of a move come before the next call", async () => {
+  const seen: string[] = [];
+  stubSocket(() => {
+    seen.push("put");
+    return { put: {}, revision: 2 };
+  });
+  vi.stubGlobal("fetch", async (address: string, { body }: { body: string }) => {
+    if (address.includes("/sessions")) return Response.json({ id: "s" });
+    const { to, cursor } = JSON.parse(body) as { to: string; cursor: string };
+    seen.push(atob(to) + cursor);
+    return Response.json({ keys: 1, revision: 2, cursor: cursor === "" ? "2" : null });
+  });
+  const raft = connect({ stream: true });
+  await Promise.all([raft.move({ prefix: "b" }, "c"), raft.copy({ prefix: "a" }, "b"), raft.put("a", "1")]);
+  raft.close();
+  expect(seen).toEqual(["c", "c2", "b", "b2", "put"]);
+});
