@@ -97,6 +97,10 @@ export function normalizeUrl(text: string): string {
   if (url === undefined || !/^https?:$/.test(url.protocol) || url.username !== "" || url.search !== "") {
     throw new CliError(`${shown} is not an address such as ${defaultUrl}.`, exitCode.usage);
   }
+  // The console has its group there.
+  if (/[?&]group=/.test(url.hash)) {
+    throw new CliError(`${shown} names a group.`, exitCode.usage, "Remove all from the # on, and use --group.");
+  }
   return `${url.origin}${url.pathname}`.replace(/\/+$/, "").replace(/\/v1$/, "");
 }
 

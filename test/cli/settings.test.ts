@@ -56,6 +56,7 @@ test("an address can be short", () => {
   expect(normalizeUrl("https://a.example/raft/")).toBe("https://a.example/raft");
   expect(normalizeUrl("https://a.example/v1/")).toBe("https://a.example");
   expect(() => normalizeUrl("a.example:2379,b.example:2379")).toThrow("several addresses");
+  expect(() => normalizeUrl("https://a.example/#/data?group=stage")).toThrow("names a group");
   for (const wrong of ["", "ftp://a.example", "http://user:secret@a.example"]) {
     expect(() => normalizeUrl(wrong)).toThrow("is not an address");
   }
