@@ -151,7 +151,8 @@ export class Importer {
         for (const [at, item] of items.entries()) {
           const entry = alive[from + at];
           const isKept = this.options.ifAbsent || (entry?.lacksValue === true && item?.valueBytes !== 0);
-          if (entry?.value === null) this.counts.deleted += Number(item !== null);
+          if (entry?.value === null && isKept) this.counts.skipped += 1;
+          else if (entry?.value === null) this.counts.deleted += Number(item !== null);
           else this.counts[item === null ? "created" : isKept ? "skipped" : "replaced"] += 1;
         }
       }
@@ -277,7 +278,9 @@ export class Importer {
   private count(chunk: Chunk, results: readonly OperationResult[]): void {
     const { counts } = this;
     this.done += chunk.entries.length;
-    counts.expired += chunk.entries.length - results.length;
+    const kept = this.options.ifAbsent ? chunk.entries.filter((entry) => !isPut(entry)).length : 0;
+    counts.skipped += kept;
+    counts.expired += chunk.entries.length - results.length - kept;
     for (const result of results) {
       const [inner = null] = result.kind === "txn" ? result.results : [result];
       if (inner?.kind === "put") counts[inner.created ? "created" : "replaced"] += 1;

@@ -327,3 +327,13 @@ test("an export of the system group goes only to a group that the path names", a
   expect(await messageOf(response)).toContain("/v1/groups/_system/import");
   expect(await client.imported(body, "", {}, "default")).toMatchObject({ created: 1 });
 });
+
+test.each(["", "&dry_run=true"])("with if_absent a deletion counts as skipped %s", async (more) => {
+  const client = new BackupClient();
+  await client.imported('{"key":"a","value":"1"}');
+  expect(await client.imported('{"key":"a","deleted":true}', `?if_absent=true${more}`)).toMatchObject({
+    skipped: 1,
+    expired: 0,
+  });
+  expect(await client.pairs("copy")).toEqual(["a=1"]);
+});
