@@ -5,8 +5,12 @@ import {
   type Env,
   isIdentifier,
   readAccessSettings,
+  readHistoryLimit,
+  readLogLimits,
   readMembers,
   readRepair,
+  readStoreLimit,
+  readTiming,
   refuseUnknownTables,
   systemGroup,
 } from "../env.ts";
@@ -92,8 +96,10 @@ const knownSettings = new WeakMap<Env, AccessSettings>();
 export function accessSettingsOf(env: Env): AccessSettings {
   return readOnce(knownSettings, env, () => {
     refuseUnknownTables(env);
-    // Only nodes use it, and a node that fails to start can't name the cause to a caller.
-    readRepair(env);
+    // Only nodes use these, and a node that fails to start can't name the cause to a caller.
+    for (const read of [readRepair, readLogLimits, readHistoryLimit, readStoreLimit]) read(env);
+    // A Worker whose nodes are in another one needs no timing.
+    if (Object.keys(env.RAFT_TIMINGS ?? {}).length > 0) readTiming(env);
     return readAccessSettings(env);
   });
 }
