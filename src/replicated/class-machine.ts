@@ -418,6 +418,7 @@ export class ClassMachine implements StateMachine {
     const restore = this.capture.save();
     return () => {
       this.partTables.exist = exist;
+      this.parts.values.changed();
       Object.assign(this.state, { timeMs, version, hasLeftovers });
       restore();
     };

@@ -35,9 +35,15 @@ export interface KeyRange {
 
 export class StoredValues {
   private readonly sql: Sql;
+  private changes = 0;
 
   constructor(sql: Sql) {
     this.sql = sql;
+  }
+
+  /** Makes open lists read their next values again. Call it when a transaction is undone. */
+  changed(): void {
+    this.changes += 1;
   }
 
   get(key: string): unknown {
@@ -57,26 +63,32 @@ export class StoredValues {
   put(entries: readonly (readonly [string, unknown])[]): void {
     if (entries.some(([, value]) => value === undefined)) throw new TypeError("put() called with undefined value.");
     const rows = entries.map(([key, value]) => [key, encodeForPut(value)] as const);
+    this.changed();
     if (!this.exists) createValues(this.sql);
     for (const row of rows) this.sql.exec("INSERT OR REPLACE INTO replicated_values VALUES (?, ?)", ...row);
   }
 
   /** Returns whether the key had a value. */
   delete(key: string): boolean {
+    this.changed();
     return (
       this.exists && this.sql.exec("DELETE FROM replicated_values WHERE key = ? RETURNING 1", key).toArray().length > 0
     );
   }
 
-  /** Reads a page at a time, because all values may not fit into memory. */
+  /** Reads a page at a time, because all values may not fit into memory. Like a cursor, it sees the changes ahead of it. */
   *list(range: Partial<KeyRange>): Generator<[string, unknown], undefined> {
     let last: ArrayBuffer | undefined;
-    for (let left = range.limit ?? Infinity; left > 0 && this.exists;) {
-      const rows = this.page(range, last, Math.min(left, pageRows));
-      last = rows.at(-1)?.exact;
-      if (last === undefined) return;
-      for (const { key, value } of rows) yield [key, decodeValue(new Uint8Array(value))];
-      left -= rows.length;
+    for (let [left, size] = [range.limit ?? Infinity, pageRows]; left > 0 && this.exists;) {
+      const [rows, { changes }] = [this.page(range, last, Math.min(left, size)), this];
+      if (rows.length === 0) return;
+      for (const { key, exact, value } of rows) {
+        [last, left] = [exact, left - 1];
+        yield [key, decodeValue(new Uint8Array(value))];
+        if (this.changes !== changes) break;
+      }
+      // A loop that writes at each key would otherwise read a whole page for each.
+      size = this.changes === changes ? Math.min(2 * size, pageRows) : 1;
     }
   }
 
