@@ -27,6 +27,8 @@ const slow = [
   "test/kv/store/{long-keys,late-results,bounded-commands,large-deletions,watch-model,steps,growth}.test.ts",
   "test/node/capacity/hard-cap.test.ts",
 ];
+/** The beginnings of the paths of simulated tests that `.ci/run` runs in a step of their own. */
+const postponed = process.env["DURABLE_RAFT_POSTPONED"]?.split(" ") ?? [];
 const isQuick = process.env["DURABLE_RAFT_TESTS"] === "quick";
 
 /** Node.js loads the modules itself. Vite's runner calls a getter for each use of an import, which slows simulators down. */
@@ -62,6 +64,7 @@ export default defineConfig({
           // Requests that tests of other files have left waiting would draw from the chance of a run.
           isolate: true,
           include: simulated,
+          exclude: postponed.map((start) => `${start}*`),
           ...native,
           testTimeout: 30_000,
         },
