@@ -319,7 +319,7 @@ export class DumpReader {
 
   private withLease(entry: Entry, path: string): Entry {
     const { lifetime } = entry;
-    if (lifetime === null || lifetime.lease === null) return entry;
+    if (typeof lifetime?.lease !== "string") return entry;
     const source = this.section?.source;
     const last = this.leases.get(lifetime.lease);
     if (source !== undefined && (last?.source ?? source).group !== source.group) {
@@ -327,7 +327,7 @@ export class DumpReader {
       throw new ApiError("invalid_body", `${cause} Import each export by itself.`);
     }
     const isSameExport = source !== undefined && last?.source === source;
-    const leftMs = (isSameExport && last.leftMs) || lifetime.leftMs;
+    const leftMs = isSameExport && (last.leftMs ?? 0) > 0 ? last.leftMs : lifetime.leftMs;
     if (leftMs !== last?.leftMs) this.leaseCount += 1;
     this.leases.set(lifetime.lease, { source: source ?? last?.source, leftMs });
     return leftMs === null ? entry : { ...entry, lifetime: { ...lifetime, leaseLeftMs: leftMs } };

@@ -88,7 +88,7 @@ export class ImportLeases {
     const wanted = new Map<string, { lease: LeaseId; ttlMs: number }>();
     const { access } = this.target;
     for (const { key, lifetime } of chunks.flatMap(({ entries }) => entries.filter(needsLease))) {
-      if (lifetime === null || lifetime.lease === null || this.granted.has(nameOf(lifetime))) continue;
+      if (typeof lifetime?.lease !== "string" || this.granted.has(nameOf(lifetime))) continue;
       // The lease of a forbidden key would stay, and count towards the caller's quota.
       if (access !== undefined) permitReads(access, { ...emptyTxn, success: [deleteOperation(oneKey(key))] });
       wanted.set(nameOf(lifetime), { lease: lifetime.lease, ttlMs: lifetime.leaseLeftMs ?? lifetime.leftMs ?? 0 });

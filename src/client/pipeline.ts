@@ -118,9 +118,9 @@ export class Pipeline {
     if (this.#isClosing && this.#waiting.every(({ isGivenUp }) => isGivenUp)) this.#socket?.close();
     if (first === undefined) return;
     if (!this.isStreaming) this.#during(this.#request(-1));
-    else if (first.text === "")
+    else if (first.text === "") {
       this.#during(this.#request(this.#waiting.findIndex(({ line }) => line !== undefined) || 1));
-    else if (this.#socket === undefined) this.#during(this.#connect());
+    } else if (this.#socket === undefined) this.#during(this.#connect());
     else this.#flush(this.#socket);
   }
 

@@ -62,7 +62,8 @@ export function readShippedProject(path: string): Project {
  */
 export function readProject(file: string, environment?: string, path = dirname(file)): Project {
   const wrangler = loadTool("wrangler", path);
-  refuseMisplaced(file, wrangler.experimental_readRawConfig({ config: file }).rawConfig);
+  const readRaw = wrangler.experimental_readRawConfig as (given: { config: string }) => { rawConfig: unknown };
+  refuseMisplaced(file, readRaw({ config: file }).rawConfig);
   const config = wrangler.unstable_readConfig({ config: file, env: environment ?? "" }) as Configuration;
   const { workerOptions, main, define } = wrangler.unstable_getMiniflareWorkerOptions(config as never, environment);
   const { name, compatibility_date: compatibilityDate, compatibility_flags: compatibilityFlags, assets } = config;
@@ -98,8 +99,9 @@ function refuseMisplaced(file: string, table: unknown, path = ""): void {
   for (const [name, value] of Object.entries(table)) {
     const place = path + name;
     if (/^(?:env\.[^.]+\.)?(?:previews\.)?(?:vars|define)$/.test(place)) continue;
-    if (/^(?:RAFT_|API_TOKEN$)/.test(name))
+    if (/^(?:RAFT_|API_TOKEN$)/.test(name)) {
       throw new Error(`${file} has ${place}, which has no effect: move it to vars.${name}`);
+    }
     refuseMisplaced(file, value, `${place}.`);
   }
 }

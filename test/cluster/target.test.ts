@@ -13,6 +13,6 @@ test.each([
   ["RAFT_HISTORY.keep", { RAFT_HISTORY: { keep: 1 } }],
   ["RAFT_STORE.max", { RAFT_STORE: { max: 1 } }],
 ])("the error names %s", (name, env) => {
-  const error = { code: "misconfigured", message: expect.stringContaining(name) };
+  const error = { code: "misconfigured", message: expect.stringContaining(name) as unknown };
   expect(() => accessSettingsOf(env as Env)).toThrow(expect.objectContaining(error));
 });

@@ -432,8 +432,8 @@ export class RowCapture {
       "+",
     );
     const select = `SELECT total(${size}) AS bytes, count(*) AS keys FROM (SELECT DISTINCT ${names.join(", ")} FROM ${notesTable} WHERE number = ?)`;
-    const [{ bytes = 0, keys = 0 } = {}] = this.sql.exec<{ bytes: number; keys: number }>(select, number).toArray();
-    return bytes <= maxChangeBytes && keys * key.length <= maxChangedValues;
+    const [found] = this.sql.exec<{ bytes: number; keys: number }>(select, number).toArray();
+    return found !== undefined && found.bytes <= maxChangeBytes && found.keys * key.length <= maxChangedValues;
   }
 
   /** Returns what has happened to each key of a table. `count` is that of all notes. */

@@ -1205,6 +1205,6 @@ test("rows with too many values are refused, however short those are", () => {
   const insert = `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 6000)
     INSERT INTO t (c0) SELECT random() FROM n`;
   expect(node.apply(write("run", insert))).toMatchObject({
-    error: { message: expect.stringContaining("500000 values") },
+    error: { message: expect.stringContaining("500000 values") as unknown },
   });
 });
