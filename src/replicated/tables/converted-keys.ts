@@ -1,7 +1,4 @@
-/**
- * Finds the columns whose values a trigger can see changed. When SQLite searches a numeric index for the children of a row, it
- * converts that row's key in place. Triggers after the change then see the text `007` as the number 7 (seen in workerd, 2026-12).
- */
+/** Finds the columns whose values a trigger can see changed. */
 
 import { affinityOf } from "../../sql/exact.ts";
 import { folded } from "../../sql/tokens.ts";
@@ -50,6 +47,10 @@ export function readKeyTypes(sql: Sql, table: string, hasParents: boolean): KeyT
   };
 }
 
+/**
+ * When SQLite searches a numeric index for the children of a row, it converts that row's key in place. Triggers after the change
+ * then see the text `007` as the number 7 (seen in workerd, 2026-12).
+ */
 export function convertedKeys(table: Table, all: readonly Table[]): readonly ConvertedKey[] {
   return all.flatMap((child) =>
     child.keyTypes.references.flatMap(({ from, parent, to }) => {
