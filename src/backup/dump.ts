@@ -26,6 +26,8 @@ export interface DumpedEntry extends Entry {
 /** The source of the keys, from the first line of an export. */
 export interface ExportSource {
   readonly group: string | undefined;
+  /** Whether the export has all keys of that group. */
+  readonly isWhole: boolean;
 }
 
 /** The formats that a client may send, by the start of a line. */
@@ -46,7 +48,7 @@ const pieceLength = 16 * 1024;
 /** A line takes more memory each time that it has grown by this many characters. */
 const reservedStep = 256 * 1024;
 /** An import remembers each lease, which takes as much memory as so many characters of a line. */
-const leaseLength = 48;
+const leaseLength = 72;
 /** If a dump of etcd begins with this many keys without a value, it has no values. */
 const maxHeldKeys = 10_000;
 /** The number of names at the start of a dump that are checked for repetitions. */
@@ -406,7 +408,7 @@ class Section {
     this.prefix = header.bytes("prefix", "prefix_encoding") ?? new Uint8Array(0);
     this.prefixBytes = this.prefix.length;
     this.wholeRevision = this.prefixBytes === 0 && !header.has("since") ? header.number("revision") : null;
-    this.source = { group: header.text("group") };
+    this.source = { group: header.text("group"), isWhole: this.wholeRevision !== null };
   }
 
   /** The line ends that a client may have changed do not count. */

@@ -35,6 +35,8 @@ export class SystemRestore {
   /** For each group in which the backup grants something: whether the bucket has a backup of a successor. */
   private readonly hasSuccessor = new Map<string, boolean>();
   private isSettled = false;
+  /** Of the first entry of a dump. */
+  private first: { readonly source: DumpedEntry["source"] } | undefined;
 
   private constructor(store: StoreClient) {
     this.store = store;
@@ -82,9 +84,15 @@ export class SystemRestore {
     if (!entries.every(isOfSystem)) {
       throw new ApiError("invalid_body", `${systemGroup} accepts only its own exports.`);
     }
+    for (const { source } of entries) {
+      // The directory of one export would vouch for the tokens and users of another.
+      if ((this.first ??= { source }).source === source) continue;
+      throw new ApiError("invalid_body", `The file has several exports of ${systemGroup}. Import each by itself.`);
+    }
     this.read(entries);
     if (entries.some(({ key }) => !latin1FromBytes(key).startsWith(groupsPrefix))) await this.settle(merged);
     await this.findSuccessors(entries, merged !== null);
+    if (this.first?.source?.isWhole !== true) this.refuseSuccessors(entries);
     return this.adapt(entries);
   }
 
@@ -177,6 +185,19 @@ export class SystemRestore {
         if (record === undefined || lost.length === 0) return entry;
         return { ...entry, value: encodeJson(lost.reduce(withoutGroup, record)) };
       });
+  }
+
+  /** Only a whole export shows which of the groups of one name its tokens and users belong to. */
+  private refuseSuccessors(entries: readonly Entry[]): void {
+    const group = entries
+      .flatMap(groupsGrantedBy)
+      .find((name) => this.hasSuccessor.get(name) === true || (this.current.get(name)?.present?.epoch ?? 0) > 0);
+    if (group === undefined) return;
+    throw new ApiError(
+      "invalid_body",
+      `The group ${group} was deleted and created again, and a part of an export does not show which one its tokens and users ` +
+        "belong to. Import a whole export, or restore from the bucket with only.",
+    );
   }
 
   private async readDirectory(): Promise<void> {

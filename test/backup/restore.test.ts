@@ -501,6 +501,31 @@ describe("the system group", () => {
     }
   });
 
+  test("judges tokens and users only by the directory of their own, whole export", async () => {
+    const client = new BackupClient(new FakeNamespace(["n1"]));
+    const keys = "/v1/groups/_system/kv";
+    const record = JSON.stringify({ role: "writer", secrets: [], groups: ["shop"] });
+    await client.put(`${keys}/tokens/old`, record);
+    const before = await client.export("", "_system");
+    await client.delete(`${keys}/tokens/old`);
+    await client.put(`${keys}/groups/present/shop`, '{"epoch":1}');
+    await client.put(`${keys}/tokens/new`, record);
+    await client.put(`${keys}/users/shop`, "{}");
+    const [after, state] = [await client.export("", "_system"), await client.pairs("_system")];
+    const unframed = (dump: string): string => dump.replaceAll(/^\{"(?:export|end)".*\n/gm, "");
+    for (const [dump, cause] of [
+      [before + after, "several exports"],
+      [after + unframed(before), "several exports"],
+      [unframed(after + before), "created again"],
+      [await client.export("?prefix=tokens/", "_system"), "created again"],
+      [await client.export("?prefix=users/", "_system"), "created again"],
+    ] as const) {
+      expect(await (await client.import(dump, "", {}, "_system")).text()).toContain(cause);
+    }
+    expect(await client.imported(after, "", {}, "_system")).toMatchObject({ verified: true });
+    expect(await client.pairs("_system")).toEqual(state);
+  });
+
   test("does not take a revoked token for a lost one", async () => {
     const client = new BackupClient(new FakeNamespace(), { RAFT_BACKUPS: fakeBucket() });
     await client.put("/v1/groups/_system/kv/tokens/leaked", "{}");
