@@ -44,10 +44,10 @@ export async function hold(
   }
   if (!tenure.lost.aborted) return;
   const noun = options.kind === "lock" ? "lock" : "leadership";
-  throw new RaftError(
-    "lock_not_held",
-    `The ${noun} was lost: the lease or the key of ${options.name} no longer exists.`,
-  );
+  const cause = tenure.isLate
+    ? `the lease of ${options.name} could not be renewed in time`
+    : `the lease or the key of ${options.name} no longer exists`;
+  throw new RaftError("lock_not_held", `The ${noun} was lost: ${cause}.`);
 }
 
 /** Renews a lease until it is ended or lost. */
@@ -55,6 +55,8 @@ export class Tenure {
   term: Term;
   /** Whether the store has ended the ownership, so that another client may already be the holder. */
   isRevoked = false;
+  /** Whether it was lost because no renewal came in time. */
+  isLate = false;
   onRenewal = (): void => {};
   private readonly store: Store;
   private readonly lease: string;
@@ -76,7 +78,9 @@ export class Tenure {
 
   /** Reads the clock, because no timer fires while a process is stopped or blocked. */
   check(): void {
-    if (untilLossMs(this.term) <= 0) this.loss.abort();
+    if (untilLossMs(this.term) > 0 || this.lost.aborted) return;
+    this.isLate = true;
+    this.loss.abort();
   }
 
   /** Revokes the lease, which deletes the holder's key. */
