@@ -26,8 +26,8 @@ export interface DumpedEntry extends Entry {
 /** The source of the keys, from the first line of an export. */
 export interface ExportSource {
   readonly group: string | undefined;
-  /** Whether the export has all keys of that group. */
-  readonly isWhole: boolean;
+  /** Which keys of that group it has. A `range` is one of the objects that a bucket has for a copy. */
+  readonly extent: "all" | "range" | "selection";
 }
 
 /** The formats that a client may send, by the start of a line. */
@@ -408,7 +408,8 @@ class Section {
     this.prefix = header.bytes("prefix", "prefix_encoding") ?? new Uint8Array(0);
     this.prefixBytes = this.prefix.length;
     this.wholeRevision = this.prefixBytes === 0 && !header.has("since") ? header.number("revision") : null;
-    this.source = { group: header.text("group"), isWhole: this.wholeRevision !== null };
+    const unselected = format === exportFormat ? "all" : "range";
+    this.source = { group: header.text("group"), extent: this.wholeRevision === null ? "selection" : unselected };
   }
 
   /** The line ends that a client may have changed do not count. */

@@ -92,7 +92,9 @@ export class SystemRestore {
     this.read(entries);
     if (entries.some(({ key }) => !latin1FromBytes(key).startsWith(groupsPrefix))) await this.settle(merged);
     await this.findSuccessors(entries, merged !== null);
-    if (this.first?.source?.isWhole !== true) this.refuseSuccessors(entries);
+    const extent = this.first?.source?.extent;
+    const hasDirectory = extent === "all" || (extent === "range" && this.saved.size > 0);
+    if (!hasDirectory) this.refuseSuccessors(entries);
     return this.adapt(entries);
   }
 

@@ -196,7 +196,7 @@ async function reportRestore(result: ImportResult, flags: RestoreFlags, target: 
     output.note("An earlier attempt already wrote some keys. They were not written again.");
   }
   if (flags.continue !== undefined && result.remembered !== true && flags.dryRun !== true) {
-    output.note("No earlier attempt with this id had written keys, so the restore began anew.", "yellow");
+    output.note("No earlier attempt with this id had written keys of the backup, so all were restored now.", "yellow");
   }
   if (result.revision_raised === false) {
     const cause = "the nodes run an earlier release, or the bucket is unavailable. Repeat the restore later.";
