@@ -13,13 +13,14 @@ export interface Token {
   readonly depth: number;
 }
 
+/** The groups are a space, a string, a quoted name and a word. With names they would be slower. */
 const token = new RegExp(
   [
-    String.raw`(?<space>[ \t\n\f\r][ \t\n\v\f\r]*|\uFEFF|--[^\n]*|/\*[\s\S]*?(?:\*/|$))`,
-    String.raw`(?<string>'[^']*(?:''[^']*)*')`,
-    String.raw`(?<quoted>"[^"]*(?:""[^"]*)*"|\x60[^\x60]*(?:\x60\x60[^\x60]*)*\x60|\[[^\]]*\])`,
+    String.raw`([ \t\n\f\r][ \t\n\v\f\r]*|\uFEFF|--[^\n]*|/\*[\s\S]*?(?:\*/|$))`,
+    String.raw`('[^']*(?:''[^']*)*')`,
+    String.raw`("[^"]*(?:""[^"]*)*"|\x60[^\x60]*(?:\x60\x60[^\x60]*)*\x60|\[[^\]]*\])`,
     String.raw`[xX]'[^']*'|[\d?:@$][\w$\x80-\uFFFF]*`,
-    String.raw`(?<word>[A-Za-z_\x80-\uFFFF][\w$\x80-\uFFFF]*)`,
+    String.raw`([A-Za-z_\x80-\uFFFF][\w$\x80-\uFFFF]*)`,
     String.raw`[\s\S]`,
   ].join("|"),
   "g",
@@ -29,10 +30,10 @@ const token = new RegExp(
 export function tokensOf(text: string): readonly Token[] {
   const tokens: Token[] = [];
   let depth = 0;
-  for (const { 0: found, index: start, groups = {} } of text.matchAll(token)) {
-    if (groups["space"] !== undefined) continue;
-    const kind = (["word", "quoted", "string"] as const).find((one) => groups[one] !== undefined) ?? "other";
-    const isQuoted = kind === "quoted" || kind === "string";
+  for (const { 0: found, 1: space, 2: literal, 3: name, 4: word, index: start } of text.matchAll(token)) {
+    if (space !== undefined) continue;
+    const isQuoted = (literal ?? name) !== undefined;
+    const kind = isQuoted ? (name === undefined ? "string" : "quoted") : word === undefined ? "other" : "word";
     const value = folded(isQuoted ? unquoted(found) : found);
     if (found === ")") depth -= 1;
     tokens.push({ kind, value, key: isQuoted ? "" : value, start, end: start + found.length, depth });
@@ -43,7 +44,7 @@ export function tokensOf(text: string): readonly Token[] {
 
 /** The form in which SQLite compares names. */
 export function folded(name: string): string {
-  return name.replaceAll(/[A-Z]+/g, (letters) => letters.toLowerCase());
+  return /[A-Z]/.test(name) ? name.replaceAll(/[A-Z]+/g, (letters) => letters.toLowerCase()) : name;
 }
 
 function unquoted(text: string): string {

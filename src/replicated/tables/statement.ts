@@ -53,9 +53,11 @@ function divide(text: string): readonly Statement[] {
     if (isOver) lists.push([]);
     else list.push(token);
   }
-  const texts = lists.filter((list) => list.length > 0).map((list) => text.slice(list[0]?.start, list.at(-1)?.end));
-  return (texts.length === 0 ? [text] : texts).map((one) => {
-    const tokens = tokensOf(one);
+  const filled = lists.filter((list) => list.length > 0);
+  if (filled.length === 0) return [{ text, tokens: tokensOf(text), kind: "read" }];
+  return filled.map((list) => {
+    const one = text.slice(list[0]?.start, list.at(-1)?.end);
+    const tokens = list[0]?.start === 0 ? list : tokensOf(one);
     return { text: one, tokens, kind: kindOf(tokens) };
   });
 }
