@@ -13,6 +13,7 @@ export const forwardedHeader = "x-replicated-request";
 const greeting = encodeCall({ method: "", args: [] });
 const attempts = 3;
 const minPatienceMs = 5000;
+const maxPatienceMs = 3_600_000;
 
 export async function forward(target: Target, request: Request): Promise<Response> {
   const cluster = clientOf(target);
@@ -35,7 +36,7 @@ export async function forward(target: Target, request: Request): Promise<Respons
 /** `onRequest` may take any time, so only a node that also leaves another call unanswered counts as hanging. */
 async function whileResponding(target: Target, id: string, sent: Promise<Response>): Promise<Response> {
   const { promise, resolve, reject } = Promise.withResolvers<Response>();
-  const patienceMs = Math.max(target.timeoutMs / 2, minPatienceMs);
+  const patienceMs = Math.min(Math.max(Math.ceil(target.timeoutMs / 2), minPatienceMs), maxPatienceMs);
   const check = async (): Promise<void> => {
     const result = await clientOf(target).askNode({ ...target, timeoutMs: patienceMs }, id, internalPath.status, null);
     if (result.kind !== "unreachable" || result.reason !== "timeout") return;

@@ -56,3 +56,16 @@ test("values are listed in pages, in both directions", async () => {
   expect(await keys({ reverse: true })).toEqual(["é", "b", "a", ""]);
   expect(await keys({ start: "a", limit: 2 })).toEqual(["a", "b"]);
 });
+
+test("a check of too many tables fails its statement, and leaves the node's transaction intact", async () => {
+  const columns = Array.from({ length: 60 }, (_, at) => `c${at} TEXT NOT NULL`).join();
+  const object = lab(crypto.randomUUID(), ({ sql }) => {
+    for (let at = 0; at < 40; at += 1) {
+      sql.exec(`CREATE TABLE w${at} (${columns})`);
+      ignoringErrors(() => at % 39 === 0 && sql.exec("SELECT * FROM pragma_quick_check").toArray());
+    }
+  });
+  await expect(object.exec("SELECT * FROM pragma_quick_check()")).rejects.toThrow("SQLITE_NOMEM");
+  expect(await object.exec("SELECT * FROM pragma_quick_check('W1')")).toEqual([["ok"]]);
+  expect(await object.exec("SELECT * FROM pragma_foreign_key_check")).toEqual([]);
+});

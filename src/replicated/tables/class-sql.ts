@@ -8,7 +8,7 @@ import { folded } from "../../sql/tokens.ts";
 import type { Sql, SqlRow } from "../../state-machine.ts";
 import { ClassPragmas } from "./class-pragmas.ts";
 import type { DeferredCall } from "../deferred-calls.ts";
-import { withinFence } from "./fence.ts";
+import { compileChecks, withinFence } from "./fence.ts";
 import { countOrphans, noOrphans, type Orphans } from "./orphans.ts";
 import { ReadCursor } from "./read-cursor.ts";
 import { hasActions, mayHaveFailedInAction, readsSearch, withViews } from "./reach.ts";
@@ -175,6 +175,7 @@ export class ClassSql implements Sql {
   private run<Row extends SqlRow>(statement: Statement, bindings: readonly Value[] | null): SqlStorageCursor<Row> {
     const { kind, text, tokens } = statement;
     const { capture, changes } = this;
+    compileChecks(this.sql, statement);
     if (changes !== "nothing") {
       this.hasVarying ||= mayVary(tokens);
       this.hasReplacing ||= replaces(tokens);

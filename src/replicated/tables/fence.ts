@@ -20,6 +20,8 @@ const settings = new Set([
   "recursive_triggers",
   "reverse_unordered_selects",
 ]);
+const checks = new Set(["pragma_quick_check", "pragma_foreign_key_check"]);
+const beforeSources = new Set(["from", "join", "in", ",", ".", "("]);
 const fenced = new WeakMap<Statement, Statement>();
 
 export function createFence(sql: Sql): void {
@@ -114,4 +116,20 @@ export function withQuietTrigger({ text, tokens }: Statement): string {
   const condition = when === undefined ? "" : ` AND (${text.slice(when.end, begin.start)})`;
   const isLive = `WHEN NOT EXISTS (SELECT 1 FROM ${modeTable})`;
   return `${text.slice(0, (when ?? begin).start)}${isLive}${condition} ${text.slice(begin.start)}`;
+}
+
+/**
+ * These functions compile a pragma while their statement runs. If that exceeds the platform's limit, SQLite undoes the node's whole
+ * transaction. So the pragma runs by itself before, where the same error is harmless.
+ */
+export function compileChecks(sql: Sql, { kind, tokens }: Statement): void {
+  for (const [at, { value }] of tokens.entries()) {
+    if (!checks.has(value) || !beforeSources.has(tokens[at - 1]?.key ?? "")) continue;
+    if (kind === "define")
+      throw new Error(`A definition can't use ${value}. Select from it in a statement of its own.`);
+    const [open, table, close] = tokens.slice(at + 1, at + 4);
+    const only = open?.key === "(" && table?.kind === "string" && close?.key === ")" ? `(${literal(table.value)})` : "";
+    // With EXPLAIN the platform could reuse what it has compiled for earlier tables.
+    sql.exec(`PRAGMA ${value.slice("pragma_".length)}${only}`).toArray();
+  }
 }

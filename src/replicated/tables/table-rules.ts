@@ -41,6 +41,7 @@ export function requireCopies(sql: Sql, capture: RowCapture, runner: Runner): vo
     refuseNullDefaults(sql, table);
     refuseGrownRows(sql, table);
   }
+  for (const search of schema.entries.filter(isVirtual)) requireRowNumbers(sql, search);
   const definitions = schema.entries.map((entry) => entry.sql).join(";");
   if (rehearsed.has(definitions)) return;
   for (const table of schema.tables) {
@@ -48,7 +49,6 @@ export function requireCopies(sql: Sql, capture: RowCapture, runner: Runner): vo
     refuseRepeatedKeys(sql, table);
     refuseConvertedKeys(table, schema);
   }
-  for (const search of schema.entries.filter(isVirtual)) requireRowNumbers(sql, search);
   try {
     runner.undone(() => rehearse(sql, schema));
   } catch (error) {
@@ -146,9 +146,11 @@ function requireRowNumbers(sql: Sql, search: SchemaEntry): void {
     AND NOT (c.pk > 0 AND NOT EXISTS (SELECT 1 FROM pragma_index_list(?1) WHERE origin = 'pk'))
     AND NOT (c."notnull" AND instr(upper(c.type), 'INT') AND EXISTS (SELECT 1 FROM pragma_index_list(?1) AS i
       WHERE i."unique" AND NOT i.partial AND (SELECT group_concat(cid) FROM pragma_index_info(i.name)) = CAST(c.cid AS TEXT)))`;
-  if (sql.exec(select, table, column).toArray().length === 0) return;
+  const others = `SELECT 1 FROM ${quoted(table)} WHERE typeof(${quoted(column)}) <> 'integer' LIMIT 1`;
+  const hasOnlyIntegers = (): boolean => column === "rowid" || sql.exec(others).toArray().length === 0;
+  if (sql.exec(select, table, column).toArray().length === 0 && hasOnlyIntegers()) return;
   throw new Error(
-    `The content_rowid of ${search.name} must be the rowid of ${table}, or an INTEGER column that is NOT NULL and UNIQUE. ` +
+    `The content_rowid of ${search.name} must be the rowid of ${table}, or an INTEGER column that is NOT NULL and UNIQUE, with integers only. ` +
       "Otherwise the index could differ from node to node.",
   );
 }

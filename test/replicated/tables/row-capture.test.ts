@@ -1208,3 +1208,21 @@ test("rows with too many values are refused, however short those are", () => {
     error: { message: expect.stringContaining("500000 values") as unknown },
   });
 });
+
+test("a migration can't number the rows of a full-text index by a text in an integer column", () => {
+  const search = "CREATE VIRTUAL TABLE f USING fts5(a, content = 't', content_rowid = 'n')";
+  const table = "CREATE TABLE t (a, n INTEGER NOT NULL UNIQUE)";
+  expect(failureOf(table, "INSERT INTO t VALUES ('a', 'x')", search)).toContain("integers only");
+});
+
+test("a view can't hide a check of all tables", () => {
+  expect(failureOf("CREATE VIEW v AS SELECT * FROM pragma_quick_check")).toContain("statement of its own");
+});
+
+test("the texts of statements count towards what a call may write", () => {
+  const node = new ClassNode(new Any(["CREATE TABLE t (a)"]));
+  const inserts = Array.from({ length: 100 }, (_, at) => `INSERT INTO t VALUES ('${"x".repeat(90_000)}${at}')`);
+  expect(node.apply(write("run", ...inserts))).toMatchObject({
+    error: { message: expect.stringContaining("wrote more than") as unknown },
+  });
+});
