@@ -441,8 +441,10 @@ export class ClusterClient {
     const { body, position } = await callInTurn<Exclude<CallResult, Unserved>>(search, {
       members: () => this.nodes.byDistance(target, members),
       call: async (member) => {
+        const startMs = Date.now();
         // Only the leader knows whether the group has reached the index that this node has waited for.
         const result = await this.nodes.call(member, search.nextCall(waitedInVain ? "linearizable" : consistency));
+        if (result.kind === "answer" && members.length > 1) this.nodes.reconsider(target, member, Date.now() - startMs);
         const isTimeout = result.kind === "refusal" && result.refusal.code === "timeout";
         waitedInVain = bounds.minIndex !== undefined && !waitedInVain && isTimeout;
         return result;

@@ -8,6 +8,7 @@ import { inWorld, type World } from "./world.ts";
 
 const nodes = ["n1", "n2", "n3"];
 const intervalMs = 200;
+const slowWriteMs = 250;
 
 function strike(world: World, fault: Fault, node = "n1"): void {
   world.network.faults.set(world.placeOf(`default/${node}`), fault);
@@ -68,7 +69,7 @@ function sickLeader(name: string, fault: Fault): Figure {
     );
   };
   return {
-    name: `${name}: write after 5 s, failed writes`,
+    name: `${name}: median write after 5 s, failed writes`,
     unit: "ms",
     // With n3 as leader and n2 as its follower, a write takes 149 ms.
     targets: [179, 0],
@@ -81,7 +82,9 @@ function sickLeader(name: string, fault: Fault): Figure {
         ),
       );
       const values = [Math.max(...medians), Math.max(...runs.map(failuresIn))];
-      return { values, detail: "the worst run; 100 writes in each" };
+      const endsMs = runs.map((answers) => (answers.findLastIndex(({ ms }) => ms > slowWriteMs) + 1) * intervalMs);
+      const end = `${quantile(endsMs, 0.5)} ms, at worst ${Math.max(...endsMs)} ms`;
+      return { values, detail: `the worst run; writes of over ${slowWriteMs} ms end after ${end}` };
     },
   };
 }

@@ -304,3 +304,68 @@ test.each(["eeur", "enam"] as const)("the chosen leader stays through a rest whi
   });
   expect(answers.map((answer) => served(answer).node)).toEqual(["n1", "n1"]);
 });
+
+test("the chosen leader returns after an outage, although requests are rare", async () => {
+  const leaders = await afterRest(async (world, admin) => {
+    served(await admin.ask("POST", "cluster/transfer", { body: '{"to":"n2"}' }));
+    await world.sleep(600_000);
+    world.network.faults.set("enam", "down");
+    const during = served(await admin.put());
+    await world.sleep(2 * restMs);
+    world.network.faults.clear();
+    const later = await every(
+      world,
+      () => 90_000,
+      3,
+      () => admin.put(),
+    );
+    return [during.node === "n2", later.at(-1)?.node];
+  });
+  expect(leaders).toEqual([false, "n2"]);
+});
+
+test.each([true, false])("one failed call starts no election in a resting group (new isolate: %s)", async (isNew) => {
+  const leaders = await afterRest(async (world, admin) => {
+    let calls = 0;
+    lose(world, ({ to }) => to === leader && (calls += 1) === 1);
+    served(await (isNew ? new User(world, "eu") : admin).put());
+    await world.sleep(5000);
+    return world.leaders.get("default");
+  });
+  expect(leaders).toHaveLength(1);
+});
+
+test("stale reads leave a slow node, and return when it is well", async () => {
+  const nodes = await afterRest(async (world, admin) => {
+    const read = async () =>
+      (
+        await every(
+          world,
+          () => 1000,
+          15,
+          () => admin.get("?consistency=stale"),
+        )
+      ).at(-1)?.node;
+    world.network.faults.set("weur", "slow");
+    const during = await read();
+    world.network.faults.clear();
+    return [during, await read()];
+  });
+  expect(nodes).toEqual(["n3", "n1"]);
+});
+
+test("stale reads find a learner that was added in their region", async () => {
+  const answers = await afterRest(async (world, admin) => {
+    const body = JSON.stringify({ id: "n4", role: "learner", location_hint: "apac" });
+    served(await admin.ask("POST", "cluster/members", { body }));
+    await world.sleep(restMs);
+    const reader = new User(world, "as");
+    return await every(
+      world,
+      () => 1000,
+      2,
+      () => reader.get("?consistency=stale"),
+    );
+  });
+  expect(answers.map((answer) => served(answer).node)).toEqual(["n3", "n4"]);
+});

@@ -64,7 +64,15 @@ describe("a leader whose calls fail", { timeout: 60_000 }, () => {
     });
 
   test("hands over to its nearest follower, once", async () => {
-    const strike = (world: World) => world.network.faults.set(world.placeOf("default/n1"), "failing");
+    // A caller's failed calls would let an election race with the survey.
+    const strike = ({ network, random }: World) => {
+      const deliveryOf = network.deliveryOf.bind(network);
+      network.deliveryOf = (passage) => {
+        const ends = [passage.from, passage.to];
+        const isHit = passage.way === "request" && ends.includes("default/n1") && !ends.join().includes("worker");
+        return isHit && random.chance(0.3) ? { kind: "lost", noticedAfterMs: 20 } : deliveryOf(passage);
+      };
+    };
     expect(await afterWrites(30, strike)).toEqual(["n3", 1]);
   });
 

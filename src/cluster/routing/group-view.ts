@@ -41,6 +41,8 @@ const pausesMs = {
   outdateReport: 10_000,
   checkLeader: promptMs,
   askDoubted: maxDiscoveryMs,
+  learnMembers: 60_000,
+  measureLate: promptMs,
 } as const;
 
 type OccasionalCall = keyof typeof pausesMs;
@@ -178,6 +180,11 @@ export class GroupView {
   measured(node: string, afterMs: number): void {
     // The object may have had to start first, so one slow response has a limited effect.
     this.roundTripsMs.set(node, ((this.roundTripsMs.get(node) ?? afterMs) + afterMs) / 2);
+  }
+
+  /** Whether its latest statuses took longer than any distance explains. */
+  isSlow(node: string): boolean {
+    return (this.roundTripsMs.get(node) ?? 0) > maxSilenceMs;
   }
 
   /** Sorts the nearest nodes first and unknown ones last. Equally near nodes have a random order. */

@@ -92,6 +92,8 @@ interface Inquiry {
   readonly knownLeader: () => MemberSpecification | undefined;
 }
 
+/** Calls also fail in a healthy region. So a leader that fails quickly gets so many more before a request asks for an election. */
+const leaderChances = 2;
 const firstBackoffMs = 10;
 /** An election after a crash or a restart takes some 200 ms. */
 const maxBackoffMs = 80;
@@ -130,11 +132,14 @@ export class LeaderSearch {
   private position: Position | undefined;
   /** The node that failed last as leader. A node of a quiescent group that knows no other leader starts an election. */
   private suspect: string | null = null;
+  /** The last leader that was named and did not respond. The final discovery may be too short to name it again. */
+  private lastSilent: string | null = null;
   /** The quiescent nodes on whose word the last attempt was made. They can start an election if it has failed. */
   private witnesses: readonly MemberSpecification[] = [];
   private attemptLimitMs = maxAttemptMs;
   /** How many nodes were asked to start an election. */
   private electionRequests = 0;
+  private chancesLeft = leaderChances;
   /** Whether an attempt may still take effect. */
   private ambiguous = false;
   /** How many leaders were called without a pause. */
@@ -260,6 +265,7 @@ export class LeaderSearch {
 
   /** Throws if no further attempt may follow. */
   private foundNoLeader({ failure, platform, silent }: Discovered): void {
+    this.lastSilent = silent ?? this.lastSilent;
     if (silent === null || failure === "group_deleted") [this.failure, this.reason] = [failure, undefined];
     if (failure === "group_deleted") throw this.exhausted();
     this.platform = platform ?? this.platform;
@@ -279,6 +285,14 @@ export class LeaderSearch {
     // Learners go on naming a sole voter that has lost its leadership at a restart.
     const chosen = candidates[this.electionRequests % candidates.length] ?? voters[0];
     if (chosen === undefined) return;
+    if (
+      this.suspect !== null &&
+      this.chancesLeft > 0 &&
+      this.passedMs < Math.min(firstDiscoveryMs, this.remainingMs / 4)
+    ) {
+      this.chancesLeft -= 1;
+      return;
+    }
     this.electionRequests += 1;
     await this.nodes.call(chosen, { ...statusCall(this.target, this.discoveryMs), suspect: this.suspect ?? "" });
   }
@@ -396,7 +410,7 @@ export class LeaderSearch {
   exhausted(): ApiError {
     const { failure, platform, ambiguous, position } = this;
     if (failure !== "group_deleted" && failure !== "overloaded") this.outdateReport();
-    const missed = this.suspect ?? this.view.leader;
+    const missed = this.suspect ?? this.view.leader ?? this.lastSilent;
     if (missed !== null && platform === undefined) this.nodes.reportLater(this.target, missed);
     const sentence = this.reason ?? failureMessages[failure];
     if (platform === undefined || failure === "group_deleted") return this.error(failure, sentence);

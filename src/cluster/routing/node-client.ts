@@ -96,21 +96,32 @@ export class NodeClient {
   }
 
   /**
-   * Sorts the nearest nodes first, and those in doubt last. Equally near ones keep their order. A node in doubt is asked for its
+   * Sorts the nearest nodes first, then slow ones, and those in doubt last. Equally near ones keep their order. Such a node is asked for its
    * status from time to time, because no request would find out that it is back.
    */
   byDistance(target: Target, members: readonly MemberSpecification[]): readonly MemberSpecification[] {
     const { location } = this;
     const view = this.view(target);
-    const doubted = members.filter(({ id }) => view.doubts(id));
+    const penalty = ({ id }: MemberSpecification): number =>
+      view.doubts(id) ? 4 : location !== null && view.isSlow(id) ? 2 : 0;
+    const doubted = members.filter((member) => penalty(member) > 0);
     if (doubted.length > 0 && doubted.length < members.length && view.may("askDoubted")) {
       const asked = this.callEach(doubted, statusCall({ ...target, memory: undefined }, maxDiscoveryMs));
       target.keepAlive?.(asked);
     }
     const rank = (member: MemberSpecification): number =>
-      (doubted.includes(member) ? 2 : 0) +
-      (location === null ? 0 : remoteness(location, locationOf(member.locationHint)));
+      penalty(member) + (location === null ? 0 : remoteness(location, locationOf(member.locationHint)));
     return members.toSorted((one, other) => rank(one) - rank(other));
+  }
+
+  /**
+   * Called when the nearest node has served a read. Only its status shows whether the group has a nearer member by now, and whether
+   * a late response was the fault of the node or of the read.
+   */
+  reconsider(target: Target, member: MemberSpecification, tookMs: number): void {
+    const view = this.view(target);
+    if (this.location === null || !view.may(tookMs > maxSilenceMs ? "measureLate" : "learnMembers")) return;
+    target.keepAlive?.(this.call(member, statusCall({ ...target, memory: undefined }, maxDiscoveryMs)));
   }
 
   async call(member: MemberSpecification, call: NodeCall): Promise<CallResult> {

@@ -22,6 +22,8 @@ const periodMs = 10_000;
 const periods = 3;
 const minRequests = 3;
 const minCalls = 3;
+/** A single write makes so many. */
+const minCallsAtRest = 2;
 const maxBadShare = 0.1;
 /** A node that got the leadership by a transfer keeps it for so long. So does one whose transfer has failed. */
 const calmMs = 600_000;
@@ -85,33 +87,49 @@ export class LeaderPlacement {
     else link.quickestMs = Math.min(link.quickestMs, tookMs);
   }
 
+  /** Called after the replies of a peer. Rare requests fill no periods, so the chosen voter takes over when the group begins to rest. */
+  received(): void {
+    const { driver, leaderChoice } = this.host;
+    const { voter } = leaderChoice;
+    const { quiescent, term, configuration } = driver.raft;
+    if (!quiescent || voter === null || this.period?.term !== term || !configuration.voters.includes(voter)) return;
+    if (this.isWell(voter, this.period.links, minCallsAtRest)) this.moveTo(voter, this.host.nowMs());
+  }
+
+  private moveTo(voter: NodeId, nowMs: number): void {
+    const { driver, environment } = this.host;
+    const isCalm = Math.abs(nowMs - environment.storage.transferredMs) < calmMs;
+    if (isCalm || driver.raft.leadership?.transferee !== null) return;
+    this.transferred();
+    driver.transfer(voter, nowMs);
+  }
+
+  private isWell(voter: NodeId, links: Period["links"], leastCalls: number): boolean {
+    const { raft, snapshots } = this.host.driver;
+    const link = links.get(voter);
+    const isCurrent = raft.leadership?.peers.get(voter)?.state === "replicate" && !snapshots.isDivergent(voter);
+    return isCurrent && link !== undefined && link.calls >= leastCalls && link.bad <= maxBadShare * link.calls;
+  }
+
   private nextPeriod(nowMs: number): Period {
     const { driver } = this.host;
-    const { term, leadership } = driver.raft;
+    const { term } = driver.raft;
     const accepted = driver.gate.reads.accepted + driver.gate.writes.accepted;
     const last = this.period;
     const isWhole = last?.term === term && nowMs - last.startMs < 2 * periodMs;
     const voter = isWhole ? this.bestVoter(last, accepted - last.accepted) : undefined;
     const before = this.best !== null && this.best.voter === voter ? this.best.periods : 0;
     this.best = voter === undefined ? null : { voter, periods: before + 1 };
-    const isCalm = Math.abs(nowMs - this.host.environment.storage.transferredMs) < calmMs;
-    if (voter !== undefined && before + 1 >= periods && !isCalm && leadership?.transferee === null) {
-      this.transferred();
-      driver.transfer(voter, nowMs);
-    }
+    if (voter !== undefined && before + 1 >= periods) this.moveTo(voter, nowMs);
     return { term, startMs: nowMs, accepted, locations: new Map(), links: new Map() };
   }
 
   /** Undefined if this node should stay the leader. */
   private bestVoter({ locations, links }: Period, requests: number): NodeId | undefined {
     const { driver, membership, leaderChoice } = this.host;
-    const { id, configuration, leadership } = driver.raft;
+    const { id, configuration } = driver.raft;
     if (requests < minRequests) return undefined;
-    const well = configuration.voters.filter((voter) => {
-      const link = links.get(voter);
-      const isCurrent = leadership?.peers.get(voter)?.state === "replicate" && !driver.snapshots.isDivergent(voter);
-      return isCurrent && link !== undefined && link.calls >= minCalls && link.bad <= maxBadShare * link.calls;
-    });
+    const well = configuration.voters.filter((voter) => this.isWell(voter, links, minCalls));
     const chosen = leaderChoice.voter;
     if (chosen !== null && configuration.voters.includes(chosen)) return well.find((voter) => voter === chosen);
     const own = locationOf(membership.hintOf(id));

@@ -20,6 +20,8 @@ const minPatienceMs = 400;
 const overdueShare = 0.6;
 /** Calls also fail in a healthy region, but rarely twice in a row. */
 const attempts = 2;
+/** In a quiescent group the word of one follower suffices for an election, and no heartbeat contradicts it. */
+const attemptsAtRest = 4;
 /** A leader hands over when callers have missed it for so long, and none has heard it. Callers try again within a few seconds. */
 const minMissedMs = 2500;
 const maxPauseMs = 15_000;
@@ -143,23 +145,26 @@ export class LeaderProbe {
     const patienceMs = isOverdue ? overdueShare * usualMs : usualMs;
     const silence = Promise.withResolvers<false>();
     const cancel = this.host.environment.timers.start(() => silence.resolve(false), patienceMs);
-    const responds = await Promise.race([this.responds(suspect), silence.promise]);
+    const responds = await Promise.race([
+      this.responds(suspect, quiescent ? attemptsAtRest : attempts),
+      silence.promise,
+    ]);
     cancel();
     this.isRunning = false;
     const hasNews = (): boolean => driver.raft.term !== term || driver.raft.lastContactMs !== lastContactMs;
     if (hasNews()) return;
     // A leader whose own calls fail still responds, and a quiescent follower has no timer that would notice.
-    const isMute = async (): Promise<boolean> =>
-      isDoubted && quiescent && (await this.host.peers.callsBack(suspect)) === false;
-    if (responds && (!(await isMute()) || hasNews())) return;
+    for (let attempt = 0; responds && attempt < attemptsAtRest; attempt += 1) {
+      if (!isDoubted || !quiescent || (await this.host.peers.callsBack(suspect)) !== false || hasNews()) return;
+    }
     // As a follower it will look healthy, and would get the leadership back.
     if (responds) this.host.leaderPlacement.transferred();
     const nowMs = this.host.nowMs();
     driver.turn(nowMs, () => driver.raft.leaderFailed(nowMs));
   }
 
-  private async responds(leader: NodeId): Promise<boolean> {
-    for (let attempt = 0; attempt < attempts; attempt += 1) {
+  private async responds(leader: NodeId, most: number): Promise<boolean> {
+    for (let attempt = 0; attempt < most; attempt += 1) {
       const answer = await this.host.peers.probe(leader);
       if (answer.result !== "unreachable" && answer.result !== "timeout") return true;
       // The load would follow each successor. Such a leader hands over by `reported`, or its heartbeats end.

@@ -20,6 +20,8 @@ const sickScore = 10;
 const otherWeight = 3;
 const maxRounds = 40;
 const probesPerRound = 2;
+/** If the others are probed so often during a call to the leader, chance hits that call half as often, so it counts twice. */
+const maxTurns = 3;
 /** If no call to the leader is bad in so many rounds in a row, the further ones test the voters' own commits and calls. */
 const roundsOneWay = 4;
 /** These write rows, so a survey ends if so many of them find nothing. */
@@ -106,20 +108,20 @@ export class LeaderSurvey {
     // A missing report never counts against the leader.
     const isWell = async (voter: NodeId): Promise<boolean> =>
       isReversed ? ((await this.host.peers.callsBack(voter)) ?? voter === leader) : await this.respondsInTime(voter);
-    const probe = async (voter: NodeId): Promise<void> => {
-      if (!(await isWell(voter))) bad.set(voter, badOf(voter) + (voter === leader ? 1 : weight));
+    const probeOther = async (voter: NodeId): Promise<void> => {
+      if (!(await isWell(voter))) bad.set(voter, badOf(voter) + weight);
     };
+    const probeOthers = (): Promise<unknown> =>
+      Promise.all(Array.from({ length: repeats }, best).flat().map(probeOther));
     if (others.length < needed) return false;
     for (let round = 0; round < maxRounds && isCurrent(); round += 1) {
       if (cleanRounds === maxCleanRounds) return false;
       isReversed ||= cleanRounds === roundsOneWay;
-      const before = badOf(leader);
-      const probed = Array.from({ length: probesPerRound }, (_, at) => [
-        leader,
-        ...(at < repeats ? best() : []),
-      ]).flat();
-      await Promise.all(probed.map(probe));
-      cleanRounds = badOf(leader) === before ? cleanRounds + 1 : 0;
+      const ofLeader = Promise.all(Array.from({ length: probesPerRound }, () => isWell(leader)));
+      const turns = await repeatDuring(ofLeader, probeOthers, isReversed ? 1 : maxTurns);
+      const missed = (await ofLeader).filter((isGood) => !isGood).length;
+      bad.set(leader, badOf(leader) + missed * (turns === maxTurns ? 2 : 1));
+      cleanRounds = missed === 0 ? cleanRounds + 1 : 0;
       const score = badOf(leader) - otherWeight * Math.max(...best().map(badOf));
       if (score < 0 || score >= sickScore) return score > 0;
     }
@@ -142,4 +144,13 @@ export class LeaderSurvey {
     cancel();
     return isInTime;
   }
+}
+
+/** Runs `work` at least once, and returns how often. */
+async function repeatDuring(open: Promise<unknown>, work: () => Promise<unknown>, most: number): Promise<number> {
+  const state = { isOpen: true };
+  void open.then(() => (state.isOpen = false));
+  let turns = 0;
+  for (; state.isOpen && turns < most; turns += 1) await work();
+  return turns;
 }

@@ -36,7 +36,7 @@ export interface PeersHost {
   readonly rules: number;
   nowMs(): number;
   readonly capacity: Pick<CapacityKeeper, "reclaim" | "hasFullerPeer">;
-  readonly leaderPlacement: Pick<LeaderPlacement, "called">;
+  readonly leaderPlacement: Pick<LeaderPlacement, "called" | "received">;
   readonly probes: { searchForRecovery(): Promise<void> };
   readonly leaderSurvey: { readonly hasJustTakenOver: boolean };
 }
@@ -74,7 +74,10 @@ export class Peers {
       },
       claimCapacityFor: (peer) => host.environment.claimCapacityFor(peer),
       reclaimCapacityFor: (peer) => this.isNeeded(peer) && host.environment.calls.reclaimCapacityFor(peer),
-      receive: (messages) => void host.driver.receive(messages, null, host.nowMs()),
+      receive: (messages) => {
+        host.driver.receive(messages, null, host.nowMs());
+        if (host.driver.isActive) host.leaderPlacement.received();
+      },
       scheduler: host.scheduler,
       isSpare: (peer) => this.spares.includes(peer, host.nowMs()),
       waited: (messages) => this.spares.waited(messages, host.nowMs()),
