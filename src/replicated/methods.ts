@@ -162,18 +162,18 @@ export class Methods {
   }
 
   /**
-   * Has no effect if it throws. Where changes cause others, meet checks or may read the clock, the leader first repeats the record as
+   * Has no effect if it throws. Where changes cause others, meet checks or are recorded as statements, the leader first repeats the record as
    * the other nodes will. So one that they could not repeat fails its call, and never reaches the log.
    */
   private *write(invocation: Invocation): Steps<Uint8Array> {
     const { capture, recorder, runner } = this.host;
     const { length } = recorder;
-    const { ambiguousRecords } = capture;
+    const { statementRecords } = capture;
     const call = this.call(invocation);
     const runs: Run[] = [];
     function* orUndo(): Steps<Uint8Array> {
       const result = yield* call;
-      if (!invocation.sql.mayFailAgain && capture.ambiguousRecords === ambiguousRecords) return result;
+      if (!invocation.sql.mayFailAgain && capture.statementRecords === statementRecords) return result;
       runs.push({ result, changes: recorder.since(length) });
       throw undo;
     }

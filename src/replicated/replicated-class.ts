@@ -130,7 +130,11 @@ export function failureOf(error: unknown): string {
   return code.exec(thrownText(error))?.[1] ?? thrownText(error);
 }
 
+/** The errors that look like a full disk, and are the mistake of a class that has used the last rowid. */
+export const lacksOfRowids = new WeakSet<object>();
+
 export function isStorageFailure(error: unknown): boolean {
+  if (lacksOfRowids.has(error as object)) return false;
   const failure = failureOf(error);
   // A class can misuse its full-text index.
   if (thrownText(error).includes("SQLITE_CORRUPT_VTAB")) return false;

@@ -69,3 +69,17 @@ test("a check of too many tables fails its statement, and leaves the node's tran
   expect(await object.exec("SELECT * FROM pragma_quick_check('W1')")).toEqual([["ok"]]);
   expect(await object.exec("SELECT * FROM pragma_foreign_key_check")).toEqual([]);
 });
+
+test("a view that is too large to compile leaves the node's transaction intact", async () => {
+  const object = lab(crypto.randomUUID(), ({ sql }) => {
+    sql.exec(`CREATE TABLE v0 (${Array.from({ length: 50 }, (_, at) => `c${at}`).join()})`);
+    sql.exec("CREATE VIRTUAL TABLE f USING fts5(c0, content = 'v0')");
+    for (let at = 0; at < 4; at += 1) {
+      sql.exec(
+        `CREATE VIEW v${at + 1} AS ${Array.from({ length: 5 }, () => `SELECT * FROM v${at}`).join(" UNION ALL ")}`,
+      );
+    }
+    ignoringErrors(() => sql.exec("PRAGMA table_list").toArray());
+  });
+  expect(await object.exec("INSERT INTO v0 (c0) VALUES (1) RETURNING c0")).toEqual([[1]]);
+});

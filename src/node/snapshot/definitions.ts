@@ -32,14 +32,24 @@ interface ForeignKey {
   readonly to: readonly string[];
 }
 
+/** How the names of a virtual table's own tables end. `pragma_table_list` would compile all views, which can fail the transaction. */
+const shadowEnds = new Map([
+  ["fts5", ["config", "content", "data", "docsize", "idx"]],
+  ["rtree", ["node", "parent", "rowid"]],
+  ["rtree_i32", ["node", "parent", "rowid"]],
+]);
+
 /** The ordinary tables of the state machine: all but those of the node. */
 export function machineTables(sql: Sql): readonly string[] {
-  const select = "SELECT name, rootpage FROM sqlite_schema WHERE type = 'table' ORDER BY name";
-  // Only the pragma knows which tables belong to a virtual one, but it is slow to compile, and compiles all views.
-  const ordinary = "SELECT name FROM pragma_table_list WHERE schema = 'main' AND type = 'table' ORDER BY name";
-  const all = sql.exec<{ name: string; rootpage: number }>(select).toArray();
-  const names = all.some(({ rootpage }) => rootpage === 0) ? sql.exec<{ name: string }>(ordinary).toArray() : all;
-  return names.map(({ name }) => name).filter((name) => !isLocalName(name) && !name.startsWith("sqlite_"));
+  const select =
+    "SELECT name, iif(rootpage = 0, sql, '') AS text FROM sqlite_schema WHERE type = 'table' ORDER BY name";
+  const all = sql.exec<{ name: string; text: string }>(select).toArray();
+  const shadows = all.flatMap(({ name, text }) => {
+    const kind = tokensOf(text).find((_, at, tokens) => tokens[at - 1]?.key === "using");
+    return (shadowEnds.get(kind?.value ?? "") ?? []).map((end) => folded(`${name}_${end}`));
+  });
+  const ordinary = all.filter(({ name, text }) => text === "" && !shadows.includes(folded(name)));
+  return ordinary.map(({ name }) => name).filter((name) => !isLocalName(name) && !name.startsWith("sqlite_"));
 }
 
 export function isVirtual({ type, sql }: SchemaEntry): boolean {

@@ -73,7 +73,8 @@ export function isOwnNameIn(column: string): string {
 }
 
 /** The functions by which the library learns about tables. A test compares them with the source. */
-const pragmas = /^pragma_(?:foreign_key_(?:check|list)|index_(?:x?info|list)|quick_check|table_(?:x?info|list))$/i;
+const pragmas =
+  /^pragma_(?:foreign_key_(?:check|list)|index_(?:x?info|list)|optimize|quick_check|table_(?:x?info|list))$/i;
 
 /** Throws an error for a table or view that SQLite would take in place of a function that the library needs. */
 export function refuseHidingNames(entries: readonly { readonly type: string; readonly name: string }[]): void {

@@ -13,7 +13,7 @@ import { countOrphans, noOrphans, type Orphans } from "./orphans.ts";
 import { ReadCursor } from "./read-cursor.ts";
 import { hasActions, mayHaveFailedInAction, readsSearch, withViews } from "./reach.ts";
 import { bytesPerChange, type Change, changeOf } from "./recorder.ts";
-import { failureOf, isStorageFailure, type Scope, StorageFailure } from "../replicated-class.ts";
+import { failureOf, isStorageFailure, lacksOfRowids, type Scope, StorageFailure } from "../replicated-class.ts";
 import type { RowCapture } from "./row-capture.ts";
 import { mayVary, readStatements, replaces, type Statement, tableAfter } from "./statement.ts";
 import type { Runner } from "../steps.ts";
@@ -61,8 +61,6 @@ export class ClassSql implements Sql {
   private writtenBytes = 0;
   /** What the code has called on bindings. */
   readonly deferred: DeferredCall[] = [];
-  /** The last error that looks like a full disk, and is the mistake of the class. */
-  private lackOfRowids: unknown = null;
   private hasVarying = false;
   private hasReplacing = false;
   private readonly cursors: Iterable<unknown>[] = [];
@@ -103,7 +101,7 @@ export class ClassSql implements Sql {
       return cursors.at(-1) as SqlStorageCursor<Row>;
     } catch (error) {
       this.lastError = error;
-      if (isStorageFailure(error) && error !== this.lackOfRowids) {
+      if (isStorageFailure(error)) {
         this.failure = new StorageFailure(String(error), { cause: error });
       }
       throw error;
@@ -175,7 +173,7 @@ export class ClassSql implements Sql {
   private run<Row extends SqlRow>(statement: Statement, bindings: readonly Value[] | null): SqlStorageCursor<Row> {
     const { kind, text, tokens } = statement;
     const { capture, changes } = this;
-    compileChecks(this.sql, statement);
+    compileChecks(this.sql, statement, bindings ?? []);
     if (changes !== "nothing") {
       this.hasVarying ||= mayVary(tokens);
       this.hasReplacing ||= replaces(tokens);
@@ -227,7 +225,7 @@ export class ClassSql implements Sql {
       if (tokens.some(({ value }) => value === "sqlite_sequence")) this.refuseOtherSequences();
       return cursor;
     } catch (error) {
-      if (failureOf(error) === "SQLITE_FULL" && this.isOutOfRowids(change)) this.lackOfRowids = error;
+      if (failureOf(error) === "SQLITE_FULL" && this.isOutOfRowids(change)) lacksOfRowids.add(error as object);
       if (mayHaveFailedInAction(error, statement, capture.watch())) {
         this.spoiled ??= `FAIL can leave the action of a foreign key half done, so the call is undone. Use ABORT. ${String(error)}`;
       }

@@ -20,7 +20,7 @@ const settings = new Set([
   "recursive_triggers",
   "reverse_unordered_selects",
 ]);
-const checks = new Set(["pragma_quick_check", "pragma_foreign_key_check"]);
+const checks = new Set(["pragma_quick_check", "pragma_foreign_key_check", "pragma_table_list"]);
 const beforeSources = new Set(["from", "join", "in", ",", ".", "("]);
 const fenced = new WeakMap<Statement, Statement>();
 
@@ -32,6 +32,9 @@ export function createFence(sql: Sql): void {
 export function withinFence(statement: Statement): Statement {
   const known = fenced.get(statement);
   if (known !== undefined) return known;
+  if (statement.tokens.some(({ value }, at) => value === "pragma_optimize" && isSource(statement.tokens, at))) {
+    throw new Error("pragma_optimize would change the query plans of one node only. Remove it.");
+  }
   if (statement.kind === "pragma") refuseSettings(statement);
   else if (statement.kind !== "read") refuseChanges(statement);
   // The log and snapshots have definitions as UTF-8, so the leader must run that text, too.
@@ -40,6 +43,11 @@ export function withinFence(statement: Statement): Statement {
   const found = text === statement.text ? statement : { text, tokens: tokensOf(text), kind: statement.kind };
   fenced.set(statement, found);
   return found;
+}
+
+/** Whether this token may name a table to read. */
+function isSource(tokens: readonly Token[], at: number): boolean {
+  return beforeSources.has(tokens[at - 1]?.key ?? "");
 }
 
 function refuseChanges({ tokens }: Statement): void {
@@ -122,13 +130,15 @@ export function withQuietTrigger({ text, tokens }: Statement): string {
  * These functions compile a pragma while their statement runs. If that exceeds the platform's limit, SQLite undoes the node's whole
  * transaction. So the pragma runs by itself before, where the same error is harmless.
  */
-export function compileChecks(sql: Sql, { kind, tokens }: Statement): void {
+export function compileChecks(sql: Sql, { kind, tokens }: Statement, bindings: readonly unknown[]): void {
   for (const [at, { value }] of tokens.entries()) {
-    if (!checks.has(value) || !beforeSources.has(tokens[at - 1]?.key ?? "")) continue;
+    if (!checks.has(value) || !isSource(tokens, at)) continue;
     if (kind === "define")
       throw new Error(`A definition can't use ${value}. Select from it in a statement of its own.`);
     const [open, table, close] = tokens.slice(at + 1, at + 4);
-    const only = open?.key === "(" && table?.kind === "string" && close?.key === ")" ? `(${literal(table.value)})` : "";
+    const isOnlyBinding = table?.key === "?" && bindings.length === 1;
+    const name = table?.kind === "string" ? table.value : isOnlyBinding && bindings[0];
+    const only = open?.key === "(" && typeof name === "string" && close?.key === ")" ? `(${literal(name)})` : "";
     // With EXPLAIN the platform could reuse what it has compiled for earlier tables.
     sql.exec(`PRAGMA ${value.slice("pragma_".length)}${only}`).toArray();
   }

@@ -69,8 +69,8 @@ const lastRowidMark = "raft_has_the_last_rowid";
 export class RowCapture {
   /** Whether the class has had a virtual table, if only in a transaction that was undone. */
   hasHadSearches = false;
-  /** How many records have statements that fail if they read the clock. The leader must repeat such a record before it proposes it. */
-  ambiguousRecords = 0;
+  /** How many records have statements in place of rows. The leader must repeat such a record before it proposes it. */
+  statementRecords = 0;
   /** Whether a member may run an earlier release. It has no triggers, so it could plan statements differently. */
   isInDeploy = false;
   readonly lastWrite: LastWrite;
@@ -253,7 +253,7 @@ export class RowCapture {
         : [...statementsOf(edits, schema, indexes), ...this.sequences(open, edits)];
     if (changes === null && open.bytes > maxChangeBytes) throw new WroteTooMuch();
     if (changes === null) throw needsRows ? tooManyRowsInDeploy() : tooManyRows();
-    if (edits === null && instead === null) this.ambiguousRecords += 1;
+    if (edits === null) this.statementRecords += 1;
     for (const change of changes) this.recorder.add(change);
     sql.exec(`DELETE FROM ${notesTable}`);
     this.open = null;

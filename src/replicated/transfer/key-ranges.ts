@@ -3,6 +3,7 @@
 import { compareKey, quoted, type TableShape } from "../../node/snapshot/table-shape.ts";
 import { affinityOf, type Exact, joined, type ReadColumn, readExact } from "../../sql/exact.ts";
 import type { Value } from "../../sql/insert-rows.ts";
+import { tokensOf } from "../../sql/tokens.ts";
 import type { Sql } from "../../state-machine.ts";
 
 type Row = readonly Exact[];
@@ -64,15 +65,16 @@ export function orderedBy(sql: Sql, shape: TableShape, key: readonly string[]): 
 /** Describes how each of these columns converts values, and how it orders them if it belongs to the key. */
 export function typesOf(
   sql: Sql,
-  { name, key, collations }: TableShape,
+  { name, key, collations, definition }: TableShape,
   columns: readonly string[],
 ): readonly string[] {
-  const select = "SELECT c.name, c.type, t.strict FROM pragma_table_list(?1) AS t, pragma_table_xinfo(?1) AS c";
-  const declared = sql.exec<{ name: string; type: string; strict: number }>(select, name).toArray();
+  const select = "SELECT name, type FROM pragma_table_xinfo(?)";
+  const isStrict = tokensOf(definition).some((token) => token.key === "strict" && token.depth === 0);
+  const declared = sql.exec<{ name: string; type: string }>(select, name).toArray();
   return columns.map((column) => {
-    const { type = "INTEGER", strict = 0 } = declared.find((one) => one.name === column) ?? {};
+    const { type = "INTEGER" } = declared.find((one) => one.name === column) ?? {};
     const collation = (collations[key.indexOf(column)] ?? "").replaceAll('"', "").toUpperCase();
-    return affinityName(type, strict === 1) + collation.replace(" COLLATE BINARY", "");
+    return affinityName(type, isStrict) + collation.replace(" COLLATE BINARY", "");
   });
 }
 

@@ -1226,3 +1226,8 @@ test("the texts of statements count towards what a call may write", () => {
     error: { message: expect.stringContaining("wrote more than") as unknown },
   });
 });
+
+test.each(["SELECT * FROM pragma_optimize", "CREATE VIEW v AS SELECT 1 FROM main.'PRAGMA_optimize'(2)"])(
+  "no function gathers statistics: %s",
+  (statement) => expect(failureOf(statement)).toContain("plans of one node"),
+);
