@@ -2,8 +2,9 @@
 
 import { ApiError } from "../cluster/errors.ts";
 import { addToEntries, directoryPrefix, type GroupEntry } from "../cluster/groups/directory.ts";
-import { reconcile, stageOf } from "../cluster/groups/reconciliation.ts";
+import { readLife, reconcile, stageOf } from "../cluster/groups/reconciliation.ts";
 import type { StoreClient } from "../cluster/store/store.ts";
+import { defaultGroup } from "../cluster/target.ts";
 import { decodeRecord, tokenPrefix, withoutGroup } from "../cluster/tokens/token-store.ts";
 import { usersKey } from "../cluster/users/record.ts";
 import { isIdentifier, systemGroup } from "../env.ts";
@@ -32,7 +33,7 @@ export class SystemRestore {
   private readonly saved = new Map<string, GroupEntry>();
   private current = new Map<string, GroupEntry>();
   private readonly revoked = new Set<string>();
-  /** For each group in which the backup grants something: whether the bucket has a backup of a successor. */
+  /** For each group in which the backup grants something: whether its nodes or the bucket show that it was deleted. */
   private readonly hasSuccessor = new Map<string, boolean>();
   private isSettled = false;
   /** Of the first entry of a dump. */
@@ -99,24 +100,25 @@ export class SystemRestore {
   }
 
   /**
-   * Looks in the bucket for successors of the groups in which these entries grant something. In a new deployment neither the
-   * directory nor the nodes know of them. Call it after `settle`.
+   * Looks for successors of the groups in which these entries grant something. If the directory was lost, only the nodes know of
+   * them, and in a new deployment only the bucket. Call it after `settle`.
    *
    * @param isListed whether the directory is to learn of them, so that later tokens count as those of the successor
    */
   async findSuccessors(entries: readonly Entry[], isListed: boolean): Promise<void> {
     const { cluster, target } = this.store;
     const bucket = target.env.RAFT_BACKUPS;
-    if (bucket === undefined) return;
     const isOpen = (group: string): boolean => !this.hasSuccessor.has(group) && !this.wasDeletedSince(group);
     const groups = [...new Set(entries.flatMap(groupsGrantedBy))].filter(isOpen);
     for (let from = 0; from < groups.length; from += maxAsked) {
       const searches = groups.slice(from, from + maxAsked).map(async (group) => {
         const saved = Math.max(0, Math.floor(stageOf(this.saved.get(group) ?? {}) / 2));
-        const epoch = await new Archive(bucket, group, { epoch: saved, isCertain: false }).lastEpoch();
+        const archive = bucket && new Archive(bucket, group, { epoch: saved, isCertain: false });
+        const [archived = 0, running] = await Promise.all([archive?.lastEpoch(), this.epochOfNodes(group, isListed)]);
+        const epoch = Math.max(archived, running ?? 0);
         const successor = { present: { epoch }, deleted: null, unfinished: null };
         if (epoch > saved && isListed) await reconcile(cluster, { ...target, group }, successor);
-        this.hasSuccessor.set(group, epoch > saved);
+        this.hasSuccessor.set(group, epoch > saved || running === null);
       });
       await Promise.all(searches);
     }
@@ -187,6 +189,20 @@ export class SystemRestore {
         if (record === undefined || lost.length === 0) return entry;
         return { ...entry, value: encodeJson(lost.reduce(withoutGroup, record)) };
       });
+  }
+
+  /** Null if they have deleted the group. Throws an `ApiError` if none responds. */
+  private async epochOfNodes(group: string, mayCreate: boolean): Promise<number | null> {
+    // A call would create the nodes of a group that was never used.
+    const isListed = Boolean(this.current.get(group)?.present ?? (mayCreate && this.saved.get(group)?.present));
+    if (!isListed || group === defaultGroup) return 0;
+    const { epoch, hasDeleted } = await readLife(this.store.cluster, { ...this.store.target, group });
+    if (epoch >= 0) return epoch;
+    if (hasDeleted) return null;
+    throw new ApiError(
+      "unavailable",
+      `No node of ${group} responds, so it is unknown whether its tokens and users still apply.`,
+    );
   }
 
   /** Only a whole export shows which of the groups of one name its tokens and users belong to. */

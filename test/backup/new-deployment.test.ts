@@ -343,8 +343,8 @@ describe("the backups of a deleted group", () => {
     const names = (await bucket.list({})).objects.map(({ key }) => key);
     const client = deploy(withoutRetention);
     await client.put("/v1/groups/shop/kv/a", "new");
-    const tenant = await adminOfShop(client);
     const expected = await arrange(client);
+    const tenant = await adminOfShop(client);
     const { backups, error } = await (
       await client.get("/v1/groups/shop/backups", tenant)
     ).json<{ backups?: unknown[]; error?: { code: string } }>();
@@ -438,4 +438,33 @@ test.each([
   for (let count = 0; count < writes; count += 1) await client.put(`/v1/groups/${into}/kv/early`, "1");
   expect(await client.post(`/v1/groups/shop/restore?into=${into}&exact=true`)).toMatchObject({ verified: true });
   expect(client.nodes.group(into).revision).toBeGreaterThan(lost.nodes.group("shop").revision);
+});
+
+test.each([
+  ["present", '{"epoch":9,"formerEpoch":0}'],
+  ["deleted", '{"epoch":0}'],
+])("a later export with a %s entry ends the rights that an earlier one has restored", async (folder, entry) => {
+  const [lost, keys] = [deploy(), "/v1/groups/_system/kv"];
+  const body = JSON.stringify({ name: "old", role: "writer", groups: ["shop", "other"] });
+  const { id } = await (await lost.send("POST", "/v1/tokens", { body })).json<{ id: string }>();
+  await lost.put(`${keys}/users/shop`, "{}");
+  const earlier = await lost.export("", "_system");
+  for (const key of [`tokens/${id}`, "users/shop"]) await lost.delete(`${keys}/${key}`);
+  await lost.put(`${keys}/groups/${folder}/shop`, entry);
+  const later = await lost.export("", "_system");
+  const client = deploy();
+  for (const dump of [earlier, later]) await client.imported(dump, "", {}, "_system");
+  expect(await (await client.get(`${keys}/tokens/${id}`)).json()).toMatchObject({ groups: ["other"] });
+  expect(await client.entries("_system", "?prefix=users/")).toEqual([]);
+});
+
+test("a directory that was lost and has listed a successor anew lets no former rights into it", async () => {
+  const [before, client, keys] = [deploy(), deploy(), "/v1/groups/_system/kv"];
+  for (const one of [before, client]) await one.put(`${keys}/groups/present/shop`, "{}");
+  await before.put(`${keys}/tokens/old`, JSON.stringify({ role: "writer", secrets: [], groups: ["shop"] }));
+  await before.put(`${keys}/users/shop`, "{}");
+  client.nodes.group("shop").groupId = "f00d.9.9";
+  await client.imported(await before.export("", "_system"), "", {}, "_system");
+  expect(await (await client.get(`${keys}/tokens/old`)).json()).toMatchObject({ groups: [] });
+  expect(await client.entries("_system", "?prefix=users/")).toEqual([]);
 });

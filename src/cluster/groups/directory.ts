@@ -2,13 +2,14 @@
 
 import { isIdentifier } from "../../env.ts";
 import type { Compare, Operation } from "../../kv/model.ts";
-import { deleteOperation, keyHas, listQuery, oneKey, putOperation } from "../../kv/operations.ts";
+import { deleteOperation, keyHas, listQuery, oneKey, putOperation, single } from "../../kv/operations.ts";
 import { encodeJson, isObject, parseJson } from "../../protocol/json.ts";
 import type { Founding } from "../../protocol/membership.ts";
 import { requireRole } from "../access/access.ts";
 import type { ClusterClient } from "../cluster-client.ts";
 import { exactlyOnce, type ReadOptions, StoreClient } from "../store/store.ts";
 import { defaultGroup, systemTargetFor, type Target } from "../target.ts";
+import { TokenStore } from "../tokens/token-store.ts";
 import { usersKey } from "../users/record.ts";
 import { directoryKey } from "./known-groups.ts";
 
@@ -111,6 +112,13 @@ export class GroupDirectory {
     // If a repeated attempt returned false, the caller would begin again, and might delete a new group of the same name.
     const { txn } = await this.store.txn({ kind: "txn", compares, success, failure: [] }, once);
     return txn.succeeded;
+  }
+
+  /** Ends the rights in the groups of this name up to an epoch, whose deletion the directory has missed. */
+  async endRights(group: string, epoch: number, hasFormerUsers: boolean): Promise<void> {
+    const { cluster, target } = this.store;
+    await new TokenStore(cluster, target).removeFormerGroup(group, epoch);
+    if (hasFormerUsers) await this.store.txn(single(deleteOperation(oneKey(usersKey(group)))), exactlyOnce());
   }
 
   /** Adds groups in use, except those that are known or deleted. */

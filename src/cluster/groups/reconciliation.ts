@@ -22,6 +22,12 @@ export async function reconcile(cluster: ClusterClient, target: Target, saved: G
     if (stageOf(entry) >= stageOf(saved)) return entry;
     const next = await confirmed(cluster, target, saved);
     if (stageOf(next) <= stageOf(entry)) return entry;
+    const formerEpoch = next.deleted?.epoch ?? next.present?.formerEpoch ?? (next.present?.epoch ?? 0) - 1;
+    // This comes first, because a repetition would find nothing to do after the entry has changed.
+    if (formerEpoch >= 0) {
+      const hasOnlyLostEntry = stageOf(entry) < 0 && (await readLife(cluster, target)).epoch > formerEpoch;
+      await directory.endRights(target.group, formerEpoch, !hasOnlyLostEntry);
+    }
     const merged = { ...next, unfinished: entry.unfinished ?? next.unfinished };
     if (!(await directory.replace(target.group, entry, merged))) continue;
     if (merged.deleted !== null) await finishDeletion(cluster, within(target, maxCheckMs), directory, merged);

@@ -171,6 +171,19 @@ export class TokenStore {
     return { lastKey: last.id === null ? null : keyOf(last.id) };
   }
 
+  /** The same for a deletion that only a backup shows. Spares the tokens that were made for a group after that epoch. */
+  async removeFormerGroup(group: string, epoch: number): Promise<void> {
+    let after: Uint8Array | null = null;
+    do {
+      const page: TokenPage = await this.list(after, maxPageItems);
+      for (const { id, record } of page.tokens) {
+        if (!record.groups.includes(group) || (new Map(record.epochs).get(group) ?? 0) > epoch) continue;
+        await this.change(id, (present) => withoutGroup(present, group)).catch(ignoring("not_found"));
+      }
+      after = page.next;
+    } while (after !== null);
+  }
+
   /** Throws `not_found` for an unknown id. */
   async delete(id: string): Promise<Position> {
     const { txn, position } = await this.store.txn(single(deleteOperation(oneKey(keyOf(id)))), exactlyOnce());
