@@ -92,26 +92,28 @@ function Restore({ session, backup, close }: RestoreOptions): VNode {
   const [moment, setMoment] = useState(backup.until);
   const [only, setOnly] = useState("");
   const [isExact, setExact] = useState(false);
-  // The group that may get the keys: it was empty, or the user was warned.
+  // The group and the prefix that may get the keys: they had none, or the user was warned.
   const [accepted, setAccepted] = useState<string | null>(null);
   const [completed, setCompleted] = useState(0);
   // A restore that was interrupted continues when it is sent again.
   const once = useMemo(() => crypto.randomUUID(), [into, moment, only, isExact, completed]);
   const perform = async (): Promise<void> => {
     const options = { into, ...momentIn(moment), ...(only !== "" && { only }), exact: isExact, idempotencyKey: once };
-    if (into !== accepted) {
+    const place = `${into}/${only}`;
+    if (place !== accepted) {
       const isInUse = await hasKeys(new Session(session.token, into), only);
-      setAccepted(into);
+      setAccepted(place);
       if (isInUse) {
         throw new Error(`${into} has keys already. Choose another name, or press Restore again to overwrite them.`);
       }
     }
-    const { verified = false, differing = 0 } = await session.admin.restore(options);
+    const { verified = false, differing = 0, warning } = await session.admin.restore(options);
     setCompleted(completed + 1);
     if (differing > 0 || (isExact && !verified)) {
       const cause = "Another program wrote in the meantime, or the backup does not have the lifetime of a key.";
       throw new Error(`The keys were written, but ${into} differs from the backup. ${cause}`);
     }
+    if (warning !== undefined) throw new Error(`The restore has ended with a warning. ${warning}`);
     location.hash = linkTo("data", { group: into });
   };
   const times = `${formatTime(backup.time)} to ${formatTime(backup.until)}`;

@@ -52,6 +52,12 @@ export function PropertyFields({ typed, change, typeHint, hasLease = false }: Fi
   );
 }
 
+/** The integers of a JSON text that are too large for the browser to have read them exactly. */
+function roundedIn(json: string): readonly string[] {
+  const tokens = json.match(/"(?:[^"\\]|\\.)*"|\d[\d.e+-]*/g) ?? [];
+  return tokens.filter((token) => Number(token) > Number.MAX_SAFE_INTEGER);
+}
+
 interface DialogOptions {
   readonly session: Session;
   readonly item: Item;
@@ -69,6 +75,11 @@ export function PropertiesDialog({ session, item, done, close }: DialogOptions):
     metadata,
   });
   const perform = async (): Promise<void> => {
+    const rounded =
+      typed.metadata === metadata ? undefined : roundedIn(metadata).find((one) => typed.metadata.includes(one));
+    if (rounded !== undefined) {
+      throw new Error(`The number ${rounded} may be rounded here. Change this metadata through the HTTP API.`);
+    }
     const properties = propertiesIn(typed, metadata);
     await overSeen(saveWithProperties(session, seen.name, seen.value ?? "", properties, seen));
     done();
