@@ -48,4 +48,9 @@ export const knownSeeds: readonly KnownSeed[] = [
     plot: "on-network.0 first-acquire.714 recover.1928 put-and-get.3185 other-side.1786 count-keyless.3425 remove.134 revoke.3787",
     says: "the former majority removes the survivor of a recovery, and neither group learns of the other",
   },
+  {
+    seed: 2100447,
+    plot: "on-network.0 watch.3648 watch.4705 recover.1702 put-if-unchanged.9919 pause.438 put.4432 recover.5420 delete.5904 large-numbers.0",
+    says: "a second recovery, seconds after the first, loses a write that a watch has received: the check must allow that",
+  },
 ];

@@ -15,16 +15,17 @@ export function checkWatch(watch: Watch, isLast: boolean, byMs: number, committe
   const from = `${name}, which watches ${prefix}* from ${fromRevision} on,`;
   for (const [at, text] of told.entries()) {
     // A watch that ended with a recovery may have received changes that were lost.
-    if (!isLast && isLost(text, expected[at])) return;
+    if (!isLast && isLost(text, expected[at], committed)) return;
     demand(texts[at] === text, "a watch misses nothing", () => `${from} is told ${text} instead of ${texts[at]}`);
   }
   const missed = texts.slice(told.length);
   demand(!isLast || missed.length === 0, "a watch misses nothing", () => `${from} is not told ${missed.join(", ")}`);
 }
 
-/** Whether a recovery was between an event and the expected change. */
-function isLost(text: string, expected: Change | undefined): boolean {
-  return expected === undefined || expected.revision - Number.parseInt(text, 10) > 10 ** 9;
+/** Whether a recovery has skipped the revision of an event. Nothing else leaves a gap in the revisions. */
+function isLost(text: string, expected: Change | undefined, { changes }: CommittedHistory): boolean {
+  const told = Number.parseInt(text, 10);
+  return expected === undefined || (expected.revision > told && changes.every(({ revision }) => revision !== told));
 }
 
 function textOf({ type, revision, key, value }: Change): string {
