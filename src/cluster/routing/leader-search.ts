@@ -220,7 +220,7 @@ export class LeaderSearch {
     return this.view.discover(2 * this.discoveryMs, async () => {
       const { witnesses } = this;
       this.witnesses = [];
-      if (this.suspect !== null) await this.requestElection(witnesses);
+      if (this.suspect !== null && witnesses.length > 0 && !this.givesChance()) await this.requestElection(witnesses);
       const found = await askForLeader(this.nodes, this.target, this.discoveryMs, {
         suspect: this.suspect,
         openCalls: this.openCalls,
@@ -238,7 +238,9 @@ export class LeaderSearch {
       // A quiescent leader that has lost its term at a restart gets the first chance to lead again.
       const former = this.electionRequests === 0 && this.suspect === null ? found.restarted : undefined;
       if (former === undefined) this.suspect = found.silent ?? this.suspect;
-      await this.requestElection(former === undefined ? found.answered : [former]);
+      const mayLead =
+        leader !== undefined || (found.silent !== null && found.answered.every(({ id }) => id !== found.silent));
+      if (!mayLead || !this.givesChance()) await this.requestElection(former === undefined ? found.answered : [former]);
       // That node may be the leader, and further calls would only add to its load.
       if (leader === undefined && found.overloaded) throw this.error("overloaded", overloadedSentence);
       if (leader !== undefined) this.view.forgetLeader(leader.id);
@@ -246,6 +248,12 @@ export class LeaderSearch {
       this.suspect = former === undefined ? found.silent : null;
       return undefined;
     });
+  }
+
+  /** Whether the suspect gets another call in place of an election. */
+  private givesChance(): boolean {
+    this.chancesLeft -= 1;
+    return this.chancesLeft >= 0 && this.passedMs < Math.min(firstDiscoveryMs, this.remainingMs / 4);
   }
 
   /** A short request must have time left for the nodes that the records name. */
@@ -285,14 +293,6 @@ export class LeaderSearch {
     // Learners go on naming a sole voter that has lost its leadership at a restart.
     const chosen = candidates[this.electionRequests % candidates.length] ?? voters[0];
     if (chosen === undefined) return;
-    if (
-      this.suspect !== null &&
-      this.chancesLeft > 0 &&
-      this.passedMs < Math.min(firstDiscoveryMs, this.remainingMs / 4)
-    ) {
-      this.chancesLeft -= 1;
-      return;
-    }
     this.electionRequests += 1;
     await this.nodes.call(chosen, { ...statusCall(this.target, this.discoveryMs), suspect: this.suspect ?? "" });
   }

@@ -105,9 +105,11 @@ export class LeaderSurvey {
     const weight = (probesPerRound * others.length) / (repeats * needed);
     const best = (): NodeId[] => others.toSorted((one, other) => badOf(one) - badOf(other)).slice(0, needed);
     let [isReversed, cleanRounds] = [false, 0];
-    // A missing report never counts against the leader.
-    const isWell = async (voter: NodeId): Promise<boolean> =>
-      isReversed ? ((await this.host.peers.callsBack(voter)) ?? voter === leader) : await this.respondsInTime(voter);
+    const isWell = async (voter: NodeId): Promise<boolean> => {
+      if (!isReversed) return await this.respondsInTime(voter);
+      // A leader of an earlier release makes no report, so an ordinary probe decides then.
+      return (await this.host.peers.callsBack(voter)) ?? (voter === leader && (await this.respondsInTime(voter)));
+    };
     const probeOther = async (voter: NodeId): Promise<void> => {
       if (!(await isWell(voter))) bad.set(voter, badOf(voter) + weight);
     };
