@@ -126,7 +126,7 @@ export async function restoreGroup(call: GroupRequest, registrar: GroupRegistrar
       into,
       ...counts,
       ...(dryRun ? { dry_run: true } : { verified: differing + extra === 0, differing, extra }),
-      ...system?.revokedJson,
+      ...system?.omissionsJson,
       ...(remembered && { remembered }),
       ...(isForeign && { other_deployment: true }),
       ...(!begun.isRaised && { revision_raised: false }),

@@ -143,7 +143,7 @@ async function importKeys({ cluster, request, headers, target, parameters }: Gro
     ...(deleted > 0 && { deleted }),
     verified: dump.isVerified && differing + counts.expired === 0,
     ...(differing > 0 && { differing }),
-    ...system?.revokedJson,
+    ...system?.omissionsJson,
     ...(remembered && { remembered }),
     ...(!isRaised && { revision_raised: false }),
     ...(losses.length > 0 && { losses }),

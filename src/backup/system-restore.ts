@@ -35,6 +35,8 @@ export class SystemRestore {
   private readonly revoked = new Set<string>();
   /** For each group in which the backup grants something: whether its nodes or the bucket show that it was deleted. */
   private readonly hasSuccessor = new Map<string, boolean>();
+  /** The groups whose rights are not restored. */
+  private readonly withheld = new Set<string>();
   private isSettled = false;
   /** Of the first entry of a dump. */
   private first: { readonly source: DumpedEntry["source"] } | undefined;
@@ -163,9 +165,12 @@ export class SystemRestore {
     return valid;
   }
 
-  /** The field of a response that counts these tokens. */
-  get revokedJson(): { readonly revoked?: number } {
-    return this.revoked.size === 0 ? {} : { revoked: this.revoked.size };
+  /** The fields of a response that name what was left out. */
+  get omissionsJson(): { readonly revoked?: number; readonly deleted_groups?: readonly string[] } {
+    return {
+      ...(this.revoked.size > 0 && { revoked: this.revoked.size }),
+      ...(this.withheld.size > 0 && { deleted_groups: [...this.withheld].sort() }),
+    };
   }
 
   /** Whether the restore neither writes nor deletes this key. */
@@ -177,6 +182,7 @@ export class SystemRestore {
 
   /** The entries as they are to be written. */
   adapt<Kind extends Entry>(entries: readonly Kind[]): Kind[] {
+    for (const group of entries.flatMap(groupsGrantedBy)) if (this.wasDeletedSince(group)) this.withheld.add(group);
     return entries
       .filter(({ key }) => !this.spares(key))
       .map((entry) => {

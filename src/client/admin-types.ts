@@ -416,6 +416,8 @@ export interface ImportResult {
   readonly extra?: number;
   /** The number of tokens that were skipped because they are revoked. */
   readonly revoked?: number;
+  /** The groups that were deleted after the backup, whose users and rights of tokens were left out. */
+  readonly deleted_groups?: readonly string[];
   /** Whether an earlier attempt had already written keys. */
   readonly remembered?: boolean;
   readonly revision_raised?: boolean;

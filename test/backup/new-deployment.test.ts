@@ -464,7 +464,8 @@ test("a directory that was lost and has listed a successor anew lets no former r
   await before.put(`${keys}/tokens/old`, JSON.stringify({ role: "writer", secrets: [], groups: ["shop"] }));
   await before.put(`${keys}/users/shop`, "{}");
   client.nodes.group("shop").groupId = "f00d.9.9";
-  await client.imported(await before.export("", "_system"), "", {}, "_system");
+  const result = await client.imported(await before.export("", "_system"), "", {}, "_system");
+  expect(result).toHaveProperty("deleted_groups", ["shop"]);
   expect(await (await client.get(`${keys}/tokens/old`)).json()).toMatchObject({ groups: [] });
   expect(await client.entries("_system", "?prefix=users/")).toEqual([]);
 });

@@ -187,6 +187,12 @@ async function reportRestore(result: ImportResult, flags: RestoreFlags, target: 
   }
   if (result.other_deployment === true) output.note("Another deployment has made this backup.", "yellow");
   if (result.revoked !== undefined) output.note(`Skipped ${plural(result.revoked, "revoked token")}.`, "yellow");
+  if (result.deleted_groups !== undefined) {
+    output.note(
+      `Left out all rights in these groups, which were deleted since: ${result.deleted_groups.join(", ")}.`,
+      "yellow",
+    );
+  }
   if (target.connection.group === "_system" && created + replaced > 0) {
     const cause =
       "Tokens that were revoked, rotated or narrowed after the backup may be valid again, with their old secrets and rights.";

@@ -4,9 +4,12 @@ import { isIdentifier } from "../../env.ts";
 import type { Compare, Operation } from "../../kv/model.ts";
 import { deleteOperation, keyHas, listQuery, oneKey, putOperation, single } from "../../kv/operations.ts";
 import { encodeJson, isObject, parseJson } from "../../protocol/json.ts";
+import { epochOf } from "../../protocol/membership.ts";
 import type { Founding } from "../../protocol/membership.ts";
 import { requireRole } from "../access/access.ts";
 import type { ClusterClient } from "../cluster-client.ts";
+import { ignoring } from "../errors.ts";
+import { readNewestStatus } from "../routing/node-status.ts";
 import { exactlyOnce, type ReadOptions, StoreClient } from "../store/store.ts";
 import { defaultGroup, systemTargetFor, type Target } from "../target.ts";
 import { TokenStore } from "../tokens/token-store.ts";
@@ -130,12 +133,24 @@ export class GroupDirectory {
     const { items } = await this.store.query("many", query, { consistency: "stale" });
     const missing = valid.filter((_, at) => (items[2 * at] ?? items[2 * at + 1] ?? null) === null);
     if (missing.length === 0) return;
-    const add = (group: string): Operation => {
+    const add = async (group: string): Promise<Operation> => {
+      const epoch = await this.runningEpoch(group);
       const compares = keysOf(group).map((key) => keyHas(key, "version", 0));
-      const put = putOperation({ key: directoryKey("present", group), value: encodeJson({}) });
+      const put = putOperation({ key: directoryKey("present", group), value: encodeJson(epoch > 0 ? { epoch } : {}) });
       return { kind: "txn", compares, success: [put], failure: [] };
     };
-    await this.store.txn({ kind: "txn", compares: [], success: missing.map(add), failure: [] }, { harmless: true });
+    const success = await Promise.all(missing.map(add));
+    await this.store.txn({ kind: "txn", compares: [], success, failure: [] }, { harmless: true });
+  }
+
+  /** A directory that was lost can lack a successor. The responses of a first group that was never recovered have generation 0. */
+  private async runningEpoch(group: string): Promise<number> {
+    const { cluster, target } = this.store;
+    if (cluster.lastPosition(group)?.generation === 0) return 0;
+    const newest = await readNewestStatus(cluster, { ...target, group }).catch(
+      ignoring("group_deleted", "unavailable"),
+    );
+    return newest === undefined ? 0 : epochOf(newest.status.groupId);
   }
 
   private async stored(folder: Folder, after: string | null, limit: number): Promise<GroupPage> {

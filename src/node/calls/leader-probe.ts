@@ -154,7 +154,7 @@ export class LeaderProbe {
     const hasNews = (): boolean => driver.raft.term !== term || driver.raft.lastContactMs !== lastContactMs;
     if (hasNews()) return;
     // A leader whose own calls fail still responds, and a quiescent follower has no timer that would notice.
-    for (let attempt = 0; responds && attempt < attemptsAtRest; attempt += 1) {
+    for (let left = responds ? attemptsAtRest : 0; left > 0; left -= 1) {
       if (!isDoubted || !quiescent || (await this.host.peers.callsBack(suspect)) !== false || hasNews()) return;
     }
     // As a follower it will look healthy, and would get the leadership back.

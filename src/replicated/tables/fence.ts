@@ -133,8 +133,7 @@ export function withQuietTrigger({ text, tokens }: Statement): string {
 export function compileChecks(sql: Sql, { kind, tokens }: Statement, bindings: readonly unknown[]): void {
   for (const [at, { value }] of tokens.entries()) {
     if (!checks.has(value) || !isSource(tokens, at)) continue;
-    if (kind === "define")
-      throw new Error(`A definition can't use ${value}. Select from it in a statement of its own.`);
+    if (kind === "define") throw new Error(`A definition can't use ${value}. Give it a statement of its own.`);
     const [open, table, close] = tokens.slice(at + 1, at + 4);
     const isOnlyBinding = table?.key === "?" && bindings.length === 1;
     const name = table?.kind === "string" ? table.value : isOnlyBinding && bindings[0];
