@@ -55,6 +55,13 @@ describe("the directory", () => {
     expect((await directory.page("deleted", null, 10)).groups).toEqual(["acme"]);
   });
 
+  test("lists a successor that it has lost with the epoch of its nodes", async () => {
+    const { directory, nodes } = new World();
+    nodes.group("acme").groupId = "f00d.9.9";
+    await directory.register(["acme"]);
+    expect(await directory.find("acme")).toHaveProperty("present", { epoch: 9 });
+  });
+
   test("changes an entry only if it is as it was read", async () => {
     const { directory } = new World();
     const before = await directory.find("acme");
