@@ -31,6 +31,7 @@ import {
 } from "./replicated-class.ts";
 import { alarmMethod } from "./schedules.ts";
 import { stubOf } from "./stub.ts";
+import { refuseStatistics } from "./tables/fence.ts";
 import { readStatements } from "./tables/statement.ts";
 import { quiet } from "./steps.ts";
 import { thrownText } from "./thrown-text.ts";
@@ -324,6 +325,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
   }
 
   #exec(statement: string, bindings: readonly SqlValue[]): unknown {
+    if (this.#access === null) for (const one of readStatements(statement)) refuseStatistics(one);
     if (this.#access === null && localName.test(statement)) return this.#storage.sql.exec(statement, ...bindings);
     if (this.#access === null && !this.#isBuilt && this.#setup.addStatement(statement)) {
       return this.#storage.sql.exec("SELECT 1 WHERE 0");

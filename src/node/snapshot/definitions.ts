@@ -33,7 +33,7 @@ interface ForeignKey {
 }
 
 /** How the names of a virtual table's own tables end. `pragma_table_list` would compile all views, which can fail the transaction. */
-const shadowEnds = new Map([
+export const shadowEnds = new Map([
   ["fts5", ["config", "content", "data", "docsize", "idx"]],
   ["rtree", ["node", "parent", "rowid"]],
   ["rtree_i32", ["node", "parent", "rowid"]],

@@ -380,6 +380,7 @@ function refuseVaryingRows({ tokens }: Statement, schema: () => WatchedSchema): 
 /** The platform stores the bytes of all arrays, and the text of other objects. */
 function valueOf(value: unknown): Value {
   if (ArrayBuffer.isView(value)) return new Uint8Array(value.buffer, value.byteOffset, value.byteLength);
+  if (value instanceof SharedArrayBuffer) return Uint8Array.from(new Uint8Array(value));
   // oxlint-disable-next-line typescript/no-base-to-string
   return isStored(value) ? value : String(value);
 }

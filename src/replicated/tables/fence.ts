@@ -32,9 +32,7 @@ export function createFence(sql: Sql): void {
 export function withinFence(statement: Statement): Statement {
   const known = fenced.get(statement);
   if (known !== undefined) return known;
-  if (statement.tokens.some(({ value }, at) => value === "pragma_optimize" && isSource(statement.tokens, at))) {
-    throw new Error("pragma_optimize would change the query plans of one node only. Remove it.");
-  }
+  refuseStatistics(statement);
   if (statement.kind === "pragma") refuseSettings(statement);
   else if (statement.kind !== "read") refuseChanges(statement);
   // The log and snapshots have definitions as UTF-8, so the leader must run that text, too.
@@ -43,6 +41,12 @@ export function withinFence(statement: Statement): Statement {
   const found = text === statement.text ? statement : { text, tokens: tokensOf(text), kind: statement.kind };
   fenced.set(statement, found);
   return found;
+}
+
+/** Throws an error for the one function by which a query writes. */
+export function refuseStatistics({ tokens }: Statement): void {
+  if (!tokens.some(({ value }, at) => value === "pragma_optimize" && isSource(tokens, at))) return;
+  throw new Error("pragma_optimize would change the query plans of one node only. Remove it.");
 }
 
 /** Whether this token may name a table to read. */

@@ -1,5 +1,6 @@
 /** Tells from its text what a statement may reach through views, triggers and foreign keys, erring on the side of more. */
 
+import { shadowEnds } from "../../node/snapshot/definitions.ts";
 import type { SchemaEntry } from "../../node/snapshot/table-shape.ts";
 import { folded, type Token, tokensOf } from "../../sql/tokens.ts";
 import { beginOf, makesJson, replaces, type Statement } from "./statement.ts";
@@ -48,7 +49,7 @@ export function mayHaveFailedInAction(error: unknown, statement: Statement, sche
 
 /** Whether SQL reads a full-text index or its tables. During a migration those of the nodes differ. */
 export function readsSearch(tokens: readonly Token[], schema: WatchedSchema): boolean {
-  const parts = ["", "_config", "_data", "_docsize", "_idx"];
+  const parts = ["", ...[...shadowEnds.values()].flat().map((end) => `_${end}`)];
   const searches = schema.searches.flatMap((name) => parts.map((part) => folded(name) + part));
   return (
     searches.length > 0 &&

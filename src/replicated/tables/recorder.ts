@@ -14,6 +14,8 @@ export interface Change {
   readonly bindings: Uint8Array;
   /** How it failed (`failureOf`). Only earlier releases have recorded statements that failed. */
   readonly failure: string | null;
+  /** Whether the rows after it are those that the class has seen. Only the leader has this, and not the log. */
+  readonly isSame?: () => boolean;
 }
 
 interface Recorded extends Change {
@@ -90,12 +92,12 @@ export class Recorder {
   }
 
   add(change: Change): void {
-    const { statement, bindings, failure } = change;
+    const { statement, bindings } = change;
     const hasNewText = !this.texts.has(statement);
     this.texts.add(statement);
     const bytes = bindings.length + bytesPerChange + (hasNewText ? utf8Bytes(statement) : 0);
     this.bytes += bytes;
-    this.changes?.push({ statement, bindings, failure, bytes, hasNewText });
+    this.changes?.push({ ...change, bytes, hasNewText });
   }
 
   undoTo(length: number): void {
@@ -115,7 +117,7 @@ export function changeOf(statement: string, values: readonly Value[] = []): Chan
  * on the leader: then this node, and no other, has failed or differs, and must not go on.
  */
 export function repeat(changes: readonly Change[], sql: Sql): void {
-  for (const { statement, bindings, failure } of changes) {
+  for (const { statement, bindings, failure, isSame } of changes) {
     let cause: unknown = null;
     try {
       // A statement with `RETURNING` ends when its rows are read, and until then no transaction can begin.
@@ -123,6 +125,7 @@ export function repeat(changes: readonly Change[], sql: Sql): void {
     } catch (error) {
       cause = error;
     }
+    if (cause === null && isSame?.() === false) throw tooManyRows();
     if ((cause === null ? null : failureOf(cause)) === failure) continue;
     if (String(cause).includes(clockMark)) throw tooManyRows();
     const found = cause instanceof Error ? String(cause) : "success";

@@ -1,12 +1,12 @@
 /** Decides whether the log may have the statements of a class in place of the rows that they have changed. */
 
 import { rebuilding } from "../../node/snapshot/definitions.ts";
-import { folded } from "../../sql/tokens.ts";
-import { mayCascadeInOtherOrder, mayPassUnstored, readsSearch, replacedUnseen, withTriggers } from "./reach.ts";
+import { folded, tokensOf } from "../../sql/tokens.ts";
+import { changedBy, mayCascadeInOtherOrder, mayPassUnstored, readsSearch, replacedUnseen } from "./reach.ts";
 import { type Change, changeOf } from "./recorder.ts";
 import { withoutChecks } from "./row-edits.ts";
-import { mayVary, readStatements, type Statement, variesBesideDates, withoutClock } from "./statement.ts";
-import type { WatchedSchema } from "./watched-schema.ts";
+import { hasDates, mayVary, readStatements, type Statement, variesBesideDates, withoutClock } from "./statement.ts";
+import { expressionsOf, type WatchedSchema } from "./watched-schema.ts";
 
 /** A statement that has written, with those before it. */
 export interface Written {
@@ -45,7 +45,8 @@ export function repeatable(last: Written | null, schema: WatchedSchema, takesDat
       !statement.text.isWellFormed() ||
       schema.hasVaryingCode ||
       (takesDates ? variesBesideDates : mayVary)(statement.tokens) ||
-      readsSearch(withTriggers(statement, schema).flat(), schema) ||
+      mayReadSearch(statement, schema) ||
+      dependsOnWording(statement, schema) ||
       mayUseVaryingDefault(statement, schema) ||
       mayCascadeInOtherOrder(statement, schema) ||
       // A node that gets the rows by a snapshot would compute other values, or refuse them.
@@ -60,6 +61,23 @@ export function repeatable(last: Written | null, schema: WatchedSchema, takesDat
   // The triggers of the class expect their full-text indexes, which a migration otherwise builds at its end.
   const builds = schema.hasTriggers ? schema.searches.map((search) => changeOf(rebuilding(search))) : [];
   return withoutChecks([changeOf(statementsMark), ...builds, ...changes.toReversed()], schema);
+}
+
+/** A condition of a trigger can read it too, and so can a trigger that a foreign key or a view runs. */
+function mayReadSearch(statement: Statement, schema: WatchedSchema): boolean {
+  if (schema.searches.length === 0) return false;
+  const changed = changedBy(statement, schema).map(({ name }) => folded(name));
+  const isSpared = (table: string): boolean =>
+    !changed.includes(table) && schema.tables.some(({ name }) => folded(name) === table);
+  const triggers = schema.entries.filter(({ type, tbl_name }) => type === "trigger" && !isSpared(folded(tbl_name)));
+  return readsSearch([...statement.tokens, ...triggers.flatMap(({ sql }) => tokensOf(sql))], schema);
+}
+
+/** `withoutClock` rewrites expressions, by whose text SQLite finds an index or names a column. */
+function dependsOnWording({ tokens }: Statement, { tables }: WatchedSchema): boolean {
+  if (!hasDates(tokens)) return false;
+  const namesCall = tokens.some(({ kind, value }) => kind === "quoted" && value.includes("("));
+  return namesCall || tables.some((table) => hasDates(expressionsOf(table, ["as"])));
 }
 
 function mayUseVaryingDefault({ tokens }: Statement, { tables }: WatchedSchema): boolean {

@@ -26,6 +26,7 @@ import {
 } from "./recorder.ts";
 import { onlyDeletes, repeatable, statementsMark, type Written } from "./repeatable.ts";
 import { statementsOf, type TableEdits, withoutChecks, withoutTriggers } from "./row-edits.ts";
+import { withSamples } from "./samples.ts";
 import { mayVary, readStatements, replaces, type Statement } from "./statement.ts";
 import {
   noted,
@@ -254,7 +255,8 @@ export class RowCapture {
     if (changes === null && open.bytes > maxChangeBytes) throw new WroteTooMuch();
     if (changes === null) throw needsRows ? tooManyRowsInDeploy() : tooManyRows();
     if (edits === null) this.statementRecords += 1;
-    for (const change of changes) this.recorder.add(change);
+    const checked = edits === null ? withSamples(changes, sql, schema, open.notes) : changes;
+    for (const change of checked) this.recorder.add(change);
     sql.exec(`DELETE FROM ${notesTable}`);
     this.open = null;
     return edits?.map(({ table }) => table) ?? schema.tables;

@@ -109,7 +109,12 @@ const sources = /^(?:current_(?:date|time|timestamp)$|sqlite_|pragma_)/;
 
 /** Whether SQL names anything by which it might do something else on another node: the clock, chance, or the node's past. */
 export function mayVary(tokens: readonly Token[]): boolean {
-  return variesBesideDates(tokens) || tokens.some((_, at) => callsDate(tokens, at));
+  return variesBesideDates(tokens) || hasDates(tokens);
+}
+
+/** Whether SQL calls `date` or the like. */
+export function hasDates(tokens: readonly Token[]): boolean {
+  return tokens.some((_, at) => callsDate(tokens, at));
 }
 
 /** The same, but a function such as `date` counts only without a time. `withoutClock` covers the others. */
@@ -129,7 +134,7 @@ export const clockMark = "raft_reads_the_clock";
 
 /** Returns a statement that does the same, but fails where a value such as `'now'` would make `date` or the like read the clock. */
 export function withoutClock({ text, tokens }: Statement): string {
-  if (!tokens.some((_, at) => callsDate(tokens, at))) return text;
+  if (!hasDates(tokens)) return text;
   const pieces = numbered(tokens, text);
   const ends = new Map(tokens.flatMap((_, at) => (callsDate(tokens, at) ? timesOf(tokens, at) : [])));
   const guarded = (from: number, to: number): string => {

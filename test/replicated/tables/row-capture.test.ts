@@ -1231,3 +1231,18 @@ test.each(["SELECT * FROM pragma_optimize", "CREATE VIEW v AS SELECT 1 FROM main
   "no function gathers statistics: %s",
   (statement) => expect(failureOf(statement)).toContain("plans of one node"),
 );
+
+test.each([
+  ["an index on a date", "INSERT INTO o SELECT rowid, hex(zeroblob(500000)) FROM t WHERE date(at) < '2030' LIMIT 9"],
+  [
+    "a name that follows from a date",
+    `INSERT INTO o SELECT "date(at)", hex(zeroblob(500000)) FROM (SELECT date(at) FROM t)`,
+  ],
+])("a large call is refused if the log's statement would store other rows, because of %s", (_, insert) => {
+  const node = new ClassNode(
+    new Any(["CREATE TABLE t (at)", "CREATE INDEX i ON t (date(at))", "CREATE TABLE o (a, b)"]),
+  );
+  node.apply(write("run", `${series(12)} INSERT INTO t SELECT (2020 - row_number() OVER ()) || '-01-01' FROM s`));
+  expect(node.apply(write("run", insert))).toMatchObject({ error: { name: "RangeError" } });
+  expect(node.sql.exec("SELECT 1 FROM o").toArray()).toEqual([]);
+});

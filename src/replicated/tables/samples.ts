@@ -1,0 +1,56 @@
+/** Lets the leader find out whether statements store the same rows when they are repeated. */
+
+import { notesTable } from "../../node/snapshot/own-names.ts";
+import { compareKey, quoted, toRead } from "../../node/snapshot/table-shape.ts";
+import { type Exact, joined, readExact } from "../../sql/exact.ts";
+import type { Value } from "../../sql/insert-rows.ts";
+import type { Sql } from "../../state-machine.ts";
+import type { Change } from "./recorder.ts";
+import type { WatchedSchema, WatchedTable } from "./watched-schema.ts";
+
+/** Another plan or another input changes a large share of the rows, and to compare all would take longer than the call. */
+const sampledNotes = 64;
+/** Statements make their notes in short cycles, so neighbours are of different tables. */
+const neighbours = 3;
+const maxKeyBytes = 1000;
+const comparedBytes = 32;
+
+/** Call it while the notes of these changes exist. Their repetition then compares some of the noted rows with the present ones. */
+export function withSamples(
+  changes: readonly Change[],
+  sql: Sql,
+  { tables }: WatchedSchema,
+  notes: number,
+): readonly Change[] {
+  const places = Array.from({ length: sampledNotes * neighbours }, (_, at) => {
+    const step = Math.floor(at / neighbours) / (sampledNotes - 1);
+    return Math.round(step * (notes - neighbours)) + 1 + (at % neighbours);
+  });
+  const samples = tables.flatMap((table) => keysAt(sql, table, places).map((key) => ({ table, key })));
+  const read = (): string => samples.map(({ table, key }) => summaryOf(sql, table, key)).join();
+  const seen = read();
+  return changes.map((change, at) => (at < changes.length - 1 ? change : { ...change, isSame: () => read() === seen }));
+}
+
+function keysAt(sql: Sql, table: WatchedTable, places: readonly number[]): readonly Exact[][] {
+  const keys = toRead(table, table.key).map(({ affinity }, at) => ({ name: `k${at}`, affinity }));
+  const size = joined(
+    keys.map(({ name }) => `octet_length(${name})`),
+    "+",
+  );
+  const source = `FROM ${notesTable} WHERE rowid IN (${places.join()}) AND number = ? AND ${size} <= ${maxKeyBytes}`;
+  return readExact(sql, keys, source, [table.number]);
+}
+
+/** The size and the start of each value. Empty for a missing row. */
+function summaryOf(sql: Sql, table: WatchedTable, key: readonly Exact[]): string {
+  const parts = table.columns
+    .map(quoted)
+    .map(
+      (column) =>
+        `printf('%s:%s ', octet_length(${column}), hex(substr(CAST(${column} AS BLOB), 1, ${comparedBytes})))`,
+    );
+  const values: Value[] = [];
+  const select = `SELECT ${joined(parts, "||")} AS summary FROM ${quoted(table.name)} WHERE ${compareKey(table, "=", key, values)}`;
+  return sql.exec<{ summary: string }>(select, ...values).toArray()[0]?.summary ?? "";
+}
