@@ -369,3 +369,20 @@ test("stale reads find a learner that was added in their region", async () => {
   });
   expect(answers.map((answer) => served(answer).node)).toEqual(["n3", "n4"]);
 });
+
+test("a leader that callers don't hear hands over again when it has got the leadership back", async () => {
+  const answers = await afterRest(async (world, admin) => {
+    const write = (count: number) =>
+      every(
+        world,
+        () => 3000,
+        count,
+        () => admin.put(),
+      );
+    lose(world, ({ from, to }) => from === leader && to.includes("worker"), null);
+    await write(5);
+    await admin.ask("POST", "cluster/transfer", { body: '{"to":"n1"}' });
+    return await write(16);
+  });
+  expect([answers[0]?.status, answers.at(-1)?.status]).toEqual([503, 200]);
+});

@@ -55,6 +55,9 @@ export class LeaderPlacement {
   private period: Period | null = null;
   private best: { readonly voter: NodeId; readonly periods: number } | null = null;
 
+  /** When a caller last could not reach the chosen voter. */
+  private missedAtMs = Number.NEGATIVE_INFINITY;
+
   constructor(host: LeaderPlacementHost) {
     this.host = host;
   }
@@ -65,6 +68,11 @@ export class LeaderPlacement {
     if (driver.isActive) {
       environment.storage.saveTransferred(this.host.nowMs(), Number.isFinite(capacity.freeBytesWhenFull()));
     }
+  }
+
+  /** Records that a caller can't reach a voter, whose peers may not notice anything. */
+  missed(voter: NodeId): void {
+    if (voter === this.host.leaderChoice.voter) this.missedAtMs = this.host.nowMs();
   }
 
   /** Records requests that only a leader serves. */
@@ -93,7 +101,9 @@ export class LeaderPlacement {
     const { voter } = leaderChoice;
     const { quiescent, term, configuration } = driver.raft;
     if (!quiescent || voter === null || this.period?.term !== term || !configuration.voters.includes(voter)) return;
-    if (this.isWell(voter, this.period.links, minCallsAtRest)) this.moveTo(voter, this.host.nowMs());
+    const nowMs = this.host.nowMs();
+    if (nowMs - this.missedAtMs >= calmMs && this.isWell(voter, this.period.links, minCallsAtRest))
+      this.moveTo(voter, nowMs);
   }
 
   private moveTo(voter: NodeId, nowMs: number): void {

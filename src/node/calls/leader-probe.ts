@@ -10,7 +10,7 @@ export interface LeaderProbeHost {
   readonly driver: Driver;
   readonly peers: Pick<Peers, "probe" | "callsBack">;
   readonly environment: { readonly timers: Timers };
-  readonly leaderPlacement: { transferred(): void };
+  readonly leaderPlacement: { transferred(): void; missed(voter: NodeId): void };
   nowMs(): number;
 }
 
@@ -30,6 +30,9 @@ const minComplaints = 3;
 /** A leader with too much work responds late as well, and so would its successor. */
 const successorMissedMs = 30_000;
 const calmMs = 600_000;
+/** A node that has handed over and leads again waits like a successor, and so many times as long after each further time. */
+const patienceFactor = 4;
+const rememberedMs = 3_600_000;
 
 /** A time in which followers report, and no caller shows that it hears this leader. */
 interface Outage {
@@ -51,7 +54,7 @@ export class LeaderProbe {
   private accepted: number | null = null;
   /** The last report of this node, and the last time that it handed over although calls arrived. */
   private lastReport = { term: Number.NaN, atMs: Number.NEGATIVE_INFINITY };
-  private lastHandOver = this.lastReport;
+  private lastHandOver = { ...this.lastReport, count: 0 };
 
   constructor(host: LeaderProbeHost) {
     this.host = host;
@@ -65,6 +68,7 @@ export class LeaderProbe {
    */
   called(missed: NodeId | null, isHeard: boolean, isRequest: boolean): void {
     const { id, leader } = this.host.driver.raft;
+    if (missed !== null) this.host.leaderPlacement.missed(missed);
     if (isRequest) this.accepted = null;
     // This node would be no better as leader for a caller that does not hear it either.
     if (missed !== null && missed === leader && isHeard) this.missedLeader = missed;
@@ -99,10 +103,13 @@ export class LeaderProbe {
     if (nowMs - sinceMs < minMissedMs || leadership?.transferee !== null) return;
     if (hasCalls) {
       // New isolates can't show that they hear a leader. So callers with bad connections could pass the leadership around.
-      const isCalm = term !== this.lastHandOver.term && nowMs - this.lastHandOver.atMs < calmMs;
+      const last = this.lastHandOver;
+      const earlier = nowMs - last.atMs < rememberedMs ? last.count - Number(term === last.term) : 0;
       const isSuccessor = term === this.lastReport.term + 1 && nowMs - this.lastReport.atMs < calmMs;
-      if (isCalm || complaints < minComplaints || (isSuccessor && nowMs - sinceMs < successorMissedMs)) return;
-      this.lastHandOver = { term, atMs: nowMs };
+      const waitMs =
+        earlier > 0 ? successorMissedMs * patienceFactor ** (earlier - 1) : isSuccessor ? successorMissedMs : 0;
+      if (complaints < minComplaints || nowMs - sinceMs < Math.min(calmMs, waitMs)) return;
+      this.lastHandOver = { term, atMs: nowMs, count: earlier + 1 };
     }
     driver.transfer(follower, nowMs);
   }
