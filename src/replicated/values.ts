@@ -114,23 +114,27 @@ class ValueEncoder {
     }
     if (depth >= maxDepth) throw this.refusal(`a value of more than ${maxDepth} levels`);
     seen.set(value, seen.size);
+    // A subclass can iterate over other items than it counts, and a getter can change a collection meanwhile.
     if (Array.isArray(value)) {
-      writer.u8(tag.array).u32(value.length);
-      for (const item of value) this.write(item, depth + 1);
+      const { length } = value;
+      writer.u8(tag.array).u32(length);
+      for (let at = 0; at < length; at += 1) this.write(value[at], depth + 1);
     } else if (value instanceof Date) writer.u8(tag.date).f64(value.getTime());
     else if (value instanceof Uint8Array) writer.u8(tag.bytes).bytes(value);
     else if (value instanceof ArrayBuffer) writer.u8(tag.buffer).bytes(new Uint8Array(value));
     else if (ArrayBuffer.isView(value)) this.view(value);
     else if (value instanceof Map) {
-      writer.u8(tag.map).u32(value.size);
-      for (const [key, item] of value) {
+      const entries = [...(value as Map<unknown, unknown>)];
+      writer.u8(tag.map).u32(entries.length);
+      for (const [key, item] of entries) {
         this.write(key, depth + 1);
         this.write(item, depth + 1);
       }
     } else if (value instanceof Set) {
-      writer.u8(tag.set).u32(value.size);
-      for (const item of value) this.write(item, depth + 1);
-    } else if (value instanceof RegExp) this.regExp(value);
+      const items = [...(value as Set<unknown>)];
+      writer.u8(tag.set).u32(items.length);
+      for (const item of items) this.write(item, depth + 1);
+    } else if (value instanceof RegExp) this.regExp(new RegExp(value));
     else if (value instanceof Error) this.error(value, depth);
     else this.plain(value, depth);
   }

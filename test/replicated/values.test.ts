@@ -116,3 +116,21 @@ test("an object with numbers as names keeps exactly its fields", () => {
     expect(decodeValue(encodeValue(value, ""))).toStrictEqual(value);
   }
 });
+
+test("a collection that misreports its size or changes meanwhile can still be decoded", () => {
+  const growing: unknown[] = [
+    {
+      get length() {
+        return growing.push(0);
+      },
+    },
+  ];
+  const misreport = (value: object, name: string): object => Object.defineProperty(value, name, { value: 7 });
+  const values = [
+    misreport(new Map([[1, 2]]), "size"),
+    misreport(new Set([1]), "size"),
+    misreport(/a/g, "flags"),
+    growing,
+  ];
+  expect(decodeValue(encodeValue(values, ""))).toEqual([new Map([[1, 2]]), new Set([1]), /a/g, [{ length: 2 }]]);
+});

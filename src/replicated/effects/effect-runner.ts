@@ -1,5 +1,6 @@
 /** Makes the effects of an object while its node leads, those for one target after each other, and reports what came of them. */
 
+import { utf8Bytes } from "../../bytes/records.ts";
 import type { Attempt, DueEffect, EffectQueue } from "./effects.ts";
 
 /** What the runner needs from its node. */
@@ -109,8 +110,8 @@ export class EffectRunner {
 
   private takeBatch(): readonly Attempt[] {
     let bytes = 0;
-    const end = this.unreported.findIndex(({ value }, position) => {
-      bytes += value.length;
+    const end = this.unreported.findIndex(({ target, value }, position) => {
+      bytes += utf8Bytes(target) + value.length;
       return position === maxReports || (position > 0 && bytes > maxReportedBytes);
     });
     return this.unreported.splice(0, end === -1 ? this.unreported.length : end);
