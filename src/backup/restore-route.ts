@@ -169,7 +169,7 @@ async function openState(archive: Archive, moment: Moment, options: RestoreOptio
       for await (const entries of directory.entriesOf(object)) system.read(entries);
     }
     await system.settle(dryRun ? null : options.only);
-    const saved = await BackupState.open(archive, moment, options);
+    const saved = await BackupState.open(archive, moment, { ...options, system: null });
     for (const object of saved.objects) {
       for await (const entries of saved.entriesOf(object)) {
         await system.findSuccessors(entries, !dryRun);

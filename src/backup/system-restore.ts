@@ -1,18 +1,21 @@
 /** Keeps a restore or an import of the system group from undoing the deletion or the creation of a group. */
 
+import type { ClusterClient } from "../cluster/cluster-client.ts";
 import { ApiError } from "../cluster/errors.ts";
 import { addToEntries, directoryPrefix, type GroupEntry } from "../cluster/groups/directory.ts";
 import { readLife, reconcile, stageOf } from "../cluster/groups/reconciliation.ts";
 import type { StoreClient } from "../cluster/store/store.ts";
-import { defaultGroup } from "../cluster/target.ts";
-import { decodeRecord, tokenPrefix, withoutGroup } from "../cluster/tokens/token-store.ts";
+import { defaultGroup, type Target } from "../cluster/target.ts";
+import { decodeRecord, tokenPrefix, type TokenRecord, withoutGroup } from "../cluster/tokens/token-store.ts";
 import { usersKey } from "../cluster/users/record.ts";
 import { isIdentifier, systemGroup } from "../env.ts";
 import type { Compare } from "../kv/model.ts";
 import { keysWithPrefix, oneKey } from "../kv/operations.ts";
 import { latin1FromBytes } from "../kv/store/key-text.ts";
 import { encodeJson } from "../protocol/json.ts";
+import { memberRecord } from "../protocol/membership.ts";
 import { Archive } from "./archive.ts";
+import { hasContent, visitItems } from "./comparison.ts";
 import type { DumpedEntry } from "./dump.ts";
 import type { Entry } from "./entry.ts";
 import { pagesOf } from "./export.ts";
@@ -35,6 +38,8 @@ export class SystemRestore {
   private readonly revoked = new Set<string>();
   /** For each group in which the backup grants something: whether its nodes or the bucket show that it was deleted. */
   private readonly hasSuccessor = new Map<string, boolean>();
+  /** The tokens that would lose a name, but are in force exactly as they were saved. A deletion would have changed them. */
+  private readonly unchanged = new Set<string>();
   /** The groups whose rights are not restored. */
   private readonly withheld = new Set<string>();
   private isSettled = false;
@@ -114,16 +119,26 @@ export class SystemRestore {
     const groups = [...new Set(entries.flatMap(groupsGrantedBy))].filter(isOpen);
     for (let from = 0; from < groups.length; from += maxAsked) {
       const searches = groups.slice(from, from + maxAsked).map(async (group) => {
-        const saved = Math.max(0, Math.floor(stageOf(this.saved.get(group) ?? {}) / 2));
+        const entry = this.saved.get(group);
+        // If the directory learned of that deletion only later, it would end the rights that are restored now.
+        if (isListed && entry !== undefined && stageOf(entry) > Math.max(0, stageOf(this.current.get(group) ?? {}))) {
+          this.current.set(group, await reconcile(cluster, { ...target, group }, entry));
+        }
+        const saved = Math.max(0, Math.floor(stageOf(entry ?? {}) / 2));
         const archive = bucket && new Archive(bucket, group, { epoch: saved, isCertain: false });
         const [archived = 0, running] = await Promise.all([archive?.lastEpoch(), this.epochOfNodes(group, isListed)]);
         const epoch = Math.max(archived, running ?? 0);
         const successor = { present: { epoch }, deleted: null, unfinished: null };
-        if (epoch > saved && isListed) await reconcile(cluster, { ...target, group }, successor);
+        // This successor has been in use, so the present rights can be its own.
+        if (epoch > saved && isListed) await reconcile(cluster, { ...target, group }, successor, false);
         this.hasSuccessor.set(group, epoch > saved || running === null);
       });
       await Promise.all(searches);
     }
+    const narrowed = entries.filter((entry) => this.lostBy(entry).length > 0);
+    await visitItems(this.store, narrowed, (entry, item) => {
+      if (item !== null && hasContent(item, entry)) this.unchanged.add(latin1FromBytes(entry.key));
+    });
   }
 
   /**
@@ -176,33 +191,47 @@ export class SystemRestore {
   /** Whether the restore neither writes nor deletes this key. */
   spares(key: Uint8Array): boolean {
     const text = latin1FromBytes(key);
-    if (text.startsWith(groupsPrefix) || this.revoked.has(text)) return true;
+    if (text.startsWith(groupsPrefix) || this.revoked.has(text) || this.unchanged.has(text)) return true;
     return text.startsWith(usersPrefix) && this.wasDeletedSince(text.slice(usersPrefix.length));
   }
 
   /** The entries as they are to be written. */
   adapt<Kind extends Entry>(entries: readonly Kind[]): Kind[] {
-    for (const group of entries.flatMap(groupsGrantedBy)) if (this.wasDeletedSince(group)) this.withheld.add(group);
+    const users = entries.filter(({ key }) => latin1FromBytes(key).startsWith(usersPrefix) && this.spares(key));
+    for (const group of users.flatMap(groupsGrantedBy)) this.withheld.add(group);
     return entries
       .filter(({ key }) => !this.spares(key))
       .map((entry) => {
-        const { key, value } = entry;
-        const record = value !== null && latin1FromBytes(key).startsWith(tokenPrefix) ? decodeRecord(value) : undefined;
-        // A deletion that was unfinished at the backup had not taken the name from its tokens, and would spare restored ones.
-        const isLost = (group: string): boolean =>
-          Boolean(this.saved.get(group)?.deleted) || this.wasDeletedSince(group);
-        const lost = record?.groups.filter(isLost) ?? [];
+        const [record, lost] = [tokenIn(entry), this.lostBy(entry)];
+        for (const group of lost) this.withheld.add(group);
         if (record === undefined || lost.length === 0) return entry;
         return { ...entry, value: encodeJson(lost.reduce(withoutGroup, record)) };
       });
+  }
+
+  /** The names that a saved token does not get back. */
+  private lostBy(entry: Entry): readonly string[] {
+    const record = tokenIn(entry);
+    return record?.groups.filter((group) => this.hasLost(record, group)) ?? [];
+  }
+
+  /** Whether a saved token was for a group of this name that has been deleted. */
+  private hasLost({ epochs }: TokenRecord, group: string): boolean {
+    const deleted = this.saved.get(group)?.deleted ?? null;
+    // A deletion that was unfinished at the backup had not taken the name from its tokens, and would spare restored ones.
+    if (deleted !== null && (new Map(epochs).get(group) ?? 0) <= deleted.epoch) return true;
+    return this.wasDeletedSince(group);
   }
 
   /** Null if they have deleted the group. Throws an `ApiError` if none responds. */
   private async epochOfNodes(group: string, mayCreate: boolean): Promise<number | null> {
     // A call would create the nodes of a group that was never used.
     const isListed = Boolean(this.current.get(group)?.present ?? (mayCreate && this.saved.get(group)?.present));
-    if (!isListed || group === defaultGroup) return 0;
-    const { epoch, hasDeleted } = await readLife(this.store.cluster, { ...this.store.target, group });
+    if (group === defaultGroup) return 0;
+    const [{ cluster }, target] = [this.store, { ...this.store.target, group }];
+    const { epoch, hasDeleted } = isListed
+      ? await readLife(cluster, target)
+      : { epoch: await recordedEpoch(cluster, target), hasDeleted: false };
     if (epoch >= 0) return epoch;
     if (hasDeleted) return null;
     throw new ApiError(
@@ -236,6 +265,16 @@ export class SystemRestore {
     if (this.hasSuccessor.get(group) === true) return true;
     return stageOf(this.current.get(group) ?? {}) > Math.max(0, stageOf(this.saved.get(group) ?? {}));
   }
+}
+
+/** The founders of a successor note its epoch in the record of members. -1 if that does not respond. */
+async function recordedEpoch(cluster: ClusterClient, target: Target): Promise<number> {
+  const record = await cluster.askNode(target, memberRecord.node, memberRecord.path, []);
+  return record.kind === "answer" ? record.position.generation : -1;
+}
+
+function tokenIn({ key, value }: Entry): TokenRecord | undefined {
+  return value !== null && latin1FromBytes(key).startsWith(tokenPrefix) ? decodeRecord(value) : undefined;
 }
 
 /** The groups that a token names, or that has these users. Patterns are meant for later groups, too. */

@@ -469,3 +469,37 @@ test("a directory that was lost and has listed a successor anew lets no former r
   expect(await (await client.get(`${keys}/tokens/old`)).json()).toMatchObject({ groups: [] });
   expect(await client.entries("_system", "?prefix=users/")).toEqual([]);
 });
+
+test("a token that was made for the successor of a deleted group keeps that name", async () => {
+  const [client, keys] = [deploy(), "/v1/groups/_system/kv"];
+  await client.put(`${keys}/groups/deleted/shop`, '{"epoch":0}');
+  const body = JSON.stringify({ name: "next", role: "writer", groups: ["shop"] });
+  const { id } = await (await client.send("POST", "/v1/tokens", { body })).json<{ id: string }>();
+  await client.imported(await client.export("", "_system"), "", {}, "_system");
+  expect(await (await client.get(`${keys}/tokens/${id}`)).json()).toMatchObject({ groups: ["shop"] });
+});
+
+test("the users of a successor stay if they are restored before the directory", async () => {
+  const lost = deploy();
+  await lost.put("/v1/groups/_system/kv/groups/present/shop", '{"epoch":9,"formerEpoch":0}');
+  await lost.put("/v1/groups/_system/kv/users/shop", "{}");
+  await lost.post("/v1/groups/_system/backups");
+  const path = `/v1/groups/_system/restore?into=_system&time=${new Date(Date.now() + 1000).toISOString()}`;
+  const client = deploy();
+  for (const only of ["users/", "groups/"])
+    expect(await client.post(`${path}&only=${only}`)).toHaveProperty("verified", true);
+  expect(await client.pairs("_system")).toContain("users/shop={}");
+});
+
+test("a round trip takes no rights away if the directory does not know that a group is a successor", async () => {
+  const [client, keys] = [deploy(), "/v1/groups/_system/kv"];
+  await client.put(`${keys}/groups/present/shop`, "{}");
+  await client.put(`${keys}/tokens/own`, JSON.stringify({ role: "writer", secrets: [], groups: ["shop"] }));
+  await client.put(`${keys}/users/shop`, "{}");
+  client.nodes.group("shop").groupId = "f00d.9.9";
+  const rights = (await client.pairs("_system")).slice(1);
+  await client.post("/v1/groups/_system/backups");
+  await client.imported(await client.export("", "_system"), "", {}, "_system");
+  expect(await client.post("/v1/groups/_system/restore?into=_system")).toHaveProperty("verified", true);
+  expect((await client.pairs("_system")).slice(1)).toEqual(rights);
+});

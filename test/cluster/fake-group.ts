@@ -25,6 +25,7 @@ import {
   type RefusalCode,
   refusalStatus,
 } from "../../src/protocol/calls.ts";
+import { memberRecord } from "../../src/protocol/membership.ts";
 import { withoutCredit } from "../node/streams/without-credit.ts";
 import { NodeSql } from "../support/node-sql.ts";
 import { content } from "../support/store-content.ts";
@@ -178,6 +179,7 @@ export class FakeGroup {
   }
 
   private answerWithinRate(call: Call): Response {
+    if (call.node === memberRecord.node) return this.respond(call.node, "[]");
     const { rates } = this.node(call.node);
     const rate = call.headers.get(internalHeader.rate);
     if (rate !== null && !rates.take(rate, Date.now())) return this.refuse(call.node, "quota_exceeded");

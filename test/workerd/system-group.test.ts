@@ -52,3 +52,22 @@ test("after the loss of its majority it is recovered like any group, and tokens 
   expect((await call("PUT /v1/kv/a", {}, token)).status).toBe(201);
   expect((await call("GET /readyz")).status).toBe(200);
 });
+
+test("a token of a group that no directory lists does not reach its successor", async () => {
+  const app = createApp();
+  const call = async (method: string, path: string, body: string | null = null): Promise<Response> => {
+    const request = new Request(`http://localhost/v1/${path}`, {
+      method,
+      body,
+      headers: { authorization: "Bearer admin" },
+    });
+    return await app.fetch(request, { ...(env as unknown as Env), API_TOKEN: "admin" });
+  };
+  await call("POST", "tokens", JSON.stringify({ name: "early", role: "writer", groups: ["later"] }));
+  const dump = await (await call("GET", "groups/_system/export")).text();
+  await call("PUT", "groups/later");
+  await call("DELETE", "groups/later?confirm=later");
+  await call("PUT", "groups/later?recreate=true");
+  expect((await call("DELETE", "groups/_system/kv/groups/present/later")).status).toBe(200);
+  expect(await (await call("POST", "groups/_system/import", dump)).json()).toHaveProperty("deleted_groups", ["later"]);
+});

@@ -146,7 +146,7 @@ export class GroupDirectory {
   /** A directory that was lost can lack a successor. The responses of a first group that was never recovered have generation 0. */
   private async runningEpoch(group: string): Promise<number> {
     const { cluster, target } = this.store;
-    if (cluster.lastPosition(group)?.generation === 0) return 0;
+    if ((cluster.lastPosition(group)?.generation ?? 0) === 0) return 0;
     const newest = await readNewestStatus(cluster, { ...target, group }).catch(
       ignoring("group_deleted", "unavailable"),
     );

@@ -14,8 +14,17 @@ export function stageOf({ present, deleted }: Partial<GroupEntry>): number {
   return Math.max(present ? 2 * (present.epoch ?? 0) : -1, deleted ? 2 * deleted.epoch + 1 : -1);
 }
 
-/** Returns the entry that the directory has afterwards. It never goes back, and never calls a group with data deleted. */
-export async function reconcile(cluster: ClusterClient, target: Target, saved: GroupEntry): Promise<GroupEntry> {
+/**
+ * Returns the entry that the directory has afterwards. It never goes back, and never calls a group with data deleted.
+ *
+ * @param endsRights whether the present tokens and users count as older than a deletion that the entry shows
+ */
+export async function reconcile(
+  cluster: ClusterClient,
+  target: Target,
+  saved: GroupEntry,
+  endsRights = true,
+): Promise<GroupEntry> {
   const directory = new GroupDirectory(cluster, target);
   for (;;) {
     const entry = await directory.find(target.group);
@@ -24,7 +33,7 @@ export async function reconcile(cluster: ClusterClient, target: Target, saved: G
     if (stageOf(next) <= stageOf(entry)) return entry;
     const formerEpoch = next.deleted?.epoch ?? next.present?.formerEpoch ?? (next.present?.epoch ?? 0) - 1;
     // This comes first, because a repetition would find nothing to do after the entry has changed.
-    if (formerEpoch >= 0) {
+    if (endsRights && formerEpoch >= 0) {
       const hasOnlyLostEntry = stageOf(entry) < 0 && (await readLife(cluster, target)).epoch > formerEpoch;
       await directory.endRights(target.group, formerEpoch, !hasOnlyLostEntry);
     }

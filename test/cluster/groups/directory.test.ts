@@ -56,7 +56,8 @@ describe("the directory", () => {
   });
 
   test("lists a successor that it has lost with the epoch of its nodes", async () => {
-    const { directory, nodes } = new World();
+    const { directory, nodes, cluster } = new World();
+    vi.spyOn(cluster, "lastPosition").mockReturnValue({ node: "", leader: "n1", term: "1", index: "1", generation: 9 });
     nodes.group("acme").groupId = "f00d.9.9";
     await directory.register(["acme"]);
     expect(await directory.find("acme")).toHaveProperty("present", { epoch: 9 });
