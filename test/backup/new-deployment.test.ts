@@ -486,8 +486,9 @@ test("the users of a successor stay if they are restored before the directory", 
   await lost.post("/v1/groups/_system/backups");
   const path = `/v1/groups/_system/restore?into=_system&time=${new Date(Date.now() + 1000).toISOString()}`;
   const client = deploy();
-  for (const only of ["users/", "groups/"])
+  for (const only of ["users/", "groups/"]) {
     expect(await client.post(`${path}&only=${only}`)).toHaveProperty("verified", true);
+  }
   expect(await client.pairs("_system")).toContain("users/shop={}");
 });
 

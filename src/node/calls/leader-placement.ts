@@ -102,8 +102,8 @@ export class LeaderPlacement {
     const { quiescent, term, configuration } = driver.raft;
     if (!quiescent || voter === null || this.period?.term !== term || !configuration.voters.includes(voter)) return;
     const nowMs = this.host.nowMs();
-    if (nowMs - this.missedAtMs >= calmMs && this.isWell(voter, this.period.links, minCallsAtRest))
-      this.moveTo(voter, nowMs);
+    if (nowMs - this.missedAtMs < calmMs) return;
+    if (this.isWell(voter, this.period.links, minCallsAtRest)) this.moveTo(voter, nowMs);
   }
 
   private moveTo(voter: NodeId, nowMs: number): void {
