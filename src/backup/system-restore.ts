@@ -211,16 +211,9 @@ export class SystemRestore {
 
   /** The names that a saved token does not get back. */
   private lostBy(entry: Entry): readonly string[] {
-    const record = tokenIn(entry);
-    return record?.groups.filter((group) => this.hasLost(record, group)) ?? [];
-  }
-
-  /** Whether a saved token was for a group of this name that has been deleted. */
-  private hasLost({ epochs }: TokenRecord, group: string): boolean {
-    const deleted = this.saved.get(group)?.deleted ?? null;
-    // A deletion that was unfinished at the backup had not taken the name from its tokens, and would spare restored ones.
-    if (deleted !== null && (new Map(epochs).get(group) ?? 0) <= deleted.epoch) return true;
-    return this.wasDeletedSince(group);
+    // The deletion may have been unfinished at the backup, or a successor may have been deleted since without a trace.
+    const isLost = (group: string): boolean => Boolean(this.saved.get(group)?.deleted) || this.wasDeletedSince(group);
+    return tokenIn(entry)?.groups.filter(isLost) ?? [];
   }
 
   /** Null if they have deleted the group. Throws an `ApiError` if none responds. */
