@@ -32,7 +32,6 @@ const successorMissedMs = 30_000;
 const calmMs = 600_000;
 /** A node that has handed over and leads again waits like a successor, and so many times as long after each further time. */
 const patienceFactor = 4;
-const rememberedMs = 3_600_000;
 
 /** A time in which followers report, and no caller shows that it hears this leader. */
 interface Outage {
@@ -104,7 +103,7 @@ export class LeaderProbe {
     if (hasCalls) {
       // New isolates can't show that they hear a leader. So callers with bad connections could pass the leadership around.
       const last = this.lastHandOver;
-      const earlier = nowMs - last.atMs < rememberedMs ? last.count - Number(term === last.term) : 0;
+      const earlier = nowMs - last.atMs < calmMs ? last.count - Number(term === last.term) : 0;
       const isSuccessor = term === this.lastReport.term + 1 && nowMs - this.lastReport.atMs < calmMs;
       const waitMs =
         earlier > 0 ? successorMissedMs * patienceFactor ** (earlier - 1) : isSuccessor ? successorMissedMs : 0;
