@@ -114,11 +114,11 @@ export class LeaderPlacement {
     driver.transfer(voter, nowMs);
   }
 
-  private isWell(voter: NodeId, links: Period["links"], leastCalls: number): boolean {
+  private isWell(voter: NodeId, links: Period["links"], neededCalls: number): boolean {
     const { raft, snapshots } = this.host.driver;
     const link = links.get(voter);
     const isCurrent = raft.leadership?.peers.get(voter)?.state === "replicate" && !snapshots.isDivergent(voter);
-    return isCurrent && link !== undefined && link.calls >= leastCalls && link.bad <= maxBadShare * link.calls;
+    return isCurrent && link !== undefined && link.calls >= neededCalls && link.bad <= maxBadShare * link.calls;
   }
 
   private nextPeriod(nowMs: number): Period {
