@@ -15,9 +15,10 @@ import { hasActions, mayHaveFailedInAction, readsSearch, withViews } from "./rea
 import { bytesPerChange, type Change, changeOf } from "./recorder.ts";
 import { failureOf, isStorageFailure, lacksOfRowids, type Scope, StorageFailure } from "../replicated-class.ts";
 import type { RowCapture } from "./row-capture.ts";
-import { mayVary, readStatements, replaces, type Statement, tableAfter } from "./statement.ts";
+import { createsFromSelect, mayVary, readStatements, replaces, type Statement, tableAfter } from "./statement.ts";
 import type { Runner } from "../steps.ts";
-import { requireChecks, tableWithNewMeaning } from "./table-rules.ts";
+import { requireChecks, requireSameTable, tableWithNewMeaning } from "./table-rules.ts";
+import { thrownText } from "../thrown-text.ts";
 import type { WatchedSchema, WatchedTable } from "./watched-schema.ts";
 
 /** Only the end of its rows or an error closes a cursor. One with more unread rows than these is made to fail. */
@@ -211,7 +212,9 @@ export class ClassSql implements Sql {
       // SQLite drops nothing while rows are still to be read.
       if (tokens[0]?.key === "drop") this.closeCursors();
       const chosen = this.rewrite(statement);
-      return this.define(chosen, values, () => new ReadCursor(open(chosen.text)));
+      const cursor = this.define(chosen, values, () => new ReadCursor(open(chosen.text)));
+ this.checkDefinition(chosen);
+ return cursor;
     }
     if (changes === "nothing") throw new Error("This method is one of the class's reads, so it may not write.");
     this.refuseSearchSettings(statement);
@@ -229,6 +232,16 @@ export class ClassSql implements Sql {
       if (mayHaveFailedInAction(error, statement, capture.watch())) {
         this.spoiled ??= `FAIL can leave the action of a foreign key half done, so the call is undone. Use ABORT. ${String(error)}`;
       }
+      throw error;
+    }
+  }
+
+  /** The definition has run, so a migration that catches the refusal must fail as well. */
+  private checkDefinition(statement: Statement): void {
+    try {
+      requireSameTable(this.sql, statement);
+    } catch (error) {
+      this.spoiled ??= thrownText(error);
       throw error;
     }
   }
@@ -368,12 +381,9 @@ function createsExisting({ tokens }: Statement, { entries }: WatchedSchema): boo
   return entries.some(({ type, name }) => type === tokens[at - 3]?.key && folded(name) === created?.value);
 }
 
-function refuseVaryingRows({ tokens }: Statement, schema: () => WatchedSchema): void {
-  const selects =
-    tokens[1]?.key === "table" &&
-    tokens[0]?.key === "create" &&
-    tokens.some(({ key, depth }) => key === "as" && depth === 0);
-  if (!selects || !(mayVary(withViews(tokens, schema())) || readsSearch(tokens, schema()))) return;
+function refuseVaryingRows(statement: Statement, schema: () => WatchedSchema): void {
+  const { tokens } = statement;
+  if (!createsFromSelect(statement) || !(mayVary(withViews(tokens, schema())) || readsSearch(tokens, schema()))) return;
   throw new Error("CREATE TABLE … AS could compute other rows on each node. Create the table, and then insert them.");
 }
 

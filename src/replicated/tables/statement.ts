@@ -83,6 +83,10 @@ export function tableAfter(verb: "create" | "drop" | "alter", { tokens }: Statem
   return tokens[tokens[at + 1]?.key === "." ? at + 2 : at]?.value;
 }
 
+export function createsFromSelect(statement: Statement): boolean {
+  return tableAfter("create", statement) !== undefined && statement.tokens.some(({ key, depth }) => key === "as" && depth === 0);
+}
+
 /** Whether SQL resolves conflicts with `REPLACE`, which is also the name of a function. */
 export function replaces(tokens: readonly Token[]): boolean {
   return tokens.some(({ key }, at) => key === "replace" && tokens[at + 1]?.key !== "(");

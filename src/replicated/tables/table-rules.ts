@@ -5,14 +5,14 @@ import { dropDependents, isVirtual, machineTables, optionOf } from "../../node/s
 import { refuseHidingNames } from "../../node/snapshot/own-names.ts";
 import { decodePage } from "../../node/snapshot/page-codec.ts";
 import { TableCut } from "../../node/snapshot/table-cut.ts";
-import { listed, quoted, readSchema, readShape, type SchemaEntry } from "../../node/snapshot/table-shape.ts";
+import { listed, quoted, readSchema, readShape, type SchemaEntry, type TableShape } from "../../node/snapshot/table-shape.ts";
 import { simpleConfiguration } from "../../raft/configuration.ts";
 import { folded, tokensOf } from "../../sql/tokens.ts";
 import type { Sql } from "../../state-machine.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
 import { failureOf, isStorageFailure } from "../replicated-class.ts";
 import type { RowCapture } from "./row-capture.ts";
-import { type Statement, tableAfter } from "./statement.ts";
+import { createsFromSelect, type Statement, tableAfter } from "./statement.ts";
 import type { Runner } from "../steps.ts";
 import {
   asLargeAsCopy,
@@ -56,6 +56,29 @@ export function requireCopies(sql: Sql, capture: RowCapture, runner: Runner): vo
     throw new Error(`The tables can't be copied to other nodes: ${String(error)}`, { cause: error });
   }
   rehearsed.set(definitions, true);
+}
+
+/** Call it after each definition. Every node repeats that, and the writes that follow, even if the table is dropped again. */
+export function requireSameTable(sql: Sql, statement: Statement): void {
+  const table = tableAfter("create", statement) ?? tableAfter("alter", statement);
+  const entry = table === undefined ? undefined : readSchema(sql, table).find(({ type }) => type === "table");
+  if (entry === undefined || isVirtual(entry)) return;
+  const shape = readShape(sql, entry.name);
+  refuseVaryingChecks(shape);
+  refuseRepeatedKeys(sql, shape);
+  if (createsFromSelect(statement)) refuseDrawnNames(shape);
+}
+
+/** SQLite names the further columns `id` of a result `id:1` to `id:4`, and the rest with random numbers. */
+function refuseDrawnNames({ name, columns }: TableShape): void {
+  const names = columns.map(folded);
+  const repeated = names
+    .flatMap((column) => /^(.*):\d{3,}$/s.exec(column)?.[1] ?? [])
+    .find((stem) => names.includes(`${stem}:4`));
+  if (repeated === undefined) return;
+  throw new Error(
+    `The table ${name} has more than five columns ${repeated}, which each node would name differently. Name them with AS.`,
+  );
 }
 
 /** Sends a real snapshot from this node to itself, and installs it. It ends with the first page that has rows. */
@@ -262,7 +285,7 @@ export function requireChecks(sql: Sql, table: string): void {
 }
 
 /** Rows are found by their keys, with one collation for each column. */
-function refuseRepeatedKeys(sql: Sql, { name, hasHiddenKey }: WatchedTable): void {
+function refuseRepeatedKeys(sql: Sql, { name, hasHiddenKey }: TableShape): void {
   const select = `SELECT 1 FROM pragma_index_list(?) AS i, pragma_index_xinfo(i.name) AS c
     WHERE i.origin = 'pk' AND c.key = 1 GROUP BY c.cid HAVING count(*) > 1`;
   if (hasHiddenKey || sql.exec(select, name).toArray().length === 0) return;
@@ -272,14 +295,15 @@ function refuseRepeatedKeys(sql: Sql, { name, hasHiddenKey }: WatchedTable): voi
 }
 
 /** Each node checks a row again when it stores it. SQLite itself refuses `'now'` there. */
-function refuseVaryingChecks({ name, definition }: WatchedTable): void {
+function refuseVaryingChecks({ name, definition }: TableShape): void {
+ const tokens = tokensOf(definition);
   let checkDepth = Number.POSITIVE_INFINITY;
-  for (const [at, { key, value, depth }] of tokensOf(definition).entries()) {
+  for (const [at, { key, value, depth }] of tokens.entries()) {
     if (key === ")" && depth === checkDepth) checkDepth = Number.POSITIVE_INFINITY;
     if (key === "check") checkDepth = depth;
     const isCall =
-      /^(?:random(?:blob)?|(?:total_)?changes|last_insert_rowid)$/.test(value) &&
-      tokensOf(definition)[at + 1]?.key === "(";
+      /^(?:random(?:blob)?|(?:total_)?changes|last_insert_rowid|current_\w+)$/.test(value) &&
+      tokens[at + 1]?.key === "(";
     if (depth > checkDepth && (isCall || /^current_(?:date|time|timestamp)$/.test(key))) {
       throw new Error(
         `Leave out ${value} in the check of the table ${name}: it could fail on another node. Use a trigger.`,

@@ -291,6 +291,21 @@ test.each([
   expect(failureOf(statement)).toMatch(new RegExp(`onCreate\\(\\) failed: .*${reason}`));
 });
 
+test.each([
+  ["CREATE TABLE t (a CHECK (a < CURRENT_TIMESTAMP))", "could fail on another node"],
+  ['CREATE TABLE main."T" (a CHECK (a < "current_timestamp"()))', "could fail on another node"],
+  ["CREATE TABLE t (a); ALTER TABLE t ADD b CHECK (random() > 0)", "could fail on another node"],
+  ["CREATE TABLE t (a, PRIMARY KEY (a, a COLLATE NOCASE)) WITHOUT ROWID", "has a column twice"],
+  ["CREATE TABLE t AS SELECT 1 id, 2 id, 3 id, 4 id, 5 id, 6 ID", "more than five columns id"],
+  ["CREATE VIEW v AS SELECT 0, 0, 0, 0, 0, 0; CREATE TABLE t AS SELECT * FROM v", "more than five columns 0"],
+])("a migration can't even have for a moment: %s", (statement, reason) => {
+  expect(failureOf(statement, "DROP TABLE t")).toContain(reason);
+});
+
+test("a table can be created from five columns of one name", () => {
+  expect(failureOf("CREATE TABLE t AS SELECT 1 id, 2 id, 3 id, 4 id, 5 id")).toBe("undefined");
+});
+
 test("beside nodes of an earlier release a class gets only tables that those can keep", () => {
   const keyed = new ClassNode(new Any(["CREATE TABLE t (id TEXT PRIMARY KEY) STRICT"]), { isEmpty: true });
   expect(keyed.apply(write("select", "SELECT wr FROM pragma_table_list('t')"), { rules: 1 })).toMatchObject({
