@@ -5,7 +5,7 @@ import type { ClusterClient } from "../cluster/cluster-client.ts";
 import { ApiError, returning } from "../cluster/errors.ts";
 import { GroupDirectory } from "../cluster/groups/directory.ts";
 import { permitWhole } from "../cluster/access/guard.ts";
-import { readLife } from "../cluster/groups/reconciliation.ts";
+import { readLife, reconcile } from "../cluster/groups/reconciliation.ts";
 import { defaultGroup, type Target } from "../cluster/target.ts";
 import { systemGroup } from "../env.ts";
 import { Archive, type Owner } from "./archive.ts";
@@ -45,6 +45,21 @@ export async function permittedArchive(cluster: ClusterClient, target: Target, i
 export async function openArchive(cluster: ClusterClient, target: Target, bucket: R2Bucket): Promise<Archive> {
   const { epoch, isCertain } = await readLastGroup(cluster, target);
   return new Archive(bucket, target.group, { epoch, isCertain });
+}
+
+/**
+ * In a new deployment, a group continues the last backups of its name. The directory must have their epoch, or its own backups
+ * would show the tokens and users of this group as those of a deleted one. Returns whether the epoch has changed.
+ */
+export async function adoptEpoch(cluster: ClusterClient, target: Target): Promise<boolean> {
+  const bucket = target.env.RAFT_BACKUPS;
+  if (bucket === undefined) return false;
+  const epoch = await new Archive(bucket, target.group, { epoch: 0, isCertain: false }).lastEpoch();
+  if (epoch === 0) return false;
+  const known = await readLastGroup(cluster, target);
+  if (known.epoch >= epoch || known.isDeleted || !known.isCertain) return false;
+  await reconcile(cluster, target, { present: { epoch }, deleted: null, unfinished: null }, false);
+  return true;
 }
 
 /** The epoch of the last group with this name, which may be deleted. */

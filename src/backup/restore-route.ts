@@ -23,7 +23,7 @@ import { BackupState } from "./backup-state.ts";
 import { isOfOtherDeployment, isOfRival } from "./deployment.ts";
 import { maxImportKeyLength } from "./import.ts";
 import { findMoment, hasRevision, isBeyond, type WantedMoment } from "./moment.ts";
-import { permittedArchive, readEpoch } from "./open-archive.ts";
+import { adoptEpoch, permittedArchive, readEpoch } from "./open-archive.ts";
 import { isOfLostGroup } from "./own-state.ts";
 import { backUpPendingChanges, betweenBackups, openOwnArchive } from "./pending-changes.ts";
 import { askLeader, type Present, readPresent, readStampMs } from "./present.ts";
@@ -52,7 +52,7 @@ export async function restoreGroup(call: GroupRequest, registrar: GroupRegistrar
     throw new ApiError("invalid_parameter", "into must name the group to write to, preferably a new one.");
   }
   const [wanted, chosen] = [wantedMomentOf(parameters), optionsOf(parameters)];
-  const archive = await permittedArchive(cluster, target, parameters.firmFlag("former"));
+  const opened = await permittedArchive(cluster, target, parameters.firmFlag("former"));
   const timeoutMs = Math.max(target.timeoutMs, parameters.has("timeout") ? 0 : backupTimeoutMs);
   const written = storeTarget(c.env, into, timeoutMs, keepAliveOf(c), target.access, target.writes);
   if (into === systemGroup && target.group !== systemGroup) {
@@ -70,6 +70,8 @@ export async function restoreGroup(call: GroupRequest, registrar: GroupRegistrar
   const { dryRun } = chosen;
   // From the first answer of a group on, the writes of a request can't reach a successor.
   const before = await store.query("status", { kind: "status" });
+  const hasAdopted = !dryRun && (await adoptEpoch(cluster, written));
+  const archive = hasAdopted ? await permittedArchive(cluster, target, opened.isFormer) : opened;
   const epoch = given === null || dryRun ? 0 : await readEpoch(cluster, written);
   // The nodes refuse only commands of a retry. It must neither set up a successor, nor take the backups of one.
   const isSuccessor = (group: string, of: number): boolean => of > (firstAttempts.get(group) ?? of);
