@@ -99,6 +99,14 @@ export const internalHeader = {
   doubted: "x-raft-doubted",
   /** Request: the caller has had no prompt response of this node lately. */
   unheard: "x-raft-unheard",
+  /** Request: the caller's last call to this node has failed, although others have succeeded lately. */
+  lossy: "x-raft-lossy",
+  /** Request: the caller can work on after its own response, and so can probe a `nominee`. */
+  probes: "x-raft-probes",
+  /** Response of a leader: a voter that the caller is to probe, because it may become the leader (`Nomination`). */
+  nominee: "x-raft-nominee",
+  /** Request to `status`: a nominee that has responded to all probes in time. */
+  endorsed: "x-raft-endorsed",
   /** Request of a client's read or write: where its Worker runs (`encodeLocation`). Missing: unknown. */
   from: "x-raft-from",
   /** Request and response between peers: the leader that an operator has chosen, as `term/number/id` (`LeaderChoice`). */

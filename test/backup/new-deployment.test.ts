@@ -505,18 +505,21 @@ test("a round trip takes no rights away if the directory does not know that a gr
   expect((await client.pairs("_system")).slice(1)).toEqual(rights);
 });
 
-test.each(["restore?into=shop", "backups"])("after %s of a successor, backups of the system group keep its rights", async (path) => {
-  const [lost, system] = [deploy(), "/v1/groups/_system"];
-  await lost.put(`${system}/kv/groups/present/shop`, '{"epoch":9}');
-  await backUp(lost, "precious");
-  const client = deploy();
-  await client.put(`${system}/kv/groups/present/shop`, "{}");
-  await client.put(`${system}/kv/tokens/own`, JSON.stringify({ role: "writer", secrets: [], groups: ["shop"] }));
-  await client.put(`${system}/kv/users/shop`, "{}");
-  await client.put("/v1/groups/shop/kv/b", "new");
-  expect(await client.post(`/v1/groups/shop/${path}`)).toHaveProperty("revision");
-  const [pairs, saved] = [await client.pairs("_system"), await client.export("", "_system")];
-  for (const key of ["tokens/own", "users/shop"]) await client.delete(`${system}/kv/${key}`);
-  expect(await client.imported(saved, "", {}, "_system")).not.toHaveProperty("deleted_groups");
-  expect(await client.pairs("_system")).toEqual(pairs);
-});
+test.each(["restore?into=shop", "backups"])(
+  "after %s of a successor, backups of the system group keep its rights",
+  async (path) => {
+    const [lost, system] = [deploy(), "/v1/groups/_system"];
+    await lost.put(`${system}/kv/groups/present/shop`, '{"epoch":9}');
+    await backUp(lost, "precious");
+    const client = deploy();
+    await client.put(`${system}/kv/groups/present/shop`, "{}");
+    await client.put(`${system}/kv/tokens/own`, JSON.stringify({ role: "writer", secrets: [], groups: ["shop"] }));
+    await client.put(`${system}/kv/users/shop`, "{}");
+    await client.put("/v1/groups/shop/kv/b", "new");
+    expect(await client.post(`/v1/groups/shop/${path}`)).toHaveProperty("revision");
+    const [pairs, saved] = [await client.pairs("_system"), await client.export("", "_system")];
+    for (const key of ["tokens/own", "users/shop"]) await client.delete(`${system}/kv/${key}`);
+    expect(await client.imported(saved, "", {}, "_system")).not.toHaveProperty("deleted_groups");
+    expect(await client.pairs("_system")).toEqual(pairs);
+  },
+);

@@ -25,6 +25,7 @@ import {
   readAnswer,
   readError,
   unreachable,
+  withNominee,
 } from "./node-call.ts";
 import { callNode, fetchNode, noMemory, shareOfAnswer, withShare } from "./node-fetch.ts";
 
@@ -165,11 +166,12 @@ function isBundled({ path, consistency, body, timeoutMs, sinceIndex }: NodeCall)
 /** Settles each call with its answer. Returns the outcome of those without one. */
 async function sendBundle(
   member: MemberSpecification,
-  { env, group, path, from = null, isUnheard = false }: NodeCall,
+  { env, group, path, from = null, isUnheard = false, isLossy = false, keepAlive }: NodeCall,
   calls: readonly WaitingCall[],
 ): Promise<CallResult> {
   const timeoutMs = Math.max(...calls.map(({ deadline }) => deadline.remainingMs));
-  const request: NodeCall = { env, group, path, body: null, consistency: "linearizable", timeoutMs, from, isUnheard };
+  const caller = { from, isUnheard, isLossy, keepAlive };
+  const request: NodeCall = { env, group, path, body: null, consistency: "linearizable", timeoutMs, ...caller };
   const deadline = new Deadline(timeoutMs);
   /** That of the answer which is arriving. */
   let share: Share | null = null;
@@ -186,7 +188,8 @@ async function sendBundle(
     for (let chunk = await reader.read(); chunk !== undefined; chunk = await reader.read()) {
       for (const part of parts.take(chunk)) {
         const answer = decodeBundledAnswer(part);
-        const result = toResult(answer, member.id);
+        const own = toResult(answer, member.id);
+        const result = answer.callIndex === 0 ? withNominee(own, headers) : own;
         calls[answer.callIndex]?.settle(share === null ? result : withShare(result, share));
         share = null;
       }

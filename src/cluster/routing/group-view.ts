@@ -144,6 +144,12 @@ export class GroupView {
     return nowMs - (this.heardAtMs.get(node) ?? Number.NEGATIVE_INFINITY) > heardForMs;
   }
 
+  /** See `internalHeader.lossy`. */
+  isLossy(node: string, nowMs: number): boolean {
+    const hasFailed = this.silentSinceMs.get(node) === Number.NEGATIVE_INFINITY;
+    return hasFailed && nowMs - (this.heardAtMs.get(node) ?? Number.NEGATIVE_INFINITY) <= heardForMs;
+  }
+
   /** Runs the reports of a leader that is in doubt, unless another request does. The platform may have dropped that one. */
   async report(leader: string, run: () => Promise<void>): Promise<void> {
     if (!this.doubts(leader) || Date.now() < this.reportsEndMs) return;

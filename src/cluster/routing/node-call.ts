@@ -51,7 +51,13 @@ export interface GroupStatus {
 
 export type CallResult =
   /** A large answer has a `share` of the isolate's memory. */
-  | { readonly kind: "answer"; readonly body: Uint8Array; readonly position: Position; readonly share?: Share }
+  | {
+      readonly kind: "answer";
+      readonly body: Uint8Array;
+      readonly position: Position;
+      readonly share?: Share;
+      readonly nominee?: string;
+    }
   | { readonly kind: "refusal"; readonly refusal: Refusal; readonly position: Position }
   /** The node did not respond. The call may have reached it and taken effect. */
   | {
@@ -94,6 +100,10 @@ export interface NodeCall {
   readonly doubted?: string;
   /** See `internalHeader.unheard`. */
   readonly isUnheard?: boolean;
+  /** See `internalHeader.lossy`. */
+  readonly isLossy?: boolean;
+  /** Only for `status`, see `internalHeader.endorsed`. */
+  readonly endorsed?: string;
   /** Where the caller is, see `internalHeader.from`. */
   readonly from?: Location | null;
   /** Only for `propose` and `proposeAll`: the number of this attempt. */
@@ -171,13 +181,18 @@ export function readAnswer(status: number, headers: Headers, body: Uint8Array): 
   // The platform responds itself if it cannot reach an object. Only a node sets this header.
   if (headers.get(internalHeader.node) === null) return unreachable;
   const position = readPosition(headers);
-  if (status === 200) return { kind: "answer", body, position };
+  if (status === 200) return withNominee({ kind: "answer", body, position }, headers);
   if (typeof refusal?.code !== "string") return unreachable;
   // A refusal may have taken effect unless it says otherwise.
   const { code, message = "", ambiguous = true, members = [] } = refusal;
   const { epoch } = refusal as Partial<DeletedRefusal>;
   const deleted = code === "deleted" && typeof epoch === "number" && { epoch };
   return { kind: "refusal", refusal: { code, message, ambiguous, members, ...deleted }, position };
+}
+
+export function withNominee(result: CallResult, headers: Headers): CallResult {
+  const nominee = headers.get(internalHeader.nominee);
+  return nominee === null || result.kind !== "answer" ? result : { ...result, nominee };
 }
 
 /** Reads the status of a node, which may run another version. Undefined if a field is missing that this version needs. */

@@ -12,6 +12,7 @@ import { ApiError } from "../errors.ts";
 import type { Target } from "../target.ts";
 import { firstDiscoveryMs, GroupView, maxDiscoveryMs, maxReports, maxSilenceMs, promptMs } from "./group-view.ts";
 import { type CallResult, type NodeCall, type Opening, type Position, statusIn } from "./node-call.ts";
+import { probeNominee } from "./nominee-probe.ts";
 
 /** The outcome of a call to one of several nodes. */
 export interface NodeAttempt {
@@ -130,8 +131,11 @@ export class NodeClient {
     call.memory?.holdAnswer(undefined);
     const view = this.view(call);
     view.called(member.id, startMs);
-    const isUnheard = view.isUnheard(member.id, startMs);
-    const attempt = await view.bundler.call(member, isUnheard ? { ...call, isUnheard } : call);
+    const [isUnheard, isLossy] = [view.isUnheard(member.id, startMs), view.isLossy(member.id, startMs)];
+    const attempt = await view.bundler.call(member, isUnheard || isLossy ? { ...call, isUnheard, isLossy } : call);
+    if (attempt.kind === "answer" && attempt.nominee !== undefined) {
+      call.keepAlive?.(probeNominee(view.bundler, call, member, attempt.nominee));
+    }
     if (attempt.kind === "answer" && attempt.share !== undefined) {
       if (call.memory === undefined) attempt.share.release();
       else call.memory.holdAnswer(attempt.share);

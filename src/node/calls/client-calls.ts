@@ -37,7 +37,9 @@ export async function answerClient(call: ClientCall, node: Node): Promise<Respon
   const missed = headers.get(internalHeader.doubted) ?? headers.get(internalHeader.suspect);
   // The call of a peer does not show that Workers reach this node.
   if (path !== internalPath.callBack) {
-    node.leaderProbe.called(missed, !headers.has(internalHeader.unheard), membersCalls.has(path));
+    const isHeard = !headers.has(internalHeader.unheard);
+    node.leaderProbe.called(missed, isHeard, membersCalls.has(path));
+    if (isHeard) node.leaderPlacement.heard(headers.has(internalHeader.lossy));
   }
   if (membersCalls.has(path)) {
     const outside = node.requests.nonMemberRefusal();
@@ -48,10 +50,23 @@ export async function answerClient(call: ClientCall, node: Node): Promise<Respon
   }
   const rate = headers.get(internalHeader.rate) ?? "";
   if (!node.requests.rates.take(rate, node.latestMs())) return refuse(tooFrequent, node.answeredBy());
+  // The group can come to rest before the response, and must then know that a caller was asked.
+  const nominee =
+    leaderCalls.has(path) && headers.has(internalHeader.probes) ? node.leaderPlacement.takeNominee() : null;
   const response = await serve(call, node);
+  if (nominee !== null) response.headers.set(internalHeader.nominee, nominee);
   if (response.status === refusalStatus) node.requests.rates.giveBack(rate);
   return response;
 }
+
+/** The calls whose responses can name a nominee. */
+const leaderCalls: ReadonlySet<string> = new Set([
+  internalPath.propose,
+  internalPath.proposeAgain,
+  internalPath.proposeAll,
+  internalPath.bundle,
+  internalPath.query,
+]);
 
 const tooFrequent = refusal("quota_exceeded", "the caller has sent more requests than it may");
 
@@ -105,6 +120,8 @@ async function serve({ request, path, body, subscribers, commands }: ClientCall,
       if (!headers.has(internalHeader.clock)) node.driver.raft.forgetStoredLeader();
       const suspect = headers.get(internalHeader.suspect);
       if (suspect !== null) node.driver.wakeGroup(suspect === "" ? null : suspect, node.nowMs());
+      const endorsed = headers.get(internalHeader.endorsed);
+      if (endorsed !== null) node.leaderPlacement.endorsed(endorsed);
       const doubted = headers.get(internalHeader.doubted);
       if (doubted !== null) {
         void node.leaderProbe.check(doubted);

@@ -7,6 +7,7 @@ import type { GroupMembership } from "../membership/group-membership.ts";
 import type { SqlNodeStorage } from "../storage/sql-storage.ts";
 import type { Driver } from "../turn/driver.ts";
 import { slowCallMs } from "./leader-health.ts";
+import { Nomination } from "./nomination.ts";
 
 export interface LeaderPlacementHost {
   readonly driver: Driver;
@@ -27,6 +28,8 @@ const minCallsAtRest = 2;
 const maxBadShare = 0.1;
 /** A node that got the leadership by a transfer keeps it for so long. So does one whose transfer has failed. */
 const calmMs = 600_000;
+/** Unless callers lose their calls to it. */
+const lossyCalmMs = 30_000;
 /** A move must shorten the wait by this factor. */
 const minGain = 1.15;
 const commitMs = 15;
@@ -54,9 +57,7 @@ export class LeaderPlacement {
   private readonly host: LeaderPlacementHost;
   private period: Period | null = null;
   private best: { readonly voter: NodeId; readonly periods: number } | null = null;
-
-  /** When a caller last could not reach the chosen voter. */
-  private missedAtMs = Number.NEGATIVE_INFINITY;
+  private nomination = new Nomination();
 
   constructor(host: LeaderPlacementHost) {
     this.host = host;
@@ -65,14 +66,34 @@ export class LeaderPlacement {
   /** Called when a transfer to or from this node begins. The time is stored, because the node leaves memory in each pause. */
   transferred(): void {
     const { driver, environment, capacity } = this.host;
+    this.nomination = new Nomination();
     if (driver.isActive) {
       environment.storage.saveTransferred(this.host.nowMs(), Number.isFinite(capacity.freeBytesWhenFull()));
     }
   }
 
-  /** Records that a caller can't reach a voter, whose peers may not notice anything. */
-  missed(voter: NodeId): void {
-    if (voter === this.host.leaderChoice.voter) this.missedAtMs = this.host.nowMs();
+  /** Records the call of a Worker that has heard this node lately. See `internalHeader.lossy`. */
+  heard(isLossy: boolean): void {
+    if (this.host.driver.raft.role === "leader") this.nomination.called(isLossy, this.host.nowMs());
+  }
+
+  /** The voter that the caller of this response is to probe, if any. Its peers may reach it while callers don't. */
+  takeNominee(): NodeId | null {
+    const { id, role, configuration } = this.host.driver.raft;
+    if (role !== "leader") return null;
+    const { isLossy } = this.nomination;
+    const chosen = configuration.voters.find((voter) => voter === this.host.leaderChoice.voter);
+    const voter = isLossy ? this.nearestWell() : (chosen ?? this.best?.voter);
+    if (voter === undefined || voter === id) return null;
+    const nowMs = this.host.nowMs();
+    return !this.isCalm(nowMs) && this.nomination.ask(voter, nowMs) ? voter : null;
+  }
+
+  endorsed(voter: NodeId): void {
+    const nowMs = this.host.nowMs();
+    this.nomination.endorse(voter, nowMs);
+    if (this.nomination.isLossy) this.moveTo(voter, nowMs);
+    else this.received();
   }
 
   /** Records requests that only a leader serves. */
@@ -101,17 +122,27 @@ export class LeaderPlacement {
     const { voter } = leaderChoice;
     const { quiescent, term, configuration } = driver.raft;
     if (!quiescent || voter === null || this.period?.term !== term || !configuration.voters.includes(voter)) return;
-    const nowMs = this.host.nowMs();
-    if (nowMs - this.missedAtMs < calmMs) return;
-    if (this.isWell(voter, this.period.links, minCallsAtRest)) this.moveTo(voter, nowMs);
+    if (this.isWell(voter, this.period.links, minCallsAtRest)) this.moveTo(voter, this.host.nowMs());
   }
 
   private moveTo(voter: NodeId, nowMs: number): void {
-    const { driver, environment } = this.host;
-    const isCalm = Math.abs(nowMs - environment.storage.transferredMs) < calmMs;
-    if (isCalm || driver.raft.leadership?.transferee !== null) return;
+    const { driver } = this.host;
+    if (this.isCalm(nowMs) || driver.raft.leadership?.transferee !== null) return;
+    if (!this.nomination.allows(voter, nowMs)) return;
     this.transferred();
     driver.transfer(voter, nowMs);
+  }
+
+  private isCalm(nowMs: number): boolean {
+    const sinceMs = Math.abs(nowMs - this.host.environment.storage.transferredMs);
+    return sinceMs < (this.nomination.isLossy ? lossyCalmMs : calmMs);
+  }
+
+  private nearestWell(): NodeId | undefined {
+    const links = this.period?.links ?? new Map<NodeId, Link>();
+    const quickestMs = (voter: NodeId): number => links.get(voter)?.quickestMs ?? 0;
+    const well = this.host.driver.raft.configuration.voters.filter((voter) => this.isWell(voter, links, 1));
+    return well.toSorted((one, other) => quickestMs(one) - quickestMs(other))[0];
   }
 
   private isWell(voter: NodeId, links: Period["links"], neededCalls: number): boolean {

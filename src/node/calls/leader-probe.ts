@@ -10,7 +10,7 @@ export interface LeaderProbeHost {
   readonly driver: Driver;
   readonly peers: Pick<Peers, "probe" | "callsBack">;
   readonly environment: { readonly timers: Timers };
-  readonly leaderPlacement: { transferred(): void; missed(voter: NodeId): void };
+  readonly leaderPlacement: { transferred(): void };
   nowMs(): number;
 }
 
@@ -67,7 +67,6 @@ export class LeaderProbe {
    */
   called(missed: NodeId | null, isHeard: boolean, isRequest: boolean): void {
     const { id, leader } = this.host.driver.raft;
-    if (missed !== null) this.host.leaderPlacement.missed(missed);
     if (isRequest) this.accepted = null;
     // This node would be no better as leader for a caller that does not hear it either.
     if (missed !== null && missed === leader && isHeard) this.missedLeader = missed;

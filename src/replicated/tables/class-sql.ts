@@ -213,8 +213,8 @@ export class ClassSql implements Sql {
       if (tokens[0]?.key === "drop") this.closeCursors();
       const chosen = this.rewrite(statement);
       const cursor = this.define(chosen, values, () => new ReadCursor(open(chosen.text)));
- this.checkDefinition(chosen);
- return cursor;
+      this.checkDefinition(chosen);
+      return cursor;
     }
     if (changes === "nothing") throw new Error("This method is one of the class's reads, so it may not write.");
     this.refuseSearchSettings(statement);

@@ -84,7 +84,10 @@ export function tableAfter(verb: "create" | "drop" | "alter", { tokens }: Statem
 }
 
 export function createsFromSelect(statement: Statement): boolean {
-  return tableAfter("create", statement) !== undefined && statement.tokens.some(({ key, depth }) => key === "as" && depth === 0);
+  return (
+    tableAfter("create", statement) !== undefined &&
+    statement.tokens.some(({ key, depth }) => key === "as" && depth === 0)
+  );
 }
 
 /** Whether SQL resolves conflicts with `REPLACE`, which is also the name of a function. */

@@ -5,7 +5,14 @@ import { dropDependents, isVirtual, machineTables, optionOf } from "../../node/s
 import { refuseHidingNames } from "../../node/snapshot/own-names.ts";
 import { decodePage } from "../../node/snapshot/page-codec.ts";
 import { TableCut } from "../../node/snapshot/table-cut.ts";
-import { listed, quoted, readSchema, readShape, type SchemaEntry, type TableShape } from "../../node/snapshot/table-shape.ts";
+import {
+  listed,
+  quoted,
+  readSchema,
+  readShape,
+  type SchemaEntry,
+  type TableShape,
+} from "../../node/snapshot/table-shape.ts";
 import { simpleConfiguration } from "../../raft/configuration.ts";
 import { folded, tokensOf } from "../../sql/tokens.ts";
 import type { Sql } from "../../state-machine.ts";
@@ -296,7 +303,7 @@ function refuseRepeatedKeys(sql: Sql, { name, hasHiddenKey }: TableShape): void 
 
 /** Each node checks a row again when it stores it. SQLite itself refuses `'now'` there. */
 function refuseVaryingChecks({ name, definition }: TableShape): void {
- const tokens = tokensOf(definition);
+  const tokens = tokensOf(definition);
   let checkDepth = Number.POSITIVE_INFINITY;
   for (const [at, { key, value, depth }] of tokens.entries()) {
     if (key === ")" && depth === checkDepth) checkDepth = Number.POSITIVE_INFINITY;

@@ -1,0 +1,52 @@
+/** Keeps what callers know and peers can't: whether they lose calls to this leader, and whether they reach its successor. */
+
+import type { NodeId } from "../../raft/entry.ts";
+
+const askEveryMs = 3000;
+/** A request for probes and an endorsement count for so long. */
+const validMs = 30_000;
+/** A single failure or stall hits many calls at once, and must count only once. */
+const sampleEveryMs = 250;
+const samples = 24;
+const minLosses = 8;
+
+export class Nomination {
+  private askedAtMs = Number.NEGATIVE_INFINITY;
+  private endorsement: { readonly voter: NodeId; readonly atMs: number } | null = null;
+  private sampledAtMs = Number.NEGATIVE_INFINITY;
+  private losses: readonly boolean[] = [];
+
+  /** Whether callers lose a third of their calls to this node. */
+  get isLossy(): boolean {
+    return this.losses.filter(Boolean).length >= minLosses;
+  }
+
+  /** @param isLossy see `internalHeader.lossy` */
+  called(isLossy: boolean, nowMs: number): void {
+    if (nowMs - this.sampledAtMs < sampleEveryMs) return;
+    this.losses = [...(nowMs - this.sampledAtMs < validMs ? this.losses.slice(1 - samples) : []), isLossy];
+    this.sampledAtMs = nowMs;
+  }
+
+  /** Whether the next response is to name this voter. */
+  ask(voter: NodeId, nowMs: number): boolean {
+    if (this.isEndorsed(voter, nowMs)) return false;
+    // Most of its responses may be lost.
+    if (nowMs - this.askedAtMs < (this.isLossy ? askEveryMs / 3 : askEveryMs)) return false;
+    this.askedAtMs = nowMs;
+    return true;
+  }
+
+  endorse(voter: NodeId, atMs: number): void {
+    this.endorsement = { voter, atMs };
+  }
+
+  /** Callers that can't be asked, such as those with a WebSocket, must not prevent a move. */
+  allows(voter: NodeId, nowMs: number): boolean {
+    return this.isEndorsed(voter, nowMs) || nowMs - this.askedAtMs > 2 * validMs;
+  }
+
+  private isEndorsed(voter: NodeId, nowMs: number): boolean {
+    return this.endorsement?.voter === voter && nowMs - this.endorsement.atMs < validMs;
+  }
+}

@@ -1,0 +1,64 @@
+/** Tests faults between callers and one node, of which its peers notice nothing. */
+
+import { expect, test } from "vitest";
+import { begin, every } from "./scenes.ts";
+import { User } from "./user.ts";
+import { inWorld, type World } from "./world.ts";
+
+/** Loses a share of the responses of these nodes to Workers, and returns the function that ends that. */
+function loseResponses(world: World, nodes: RegExp, share: number): () => void {
+  const deliveryOf = world.network.deliveryOf.bind(world.network);
+  world.network.deliveryOf = (passage) =>
+    nodes.test(passage.from) && passage.to.includes("worker") && world.random.next() < share
+      ? { kind: "lost", noticedAfterMs: 20 }
+      : deliveryOf(passage);
+  return () => void (world.network.deliveryOf = deliveryOf);
+}
+
+function play<Value>(scene: (world: World) => Promise<Value>): Promise<Value> {
+  return inWorld({ seed: 1, map: "A", commitMs: 15, keepLeader: true }, async (world) => {
+    world.timeline.isTracing = false;
+    await begin(world);
+    return await scene(world);
+  });
+}
+
+/** Writes from new isolates, and returns the nodes that have responded. A failed write counts as its status. */
+async function writeFor(world: World, seconds: number, pauseMs: number): Promise<readonly string[]> {
+  const answers = await every(
+    world,
+    () => pauseMs,
+    (1000 * seconds) / pauseMs,
+    () => new User(world, "eu").put(),
+  );
+  return [...new Set(answers.map(({ status, node }) => String(status < 300 ? node : status)))];
+}
+
+test.each([2000, 30_000])(
+  "the chosen leader returns only when callers hear it, with a write each %i ms",
+  async (pauseMs) => {
+    const [during, after] = await play(async (world) => {
+      const heal = loseResponses(world, /n1$/, 1);
+      await writeFor(world, 20, 1000);
+      await world.sleep(600_000);
+      const sick = await writeFor(world, 120, pauseMs);
+      heal();
+      return [sick, await writeFor(world, 90, pauseMs)];
+    });
+    expect(during).toEqual([expect.stringMatching(/^n[23]$/)]);
+    expect(after.at(-1)).toBe("n1");
+  },
+);
+
+test.each([
+  ["hands over if callers lose half of its responses", /n1$/, "n3"],
+  ["stays if callers lose half of all responses", /default/, "n1"],
+])("a leader %s", async (_, nodes, leader) => {
+  const seen = await play(async (world) => {
+    const heal = loseResponses(world, nodes, 0.5);
+    await writeFor(world, 40, 250);
+    heal();
+    return await writeFor(world, 2, 250);
+  });
+  expect(seen).toEqual([leader]);
+});
