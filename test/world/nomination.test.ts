@@ -41,7 +41,9 @@ test.each([2000, 30_000])(
       const heal = loseResponses(world, /n1$/, 1);
       await writeFor(world, 20, 1000);
       await world.sleep(600_000);
-      const sick = await writeFor(world, 120, pauseMs);
+      const terms = world.leaders.get("default");
+    const sick = await writeFor(world, 120, pauseMs);
+    expect(world.leaders.get("default")).toEqual(terms);
       heal();
       return [sick, await writeFor(world, 90, pauseMs)];
     });

@@ -74,7 +74,13 @@ export class LeaderPlacement {
 
   /** Records the call of a Worker that has heard this node lately. See `internalHeader.lossy`. */
   heard(isLossy: boolean): void {
-    if (this.host.driver.raft.role === "leader") this.nomination.called(isLossy, this.host.nowMs());
+    if (this.host.driver.raft.role !== "leader") return;
+    const { nomination } = this;
+    const nowMs = this.host.nowMs();
+    nomination.called(isLossy, nowMs);
+    // Without a loss after the endorsement, that may only show the end of a fault that all nodes had.
+    const voter = isLossy && nomination.isLossy ? nomination.endorsedAt(nowMs) : undefined;
+    if (voter !== undefined) this.moveTo(voter, nowMs, lossyCalmMs);
   }
 
   /** The voter that the caller of this response is to probe, if any. Its peers may reach it while callers don't. */
@@ -86,14 +92,12 @@ export class LeaderPlacement {
     const voter = isLossy ? this.nearestWell() : (chosen ?? this.best?.voter);
     if (voter === undefined || voter === id) return null;
     const nowMs = this.host.nowMs();
-    return !this.isCalm(nowMs) && this.nomination.ask(voter, nowMs) ? voter : null;
+    return !this.isCalm(nowMs, isLossy ? lossyCalmMs : calmMs) && this.nomination.ask(voter, nowMs) ? voter : null;
   }
 
   endorsed(voter: NodeId): void {
-    const nowMs = this.host.nowMs();
-    this.nomination.endorse(voter, nowMs);
-    if (this.nomination.isLossy) this.moveTo(voter, nowMs);
-    else this.received();
+    this.nomination.endorse(voter, this.host.nowMs());
+    this.received();
   }
 
   /** Records requests that only a leader serves. */
@@ -125,17 +129,16 @@ export class LeaderPlacement {
     if (this.isWell(voter, this.period.links, minCallsAtRest)) this.moveTo(voter, this.host.nowMs());
   }
 
-  private moveTo(voter: NodeId, nowMs: number): void {
+  private moveTo(voter: NodeId, nowMs: number, forMs = calmMs): void {
     const { driver } = this.host;
-    if (this.isCalm(nowMs) || driver.raft.leadership?.transferee !== null) return;
+    if (this.isCalm(nowMs, forMs) || driver.raft.leadership?.transferee !== null) return;
     if (!this.nomination.allows(voter, nowMs)) return;
     this.transferred();
     driver.transfer(voter, nowMs);
   }
 
-  private isCalm(nowMs: number): boolean {
-    const sinceMs = Math.abs(nowMs - this.host.environment.storage.transferredMs);
-    return sinceMs < (this.nomination.isLossy ? lossyCalmMs : calmMs);
+  private isCalm(nowMs: number, forMs: number): boolean {
+    return Math.abs(nowMs - this.host.environment.storage.transferredMs) < forMs;
   }
 
   private nearestWell(): NodeId | undefined {

@@ -30,7 +30,7 @@ export class Nomination {
 
   /** Whether the next response is to name this voter. */
   ask(voter: NodeId, nowMs: number): boolean {
-    if (this.isEndorsed(voter, nowMs)) return false;
+    if (this.endorsedAt(nowMs) === voter) return false;
     // Most of its responses may be lost.
     if (nowMs - this.askedAtMs < (this.isLossy ? askEveryMs / 3 : askEveryMs)) return false;
     this.askedAtMs = nowMs;
@@ -43,10 +43,11 @@ export class Nomination {
 
   /** Callers that can't be asked, such as those with a WebSocket, must not prevent a move. */
   allows(voter: NodeId, nowMs: number): boolean {
-    return this.isEndorsed(voter, nowMs) || nowMs - this.askedAtMs > 2 * validMs;
+    return this.endorsedAt(nowMs) === voter || nowMs - this.askedAtMs > 2 * validMs;
   }
 
-  private isEndorsed(voter: NodeId, nowMs: number): boolean {
-    return this.endorsement?.voter === voter && nowMs - this.endorsement.atMs < validMs;
+  endorsedAt(nowMs: number): NodeId | undefined {
+    const { endorsement } = this;
+    return endorsement !== null && nowMs - endorsement.atMs < validMs ? endorsement.voter : undefined;
   }
 }
