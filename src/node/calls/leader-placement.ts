@@ -78,8 +78,7 @@ export class LeaderPlacement {
     const { nomination } = this;
     const nowMs = this.host.nowMs();
     nomination.called(isLossy, nowMs);
-    // Without a loss after the endorsement, that may only show the end of a fault that all nodes had.
-    const voter = isLossy && nomination.isLossy ? nomination.endorsedAt(nowMs) : undefined;
+    const voter = nomination.successorAt(nowMs);
     if (voter !== undefined) this.moveTo(voter, nowMs, lossyCalmMs);
   }
 

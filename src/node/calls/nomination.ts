@@ -9,10 +9,12 @@ const validMs = 30_000;
 const sampleEveryMs = 250;
 const samples = 24;
 const minLosses = 8;
+/** An endorsement may only show the end of a fault that all nodes had. The last losses of that are reported after it. */
+const minLaterLosses = 3;
 
 export class Nomination {
   private askedAtMs = Number.NEGATIVE_INFINITY;
-  private endorsement: { readonly voter: NodeId; readonly atMs: number } | null = null;
+  private endorsement: { readonly voter: NodeId; readonly atMs: number; losses: number } | null = null;
   private sampledAtMs = Number.NEGATIVE_INFINITY;
   private losses: readonly boolean[] = [];
 
@@ -26,6 +28,7 @@ export class Nomination {
     if (nowMs - this.sampledAtMs < sampleEveryMs) return;
     this.losses = [...(nowMs - this.sampledAtMs < validMs ? this.losses.slice(1 - samples) : []), isLossy];
     this.sampledAtMs = nowMs;
+    if (isLossy && this.endorsement !== null) this.endorsement.losses += 1;
   }
 
   /** Whether the next response is to name this voter. */
@@ -38,7 +41,7 @@ export class Nomination {
   }
 
   endorse(voter: NodeId, atMs: number): void {
-    this.endorsement = { voter, atMs };
+    this.endorsement = { voter, atMs, losses: 0 };
   }
 
   /** Callers that can't be asked, such as those with a WebSocket, must not prevent a move. */
@@ -46,7 +49,12 @@ export class Nomination {
     return this.endorsedAt(nowMs) === voter || nowMs - this.askedAtMs > 2 * validMs;
   }
 
-  endorsedAt(nowMs: number): NodeId | undefined {
+  /** The endorsed voter, if callers go on losing their calls to this node. */
+  successorAt(nowMs: number): NodeId | undefined {
+    return (this.endorsement?.losses ?? 0) >= minLaterLosses && this.isLossy ? this.endorsedAt(nowMs) : undefined;
+  }
+
+  private endorsedAt(nowMs: number): NodeId | undefined {
     const { endorsement } = this;
     return endorsement !== null && nowMs - endorsement.atMs < validMs ? endorsement.voter : undefined;
   }
