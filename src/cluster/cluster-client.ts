@@ -19,8 +19,9 @@ import { type Access, authorized, callerHeaders, laterCheck, openingAgeMs, requi
 import { type LeaseLookup, permitCommands, permitQuery, permitWatch, permitWhole, scopedName } from "./access/guard.ts";
 import { ApiError, notUnderstood, sentenceOf } from "./errors.ts";
 import { KnownGroups } from "./groups/known-groups.ts";
+import { askForLeader } from "./routing/discovery.ts";
 import { firstDiscoveryMs, maxDiscoveryMs } from "./routing/group-view.ts";
-import { askForLeader, Attempts, isProposal, type LeaderCall, LeaderSearch } from "./routing/leader-search.ts";
+import { Attempts, isProposal, type LeaderCall, LeaderSearch } from "./routing/leader-search.ts";
 import {
   type CallResult,
   type GroupStatus,

@@ -42,8 +42,8 @@ test.each([2000, 30_000])(
       await writeFor(world, 20, 1000);
       await world.sleep(600_000);
       const terms = world.leaders.get("default");
-    const sick = await writeFor(world, 120, pauseMs);
-    expect(world.leaders.get("default")).toEqual(terms);
+      const sick = await writeFor(world, 120, pauseMs);
+      expect(world.leaders.get("default")).toEqual(terms);
       heal();
       return [sick, await writeFor(world, 90, pauseMs)];
     });

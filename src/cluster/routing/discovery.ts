@@ -1,0 +1,119 @@
+/** Asks the nodes of a group once for their leader. */
+
+import type { MemberSpecification } from "../../protocol/calls.ts";
+import type { Target } from "../target.ts";
+import { firstDiscoveryMs } from "./group-view.ts";
+import { type CallResult, statusIn, type Unserved } from "./node-call.ts";
+import { type NodeClient, statusCall } from "./node-client.ts";
+import type { PlatformRefusal } from "./platform-refusals.ts";
+import type { Failure } from "./refusals.ts";
+
+/** The leader, or the reason why none was found. */
+export interface Discovered {
+  readonly leader: MemberSpecification | undefined;
+  readonly failure: Failure;
+  /** Whether the platform has too many calls queued for a node, and did not deliver this one. */
+  readonly overloaded: boolean;
+  readonly platform: PlatformRefusal | undefined;
+  /** The nodes that responded, first the one that an operator has chosen as leader. */
+  readonly answered: readonly MemberSpecification[];
+  readonly failed: readonly Unserved[];
+  /** The leader that they have named, if it has not responded as leader itself. */
+  readonly silent: string | null;
+  /** That node, if it has responded as a quiescent voter. */
+  readonly restarted: MemberSpecification | undefined;
+  /** Whether most voters have responded as members. */
+  readonly hasMajority: boolean;
+}
+
+/**
+ * The calls for a status that earlier discoveries of a request have left open, by node. The platform lets a request wait for six
+ * calls. So a further call to each node that hangs would soon keep the request from all others.
+ */
+export type OpenCalls = Map<string, Promise<CallResult>>;
+
+/** The state of a search that `askForLeader` continues. */
+interface Inquiry {
+  readonly suspect: string | null;
+  readonly openCalls: OpenCalls;
+  readonly knownLeader: () => MemberSpecification | undefined;
+}
+
+/**
+ * Asks all nodes for their status, until one names a leader. If it names the suspect, this also waits for a voter that can
+ * start an election. A leader that is in doubt counts when it has responded itself.
+ */
+export function askForLeader(
+  nodes: NodeClient,
+  target: Target,
+  timeoutMs: number,
+  { suspect, openCalls, knownLeader }: Inquiry = {
+    suspect: null,
+    openCalls: new Map(),
+    knownLeader: () => nodes.knownLeader(target),
+  },
+): Promise<Discovered> {
+  const view = nodes.view(target);
+  const isDoubted = view.leader !== null && view.doubts(view.leader);
+  const call = { ...statusCall(target, timeoutMs), ...(isDoubted && { doubted: view.leader ?? "" }) };
+  const members = nodes.members(target);
+  const unheard = new Set(members.map(({ id }) => id));
+  let named: { readonly leader: string; readonly isHearsay: boolean } | null = null;
+  let chosen: string | undefined;
+  const doubted = new Set(members.map(({ id }) => id).filter((id) => view.doubts(id)));
+  const isVoter = ({ role }: MemberSpecification): boolean => role === "voter";
+  const answered: MemberSpecification[] = [];
+  const failed: Unserved[] = [];
+  const quiescent: MemberSpecification[] = [];
+  let serving = 0;
+  // The last calls of a request have too little time to show that the members are gone.
+  const isCutShort = timeoutMs < Math.min(firstDiscoveryMs, target.timeoutMs / 2);
+  return new Promise((resolve) => {
+    const heard = (attempt: CallResult, member: MemberSpecification): void => {
+      if (attempt.kind === "answer") answered.push(member);
+      else failed.push(attempt);
+      unheard.delete(member.id);
+      const status = statusIn(attempt);
+      if (status?.standing === "member" && isVoter(member)) serving += 1;
+      if (status?.quiescent === true && isVoter(member)) quiescent.push(member);
+      // A chosen leader that hangs is awaited only once.
+      if (status?.quiescent === true && !doubted.has(status.chosenLeader ?? "")) chosen ??= status.chosenLeader;
+      const isOther = typeof status?.leader === "string" && status.leader !== member.id;
+      if (isOther) named = { leader: status.leader, isHearsay: named?.isHearsay === true || status.quiescent };
+      const leader = knownLeader();
+      const awaited = named?.isHearsay === true ? named.leader : chosen;
+      const isAwaited = awaited !== undefined && awaited !== suspect && unheard.has(awaited);
+      // If a majority of the voters knows no leader, no node leads, or one was only just elected. Learners do not count:
+      // only a voter can start an election.
+      const isKnownToNone = answered.filter(isVoter).length * 2 > members.filter(isVoter).length;
+      const isUseful = leader?.id !== suspect || answered.some((other) => isVoter(other) && other.id !== suspect);
+      const deletions = failed.filter((one) => one.kind === "refusal" && one.refusal.code === "deleted");
+      const isGone = deletions.length * 2 > members.length;
+      const isOver = (isKnownToNone && !isAwaited) || isGone || unheard.size === 0;
+      if ((failed.length === members.length && !isCutShort) || isGone) view.forgetMembers();
+      if (!isOver && !(leader !== undefined && isUseful)) return;
+      // A new group of the same name begins on the nodes in wrangler.toml, so only they can rule it out.
+      const isDeleted = isGone && leader === undefined && members === target.members;
+      const silent = leader === undefined ? (named?.leader ?? null) : null;
+      const failure = answered.length > 0 ? "no_leader" : "unavailable";
+      const overloaded = failed.some(({ kind }) => kind === "overloaded");
+      const [platform] = failed.flatMap((one) => (one.kind === "unreachable" ? (one.platform ?? []) : []));
+      resolve({
+        leader,
+        failure: isDeleted ? "group_deleted" : failure,
+        overloaded,
+        platform,
+        failed,
+        answered: answered.toSorted((one, other) => Number(other.id === chosen) - Number(one.id === chosen)),
+        silent,
+        restarted: quiescent.find(({ id }) => id === silent),
+        hasMajority: 2 * serving > members.filter(isVoter).length,
+      });
+    };
+    for (const member of members) {
+      const sent = openCalls.get(member.id) ?? nodes.call(member, call).finally(() => openCalls.delete(member.id));
+      openCalls.set(member.id, sent);
+      void sent.then((attempt) => heard(attempt, member));
+    }
+  });
+}
