@@ -119,7 +119,7 @@ interface MarkOptions {
 function NodeMark({ node, state, fault, point: { x, y } }: MarkOptions): VNode | null {
   const { id, role, term, log } = node;
   const isLeader = state.leader === id && node.reachable && role === "leader";
-  const word = fault === "stopped" ? "stopped" : !node.reachable ? "starting" : role === "preCandidate" ? "asks" : role;
+  const word = fault === "stopped" ? "stopped" : !node.reachable ? "silent" : role === "preCandidate" ? "asks" : role;
   const kind = `${isLeader ? "leader" : ""} ${role === "candidate" || role === "preCandidate" ? "candidate" : ""}`;
   return (
     <g class={`node ${kind} ${fault ?? ""}`} transform={`translate(${x} ${y})`}>
