@@ -16,7 +16,7 @@ import { Archive, isWhole } from "./archive.ts";
 import { type Backup, lastOf } from "./backup.ts";
 import { completeCopy, newCopy } from "./copy.ts";
 import { deploymentOf, isOfOtherDeployment } from "./deployment.ts";
-import { adoptEpoch, openArchive, readEpoch } from "./open-archive.ts";
+import { openArchive, readEpoch } from "./open-archive.ts";
 import { hasLastState, isOfLostGroup, nodeHasLastState } from "./own-state.ts";
 import { type BackupPlan, readBackupPlan } from "../cluster/backup-plan.ts";
 import { askLeader, type Present, readPresent } from "./present.ts";
@@ -173,7 +173,6 @@ export async function backUp(
   const backups = await archive.list();
   const newest = backups.find(({ after }) => after === null) as Backup;
   await archive.putSetup(newest.id, await readSetup(cluster, target));
-  if ((newest.epoch ?? 0) > archive.epoch) await adoptEpoch(cluster, target);
   const horizonMs = Date.now() - keepDays * dayMs;
   const own = backups.filter((backup) => !isOfOtherDeployment(backup, target.env));
   // Without its backup, a running or interrupted restore would leave its target between two states.

@@ -54,6 +54,7 @@ test.each([2000, 30_000])(
 
 test.each([
   ["hands over if callers lose half of its responses", /n1$/, "n3"],
+  ["passes over a follower that has the same fault", /n[13]$/, "n2"],
   ["stays if callers lose half of all responses", /default/, "n1"],
 ])("a leader %s", async (_, nodes, leader) => {
   const seen = await play(async (world) => {

@@ -88,7 +88,9 @@ export class LeaderPlacement {
     if (role !== "leader") return null;
     const { isLossy } = this.nomination;
     const chosen = configuration.voters.find((voter) => voter === this.host.leaderChoice.voter);
-    const voter = isLossy ? this.nearestWell() : (chosen ?? this.best?.voter);
+    const voter = isLossy
+      ? this.nomination.nextOf(this.wellByDistance(), this.host.nowMs())
+      : (chosen ?? this.best?.voter);
     if (voter === undefined || voter === id) return null;
     const nowMs = this.host.nowMs();
     return !this.isCalm(nowMs, isLossy ? lossyCalmMs : calmMs) && this.nomination.ask(voter, nowMs) ? voter : null;
@@ -140,11 +142,11 @@ export class LeaderPlacement {
     return Math.abs(nowMs - this.host.environment.storage.transferredMs) < forMs;
   }
 
-  private nearestWell(): NodeId | undefined {
+  private wellByDistance(): readonly NodeId[] {
     const links = this.period?.links ?? new Map<NodeId, Link>();
     const quickestMs = (voter: NodeId): number => links.get(voter)?.quickestMs ?? 0;
     const well = this.host.driver.raft.configuration.voters.filter((voter) => this.isWell(voter, links, 1));
-    return well.toSorted((one, other) => quickestMs(one) - quickestMs(other))[0];
+    return well.toSorted((one, other) => quickestMs(one) - quickestMs(other));
   }
 
   private isWell(voter: NodeId, links: Period["links"], neededCalls: number): boolean {

@@ -3,6 +3,7 @@
 import type { NodeId } from "../../raft/entry.ts";
 
 const askEveryMs = 3000;
+const asksPerVoter = 4;
 /** A request for probes and an endorsement count for so long. */
 const validMs = 30_000;
 /** A single failure or stall hits many calls at once, and must count only once. */
@@ -14,6 +15,7 @@ const minLaterLosses = 3;
 
 export class Nomination {
   private askedAtMs = Number.NEGATIVE_INFINITY;
+  private lossyAsks = 0;
   private endorsement: { readonly voter: NodeId; readonly atMs: number; losses: number } | null = null;
   private sampledAtMs = Number.NEGATIVE_INFINITY;
   private losses: readonly boolean[] = [];
@@ -31,12 +33,18 @@ export class Nomination {
     if (isLossy && this.endorsement !== null) this.endorsement.losses += 1;
   }
 
+  /** The voters take turns until one is endorsed, because the first may share the fault of this node. */
+  nextOf(voters: readonly NodeId[], nowMs: number): NodeId | undefined {
+    return this.endorsedAt(nowMs) ?? voters[Math.floor(this.lossyAsks / asksPerVoter) % voters.length];
+  }
+
   /** Whether the next response is to name this voter. */
   ask(voter: NodeId, nowMs: number): boolean {
     if (this.endorsedAt(nowMs) === voter) return false;
     // Most of its responses may be lost.
     if (nowMs - this.askedAtMs < (this.isLossy ? askEveryMs / 3 : askEveryMs)) return false;
     this.askedAtMs = nowMs;
+    if (this.isLossy) this.lossyAsks += 1;
     return true;
   }
 
