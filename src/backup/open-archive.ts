@@ -49,7 +49,8 @@ export async function openArchive(cluster: ClusterClient, target: Target, bucket
 
 /**
  * In a new deployment, a group continues the last backups of its name. The directory must have their epoch, or its own backups
- * would show the tokens and users of this group as those of a deleted one. Returns whether the epoch has changed.
+ * would show the tokens and users of this group as those of a deleted one. The present ones may be just that, so their rights end.
+ * Returns whether the epoch has changed.
  */
 export async function adoptEpoch(cluster: ClusterClient, target: Target): Promise<boolean> {
   const bucket = target.env.RAFT_BACKUPS;
@@ -58,7 +59,7 @@ export async function adoptEpoch(cluster: ClusterClient, target: Target): Promis
   if (epoch === 0) return false;
   const known = await readLastGroup(cluster, target);
   if (known.epoch >= epoch || known.isDeleted || !known.isCertain) return false;
-  await reconcile(cluster, target, { present: { epoch }, deleted: null, unfinished: null }, false);
+  await reconcile(cluster, target, { present: { epoch }, deleted: null, unfinished: null });
   return true;
 }
 

@@ -42,6 +42,9 @@ const sourceTimeoutMs = 3000;
 /** workerd reports a closed connection only at the next write of the response (2026-12). */
 const disconnectCheckMs = 250;
 
+const rightsEnded =
+  "The backups show that a group of this name was once deleted, so earlier tokens and users have lost their rights in it.";
+
 /** @param registrar lists the groups that a restore creates */
 export async function restoreGroup(call: GroupRequest, registrar: GroupRegistrar): Promise<Response> {
   const { c, cluster, request, headers, target, parameters } = call;
@@ -70,8 +73,9 @@ export async function restoreGroup(call: GroupRequest, registrar: GroupRegistrar
   const { dryRun } = chosen;
   // From the first answer of a group on, the writes of a request can't reach a successor.
   const before = await store.query("status", { kind: "status" });
-  const hasAdopted = !dryRun && (await adoptEpoch(cluster, written));
-  const archive = hasAdopted ? await permittedArchive(cluster, target, opened.isFormer) : opened;
+  const isInPlace = into === target.group && !opened.isFormer;
+  const hasAdopted = !dryRun && isInPlace && isUnused(before) && (await adoptEpoch(cluster, written));
+  const archive = hasAdopted ? await permittedArchive(cluster, target) : opened;
   const epoch = given === null || dryRun ? 0 : await readEpoch(cluster, written);
   // The nodes refuse only commands of a retry. It must neither set up a successor, nor take the backups of one.
   const isSuccessor = (group: string, of: number): boolean => of > (firstAttempts.get(group) ?? of);
@@ -81,7 +85,7 @@ export async function restoreGroup(call: GroupRequest, registrar: GroupRegistrar
   const name = given === null || dryRun ? null : await nameOfRestore(source, epochs, parameters, given);
   // With the keys of another restore, its commands would be refused after `exact` has deleted keys.
   const once = { key: `restore ${name ?? crypto.randomUUID()}` };
-  if (into === target.group && !archive.isFormer) await requireOwnGroup(store, archive);
+  if (isInPlace) await requireOwnGroup(store, archive);
   const system = SystemRestore.of(store, chosen.prefix.join() !== chosen.only.join());
   const end = new AbortController();
   const signal = AbortSignal.any([request.signal, end.signal]);
@@ -94,7 +98,9 @@ export async function restoreGroup(call: GroupRequest, registrar: GroupRegistrar
   }
   const moment = earlier?.moment ?? (await requireMoment(source, store, archive, wanted, chosen.exact));
   const isForeign = isOfOtherDeployment(moment.backup, c.env);
-  if (isForeign && into === target.group && earlier === null) await refuseRival(archive, moment, c.env);
+  // The other deployment may still run a group of this name that was deleted here.
+  const mayReadRival = into !== target.group && (target.access?.groups.includes("*") ?? true);
+  if (isForeign && !mayReadRival && earlier === null) await refuseRival(archive, moment, c.env);
   const state = await openState(archive, moment, options).catch((error: unknown) => {
     memory.release();
     throw error;
@@ -102,9 +108,8 @@ export async function restoreGroup(call: GroupRequest, registrar: GroupRegistrar
   const restore = new Restore(store, archive, state, options);
   const run = async (): Promise<object> => {
     const begun = await begin(store, source, archive, moment, { ...options, epoch, earlier: earlier?.begun }, restore);
-    const warnings: string[] = [];
+    const warnings = hasAdopted ? [rightsEnded] : [];
     // A backup of the source would change the newest state, which a repetition takes.
-    const isInPlace = into === target.group && !archive.isFormer;
     const takesNewest = isInPlace && wanted.timeMs === undefined && wanted.revision === undefined;
     const keepsTarget = !dryRun && !takesNewest && !isUnused(before);
     const write = (): Promise<RestoreResult> => restore.run(begun);
@@ -185,7 +190,8 @@ async function openState(archive: Archive, moment: Moment, options: RestoreOptio
 async function refuseRival(archive: Archive, { backup }: Moment, env: Env): Promise<void> {
   if (!isOfRival(backup, await archive.list(), env)) return;
   const cause = `The backup ${backup.id} is of another deployment, which has used the bucket while this one did.`;
-  const advice = "Give the time or revision of a backup of this deployment, or restore into another group.";
+  const advice =
+    "Give the time or revision of a backup of this deployment, or restore into another group as an administrator of all groups.";
   throw new ApiError("invalid_parameter", `${cause} ${advice}`);
 }
 

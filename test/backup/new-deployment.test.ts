@@ -408,6 +408,9 @@ test("deployments that share a bucket neither delete each other's backups nor ta
   await rehearsal.post("/v1/groups/shop/backups");
   expect(await live.post(`${restore}shop&exact=true`)).toHaveProperty("error.code", "invalid_parameter");
   expect(await live.pairs("shop")).toEqual(["a=precious"]);
+  const body = JSON.stringify({ name: "tenant", role: "admin", groups: ["shop", "copy"] });
+  const { token } = await (await live.send("POST", "/v1/tokens", { body })).json<{ token: string }>();
+  expect(await live.post(`${restore}copy`, { authorization: `Bearer ${token}` })).toHaveProperty("error.code", "invalid_parameter");
   expect(await live.post(`${restore}copy`)).toHaveProperty("other_deployment", true);
   expect(await live.post(`${restore}shop&revision=6`)).toHaveProperty("verified", true);
 });
@@ -505,21 +508,27 @@ test("a round trip takes no rights away if the directory does not know that a gr
   expect((await client.pairs("_system")).slice(1)).toEqual(rights);
 });
 
-test.each(["restore?into=shop", "backups"])(
-  "after %s of a successor, backups of the system group keep its rights",
-  async (path) => {
-    const [lost, system] = [deploy(), "/v1/groups/_system"];
-    await lost.put(`${system}/kv/groups/present/shop`, '{"epoch":9}');
-    await backUp(lost, "precious");
-    const client = deploy();
-    await client.put(`${system}/kv/groups/present/shop`, "{}");
-    await client.put(`${system}/kv/tokens/own`, JSON.stringify({ role: "writer", secrets: [], groups: ["shop"] }));
-    await client.put(`${system}/kv/users/shop`, "{}");
-    await client.put("/v1/groups/shop/kv/b", "new");
-    expect(await client.post(`/v1/groups/shop/${path}`)).toHaveProperty("revision");
-    const [pairs, saved] = [await client.pairs("_system"), await client.export("", "_system")];
-    for (const key of ["tokens/own", "users/shop"]) await client.delete(`${system}/kv/${key}`);
-    expect(await client.imported(saved, "", {}, "_system")).not.toHaveProperty("deleted_groups");
-    expect(await client.pairs("_system")).toEqual(pairs);
-  },
-);
+test("the restore of a successor ends earlier rights, and backups of the system group keep later ones", async () => {
+  const [lost, keys] = [deploy(), "/v1/groups/_system/kv"];
+  await lost.put(`${keys}/groups/present/shop`, '{"epoch":9}');
+  await backUp(lost, "precious");
+  const client = deploy();
+  const grant = async (id: string): Promise<void> => {
+    const body = JSON.stringify({ name: id, role: "writer", groups: ["shop"] });
+    await client.send("POST", "/v1/tokens", { body });
+    await client.put(`${keys}/users/shop`, "{}");
+  };
+  await client.put(`${keys}/groups/present/shop`, "{}");
+  await grant("earlier");
+  expect(await client.post("/v1/groups/shop/restore?into=shop")).toHaveProperty(
+    "warning",
+    expect.stringContaining("lost their rights"),
+  );
+  expect(await (await client.get("/v1/tokens")).json()).toMatchObject({ tokens: [{ groups: [] }] });
+  expect(await client.entries("_system", "?prefix=users/")).toEqual([]);
+  await grant("later");
+  const [pairs, saved] = [await client.pairs("_system"), await client.export("", "_system")];
+  for (const prefix of ["tokens/", "users/"]) await client.delete(`${keys}?prefix=${prefix}`);
+  expect(await client.imported(saved, "", {}, "_system")).not.toHaveProperty("deleted_groups");
+  expect(await client.pairs("_system")).toEqual(pairs);
+});
