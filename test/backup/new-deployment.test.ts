@@ -410,7 +410,10 @@ test("deployments that share a bucket neither delete each other's backups nor ta
   expect(await live.pairs("shop")).toEqual(["a=precious"]);
   const body = JSON.stringify({ name: "tenant", role: "admin", groups: ["shop", "copy"] });
   const { token } = await (await live.send("POST", "/v1/tokens", { body })).json<{ token: string }>();
-  expect(await live.post(`${restore}copy`, { authorization: `Bearer ${token}` })).toHaveProperty("error.code", "invalid_parameter");
+  expect(await live.post(`${restore}copy`, { authorization: `Bearer ${token}` })).toHaveProperty(
+    "error.code",
+    "invalid_parameter",
+  );
   expect(await live.post(`${restore}copy`)).toHaveProperty("other_deployment", true);
   expect(await live.post(`${restore}shop&revision=6`)).toHaveProperty("verified", true);
 });

@@ -108,6 +108,13 @@ export class Recorder {
   }
 }
 
+/** The size of a record with only these changes. */
+export function recordBytesOf(changes: readonly Change[]): number {
+  const recorder = new Recorder();
+  for (const change of changes) recorder.add(change);
+  return recorder.bytes;
+}
+
 export function changeOf(statement: string, values: readonly Value[] = []): Change {
   return { statement, bindings: encodeValue(values, "The bindings contain"), failure: null };
 }

@@ -31,7 +31,7 @@ import {
   tryingRows,
 } from "./row-checks.ts";
 import type { Clock } from "../parts.ts";
-import { type Change, changeOf, type Recorder } from "../tables/recorder.ts";
+import { type Change, changeOf, maxChangeBytes, recordBytesOf, type Recorder } from "../tables/recorder.ts";
 import { failureOf, isStorageFailure, tableVersionIn } from "../replicated-class.ts";
 import type { RowCapture } from "../tables/row-capture.ts";
 import { withoutChecks, withoutTriggers } from "../tables/row-edits.ts";
@@ -99,6 +99,8 @@ export interface ImportHost {
 
 /** A call ends when it has recorded or deleted so much. The next slice or page must still fit into its record. */
 const fullRecordBytes = 3_000_000;
+/** A step also records its own progress. */
+const maxInsertBytes = maxChangeBytes - 50_000;
 const maxDeletedBytes = 20_000_000;
 
 /**
@@ -128,6 +130,7 @@ export function importPages(host: ImportHost, pages: readonly ImportStep[], now:
     deletedBytes += bytes;
     return deletedBytes < maxDeletedBytes && host.recorder.bytes - recordedBytes < fullRecordBytes;
   };
+  const freeBytes = (): number => maxInsertBytes - (host.recorder.bytes - recordedBytes);
   for (const [at, page] of pages.entries()) {
     if ("moved" in page) {
       markMoved(sql, page.moved);
@@ -144,15 +147,28 @@ export function importPages(host: ImportHost, pages: readonly ImportStep[], now:
     else if ("position" in page) keepPart(sql, page);
     // Workers of earlier releases send nothing again.
     else if (page.exact === undefined) importPage(host, page, now, () => true);
-    else if (!goesOn(0) || !importPage(host, withParts(sql, page, page.exact), now, goesOn)) return at;
+    else if (
+      !goesOn(0) ||
+      !importPage(host, withParts(sql, page, page.exact), now, goesOn, at === 0 ? undefined : freeBytes)
+    )
+      return at;
     else if (page.isLast === true) sql.exec("UPDATE replicated_imports SET copy = abs(copy)");
     if ("step" in page) countStep(sql, page.copy, page.step);
   }
   return pages.length;
 }
 
-/** @param goesOn gets the size of the rows that were just deleted */
-function importPage(host: ImportHost, page: TablePage, now: Clock, goesOn: (bytes: number) => boolean): boolean {
+/**
+ * @param goesOn gets the size of the rows that were just deleted
+ * @param freeBytes missing if the page would have no more room in the next call
+ */
+function importPage(
+  host: ImportHost,
+  page: TablePage,
+  now: Clock,
+  goesOn: (bytes: number) => boolean,
+  freeBytes = (): number => Infinity,
+): boolean {
   const { sql, capture, recorder } = host;
   const { table: name, sequence } = page;
   if (page.version !== undefined && page.version !== tableVersionIn({ sql })) {
@@ -175,11 +191,18 @@ function importPage(host: ImportHost, page: TablePage, now: Clock, goesOn: (byte
   if (page.version === undefined) requireSameVersion(recorder.watch(sql), table, columns, rows);
   if (page.isCheck === true) {
     requireKeys(table, columns, rows);
-    host.runner.undone(() => insert(capture, table, columns, rows, tryingRows(table)));
+    if (recordBytesOf(insertsOf(table, columns, rows)) > maxInsertBytes) {
+      throw new RangeError(
+        `The rows of ${name} are too large for a restore, with the names of their columns. Nothing was changed.`,
+      );
+    }
+    host.runner.undone(() => insert(capture, table, insertsOf(table, columns, rows, tryingRows(table))));
     return true;
   }
   if (range !== null && !deleteRange(host, table, range, goesOn)) return false;
-  for (const change of insert(capture, table, columns, rows)) recorder.add(change);
+  const inserts = insertsOf(table, columns, rows);
+  if (recordBytesOf(inserts) > freeBytes()) return false;
+  for (const change of insert(capture, table, inserts)) recorder.add(change);
   // A restore has tried its rows before. To fail now would leave the object unusable.
   if (range !== null && page.version === undefined) {
     refuseLargeRows(sql, table, range);
@@ -242,9 +265,8 @@ function fitted(
   return { range, columns: columns.slice(1), rows: rows.map((row) => row.slice(1)) };
 }
 
-/** Returns the changes that it has made. `OR ABORT` overrides the table's own `ON CONFLICT`, which would drop rows unseen. */
-function insert(
-  capture: RowCapture,
+/** `OR ABORT` overrides the table's own `ON CONFLICT`, which would drop rows unseen. */
+function insertsOf(
   table: WatchedTable,
   columns: readonly string[],
   rows: readonly Row[],
@@ -258,6 +280,11 @@ function insert(
     },
   };
   insertExact(sql, { table: quoted(table.name), columns: columns.map(quoted), insertion: "INSERT OR ABORT" }, rows);
+  return inserts;
+}
+
+/** Returns the changes that it has made. */
+function insert(capture: RowCapture, table: WatchedTable, inserts: readonly Change[]): readonly Change[] {
   const changes = withoutChecks(withoutTriggers(inserts, capture.watch(), true), capture.watch());
   try {
     capture.repeat(changes);

@@ -399,3 +399,25 @@ test.each([
   const count = (): string => `${exactRows(replicated).length} rows`;
   expect(await copy.update().then(count, String)).toContain(outcome);
 });
+
+test("a page whose statements are long waits for the next call, or is refused by its check", () => {
+  const columns = ["id", ...Array.from({ length: 50 }, (_, at) => `c${at}`.padEnd(220, "x"))];
+  class Wide extends TestClass {
+    create(): void {
+      this.sql.exec(`CREATE TABLE t (id INTEGER PRIMARY KEY, ${columns.slice(1).join()})`);
+    }
+  }
+  const rowOf = (id: number) => [id, ...columns.slice(1).map((_, at) => ((id >> at) % 2 === 1 ? 1n : null))];
+  const page = (after: number, count: number): TablePage => {
+    const rows = Array.from({ length: count }, (_, at) => rowOf(after + at + 1));
+    return { ...pageOf({ name: "t", key: ["id"], columns }, [after], [after + count], rows), copy: 1, version: 1 };
+  };
+  const node = new ClassNode(new Wide());
+  expect(node.apply(write(importMethod, { ...page(0, 900), isCheck: true }))).toHaveProperty(
+    "error.message",
+    expect.stringContaining("Nothing was changed"),
+  );
+  expect(node.apply(write(importMethod, page(0, 200), page(200, 600)))).toHaveProperty("value", 1);
+  expect(node.apply(write(importMethod, page(200, 600)))).toHaveProperty("value", 1);
+  expect(node.sql.exec("SELECT id FROM t").toArray()).toHaveLength(800);
+});
