@@ -150,9 +150,9 @@ export function importPages(host: ImportHost, pages: readonly ImportStep[], now:
     else if (
       !goesOn(0) ||
       !importPage(host, withParts(sql, page, page.exact), now, goesOn, at === 0 ? undefined : freeBytes)
-    )
+    ) {
       return at;
-    else if (page.isLast === true) sql.exec("UPDATE replicated_imports SET copy = abs(copy)");
+    } else if (page.isLast === true) sql.exec("UPDATE replicated_imports SET copy = abs(copy)");
     if ("step" in page) countStep(sql, page.copy, page.step);
   }
   return pages.length;
