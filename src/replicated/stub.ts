@@ -88,10 +88,12 @@ export function stubOf(
   });
 }
 
-/** A stream passes the gate of its own context (seen in workerd, 2026-12). In a Worker there is no gate to wait for. */
-async function passOutputGate(): Promise<void> {
-  const { readable, writable } = new IdentityTransformStream();
-  await Promise.all([writable.close(), readable.getReader().read()]);
+/**
+ * The end of this stream waits for the gate of its own context, and for no reader (seen in workerd, 2026-12). In a Worker there is
+ * no gate to wait for.
+ */
+function passOutputGate(): Promise<void> {
+  return new IdentityTransformStream().writable.close();
 }
 
 /** The client of a group advises an `Idempotency-Key`. A stub takes none: each of its calls is a new one. */

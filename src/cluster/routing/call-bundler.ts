@@ -117,7 +117,9 @@ export class CallBundler {
     const own = { sinceMs: Date.now(), wake: resolve };
     lane.sender = own;
     await Promise.race([promise, pause(maxWaitMs)]);
-    // The clients that have just received a response send their next requests, which join this bundle.
+    // The clients that have just received a response send their next requests, which join this bundle. They arrive in one turn,
+    // and read their bodies or pass their output gates in the next.
+    await pause(0);
     await pause(0);
     if (lane.sender === own) lane.sender = null;
     const calls = lane.waiting.filter(({ deadline }) => deadline.remainingMs > 0);
