@@ -51,14 +51,17 @@ export async function openArchive(cluster: ClusterClient, target: Target, bucket
  * In a new deployment, a group continues the last backups of its name. The directory must have their epoch, or its own backups
  * would show the tokens and users of this group as those of a deleted one. The present ones may be just that, so their rights end.
  * Returns whether the epoch has changed.
+ *
+ * @param check throws if the restore will be refused
  */
-export async function adoptEpoch(cluster: ClusterClient, target: Target): Promise<boolean> {
+export async function adoptEpoch(cluster: ClusterClient, target: Target, check: () => Promise<unknown>): Promise<boolean> {
   const bucket = target.env.RAFT_BACKUPS;
   if (bucket === undefined) return false;
   const epoch = await new Archive(bucket, target.group, { epoch: 0, isCertain: false }).lastEpoch();
   if (epoch === 0) return false;
   const known = await readLastGroup(cluster, target);
   if (known.epoch >= epoch || known.isDeleted || !known.isCertain) return false;
+  await check();
   await reconcile(cluster, target, { present: { epoch }, deleted: null, unfinished: null });
   return true;
 }

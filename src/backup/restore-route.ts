@@ -74,7 +74,14 @@ export async function restoreGroup(call: GroupRequest, registrar: GroupRegistrar
   // From the first answer of a group on, the writes of a request can't reach a successor.
   const before = await store.query("status", { kind: "status" });
   const isInPlace = into === target.group && !opened.isFormer;
-  const hasAdopted = !dryRun && isInPlace && isUnused(before) && (await adoptEpoch(cluster, written));
+  // The other deployment may still run a group of this name that was deleted here.
+  const mayReadRival = into !== target.group && (target.access?.groups.includes("*") ?? true);
+  const momentIn = async (backups: Archive): Promise<Moment> => {
+    const found = await requireMoment(source, store, backups, wanted, chosen.exact);
+    if (isOfOtherDeployment(found.backup, c.env) && !mayReadRival) await refuseRival(backups, found, c.env);
+    return found;
+  };
+  const hasAdopted = !dryRun && isInPlace && isUnused(before) && (await adoptEpoch(cluster, written, () => momentIn(opened)));
   const archive = hasAdopted ? await permittedArchive(cluster, target) : opened;
   const epoch = given === null || dryRun ? 0 : await readEpoch(cluster, written);
   // The nodes refuse only commands of a retry. It must neither set up a successor, nor take the backups of one.
@@ -96,11 +103,7 @@ export async function restoreGroup(call: GroupRequest, registrar: GroupRegistrar
     const cause = `This restore began in a group that was deleted, and would delete the keys of the new ${into}.`;
     throw new ApiError("idempotency_key_reused", `${cause} To roll the new group back, use another Idempotency-Key.`);
   }
-  const moment = earlier?.moment ?? (await requireMoment(source, store, archive, wanted, chosen.exact));
-  const isForeign = isOfOtherDeployment(moment.backup, c.env);
-  // The other deployment may still run a group of this name that was deleted here.
-  const mayReadRival = into !== target.group && (target.access?.groups.includes("*") ?? true);
-  if (isForeign && !mayReadRival && earlier === null) await refuseRival(archive, moment, c.env);
+  const moment = earlier?.moment ?? (await momentIn(archive));
   const state = await openState(archive, moment, options).catch((error: unknown) => {
     memory.release();
     throw error;
@@ -135,7 +138,7 @@ export async function restoreGroup(call: GroupRequest, registrar: GroupRegistrar
       ...(dryRun ? { dry_run: true } : { verified: differing + extra === 0, differing, extra }),
       ...system?.omissionsJson,
       ...(remembered && { remembered }),
-      ...(isForeign && { other_deployment: true }),
+      ...(isOfOtherDeployment(backup, c.env) && { other_deployment: true }),
       ...(!begun.isRaised && { revision_raised: false }),
       ...(warnings.length > 0 && { warning: warnings.join(" ") }),
     };

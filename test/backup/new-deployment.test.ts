@@ -523,6 +523,9 @@ test("the restore of a successor ends earlier rights, and backups of the system 
   };
   await client.put(`${keys}/groups/present/shop`, "{}");
   await grant("earlier");
+  const rights = await client.pairs("_system");
+  expect(await client.post("/v1/groups/shop/restore?into=shop&revision=999")).toHaveProperty("error.code", "not_found");
+  expect(await client.pairs("_system")).toEqual(rights);
   expect(await client.post("/v1/groups/shop/restore?into=shop")).toHaveProperty(
     "warning",
     expect.stringContaining("lost their rights"),
