@@ -12,7 +12,7 @@ import type { Sql, StateMachine } from "../state-machine.ts";
 import { ObjectTimers } from "./timers.ts";
 import { answer, badRequest, nodeless, refuse, refuseDeleted, resultParts } from "./calls/answers.ts";
 import { commandCopies, isolate, smallBytes } from "../support/memory.ts";
-import { answerClient } from "./calls/client-calls.ts";
+import { answerClient, commandPaths } from "./calls/client-calls.ts";
 import { DiagnosisCalls } from "./calls/diagnosis-calls.ts";
 import { LifecycleCalls } from "./calls/lifecycle-calls.ts";
 import { isStorageFull } from "./capacity/crash-history.ts";
@@ -150,6 +150,7 @@ export abstract class ReplicatedObject extends DurableObject<Env> {
     this.#timers.requestArrived();
     this.subscribers.memory.renew();
     const path = request.url.slice(internalOrigin.length);
+    // Frames and snapshots never wait for memory: the group would stop.
     const bytes = commandPaths.has(path) ? Number(request.headers.get("content-length")) : 0;
     if (bytes <= smallBytes) return await this.#serve(request, path);
     const share = isolate.memory().share("commands", this.lifecycle.name);
@@ -266,15 +267,6 @@ const takePage: Take = (body, { node, calls }, headers) => {
   const answered = node.driver.receivePart(part, node.nowMs());
   return [from, encodePageAnswer(calls.frame(from, answered.messages), answered)];
 };
-
-/** The calls of clients whose bodies can be large. Frames and snapshots never wait for memory: the group would stop. */
-const commandPaths: ReadonlySet<string> = new Set([
-  internalPath.propose,
-  internalPath.proposeAgain,
-  internalPath.proposeAll,
-  internalPath.bundle,
-  internalPath.query,
-]);
 
 /** Answers a peer's frame, or refuses it. */
 function answerPeer(take: Take, request: Uint8Array, running: RunningNode, requestHeaders: Headers): Response {

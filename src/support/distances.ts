@@ -42,6 +42,13 @@ export function locationOf(locationHint = ""): Location | undefined {
   return regions.get(locationHint);
 }
 
+/** The region that is nearest to an `internalHeader.from`. Empty for an unknown place. */
+export function regionOf(header: string | null): string {
+  const place = decodeLocation(header ?? "");
+  if (place === null) return "";
+  return [...regions].reduce((best, next) => (remoteness(place, next[1]) < remoteness(place, best[1]) ? next : best))[0];
+}
+
 /** Grows with the distance on the globe, from 0 to 1. An unknown place counts as the farthest. */
 export function remoteness([longitude, latitude]: Location, other: Location | undefined): number {
   if (other === undefined) return 1;

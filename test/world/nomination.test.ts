@@ -1,15 +1,16 @@
 /** Tests faults between callers and one node, of which its peers notice nothing. */
 
 import { expect, test } from "vitest";
+import type { Place } from "./map.ts";
 import { begin, every } from "./scenes.ts";
 import { User } from "./user.ts";
 import { inWorld, type World } from "./world.ts";
 
 /** Loses a share of the responses of these nodes to Workers, and returns the function that ends that. */
-function loseResponses(world: World, nodes: RegExp, share: number): () => void {
+function loseResponses(world: World, nodes: RegExp, share: number, callers = "worker"): () => void {
   const deliveryOf = world.network.deliveryOf.bind(world.network);
   world.network.deliveryOf = (passage) =>
-    nodes.test(passage.from) && passage.to.includes("worker") && world.random.next() < share
+    nodes.test(passage.from) && passage.to.includes(callers) && world.random.next() < share
       ? { kind: "lost", noticedAfterMs: 20 }
       : deliveryOf(passage);
   return () => void (world.network.deliveryOf = deliveryOf);
@@ -24,12 +25,12 @@ function play<Value>(scene: (world: World) => Promise<Value>): Promise<Value> {
 }
 
 /** Writes from new isolates, and returns the nodes that have responded. A failed write counts as its status. */
-async function writeFor(world: World, seconds: number, pauseMs: number): Promise<readonly string[]> {
+async function writeFor(world: World, seconds: number, pauseMs: number, places: readonly Place[] = ["eu"]): Promise<readonly string[]> {
   const answers = await every(
     world,
     () => pauseMs,
     (1000 * seconds) / pauseMs,
-    () => new User(world, "eu").put(),
+    (number) => new User(world, places[number % places.length]!).put(),
   );
   return [...new Set(answers.map(({ status, node }) => String(status < 300 ? node : status)))];
 }
@@ -64,4 +65,20 @@ test.each([
     return await writeFor(world, 2, 250);
   });
   expect(seen).toEqual([leader]);
+});
+
+test("the leadership does not move to a voter that the callers of one region can't hear", async () => {
+  const places = ["eu", "eu", "eu", "us"] as const;
+  const [during, after] = await play(async (world) => {
+    const healAll = loseResponses(world, /n1$/, 1);
+    await writeFor(world, 20, 1000);
+    healAll();
+    const heal = loseResponses(world, /n1$/, 1, "us.worker");
+    await world.sleep(570_000);
+    const sick = await writeFor(world, 80, 500, places);
+    heal();
+    return [sick, await writeFor(world, 30, 500, places)];
+  });
+  expect(during).toEqual([expect.stringMatching(/^n[23]$/)]);
+  expect(after.at(-1)).toBe("n1");
 });

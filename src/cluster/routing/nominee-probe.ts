@@ -14,7 +14,7 @@ const endorsements = 10;
 /** Endorses the nominee if it responds to every probe in time. */
 export async function probeNominee(
   bundler: CallBundler,
-  { env, group }: NodeCall,
+  { env, group, from = null }: NodeCall,
   leader: MemberSpecification,
   nominee: string,
 ): Promise<void> {
@@ -24,6 +24,6 @@ export async function probeNominee(
     if ((await Promise.all(probes)).some(({ kind }) => kind !== "answer")) return;
   }
   for (let attempt = 0; attempt < endorsements; attempt += 1) {
-    if ((await bundler.call(leader, { ...call, endorsed: nominee })).kind !== "unreachable") return;
+    if ((await bundler.call(leader, { ...call, from, endorsed: nominee })).kind !== "unreachable") return;
   }
 }

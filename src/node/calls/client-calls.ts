@@ -52,15 +52,15 @@ export async function answerClient(call: ClientCall, node: Node): Promise<Respon
   if (!node.requests.rates.take(rate, node.latestMs())) return refuse(tooFrequent, node.answeredBy());
   // The group can come to rest before the response, and must then know that a caller was asked.
   const nominee =
-    leaderCalls.has(path) && headers.has(internalHeader.probes) ? node.leaderPlacement.takeNominee() : null;
+    commandPaths.has(path) && headers.has(internalHeader.probes) ? node.leaderPlacement.takeNominee(headers.get(internalHeader.from)) : null;
   const response = await serve(call, node);
   if (nominee !== null) response.headers.set(internalHeader.nominee, nominee);
   if (response.status === refusalStatus) node.requests.rates.giveBack(rate);
   return response;
 }
 
-/** The calls whose responses can name a nominee. */
-const leaderCalls: ReadonlySet<string> = new Set([
+/** The calls that carry commands or queries. Their bodies can be large, and their responses can name a nominee. */
+export const commandPaths: ReadonlySet<string> = new Set([
   internalPath.propose,
   internalPath.proposeAgain,
   internalPath.proposeAll,
@@ -121,7 +121,7 @@ async function serve({ request, path, body, subscribers, commands }: ClientCall,
       const suspect = headers.get(internalHeader.suspect);
       if (suspect !== null) node.driver.wakeGroup(suspect === "" ? null : suspect, node.nowMs());
       const endorsed = headers.get(internalHeader.endorsed);
-      if (endorsed !== null) node.leaderPlacement.endorsed(endorsed);
+      if (endorsed !== null) node.leaderPlacement.endorsed(endorsed, headers.get(internalHeader.from));
       const doubted = headers.get(internalHeader.doubted);
       if (doubted !== null) {
         void node.leaderProbe.check(doubted);

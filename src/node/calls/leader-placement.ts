@@ -1,6 +1,6 @@
 /** Moves the leadership to the voter that an operator has chosen, or else to the one at which callers would wait least. */
 
-import { decodeLocation, estimateRoundTripMs, type Location, locationOf } from "../../support/distances.ts";
+import { decodeLocation, estimateRoundTripMs, type Location, locationOf, regionOf } from "../../support/distances.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import { majority } from "../../raft/quorum.ts";
 import type { GroupMembership } from "../membership/group-membership.ts";
@@ -83,7 +83,7 @@ export class LeaderPlacement {
   }
 
   /** The voter that the caller of this response is to probe, if any. Its peers may reach it while callers don't. */
-  takeNominee(): NodeId | null {
+  takeNominee(from: string | null): NodeId | null {
     const { id, role, configuration } = this.host.driver.raft;
     if (role !== "leader") return null;
     const { isLossy } = this.nomination;
@@ -93,11 +93,11 @@ export class LeaderPlacement {
       : (chosen ?? this.best?.voter);
     if (voter === undefined || voter === id) return null;
     const nowMs = this.host.nowMs();
-    return !this.isCalm(nowMs, isLossy ? lossyCalmMs : calmMs) && this.nomination.ask(voter, nowMs) ? voter : null;
+    return !this.isCalm(nowMs, isLossy ? lossyCalmMs : calmMs) && this.nomination.ask(voter, regionOf(from), nowMs) ? voter : null;
   }
 
-  endorsed(voter: NodeId): void {
-    this.nomination.endorse(voter, this.host.nowMs());
+  endorsed(voter: NodeId, from: string | null): void {
+    this.nomination.endorse(voter, regionOf(from), this.host.nowMs());
     this.received();
   }
 

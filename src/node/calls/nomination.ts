@@ -13,10 +13,17 @@ const minLosses = 8;
 /** An endorsement may only show the end of a fault that all nodes had. The last losses of that are reported after it. */
 const minLaterLosses = 3;
 
+interface Endorsement {
+  readonly voter: NodeId;
+  readonly atMs: number;
+}
+
 export class Nomination {
-  private askedAtMs = Number.NEGATIVE_INFINITY;
+  /** The regions whose callers were asked. Each has routes of its own to a voter. */
+  private readonly regions = new Map<string, { readonly askedAtMs: number; endorsement?: Endorsement }>();
+  private lossyAskMs = Number.NEGATIVE_INFINITY;
   private lossyAsks = 0;
-  private endorsement: { readonly voter: NodeId; readonly atMs: number; losses: number } | null = null;
+  private endorsement: (Endorsement & { losses: number }) | null = null;
   private sampledAtMs = Number.NEGATIVE_INFINITY;
   private losses: readonly boolean[] = [];
 
@@ -38,23 +45,36 @@ export class Nomination {
     return this.endorsedAt(nowMs) ?? voters[Math.floor(this.lossyAsks / asksPerVoter) % voters.length];
   }
 
-  /** Whether the next response is to name this voter. */
-  ask(voter: NodeId, nowMs: number): boolean {
-    if (this.endorsedAt(nowMs) === voter) return false;
-    // Most of its responses may be lost.
-    if (nowMs - this.askedAtMs < (this.isLossy ? askEveryMs / 3 : askEveryMs)) return false;
-    this.askedAtMs = nowMs;
-    if (this.isLossy) this.lossyAsks += 1;
+  /** Whether the next response, which goes to this region, is to name this voter. */
+  ask(voter: NodeId, region: string, nowMs: number): boolean {
+    const known = this.regions.get(region);
+    if (this.isLossy) {
+      // Most of its responses may be lost.
+      if (this.endorsedAt(nowMs) === voter || nowMs - this.lossyAskMs < askEveryMs / 3) return false;
+      this.lossyAskMs = nowMs;
+      this.lossyAsks += 1;
+    } else if (known !== undefined) {
+      if (endorses(known.endorsement, voter, nowMs) || nowMs - known.askedAtMs < askEveryMs) return false;
+    }
+    this.regions.set(region, { ...known, askedAtMs: nowMs });
     return true;
   }
 
-  endorse(voter: NodeId, atMs: number): void {
+  endorse(voter: NodeId, region: string, atMs: number): void {
     this.endorsement = { voter, atMs, losses: 0 };
+    const known = this.regions.get(region);
+    if (known !== undefined) known.endorsement = this.endorsement;
   }
 
-  /** Callers that can't be asked, such as those with a WebSocket, must not prevent a move. */
+  /**
+   * Whether each region that was asked lately has endorsed this voter. One suffices for a leader that loses calls. Callers that
+   * can't be asked, such as those with a WebSocket, must not prevent a move.
+   */
   allows(voter: NodeId, nowMs: number): boolean {
-    return this.endorsedAt(nowMs) === voter || nowMs - this.askedAtMs > 2 * validMs;
+    if (this.successorAt(nowMs) === voter) return true;
+    return [...this.regions.values()].every(
+      ({ askedAtMs, endorsement }) => nowMs - askedAtMs > 2 * validMs || endorses(endorsement, voter, askedAtMs),
+    );
   }
 
   /** The endorsed voter, if callers go on losing their calls to this node. */
@@ -66,4 +86,8 @@ export class Nomination {
     const { endorsement } = this;
     return endorsement !== null && nowMs - endorsement.atMs < validMs ? endorsement.voter : undefined;
   }
+}
+
+function endorses(endorsement: Endorsement | undefined, voter: NodeId, atMs: number): boolean {
+  return endorsement?.voter === voter && atMs - endorsement.atMs < validMs;
 }
