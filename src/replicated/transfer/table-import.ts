@@ -1,10 +1,11 @@
 /** Takes rows of another object's tables into a replicated one, a range of keys at a time. */
 
 import { ByteWriter } from "../../bytes/records.ts";
-import { settingSequence } from "../../node/snapshot/definitions.ts";
+import { settingSequence, withKeyIndexes } from "../../node/snapshot/definitions.ts";
 import { decodePage } from "../../node/snapshot/page-codec.ts";
 import { quoted, readShape, toRead } from "../../node/snapshot/table-shape.ts";
 import { type Exact, insertExact } from "../../sql/exact.ts";
+import { folded } from "../../sql/tokens.ts";
 import type { Sql } from "../../state-machine.ts";
 import { countStep, requireEarlierSteps } from "./copy-steps.ts";
 import { orderedBy, rangeOf, readFirstRows } from "./key-ranges.ts";
@@ -37,7 +38,7 @@ import type { RowCapture } from "../tables/row-capture.ts";
 import { withoutChecks, withoutTriggers } from "../tables/row-edits.ts";
 import type { Runner } from "../steps.ts";
 import { createValues } from "../tables/stored-values.ts";
-import type { WatchedTable } from "../tables/watched-schema.ts";
+import { childrenOf, type WatchedTable } from "../tables/watched-schema.ts";
 
 /** The name by which a copy calls `importPages`. No class can have a method of this name. */
 export const importMethod = "#import";
@@ -102,6 +103,8 @@ const fullRecordBytes = 3_000_000;
 /** A step also records its own progress. */
 const maxInsertBytes = maxChangeBytes - 50_000;
 const maxDeletedBytes = 20_000_000;
+/** To build an index costs less than to read its table so often. */
+const minIndexedRows = 100;
 
 /**
  * `copy` is negative from the first change of a restore to its last. Nodes of earlier releases have no other column for that.
@@ -228,17 +231,26 @@ function journalIn(page: TablePage): JournalPage {
 
 /** Returns whether the range is empty now. */
 function deleteRange(
-  { sql, capture }: ImportHost,
+  { sql, capture, recorder }: ImportHost,
   table: WatchedTable,
   { key, after, upTo }: Range,
   goesOn: (bytes: number) => boolean,
 ): boolean {
   const ordered = orderedBy(sql, table, key);
-  for (;;) {
-    const { rows, bytes, hasMore } = readFirstRows(sql, ordered, after, upTo, toRead(table, table.key));
-    capture.edit({ table, deleted: rows, columns: table.columns, inserted: [], updated: [] }, []);
-    if (!goesOn(bytes) || !hasMore) return !hasMore;
-  }
+  const next = (): ReturnType<typeof readFirstRows> => readFirstRows(sql, ordered, after, upTo, toRead(table, table.key));
+  let slice = next();
+  const isLong = slice.hasMore || slice.rows.length >= minIndexedRows;
+  const children = (isLong ? childrenOf(folded(table.name), capture.watch()) : []).filter(
+    ({ name }) => name !== table.name && sql.exec(`SELECT 1 FROM ${quoted(name)} LIMIT 1`).toArray().length > 0,
+  );
+  const searched = isLong ? [...children, table].map(({ name }) => ({ table: name })) : [];
+  withKeyIndexes(recorder.watch(sql), searched, () => {
+    for (; ; slice = next()) {
+      capture.edit({ table, deleted: slice.rows, columns: table.columns, inserted: [], updated: [] }, []);
+      if (!goesOn(slice.bytes) || !slice.hasMore) return;
+    }
+  });
+  return !slice.hasMore;
 }
 
 /** Returns the rows of a page for this table, and the range that they replace. */

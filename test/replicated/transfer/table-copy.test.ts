@@ -30,7 +30,7 @@ const content = (sql: Sql): unknown => [
   sql.exec('SELECT * FROM "odd ""name" ORDER BY id').toArray(),
 ];
 
-function take(sql: NodeSql, page: ImportStep): void {
+function take(sql: NodeSql, page: ImportStep) {
   const recorder = new Recorder();
   const host = {
     sql,
@@ -38,7 +38,9 @@ function take(sql: NodeSql, page: ImportStep): void {
     capture: new RowCapture(sql, recorder),
     runner: { undone: () => expect.unreachable() },
   };
+  const changes = recorder.begin();
   expect(sql.transaction(() => importPages(host, [page], { clusterMs: 0, timeMs: 0 }))).toBe(1);
+  return changes;
 }
 
 /** A plain object's database, the replicated one, and the copy between them. `meanwhile` runs before each page. */
@@ -420,4 +422,14 @@ test("a page whose statements are long waits for the next call, or is refused by
   expect(node.apply(write(importMethod, page(0, 200), page(200, 600)))).toHaveProperty("value", 1);
   expect(node.apply(write(importMethod, page(200, 600)))).toHaveProperty("value", 1);
   expect(node.sql.exec("SELECT id FROM t").toArray()).toHaveLength(800);
+});
+
+test("every node deletes the rows of a tree with an index, which does not stay", () => {
+  const sql = new NodeSql();
+  createImports(sql);
+  sql.exec("CREATE TABLE t (id INTEGER PRIMARY KEY, parent INTEGER REFERENCES t ON DELETE CASCADE)");
+  for (let id = 1; id <= 300; id += 1) sql.exec("INSERT INTO t VALUES (?, nullif(?, 0))", id, id >> 1);
+  const changes = take(sql, { ...pageOf({ name: "t", key: ["id"], columns: ["id", "parent"] }, null, null, []), copy: 1 });
+  expect(changes.map(({ statement }) => statement).join()).toMatch(/CREATE INDEX.*"parent".*DELETE FROM "t".*DROP INDEX/s);
+  expect(sql.exec("SELECT id FROM t UNION SELECT name FROM pragma_index_list('t')").toArray()).toEqual([]);
 });
