@@ -54,7 +54,11 @@ export async function openArchive(cluster: ClusterClient, target: Target, bucket
  *
  * @param check throws if the restore will be refused
  */
-export async function adoptEpoch(cluster: ClusterClient, target: Target, check: () => Promise<unknown>): Promise<boolean> {
+export async function adoptEpoch(
+  cluster: ClusterClient,
+  target: Target,
+  check: () => Promise<unknown>,
+): Promise<boolean> {
   const bucket = target.env.RAFT_BACKUPS;
   if (bucket === undefined) return false;
   const epoch = await new Archive(bucket, target.group, { epoch: 0, isCertain: false }).lastEpoch();

@@ -81,7 +81,8 @@ export async function restoreGroup(call: GroupRequest, registrar: GroupRegistrar
     if (isOfOtherDeployment(found.backup, c.env) && !mayReadRival) await refuseRival(backups, found, c.env);
     return found;
   };
-  const hasAdopted = !dryRun && isInPlace && isUnused(before) && (await adoptEpoch(cluster, written, () => momentIn(opened)));
+  const hasAdopted =
+    !dryRun && isInPlace && isUnused(before) && (await adoptEpoch(cluster, written, () => momentIn(opened)));
   const archive = hasAdopted ? await permittedArchive(cluster, target) : opened;
   const epoch = given === null || dryRun ? 0 : await readEpoch(cluster, written);
   // The nodes refuse only commands of a retry. It must neither set up a successor, nor take the backups of one.

@@ -46,7 +46,9 @@ export function locationOf(locationHint = ""): Location | undefined {
 export function regionOf(header: string | null): string {
   const place = decodeLocation(header ?? "");
   if (place === null) return "";
-  return [...regions].reduce((best, next) => (remoteness(place, next[1]) < remoteness(place, best[1]) ? next : best))[0];
+  return [...regions].reduce((best, next) =>
+    remoteness(place, next[1]) < remoteness(place, best[1]) ? next : best,
+  )[0];
 }
 
 /** Grows with the distance on the globe, from 0 to 1. An unknown place counts as the farthest. */

@@ -25,7 +25,12 @@ function play<Value>(scene: (world: World) => Promise<Value>): Promise<Value> {
 }
 
 /** Writes from new isolates, and returns the nodes that have responded. A failed write counts as its status. */
-async function writeFor(world: World, seconds: number, pauseMs: number, places: readonly Place[] = ["eu"]): Promise<readonly string[]> {
+async function writeFor(
+  world: World,
+  seconds: number,
+  pauseMs: number,
+  places: readonly Place[] = ["eu"],
+): Promise<readonly string[]> {
   const answers = await every(
     world,
     () => pauseMs,

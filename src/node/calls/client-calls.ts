@@ -52,7 +52,9 @@ export async function answerClient(call: ClientCall, node: Node): Promise<Respon
   if (!node.requests.rates.take(rate, node.latestMs())) return refuse(tooFrequent, node.answeredBy());
   // The group can come to rest before the response, and must then know that a caller was asked.
   const nominee =
-    commandPaths.has(path) && headers.has(internalHeader.probes) ? node.leaderPlacement.takeNominee(headers.get(internalHeader.from)) : null;
+    commandPaths.has(path) && headers.has(internalHeader.probes)
+      ? node.leaderPlacement.takeNominee(headers.get(internalHeader.from))
+      : null;
   const response = await serve(call, node);
   if (nominee !== null) response.headers.set(internalHeader.nominee, nominee);
   if (response.status === refusalStatus) node.requests.rates.giveBack(rate);

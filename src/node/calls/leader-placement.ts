@@ -93,7 +93,9 @@ export class LeaderPlacement {
       : (chosen ?? this.best?.voter);
     if (voter === undefined || voter === id) return null;
     const nowMs = this.host.nowMs();
-    return !this.isCalm(nowMs, isLossy ? lossyCalmMs : calmMs) && this.nomination.ask(voter, regionOf(from), nowMs) ? voter : null;
+    return !this.isCalm(nowMs, isLossy ? lossyCalmMs : calmMs) && this.nomination.ask(voter, regionOf(from), nowMs)
+      ? voter
+      : null;
   }
 
   endorsed(voter: NodeId, from: string | null): void {

@@ -237,7 +237,8 @@ function deleteRange(
   goesOn: (bytes: number) => boolean,
 ): boolean {
   const ordered = orderedBy(sql, table, key);
-  const next = (): ReturnType<typeof readFirstRows> => readFirstRows(sql, ordered, after, upTo, toRead(table, table.key));
+  const next = (): ReturnType<typeof readFirstRows> =>
+    readFirstRows(sql, ordered, after, upTo, toRead(table, table.key));
   let slice = next();
   const isLong = slice.hasMore || slice.rows.length >= minIndexedRows;
   const children = (isLong ? childrenOf(folded(table.name), capture.watch()) : []).filter(

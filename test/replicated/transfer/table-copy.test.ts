@@ -429,7 +429,12 @@ test("every node deletes the rows of a tree with an index, which does not stay",
   createImports(sql);
   sql.exec("CREATE TABLE t (id INTEGER PRIMARY KEY, parent INTEGER REFERENCES t ON DELETE CASCADE)");
   for (let id = 1; id <= 300; id += 1) sql.exec("INSERT INTO t VALUES (?, nullif(?, 0))", id, id >> 1);
-  const changes = take(sql, { ...pageOf({ name: "t", key: ["id"], columns: ["id", "parent"] }, null, null, []), copy: 1 });
-  expect(changes.map(({ statement }) => statement).join()).toMatch(/CREATE INDEX.*"parent".*DELETE FROM "t".*DROP INDEX/s);
+  const changes = take(sql, {
+    ...pageOf({ name: "t", key: ["id"], columns: ["id", "parent"] }, null, null, []),
+    copy: 1,
+  });
+  expect(changes.map(({ statement }) => statement).join()).toMatch(
+    /CREATE INDEX.*"parent".*DELETE FROM "t".*DROP INDEX/s,
+  );
   expect(sql.exec("SELECT id FROM t UNION SELECT name FROM pragma_index_list('t')").toArray()).toEqual([]);
 });
