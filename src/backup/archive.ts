@@ -174,7 +174,8 @@ export class Archive {
     if (missing !== null) throw lost(this.partName(backup.id, missing));
   }
 
-  private async listAll(): Promise<readonly Backup[]> {
+  /** Also those of other groups that have had the name. */
+  async listAll(): Promise<readonly Backup[]> {
     const backups = new Map<string, Backup>();
     const otherGroups = new Map<string, string | undefined>();
     for (const object of await this.usableObjects()) {

@@ -52,12 +52,12 @@ export async function openArchive(cluster: ClusterClient, target: Target, bucket
  * would show the tokens and users of this group as those of a deleted one. The present ones may be just that, so their rights end.
  * Returns whether the epoch has changed.
  *
- * @param check throws if the restore will be refused
+ * @param isDue whether the restore continues these backups; throws if it will be refused
  */
 export async function adoptEpoch(
   cluster: ClusterClient,
   target: Target,
-  check: () => Promise<unknown>,
+  isDue: () => Promise<boolean>,
 ): Promise<boolean> {
   const bucket = target.env.RAFT_BACKUPS;
   if (bucket === undefined) return false;
@@ -65,7 +65,7 @@ export async function adoptEpoch(
   if (epoch === 0) return false;
   const known = await readLastGroup(cluster, target);
   if (known.epoch >= epoch || known.isDeleted || !known.isCertain) return false;
-  await check();
+  if (!(await isDue())) return false;
   await reconcile(cluster, target, { present: { epoch }, deleted: null, unfinished: null });
   return true;
 }

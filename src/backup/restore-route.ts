@@ -8,13 +8,14 @@ import { idempotencyOf } from "../api/headers.ts";
 import type { Parameters } from "../api/parameters.ts";
 import { parseMomentMs } from "../api/parse.ts";
 import { jsonResponse } from "../api/respond.ts";
+import { requireWholeDeployment } from "../cluster/access/access.ts";
 import { ApiError, groupDeleted, ignoring } from "../cluster/errors.ts";
 import { directoryPrefix } from "../cluster/groups/directory.ts";
 import type { GroupRegistrar } from "../cluster/groups/registrar.ts";
 import { type IdempotencyKey, nameOfWrite } from "../cluster/store/idempotency.ts";
 import { StoreClient } from "../cluster/store/store.ts";
-import { storeTarget } from "../cluster/target.ts";
-import { type Env, systemGroup } from "../env.ts";
+import { storeTarget, type Target } from "../cluster/target.ts";
+import { systemGroup } from "../env.ts";
 import { idempotencyWindowMs } from "../kv/limits.ts";
 import type { Archive, Restored } from "./archive.ts";
 import { type Backup, lastOf, type Moment } from "./backup.ts";
@@ -74,15 +75,14 @@ export async function restoreGroup(call: GroupRequest, registrar: GroupRegistrar
   // From the first answer of a group on, the writes of a request can't reach a successor.
   const before = await store.query("status", { kind: "status" });
   const isInPlace = into === target.group && !opened.isFormer;
-  // The other deployment may still run a group of this name that was deleted here.
-  const mayReadRival = into !== target.group && (target.access?.groups.includes("*") ?? true);
   const momentIn = async (backups: Archive): Promise<Moment> => {
     const found = await requireMoment(source, store, backups, wanted, chosen.exact);
-    if (isOfOtherDeployment(found.backup, c.env) && !mayReadRival) await refuseRival(backups, found, c.env);
+    await refuseForeign(backups, found, target, into);
     return found;
   };
-  const hasAdopted =
-    !dryRun && isInPlace && isUnused(before) && (await adoptEpoch(cluster, written, () => momentIn(opened)));
+  const continuesBackups = async (): Promise<boolean> =>
+    isOfOtherDeployment((await momentIn(opened)).backup, c.env) || isUnused(before);
+  const hasAdopted = !dryRun && isInPlace && (await adoptEpoch(cluster, written, continuesBackups));
   const archive = hasAdopted ? await permittedArchive(cluster, target) : opened;
   const epoch = given === null || dryRun ? 0 : await readEpoch(cluster, written);
   // The nodes refuse only commands of a retry. It must neither set up a successor, nor take the backups of one.
@@ -191,8 +191,17 @@ async function openState(archive: Archive, moment: Moment, options: RestoreOptio
   return await BackupState.open(archive, moment, options);
 }
 
-async function refuseRival(archive: Archive, { backup }: Moment, env: Env): Promise<void> {
-  if (!isOfRival(backup, await archive.list(), env)) return;
+/** Another deployment may still run a group of this name that was deleted here, or may have deleted this one. */
+async function refuseForeign(
+  archive: Archive,
+  { backup }: Moment,
+  { env, group, access }: Target,
+  into: string,
+): Promise<void> {
+  if (!isOfOtherDeployment(backup, env)) return;
+  if ((backup.epoch ?? 0) > archive.epoch) requireWholeDeployment(access);
+  if (into !== group && (access?.groups.includes("*") ?? true)) return;
+  if (!isOfRival(backup, await archive.listAll(), env)) return;
   const cause = `The backup ${backup.id} is of another deployment, which has used the bucket while this one did.`;
   const advice =
     "Give the time or revision of a backup of this deployment, or restore into another group as an administrator of all groups.";

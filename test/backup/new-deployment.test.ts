@@ -538,3 +538,27 @@ test("the restore of a successor ends earlier rights, and backups of the system 
   expect(await client.imported(saved, "", {}, "_system")).not.toHaveProperty("deleted_groups");
   expect(await client.pairs("_system")).toEqual(pairs);
 });
+
+test.each([
+  ["ends the earlier rights", false, { warning: expect.stringContaining("lost their rights") as unknown }],
+  ["is refused if this deployment has backed up the group before", true, { error: { code: "invalid_parameter" } }],
+])("the restore of another deployment's successor needs all groups, and %s", async (_, hasBackup, outcome) => {
+  const [here, there] = [deploy(), deploy()];
+  Object.assign(here.nodes, { idFromName: () => "here" });
+  Object.assign(there.nodes, { idFromName: () => "there" });
+  await here.put("/v1/groups/_system/kv/groups/present/shop", "{}");
+  await (hasBackup ? backUp(here, "first") : here.put("/v1/groups/shop/kv/a", "first"));
+  await there.put("/v1/groups/_system/kv/groups/present/shop", '{"epoch":9}');
+  await backUp(there, "second");
+  const body = JSON.stringify({ name: "tenant", role: "admin", groups: ["shop", "copy"] });
+  const { token } = await (await here.send("POST", "/v1/tokens", { body })).json<{ token: string }>();
+  const restore = "/v1/groups/shop/restore?into=";
+  for (const into of ["shop", "copy"]) {
+    expect(await here.post(restore + into, { authorization: `Bearer ${token}` })).toHaveProperty(
+      "error.code",
+      "forbidden",
+    );
+  }
+  expect(await here.pairs("shop")).toEqual(["a=first"]);
+  expect(await here.post(`${restore}shop`)).toMatchObject(outcome);
+});
