@@ -19,7 +19,7 @@ import { type Access, authorized, forbidden, rateOf, RequestRate, requireGroup }
 import { ApiError } from "./errors.ts";
 import type { AnswerHolder } from "../support/memory.ts";
 import { Deadline } from "../support/time.ts";
-import type { KeepAlive, PassOutputGate } from "./routing/node-call.ts";
+import type { KeepAlive, MayBeObject } from "./routing/node-call.ts";
 import type { SentWrites } from "./routing/sent-writes.ts";
 
 export interface Target {
@@ -31,7 +31,7 @@ export interface Target {
   /** Without it, each call to the leader travels alone. */
   readonly keepAlive?: KeepAlive | undefined;
   /** For a caller that may be a Durable Object. */
-  readonly passOutputGate?: PassOutputGate | undefined;
+  readonly mayBeObject?: MayBeObject | undefined;
   /** Called before each attempt at the leader. Throws an `ApiError` if the caller has lost rights since the request was checked. */
   readonly checkAgain?: (() => Promise<void>) | undefined;
   /** The caller's rights. Missing: all. */

@@ -107,6 +107,8 @@ export const internalHeader = {
   nominee: "x-raft-nominee",
   /** Request to `status`: a nominee that has responded to all probes in time. */
   endorsed: "x-raft-endorsed",
+  /** Request to `status`: a nominee that has not, but is no harder to reach than the leader. */
+  tolerated: "x-raft-tolerated",
   /** Request of a client's read or write: where its Worker runs (`encodeLocation`). Missing: unknown. */
   from: "x-raft-from",
   /** Request and response between peers: the leader that an operator has chosen, as `term/number/id` (`LeaderChoice`). */

@@ -5,6 +5,7 @@ import { ApiError } from "../cluster/errors.ts";
 import { countdown, groupTarget, type Target } from "../cluster/target.ts";
 import { adminOf, type ObjectAdmin } from "./admin.ts";
 import { type CallResult, callIdBytes } from "./call-codec.ts";
+import { callContext } from "./call-context.ts";
 import { type ConnectOptions, connectTo } from "./sockets/connect.ts";
 import { afterCall, asOfNow } from "./deferred-calls.ts";
 import { groupEnvironment } from "./deployment.ts";
@@ -52,7 +53,7 @@ export function stubOf(
   writes.set(namespace, known);
   const targetOf = (name: string): Target => ({
     ...groupTarget(groupEnvironment(namespace, env), name, timeoutMs, keepAlive),
-    passOutputGate,
+    mayBeObject: () => callContext.mayBeObject(),
   });
   const found = typeof group === "string" ? targetOf(group) : group.then(targetOf);
   const using = <Result>(work: (target: Target) => Promise<Result>): Promise<Result> =>
@@ -86,14 +87,6 @@ export function stubOf(
       };
     },
   });
-}
-
-/**
- * The end of this stream waits for the gate of its own context, and for no reader (seen in workerd, 2026-12). In a Worker there is
- * no gate to wait for.
- */
-function passOutputGate(): Promise<void> {
-  return new IdentityTransformStream().writable.close();
 }
 
 /** The client of a group advises an `Idempotency-Key`. A stub takes none: each of its calls is a new one. */

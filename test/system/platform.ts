@@ -2,6 +2,7 @@
 
 import { createHash, pbkdf2Sync } from "node:crypto";
 import { jsonBody } from "../../src/api/respond.ts";
+import { callContext } from "../../src/replicated/call-context.ts";
 import { ObjectTimers } from "../../src/node/timers.ts";
 import { isolate, MemoryBudget } from "../../src/support/memory.ts";
 import type { Random } from "../sim/random.ts";
@@ -78,6 +79,7 @@ export function installPlatform(
   replace(globalThis, "WebSocketRequestResponsePair", Object);
   // Node.js has no such class. A `TransformStream` behaves the same here, because nothing waits for the output gate.
   replace(globalThis, "IdentityTransformStream", TransformStream);
+  replace(callContext, "mayBeObject", () => Promise.resolve(false));
   // Stack traces are slow, and a run has thousands of errors.
   replace(Error, "stackTraceLimit", 0);
   undo.push(catchRejections((error) => timeline.caught(error)));

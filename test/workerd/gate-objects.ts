@@ -1,12 +1,19 @@
 /** Two objects that show the output gate: one writes and sends in a given order, the other records the messages. */
 
-import { DurableObject, env as workerEnv } from "cloudflare:workers";
+import { DurableObject, env as workerEnv, WorkerEntrypoint } from "cloudflare:workers";
+import { callContext } from "../../src/replicated/call-context.ts";
 import { type Replica, replicas } from "../../src/replicated/replicas.ts";
 import type { Cart } from "./cart.ts";
 
 /** All callers of an isolate share the bundles of one binding. */
 export function cartOf(name: string): Replica<Cart> {
   return replicas((workerEnv as unknown as GateEnv).CART).get(name);
+}
+
+export class Gateless extends WorkerEntrypoint {
+  mayBeObject(): Promise<boolean> {
+    return callContext.mayBeObject();
+  }
 }
 
 /** Records the names of received messages. */
@@ -55,6 +62,18 @@ export class Gate extends DurableObject<GateEnv> {
     sql.exec("CREATE TABLE IF NOT EXISTS parents (id INTEGER PRIMARY KEY)");
     sql.exec(`CREATE TABLE IF NOT EXISTS written (
       name TEXT, parent INTEGER REFERENCES parents (id) DEFERRABLE INITIALLY DEFERRED)`);
+  }
+
+  mayBeObject(): Promise<boolean> {
+    return callContext.mayBeObject();
+  }
+
+  /** Only the input gate keeps two of these from reading the same number. */
+  async countAfterCall(cart: string): Promise<number> {
+    await cartOf(cart).add("counted", 0);
+    const count = ((await this.ctx.storage.get<number>("count")) ?? 0) + 1;
+    await this.ctx.storage.put("count", count);
+    return count;
   }
 
   /** The names of durable writes. */

@@ -9,9 +9,9 @@
  * object ends before it can send.
  */
 
-import { env } from "cloudflare:workers";
+import { env, exports } from "cloudflare:workers";
 import { expect, test } from "vitest";
-import { cartOf, type GateEnv, type Step } from "./gate-objects.ts";
+import { cartOf, type GateEnv, type Gateless, type Step } from "./gate-objects.ts";
 
 const { GATE, SINK } = env as unknown as GateEnv;
 
@@ -126,4 +126,16 @@ test("a call of a replicated object stays behind its caller's gate, also while o
   await Promise.all(busy);
   await run([write("x"), add("kept"), turns(5)]);
   await expect.poll(async () => [...(await cart.items()).keys()], { timeout: 20_000 }).toEqual(["kept", "other"]);
+});
+
+test("the answers of a replicated object pass their caller's input gate one by one", async () => {
+  await cartOf("counts").add("other", 0);
+  const gate = GATE.getByName("counts");
+  const counts = await Promise.all(Array.from({ length: 30 }, async () => await gate.countAfterCall("counts")));
+  expect(new Set(counts).size).toBe(30);
+});
+
+test("only a Worker is known not to be an object", async () => {
+  const worker = Reflect.get(exports, "Gateless") as Service<Gateless>;
+  expect([await worker.mayBeObject(), await GATE.getByName("known").mayBeObject()]).toEqual([false, true]);
 });

@@ -2,7 +2,7 @@
 
 export { Cart } from "./cart.ts";
 export { Cart as ShoppingCart, ChatRoom, Counter, Limit } from "../../docs/examples/src/worker.ts";
-export { Gate, Sink } from "./gate-objects.ts";
+export { Gate, Gateless, Sink } from "./gate-objects.ts";
 export { Moving } from "./moving.ts";
 export { Habits } from "./habits.ts";
 export { KeyValueNode } from "./faulty-node.ts";

@@ -87,3 +87,16 @@ test("the leadership does not move to a voter that the callers of one region can
   expect(during).toEqual([expect.stringMatching(/^n[23]$/)]);
   expect(after.at(-1)).toBe("n1");
 });
+
+test("a region that hears all nodes badly does not hold the leadership back", async () => {
+  const seen = await play(async (world) => {
+    const heal = loseResponses(world, /n1$/, 1);
+    await writeFor(world, 20, 1000);
+    heal();
+    await world.sleep(600_000);
+    loseResponses(world, /default/, 0.3, "us.worker");
+    await writeFor(world, 60, 250, ["us", "eu", "eu", "eu", "eu", "eu", "eu", "eu"]);
+    return await writeFor(world, 1, 250);
+  });
+  expect(seen).toEqual(["n1"]);
+});

@@ -66,6 +66,8 @@ interface Lane {
  *
  * The platform cancels the work of a request when its client disconnects. So the caller that sends the others' calls is kept
  * alive, and each caller has its own timer. If a bundle is lost, each caller gets `unreachable`, as for a lost call.
+ *
+ * The calls of a Durable Object go alone. In a bundle they would pass its output gate, and their answers its input gate.
  */
 export class CallBundler {
   private readonly lanes = new BoundedMap<string, Lane>(maxLanes);
@@ -73,7 +75,11 @@ export class CallBundler {
   private readonly unsupported = new Map<string, number>();
   private readonly readers = new ShortBodyReaders();
 
-  async call(member: MemberSpecification, call: NodeCall, hasPassedGate = false): Promise<CallResult> {
+  async call(
+    member: MemberSpecification,
+    call: NodeCall,
+    isFromWorker = call.mayBeObject === undefined,
+  ): Promise<CallResult> {
     if (call.keepAlive === undefined || !isBundled(call) || Date.now() < (this.unsupported.get(member.id) ?? 0)) {
       return callNode(member, call, this.readers);
     }
@@ -83,12 +89,11 @@ export class CallBundler {
     if (!isBusy && lane.waiting.length === 0) {
       return await this.occupy(lane, () => callNode(member, call, this.readers));
     }
-    const deadline = new Deadline(call.timeoutMs);
-    if (call.passOutputGate !== undefined && !hasPassedGate) {
-      // Another request may carry this call, and only the output gate of that request would hold it.
-      await call.passOutputGate();
-      return await this.call(member, { ...call, timeoutMs: deadline.timeoutMs }, true);
+    if (!isFromWorker) {
+      const isAlone = (await call.mayBeObject?.()) === true;
+      return await (isAlone ? callNode(member, call, this.readers) : this.call(member, call, true));
     }
+    const deadline = new Deadline(call.timeoutMs);
     const { answer, settle } = awaitAnswer(call);
     lane.waiting.push({ call, deadline, settle });
     // If the sender has not sent by now, the platform has ended its request.
@@ -118,7 +123,7 @@ export class CallBundler {
     lane.sender = own;
     await Promise.race([promise, pause(maxWaitMs)]);
     // The clients that have just received a response send their next requests, which join this bundle. They arrive in one turn,
-    // and read their bodies or pass their output gates in the next.
+    // and read their bodies in the next.
     await pause(0);
     await pause(0);
     if (lane.sender === own) lane.sender = null;
@@ -136,27 +141,10 @@ export class CallBundler {
   }
 }
 
-/**
- * Within `blockConcurrencyWhile`, a promise that another request has settled waits for the end of that block (seen in workerd,
- * 2026-12). So a caller that may be an object also looks for its answer with a timer of its own.
- */
-function awaitAnswer({
-  timeoutMs,
-  passOutputGate,
-}: NodeCall): Pick<WaitingCall, "settle"> & { answer: Promise<CallResult> } {
-  const [told, found] = [Promise.withResolvers<CallResult>(), Promise.withResolvers<CallResult>()];
-  let result: CallResult | undefined;
-  let timer: ReturnType<typeof setTimeout>;
-  const look = (waitedMs: number): void => {
-    if (result !== undefined || waitedMs >= timeoutMs) {
-      return found.resolve(result ?? { kind: "unreachable", reason: "timeout" });
-    }
-    const nextMs = passOutputGate === undefined ? timeoutMs : Math.min(timeoutMs, Math.max(maxBusyMs, 2 * waitedMs));
-    timer = setTimeout(() => look(nextMs), nextMs - waitedMs);
-  };
-  look(0);
-  const answer = Promise.race([told.promise, found.promise]).finally(() => clearTimeout(timer));
-  return { answer, settle: (given) => told.resolve((result ??= given)) };
+function awaitAnswer({ timeoutMs }: NodeCall): Pick<WaitingCall, "settle"> & { answer: Promise<CallResult> } {
+  const { promise, resolve } = Promise.withResolvers<CallResult>();
+  const timer = setTimeout(() => resolve({ kind: "unreachable", reason: "timeout" }), timeoutMs);
+  return { answer: promise.finally(() => clearTimeout(timer)), settle: resolve };
 }
 
 function isBundled({ path, consistency, body, timeoutMs, sinceIndex }: NodeCall): boolean {

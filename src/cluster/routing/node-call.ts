@@ -21,8 +21,8 @@ import type { AnswerHolder, Share } from "../../support/memory.ts";
 /** Keeps work alive that the platform would end with the request which has begun it. */
 export type KeepAlive = (work: Promise<unknown>) => void;
 
-/** Waits until the earlier writes of the calling Durable Object are durable. */
-export type PassOutputGate = () => Promise<void>;
+/** Whether the caller may run in a Durable Object. */
+export type MayBeObject = () => Promise<boolean>;
 
 /** The state of a node when it responded. The headers of the internal calls have the same names. */
 export interface Position {
@@ -104,6 +104,8 @@ export interface NodeCall {
   readonly isLossy?: boolean;
   /** Only for `status`, see `internalHeader.endorsed`. */
   readonly endorsed?: string;
+  /** Only for `status`, see `internalHeader.tolerated`. */
+  readonly tolerated?: string;
   /** Where the caller is, see `internalHeader.from`. */
   readonly from?: Location | null;
   /** Only for `propose` and `proposeAll`: the number of this attempt. */
@@ -122,7 +124,7 @@ export interface NodeCall {
   /** How long to wait for the response. */
   readonly timeoutMs: number;
   readonly keepAlive?: KeepAlive | undefined;
-  readonly passOutputGate?: PassOutputGate | undefined;
+  readonly mayBeObject?: MayBeObject | undefined;
   readonly memory?: AnswerHolder | undefined;
 }
 

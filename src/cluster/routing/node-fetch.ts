@@ -96,6 +96,7 @@ export function fetchNode(member: MemberSpecification, call: NodeCall, request: 
   if (call.isLossy === true) all[internalHeader.lossy] = "1";
   if (call.keepAlive !== undefined) all[internalHeader.probes] = "1";
   if (call.endorsed !== undefined) all[internalHeader.endorsed] = call.endorsed;
+  if (call.tolerated !== undefined) all[internalHeader.tolerated] = call.tolerated;
   if (maxStalenessMs !== undefined) all[internalHeader.maxStalenessMs] = String(maxStalenessMs);
   if (minIndex !== undefined) all[internalHeader.minIndex] = String(minIndex);
   return stub.fetch(internalOrigin + path, { method, headers: Object.assign(all, headers), body, signal });

@@ -8,10 +8,12 @@ import type { NodeCall } from "./node-call.ts";
 const [rounds, probesPerRound] = [10, 3];
 /** More than a round trip around the world. */
 const timeoutMs = 500;
+/** A caller with a poor connection has it to all nodes. Both get 12 probes, with this much time. */
+const [comparedRounds, patientMs] = [4, 2000];
 /** The leader may be asking because most calls to it fail. */
 const endorsements = 10;
 
-/** Endorses the nominee if it responds to every probe in time. */
+/** Endorses the nominee if it responds to every probe in time, and else tolerates it if the leader is hardly better. */
 export async function probeNominee(
   bundler: CallBundler,
   { env, group, from = null }: NodeCall,
@@ -19,11 +21,22 @@ export async function probeNominee(
   nominee: string,
 ): Promise<void> {
   const call: NodeCall = { env, group, path: internalPath.status, body: null, consistency: "stale", timeoutMs };
-  for (let round = 0; round < rounds; round += 1) {
-    const probes = Array.from({ length: probesPerRound }, () => bundler.call({ id: nominee, role: "voter" }, call));
-    if ((await Promise.all(probes)).some(({ kind }) => kind !== "answer")) return;
+  const voter: MemberSpecification = { id: nominee, role: "voter" };
+  const failuresOf = async (member: MemberSpecification, probe: NodeCall): Promise<number> => {
+    const probes = Array.from({ length: probesPerRound }, () => bundler.call(member, probe));
+    return (await Promise.all(probes)).filter(({ kind }) => kind !== "answer").length;
+  };
+  let isFlawless = true;
+  for (let round = 0; round < rounds && isFlawless; round += 1) isFlawless = (await failuresOf(voter, call)) === 0;
+  let moreFailures = 0;
+  for (let round = 0; round < (isFlawless ? 0 : comparedRounds); round += 1) {
+    // These must not count as calls of a Worker that hears the leader.
+    const patient = { ...call, timeoutMs: patientMs, isUnheard: true };
+    moreFailures += (await failuresOf(voter, patient)) - (await failuresOf(leader, patient));
   }
+  if (moreFailures > 1) return;
+  const verdict = isFlawless ? { endorsed: nominee } : { tolerated: nominee, isUnheard: true };
   for (let attempt = 0; attempt < endorsements; attempt += 1) {
-    if ((await bundler.call(leader, { ...call, from, endorsed: nominee })).kind !== "unreachable") return;
+    if ((await bundler.call(leader, { ...call, from, ...verdict })).kind !== "unreachable") return;
   }
 }

@@ -103,6 +103,11 @@ export class LeaderPlacement {
     this.received();
   }
 
+  tolerated(voter: NodeId, from: string | null): void {
+    this.nomination.tolerate(voter, regionOf(from), this.host.nowMs());
+    this.received();
+  }
+
   /** Records requests that only a leader serves. */
   requested(from: string | null, count: number): void {
     if (from === null || this.period === null) return;

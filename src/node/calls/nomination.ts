@@ -20,7 +20,7 @@ interface Endorsement {
 
 export class Nomination {
   /** The regions whose callers were asked. Each has routes of its own to a voter. */
-  private readonly regions = new Map<string, { readonly askedAtMs: number; endorsement?: Endorsement }>();
+  private readonly regions = new Map<string, { readonly askedAtMs: number; consent?: Endorsement }>();
   private lossyAskMs = Number.NEGATIVE_INFINITY;
   private lossyAsks = 0;
   private endorsement: (Endorsement & { losses: number }) | null = null;
@@ -54,7 +54,8 @@ export class Nomination {
       this.lossyAskMs = nowMs;
       this.lossyAsks += 1;
     } else if (known !== undefined) {
-      if (endorses(known.endorsement, voter, nowMs) || nowMs - known.askedAtMs < askEveryMs) return false;
+      const isSettled = endorses(known.consent, voter, nowMs) && this.endorsedAt(nowMs) === voter;
+      if (isSettled || nowMs - known.askedAtMs < askEveryMs) return false;
     }
     this.regions.set(region, { ...known, askedAtMs: nowMs });
     return true;
@@ -62,19 +63,23 @@ export class Nomination {
 
   endorse(voter: NodeId, region: string, atMs: number): void {
     this.endorsement = { voter, atMs, losses: 0 };
+    this.tolerate(voter, region, atMs);
+  }
+
+  tolerate(voter: NodeId, region: string, atMs: number): void {
     const known = this.regions.get(region);
-    if (known !== undefined) known.endorsement = this.endorsement;
+    if (known !== undefined) known.consent = { voter, atMs };
   }
 
   /**
-   * Whether each region that was asked lately has endorsed this voter. One suffices for a leader that loses calls. Callers that
-   * can't be asked, such as those with a WebSocket, must not prevent a move.
+   * Whether one region has endorsed this voter, and all that were asked lately tolerate it. A leader that loses calls needs only the
+   * first. Callers that can't be asked, such as those with a WebSocket, must not prevent a move.
    */
   allows(voter: NodeId, nowMs: number): boolean {
     if (this.successorAt(nowMs) === voter) return true;
-    return [...this.regions.values()].every(
-      ({ askedAtMs, endorsement }) => nowMs - askedAtMs > 2 * validMs || endorses(endorsement, voter, askedAtMs),
-    );
+    const asked = [...this.regions.values()].filter(({ askedAtMs }) => nowMs - askedAtMs <= 2 * validMs);
+    const isEndorsed = this.endorsedAt(nowMs) === voter;
+    return asked.every(({ askedAtMs, consent }) => isEndorsed && endorses(consent, voter, askedAtMs));
   }
 
   /** The endorsed voter, if callers go on losing their calls to this node. */
