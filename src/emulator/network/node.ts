@@ -52,7 +52,7 @@ class ObjectContext implements Context {
     held: (chain) => world.recordMax("max_timer_chain", chain),
   });
   /** The oldest first. The newest one stays after its response, until another one comes (workerd, `IncomingRequest`). */
-  private requests: { readonly depth: number; isAnswered: boolean }[] = [];
+  private readonly requests: { readonly depth: number; isAnswered: boolean }[] = [];
   private committedTurn = 0;
 
   constructor({ id, storage }: DurableObjectState, env: Env) {
@@ -81,12 +81,14 @@ class ObjectContext implements Context {
 
   async serve<Result>(depth: number, work: () => Promise<Result>): Promise<Result> {
     const request = { depth, isAnswered: false };
-    this.requests = [...this.requests.filter(({ isAnswered }) => !isAnswered), request];
+    // Each waiting call would keep its own copy of the list.
+    if (this.requests.at(-1)?.isAnswered === true) this.requests.pop();
+    this.requests.push(request);
     try {
       return await contexts.run(this, work);
     } finally {
       request.isAnswered = true;
-      if (this.requests.at(-1) !== request) this.requests = this.requests.filter((other) => other !== request);
+      if (this.requests.at(-1) !== request) this.requests.splice(this.requests.indexOf(request), 1);
     }
   }
 

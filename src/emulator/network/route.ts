@@ -96,14 +96,20 @@ function delaySocket(far: WebSocket, back: Route, forth: Route): WebSocket {
 const unsendableCodes: ReadonlySet<number> = new Set([1005, 1006]);
 
 function relay(from: WebSocket, to: WebSocket, route: Route): void {
-  let delivered = Promise.resolve();
+  // These messages share the heap of the Worker, so they wait without promises of their own.
+  const queue: { readonly arrivalMs: number; readonly deliver: () => void }[] = [];
+  const drain = async (): Promise<void> => {
+    for (let [next] = queue; next !== undefined; [next] = queue) {
+      await route
+        .arrival(next.arrivalMs)
+        .then(next.deliver)
+        // The other side has closed meanwhile.
+        .catch(() => undefined);
+      queue.shift();
+    }
+  };
   const pass = (bytes: number, deliver: () => void): void => {
-    const arrivalMs = route.send(bytes);
-    delivered = delivered
-      .then(() => route.arrival(arrivalMs))
-      .then(deliver)
-      // The other side has closed meanwhile.
-      .catch(() => undefined);
+    if (queue.push({ arrivalMs: route.send(bytes), deliver }) === 1) void drain();
   };
   from.binaryType = "arraybuffer";
   from.addEventListener("message", ({ data }: { data: string | ArrayBuffer }) => {
