@@ -40,6 +40,8 @@ const maxParts = {
   streams: 0.2,
   /** Commands that a node has received and not answered, and their results while they wait in a stream. */
   commands: 0.3,
+  /** The same for streams that have only a few. They never wait. */
+  fewCommands: 0.25,
   /** Answers that a node is reading, or has not sent yet. */
   answers: 0.2,
   /** Answers in the Worker, until their client has them. */

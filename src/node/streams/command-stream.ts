@@ -43,8 +43,10 @@ const maxUnreadBytes = 1024 * 1024;
 const maxBlockingMs = 2000;
 /** An open message is in memory as text, parsed, and as commands. */
 const messageCopies = 3;
-/** Open messages take no share up to this size, so that a client with a few commands is never refused. */
-const freeBytes = 4 * smallBytes;
+/** The event of a message and its promises, however short it is. */
+const messageBytes = 2 * 1024;
+/** Open messages up to this size have a part of their own, so that larger ones can't crowd out a client with a few commands. */
+const fewBytes = 4 * smallBytes;
 /** A stream whose open commands have more `builtBytes` takes no further message, even if it has the memory to itself. */
 const maxBuiltBytes = 16 * 1024 * 1024;
 /** So much of a result counts with its line. */
@@ -57,7 +59,7 @@ interface Open {
   commands: number;
   /** Their characters. */
   length: number;
-  /** Their `builtBytes`. */
+  /** Their `builtBytes` and `messageBytes`. */
   built: number;
   /** The long results of their writes. */
   results: number;
@@ -95,6 +97,8 @@ export class CommandStream implements StreamNode {
   private readonly share = isolate.memory().share("commands");
   /** See `maxCommandBytes`. */
   private readonly excess = isolate.memory().share("bodies");
+  /** See `fewBytes`. It needs no timer, because it lapses after its commands have timed out. */
+  private readonly few = isolate.memory().share("fewCommands");
   /** Ends the wait for the client. */
   private stopWaiting: (() => void) | null = null;
 
@@ -208,14 +212,16 @@ export class CommandStream implements StreamNode {
     if (open.length + text.length > maxOpenLength) return this.finish("too_many_commands");
     // A message that has arrived cannot wait for memory.
     let isFitting = open.built <= maxBuiltBytes;
-    const fits = (built: number): boolean => (isFitting &&= this.fits(messageCopies * text.length + built));
+    const fits = (built: number): boolean =>
+      (isFitting &&= this.fits(messageBytes + messageCopies * text.length + built));
     const commands = fits(0) ? this.host.reader.read(text, fits) : null;
     if (!fits(commands?.builtBytes ?? 0)) return this.finish("overloaded");
     if (commands === null || open.commands + commands.count > maxOpenCommands) {
       return this.finish("too_many_commands");
     }
     if (commands.count === 0) return;
-    const own: Open = { commands: commands.count, length: text.length, built: commands.builtBytes ?? 0, results: 0 };
+    const built = messageBytes + (commands.builtBytes ?? 0);
+    const own: Open = { commands: commands.count, length: text.length, built, results: 0 };
     this.add(own, 1);
     if (open.commands === own.commands) this.keep();
     const started = this.started.then(() => this.start(commands, own));
@@ -307,6 +313,7 @@ export class CommandStream implements StreamNode {
     this.isClosed = true;
     this.share.release();
     this.excess.release();
+    this.few.release();
     this.stopWaiting?.();
     this.host.connection.close(code, reason);
     this.host.onClosed();
@@ -322,7 +329,7 @@ export class CommandStream implements StreamNode {
     if (bytes === 0 || this.isClosed) return;
     const results = this.open.results + bytes;
     const mustWait = this.open.results > 0 || this.host.connection.pendingBytes > maxUnreadBytes;
-    if (results > maxResultBytes || (results > freeBytes && mustWait && !this.fits(bytes))) {
+    if (results > maxResultBytes || (results > fewBytes && mustWait && !this.fits(bytes))) {
       return this.close({ code: "overloaded", ambiguous: true });
     }
     own.results += bytes;
@@ -332,7 +339,7 @@ export class CommandStream implements StreamNode {
   /** Whether there is memory for so much more. */
   private fits(moreBytes: number): boolean {
     const bytes = bytesOf(this.open) + moreBytes;
-    if (bytes <= freeBytes) return true;
+    if (bytes <= fewBytes) return this.few.fits(bytes);
     return this.share.fits(Math.min(bytes, maxCommandBytes)) && this.excess.fits(bytes - maxCommandBytes);
   }
 
@@ -343,7 +350,8 @@ export class CommandStream implements StreamNode {
     open.built += sign * built;
     open.results += sign * results;
     const bytes = bytesOf(open);
-    this.share.holdBeyond(freeBytes, Math.min(bytes, maxCommandBytes));
+    this.few.hold(bytes <= fewBytes ? bytes : 0, commandTimeoutMs + maxFullMs);
+    this.share.holdBeyond(fewBytes, Math.min(bytes, maxCommandBytes));
     this.excess.holdBeyond(0, bytes - maxCommandBytes);
   }
 }

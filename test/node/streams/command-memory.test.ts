@@ -8,6 +8,7 @@ import { maxCommandBytes } from "../../../src/support/memory.ts";
 import { useBudget } from "../../support/use-budget.ts";
 
 const mebibyte = 1024 * 1024;
+const messageBytes = 2048;
 
 /** A stream whose client reads nothing until `read` is called. Each message is a write with a result of this size. */
 function unreadStream(resultBytes: number, builtBytes = 0) {
@@ -56,7 +57,7 @@ test("results count while they wait for the client, and become text only when th
   const budget = useBudget();
   const { seen, send, read } = unreadStream(mebibyte + 1024);
   await send(3);
-  expect([budget.usedBytes("commands"), seen.texts]).toEqual([3 * mebibyte, 0]);
+  expect([budget.usedBytes("commands"), seen.texts]).toEqual([3 * (mebibyte + messageBytes), 0]);
   await read();
   expect([budget.usedBytes("commands"), seen]).toEqual([0, { texts: 3, closed: [] }]);
 });
@@ -75,7 +76,7 @@ test("while others fill the memory, only short results may wait", async () => {
   const budget = useBudget();
   budget.share("commands").hold(budget.limitBytes, Number.POSITIVE_INFINITY);
   const [short, long] = [unreadStream(1024), unreadStream(100_000)];
-  await Promise.all([short.send(1000), long.send(1)]);
+  await Promise.all([short.send(32), long.send(1)]);
   expect([short.seen.closed, long.seen.closed]).toMatchObject([[], [{ code: "overloaded" }]]);
 });
 
@@ -88,7 +89,20 @@ test("the largest message and the largest batch are not in memory together", asy
   expect(beside.seen.closed).toEqual([{ code: "overloaded", ambiguous: false, answered: 0 }]);
   batch.release();
   await alone.send(1);
-  expect([budget.usedBytes("bodies"), batch.fits(30 * mebibyte)]).toEqual([50 * mebibyte - maxCommandBytes, false]);
+  expect([budget.usedBytes("bodies"), batch.fits(30 * mebibyte)]).toEqual([
+    50 * mebibyte + messageBytes - maxCommandBytes,
+    false,
+  ]);
   await alone.read();
   expect([alone.seen, budget.usedBytes("bodies")]).toEqual([{ texts: 1, closed: [] }, 0]);
+});
+
+test("many streams with a few commands each share one part of the memory", async () => {
+  const budget = useBudget();
+  const streams = Array.from({ length: 400 }, () => unreadStream(0));
+  await Promise.all(streams.map(({ send }) => send(32)));
+  expect(budget.usedBytes("fewCommands")).toBe(20 * mebibyte);
+  expect(streams.at(-1)?.seen.closed).toEqual([{ code: "overloaded", ambiguous: false, answered: 0 }]);
+  await Promise.all(streams.map(({ read }) => read()));
+  expect(budget.usedBytes("fewCommands")).toBe(0);
 });
