@@ -132,6 +132,10 @@ export function statusOf(error: unknown): StatusError {
     return new StatusError("unknown", "etcdserver: internal error");
   }
   const text = error.ambiguous && !uncertain.has(error.code) ? inDoubt : etcdTexts[error.code];
+  // Only the text can name a limit of the platform. Clients need the exact one if the outcome is open.
+  if (text?.[0] === "unavailable" && !error.ambiguous && "platform" in error.facts) {
+    return new StatusError("unavailable", `${text[1]}: ${error.message}`);
+  }
   if (text !== undefined) return new StatusError(...text);
   return new StatusError(ownTextCodes[error.code] ?? "unknown", `etcdserver: ${error.message}`);
 }

@@ -59,3 +59,8 @@ test("the last line of a stream has the formats of etcd 3.4 and 3.6", () => {
     },
   });
 });
+
+test("a refusal of the platform is named", () => {
+  const error = new ApiError("unavailable", "The quota is used up.", { facts: { platform: "quota" } });
+  expect(told(error)).toEqual([503, 14, expect.stringMatching(/^etcdserver: .*The quota is used up/)]);
+});
