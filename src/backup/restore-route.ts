@@ -32,7 +32,7 @@ import { recordChanges } from "./record.ts";
 import { Restore, type RestoreOptions, type RestoreResult } from "./restore.ts";
 import { leaseTtlMsOf } from "./routes.ts";
 import { backupTimeoutMs } from "./schedule.ts";
-import { adoptSetup, isUnused, raisedRevision, raiseRevision } from "./succession.ts";
+import { adoptSetup, isUnused, raisedRevision, raiseRevision, regionWarnings } from "./succession.ts";
 import { SystemRestore } from "./system-restore.ts";
 
 /** The parameters that identify a restore. */
@@ -113,6 +113,8 @@ export async function restoreGroup(call: GroupRequest, registrar: GroupRegistrar
   const run = async (): Promise<object> => {
     const begun = await begin(store, source, archive, moment, { ...options, epoch, earlier: earlier?.begun }, restore);
     const warnings = hasAdopted ? [rightsEnded] : [];
+    const setup = before.keys === 0 && !dryRun ? await archive.setup(moment.backup.id) : null;
+    if (setup !== null) warnings.push(...(await regionWarnings(cluster, written, setup)));
     // A backup of the source would change the newest state, which a repetition takes.
     const takesNewest = isInPlace && wanted.timeMs === undefined && wanted.revision === undefined;
     const keepsTarget = !dryRun && !takesNewest && !isUnused(before);

@@ -49,6 +49,20 @@ export async function adoptSetup(
   }
 }
 
+/** Names the nodes that a group has in other regions than those of this setup. An object can't move. */
+export async function regionWarnings(
+  cluster: ClusterClient,
+  target: Target,
+  { nodes }: GroupSetup,
+): Promise<readonly string[]> {
+  const present = await readSetup(cluster, target);
+  return present.nodes.flatMap(({ id, locationHint }) => {
+    const former = nodes.find((one) => one.id === id)?.locationHint ?? locationHint;
+    if (former === locationHint) return [];
+    return `The node ${id} was in ${former} and is now in ${locationHint ?? "no chosen region"}: replace it to move it back.`;
+  });
+}
+
 /**
  * Raises the revisions of a group, and with them its fencing tokens and entity tags, above those of another group. Returns
  * false while its nodes run an earlier release.

@@ -562,3 +562,15 @@ test.each([
   expect(await here.pairs("shop")).toEqual(["a=first"]);
   expect(await here.post(`${restore}shop`)).toMatchObject(outcome);
 });
+
+test("a restore names a node that the new deployment has in another region", async () => {
+  const [lost, client] = [deploy(), deploy()];
+  const node = { id: "n1", role: "voter", promoting: false } as const;
+  lost.nodes.group("shop").members = [{ ...node, locationHint: "weur" }];
+  client.nodes.group("shop").members = [{ ...node, locationHint: "apac" }];
+  await backUp(lost, "precious");
+  expect(await client.post("/v1/groups/shop/restore?into=shop")).toHaveProperty(
+    "warning",
+    expect.stringContaining("n1 was in weur and is now in apac"),
+  );
+});
