@@ -153,7 +153,7 @@ test("a page of an earlier copy is refused, and so are tables that the class lac
   expect(() => take(replicated, page)).toThrow("A later copy");
   expect(() => take(replicated, { ...page, copy: 1, columns: ["c"] })).toThrow("no column c");
   plain.exec("CREATE TABLE more (id INTEGER PRIMARY KEY)");
-  const send = (sent: TablePage): Promise<void> => Promise.resolve(take(replicated, sent));
+  const send = (sent: TablePage): Promise<void> => Promise.resolve(void take(replicated, sent));
   await expect(new TableCopy(plain, 2, send).update()).rejects.toThrow("no table more");
 });
 
