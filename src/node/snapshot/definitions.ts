@@ -160,9 +160,11 @@ export function withKeyIndexes(
   work: (keys: readonly ForeignKey[]) => void,
 ): void {
   const keys = backwardKeys(sql, ordered);
-  const select = `SELECT 1 FROM pragma_index_list(?) AS i, pragma_index_info(i.name) AS c
-    WHERE NOT i.partial AND c.seqno = 0 AND c.name = ?`;
-  const missing = keys.filter(({ child, from: [first = ""] }) => sql.exec(select, child, first).toArray().length === 0);
+  const select = `SELECT 1 FROM pragma_index_list(?1) AS i, pragma_index_info(i.name) AS c
+    WHERE NOT i.partial AND c.seqno < ?2 AND c.name IN (SELECT value FROM json_each(?3)) GROUP BY i.name HAVING count(*) = ?2`;
+  const missing = keys.filter(
+    ({ child, from }) => sql.exec(select, child, from.length, JSON.stringify(from)).toArray().length === 0,
+  );
   const name = (at: number): string => quoted(`raft_staged_ (key ${at})`);
   for (const [at, { child, from }] of missing.entries()) {
     sql.exec(`CREATE INDEX ${name(at)} ON ${quoted(child)} (${listed(from)})`);

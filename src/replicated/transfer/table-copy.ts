@@ -1,7 +1,7 @@
 /** Copies the tables of a plain object while it serves, range by range, and then again what has changed. */
 
 import { afterTimer, pause } from "../../support/time.ts";
-import { isVirtual, machineTables, optionOf } from "../../node/snapshot/definitions.ts";
+import { isVirtual, machineTables, optionOf, parentsFirst } from "../../node/snapshot/definitions.ts";
 import { isOwnName, isPlatformName } from "../../node/snapshot/own-names.ts";
 import { readSchema, readShape, type TableShape } from "../../node/snapshot/table-shape.ts";
 import type { Sql } from "../../state-machine.ts";
@@ -141,7 +141,7 @@ function tablesOf(sql: Sql): readonly TableShape[] {
   if (reserved !== undefined) {
     throw new Error(`A replicated object reserves the name ${reserved.name}. Rename that table before the move.`);
   }
-  return machineTables(sql).map((name) => readShape(sql, name));
+  return parentsFirst(machineTables(sql).map((name) => ({ ...readShape(sql, name), table: name })));
 }
 
 /** For a table that an earlier release has created without rowids. Throws `error` if it has no primary key. */

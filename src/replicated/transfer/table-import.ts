@@ -205,7 +205,10 @@ function importPage(
   if (range !== null && !deleteRange(host, table, range, goesOn)) return false;
   const inserts = insertsOf(table, columns, rows);
   if (recordBytesOf(inserts) > freeBytes()) return false;
-  for (const change of insert(capture, table, inserts)) recorder.add(change);
+  const searched = rows.length < minIndexedRows || table.parents.length === 0 ? [] : searchedFor(sql, table, capture);
+  withKeyIndexes(recorder.watch(sql), searched.length > 0 && lacksParents(host, inserts) ? searched : [], () => {
+    for (const change of insert(capture, table, inserts)) recorder.add(change);
+  });
   // A restore has tried its rows before. To fail now would leave the object unusable.
   if (range !== null && page.version === undefined) {
     refuseLargeRows(sql, table, range);
@@ -229,6 +232,26 @@ function journalIn(page: TablePage): JournalPage {
   };
 }
 
+/** The tables in which SQLite looks for the children of a row, and then its own. None if it can have no children. */
+function searchedFor(sql: Sql, table: WatchedTable, capture: RowCapture): readonly { readonly table: string }[] {
+  const children = childrenOf(folded(table.name), capture.watch())
+    .map(({ name }) => name)
+    .filter((name) => name === table.name || sql.exec(`SELECT 1 FROM ${quoted(name)} LIMIT 1`).toArray().length > 0);
+  if (children.length === 0) return [];
+  return [...children.filter((name) => name !== table.name), table.name].map((name) => ({ table: name }));
+}
+
+/** Only after a row without its parent does SQLite look for the children of each new row. */
+function lacksParents({ capture, runner }: ImportHost, inserts: readonly Change[]): boolean {
+  try {
+    runner.undone(() => capture.repeat(withoutTriggers(inserts, capture.watch(), true)));
+    return false;
+  } catch (error) {
+    if (error instanceof Error && isStorageFailure(error.cause)) throw error;
+    return true;
+  }
+}
+
 /** Returns whether the range is empty now. */
 function deleteRange(
   { sql, capture, recorder }: ImportHost,
@@ -241,11 +264,7 @@ function deleteRange(
     readFirstRows(sql, ordered, after, upTo, toRead(table, table.key));
   let slice = next();
   const isLong = slice.hasMore || slice.rows.length >= minIndexedRows;
-  const children = (isLong ? childrenOf(folded(table.name), capture.watch()) : []).filter(
-    ({ name }) => name !== table.name && sql.exec(`SELECT 1 FROM ${quoted(name)} LIMIT 1`).toArray().length > 0,
-  );
-  const searched = isLong ? [...children, table].map(({ name }) => ({ table: name })) : [];
-  withKeyIndexes(recorder.watch(sql), searched, () => {
+  withKeyIndexes(recorder.watch(sql), isLong ? searchedFor(sql, table, capture) : [], () => {
     for (; ; slice = next()) {
       capture.edit({ table, deleted: slice.rows, columns: table.columns, inserted: [], updated: [] }, []);
       if (!goesOn(slice.bytes) || !slice.hasMore) return;

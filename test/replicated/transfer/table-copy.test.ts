@@ -1,7 +1,7 @@
 /** Tests the copy of a plain object's tables while it changes. */
 
 import * as fc from "fast-check";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { TableCopy } from "../../../src/replicated/transfer/table-copy.ts";
 import {
   createImports,
@@ -437,4 +437,35 @@ test("every node deletes the rows of a tree with an index, which does not stay",
     /CREATE INDEX.*"parent".*DELETE FROM "t".*DROP INDEX/s,
   );
   expect(sql.exec("SELECT id FROM t UNION SELECT name FROM pragma_index_list('t')").toArray()).toEqual([]);
+});
+
+test("a table moves after those that it refers to", async () => {
+  const { plain, replicated, copy, pages } = pair();
+  for (const sql of [plain, replicated]) {
+    sql.exec("CREATE TABLE lines (of INTEGER REFERENCES orders)");
+    sql.exec("CREATE TABLE orders (id INTEGER PRIMARY KEY)");
+  }
+  await copy.update();
+  expect(pages.slice(-2).map(({ table }) => table)).toEqual(["orders", "lines"]);
+});
+
+test.each([
+  ["later ones arrive with", 1, true],
+  ["earlier ones arrive without", -1, false],
+])("rows that refer to %s an index on their whole key", (_, step, isIndexed) => {
+  class List extends TestClass {
+    create(): void {
+      this.sql.exec(
+        "CREATE TABLE t (org, id, next, PRIMARY KEY (org, id), FOREIGN KEY (org, next) REFERENCES t) WITHOUT ROWID",
+      );
+    }
+  }
+  const node = new ClassNode(new List());
+  const rows = Array.from({ length: 300 }, (_row, id) => ["a", id, id % 299 === 0 ? null : id + step]);
+  const page = pageOf({ name: "t", key: ["org", "id"], columns: ["org", "id", "next"] }, null, null, rows);
+  node.apply(write(importMethod));
+  const exec = vi.spyOn(node.sql, "exec");
+  expect(node.apply(write(importMethod, { ...page, copy: 1 }))).toHaveProperty("value", 1);
+  expect(exec.mock.calls.some(([text]) => text.startsWith('CREATE INDEX "raft_staged_'))).toBe(isIndexed);
+  expect(node.sql.exec("SELECT id FROM t").toArray()).toHaveLength(300);
 });
