@@ -399,7 +399,8 @@ function epochOfBackup(epoch: number | null, timeMs: number): number {
 /** The client gets no details of the platform, so the log has them. */
 export function bucketFailed(error: unknown): never {
   logAccess({ event: "bucket_failed", reason: String(error) });
-  throw new ApiError("unavailable", "The bucket of the backups failed. Repeat the request.");
+  const cause = String(error).includes("(10058)") ? ": R2 takes one write a second to each object" : "";
+  throw new ApiError("unavailable", `The bucket of the backups failed${cause}. Repeat the request.`);
 }
 
 function lost(name: string): ApiError {

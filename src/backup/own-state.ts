@@ -12,6 +12,7 @@ import { type Backup, lastOf, type Moment } from "./backup.ts";
 import { ArchiveMemory } from "./archive-memory.ts";
 import { BackupState } from "./backup-state.ts";
 import { contentOf } from "./comparison.ts";
+import { isOfOtherDeployment } from "./deployment.ts";
 import { type Entry, entryOf } from "./entry.ts";
 import { pageOf, RevisionReader } from "./export.ts";
 import { askLeader, readStampMs } from "./present.ts";
@@ -29,6 +30,8 @@ export async function hasLastState(
   archive: Archive,
   backup: Backup,
 ): Promise<boolean | null> {
+  // Even an equal state, as of two empty groups, must not make two deployments continue one backup.
+  if (isOfOtherDeployment(backup, target.env)) return false;
   const { revision } = lastOf(backup);
   const hasTime = await hasTimeOf(askLeader(cluster, target), backup);
   if (hasTime !== null) return hasTime;

@@ -113,7 +113,7 @@ export async function restoreGroup(call: GroupRequest, registrar: GroupRegistrar
   const run = async (): Promise<object> => {
     const begun = await begin(store, source, archive, moment, { ...options, epoch, earlier: earlier?.begun }, restore);
     const warnings = hasAdopted ? [rightsEnded] : [];
-    const setup = before.keys === 0 && !dryRun ? await archive.setup(moment.backup.id) : null;
+    const setup = (before.keys === 0 || earlier !== null) && !dryRun ? await archive.setup(moment.backup.id) : null;
     if (setup !== null) warnings.push(...(await regionWarnings(cluster, written, setup)));
     // A backup of the source would change the newest state, which a repetition takes.
     const takesNewest = isInPlace && wanted.timeMs === undefined && wanted.revision === undefined;

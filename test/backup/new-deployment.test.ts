@@ -574,3 +574,16 @@ test("a restore names a node that the new deployment has in another region", asy
     expect.stringContaining("n1 was in weur and is now in apac"),
   );
 });
+
+test("a deployment does not continue another one's backup of an equal state", async () => {
+  const ids = new Set();
+  for (const name of ["old", "new"]) {
+    const client = deploy();
+    Object.assign(client.nodes, { idFromName: () => name });
+    if (name === "new") await client.put("/v1/groups/shop/kv/a", "1");
+    const made = await client.post("/v1/groups/shop/backups");
+    expect(made).toHaveProperty("id");
+    ids.add(Reflect.get(made as object, "id"));
+  }
+  expect(ids.size).toBe(2);
+});
