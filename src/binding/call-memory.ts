@@ -7,10 +7,9 @@ import { StoreClient } from "../cluster/store/store.ts";
 import { shownBytes } from "../kv/item-json.ts";
 import type { Item, OperationResult, WatchEvent } from "../kv/model.ts";
 import { isolate, memoryLimitBytes, type Share, smallBytes } from "../support/memory.ts";
+import { sizeOf } from "../support/size.ts";
 import { pause } from "../support/time.ts";
 
-/** An object, or a member of one, without its content. */
-const valueBytes = 16;
 /** An item as an object with its own arrays, without their content. */
 const entryBytes = 600;
 /** A parsed object or list, with the reference to it. */
@@ -161,19 +160,4 @@ async function admit(memory: RequestMemory, bytes: number): Promise<void> {
   } finally {
     arrived.release();
   }
-}
-
-/** Arguments can have cycles. */
-function sizeOf(argument: unknown): number {
-  let bytes = 0;
-  const objects = new Set<object>();
-  const add = (value: unknown): void => {
-    bytes += valueBytes;
-    if (typeof value === "string") bytes += value.length;
-    else if (value instanceof ArrayBuffer || ArrayBuffer.isView(value)) bytes += value.byteLength;
-    else if (typeof value === "object" && value !== null) objects.add(value);
-  };
-  add(argument);
-  for (const object of objects) for (const value of Object.values(object)) add(value);
-  return bytes;
 }

@@ -3,6 +3,8 @@
 import { waitUntil } from "cloudflare:workers";
 import { ApiError } from "../cluster/errors.ts";
 import { countdown, groupTarget, type Target } from "../cluster/target.ts";
+import { isolate, type Share, smallBytes } from "../support/memory.ts";
+import { sizeOf } from "../support/size.ts";
 import { adminOf, type ObjectAdmin } from "./admin.ts";
 import { type CallResult, callIdBytes } from "./call-codec.ts";
 import { callContext } from "./call-context.ts";
@@ -33,6 +35,8 @@ export interface ReplicaOptions {
 }
 
 const defaultTimeoutMs = 10_000;
+/** The platform can end a request without running its `finally`. */
+const maxHeldMs = 60_000;
 const maxKeptMs = 7 * 86_400_000;
 /** For how long the object keeps the result of a call after the caller has stopped to repeat it. Clocks differ. */
 const keptLongerMs = 5 * 60_000;
@@ -56,8 +60,15 @@ export function stubOf(
     mayBeObject: () => callContext.mayBeObject(),
   });
   const found = typeof group === "string" ? targetOf(group) : group.then(targetOf);
-  const using = <Result>(work: (target: Target) => Promise<Result>): Promise<Result> =>
-    afterCall(async () => await work(await found).catch(withOwnAdvice));
+  const using = <Result>(work: (target: Target) => Promise<Result>, args: readonly unknown[] = []): Promise<Result> =>
+    afterCall(async () => {
+      const share = shareOf(args, timeoutMs);
+      try {
+        return await work(await found).catch(withOwnAdvice);
+      } finally {
+        share?.release();
+      }
+    });
   const call = async (target: Target, method: string, args: readonly unknown[]): Promise<CallResult> => {
     const left = countdown(target);
     if (!known.has(method) && (consistency === "stale" || (await clientOf(target).mayBeRead(target, method)))) {
@@ -83,10 +94,22 @@ export function stubOf(
       if (Object.hasOwn(own, method)) return own[method as keyof ReplicaConnections];
       return (...given: unknown[]) => {
         const args = asOfNow(given);
-        return using(async (target) => valueOf(await unlessBroken(target, call(target, method, args))));
+        return using(async (target) => valueOf(await unlessBroken(target, call(target, method, args))), args);
       };
     },
   });
+}
+
+/** A call keeps its arguments for its repetitions. They exist already, so waiting for memory would not help. */
+function shareOf(args: readonly unknown[], timeoutMs: number): Share | undefined {
+  const bytes = sizeOf(args);
+  if (bytes <= smallBytes) return undefined;
+  const share = isolate.memory().share("calls");
+  if (!share.fits(bytes)) {
+    throw new ApiError("overloaded", "The arguments of other calls fill the memory of this Worker. Call again later.");
+  }
+  share.hold(bytes, Math.min(timeoutMs, maxHeldMs));
+  return share;
 }
 
 /** The client of a group advises an `Idempotency-Key`. A stub takes none: each of its calls is a new one. */

@@ -4,6 +4,7 @@ import { reset, runInDurableObject } from "cloudflare:test";
 import { env } from "cloudflare:workers";
 import { afterEach, expect, test } from "vitest";
 import { replicas } from "../../src/replicated/replicas.ts";
+import { isolate } from "../../src/support/memory.ts";
 import type { Cart } from "./cart.ts";
 import { rowsOf } from "./node-rows.ts";
 
@@ -74,4 +75,15 @@ test("a method that is called on the object itself reaches no table", async () =
   await runInDurableObject(CART.getByName("u4/n1"), (object: Cart) => {
     expect(() => object.total()).toThrow("through replicas()");
   });
+});
+
+test("a call with large arguments is refused while others fill the memory, and has no effect", async () => {
+  const [cart, sku] = [replicas(CART, brisk).get("large"), "x".repeat(100_000)];
+  const others = isolate.memory().share("calls");
+  others.hold(32 * 1024 * 1024, 60_000);
+  await expect(cart.add(sku)).rejects.toMatchObject({ code: "overloaded", ambiguous: false });
+  expect(await cart.add("small")).toHaveProperty("total", 1);
+  others.release();
+  expect(await cart.add(sku)).toHaveProperty("total", 2);
+  expect(isolate.memory().usedBytes("calls")).toBe(0);
 });
