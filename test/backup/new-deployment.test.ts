@@ -583,7 +583,7 @@ test("a deployment does not continue another one's backup of an equal state", as
     if (name === "new") await client.put("/v1/groups/shop/kv/a", "1");
     const made = await client.post("/v1/groups/shop/backups");
     expect(made).toHaveProperty("id");
-    ids.add(Reflect.get(made as object, "id"));
+    ids.add(Reflect.get(made, "id"));
   }
   expect(ids.size).toBe(2);
 });

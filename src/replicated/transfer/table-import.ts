@@ -206,9 +206,13 @@ function importPage(
   const inserts = insertsOf(table, columns, rows);
   if (recordBytesOf(inserts) > freeBytes()) return false;
   const searched = rows.length < minIndexedRows || table.parents.length === 0 ? [] : searchedFor(sql, table, capture);
-  withKeyIndexes(recorder.watch(sql), searched.length > 0 && lacksParents(host, inserts) ? searched : [], () => {
-    for (const change of insert(capture, table, inserts)) recorder.add(change);
-  });
+  withKeyIndexes(
+    recorder.watch(sql),
+    searched.length > 0 && mayLackParents(host, table, inserts) ? searched : [],
+    () => {
+      for (const change of insert(capture, table, inserts)) recorder.add(change);
+    },
+  );
   // A restore has tried its rows before. To fail now would leave the object unusable.
   if (range !== null && page.version === undefined) {
     refuseLargeRows(sql, table, range);
@@ -242,7 +246,8 @@ function searchedFor(sql: Sql, table: WatchedTable, capture: RowCapture): readon
 }
 
 /** Only after a row without its parent does SQLite look for the children of each new row. */
-function lacksParents({ capture, runner }: ImportHost, inserts: readonly Change[]): boolean {
+function mayLackParents({ capture, runner }: ImportHost, table: WatchedTable, inserts: readonly Change[]): boolean {
+  if (/\bDEFERRED\b/i.test(table.definition)) return true;
   try {
     runner.undone(() => capture.repeat(withoutTriggers(inserts, capture.watch(), true)));
     return false;
