@@ -37,6 +37,8 @@ export interface ReplicaOptions {
 const defaultTimeoutMs = 10_000;
 /** The platform can end a request without running its `finally`. */
 const maxHeldMs = 60_000;
+/** What an open call takes beside its arguments. */
+const callBytes = 8 * 1024;
 const maxKeptMs = 7 * 86_400_000;
 /** For how long the object keeps the result of a call after the caller has stopped to repeat it. Clocks differ. */
 const keptLongerMs = 5 * 60_000;
@@ -66,7 +68,7 @@ export function stubOf(
       try {
         return await work(await found).catch(withOwnAdvice);
       } finally {
-        share?.release();
+        share.release();
       }
     });
   const call = async (target: Target, method: string, args: readonly unknown[]): Promise<CallResult> => {
@@ -101,12 +103,15 @@ export function stubOf(
 }
 
 /** A call keeps its arguments for its repetitions. They exist already, so waiting for memory would not help. */
-function shareOf(args: readonly unknown[], timeoutMs: number): Share | undefined {
-  const bytes = sizeOf(args);
-  if (bytes <= smallBytes) return undefined;
-  const share = isolate.memory().share("calls");
+function shareOf(args: readonly unknown[], timeoutMs: number): Share {
+  const size = sizeOf(args);
+  const bytes = callBytes + size;
+  const share = isolate.memory().share(size <= smallBytes ? "shortCalls" : "calls");
   if (!share.fits(bytes)) {
-    throw new ApiError("overloaded", "The arguments of other calls fill the memory of this Worker. Call again later.");
+    throw new ApiError(
+      "overloaded",
+      "Other calls of replicated objects fill the memory of this Worker. Call again later.",
+    );
   }
   share.hold(bytes, Math.min(timeoutMs, maxHeldMs));
   return share;

@@ -16,8 +16,10 @@ export const memoryLimitBytes = 80 * mebibyte;
 const maxParts = {
   /** Arguments that have arrived and wait: of calls through a binding, and messages to a replicated object. */
   arguments: 0.3,
-  /** Arguments of unanswered calls to replicated objects, at their callers. They never wait. */
+  /** Unanswered calls to replicated objects with their arguments, at their callers. They never wait. */
   calls: 0.4,
+  /** The same for short ones, which long ones must not crowd out. */
+  shortCalls: 0.3,
   /** Bodies of requests in the Worker, with what is parsed from them. */
   bodies: 0.5,
   /** The same for short bodies, which must not wait behind long ones. */

@@ -77,13 +77,16 @@ test("a method that is called on the object itself reaches no table", async () =
   });
 });
 
-test("a call with large arguments is refused while others fill the memory, and has no effect", async () => {
-  const [cart, sku] = [replicas(CART, brisk).get("large"), "x".repeat(100_000)];
-  const others = isolate.memory().share("calls");
+test.each([
+  ["calls", 100_000, 1],
+  ["shortCalls", 1, 100_000],
+] as const)("while %s fill their memory, only another of their size is refused", async (use, length, otherLength) => {
+  const cart = replicas(CART, brisk).get(use);
+  const others = isolate.memory().share(use);
   others.hold(32 * 1024 * 1024, 60_000);
-  await expect(cart.add(sku)).rejects.toMatchObject({ code: "overloaded", ambiguous: false });
-  expect(await cart.add("small")).toHaveProperty("total", 1);
+  await expect(cart.add("x".repeat(length))).rejects.toMatchObject({ code: "overloaded", ambiguous: false });
+  expect(await cart.add("x".repeat(otherLength))).toHaveProperty("total", 1);
   others.release();
-  expect(await cart.add(sku)).toHaveProperty("total", 2);
-  expect(isolate.memory().usedBytes("calls")).toBe(0);
+  expect(await cart.add("x".repeat(length))).toHaveProperty("total", 2);
+  expect(isolate.memory().usedBytes(use)).toBe(0);
 });
