@@ -53,6 +53,10 @@ export function shutOutLateCode(env: object, holder: object): void {
   hideFromLateCode(globalThis, "fetch", () => refuseLateCode);
 }
 
+export function isDeferring(): boolean {
+  return current !== null;
+}
+
 /** Calls `work` at once, or during a method when that has taken effect. */
 export function afterCall<Result>(work: () => Promise<Result>): Promise<Result> {
   const list = presentList();

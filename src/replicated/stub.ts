@@ -9,7 +9,7 @@ import { adminOf, type ObjectAdmin } from "./admin.ts";
 import { type CallResult, callIdBytes } from "./call-codec.ts";
 import { callContext } from "./call-context.ts";
 import { type ConnectOptions, connectTo } from "./sockets/connect.ts";
-import { afterCall, asOfNow } from "./deferred-calls.ts";
+import { afterCall, asOfNow, isDeferring } from "./deferred-calls.ts";
 import { groupEnvironment } from "./deployment.ts";
 import { forward } from "./forward.ts";
 import { clientOf, read, write } from "./object-calls.ts";
@@ -62,15 +62,18 @@ export function stubOf(
     mayBeObject: () => callContext.mayBeObject(),
   });
   const found = typeof group === "string" ? targetOf(group) : group.then(targetOf);
-  const using = <Result>(work: (target: Target) => Promise<Result>, args: readonly unknown[] = []): Promise<Result> =>
-    afterCall(async () => {
-      const share = shareOf(args, timeoutMs);
+  const using = <Result>(work: (target: Target) => Promise<Result>, args: readonly unknown[] = []): Promise<Result> => {
+    // Nobody would learn of the refusal of a call that a method has left behind.
+    const mayRefuse = !isDeferring();
+    return afterCall(async () => {
+      const share = shareOf(args, timeoutMs, mayRefuse);
       try {
         return await work(await found).catch(withOwnAdvice);
       } finally {
         share.release();
       }
     });
+  };
   const call = async (target: Target, method: string, args: readonly unknown[]): Promise<CallResult> => {
     const left = countdown(target);
     if (!known.has(method) && (consistency === "stale" || (await clientOf(target).mayBeRead(target, method)))) {
@@ -103,11 +106,11 @@ export function stubOf(
 }
 
 /** A call keeps its arguments for its repetitions. They exist already, so waiting for memory would not help. */
-function shareOf(args: readonly unknown[], timeoutMs: number): Share {
+function shareOf(args: readonly unknown[], timeoutMs: number, mayRefuse: boolean): Share {
   const size = sizeOf(args);
   const bytes = callBytes + size;
   const share = isolate.memory().share(size <= smallBytes ? "shortCalls" : "calls");
-  if (!share.fits(bytes)) {
+  if (mayRefuse && !share.fits(bytes)) {
     throw new ApiError(
       "overloaded",
       "Other calls of replicated objects fill the memory of this Worker. Call again later.",

@@ -15,6 +15,7 @@ export function sizeOf(argument: unknown): number {
   };
   add(argument);
   for (const object of objects) {
+    if (!Array.isArray(object)) for (const name of Object.keys(object)) bytes += name.length;
     for (const value of object instanceof Map || object instanceof Set ? object : Object.values(object)) add(value);
   }
   return bytes;
