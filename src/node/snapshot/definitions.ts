@@ -159,6 +159,17 @@ export function withKeyIndexes(
   ordered: readonly { readonly table: string }[],
   work: (keys: readonly ForeignKey[]) => void,
 ): void {
+  const { keys, before, after } = keyIndexes(sql, ordered);
+  for (const statement of before) sql.exec(statement);
+  work(keys);
+  for (const statement of after) sql.exec(statement);
+}
+
+/** Returns the statements that create and drop these indexes. */
+export function keyIndexes(
+  sql: Sql,
+  ordered: readonly { readonly table: string }[],
+): { readonly keys: readonly ForeignKey[]; readonly before: readonly string[]; readonly after: readonly string[] } {
   const keys = backwardKeys(sql, ordered);
   const select = `SELECT 1 FROM pragma_index_list(?1) AS i, pragma_index_info(i.name) AS c
     WHERE NOT i.partial AND c.seqno < ?2 AND c.name IN (SELECT value FROM json_each(?3)) GROUP BY i.name HAVING count(*) = ?2`;
@@ -166,11 +177,11 @@ export function withKeyIndexes(
     ({ child, from }) => sql.exec(select, child, from.length, JSON.stringify(from)).toArray().length === 0,
   );
   const name = (at: number): string => quoted(`raft_staged_ (key ${at})`);
-  for (const [at, { child, from }] of missing.entries()) {
-    sql.exec(`CREATE INDEX ${name(at)} ON ${quoted(child)} (${listed(from)})`);
-  }
-  work(keys);
-  for (const at of missing.keys()) sql.exec(`DROP INDEX IF EXISTS ${name(at)}`);
+  return {
+    keys,
+    before: missing.map(({ child, from }, at) => `CREATE INDEX ${name(at)} ON ${quoted(child)} (${listed(from)})`),
+    after: missing.map((_, at) => `DROP INDEX IF EXISTS ${name(at)}`),
+  };
 }
 
 /** Runs `work`, between whose statements foreign keys may be violated. */

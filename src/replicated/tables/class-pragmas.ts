@@ -1,5 +1,6 @@
 /** Keeps the pragmas that a class sets to its call: on the node's connection they would stay, and reach no other node. */
 
+import { keyIndexes } from "../../node/snapshot/definitions.ts";
 import { mentionOfRow, quoted } from "../../node/snapshot/table-shape.ts";
 import { folded } from "../../sql/tokens.ts";
 import type { Sql } from "../../state-machine.ts";
@@ -75,12 +76,16 @@ export class ClassPragmas {
           mention: event === "UPDATE" ? mentionOfRow(this.sql, name) : "",
         })),
       );
+      // Deferred checks still look for the children of each dropped row.
+      const children = childrenOf(dropped, schema()).filter(({ name }) => folded(name) !== dropped);
+      const indexes = keyIndexes(this.sql, [...children.map(({ name }) => ({ table: name })), { table: dropped }]);
+      const triggers = guards.map(
+        ({ trigger, on, mention }) =>
+          `CREATE TRIGGER ${trigger} BEFORE ${on} BEGIN SELECT RAISE(IGNORE);${mention} END`,
+      );
       return {
-        before: guards.map(
-          ({ trigger, on, mention }) =>
-            `CREATE TRIGGER ${trigger} BEFORE ${on} BEGIN SELECT RAISE(IGNORE);${mention} END`,
-        ),
-        after: guards.map(({ trigger }) => `DROP TRIGGER IF EXISTS ${trigger}`),
+        before: [...indexes.before, ...triggers],
+        after: [...guards.map(({ trigger }) => `DROP TRIGGER IF EXISTS ${trigger}`), ...indexes.after],
       };
     }
     const altered = this.values.legacy_alter_table ? tableAfter("alter", statement) : undefined;

@@ -23,10 +23,11 @@ export interface ConvertedKey {
   readonly child: string;
 }
 
-export function readKeyTypes(sql: Sql, table: string, hasParents: boolean): KeyTypes {
+/** @param areIndexed whether to assume an index for each foreign key */
+export function readKeyTypes(sql: Sql, table: string, hasParents: boolean, areIndexed = false): KeyTypes {
   const references = `SELECT c.name, c.type, k."table" AS parent, k."to" AS target, k.seq
     FROM pragma_foreign_key_list(?1) AS k, pragma_table_xinfo(?1) AS c WHERE c.name = k."from" COLLATE NOCASE
-    AND (c.pk > 0 OR c.cid IN (SELECT x.cid FROM pragma_index_list(?1) AS i, pragma_index_info(i.name) AS x))`;
+    AND (${Number(areIndexed)} OR c.pk > 0 OR c.cid IN (SELECT x.cid FROM pragma_index_list(?1) AS i, pragma_index_info(i.name) AS x))`;
   type Column = { name: string; type: string };
   const columns = sql
     .exec<Column & { pk: number }>("SELECT name, type, pk FROM pragma_table_xinfo(?)", table)

@@ -38,6 +38,7 @@ import type { RowCapture } from "../tables/row-capture.ts";
 import { withoutChecks, withoutTriggers } from "../tables/row-edits.ts";
 import type { Runner } from "../steps.ts";
 import { createValues } from "../tables/stored-values.ts";
+import { convertedKeys, readKeyTypes } from "../tables/converted-keys.ts";
 import { childrenOf, type WatchedTable } from "../tables/watched-schema.ts";
 
 /** The name by which a copy calls `importPages`. No class can have a method of this name. */
@@ -236,12 +237,13 @@ function journalIn(page: TablePage): JournalPage {
   };
 }
 
-/** The tables in which SQLite looks for the children of a row, and then its own. None if it can have no children. */
+/** The tables in which SQLite looks for the children of a row, and then its own. None if it has no children, or if an index would convert its keys. */
 function searchedFor(sql: Sql, table: WatchedTable, capture: RowCapture): readonly { readonly table: string }[] {
   const children = childrenOf(folded(table.name), capture.watch())
     .map(({ name }) => name)
     .filter((name) => name === table.name || sql.exec(`SELECT 1 FROM ${quoted(name)} LIMIT 1`).toArray().length > 0);
-  if (children.length === 0) return [];
+  const indexed = children.map((name) => ({ name, keyTypes: readKeyTypes(sql, name, true, true) }));
+  if (children.length === 0 || convertedKeys(table, indexed).length > 0) return [];
   return [...children.filter((name) => name !== table.name), table.name].map((name) => ({ table: name }));
 }
 

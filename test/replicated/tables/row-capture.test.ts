@@ -1261,3 +1261,12 @@ test.each([
   expect(node.apply(write("run", insert))).toMatchObject({ error: { name: "RangeError" } });
   expect(node.sql.exec("SELECT 1 FROM o").toArray()).toEqual([]);
 });
+
+test("the children of a rebuilt table have an index only while it is dropped", () => {
+  const { sql } = new ClassNode(new Any(family("")));
+  const exec = vi.spyOn(sql, "exec");
+  const node = new ClassNode(new Any(family(""), ["PRAGMA foreign_keys=OFF", ...rebuild]), { version: 2, sql });
+  expect(node.apply(write("run"))).toHaveProperty("kind", "returned");
+  expect(exec.mock.calls.map(([text]) => text).join()).toMatch(/CREATE INDEX "raft_staged_[^,]*"posts".*DROP TABLE/s);
+  expect(sql.exec("SELECT name FROM pragma_index_list('posts')").toArray()).toEqual([]);
+});

@@ -469,3 +469,20 @@ test.each([
   expect(exec.mock.calls.some(([text]) => text.startsWith('CREATE INDEX "raft_staged_'))).toBe(isIndexed);
   expect(node.sql.exec("SELECT id FROM t").toArray()).toHaveLength(300);
 });
+
+test("a numeric foreign key gets no index that would convert the text of its parent", () => {
+  class List extends TestClass {
+    create(): void {
+      this.sql.exec("CREATE TABLE t (id INTEGER PRIMARY KEY, code TEXT UNIQUE, next INTEGER REFERENCES t (code))");
+      this.sql.exec("CREATE VIRTUAL TABLE f USING fts5(code, content = t, content_rowid = id)");
+    }
+  }
+  const node = new ClassNode(new List());
+  const rows = Array.from({ length: 300 }, (_, id) => [id, id < 299 ? `00${id}` : "999", 999]);
+  const page = pageOf({ name: "t", key: ["id"], columns: ["id", "code", "next"] }, null, null, rows);
+  for (const copy of [1, 2]) {
+    expect(node.apply(write(importMethod, { ...page, copy }))).toHaveProperty("value", 1);
+    expect(node.sql.exec("SELECT code FROM f('007')").toArray()).toEqual([{ code: "007" }]);
+    node.sql.exec("INSERT INTO f (f, rank) VALUES ('integrity-check', 1)");
+  }
+});
