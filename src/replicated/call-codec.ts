@@ -56,14 +56,22 @@ export type CallResult =
 const kinds = ["returned", "threw", "notARead"] as const;
 
 /** Throws a `TypeError` for arguments that can't be copied. */
-export function encodeCall({ method, args }: Call): Uint8Array<ArrayBuffer> {
+export function encodeArguments({ method, args }: Call): Uint8Array {
+  return encodeValue(args, `The arguments of ${method}() contain`);
+}
+
+/** A call whose arguments may be those of `encodeArguments`. */
+export type Sent<Of extends Call> = Omit<Of, "args"> & { readonly args: Call["args"] | Uint8Array };
+
+/** Throws a `TypeError` for arguments that can't be copied. */
+export function encodeCall({ method, args }: Sent<Call>): Uint8Array<ArrayBuffer> {
   if (typeof method !== "string") throw new TypeError("The name of a method is a string.");
-  const values = encodeValue(args, `The arguments of ${method}() contain`);
+  const values = args instanceof Uint8Array ? args : encodeArguments({ method, args });
   return new ByteWriter(values.length + 32).u8(formatVersion).text(method).raw(values).finish();
 }
 
 /** Throws a `TypeError` for arguments that can't be copied. */
-export function encodeWrite({ id, keptMs, ...call }: WriteCall): Uint8Array<ArrayBuffer> {
+export function encodeWrite({ id, keptMs, ...call }: Sent<WriteCall>): Uint8Array<ArrayBuffer> {
   const rest = encodeCall(call);
   return begin("call", rest.length + callIdBytes + 8)
     .raw(id)

@@ -71,7 +71,7 @@ export function afterCall<Result>(work: () => Promise<Result>): Promise<Result> 
 }
 
 /** Copies the arguments of a call that is made later, because the caller can change them meanwhile. */
-export function asOfNow(args: readonly unknown[]): readonly unknown[] {
+function asOfNow(args: readonly unknown[]): readonly unknown[] {
   return args.some((one) => typeof one === "object") ? (copyOf(args, new Map()) as readonly unknown[]) : args;
 }
 

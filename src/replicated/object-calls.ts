@@ -9,6 +9,7 @@ import {
   encodeCall,
   encodeWrite,
   nameOfCall,
+  type Sent,
   type WriteCall,
 } from "./call-codec.ts";
 
@@ -22,7 +23,11 @@ export function clientOf({ env }: Target): ClusterClient {
   return known;
 }
 
-export async function read(target: Target, call: Call, consistency: "linearizable" | "stale"): Promise<CallResult> {
+export async function read(
+  target: Target,
+  call: Sent<Call>,
+  consistency: "linearizable" | "stale",
+): Promise<CallResult> {
   const query = encodeCall(call);
   const cluster = clientOf(target);
   const members = cluster.members(target);
@@ -34,7 +39,7 @@ export async function read(target: Target, call: Call, consistency: "linearizabl
 }
 
 /** Throws an `ApiError` if the call may not have taken effect. Then it can be repeated with the same id. */
-export async function write(target: Target, call: WriteCall): Promise<CallResult> {
+export async function write(target: Target, call: Sent<WriteCall>): Promise<CallResult> {
   const command = encodeWrite(call);
   return decodeResult((await clientOf(target).propose(target, command, true, nameOfCall(call.id))).body);
 }

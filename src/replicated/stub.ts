@@ -4,12 +4,11 @@ import { waitUntil } from "cloudflare:workers";
 import { ApiError } from "../cluster/errors.ts";
 import { countdown, groupTarget, type Target } from "../cluster/target.ts";
 import { isolate, type Share, smallBytes } from "../support/memory.ts";
-import { sizeOf } from "../support/size.ts";
 import { adminOf, type ObjectAdmin } from "./admin.ts";
-import { type CallResult, callIdBytes } from "./call-codec.ts";
+import { type CallResult, callIdBytes, encodeArguments } from "./call-codec.ts";
 import { callContext } from "./call-context.ts";
 import { type ConnectOptions, connectTo } from "./sockets/connect.ts";
-import { afterCall, asOfNow, isDeferring } from "./deferred-calls.ts";
+import { afterCall, isDeferring } from "./deferred-calls.ts";
 import { groupEnvironment } from "./deployment.ts";
 import { forward } from "./forward.ts";
 import { clientOf, read, write } from "./object-calls.ts";
@@ -62,11 +61,11 @@ export function stubOf(
     mayBeObject: () => callContext.mayBeObject(),
   });
   const found = typeof group === "string" ? targetOf(group) : group.then(targetOf);
-  const using = <Result>(work: (target: Target) => Promise<Result>, args: readonly unknown[] = []): Promise<Result> => {
+  const using = <Result>(work: (target: Target) => Promise<Result>, argumentBytes = 0): Promise<Result> => {
     // Nobody would learn of the refusal of a call that a method has left behind.
     const mayRefuse = !isDeferring();
     return afterCall(async () => {
-      const share = shareOf(args, timeoutMs, mayRefuse);
+      const share = shareOf(argumentBytes, timeoutMs, mayRefuse);
       try {
         return await work(await found).catch(withOwnAdvice);
       } finally {
@@ -74,7 +73,7 @@ export function stubOf(
       }
     });
   };
-  const call = async (target: Target, method: string, args: readonly unknown[]): Promise<CallResult> => {
+  const call = async (target: Target, method: string, args: Uint8Array): Promise<CallResult> => {
     const left = countdown(target);
     if (!known.has(method) && (consistency === "stale" || (await clientOf(target).mayBeRead(target, method)))) {
       const result = await read(left(), { method, args }, consistency);
@@ -98,16 +97,21 @@ export function stubOf(
       if (typeof method !== "string" || method === "then") return undefined;
       if (Object.hasOwn(own, method)) return own[method as keyof ReplicaConnections];
       return (...given: unknown[]) => {
-        const args = asOfNow(given);
-        return using(async (target) => valueOf(await unlessBroken(target, call(target, method, args))), args);
+        // The caller can change the arguments afterwards, and as objects they take many times their size.
+        let args: Uint8Array;
+        try {
+          args = encodeArguments({ method, args: given });
+        } catch (error) {
+          return using(() => Promise.reject(error as Error));
+        }
+        return using(async (target) => valueOf(await unlessBroken(target, call(target, method, args))), args.length);
       };
     },
   });
 }
 
 /** A call keeps its arguments for its repetitions. They exist already, so waiting for memory would not help. */
-function shareOf(args: readonly unknown[], timeoutMs: number, mayRefuse: boolean): Share {
-  const size = sizeOf(args);
+function shareOf(size: number, timeoutMs: number, mayRefuse: boolean): Share {
   const bytes = callBytes + size;
   const share = isolate.memory().share(size <= smallBytes ? "shortCalls" : "calls");
   if (mayRefuse && !share.fits(bytes)) {
