@@ -42,12 +42,15 @@ export function nodeOnNetwork(Node: NodeClass): NodeClass {
   };
 }
 
+/** A replicated method replaces `Math.random` with its own generator, from which its commit must not draw. */
+const { random } = Math;
+
 /** One instance of an object. It keeps no timer of its own, so workerd evicts an idle object as the network does. */
 class ObjectContext implements Context {
   readonly object: string;
   readonly site: Site;
   readonly slots = new CallSlots();
-  private readonly clock = new ObjectClock(realTime, Math.random, {
+  private readonly clock = new ObjectClock(realTime, random, {
     lagged: (lagMs) => world.recordMax("max_clock_lag_ms", lagMs),
     held: (chain) => world.recordMax("max_timer_chain", chain),
   });
@@ -116,7 +119,7 @@ class ObjectContext implements Context {
     this.committedTurn = turn;
     const { site } = this;
     const nowMs = realTime.nowMs();
-    site.durableAtMs = Math.max(site.durableAtMs, nowMs + drawCommitMs(site.durableAtMs > nowMs, Math.random));
+    site.durableAtMs = Math.max(site.durableAtMs, nowMs + drawCommitMs(site.durableAtMs > nowMs, random));
   }
 }
 
