@@ -62,7 +62,7 @@ export function stubOf(
   });
   const found = typeof group === "string" ? targetOf(group) : group.then(targetOf);
   const using = <Result>(work: (target: Target) => Promise<Result>, argumentBytes = 0): Promise<Result> => {
-    // Nobody would learn of the refusal of a call that a method has left behind.
+    // No caller would learn of the refusal of a call that a method has left behind.
     const mayRefuse = !isDeferring();
     return afterCall(async () => {
       const share = shareOf(argumentBytes, timeoutMs, mayRefuse);
