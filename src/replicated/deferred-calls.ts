@@ -121,14 +121,18 @@ function presentList(): DeferredCall[] | null {
 }
 
 function bindingsIn(env: object, holder: object): readonly { owner: object; name: string }[] {
-  const bindings = new Set(Object.values(env).filter(isBinding));
-  const fields = Object.keys(holder).filter((name) => !hasOwnGetter(holder, name));
-  const among = (owner: object, names: readonly string[]): { owner: object; name: string }[] =>
-    names.flatMap((name) => {
-      const value: unknown = Reflect.get(owner, name);
-      return bindings.has(value) || isStub(value) ? { owner, name } : [];
-    });
-  return [...among(env, Object.keys(env)), ...among(holder, fields)];
+  const found: { owner: object; name: string }[] = [];
+  const bindings = new Set<unknown>();
+  for (const [name, value] of Object.entries(env)) {
+    if (!isBinding(value)) continue;
+    bindings.add(value);
+    found.push({ owner: env, name });
+  }
+  for (const name of Object.keys(holder)) {
+    const value: unknown = hasOwnGetter(holder, name) ? undefined : Reflect.get(holder, name);
+    if (bindings.has(value) || isStub(value)) found.push({ owner: holder, name });
+  }
+  return found;
 }
 
 /** A proxy around the environment, such as Sentry's, wraps each binding that it returns. */

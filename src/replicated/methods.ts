@@ -62,6 +62,8 @@ export class Methods {
   private readonly host: MethodsHost;
   /** The code that has returned or used a promise before, by its name. */
   private readonly awaiting = new Set<string>();
+  /** SQLite's count of changed rows at the end of the last read. It never falls. */
+  private totalChanges: unknown = null;
 
   constructor(host: MethodsHost) {
     this.host = host;
@@ -69,7 +71,7 @@ export class Methods {
 
   /** Runs a method that only reads. Returns its encoded result. */
   *read(method: string, args: readonly unknown[], moment: Moment): Steps<Uint8Array> {
-    return yield* this.resultOf(method, args, "nothing", (given) => undone(this.call({ ...given, method, moment })));
+    return yield* this.resultOf(method, args, "nothing", (given) => this.withoutEffect({ ...given, method, moment }));
   }
 
   /** Returns the encoded result, or the error of a method that threw and therefore has no effect. */
@@ -124,6 +126,15 @@ export class Methods {
     const next = Object.assign(this.sqlFor(changes), { readsAhead: true });
     const again = saved === null ? args : (decodeValue(saved) as readonly unknown[]);
     return yield* caught(method, this.deferring(next, run({ args: again, sql: next })));
+  }
+
+  /** A read that is seen to write throws. To undo the others costs more than most of them, so SQLite is asked whether there is a need. */
+  private *withoutEffect(invocation: Invocation): Steps<Uint8Array> {
+    return yield* undone(this.call(invocation), () => {
+      const before = this.totalChanges;
+      this.totalChanges = this.host.sql.exec("SELECT total_changes() AS count").toArray()[0]?.["count"];
+      return this.totalChanges !== before;
+    });
   }
 
   private *deferring(sql: ClassSql, steps: Steps<Uint8Array>): Steps<Uint8Array> {

@@ -46,11 +46,13 @@ export function* attempt<Result>(steps: Steps<Result>): Steps<Result> {
   return (yield { attempt: steps }) as Result;
 }
 
-/** Takes the steps without any effect on the tables. */
-export function* undone<Result>(steps: Steps<Result>): Steps<Result> {
+/** Takes the steps without any effect on the tables. `mayHaveWritten` is called after them. */
+export function* undone<Result>(steps: Steps<Result>, mayHaveWritten = (): boolean => true): Steps<Result> {
   const results: Result[] = [];
-  function* andUndo(): Steps<never> {
-    results.push(yield* steps);
+  function* andUndo(): Steps<Result> {
+    const result = yield* steps;
+    if (!mayHaveWritten()) return result;
+    results.push(result);
     throw undo;
   }
   try {

@@ -3,6 +3,7 @@
 import { waitUntil } from "cloudflare:workers";
 import { ApiError } from "../cluster/errors.ts";
 import { countdown, groupTarget, type Target } from "../cluster/target.ts";
+import type { Env } from "../env.ts";
 import { isolate, type Share, smallBytes } from "../support/memory.ts";
 import { adminOf, type ObjectAdmin } from "./admin.ts";
 import { type CallResult, callIdBytes, encodeArguments } from "./call-codec.ts";
@@ -33,6 +34,15 @@ export interface ReplicaOptions {
   readonly consistency?: "linearizable" | "stale";
 }
 
+/** What all stubs of one namespace share. */
+interface Binding {
+  /** From which `environment` was made. An isolate receives the same one with each request. */
+  readonly env: object;
+  readonly environment: Env;
+  /** The names of methods that are no reads. */
+  readonly writes: Set<string>;
+}
+
 const defaultTimeoutMs = 10_000;
 /** The platform can end a request without running its `finally`. */
 const maxHeldMs = 60_000;
@@ -41,8 +51,7 @@ const callBytes = 8 * 1024;
 const maxKeptMs = 7 * 86_400_000;
 /** For how long the object keeps the result of a call after the caller has stopped to repeat it. Clocks differ. */
 const keptLongerMs = 5 * 60_000;
-/** Names of methods that are no reads, by the namespace of their class. */
-const writes = new WeakMap<object, Set<string>>();
+const bindings = new WeakMap<object, Binding>();
 
 /** Calls of several requests travel together, so none may end before its answer. */
 const keepAlive = (work: Promise<unknown>): void => waitUntil(work);
@@ -54,10 +63,9 @@ export function stubOf(
   group: string | Promise<string>,
   { timeoutMs = defaultTimeoutMs, consistency = "linearizable" }: ReplicaOptions = {},
 ): ReplicaConnections {
-  const known = writes.get(namespace) ?? new Set();
-  writes.set(namespace, known);
+  const { environment, writes: known } = bindingOf(namespace, env);
   const targetOf = (name: string): Target => ({
-    ...groupTarget(groupEnvironment(namespace, env), name, timeoutMs, keepAlive),
+    ...groupTarget(environment, name, timeoutMs, keepAlive),
     mayBeObject: () => callContext.mayBeObject(),
   });
   const found = typeof group === "string" ? targetOf(group) : group.then(targetOf);
@@ -84,17 +92,15 @@ export function stubOf(
     const keptMs = Math.ceil(Math.min(timeoutMs, maxKeptMs)) + keptLongerMs;
     return await write(left(), { method, args, id, keptMs });
   };
-  const connections: ReplicaConnections = {
-    get $admin() {
-      return adminOf(using);
-    },
+  const connections: Omit<ReplicaConnections, "$admin"> = {
     connect: (request, options) => using((target) => connectTo(target, request, options)),
     fetch: (request) => using((target) => forward(target, request)),
   };
-  return new Proxy(connections, {
+  return new Proxy(connections as ReplicaConnections, {
     get: (own, method) => {
       // An object with a method `then` would count as a promise.
       if (typeof method !== "string" || method === "then") return undefined;
+      if (method === "$admin") return adminOf(using);
       if (Object.hasOwn(own, method)) return own[method as keyof ReplicaConnections];
       return (...given: unknown[]) => {
         // The caller can change the arguments afterwards, and as objects they take many times their size.
@@ -108,6 +114,14 @@ export function stubOf(
       };
     },
   });
+}
+
+function bindingOf(namespace: DurableObjectNamespace, env: object): Binding {
+  const known = bindings.get(namespace);
+  if (known?.env === env) return known;
+  const binding = { env, environment: groupEnvironment(namespace, env), writes: known?.writes ?? new Set<string>() };
+  bindings.set(namespace, binding);
+  return binding;
 }
 
 /** A call keeps its arguments for its repetitions. They exist already, so waiting for memory would not help. */

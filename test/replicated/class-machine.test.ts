@@ -107,6 +107,21 @@ test("a query reads, and changes nothing whatever its method does", () => {
   expect(node.read("add", "a", 2)).toEqual({ kind: "notARead" });
 });
 
+test("a read that writes past all guards has no effect, also after reads that did not", () => {
+  const sql = new NodeSql();
+  class Careless extends Stock {
+    clear(): void {
+      sql.exec("DELETE FROM items");
+    }
+  }
+  const node = new ClassNode(new Careless(), { sql, reads: ["count", "clear"] });
+  node.apply(write("add", "a", 2));
+  for (const method of ["count", "count", "clear", "clear", "count", "clear"]) {
+    expect(node.read(method, "a")).toHaveProperty("kind", "returned");
+    expect(sql.exec("SELECT count FROM items").toArray()).toEqual([{ count: 2 }]);
+  }
+});
+
 test.each([0, 1.5, 256, 20_261_222])("the log has no room for the version %d", (version) => {
   expect(() => new Node(version)).toThrow("from 1 to 255");
 });

@@ -3,6 +3,7 @@
 import { reset, runInDurableObject } from "cloudflare:test";
 import { env } from "cloudflare:workers";
 import { afterEach, expect, test } from "vitest";
+import { type DeferredCall, deferCalls } from "../../src/replicated/deferred-calls.ts";
 import { replicas } from "../../src/replicated/replicas.ts";
 import { isolate } from "../../src/support/memory.ts";
 import type { Cart } from "./cart.ts";
@@ -89,4 +90,15 @@ test.each([
   others.release();
   expect(await cart.add("x".repeat(length))).toHaveProperty("total", 2);
   expect(isolate.memory().usedBytes(use)).toBe(0);
+});
+
+test("a call that a method has left behind is made although other calls fill the memory", async () => {
+  const others = isolate.memory().share("shortCalls");
+  others.hold(32 * 1024 * 1024, 60_000);
+  const calls: DeferredCall[] = [];
+  const endMethod = deferCalls(calls, {}, {});
+  const added = replicas(CART, brisk).get("behind").add("tea");
+  endMethod();
+  for (const call of calls) call.make();
+  expect(await added.finally(() => others.release())).toHaveProperty("total", 1);
 });
