@@ -8,6 +8,7 @@ import {
   dropDefinitions,
   parentsFirst,
   readDefinitions,
+  backwardKeys,
   withKeyIndexes,
   withoutForeignKeyChecks,
 } from "./definitions.ts";
@@ -140,7 +141,7 @@ export class DefinedSnapshots implements SnapshotStore {
       for (const { table, definition } of referring) sql.exec(`CREATE TABLE ${quoted(table)} ${definition}`);
       for (const statement of statements.filter(isIndex)) sql.exec(statement);
       const ordered = parentsFirst(referring);
-      withKeyIndexes(sql, ordered, () => {
+      withKeyIndexes(sql, backwardKeys(sql, ordered), () => {
         for (const { table } of ordered) this.stagings.fill(table);
       });
     };

@@ -23,7 +23,7 @@ export interface Definition {
   readonly indexes: readonly string[];
 }
 
-interface ForeignKey {
+export interface ForeignKey {
   readonly child: string;
   /** As SQLite compares names. */
   readonly parent: string;
@@ -132,45 +132,40 @@ export function parentsFirst<Table extends Omit<Definition, "indexes">>(tables: 
   return [...unseen.keys()].flatMap(visit);
 }
 
-/** Returns the foreign keys that refer to their own table, or to a later one of this order. */
-function backwardKeys(sql: Sql, ordered: readonly { readonly table: string }[]): readonly ForeignKey[] {
-  const names = ordered.map(({ table }) => folded(table));
+export function foreignKeysOf(sql: Sql, table: string): readonly ForeignKey[] {
   const select = `SELECT id, "table" AS parent, "from" AS source, "to" AS target FROM pragma_foreign_key_list(?) ORDER BY id, seq`;
-  return ordered.flatMap(({ table }, at) => {
-    const parts = sql
-      .exec<{ id: number; parent: string; source: string; target: string | null }>(select, table)
-      .toArray();
-    const keys = Array.from(Map.groupBy(parts, ({ id }) => id).values(), (ofKey) => ({
-      child: table,
-      parent: folded(ofKey[0]?.parent ?? ""),
-      from: ofKey.map(({ source }) => source),
-      to: ofKey.flatMap(({ target }) => (target === null ? [] : folded(target))),
-    }));
-    return keys.filter(({ parent }) => names.includes(parent, at));
-  });
+  const parts = sql
+    .exec<{ id: number; parent: string; source: string; target: string | null }>(select, table)
+    .toArray();
+  return Array.from(Map.groupBy(parts, ({ id }) => id).values(), (ofKey) => ({
+    child: table,
+    parent: folded(ofKey[0]?.parent ?? ""),
+    from: ofKey.map(({ source }) => source),
+    to: ofKey.flatMap(({ target }) => (target === null ? [] : folded(target))),
+  }));
 }
 
-/**
- * Runs `work`, which fills or drops these tables. For each row of a parent SQLite searches the children that the order can't leave
- * empty, so they have an index meanwhile.
- */
-export function withKeyIndexes(
-  sql: Sql,
-  ordered: readonly { readonly table: string }[],
-  work: (keys: readonly ForeignKey[]) => void,
-): void {
-  const { keys, before, after } = keyIndexes(sql, ordered);
+/** Returns the foreign keys that refer to their own table, or to a later one of this order. */
+export function backwardKeys(sql: Sql, ordered: readonly { readonly table: string }[]): readonly ForeignKey[] {
+  const names = ordered.map(({ table }) => folded(table));
+  return ordered.flatMap(({ table }, at) =>
+    foreignKeysOf(sql, table).filter(({ parent }) => names.includes(parent, at)),
+  );
+}
+
+/** Runs `work`, which fills or empties the parents of these keys. For each row SQLite searches the children, so they have an index meanwhile. */
+export function withKeyIndexes(sql: Sql, keys: readonly ForeignKey[], work: () => void): void {
+  const { before, after } = keyIndexes(sql, keys);
   for (const statement of before) sql.exec(statement);
-  work(keys);
+  work();
   for (const statement of after) sql.exec(statement);
 }
 
 /** Returns the statements that create and drop these indexes. */
 export function keyIndexes(
   sql: Sql,
-  ordered: readonly { readonly table: string }[],
-): { readonly keys: readonly ForeignKey[]; readonly before: readonly string[]; readonly after: readonly string[] } {
-  const keys = backwardKeys(sql, ordered);
+  keys: readonly ForeignKey[],
+): { readonly before: readonly string[]; readonly after: readonly string[] } {
   const select = `SELECT 1 FROM pragma_index_list(?1) AS i, pragma_index_info(i.name) AS c
     WHERE NOT i.partial AND c.seqno < ?2 AND c.name IN (SELECT value FROM json_each(?3)) GROUP BY i.name HAVING count(*) = ?2`;
   const missing = keys.filter(
@@ -178,7 +173,6 @@ export function keyIndexes(
   );
   const name = (at: number): string => quoted(`raft_staged_ (key ${at})`);
   return {
-    keys,
     before: missing.map(({ child, from }, at) => `CREATE INDEX ${name(at)} ON ${quoted(child)} (${listed(from)})`),
     after: missing.map((_, at) => `DROP INDEX IF EXISTS ${name(at)}`),
   };
@@ -218,7 +212,8 @@ export function dropDefinitions(sql: Sql, schema = readSchema(sql)): void {
       sql.exec(`CREATE TRIGGER ${skipping(table, event)} BEFORE ${event} ON ${quoted(table)} BEGIN ${body} END`);
     }
   }
-  withKeyIndexes(sql, ordered, (keys) => {
+  const keys = backwardKeys(sql, ordered);
+  withKeyIndexes(sql, keys, () => {
     const standIns: string[] = [];
     for (const { table } of ordered.toReversed()) {
       const toTable = keys.filter(({ parent }) => parent === folded(table));

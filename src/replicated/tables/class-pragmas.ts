@@ -6,6 +6,7 @@ import { folded } from "../../sql/tokens.ts";
 import type { Sql } from "../../state-machine.ts";
 import { actingParents } from "./reach.ts";
 import { type Statement, tableAfter } from "./statement.ts";
+import { keysTo } from "./searched-keys.ts";
 import { childrenOf, type WatchedSchema } from "./watched-schema.ts";
 
 /** The statements that every node runs before and after a definition. */
@@ -77,8 +78,7 @@ export class ClassPragmas {
         })),
       );
       // Deferred checks still look for the children of each dropped row.
-      const children = childrenOf(dropped, schema()).filter(({ name }) => folded(name) !== dropped);
-      const indexes = keyIndexes(this.sql, [...children.map(({ name }) => ({ table: name })), { table: dropped }]);
+      const indexes = keyIndexes(this.sql, keysTo(this.sql, dropped, schema()));
       const triggers = guards.map(
         ({ trigger, on, mention }) =>
           `CREATE TRIGGER ${trigger} BEFORE ${on} BEGIN SELECT RAISE(IGNORE);${mention} END`,

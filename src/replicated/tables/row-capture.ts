@@ -1,6 +1,6 @@
 /** Finds the rows that statements change, whatever computes them, and records them for the other nodes. */
 
-import { readSequences, rebuilding, settingSequence } from "../../node/snapshot/definitions.ts";
+import { keyIndexes, readSequences, rebuilding, settingSequence } from "../../node/snapshot/definitions.ts";
 import { creatingNotes, notesTable, triggerPrefix } from "../../node/snapshot/own-names.ts";
 import { cutPrefixes } from "../../node/snapshot/table-cut.ts";
 import { compareKey, listed, quoted, toRead } from "../../node/snapshot/table-shape.ts";
@@ -27,6 +27,7 @@ import {
 import { onlyDeletes, repeatable, statementsMark, type Written } from "./repeatable.ts";
 import { statementsOf, type TableEdits, withoutChecks, withoutTriggers } from "./row-edits.ts";
 import { withSamples } from "./samples.ts";
+import { keysToIndex, minIndexedRows } from "./searched-keys.ts";
 import { mayVary, readStatements, replaces, type Statement } from "./statement.ts";
 import {
   noted,
@@ -251,7 +252,7 @@ export class RowCapture {
     const changes =
       edits === null
         ? (instead ?? statements(true))
-        : [...statementsOf(edits, schema, indexes), ...this.sequences(open, edits)];
+        : [...this.storing(edits, schema, indexes), ...this.sequences(open, edits)];
     if (changes === null && open.bytes > maxChangeBytes) throw new WroteTooMuch();
     if (changes === null) throw needsRows ? tooManyRowsInDeploy() : tooManyRows();
     if (edits === null) this.statementRecords += 1;
@@ -305,6 +306,17 @@ export class RowCapture {
     }
     this.watchAll(this.watch());
     for (const search of this.watch().searches) sql.exec(rebuilding(search));
+  }
+
+  /** A node deletes and inserts a row whose unique values change, and searches its children for that. The class's statement did not. */
+  private storing(edits: readonly TableEdits[], schema: WatchedSchema, indexes: boolean): readonly Change[] {
+    const changes = statementsOf(edits, schema, indexes);
+    const large = edits.filter(({ inserted }) => inserted.length >= minIndexedRows).map(({ table }) => table);
+    if (large.length === 0 || edits.every(({ deleted, inserted }) => deleted.length === 0 || inserted.length === 0))
+      return changes;
+    const changing = edits.map(({ table }) => table);
+    const { before, after } = keyIndexes(this.sql, keysToIndex(this.sql, large, schema, changing));
+    return [...before.map((one) => changeOf(one)), ...changes, ...after.map((one) => changeOf(one))];
   }
 
   private watchAll(schema: WatchedSchema): void {

@@ -5,7 +5,6 @@ import { settingSequence, withKeyIndexes } from "../../node/snapshot/definitions
 import { decodePage } from "../../node/snapshot/page-codec.ts";
 import { quoted, readShape, toRead } from "../../node/snapshot/table-shape.ts";
 import { type Exact, insertExact } from "../../sql/exact.ts";
-import { folded } from "../../sql/tokens.ts";
 import type { Sql } from "../../state-machine.ts";
 import { countStep, requireEarlierSteps } from "./copy-steps.ts";
 import { orderedBy, rangeOf, readFirstRows } from "./key-ranges.ts";
@@ -38,8 +37,8 @@ import type { RowCapture } from "../tables/row-capture.ts";
 import { withoutChecks, withoutTriggers } from "../tables/row-edits.ts";
 import type { Runner } from "../steps.ts";
 import { createValues } from "../tables/stored-values.ts";
-import { convertedKeys, readKeyTypes } from "../tables/converted-keys.ts";
-import { childrenOf, type WatchedTable } from "../tables/watched-schema.ts";
+import { keysToIndex, minIndexedRows } from "../tables/searched-keys.ts";
+import type { WatchedTable } from "../tables/watched-schema.ts";
 
 /** The name by which a copy calls `importPages`. No class can have a method of this name. */
 export const importMethod = "#import";
@@ -104,8 +103,6 @@ const fullRecordBytes = 3_000_000;
 /** A step also records its own progress. */
 const maxInsertBytes = maxChangeBytes - 50_000;
 const maxDeletedBytes = 20_000_000;
-/** To build an index costs less than to read its table so often. */
-const minIndexedRows = 100;
 
 /**
  * `copy` is negative from the first change of a restore to its last. Nodes of earlier releases have no other column for that.
@@ -206,7 +203,8 @@ function importPage(
   if (range !== null && !deleteRange(host, table, range, goesOn)) return false;
   const inserts = insertsOf(table, columns, rows);
   if (recordBytesOf(inserts) > freeBytes()) return false;
-  const searched = rows.length < minIndexedRows || table.parents.length === 0 ? [] : searchedFor(sql, table, capture);
+  const searched =
+    rows.length < minIndexedRows || table.parents.length === 0 ? [] : keysToIndex(sql, [table], capture.watch());
   withKeyIndexes(
     recorder.watch(sql),
     searched.length > 0 && mayLackParents(host, table, inserts) ? searched : [],
@@ -237,16 +235,6 @@ function journalIn(page: TablePage): JournalPage {
   };
 }
 
-/** The tables in which SQLite looks for the children of a row, and then its own. None if it has no children, or if an index would convert its keys. */
-function searchedFor(sql: Sql, table: WatchedTable, capture: RowCapture): readonly { readonly table: string }[] {
-  const children = childrenOf(folded(table.name), capture.watch())
-    .map(({ name }) => name)
-    .filter((name) => name === table.name || sql.exec(`SELECT 1 FROM ${quoted(name)} LIMIT 1`).toArray().length > 0);
-  const indexed = children.map((name) => ({ name, keyTypes: readKeyTypes(sql, name, true, true) }));
-  if (children.length === 0 || convertedKeys(table, indexed).length > 0) return [];
-  return [...children.filter((name) => name !== table.name), table.name].map((name) => ({ table: name }));
-}
-
 /** Only after a row without its parent does SQLite look for the children of each new row. */
 function mayLackParents({ capture, runner }: ImportHost, table: WatchedTable, inserts: readonly Change[]): boolean {
   if (/\bDEFERRED\b/i.test(table.definition)) return true;
@@ -271,7 +259,7 @@ function deleteRange(
     readFirstRows(sql, ordered, after, upTo, toRead(table, table.key));
   let slice = next();
   const isLong = slice.hasMore || slice.rows.length >= minIndexedRows;
-  withKeyIndexes(recorder.watch(sql), isLong ? searchedFor(sql, table, capture) : [], () => {
+  withKeyIndexes(recorder.watch(sql), isLong ? keysToIndex(sql, [table], capture.watch()) : [], () => {
     for (; ; slice = next()) {
       capture.edit({ table, deleted: slice.rows, columns: table.columns, inserted: [], updated: [] }, []);
       if (!goesOn(slice.bytes) || !slice.hasMore) return;

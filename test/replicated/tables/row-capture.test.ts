@@ -1270,3 +1270,33 @@ test("the children of a rebuilt table have an index only while it is dropped", (
   expect(exec.mock.calls.map(([text]) => text).join()).toMatch(/CREATE INDEX "raft_staged_[^,]*"posts".*DROP TABLE/s);
   expect(sql.exec("SELECT name FROM pragma_index_list('posts')").toArray()).toEqual([]);
 });
+
+test.each([
+  ["a call", 200, true],
+  ["a migration", 200, true],
+  ["a call", 5, false],
+])("%s that changes a unique column of %i parents indexes their children meanwhile: %s", (kind, count, isIndexed) => {
+  const schema = [
+    "CREATE TABLE users (id INTEGER PRIMARY KEY, slug TEXT UNIQUE, boss INTEGER REFERENCES users ON DELETE SET NULL)",
+    "CREATE TABLE posts (author INTEGER REFERENCES users ON DELETE CASCADE)",
+    "WITH n (i) AS (VALUES (1) UNION SELECT i + 1 FROM n LIMIT 300) INSERT INTO users SELECT i, NULL, 1 FROM n",
+    "INSERT INTO posts SELECT id FROM users",
+  ];
+  const update = `UPDATE users SET slug = 'u' || id WHERE id <= ${count}`;
+  const plain = new NodeSql();
+  for (const statement of [...schema, update]) plain.exec(statement);
+  const version = kind === "a call" ? 1 : 2;
+  const databases = [0, 1].map(() => new ClassNode(new Any(schema)).sql);
+  const exec = vi.spyOn(databases[1]!, "exec");
+  const [leader, other] = databases.map((sql) => new ClassNode(new Any(schema, [update]), { version, sql }));
+  expect(leader!.apply(write("run", ...(version === 1 ? [update] : [])), {}, [other!])).toHaveProperty(
+    "kind",
+    "returned",
+  );
+  const texts = exec.mock.calls.map(([text]) => text).join();
+  expect(/CREATE INDEX "raft_staged_[^,]*"posts".*DELETE FROM "users"/s.test(texts)).toBe(isIndexed);
+  for (const sql of databases) {
+    expect(exactRows(sql)).toEqual(exactRows(plain));
+    expect(sql.exec("SELECT name FROM pragma_index_list('posts')").toArray()).toEqual([]);
+  }
+});
