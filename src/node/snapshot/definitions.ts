@@ -154,11 +154,12 @@ export function backwardKeys(sql: Sql, ordered: readonly { readonly table: strin
 }
 
 /** Runs `work`, which fills or empties the parents of these keys. For each row SQLite searches the children, so they have an index meanwhile. */
-export function withKeyIndexes(sql: Sql, keys: readonly ForeignKey[], work: () => void): void {
+export function withKeyIndexes<Result>(sql: Sql, keys: readonly ForeignKey[], work: () => Result): Result {
   const { before, after } = keyIndexes(sql, keys);
   for (const statement of before) sql.exec(statement);
-  work();
+  const result = work();
   for (const statement of after) sql.exec(statement);
+  return result;
 }
 
 /** Returns the statements that create and drop these indexes. */

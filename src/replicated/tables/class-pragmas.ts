@@ -6,7 +6,7 @@ import { folded } from "../../sql/tokens.ts";
 import type { Sql } from "../../state-machine.ts";
 import { actingParents } from "./reach.ts";
 import { type Statement, tableAfter } from "./statement.ts";
-import { keysTo } from "./searched-keys.ts";
+import { keysTo, refuseLongSearches } from "./searched-keys.ts";
 import { childrenOf, type WatchedSchema } from "./watched-schema.ts";
 
 /** The statements that every node runs before and after a definition. */
@@ -78,7 +78,9 @@ export class ClassPragmas {
         })),
       );
       // Deferred checks still look for the children of each dropped row.
-      const indexes = keyIndexes(this.sql, keysTo(this.sql, dropped, schema()));
+      const keys = keysTo(this.sql, dropped, schema());
+      if (schema().tables.some(({ name }) => folded(name) === dropped)) refuseLongSearches(this.sql, keys);
+      const indexes = keyIndexes(this.sql, keys);
       const triggers = guards.map(
         ({ trigger, on, mention }) =>
           `CREATE TRIGGER ${trigger} BEFORE ${on} BEGIN SELECT RAISE(IGNORE);${mention} END`,

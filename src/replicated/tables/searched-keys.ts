@@ -1,6 +1,6 @@
 /** Finds the foreign keys by which SQLite searches children while a node deletes or inserts their parents. */
 
-import { type ForeignKey, foreignKeysOf } from "../../node/snapshot/definitions.ts";
+import { type ForeignKey, foreignKeysOf, withKeyIndexes } from "../../node/snapshot/definitions.ts";
 import { quoted } from "../../node/snapshot/table-shape.ts";
 import { folded } from "../../sql/tokens.ts";
 import type { Sql } from "../../state-machine.ts";
@@ -9,6 +9,10 @@ import { childrenOf, type WatchedSchema, type WatchedTable } from "./watched-sch
 
 /** To build an index costs less than to read its table so often. */
 export const minIndexedRows = 100;
+/** A leader compares each pair of parent and child several times, and the platform ends it after 30 seconds. */
+const maxPairs = 25_000_000;
+/** Makes each `EXPLAIN` a new text, because the platform could reuse what it has compiled for earlier tables. */
+let plans = 0;
 
 /** @param table as SQLite compares names */
 export function keysTo(sql: Sql, table: string, schema: WatchedSchema): readonly ForeignKey[] {
@@ -35,4 +39,29 @@ export function keysToIndex(
     .filter(({ child }) => mayHaveRows(child));
   const indexed = keys.map(({ child }) => ({ name: child, keyTypes: readKeyTypes(sql, child, true, true) }));
   return changing.some((table) => convertedKeys(table, indexed).length > 0) ? [] : keys;
+}
+
+/** Throws an error if to drop the parent of these keys would take too long. No cursor may be open. */
+export function refuseLongSearches(sql: Sql, keys: readonly ForeignKey[]): void {
+  const count = (table: string): number =>
+    Number(sql.exec(`SELECT count(*) AS n FROM ${quoted(table)}`).toArray()[0]?.["n"]);
+  const slow = keys.find((key) => count(key.parent) * count(key.child) > maxPairs && !canUseIndex(sql, key));
+  if (slow === undefined) return;
+  throw new RangeError(
+    `To drop ${slow.parent} would read all of ${slow.child} for each of its rows, because ${slow.from.join(", ")} has another type or ` +
+      `collation than the key that it refers to. Correct that column first. The limit is ${maxPairs} pairs of rows.`,
+  );
+}
+
+function canUseIndex(sql: Sql, key: ForeignKey): boolean {
+  const select = "SELECT name, pk FROM pragma_table_xinfo(?) ORDER BY pk";
+  const columns = sql.exec<{ name: string; pk: number }>(select, key.parent).toArray();
+  const to = key.to.length > 0 ? key.to : columns.flatMap(({ name, pk }) => (pk > 0 ? folded(name) : []));
+  // SQLite searches nothing for a key that does not fit its parent.
+  if (to.length !== key.from.length || to.some((one) => columns.every(({ name }) => folded(name) !== one))) return true;
+  const isChild = key.from.map((column, at) => `p.${quoted(to[at] ?? "")} = c.${quoted(column)}`).join(" AND ");
+  plans += 1;
+  const explain = `EXPLAIN QUERY PLAN SELECT ${plans} FROM ${quoted(key.parent)} AS p CROSS JOIN ${quoted(key.child)} AS c ON ${isChild}`;
+  const plan = withKeyIndexes(sql, [key], () => sql.exec<{ detail: string }>(explain).toArray());
+  return plan.some(({ detail }) => /^SEARCH c USING (?!AUTOMATIC)/.test(detail));
 }

@@ -1300,3 +1300,20 @@ test.each([
     expect(sql.exec("SELECT name FROM pragma_index_list('posts')").toArray()).toEqual([]);
   }
 });
+
+test.each([
+  ["INTEGER", "TEXT", true],
+  ["INTEGER", "", true],
+  ["TEXT COLLATE NOCASE", "TEXT", true],
+  ["INTEGER", "BIGINT", false],
+  ["TEXT", "VARCHAR(9)", false],
+])("to drop a large parent with the key %s and children of the type %j is refused: %s", (key, type, isRefused) => {
+  const schema = [`CREATE TABLE p (id ${key} PRIMARY KEY)`, `CREATE TABLE c (p ${type} REFERENCES p)`];
+  const before = new ClassNode(new Any(schema));
+  const fill = "WITH n (i) AS (VALUES (1) UNION SELECT i + 1 FROM n LIMIT 5001) INSERT INTO p SELECT i FROM n";
+  before.apply(write("run", fill, "INSERT INTO c SELECT id FROM p"));
+  const drop = ["PRAGMA foreign_keys = OFF", "DROP TABLE p", "DROP TABLE c"];
+  const node = new ClassNode(new Any(schema, drop), { version: 2, sql: before.sql });
+  const refusal = { error: { message: expect.stringContaining("another type or collation") } };
+  expect(node.apply(write("run"))).toMatchObject(isRefused ? refusal : { kind: "returned" });
+});
