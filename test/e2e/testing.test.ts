@@ -3,6 +3,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { jurisdictions } from "../../src/cli/init/layouts.ts";
 import { readProject } from "../../src/local/project.ts";
@@ -78,6 +79,16 @@ test("resets data and faults, at the same address", async () => {
   await cluster.reset();
   expect((await cluster.fetch("/v1/kv/key")).status).toBe(404);
   expect(await count()).toBe(1);
+});
+
+test("the rules of the network leave the random values of a method alone", async ({ onTestFinished }) => {
+  const distant = await startCluster({ config: join(folder, "wrangler.toml"), env: "staging", network: true });
+  onTestFinished(() => distant.stop());
+  for (let calls = 1; calls <= 6; calls += 1) {
+    expect(await (await distant.fetch("/count")).text()).toBe(String(calls));
+    // The method's write is then the first of its commit.
+    await sleep(150);
+  }
 });
 
 test.each([

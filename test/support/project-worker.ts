@@ -22,6 +22,7 @@ export class Counter extends Replicated {
   increment(): number {
     const count = (this.ctx.storage.kv.get<number>("count") ?? 0) + 1;
     this.ctx.storage.kv.put("count", count);
+    this.ctx.storage.kv.put("ticket", crypto.randomUUID());
     return count;
   }
 }
