@@ -35,6 +35,7 @@ import type { Parts, ReplicatedClass } from "./replicated-class.ts";
 import { RowCapture } from "./tables/row-capture.ts";
 import { Schedules } from "./schedules.ts";
 import { MustAwait, Runner } from "./steps.ts";
+import { thrownText } from "./thrown-text.ts";
 import { withQuietTrigger } from "./tables/fence.ts";
 import { readStatements } from "./tables/statement.ts";
 import { forgetStatistics } from "./tables/statistics.ts";
@@ -352,13 +353,16 @@ export class ClassMachine implements StateMachine {
   }
 
   private make(calls: DeferredCall[]): void {
+    const errors = new Map<string, unknown>();
     for (const call of calls.splice(0)) {
       try {
         call.make();
       } catch (error) {
-        this.object.failed("a call of a binding", error);
+        errors.set(thrownText(error), error);
+        call.refuse(error as Error);
       }
     }
+    for (const error of errors.values()) this.object.failed("a call of a binding", error);
   }
 
   private applyRecord(record: LogRecord, committed: CommittedCommand): Uint8Array {

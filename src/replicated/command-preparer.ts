@@ -13,7 +13,7 @@ import type { Parts, ReplicatedClass } from "./replicated-class.ts";
 import { MustAwait, NeedsNewInstance, quiet, type Runner, type Steps, undone } from "./steps.ts";
 import type { RowCapture } from "./tables/row-capture.ts";
 
-/** The entries of one batch have about so many bytes at most, unless a single command has more. */
+/** The entries and the held calls of one batch have about so many bytes at most, unless a single command has more. */
 const maxBatchBytes = 4_000_000;
 const timer = encodeTimer();
 const nothing = encodeResult({ kind: "returned", value: undefined }, "");
@@ -198,7 +198,9 @@ export class CommandPreparer {
     try {
       for (const [at, command] of commands.entries()) {
         const entries = yield* this.prepareNext(command, { ...next, index }, at === commands.length - 1);
-        prepared.push({ entries, deferred: this.host.methods.deferred.splice(0) });
+        const deferred = this.host.methods.deferred.splice(0);
+        prepared.push({ entries, deferred });
+        bytes += deferred.reduce((sum, call) => sum + (call.bytes ?? 0), 0);
         index += entries.length;
         bytes += entries.reduce((sum, { length }) => sum + length, 0);
         if (bytes >= maxBatchBytes || hanging() > hangingBefore) break;

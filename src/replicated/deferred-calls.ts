@@ -8,7 +8,13 @@ export interface DeferredCall {
   make(): void;
   /** Rejects the promise of its result. */
   refuse(error: Error): void;
+  /** What it will take of the isolate's memory, if the library makes it. */
+  readonly bytes?: number;
 }
+
+/** What the calls of replicated objects by one method may take together. */
+export const maxDeferredBytes = 32 * 1024 * 1024;
+const deferredBytes = new WeakMap<readonly DeferredCall[], number>();
 
 /** They compute their results without reaching anything. */
 const pure = new Set<string | symbol>(["idFromName", "idFromString", "newUniqueId"]);
@@ -57,16 +63,23 @@ export function isDeferring(): boolean {
   return current !== null;
 }
 
-/** Calls `work` at once, or during a method when that has taken effect. */
-export function afterCall<Result>(work: () => Promise<Result>): Promise<Result> {
+/** Calls `work` at once, or during a method when that has taken effect. Throws if that method has left too many calls. */
+export function afterCall<Result>(work: () => Promise<Result>, bytes = 0): Promise<Result> {
   const list = presentList();
   if (list === null) return work();
+  const total = (deferredBytes.get(list) ?? 0) + bytes;
+  if (total > maxDeferredBytes) {
+    throw new RangeError(
+      "One method can call replicated objects about 4,000 times, with 32 MiB in total. Use this.after().",
+    );
+  }
+  deferredBytes.set(list, total);
   const { promise, resolve, reject } = Promise.withResolvers<Result>();
   const refuse = (reason: Error): void => {
     promise.catch(() => undefined);
     reject(reason);
   };
-  list.push({ make: () => resolve(work()), refuse });
+  list.push({ make: () => resolve(work()), refuse, bytes });
   return promise;
 }
 

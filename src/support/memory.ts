@@ -20,6 +20,10 @@ const maxParts = {
   calls: 0.4,
   /** The same for short ones, which long ones must not crowd out. */
   shortCalls: 0.3,
+  /** Large effects of replicated objects that are under way. */
+  effects: 0.3,
+  /** Their results, from their arrival until the log has them. */
+  effectResults: 0.2,
   /** Bodies of requests in the Worker, with what is parsed from them. */
   bodies: 0.5,
   /** The same for short bodies, which must not wait behind long ones. */

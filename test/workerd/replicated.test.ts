@@ -102,3 +102,16 @@ test("a call that a method has left behind is made although other calls fill the
   for (const call of calls) call.make();
   expect(await added.finally(() => others.release())).toHaveProperty("total", 1);
 });
+
+test("a method can't leave calls without end, and those that exceed all memory throw at their node", () => {
+  const cart = replicas(CART, brisk).get("many");
+  const calls: DeferredCall[] = [];
+  const endMethod = deferCalls(calls, {}, {});
+  expect.soft(() => Array.from({ length: 5000 }, () => cart.add("tea"))).toThrow("about 4,000 times");
+  endMethod();
+  expect(calls.length).toBeGreaterThan(4000);
+  const others = isolate.memory().share("shortCalls");
+  others.hold(48 * 1024 * 1024, 60_000);
+  expect.soft(() => calls[0]?.make()).toThrow("fill the memory");
+  others.release();
+});

@@ -2,6 +2,7 @@
 
 import { ApiError } from "../../cluster/errors.ts";
 import { groupTarget } from "../../cluster/target.ts";
+import { answerCopies, isolate, type Share } from "../../support/memory.ts";
 import { effectHosts, groupEnvironment } from "../deployment.ts";
 import type { FetchAnswer, FetchEffect, ObjectEffect, QueueEffect, ServiceEffect } from "./effect.ts";
 import { hostRefusal } from "./allowed-hosts.ts";
@@ -15,6 +16,8 @@ type Outcome = { readonly kind: Attempt["kind"]; readonly value: unknown };
 
 const timeoutMs = 30_000;
 const maxAnswerBytes = 1_000_000;
+/** The rest of a longer response waits for memory. */
+const freeAnswerBytes = 64 * 1024;
 /** Their pauses take as long together as the longest try. */
 const triesInConflict = 5;
 /** Other nodes may have begun this effect before it ended, and the clocks of callers differ. */
@@ -63,7 +66,8 @@ async function request(effect: FetchEffect, id: string, tries: number, env: obje
     await response.body?.cancel();
     return { kind: "failed", value: `the server responded with status ${response.status}` };
   }
-  const text = await readText(response);
+  const share = isolate.memory().share("effectResults");
+  const text = await readText(response, share).finally(() => share.release());
   if (text === null) return { kind: "threw", value: tooLong() };
   const value: FetchAnswer = { status: response.status, headers: Object.fromEntries(response.headers), body: text };
   return { kind: "returned", value };
@@ -101,7 +105,7 @@ function tooLong(): RangeError {
   return new RangeError(`The response has more than ${maxAnswerBytes} bytes.`);
 }
 
-async function readText({ body }: Response): Promise<string | null> {
+async function readText({ body }: Response, share: Share): Promise<string | null> {
   if (body === null) return "";
   const decoder = new TextDecoder();
   let text = "";
@@ -109,6 +113,11 @@ async function readText({ body }: Response): Promise<string | null> {
   for await (const chunk of body as AsyncIterable<Uint8Array>) {
     bytes += chunk.length;
     if (bytes > maxAnswerBytes) return null;
+    if (bytes > freeAnswerBytes && share.bytes === 0) {
+      if (!(await share.take(answerCopies * maxAnswerBytes, timeoutMs)))
+        throw new Error("other responses fill the memory");
+      share.hold(share.bytes, timeoutMs);
+    }
     text += decoder.decode(chunk, { stream: true });
   }
   return text + decoder.decode();

@@ -1,6 +1,8 @@
 /** Makes the effects of an object while its node leads, those for one target after each other, and reports what came of them. */
 
 import { utf8Bytes } from "../../bytes/records.ts";
+import { commandCopies, isolate, type Share, smallBytes } from "../../support/memory.ts";
+import { sizeOf } from "../../support/size.ts";
 import type { Attempt, DueEffect, EffectQueue } from "./effects.ts";
 
 /** What the runner needs from its node. */
@@ -22,6 +24,10 @@ const maxReportedBytes = 1_200_000;
 /** While so many results wait for the log, no further effects begin. */
 const maxUnreported = 100;
 const maxUnreportedBytes = 8_000_000;
+/** An effect is in memory as text of up to two bytes a character, and as the bytes of its request. */
+const effectCopies = 3;
+/** Twice the longest try. The platform can end an object without running its callbacks. */
+const maxHeldMs = 60_000;
 
 export class EffectRunner {
   private readonly host: EffectHost;
@@ -30,7 +36,9 @@ export class EffectRunner {
   /** The last effect for a target whose result is on its way into the log. */
   private readonly made = new Map<string, number>();
   private unreported: Attempt[] = [];
-  private isReporting = false;
+  /** The results that are on their way into the log. */
+  private reporting: readonly Attempt[] = [];
+  private readonly results = isolate.memory().share("effectResults");
   /** Counts how often results were lost. */
   private losses = 0;
 
@@ -49,20 +57,34 @@ export class EffectRunner {
   }
 
   /** The next effect for a target begins when the one before has worked, and not only when the log says so. */
-  private proceed(target: string): void {
+  private proceed(target: string, share = isolate.memory().share("effects")): void {
     const mayBegin = this.host.leads() && !this.isFull;
     const next = mayBegin ? this.queue?.next(target, this.made.get(target) ?? 0) : null;
     if (!next) {
+      share.release();
       this.busy.delete(target);
       return;
     }
     const { losses } = this;
     this.busy.add(target);
+    const size = sizeOf(next.effect);
+    const bytes = size > smallBytes ? effectCopies * size : 0;
+    if (bytes > share.bytes && (share.isWanted || !share.fits(bytes)))
+      return void this.awaitMemory(target, share, bytes);
+    share.hold(bytes, maxHeldMs);
     this.host.make(next, (attempt) => {
+      share.release();
       if (losses === this.losses) this.take(attempt);
       else this.busy.delete(target);
       if (!this.busy.has(target)) this.check();
     });
+  }
+
+  /** The effect stays in its table meanwhile. */
+  private async awaitMemory(target: string, share: Share, bytes: number): Promise<void> {
+    await share.take(bytes, maxHeldMs);
+    this.proceed(target, share);
+    if (!this.busy.has(target)) this.check();
   }
 
   private take(attempt: Attempt): void {
@@ -75,11 +97,12 @@ export class EffectRunner {
   }
 
   private report(): void {
-    if (this.isReporting || this.unreported.length === 0) return;
+    this.results.hold(commandCopies * (bytesOf(this.reporting) + bytesOf(this.unreported)), maxHeldMs);
+    if (this.reporting.length > 0 || this.unreported.length === 0) return;
     const batch = this.takeBatch();
-    this.isReporting = true;
+    this.reporting = batch;
     this.host.report(batch, (isStored) => {
-      this.isReporting = false;
+      this.reporting = [];
       if (isStored) this.reported(batch);
       else this.lose([...batch, ...this.unreported]);
       this.report();
@@ -105,7 +128,9 @@ export class EffectRunner {
   private get isFull(): boolean {
     const { unreported } = this;
     if (unreported.length >= maxUnreported) return true;
-    return unreported.reduce((bytes, { value }) => bytes + value.length, 0) >= maxUnreportedBytes;
+    const bytes = bytesOf(unreported) + bytesOf(this.reporting);
+    if (bytes > smallBytes && isolate.memory().load("effectResults") >= 1) return true;
+    return bytesOf(unreported) >= maxUnreportedBytes;
   }
 
   private takeBatch(): readonly Attempt[] {
@@ -116,4 +141,8 @@ export class EffectRunner {
     });
     return this.unreported.splice(0, end === -1 ? this.unreported.length : end);
   }
+}
+
+function bytesOf(attempts: readonly Attempt[]): number {
+  return attempts.reduce((bytes, { value }) => bytes + value.length, 0);
 }

@@ -3,6 +3,7 @@
 import { beforeEach, expect, test } from "vitest";
 import { EffectRunner } from "../../../src/replicated/effects/effect-runner.ts";
 import type { Attempt, DueEffect, EffectQueue } from "../../../src/replicated/effects/effects.ts";
+import { isolate, memoryLimitBytes } from "../../../src/support/memory.ts";
 
 /** Effects by their numbers, in the order of their targets, and the calls that wait for an answer. */
 class World implements EffectQueue {
@@ -24,7 +25,7 @@ class World implements EffectQueue {
 
   next(target: string, after: number): DueEffect | null {
     const number = this.effects.get(target)?.find((found) => found > after);
-    const effect = { queue: target, message: number };
+    const effect = { queue: target, message: target === "large" ? "x".repeat(100_000) : number };
     return number === undefined ? null : { target, number, id: String(number), effect, endsMs: 0, tries: 1 };
   }
 
@@ -34,11 +35,11 @@ class World implements EffectQueue {
   }
 
   /** Answers the oldest call. */
-  answer(kind: Attempt["kind"] = "returned"): number {
+  answer(kind: Attempt["kind"] = "returned", bytes = 0): number {
     const call = this.calls.shift();
     if (call === undefined) throw new Error("no call");
     const { target, number, id } = call.effect;
-    call.done({ target, number, id, kind, value: new Uint8Array(0) });
+    call.done({ target, number, id, kind, value: new Uint8Array(bytes) });
     return number;
   }
 
@@ -148,4 +149,30 @@ test("few targets are called at the same time, and all have their turn", () => {
   expect(world.called).toHaveLength(4);
   const answered = Array.from({ length: 10 }, () => world.answer());
   expect(answered).toEqual([1, 2, 3, 4, 5, 6, 7, 8, 9, 10]);
+});
+
+test.each([true, false])("a large effect waits for memory, and begins if its node still leads: %s", async (leads) => {
+  const others = isolate.memory().share("effects");
+  others.hold(memoryLimitBytes);
+  world.add("large", 1);
+  world.add("small", 2);
+  expect(world.called).toEqual([2]);
+  world.leads = leads;
+  others.release();
+  await expect.poll(() => isolate.memory().waitingFor("effects")).toBe(0);
+  expect(world.called).toEqual(leads ? [2, 1] : [2]);
+  expect(isolate.memory().usedBytes("effects") > 100_000).toBe(leads);
+  while (world.called.length > 0) world.answer();
+  expect(isolate.memory().usedBytes("effects")).toBe(0);
+});
+
+test("while results fill the memory, the next effect waits until a large result is stored", () => {
+  isolate.memory().share("effectResults").hold(memoryLimitBytes);
+  world.add("a", 1, 2);
+  world.answer("returned", 100_000);
+  expect(world.called).toEqual([]);
+  expect(isolate.memory().usedBytes("effectResults")).toBeGreaterThan(memoryLimitBytes);
+  world.store();
+  expect(world.called).toEqual([2]);
+  expect(isolate.memory().usedBytes("effectResults")).toBe(memoryLimitBytes);
 });
