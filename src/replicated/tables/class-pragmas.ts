@@ -62,6 +62,8 @@ export class ClassPragmas {
           "Use UPDATE or ON CONFLICT DO UPDATE and keep the keys, or copy the rows to a new table and drop the old one.",
       );
     }
+    // This resets SQLite's count of violations. While there are any, it searches the children of each new row.
+    if (this.hasIgnoredKeys) for (const value of ["OFF", "ON"]) this.sql.exec(`PRAGMA defer_foreign_keys = ${value}`);
     this.hasIgnoredKeys = true;
   }
 

@@ -1317,3 +1317,18 @@ test.each([
   const refusal = { error: { message: expect.stringContaining("another type or collation") } };
   expect(node.apply(write("run"))).toMatchObject(isRefused ? refusal : { kind: "returned" });
 });
+
+test("parents that are copied back find no violations, for which SQLite would search their children", () => {
+  const { sql } = new ClassNode(new Any(family("")));
+  const exec = vi.spyOn(sql, "exec");
+  const copyOut = ["PRAGMA foreign_keys=OFF", "CREATE TABLE copy AS SELECT id FROM users", "DROP TABLE users"];
+  const copyBack = ["CREATE TABLE users (id INTEGER PRIMARY KEY)", "INSERT INTO users SELECT id FROM copy"];
+  const node = new ClassNode(new Any(family(""), [...copyOut, ...copyBack]), { version: 2, sql });
+  expect(node.apply(write("select", "SELECT count(*) AS n FROM posts, users ON id = author"))).toHaveProperty("value", [
+    { n: 2 },
+  ]);
+  const texts = exec.mock.calls.map(([text]) => text);
+  expect(texts.slice(texts.indexOf("DROP TABLE users"), texts.indexOf(copyBack[1]!))).toContain(
+    "PRAGMA defer_foreign_keys = OFF",
+  );
+});
