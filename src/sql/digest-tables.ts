@@ -26,6 +26,8 @@ export interface Shape {
   readonly columns: readonly string[];
   /** Computes a number from what else must be equal in a row. */
   readonly details?: string;
+  /** Whether the sizes of texts count, too. JavaScript reads invalid UTF-8 like the longer text that has replaced it. */
+  readonly hasSizes?: true;
 }
 
 /** So many bytes take as long as a short row. */
@@ -114,14 +116,14 @@ export function readExactShape(sql: Sql, table: string, rowid: string | undefine
     .map(quoted)
     .map((column, at) => `iif(typeof(${column}) = 'integer', ${column} % 4093 + 4093, 0) * ${(at + 1) ** 3}`);
   const details = joined(rowid === undefined ? integers : [...integers, `${quoted(rowid)} % 1000000007`], "+");
-  if (rowid === undefined) return key.length > 0 ? { table, key, columns, details } : undefined;
-  return { table, key: [rowid], columns: [rowid, ...columns].slice(-maxColumns), details };
+  if (rowid === undefined) return key.length > 0 ? { table, key, columns, details, hasSizes: true } : undefined;
+  return { table, key: [rowid], columns: [rowid, ...columns].slice(-maxColumns), details, hasSizes: true };
 }
 
 /** Reads at least one row. The sizes come first, because a cursor that is not read to its end keeps the table locked. */
 function readRows(
   sql: Sql,
-  { table, key, columns, details }: Shape,
+  { table, key, columns, details, hasSizes }: Shape,
   position: Position,
   maxWork: number,
 ): {
@@ -146,7 +148,8 @@ function readRows(
   const fields = columns.map((column) => `${quoted(column)} AS ${quoted(fieldOf(column))}`).join(", ");
   const rows = count === 0 ? [] : sql.exec(`SELECT ${fields} ${source}`, ...values, count, skipped).toArray();
   const found = details === undefined ? [] : (JSON.parse(measured?.details ?? "[]") as readonly number[]);
-  return { rows, details: found.slice(0, count), work, isLast: count === sizes.length && count < limit };
+  const numbers = [...found.slice(0, count), ...(hasSizes === true ? sizes.slice(0, count) : [])];
+  return { rows, details: numbers, work, isLast: count === sizes.length && count < limit };
 }
 
 /** The platform assigns the fields of a row, which drops `__proto__` (workerd, 2026-12). For SQLite both names are one column. */

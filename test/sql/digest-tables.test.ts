@@ -132,3 +132,12 @@ test.each(["size", "detail"])("an exact shape covers the large integers of each 
   sql.exec("UPDATE shirts SET count = count + 1 WHERE count > 1");
   expect(digest()).not.toBe(before);
 });
+
+test("an exact shape tells a lone surrogate from the characters that JavaScript reads for it", () => {
+  const digests = ["EDA0BD", "EFBFBD".repeat(3)].map((bytes) => {
+    const sql = new NodeSql();
+    sql.exec(`CREATE TABLE texts AS SELECT CAST(x'${bytes}' AS TEXT) AS text`);
+    return digestShapes(sql, [readExactShape(sql, "texts", "rowid")!], "", 10).value;
+  });
+  expect(digests[0]).not.toBe(digests[1]);
+});
