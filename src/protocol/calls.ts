@@ -128,7 +128,7 @@ export const internalHeader = {
    * any number.
    */
   rate: "x-raft-rate",
-  /** Request to `query`: `linearizable` or `stale`. */
+  /** Request to `query`: `stale`. All releases take any other value, and none, for `linearizable`. */
   consistency: "x-raft-consistency",
   /** Request to `query` with `stale`: the maximum age of the state in milliseconds. Missing: any age. */
   maxStalenessMs: "x-raft-max-staleness-ms",

@@ -494,7 +494,12 @@ describe("a read's bounds", () => {
     const { consistency, maxStalenessMs, minIndex } = internalHeader;
     return client.nodes.calls
       .filter(({ path }) => path === internalPath.query)
-      .map(({ node, headers }) => [node, ...[consistency, maxStalenessMs, minIndex].map((name) => headers.get(name))]);
+      .map(({ node, headers }) => [
+        node,
+        headers.get(consistency) ?? "linearizable",
+        headers.get(maxStalenessMs),
+        headers.get(minIndex),
+      ]);
   }
 
   test("are sent to the node", async () => {

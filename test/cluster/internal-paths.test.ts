@@ -86,5 +86,5 @@ test("the headers of internal calls are never copied from the client", async () 
     expect([call.headers.has("authorization"), call.headers.has("cookie")]).toEqual([false, false]);
   }
   const read = client.nodes.calls.find(({ path }) => path === internalPath.query);
-  expect(read!.headers.get(internalHeader.consistency)).toBe("linearizable");
+  expect(read!.headers.get(internalHeader.consistency)).toBeNull();
 });

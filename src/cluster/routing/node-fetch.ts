@@ -82,8 +82,8 @@ export function fetchNode(member: MemberSpecification, call: NodeCall, request: 
   all[internalHeader.group] = call.group;
   all[internalHeader.node] = member.id;
   all[internalHeader.timeoutMs] = String(patienceMs(call.timeoutMs));
-  all[internalHeader.consistency] = call.consistency;
   all[internalHeader.clock] = String(Date.now());
+  if (call.consistency === "stale") all[internalHeader.consistency] = call.consistency;
   if (call.which !== undefined) all[internalHeader.attempt] = encodeAttempt(call.which);
   if (call.sinceIndex !== undefined) all[internalHeader.sinceIndex] = String(call.sinceIndex);
   if (call.areLines === true) all[linesHeader] = "1";

@@ -107,10 +107,7 @@ describe("a stream", () => {
     const { node, path, headers, body } = nodes.requests[0]!;
     expect(["n2", "n3"]).toContain(node);
     expect([path, text(body)]).toEqual([internalPath.subscribe, "from the beginning"]);
-    expect([headers.get(internalHeader.consistency), headers.get(internalHeader.minIndex)]).toEqual([
-      "linearizable",
-      "5",
-    ]);
+    expect([headers.get(internalHeader.consistency), headers.get(internalHeader.minIndex)]).toEqual([null, "5"]);
   });
 
   test("is opened at the leader if no other node can serve it", async () => {
