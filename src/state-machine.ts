@@ -221,6 +221,12 @@ export interface StateMachineHooks {
   readonly needsRules?: boolean;
 
   /**
+   * Whether an earlier release may have left the nodes with states to which the entries of `prepare` don't apply alike. Commands then
+   * wait for the first comparison of the leader's state: for some seconds, or while it is disputed.
+   */
+  mayDiffer?(): boolean;
+
+  /**
    * The next time at which something ends unless a client renews it. Shortly before, a group with `keepLeader` does not become
    * quiescent early, because an outage would then count as time that has passed. Missing: `nextTimerMs`.
    */

@@ -30,6 +30,8 @@ const steady: Pace = { work: 256, pauseMs: 1000, busyPauseMs: 1000 };
 const firstPass: Pace = { work: 2048, pauseMs: 50, busyPauseMs: 250 };
 /** How long a check waits for a node that responds, but has not applied its entry yet. */
 const patienceMs = 10_000;
+/** Half of a call's default timeout. The first pass over a large state takes minutes. */
+const maxAwaitedMs = 5000;
 /** A request to an idle group takes two rounds. */
 const maxUncheckedRounds = 200;
 
@@ -87,6 +89,11 @@ export class CheckRounds {
   isOverdue({ unchecked }: ReplicaRecord): boolean {
     const lap = (round: number): number => Math.floor(round / maxUncheckedRounds);
     return this.leader.peers.size > 0 && (unchecked !== null || lap(this.leader.round) > lap(this.checkedInRound));
+  }
+
+  /** Whether commands that need equal states should wait for further checks. */
+  isWorthAwaiting(nowMs: number): boolean {
+    return this.dispute !== null || (this.leader.peers.size > 0 && nowMs < this.sinceMs + maxAwaitedMs);
   }
 
   /** Whether the open check waits for this node. */

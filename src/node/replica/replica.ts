@@ -1,7 +1,7 @@
 /** Compares a node's state with those of its peers, and takes it out of service while it differs from the majority's. */
 
 import type { Divergence, SkippedEntries } from "../../protocol/calls.ts";
-import type { NodeId } from "../../raft/entry.ts";
+import { firstGuardedRules, type NodeId } from "../../raft/entry.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { DigestPart, StateMachine } from "../../state-machine.ts";
 import { type Applier, isAmong } from "../turn/applier.ts";
@@ -87,6 +87,13 @@ export class Replica {
     if (dispute !== null) return { state: "disputed", entry: dispute.check.index, nodes: dispute.different };
     const { divergence } = this.record;
     return divergence && { state: divergence.isRebuilt ? "rebuilt" : "rebuilding", entry: divergence.index };
+  }
+
+  /** Whether this leader's commands wait, see `StateMachine.mayDiffer`. */
+  holdsCommands(nowMs: number): boolean {
+    const { applier, raft } = this.host;
+    if (this.record.unchecked === null || raft.leadership === null || !applier.has("mayDiffer")) return false;
+    return (this.leading?.isWorthAwaiting(nowMs) ?? true) && applier.current(nowMs).mayDiffer?.() === true;
   }
 
   /** The header of a call to a peer, or of the response to its call. */
@@ -196,6 +203,8 @@ export class Replica {
   replaced(): void {
     // The result of that check says nothing about the new state.
     if (this.asked !== null) this.asked.part = null;
+    const mayBeInexact = this.host.applier.has("mayDiffer") && (this.record.rules ?? 0) < firstGuardedRules;
+    if (mayBeInexact) this.remember({ unchecked: "" });
     if (!this.isSuspended) return;
     const { isDivergent } = this;
     const divergence = this.record.divergence && { ...this.record.divergence, isRebuilt: true };

@@ -139,7 +139,7 @@ export class Applier {
   }
 
   /** Whether the state machine has an optional member. */
-  has(member: "prepare" | "digest"): boolean {
+  has(member: "prepare" | "digest" | "mayDiffer"): boolean {
     return this.instance[member] !== undefined;
   }
 

@@ -138,7 +138,12 @@ export class Driver {
     applier.stateIndex = stored.log.appliedIndex;
     applier.foundIndex = stored.log.lastIndex;
     this.timer = new StateMachineTimerSource(raft);
-    this.preparation = new Preparation(raft, applier, () => this.proposals.flush(this.turnMs));
+    this.preparation = new Preparation(
+      raft,
+      applier,
+      () => this.proposals.flush(this.turnMs),
+      (atMs) => this.replica.holdsCommands(atMs),
+    );
     this.proposals = new Proposals(this, host.capacity);
     this.reads = new ReadRequests(this);
     this.readSteps = new ReadSteps((atMs) => this.current(atMs), raft, scheduler, host.memory);

@@ -10,16 +10,24 @@ export function needsElection(machine: StateMachine): boolean {
   return machine.prepare !== undefined && machine.needsRules !== false;
 }
 
+/** How often held commands are looked at again. */
+export const heldPollMs = 100;
+
 export class Preparation {
   /** Whether the machine is preparing commands between two turns. */
   isPostponed = false;
+  /** Whether the last batch was held. */
+  wasHeld = false;
   private readonly onReady: () => void;
+  /** Whether commands wait until this leader's state is compared with those of its peers. */
+  readonly isHeld: (nowMs: number) => boolean;
   private readonly raft: Raft;
   private readonly applier: Applier;
   private readonly pace = new PreparationPace();
 
   /** @param onReady is called when postponed commands are prepared */
-  constructor(raft: Raft, applier: Applier, onReady: () => void) {
+  constructor(raft: Raft, applier: Applier, onReady: () => void, isHeld = (_nowMs: number): boolean => false) {
+    this.isHeld = isHeld;
     this.onReady = onReady;
     this.raft = raft;
     this.applier = applier;
@@ -38,7 +46,8 @@ export class Preparation {
 
   /** Whether commands have to wait. A due timer goes first, or it would wait for as long as there are calls. */
   mustWait(nowMs: number): boolean {
-    return this.isNeeded && (this.isPostponed || this.isBehind || this.raft.timerIsDue(nowMs));
+    this.wasHeld = this.isNeeded && !this.isPostponed && !this.isBehind && this.isHeld(nowMs);
+    return this.isNeeded && (this.isPostponed || this.isBehind || this.raft.timerIsDue(nowMs) || this.wasHeld);
   }
 
   /**

@@ -7,7 +7,7 @@ import { changeRefusals, notLeader, notProposed, overloaded, type Refused } from
 import type { Capacity } from "../capacity/capacity-keeper.ts";
 import { type RequestGate, tooManyRequests } from "./admission.ts";
 import type { ApplierDriver, MachineHints } from "./applier.ts";
-import type { Preparation } from "./preparation.ts";
+import { heldPollMs, type Preparation } from "./preparation.ts";
 import type { Settle } from "./waiters.ts";
 
 /** Commands that are proposed in their order: those of one call, or of all calls of a stream. */
@@ -154,7 +154,7 @@ export class Proposals {
   schedule(): void {
     const { scheduler, preparation } = this.driver;
     if (this.queue.length === 0 || preparation.isPostponed) return;
-    scheduler.after(this.batchUnderWay ? maxWaitMs : 0, this.flush);
+    scheduler.after(preparation.wasHeld ? heldPollMs : this.batchUnderWay ? maxWaitMs : 0, this.flush);
   }
 
   /** Refuses the queued commands. */

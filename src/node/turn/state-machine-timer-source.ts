@@ -6,7 +6,7 @@
 import type { StateMachine } from "../../state-machine.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { Capacity } from "../capacity/capacity-keeper.ts";
-import type { Preparation } from "./preparation.ts";
+import { heldPollMs, type Preparation } from "./preparation.ts";
 import { proposeEntries } from "./proposals.ts";
 
 /**
@@ -77,8 +77,9 @@ export class StateMachineTimerSource {
       return;
     }
     const clusterMs = this.raft.clusterTime.read(nowMs);
-    if (clusterMs > this.pauseEndsMs + lateMs && clusterMs < this.lastPauseMs) {
-      this.pauseEndsMs = clusterMs + pauseMs;
+    const isHeld = preparation.isHeld(nowMs);
+    if (isHeld || (clusterMs > this.pauseEndsMs + lateMs && clusterMs < this.lastPauseMs)) {
+      this.pauseEndsMs = clusterMs + (isHeld ? heldPollMs : pauseMs);
       this.isTold = false;
       this.tell(machine);
       return;

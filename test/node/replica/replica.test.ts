@@ -286,3 +286,48 @@ describe("a skipped entry", () => {
 function isAppend({ type }: { readonly type: string }): boolean {
   return type === "appendEntries";
 }
+
+describe("prepared commands on states that may differ", () => {
+  /** n1 has just become the leader, and has a command to propose. */
+  function upgraded(old: readonly string[], damaged: readonly string[]): SnapshotGroup {
+    let mayDiffer = false;
+    const hooks = {
+      prepare: (commands: readonly Uint8Array[]) => commands.map((one) => [one]),
+      mayDiffer: () => mayDiffer,
+    };
+    const options = { createMachine: (sql: Sql) => Object.assign(createMachine(sql), hooks) };
+    const group = new SnapshotGroup(["n1", "n2", "n3"], { keepEntries: 1000, maxEntries: 1000 }, options);
+    for (const id of old) group.node(id).isOld = true;
+    group.elect("n1");
+    group.write("n1", ...written);
+    group.pass(20);
+    for (const { running } of group.members.values()) running.current(group.nowMs);
+    for (const id of damaged) damage(group.node(id));
+    mayDiffer = true;
+    group.write("n1", "held");
+    return group;
+  }
+
+  test.each([
+    ["until the states are found equal", [], 100, 1000],
+    ["for five seconds if no peer can compare", ["n2", "n3"], 4500, 1000],
+  ])("wait %s", (_, old, heldMs, furtherMs) => {
+    const group = upgraded(old, []);
+    group.pass(heldMs);
+    expect(group.node("n1").words()).toBe(written.join(" "));
+    group.pass(furtherMs);
+    expect(group.node("n1").words()).toBe(`${written.join(" ")} held`);
+  });
+
+  test.each([
+    ["n1", written],
+    ["n2", [...written, "held"]],
+  ])("wait during a dispute about %s, and then only a sound leader proposes them", (damaged, expected) => {
+    const group = upgraded(["n3"], [damaged]);
+    group.pass(15_000);
+    expect(statesOf(group).join()).not.toContain("held");
+    group.node("n3").isOld = false;
+    group.pass(4000);
+    expect(statesOf(group)).toEqual(Array(3).fill(expected.join(" ")));
+  });
+});

@@ -1332,3 +1332,12 @@ test("parents that are copied back find no violations, for which SQLite would se
     "PRAGMA defer_foreign_keys = OFF",
   );
 });
+
+test.each([
+  ["1234567890123456789, 1, 1", true],
+  ["1, -1234567890123456789, 1", true],
+  ["1, '1234567890123456789', 1234567890123456789", false],
+])("with the row (%s), nodes may differ in their keys: %s", (row, mayDiffer) => {
+  const schema = ["CREATE TABLE t (id INTEGER PRIMARY KEY, code UNIQUE, other)", `INSERT INTO t VALUES (${row})`];
+  expect(new ClassNode(new Any(schema)).machine.mayDiffer()).toBe(mayDiffer);
+});
