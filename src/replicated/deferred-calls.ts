@@ -2,10 +2,18 @@
 
 import { hasOwnGetter, hideFromLateCode, presentState, refuseLateCode } from "./late-code.ts";
 
+/** Returns a namespace whose calls count towards those that a node may make at once. */
+export type LimitCalls = (namespace: DurableObjectNamespace) => DurableObjectNamespace;
+
+export interface CallOutlet {
+  /** Calls `work` when its turn has come. Throws at once if there is no memory for it. */
+  run<Result>(bytes: number, work: (limit: LimitCalls) => Promise<Result>): Promise<Result>;
+}
+
 /** One call of a binding. */
 export interface DeferredCall {
   /** Its errors reach the promise that the method got, or nothing. */
-  make(): void;
+  make(outlet?: CallOutlet): void;
   /** Rejects the promise of its result. */
   refuse(error: Error): void;
   /** What it will take of the isolate's memory, if the library makes it. */
@@ -59,12 +67,12 @@ export function shutOutLateCode(env: object, holder: object): void {
   hideFromLateCode(globalThis, "fetch", () => refuseLateCode);
 }
 
-export function isDeferring(): boolean {
-  return current !== null;
-}
-
-/** Calls `work` at once, or during a method when that has taken effect. Throws if that method has left too many calls. */
-export function afterCall<Result>(work: () => Promise<Result>, bytes = 0): Promise<Result> {
+/**
+ * Calls `work` at once, or during a method when that has taken effect. Throws if that method has left too many calls.
+ *
+ * @param bytes those of a call that leaves the node
+ */
+export function afterCall<Result>(work: (limit?: LimitCalls) => Promise<Result>, bytes = 0): Promise<Result> {
   const list = presentList();
   if (list === null) return work();
   const total = (deferredBytes.get(list) ?? 0) + bytes;
@@ -79,7 +87,11 @@ export function afterCall<Result>(work: () => Promise<Result>, bytes = 0): Promi
     promise.catch(() => undefined);
     reject(reason);
   };
-  list.push({ make: () => resolve(work()), refuse, bytes });
+  list.push({
+    make: (outlet) => resolve(outlet === undefined || bytes === 0 ? work() : outlet.run(bytes, work)),
+    refuse,
+    bytes,
+  });
   return promise;
 }
 

@@ -2,7 +2,7 @@
 
 import type { Sql } from "../state-machine.ts";
 import type { Circumstances } from "./call-codec.ts";
-import type { DeferredCall } from "./deferred-calls.ts";
+import type { CallOutlet, DeferredCall } from "./deferred-calls.ts";
 import type { EffectQueue, Effects } from "./effects/effects.ts";
 import type { MethodRun } from "./late-code.ts";
 import type { LiveHost } from "./sockets/live.ts";
@@ -100,6 +100,8 @@ export interface ReplicatedClass extends Transactions {
   effectGivenUp(id: string, reason: string): void;
   /** Called after commands were applied. The leader makes the effects. */
   makeEffects(queue: EffectQueue): void;
+  /** Takes the calls of replicated objects that methods have left. */
+  outlet?(): CallOutlet;
   /** Handles the connections of clients that end at this node. */
   readonly clients: Clients;
 }

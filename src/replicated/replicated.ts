@@ -13,6 +13,7 @@ import { ConstructorSetup } from "./constructor-setup.ts";
 import { afterCall, deferCalls, real, replaceBindings, shutOutLateCode } from "./deferred-calls.ts";
 import { checksMethods, circumstances, nodeEnvironment } from "./deployment.ts";
 import type { Effect } from "./effects/effect.ts";
+import { LeftCalls } from "./left-calls.ts";
 import { effectHost } from "./effects/effect-host.ts";
 import { EffectRunner } from "./effects/effect-runner.ts";
 import { forwardedHeader } from "./forward.ts";
@@ -73,6 +74,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
   readonly #setup = new ConstructorSetup();
   readonly #nodeEnv: Env;
   readonly #node: ClassObject;
+  readonly #leftCalls: LeftCalls;
   readonly #effects: EffectRunner;
   readonly #clients: Clients;
   /** The real storage. */
@@ -134,6 +136,9 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
     const { budget } = this.#node;
     const limitedEnv = { ...this.#nodeEnv, RAFT_NODE: this.#node.namespace };
     this.#effects = new EffectRunner(effectHost(limitedEnv, group, budget, () => this.#node.isLeader));
+    this.#leftCalls = new LeftCalls((namespace) =>
+      namespace === this.#nodeEnv.RAFT_NODE ? limitedEnv.RAFT_NODE : budget.limit(namespace),
+    );
     this.#clients = liveClients(limitedEnv, ctx.id.name ?? "");
   }
 
@@ -470,6 +475,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
       circumstances: () => circumstances(this.#nodeEnv),
       failed: (method, error) => this.#report("method_failed", { method, reason: thrownText(error) }),
       effectGivenUp: (effect, reason) => this.#report("effect_failed", { effect, reason }),
+      outlet: () => this.#leftCalls,
       makeEffects: (queue) => this.#effects.check(queue),
     };
   }

@@ -4,12 +4,12 @@ import { waitUntil } from "cloudflare:workers";
 import { ApiError } from "../cluster/errors.ts";
 import { countdown, groupTarget, type Target } from "../cluster/target.ts";
 import type { Env } from "../env.ts";
-import { isolate, smallBytes } from "../support/memory.ts";
+import { isolate, type Share, smallBytes } from "../support/memory.ts";
 import { adminOf, type ObjectAdmin } from "./admin.ts";
 import { type CallResult, callIdBytes, encodeArguments } from "./call-codec.ts";
 import { callContext } from "./call-context.ts";
 import { type ConnectOptions, connectTo } from "./sockets/connect.ts";
-import { afterCall, isDeferring, maxDeferredBytes } from "./deferred-calls.ts";
+import { afterCall } from "./deferred-calls.ts";
 import { groupEnvironment } from "./deployment.ts";
 import { forward } from "./forward.ts";
 import { clientOf, read, write } from "./object-calls.ts";
@@ -48,8 +48,6 @@ const defaultTimeoutMs = 10_000;
 const maxHeldMs = 60_000;
 /** What an open call takes beside its arguments. */
 const callBytes = 8 * 1024;
-/** Calls that a method has left behind may exceed their part up to this, because no caller can repeat them. */
-const maxOpenBytes = 1.5 * maxDeferredBytes;
 const maxKeptMs = 7 * 86_400_000;
 /** For how long the object keeps the result of a call after the caller has stopped to repeat it. Clocks differ. */
 const keptLongerMs = 5 * 60_000;
@@ -72,23 +70,17 @@ export function stubOf(
   });
   const found = typeof group === "string" ? targetOf(group) : group.then(targetOf);
   const using = <Result>(work: (target: Target) => Promise<Result>, argumentBytes = 0): Promise<Result> => {
-    const use = argumentBytes <= smallBytes ? "shortCalls" : "calls";
-    const bytes = callBytes + argumentBytes;
-    const share = isolate.memory().share(use);
-    const make = async (): Promise<Result> => {
-      // A call keeps its arguments for its repetitions. They exist already, so waiting for memory would not help.
-      share.hold(bytes, Math.min(timeoutMs, maxHeldMs));
+    return afterCall(async (limit) => {
+      const share = limit === undefined ? shareOf(argumentBytes, timeoutMs) : null;
       try {
-        return await work(await found).catch(withOwnAdvice);
+        const target = await found;
+        const chosen =
+          limit === undefined ? target : { ...target, env: { ...environment, RAFT_NODE: limit(namespace) } };
+        return await work(chosen).catch(withOwnAdvice);
       } finally {
-        share.release();
+        share?.release();
       }
-    };
-    if (!isDeferring()) return afterCall(() => (share.fits(bytes) ? make() : Promise.reject(noMemory())));
-    return afterCall(() => {
-      if (isolate.memory().usedBytes(use) + bytes > maxOpenBytes) throw noMemory();
-      return make();
-    }, bytes);
+    }, callBytes + argumentBytes);
   };
   const call = async (target: Target, method: string, args: Uint8Array): Promise<CallResult> => {
     const left = countdown(target);
@@ -133,11 +125,18 @@ function bindingOf(namespace: DurableObjectNamespace, env: object): Binding {
   return binding;
 }
 
-function noMemory(): ApiError {
-  return new ApiError(
-    "overloaded",
-    "Other calls of replicated objects fill the memory of this Worker. Call again later.",
-  );
+/** A call keeps its arguments for its repetitions. They exist already, so waiting for memory would not help. */
+function shareOf(size: number, timeoutMs: number): Share {
+  const bytes = callBytes + size;
+  const share = isolate.memory().share(size <= smallBytes ? "shortCalls" : "calls");
+  if (!share.fits(bytes)) {
+    throw new ApiError(
+      "overloaded",
+      "Other calls of replicated objects fill the memory of this Worker. Call again later.",
+    );
+  }
+  share.hold(bytes, Math.min(timeoutMs, maxHeldMs));
+  return share;
 }
 
 /** The client of a group advises an `Idempotency-Key`. A stub takes none: each of its calls is a new one. */

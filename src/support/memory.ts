@@ -20,6 +20,8 @@ const maxParts = {
   calls: 0.4,
   /** The same for short ones, which long ones must not crowd out. */
   shortCalls: 0.3,
+  /** The same for those that replicated methods have left behind. */
+  leftCalls: 0.5,
   /** Large effects of replicated objects that are under way. */
   effects: 0.3,
   /** Their results, from their arrival until the log has them. */

@@ -2,8 +2,9 @@
 
 import { reset, runInDurableObject } from "cloudflare:test";
 import { env } from "cloudflare:workers";
-import { afterEach, expect, test } from "vitest";
+import { afterEach, expect, test, vi } from "vitest";
 import { type DeferredCall, deferCalls } from "../../src/replicated/deferred-calls.ts";
+import { LeftCalls } from "../../src/replicated/left-calls.ts";
 import { replicas } from "../../src/replicated/replicas.ts";
 import { isolate } from "../../src/support/memory.ts";
 import type { Cart } from "./cart.ts";
@@ -92,26 +93,37 @@ test.each([
   expect(isolate.memory().usedBytes(use)).toBe(0);
 });
 
-test("a call that a method has left behind is made although other calls fill the memory", async () => {
+test("the calls that a method has left go through its node a few at a time, although other calls fill the memory", async () => {
   const others = isolate.memory().share("shortCalls");
   others.hold(32 * 1024 * 1024, 60_000);
   const calls: DeferredCall[] = [];
   const endMethod = deferCalls(calls, {}, {});
-  const added = replicas(CART, brisk).get("behind").add("tea");
+  // Only the namespace of the node reaches an object.
+  const added = Array.from({ length: 10 }, () =>
+    replicas({} as typeof CART, brisk)
+      .get("behind")
+      .add("tea"),
+  );
   endMethod();
-  for (const call of calls) call.make();
-  expect(await added.finally(() => others.release())).toHaveProperty("total", 1);
+  const limit = vi.fn(() => CART as unknown as DurableObjectNamespace);
+  const outlet = new LeftCalls(limit);
+  for (const call of calls) call.make(outlet);
+  await Promise.resolve();
+  expect.soft(limit).toHaveBeenCalledTimes(4);
+  await Promise.all(added).finally(() => others.release());
+  expect(await replicas(CART, brisk).get("behind").total()).toBe(10);
+  expect(isolate.memory().usedBytes("leftCalls")).toBe(0);
 });
 
-test("a method can't leave calls without end, and those that exceed all memory throw at their node", () => {
+test("a method can't leave calls without end, and those that exceed the memory throw at their node", () => {
   const cart = replicas(CART, brisk).get("many");
   const calls: DeferredCall[] = [];
   const endMethod = deferCalls(calls, {}, {});
   expect.soft(() => Array.from({ length: 5000 }, () => cart.add("tea"))).toThrow("about 4,000 times");
   endMethod();
   expect(calls.length).toBeGreaterThan(4000);
-  const others = isolate.memory().share("shortCalls");
-  others.hold(48 * 1024 * 1024, 60_000);
-  expect.soft(() => calls[0]?.make()).toThrow("fill the memory");
+  const others = isolate.memory().share("leftCalls");
+  others.hold(40 * 1024 * 1024, 60_000);
+  expect.soft(() => calls[0]?.make(new LeftCalls((namespace) => namespace))).toThrow("fill the memory");
   others.release();
 });
