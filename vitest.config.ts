@@ -27,7 +27,7 @@ const slow = [
   "test/kv/store/{long-keys,late-results,bounded-commands,large-deletions,watch-model,steps,growth}.test.ts",
   "test/node/capacity/hard-cap.test.ts",
 ];
-/** The beginnings of the paths of simulated tests that `.ci/run` runs in a step of their own. */
+/** The beginnings of the paths of simulated and e2e tests that `.ci/run` runs in a step of their own. */
 const postponed = process.env["DURABLE_RAFT_POSTPONED"]?.split(" ") ?? [];
 const isQuick = process.env["DURABLE_RAFT_TESTS"] === "quick";
 
@@ -122,6 +122,7 @@ export default defineConfig({
           // Miniflare and Wrangler take seconds to load.
           isolate: false,
           include: ["test/e2e/**/*.test.ts"],
+          exclude: postponed.map((start) => `${start}*`),
           ...native,
           testTimeout: 60_000,
           hookTimeout: 60_000,
