@@ -114,8 +114,9 @@ async function readText({ body }: Response, share: Share): Promise<string | null
     bytes += chunk.length;
     if (bytes > maxAnswerBytes) return null;
     if (bytes > freeAnswerBytes && share.bytes === 0) {
-      if (!(await share.take(answerCopies * maxAnswerBytes, timeoutMs)))
+      if (!(await share.take(answerCopies * maxAnswerBytes, timeoutMs))) {
         throw new Error("other responses fill the memory");
+      }
       share.hold(share.bytes, timeoutMs);
     }
     text += decoder.decode(chunk, { stream: true });

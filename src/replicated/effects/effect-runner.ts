@@ -69,8 +69,9 @@ export class EffectRunner {
     this.busy.add(target);
     const size = sizeOf(next.effect);
     const bytes = size > smallBytes ? effectCopies * size : 0;
-    if (bytes > share.bytes && (share.isWanted || !share.fits(bytes)))
+    if (bytes > share.bytes && (share.isWanted || !share.fits(bytes))) {
       return void this.awaitMemory(target, share, bytes);
+    }
     share.hold(bytes, maxHeldMs);
     this.host.make(next, (attempt) => {
       share.release();

@@ -312,8 +312,9 @@ export class RowCapture {
   private storing(edits: readonly TableEdits[], schema: WatchedSchema, indexes: boolean): readonly Change[] {
     const changes = statementsOf(edits, schema, indexes);
     const large = edits.filter(({ inserted }) => inserted.length >= minIndexedRows).map(({ table }) => table);
-    if (large.length === 0 || edits.every(({ deleted, inserted }) => deleted.length === 0 || inserted.length === 0))
+    if (large.length === 0 || edits.every(({ deleted, inserted }) => deleted.length === 0 || inserted.length === 0)) {
       return changes;
+    }
     const changing = edits.map(({ table }) => table);
     const { before, after } = keyIndexes(this.sql, keysToIndex(this.sql, large, schema, changing));
     return [...before.map((one) => changeOf(one)), ...changes, ...after.map((one) => changeOf(one))];

@@ -1314,7 +1314,7 @@ test.each([
   before.apply(write("run", fill, "INSERT INTO c SELECT id FROM p"));
   const drop = ["PRAGMA foreign_keys = OFF", "DROP TABLE p", "DROP TABLE c"];
   const node = new ClassNode(new Any(schema, drop), { version: 2, sql: before.sql });
-  const refusal = { error: { message: expect.stringContaining("another type or collation") } };
+  const refusal = { error: { message: expect.stringContaining("another type or collation") as unknown } };
   expect(node.apply(write("run"))).toMatchObject(isRefused ? refusal : { kind: "returned" });
 });
 
