@@ -72,13 +72,13 @@ test.each([
   expect(seen).toEqual([leader]);
 });
 
-test("the leadership does not move to a voter that the callers of one region can't hear", async () => {
+test.each([1, 0.2])("the leadership does not move to a voter of whose responses one region loses %d", async (share) => {
   const places = ["eu", "eu", "eu", "us"] as const;
   const [during, after] = await play(async (world) => {
     const healAll = loseResponses(world, /n1$/, 1);
     await writeFor(world, 20, 1000);
     healAll();
-    const heal = loseResponses(world, /n1$/, 1, "us.worker");
+    const heal = loseResponses(world, /n1$/, share, "us.worker");
     await world.sleep(570_000);
     const sick = await writeFor(world, 80, 500, places);
     heal();

@@ -28,13 +28,18 @@ export async function probeNominee(
   };
   let isFlawless = true;
   for (let round = 0; round < rounds && isFlawless; round += 1) isFlawless = (await failuresOf(voter, call)) === 0;
-  let moreFailures = 0;
+  // These must not count as calls of a Worker that hears the leader.
+  const patient = { ...call, timeoutMs: patientMs, isUnheard: true };
+  const failures = { voter: 0, leader: 0 };
   for (let round = 0; round < (isFlawless ? 0 : comparedRounds); round += 1) {
-    // These must not count as calls of a Worker that hears the leader.
-    const patient = { ...call, timeoutMs: patientMs, isUnheard: true };
-    moreFailures += (await failuresOf(voter, patient)) - (await failuresOf(leader, patient));
+    failures.voter += await failuresOf(voter, patient);
+    failures.leader += await failuresOf(leader, patient);
   }
-  if (moreFailures > 1) return;
+  // The leader asks again and again, so a route that loses a few calls would soon pass a short comparison.
+  for (let round = 0; round < rounds && !isFlawless && failures.voter + failures.leader === 0; round += 1) {
+    failures.voter += await failuresOf(voter, patient);
+  }
+  if (failures.voter > (failures.leader === 0 ? 0 : failures.leader + 1)) return;
   const verdict = isFlawless ? { endorsed: nominee } : { tolerated: nominee, isUnheard: true };
   for (let attempt = 0; attempt < endorsements; attempt += 1) {
     if ((await bundler.call(leader, { ...call, from, ...verdict })).kind !== "unreachable") return;
