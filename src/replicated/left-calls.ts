@@ -3,18 +3,19 @@
 import { isolate } from "../support/memory.ts";
 import { type CallOutlet, type LimitCalls, maxDeferredBytes } from "./deferred-calls.ts";
 
-/** More would spend their timeouts in the queue of the node's six calls. */
-const maxRunning = 4;
 /** Of all nodes in an isolate. It does not depend on other uses, because no caller can repeat these calls. */
 const maxBytes = 1.25 * maxDeferredBytes;
 
 export class LeftCalls implements CallOutlet {
   private readonly limit: LimitCalls;
+  private readonly maxRunning: () => number;
   private readonly share = isolate.memory().share("leftCalls");
   private readonly waiting: (() => void)[] = [];
   private running = 0;
 
-  constructor(limit: LimitCalls) {
+  /** @param maxRunning more would spend their timeouts in the queue of the node's six calls */
+  constructor(limit: LimitCalls, maxRunning: () => number) {
+    this.maxRunning = maxRunning;
     this.limit = limit;
   }
 
@@ -27,7 +28,7 @@ export class LeftCalls implements CallOutlet {
   }
 
   private async inTurn<Result>(work: (limit: LimitCalls) => Promise<Result>): Promise<Result> {
-    if (this.running < maxRunning) this.running += 1;
+    if (this.running < this.maxRunning()) this.running += 1;
     else await new Promise<void>((resolve) => void this.waiting.push(resolve));
     try {
       return await work(this.limit);

@@ -136,8 +136,9 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
     const { budget } = this.#node;
     const limitedEnv = { ...this.#nodeEnv, RAFT_NODE: this.#node.namespace };
     this.#effects = new EffectRunner(effectHost(limitedEnv, group, budget, () => this.#node.isLeader));
-    this.#leftCalls = new LeftCalls((namespace) =>
-      namespace === this.#nodeEnv.RAFT_NODE ? limitedEnv.RAFT_NODE : budget.limit(namespace),
+    this.#leftCalls = new LeftCalls(
+      (namespace) => (namespace === this.#nodeEnv.RAFT_NODE ? limitedEnv.RAFT_NODE : budget.limit(namespace)),
+      () => budget.maxEffects,
     );
     this.#clients = liveClients(limitedEnv, ctx.id.name ?? "");
   }

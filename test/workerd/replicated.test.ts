@@ -106,7 +106,7 @@ test("the calls that a method has left go through its node a few at a time, alth
   );
   endMethod();
   const limit = vi.fn(() => CART as unknown as DurableObjectNamespace);
-  const outlet = new LeftCalls(limit);
+  const outlet = new LeftCalls(limit, () => 4);
   for (const call of calls) call.make(outlet);
   await Promise.resolve();
   expect.soft(limit).toHaveBeenCalledTimes(4);
@@ -124,6 +124,15 @@ test("a method can't leave calls without end, and those that exceed the memory t
   expect(calls.length).toBeGreaterThan(4000);
   const others = isolate.memory().share("leftCalls");
   others.hold(40 * 1024 * 1024, 60_000);
-  expect.soft(() => calls[0]?.make(new LeftCalls((namespace) => namespace))).toThrow("fill the memory");
+  expect
+    .soft(() =>
+      calls[0]?.make(
+        new LeftCalls(
+          (namespace) => namespace,
+          () => 4,
+        ),
+      ),
+    )
+    .toThrow("fill the memory");
   others.release();
 });
