@@ -62,8 +62,6 @@ export class ClassPragmas {
           "Use UPDATE or ON CONFLICT DO UPDATE and keep the keys, or copy the rows to a new table and drop the old one.",
       );
     }
-    // This resets SQLite's count of violations. While there are any, it searches the children of each new row.
-    if (this.hasIgnoredKeys) for (const value of ["OFF", "ON"]) this.sql.exec(`PRAGMA defer_foreign_keys = ${value}`);
     this.hasIgnoredKeys = true;
   }
 
@@ -87,9 +85,11 @@ export class ClassPragmas {
         ({ trigger, on, mention }) =>
           `CREATE TRIGGER ${trigger} BEFORE ${on} BEGIN SELECT RAISE(IGNORE);${mention} END`,
       );
+      // This resets SQLite's count of violations. While there are any, it searches the children of each new row.
+      const reset = keys.length === 0 ? [] : ["PRAGMA defer_foreign_keys = OFF", "PRAGMA defer_foreign_keys = ON"];
       return {
         before: [...indexes.before, ...triggers],
-        after: [...guards.map(({ trigger }) => `DROP TRIGGER IF EXISTS ${trigger}`), ...indexes.after],
+        after: [...guards.map(({ trigger }) => `DROP TRIGGER IF EXISTS ${trigger}`), ...indexes.after, ...reset],
       };
     }
     const altered = this.values.legacy_alter_table ? tableAfter("alter", statement) : undefined;
