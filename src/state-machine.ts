@@ -221,8 +221,8 @@ export interface StateMachineHooks {
   readonly needsRules?: boolean;
 
   /**
-   * Whether an earlier release may have left the nodes with states to which the entries of `prepare` don't apply alike. Commands then
-   * wait for the first comparison of the leader's state: for some seconds, or while it is disputed.
+   * For a machine whose nodes an earlier release may have left with different states. With this hook, commands wait some seconds for the first
+   * comparison of the leader's state. If it returns true, they also wait while that is disputed.
    */
   mayDiffer?(): boolean;
 

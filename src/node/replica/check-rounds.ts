@@ -47,6 +47,7 @@ export class CheckRounds {
   private readonly sinceMs: number;
   private count: number;
   private openedAtMs = 0;
+  private hasLackedMajority = false;
   private checkedInRound: number;
   /** When the pause has begun, the end of the log at the last check, and how many pauses that check has earned. */
   private last: { readonly endedAtMs: number; readonly index: number; readonly pauses: number };
@@ -74,6 +75,7 @@ export class CheckRounds {
    */
   begin(nowMs: number): Check | null {
     const { leader, raft, from, agreed } = this;
+    if (leader.peers.size === 0) this.dispute = null;
     const { endedAtMs, index, pauses } = this.last;
     const nextAtMs = endedAtMs + pauses * (index === raft.log.lastIndex ? this.pace.pauseMs : this.pace.busyPauseMs);
     if (this.open !== null || nowMs < nextAtMs || leader.quiescent || leader.peers.size === 0) return null;
@@ -91,9 +93,14 @@ export class CheckRounds {
     return this.leader.peers.size > 0 && (unchecked !== null || lap(this.leader.round) > lap(this.checkedInRound));
   }
 
-  /** Whether commands that need equal states should wait for further checks. */
-  isWorthAwaiting(nowMs: number): boolean {
-    return this.dispute !== null || (this.leader.peers.size > 0 && nowMs < this.sinceMs + maxAwaitedMs);
+  /**
+   * Whether commands that need equal states should wait for further checks.
+   *
+   * @param isSuspected whether there is a sign of a difference that matters. Otherwise only checks that find a majority are awaited
+   */
+  isWorthAwaiting(isSuspected: boolean, nowMs: number): boolean {
+    const isEarly = this.leader.peers.size > 0 && nowMs < this.sinceMs + maxAwaitedMs;
+    return isSuspected ? isEarly || this.dispute !== null : isEarly && !this.hasLackedMajority;
   }
 
   /** Whether the open check waits for this node. */
@@ -154,6 +161,7 @@ export class CheckRounds {
     const { check, agreed, different } = comparison;
     this.agreed = agreed === null ? undefined : { ...agreed, id: check.id };
     if (agreed !== null || different.length > 0) this.dispute = agreed === null ? comparison : null;
+    this.hasLackedMajority ||= agreed === null;
     const unchecked = reports.flatMap((report) => report.unchecked ?? []);
     if (own === null) {
       // An earlier version of the state machine may have chosen the part.

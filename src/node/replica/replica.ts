@@ -93,7 +93,10 @@ export class Replica {
   holdsCommands(nowMs: number): boolean {
     const { applier, raft } = this.host;
     if (this.record.unchecked === null || raft.leadership === null || !applier.has("mayDiffer")) return false;
-    return (this.leading?.isWorthAwaiting(nowMs) ?? true) && applier.current(nowMs).mayDiffer?.() === true;
+    const isSuspected = applier.current(nowMs).mayDiffer?.() === true;
+    // A peer that took a snapshot can still have rows which this node has deleted.
+    if (!isSuspected && raft.log.firstIndex === 1) return false;
+    return this.leading?.isWorthAwaiting(isSuspected, nowMs) ?? true;
   }
 
   /** The header of a call to a peer, or of the response to its call. */

@@ -289,7 +289,7 @@ function isAppend({ type }: { readonly type: string }): boolean {
 
 describe("prepared commands on states that may differ", () => {
   /** n1 has just become the leader, and has a command to propose. */
-  function upgraded(old: readonly string[], damaged: readonly string[]): SnapshotGroup {
+  function upgraded(old: readonly string[], damaged: readonly string[], isSuspected = true): SnapshotGroup {
     let mayDiffer = false;
     const hooks = {
       prepare: (commands: readonly Uint8Array[]) => commands.map((one) => [one]),
@@ -303,20 +303,34 @@ describe("prepared commands on states that may differ", () => {
     group.pass(20);
     for (const { running } of group.members.values()) running.current(group.nowMs);
     for (const id of damaged) damage(group.node(id));
-    mayDiffer = true;
+    mayDiffer = isSuspected;
+    const { running } = group.node("n1");
+    running.turn(group.nowMs, () => running.snapshots.compactTo(1));
     group.write("n1", "held");
     return group;
   }
 
   test.each([
-    ["until the states are found equal", [], 100, 1000],
-    ["for five seconds if no peer can compare", ["n2", "n3"], 4500, 1000],
-  ])("wait %s", (_, old, heldMs, furtherMs) => {
-    const group = upgraded(old, []);
+    ["until the states are found equal", [], 100, 1000, true],
+    ["also without a suspicion if a peer may have taken a snapshot", [], 100, 1000, false],
+    ["without a suspicion only until a check finds no majority", ["n2", "n3"], 10, 600, false],
+    ["for five seconds if no peer can compare", ["n2", "n3"], 4500, 1000, true],
+  ])("wait %s", (_, old, heldMs, furtherMs, isSuspected) => {
+    const group = upgraded(old, [], isSuspected);
     group.pass(heldMs);
     expect(group.node("n1").words()).toBe(written.join(" "));
     group.pass(furtherMs);
     expect(group.node("n1").words()).toBe(`${written.join(" ")} held`);
+  });
+
+  test("go on when the leader of a dispute has become the only member", () => {
+    const group = upgraded(["n3"], ["n2"]);
+    group.pass(6000);
+    const { running } = group.node("n1");
+    const changes = ["n2", "n3"].map((id) => ({ type: "remove", id }) as const);
+    void running.proposals.change({ changes, transition: "auto" }, group.nowMs + 5000, group.nowMs);
+    group.pass(3000);
+    expect([running.replica.divergence, group.node("n1").words()]).toEqual([null, `${written.join(" ")} held`]);
   });
 
   test.each([
