@@ -14,8 +14,11 @@ const greeting = encodeCall({ method: "", args: [] });
 const attempts = 3;
 const minPatienceMs = 5000;
 const maxPatienceMs = 3_600_000;
+/** As long as the try of an effect. */
+const maxLeftMs = 30_000;
 
-export async function forward(target: Target, request: Request): Promise<Response> {
+/** @param isLeft whether a method has left the request, which then holds one of its node's six calls */
+export async function forward(target: Target, request: Request, isLeft = false): Promise<Response> {
   const cluster = clientOf(target);
   cluster.locate(request);
   const isRepeatable = request.method === "GET" || request.method === "HEAD";
@@ -25,12 +28,19 @@ export async function forward(target: Target, request: Request): Promise<Respons
     const forwarded = new Request(request);
     forwarded.headers.set(forwardedHeader, "1");
     try {
-      const sent = target.env.RAFT_NODE.getByName(objectName(target.group, position.node)).fetch(forwarded);
-      return await whileResponding(target, position.node, sent);
+      const stub = target.env.RAFT_NODE.getByName(objectName(target.group, position.node));
+      return await (isLeft ? inTime(stub, forwarded) : whileResponding(target, position.node, stub.fetch(forwarded)));
     } catch (error) {
-      if (!isRepeatable || attempt === attempts) throw error;
+      if (!isRepeatable || isLeft || attempt === attempts) throw error;
     }
   }
+}
+
+async function inTime(stub: Pick<DurableObjectStub, "fetch">, request: Request): Promise<Response> {
+  const call = new AbortController();
+  const message = `The request of a method had no response within ${maxLeftMs} ms. It may still take effect.`;
+  const timer = setTimeout(() => call.abort(new ApiError("timeout", message, { ambiguous: true })), maxLeftMs);
+  return await stub.fetch(request, { signal: call.signal }).finally(() => clearTimeout(timer));
 }
 
 /** `onRequest` may take any time, so only a node that also leaves another call unanswered counts as hanging. */

@@ -69,14 +69,17 @@ export function stubOf(
     mayBeObject: () => callContext.mayBeObject(),
   });
   const found = typeof group === "string" ? targetOf(group) : group.then(targetOf);
-  const using = <Result>(work: (target: Target) => Promise<Result>, argumentBytes = 0): Promise<Result> => {
+  const using = <Result>(
+    work: (target: Target, isLeft: boolean) => Promise<Result>,
+    argumentBytes = 0,
+  ): Promise<Result> => {
     return afterCall(async (limit) => {
       const share = limit === undefined ? shareOf(argumentBytes, timeoutMs) : null;
       try {
         const target = await found;
         const chosen =
           limit === undefined ? target : { ...target, env: { ...environment, RAFT_NODE: limit(namespace) } };
-        return await work(chosen).catch(withOwnAdvice);
+        return await work(chosen, limit !== undefined).catch(withOwnAdvice);
       } finally {
         share?.release();
       }
@@ -95,7 +98,7 @@ export function stubOf(
   };
   const connections: Omit<ReplicaConnections, "$admin"> = {
     connect: (request, options) => using((target) => connectTo(target, request, options)),
-    fetch: (request) => using((target) => forward(target, request)),
+    fetch: (request) => using((target, isLeft) => forward(target, request, isLeft)),
   };
   return new Proxy(connections as ReplicaConnections, {
     get: (own, method) => {
