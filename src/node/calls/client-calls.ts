@@ -146,6 +146,7 @@ async function serve({ request, path, body, subscribers, commands }: ClientCall,
       if (transfer === null) return badRequest("The body is not a valid transfer request.", node.answeredBy());
       const ended = await node.administration.transfer(transfer.to);
       if (ended.done && transfer.isChoice === true) node.chooseLeader(transfer.to);
+      else if (ended.done && ended.body.leader !== node.driver.raft.id) node.leaderPlacement.transferred();
       return ended.done ? answerJson(ended.body, node.answeredBy()) : refuse(ended, node.answeredBy());
     }
     case internalPath.survey: {

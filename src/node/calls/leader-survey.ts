@@ -10,7 +10,7 @@ import { maxPauseMs, probationMs, slowCallMs } from "./leader-health.ts";
 export interface LeaderSurveyHost {
   readonly driver: Driver;
   readonly peers: Pick<Peers, "probe" | "askForLeadership" | "callsBack">;
-  readonly environment: { readonly timers: Timers };
+  readonly environment: { readonly timers: Timers; readonly storage: { readonly transferredMs: number } };
   nowMs(): number;
 }
 
@@ -64,6 +64,8 @@ export class LeaderSurvey {
     if (raft.term !== doubts.term) return;
     doubts.lastMs = nowMs;
     if (nowMs < doubts.nextMs) return;
+    // Each end of a slow route finds the other sick, and would take the leadership back.
+    if (Math.abs(nowMs - this.host.environment.storage.transferredMs) < calmMs) return;
     doubts.nextMs = nowMs + Math.min(maxPauseMs, nowMs - doubts.sinceMs);
     void this.run(leader, roundsOneWay);
   }
