@@ -7,6 +7,8 @@ import { internalOrigin, objectName } from "../protocol/calls.ts";
 const working = new WeakSet<object>();
 /** Nearly all calls end sooner. */
 const patienceMs = 1000;
+/** A probe of a node that hangs holds one of its caller's six calls for so long. */
+const probeMs = 3000;
 
 /** Returns the result of the call, or throws the error with which every node fails to start. */
 export async function unlessBroken<Result>(target: Target, call: Promise<Result>): Promise<Result> {
@@ -38,7 +40,8 @@ async function failureOf({ env, group, members }: Target): Promise<string | null
         const options = {
           ...(locationHint !== undefined && { locationHint: locationHint as DurableObjectLocationHint }),
         };
-        const response = await env.RAFT_NODE.getByName(objectName(group, id), options).fetch(`${internalOrigin}/`);
+        const stub = env.RAFT_NODE.getByName(objectName(group, id), options);
+        const response = await stub.fetch(`${internalOrigin}/`, { signal: AbortSignal.timeout(probeMs) });
         await response.body?.cancel();
         return null;
       } catch (error) {

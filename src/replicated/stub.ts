@@ -114,7 +114,11 @@ export function stubOf(
         } catch (error) {
           return using(() => Promise.reject(error as Error));
         }
-        return using(async (target) => valueOf(await unlessBroken(target, call(target, method, args))), args.length);
+        return using(async (target, isLeft) => {
+          const sent = call(target, method, args);
+          // A node has no calls to spare for probes.
+          return valueOf(await (isLeft ? sent : unlessBroken(target, sent)));
+        }, args.length);
       };
     },
   });
