@@ -222,7 +222,7 @@ export interface StateMachineHooks {
 
   /**
    * For a machine whose nodes an earlier release may have left with different states. With this hook, commands wait some seconds for the first
-   * comparison of the leader's state. If it returns true, they also wait while that is disputed.
+   * comparison of the leader's state. If it returns true, they wait until its end, also while it is disputed.
    */
   mayDiffer?(): boolean;
 

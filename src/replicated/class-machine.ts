@@ -37,7 +37,7 @@ import { Schedules } from "./schedules.ts";
 import { MustAwait, Runner } from "./steps.ts";
 import { thrownText } from "./thrown-text.ts";
 import { withQuietTrigger } from "./tables/fence.ts";
-import { hasLargeKeys } from "./tables/large-keys.ts";
+import { hasInexactKeys } from "./tables/inexact-keys.ts";
 import { readStatements } from "./tables/statement.ts";
 import { forgetStatistics } from "./tables/statistics.ts";
 import { StoredValues } from "./tables/stored-values.ts";
@@ -70,7 +70,7 @@ export class ClassMachine implements StateMachine {
   /** The last entry of the log that this instance has applied. */
   private appliedIndex = 0;
   private mayHaveStatistics = true;
-  private hasLargeKeys: boolean | null = null;
+  private hasInexactKeys: boolean | null = null;
   /** When a part has something to do. Null if their tables have changed since. Most calls leave them alone. */
   private partsDueMs: number | null = null;
   /** The columns of all tables but those of `partTables`, for digests. Null if the definitions may have changed since. */
@@ -158,8 +158,8 @@ export class ClassMachine implements StateMachine {
 
   /** Changed rows are found by their keys, which snapshots of 75fb1e0 have rounded. This release rounds none, so one look is enough. */
   mayDiffer(): boolean {
-    this.hasLargeKeys ??= this.state.version > 0 && hasLargeKeys(this.sql, this.capture.watch());
-    return this.hasLargeKeys;
+    this.hasInexactKeys ??= this.state.version > 0 && hasInexactKeys(this.sql, this.capture.watch());
+    return this.hasInexactKeys;
   }
 
   get readMethods(): readonly string[] {

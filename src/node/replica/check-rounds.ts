@@ -47,7 +47,8 @@ export class CheckRounds {
   private readonly sinceMs: number;
   private count: number;
   private openedAtMs = 0;
-  private hasLackedMajority = false;
+  /** Whether the last check has found none. */
+  private lacksMajority = false;
   private checkedInRound: number;
   /** When the pause has begun, the end of the log at the last check, and how many pauses that check has earned. */
   private last: { readonly endedAtMs: number; readonly index: number; readonly pauses: number };
@@ -96,11 +97,12 @@ export class CheckRounds {
   /**
    * Whether commands that need equal states should wait for further checks.
    *
-   * @param isSuspected whether there is a sign of a difference that matters. Otherwise only checks that find a majority are awaited
+   * @param isSuspected whether there is a sign of a difference that matters. Otherwise only the first checks are awaited
    */
   isWorthAwaiting(isSuspected: boolean, nowMs: number): boolean {
-    const isEarly = this.leader.peers.size > 0 && nowMs < this.sinceMs + maxAwaitedMs;
-    return isSuspected ? isEarly || this.dispute !== null : isEarly && !this.hasLackedMajority;
+    if (this.leader.peers.size === 0) return false;
+    const isEarly = nowMs < this.sinceMs + maxAwaitedMs;
+    return isSuspected ? isEarly || !this.lacksMajority || this.dispute !== null : isEarly && !this.lacksMajority;
   }
 
   /** Whether the open check waits for this node. */
@@ -161,7 +163,7 @@ export class CheckRounds {
     const { check, agreed, different } = comparison;
     this.agreed = agreed === null ? undefined : { ...agreed, id: check.id };
     if (agreed !== null || different.length > 0) this.dispute = agreed === null ? comparison : null;
-    this.hasLackedMajority ||= agreed === null;
+    this.lacksMajority = agreed === null;
     const unchecked = reports.flatMap((report) => report.unchecked ?? []);
     if (own === null) {
       // An earlier version of the state machine may have chosen the part.

@@ -11,6 +11,8 @@ export interface ReplicaRecord {
   readonly divergence: { readonly index: number; readonly isRebuilt: boolean } | null;
   /** Whether the state was deleted to free space for the snapshot that is to replace it. */
   readonly isEmptied?: boolean;
+  /** Whether the state is from a snapshot that no earlier release can have sent. Only kept for `StateMachine.mayDiffer`. */
+  readonly isExactCopy?: boolean;
   /** See `RaftLog.committedRules`. */
   readonly rules?: number;
   /** Those whose entries are still in the log. */

@@ -93,6 +93,7 @@ export class Replica {
   holdsCommands(nowMs: number): boolean {
     const { applier, raft } = this.host;
     if (this.record.unchecked === null || raft.leadership === null || !applier.has("mayDiffer")) return false;
+    if (this.record.isExactCopy === true) return false;
     const isSuspected = applier.current(nowMs).mayDiffer?.() === true;
     // A peer that took a snapshot can still have rows which this node has deleted.
     if (!isSuspected && raft.log.firstIndex === 1) return false;
@@ -206,8 +207,10 @@ export class Replica {
   replaced(): void {
     // The result of that check says nothing about the new state.
     if (this.asked !== null) this.asked.part = null;
-    const mayBeInexact = this.host.applier.has("mayDiffer") && (this.record.rules ?? 0) < firstGuardedRules;
-    if (mayBeInexact) this.remember({ unchecked: "" });
+    if (this.host.applier.has("mayDiffer")) {
+      const isExactCopy = (this.record.rules ?? 0) >= firstGuardedRules;
+      this.remember({ isExactCopy, ...(!isExactCopy && { unchecked: "" }) });
+    }
     if (!this.isSuspended) return;
     const { isDivergent } = this;
     const divergence = this.record.divergence && { ...this.record.divergence, isRebuilt: true };

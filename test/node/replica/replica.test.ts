@@ -323,6 +323,17 @@ describe("prepared commands on states that may differ", () => {
     expect(group.node("n1").words()).toBe(`${written.join(" ")} held`);
   });
 
+  test("wait for the whole of a comparison that takes long", () => {
+    const group = upgraded([], []);
+    const fill =
+      "WITH n (i) AS (VALUES (1) UNION SELECT i + 1 FROM n LIMIT 450) INSERT INTO words SELECT -i, 'w' FROM n";
+    for (const { sql } of group.members.values()) sql.exec(fill);
+    group.pass(6500);
+    expect(group.node("n1").words()).not.toContain("held");
+    group.pass(30_000);
+    expect(group.node("n1").words()).toContain("held");
+  });
+
   test("go on when the leader of a dispute has become the only member", () => {
     const group = upgraded(["n3"], ["n2"]);
     group.pass(6000);

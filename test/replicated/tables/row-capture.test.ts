@@ -1336,6 +1336,9 @@ test("parents that are copied back find no violations, for which SQLite would se
 test.each([
   ["1234567890123456789, 1, 1", true],
   ["1, -1234567890123456789, 1", true],
+  ["1, 'hi' || char(55357), 1", true],
+  ["1, 'hi' || char(65533), 1", true],
+  ["1, 'hi😀', 1", false],
   ["1, '1234567890123456789', 1234567890123456789", false],
 ])("with the row (%s), nodes may differ in their keys: %s", (row, mayDiffer) => {
   const schema = ["CREATE TABLE t (id INTEGER PRIMARY KEY, code UNIQUE, other)", `INSERT INTO t VALUES (${row})`];
