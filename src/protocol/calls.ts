@@ -59,7 +59,7 @@ export const internalPath = {
   diagnose: "/diagnose-node",
   /** Makes a follower find out whether only its leader is sick. The response is empty and comes at once. Called by a leader. */
   survey: "/survey-leader",
-  /** Makes a voter commit and then call the member that the body names. Returns whether that has responded in time. Called by that member. */
+  /** Makes a voter commit and then call the member that the body names. Returns whether that has responded, or `"late"`. Called by that member. */
   callBack: "/call-back",
   /** Prepares this object to become a member: `JoinRequest`, `JoinAnswer`. Called by a leader. */
   join: "/join",

@@ -33,6 +33,11 @@ test.each([
     "grant.6275 count-keyless.7994 ambush.3577 get.5824 acquire.9506 recover.8983 count-keyless.1831",
     950_454,
   ],
+  [
+    "a leader whose clock stands during a survey keeps its group",
+    "far.1655 slow-steps.2224 stand-still.5271 stand-still.4764 keep-leader.0",
+    819,
+  ],
 ])("%s", { timeout: 60_000 }, async (_, steps, seed) => {
   expect((await run(seed, { plot: parsePlot(steps, seed) })).failure).toBeNull();
 });

@@ -159,7 +159,7 @@ async function serve({ request, path, body, subscribers, commands }: ClientCall,
       if (voter === undefined) return badRequest("The body does not name a voter.", node.answeredBy());
       // The output gate holds the call, so a slow storage counts too.
       node.environment.storage.writeWithoutEffect();
-      return answerJson(await node.leaderSurvey.respondsInTime(voter), node.answeredBy());
+      return answerJson(await node.leaderSurvey.probe(voter), node.answeredBy());
     }
     case internalPath.metrics:
       return answer(node.metricsText(), node.answeredBy(), "text/plain");

@@ -132,10 +132,15 @@ export class LeaderSurvey {
     return false;
   }
 
-  async respondsInTime(voter: NodeId): Promise<boolean> {
+  private async respondsInTime(voter: NodeId): Promise<boolean> {
+    return (await this.probe(voter)) === true;
+  }
+
+  /** Returns whether the voter has responded, or `late` if this node's timer came first. */
+  async probe(voter: NodeId): Promise<boolean | "late"> {
     const count = (change: number): void => void this.openProbes.set(voter, (this.openProbes.get(voter) ?? 0) + change);
-    const { promise, resolve } = Promise.withResolvers<boolean>();
-    const cancel = this.host.environment.timers.start(() => resolve(false), slowCallMs);
+    const { promise, resolve } = Promise.withResolvers<boolean | "late">();
+    const cancel = this.host.environment.timers.start(() => resolve("late"), slowCallMs);
     if ((this.openProbes.get(voter) ?? 0) < maxOpenProbes) {
       count(1);
       void this.host.peers.probe(voter).then((answer) => {
@@ -144,9 +149,9 @@ export class LeaderSurvey {
         resolve(answer.result === "ok" || answer.isOverloaded === true);
       });
     }
-    const isInTime = await promise;
+    const outcome = await promise;
     cancel();
-    return isInTime;
+    return outcome;
   }
 }
 

@@ -9,6 +9,7 @@ import type { Message } from "../../raft/message.ts";
 import { LeaderHealth } from "../calls/leader-health.ts";
 import type { LeaderPlacement } from "../calls/leader-placement.ts";
 import type { CapacityKeeper } from "../capacity/capacity-keeper.ts";
+import { slowCallMs } from "../calls/leader-health.ts";
 import type { Driver } from "../turn/driver.ts";
 import type { GroupMembership } from "../membership/group-membership.ts";
 import type { NodeEvents, NodeMetrics } from "../metrics/node-metrics.ts";
@@ -102,7 +103,10 @@ export class Peers {
   /** Asks a voter to commit and to probe this node. Returns whether it did so in time, or null without its report. */
   async callsBack(voter: NodeId): Promise<boolean | null> {
     const { environment, driver } = this.host;
+    const startMs = this.host.nowMs();
     const report = await environment.calls.ask(voter, internalPath.callBack, driver.raft.id);
+    // The timers of a clock that lags fire at once.
+    if (report === '"late"') return this.host.nowMs() - startMs < slowCallMs ? null : false;
     return report === "true" || (report === "false" ? false : null);
   }
 
