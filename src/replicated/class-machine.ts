@@ -364,7 +364,7 @@ export class ClassMachine implements StateMachine {
     const errors = new Map<string, unknown>();
     for (const call of calls.splice(0)) {
       try {
-        call.make(this.object.outlet?.());
+        call.make(this.object.callQueue?.());
       } catch (error) {
         errors.set(thrownText(error), error);
         call.refuse(error as Error);

@@ -5,7 +5,7 @@ import { hasOwnGetter, hideFromLateCode, presentState, refuseLateCode } from "./
 /** Returns a namespace whose calls count towards those that a node may make at once. */
 export type LimitCalls = (namespace: DurableObjectNamespace) => DurableObjectNamespace;
 
-export interface CallOutlet {
+export interface CallQueue {
   /** Calls `work` when its turn has come. Throws at once if there is no memory for it. */
   run<Result>(bytes: number, work: (limit: LimitCalls) => Promise<Result>): Promise<Result>;
 }
@@ -13,7 +13,7 @@ export interface CallOutlet {
 /** One call of a binding. */
 export interface DeferredCall {
   /** Its errors reach the promise that the method got, or nothing. */
-  make(outlet?: CallOutlet): void;
+  make(callQueue?: CallQueue): void;
   /** Rejects the promise of its result. */
   refuse(error: Error): void;
   /** What it will take of the isolate's memory, if the library makes it. */
@@ -88,7 +88,7 @@ export function afterCall<Result>(work: (limit?: LimitCalls) => Promise<Result>,
     reject(reason);
   };
   list.push({
-    make: (outlet) => resolve(outlet === undefined || bytes === 0 ? work() : outlet.run(bytes, work)),
+    make: (callQueue) => resolve(callQueue === undefined || bytes === 0 ? work() : callQueue.run(bytes, work)),
     refuse,
     bytes,
   });

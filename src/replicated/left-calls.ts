@@ -1,12 +1,12 @@
 /** Makes the calls of replicated objects that methods have left behind, within the calls and the memory of their node. */
 
 import { isolate } from "../support/memory.ts";
-import { type CallOutlet, type LimitCalls, maxDeferredBytes } from "./deferred-calls.ts";
+import { type CallQueue, type LimitCalls, maxDeferredBytes } from "./deferred-calls.ts";
 
 /** Of all nodes in an isolate. It does not depend on other uses, because no caller can repeat these calls. */
 const maxBytes = 1.25 * maxDeferredBytes;
 
-export class LeftCalls implements CallOutlet {
+export class LeftCalls implements CallQueue {
   private readonly limit: LimitCalls;
   private readonly maxRunning: () => number;
   private readonly share = isolate.memory().share("leftCalls");

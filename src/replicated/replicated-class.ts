@@ -2,7 +2,7 @@
 
 import type { Sql } from "../state-machine.ts";
 import type { Circumstances } from "./call-codec.ts";
-import type { CallOutlet, DeferredCall } from "./deferred-calls.ts";
+import type { CallQueue, DeferredCall } from "./deferred-calls.ts";
 import type { EffectQueue, Effects } from "./effects/effects.ts";
 import type { MethodRun } from "./late-code.ts";
 import type { LiveHost } from "./sockets/live.ts";
@@ -101,7 +101,7 @@ export interface ReplicatedClass extends Transactions {
   /** Called after commands were applied. The leader makes the effects. */
   makeEffects(queue: EffectQueue): void;
   /** Takes the calls of replicated objects that methods have left. */
-  outlet?(): CallOutlet;
+  callQueue?(): CallQueue;
   /** Handles the connections of clients that end at this node. */
   readonly clients: Clients;
 }

@@ -476,7 +476,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
       circumstances: () => circumstances(this.#nodeEnv),
       failed: (method, error) => this.#report("method_failed", { method, reason: thrownText(error) }),
       effectGivenUp: (effect, reason) => this.#report("effect_failed", { effect, reason }),
-      outlet: () => this.#leftCalls,
+      callQueue: () => this.#leftCalls,
       makeEffects: (queue) => this.#effects.check(queue),
     };
   }

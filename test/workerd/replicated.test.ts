@@ -106,8 +106,8 @@ test("the calls that a method has left go through its node a few at a time, alth
   );
   endMethod();
   const limit = vi.fn(() => CART as unknown as DurableObjectNamespace);
-  const outlet = new LeftCalls(limit, () => 4);
-  for (const call of calls) call.make(outlet);
+  const callQueue = new LeftCalls(limit, () => 4);
+  for (const call of calls) call.make(callQueue);
   await Promise.resolve();
   expect.soft(limit).toHaveBeenCalledTimes(4);
   await Promise.all(added).finally(() => others.release());

@@ -36,7 +36,7 @@ export async function probeNominee(
     failures.leader += await failuresOf(leader, patient);
   }
   // The leader asks again and again, so a route that loses a few calls would soon pass a short comparison.
-  for (let round = 0; round < rounds && !isFlawless && failures.voter + failures.leader === 0; round += 1) {
+  for (let round = 0; round < (isFlawless ? 0 : rounds) && failures.voter + failures.leader === 0; round += 1) {
     failures.voter += await failuresOf(voter, patient);
   }
   if (failures.voter > (failures.leader === 0 ? 0 : failures.leader + 1)) return;
