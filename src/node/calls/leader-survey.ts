@@ -64,8 +64,6 @@ export class LeaderSurvey {
     if (raft.term !== doubts.term) return;
     doubts.lastMs = nowMs;
     if (nowMs < doubts.nextMs) return;
-    // Each end of a slow route finds the other sick, and would take the leadership back.
-    if (Math.abs(nowMs - this.host.environment.storage.transferredMs) < calmMs) return;
     doubts.nextMs = nowMs + Math.min(maxPauseMs, nowMs - doubts.sinceMs);
     void this.run(leader, roundsOneWay);
   }
@@ -80,6 +78,8 @@ export class LeaderSurvey {
     const { driver, peers } = this.host;
     const { role, isVoter, term } = driver.raft;
     if (this.isRunning || role === "leader" || (driver.raft.leader ?? leader) !== leader || !isVoter) return;
+    // Each end of a bad route finds the other sick, and would take the leadership back.
+    if (Math.abs(this.host.nowMs() - this.host.environment.storage.transferredMs) < calmMs) return;
     const isCurrent = (): boolean => driver.isActive && driver.readRefusal === null && driver.raft.term === term;
     this.isRunning = true;
     try {
