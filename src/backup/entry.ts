@@ -96,8 +96,9 @@ const beyondAscii = /[\u007f-\uffff]/g;
 function metadataText(value: unknown): string | undefined {
   if (value === undefined || value === null) return "";
   const plain = writeExactJson(value);
-  const escaped = plain?.replaceAll(beyondAscii, (one) => `\\u${one.charCodeAt(0).toString(16).padStart(4, "0")}`);
-  return [escaped, plain].find((text) => text !== undefined && utf8Bytes(text) <= maxMetadataBytes);
+  if (plain === undefined || plain.length > maxMetadataBytes) return undefined;
+  const escaped = plain.replaceAll(beyondAscii, (one) => `\\u${one.charCodeAt(0).toString(16).padStart(4, "0")}`);
+  return [escaped, plain].find((text) => utf8Bytes(text) <= maxMetadataBytes);
 }
 
 /** The text to store for the metadata in a dump. */

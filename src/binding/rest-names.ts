@@ -5,6 +5,8 @@ import { ApiError } from "../cluster/errors.ts";
 import { maxTtlMs } from "../kv/limits.ts";
 import { bytesFrom } from "./bytes.ts";
 
+/** No field has a longer name, and to translate one takes memory for each of its letters. */
+const maxNameLength = 100;
 /** Fields whose values are names of fields. */
 const fieldsWithNames: readonly string[] = ["target", "sort"];
 
@@ -47,10 +49,12 @@ function toRestField(name: string, field: unknown): readonly [string, unknown] {
 }
 
 function snakeCase(name: string): string {
+  if (name.length > maxNameLength) return name;
   return name.replaceAll(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
 }
 
 function camelCase(name: string): string {
+  if (name.length > maxNameLength) return name;
   return name.replaceAll(/(?<=[a-z])_([a-z])/g, (_, letter: string) => letter.toUpperCase());
 }
 

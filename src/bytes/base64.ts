@@ -3,7 +3,7 @@
 /** `String.fromCharCode` takes its codes as arguments, and the number of arguments is limited. */
 const chunkBytes = 0x8000;
 const base64Url = /^[A-Za-z0-9_-]*$/;
-const lineEnds = /[\r\n]+/g;
+const [lineFeed, carriageReturn, plus, minus, slash, underscore] = [0x0a, 0x0d, 0x2b, 0x2d, 0x2f, 0x5f];
 /** The form that most encoders write. */
 const usual = /^[A-Za-z0-9+/]*={0,2}$/;
 /** The last characters that leave no bits behind the last byte, by the number of characters after groups of four. */
@@ -52,10 +52,23 @@ export function decodeBase64(text: string): Uint8Array | undefined {
       ? nativeBytes.fromBase64(text, { alphabet: "base64" })
       : undefined;
   }
-  const joined = text.replaceAll(lineEnds, "");
+  const joined = inUrlAlphabet(text);
   const unpadded = joined.replace(/={1,2}$/, "");
   if (unpadded.length !== joined.length && joined.length % 4 !== 0) return undefined;
-  return decodeBase64Url(unpadded.replaceAll("+", "-").replaceAll("/", "_"));
+  return decodeBase64Url(unpadded);
+}
+
+/** Without line ends. `replaceAll` would take some fifty bytes of memory for each match. */
+function inUrlAlphabet(text: string): string {
+  const codes = new TextEncoder().encode(text);
+  let length = 0;
+  for (let at = 0, end = codes.length; at < end; at += 1) {
+    const code = codes[at] ?? 0;
+    if (code === lineFeed || code === carriageReturn) continue;
+    codes[length] = code === plus ? minus : code === slash ? underscore : code;
+    length += 1;
+  }
+  return new TextDecoder("utf-8", { fatal: false, ignoreBOM: true }).decode(codes.subarray(0, length));
 }
 
 /** No encoder leaves bits behind the last byte, so a text that does is plain text, or was cut. */

@@ -16,6 +16,6 @@ test("each encoder's text is read: either alphabet, padded or not, in lines", ()
   );
 });
 
-test.each(["bar", "Zm9=", "YR", "Y", "YQ=", "YQ==YQ==", "Y Q=", "é"])("%s is none", (text) => {
+test.each(["bar", "Zm9=", "YR", "Y", "YQ=", "YQ==YQ==", "Y Q=", "é", "\uFEFFYQ"])("%s is none", (text) => {
   expect(decodeBase64(text)).toBeUndefined();
 });
