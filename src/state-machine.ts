@@ -221,8 +221,8 @@ export interface StateMachineHooks {
   readonly needsRules?: boolean;
 
   /**
-   * For a machine whose nodes an earlier release may have left with different states. With this hook, commands wait some seconds for the first
-   * comparison of the leader's state. If it returns true, they wait until its end, also while it is disputed.
+   * Whether a snapshot of an earlier release may have changed this state. If that is true at any node, the commands of `prepare` wait
+   * until all of the leader's state is compared, also while it is disputed.
    */
   mayDiffer?(): boolean;
 

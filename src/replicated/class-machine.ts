@@ -37,7 +37,6 @@ import { Schedules } from "./schedules.ts";
 import { MustAwait, Runner } from "./steps.ts";
 import { thrownText } from "./thrown-text.ts";
 import { withQuietTrigger } from "./tables/fence.ts";
-import { hasInexactKeys } from "./tables/inexact-keys.ts";
 import { readStatements } from "./tables/statement.ts";
 import { forgetStatistics } from "./tables/statistics.ts";
 import { StoredValues } from "./tables/stored-values.ts";
@@ -70,7 +69,7 @@ export class ClassMachine implements StateMachine {
   /** The last entry of the log that this instance has applied. */
   private appliedIndex = 0;
   private mayHaveStatistics = true;
-  private hasInexactKeys: boolean | null = null;
+  private isFromSnapshot: boolean | null = null;
   /** When a part has something to do. Null if their tables have changed since. Most calls leave them alone. */
   private partsDueMs: number | null = null;
   /** The columns of all tables but those of `partTables`, for digests. Null if the definitions may have changed since. */
@@ -156,10 +155,11 @@ export class ClassMachine implements StateMachine {
     return this.state.isBehind;
   }
 
-  /** Changed rows are found by their keys, which snapshots of 75fb1e0 have rounded. This release rounds none, so one look is enough. */
+  /** Snapshots of 75fb1e0 have changed values. Each snapshot renames its tables at its end, and SQLite then quotes their names. */
   mayDiffer(): boolean {
-    this.hasInexactKeys ??= this.state.version > 0 && hasInexactKeys(this.sql, this.capture.watch());
-    return this.hasInexactKeys;
+    const select = `SELECT 1 FROM sqlite_schema WHERE name = 'replicated_state' AND sql LIKE 'CREATE TABLE "%'`;
+    this.isFromSnapshot ??= this.sql.exec(select).toArray().length > 0;
+    return this.isFromSnapshot;
   }
 
   get readMethods(): readonly string[] {

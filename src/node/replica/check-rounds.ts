@@ -28,9 +28,11 @@ interface Pace {
 const steady: Pace = { work: 256, pauseMs: 1000, busyPauseMs: 1000 };
 /** While a node has a state that was never compared. A part takes about 15 ms. */
 const firstPass: Pace = { work: 2048, pauseMs: 50, busyPauseMs: 250 };
+/** The same if commands wait for it. */
+const awaited: Pace = { ...firstPass, work: 4 * firstPass.work };
 /** How long a check waits for a node that responds, but has not applied its entry yet. */
 const patienceMs = 10_000;
-/** Half of a call's default timeout. The first pass over a large state takes minutes. */
+/** For so long commands wait for peers that can't compare yet: half of a call's default timeout. */
 const maxAwaitedMs = 5000;
 /** A request to an idle group takes two rounds. */
 const maxUncheckedRounds = 200;
@@ -47,8 +49,8 @@ export class CheckRounds {
   private readonly sinceMs: number;
   private count: number;
   private openedAtMs = 0;
-  /** Whether the last check has found none. */
-  private lacksMajority = false;
+  /** Whether any report has said so. Null until the first check has ended. */
+  private mayDiffer: boolean | null = null;
   private checkedInRound: number;
   /** When the pause has begun, the end of the log at the last check, and how many pauses that check has earned. */
   private last: { readonly endedAtMs: number; readonly index: number; readonly pauses: number };
@@ -94,15 +96,15 @@ export class CheckRounds {
     return this.leader.peers.size > 0 && (unchecked !== null || lap(this.leader.round) > lap(this.checkedInRound));
   }
 
-  /**
-   * Whether commands that need equal states should wait for further checks.
-   *
-   * @param isSuspected whether there is a sign of a difference that matters. Otherwise only the first checks are awaited
-   */
-  isWorthAwaiting(isSuspected: boolean, nowMs: number): boolean {
-    if (this.leader.peers.size === 0) return false;
-    const isEarly = nowMs < this.sinceMs + maxAwaitedMs;
-    return isSuspected ? isEarly || !this.lacksMajority || this.dispute !== null : isEarly && !this.lacksMajority;
+  /** Whether commands that need equal states should wait for further checks. The first one shows whether any state may differ. */
+  isWorthAwaiting(nowMs: number): boolean {
+    if (this.leader.peers.size === 0 || this.mayDiffer === false) return false;
+    return (
+      this.agreed !== undefined ||
+      this.mayDiffer === null ||
+      this.dispute !== null ||
+      nowMs < this.sinceMs + maxAwaitedMs
+    );
   }
 
   /** Whether the open check waits for this node. */
@@ -163,7 +165,9 @@ export class CheckRounds {
     const { check, agreed, different } = comparison;
     this.agreed = agreed === null ? undefined : { ...agreed, id: check.id };
     if (agreed !== null || different.length > 0) this.dispute = agreed === null ? comparison : null;
-    this.lacksMajority = agreed === null;
+    if (own !== null || nowMs >= this.sinceMs + maxAwaitedMs) {
+      this.mayDiffer ||= [...this.reports.values()].some((report) => report?.mayDiffer === true);
+    }
     const unchecked = reports.flatMap((report) => report.unchecked ?? []);
     if (own === null) {
       // An earlier version of the state machine may have chosen the part.
@@ -174,7 +178,7 @@ export class CheckRounds {
     }
     // The nodes learn the result with the next check.
     const isUrgent = agreed !== null && (different.length > 0 || unchecked.length > 0);
-    this.pace = isUrgent ? firstPass : steady;
+    this.pace = isUrgent ? (this.mayDiffer ? awaited : firstPass) : steady;
     // A single row can be larger than a part.
     this.last = { endedAtMs: nowMs, index: check.index, pauses: Math.max(1, (own?.work ?? 0) / check.work) };
   }

@@ -31,6 +31,8 @@ export interface Report extends Digest {
   readonly term: number;
   /** Where the node's first pass over its state continues. Missing after that pass. */
   readonly unchecked?: string;
+  /** See `StateMachine.mayDiffer`. */
+  readonly mayDiffer?: true;
 }
 
 /** Entries that an operator has told the nodes not to apply. */

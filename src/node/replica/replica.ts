@@ -49,6 +49,7 @@ interface Asked {
   readonly check: Check;
   /** Undefined until its entry is applied. Null if this node has no digest of that state. */
   part: DigestPart | null | undefined;
+  mayDiffer?: boolean;
 }
 
 /**
@@ -94,10 +95,8 @@ export class Replica {
     const { applier, raft } = this.host;
     if (this.record.unchecked === null || raft.leadership === null || !applier.has("mayDiffer")) return false;
     if (this.record.isExactCopy === true) return false;
-    const isSuspected = applier.current(nowMs).mayDiffer?.() === true;
-    // A peer that took a snapshot can still have rows which this node has deleted.
-    if (!isSuspected && raft.log.firstIndex === 1) return false;
-    return this.leading?.isWorthAwaiting(isSuspected, nowMs) ?? true;
+    // Before the first compaction no node needs a snapshot.
+    return raft.log.firstIndex > 1 && (this.leading?.isWorthAwaiting(nowMs) ?? true);
   }
 
   /** The header of a call to a peer, or of the response to its call. */
@@ -248,6 +247,8 @@ export class Replica {
     const asked: Asked = { check, part: undefined };
     this.asked = asked;
     const inspect = (machine: StateMachine | null): void => {
+      const mayBeInexact = this.record.isExactCopy !== true && !applier.isEmptied;
+      asked.mayDiffer = mayBeInexact && machine?.mayDiffer?.() === true;
       asked.part = machine !== null && !applier.isEmptied ? this.digest(machine, check) : null;
     };
     if (this.isSuspended) inspect(null);
@@ -267,11 +268,18 @@ export class Replica {
     }
   }
 
-  private reportOn({ check: { id, term }, part }: Asked): Report | null {
+  private reportOn({ check: { id, term }, part, mayDiffer }: Asked): Report | null {
     if (part === undefined) return null;
     const { unchecked } = this.record;
     const { version = "", value = "" } = part ?? {};
-    return { id, term, version, value, ...(unchecked !== null && { unchecked }) };
+    return {
+      id,
+      term,
+      version,
+      value,
+      ...(unchecked !== null && { unchecked }),
+      ...(mayDiffer === true && { mayDiffer }),
+    };
   }
 
   private conclude(rounds: CheckRounds, nowMs: number): void {

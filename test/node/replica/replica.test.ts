@@ -289,13 +289,13 @@ function isAppend({ type }: { readonly type: string }): boolean {
 
 describe("prepared commands on states that may differ", () => {
   /** n1 has just become the leader, and has a command to propose. */
-  function upgraded(old: readonly string[], damaged: readonly string[], isSuspected = true): SnapshotGroup {
-    let mayDiffer = false;
-    const hooks = {
+  function upgraded(old: readonly string[], damaged: readonly string[], suspect = "n1"): SnapshotGroup {
+    const suspects = new Set<Sql>();
+    const hooks = (sql: Sql) => ({
       prepare: (commands: readonly Uint8Array[]) => commands.map((one) => [one]),
-      mayDiffer: () => mayDiffer,
-    };
-    const options = { createMachine: (sql: Sql) => Object.assign(createMachine(sql), hooks) };
+      mayDiffer: () => suspects.has(sql),
+    });
+    const options = { createMachine: (sql: Sql) => Object.assign(createMachine(sql), hooks(sql)) };
     const group = new SnapshotGroup(["n1", "n2", "n3"], { keepEntries: 1000, maxEntries: 1000 }, options);
     for (const id of old) group.node(id).isOld = true;
     group.elect("n1");
@@ -303,7 +303,7 @@ describe("prepared commands on states that may differ", () => {
     group.pass(20);
     for (const { running } of group.members.values()) running.current(group.nowMs);
     for (const id of damaged) damage(group.node(id));
-    mayDiffer = isSuspected;
+    if (suspect !== "") suspects.add(group.node(suspect).sql);
     const { running } = group.node("n1");
     running.turn(group.nowMs, () => running.snapshots.compactTo(1));
     group.write("n1", "held");
@@ -311,20 +311,20 @@ describe("prepared commands on states that may differ", () => {
   }
 
   test.each([
-    ["until the states are found equal", [], 100, 1000, true],
-    ["also without a suspicion if a peer may have taken a snapshot", [], 100, 1000, false],
-    ["without a suspicion only until a check finds no majority", ["n2", "n3"], 10, 600, false],
-    ["for five seconds if no peer can compare", ["n2", "n3"], 4500, 1000, true],
-  ])("wait %s", (_, old, heldMs, furtherMs, isSuspected) => {
-    const group = upgraded(old, [], isSuspected);
+    ["until the states are found equal", [], 100, 1000, "n1"],
+    ["for one check if no state may differ", [], 10, 300, ""],
+    ["without a suspicion only until a check finds no majority", ["n2", "n3"], 10, 600, ""],
+    ["for five seconds if no peer can compare", ["n2", "n3"], 4500, 1000, "n1"],
+  ])("wait %s", (_, old, heldMs, furtherMs, suspect) => {
+    const group = upgraded(old, [], suspect);
     group.pass(heldMs);
     expect(group.node("n1").words()).toBe(written.join(" "));
     group.pass(furtherMs);
     expect(group.node("n1").words()).toBe(`${written.join(" ")} held`);
   });
 
-  test("wait for the whole of a comparison that takes long", () => {
-    const group = upgraded([], []);
+  test.each(["n1", "n3"])("wait for the whole of a long comparison if %s may differ", (suspect) => {
+    const group = upgraded([], [], suspect);
     const fill =
       "WITH n (i) AS (VALUES (1) UNION SELECT i + 1 FROM n LIMIT 450) INSERT INTO words SELECT -i, 'w' FROM n";
     for (const { sql } of group.members.values()) sql.exec(fill);

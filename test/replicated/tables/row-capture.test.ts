@@ -1333,14 +1333,8 @@ test("parents that are copied back find no violations, for which SQLite would se
   );
 });
 
-test.each([
-  ["1234567890123456789, 1, 1", true],
-  ["1, -1234567890123456789, 1", true],
-  ["1, 'hi' || char(55357), 1", true],
-  ["1, 'hi' || char(65533), 1", true],
-  ["1, 'hi😀', 1", false],
-  ["1, '1234567890123456789', 1234567890123456789", false],
-])("with the row (%s), nodes may differ in their keys: %s", (row, mayDiffer) => {
-  const schema = ["CREATE TABLE t (id INTEGER PRIMARY KEY, code UNIQUE, other)", `INSERT INTO t VALUES (${row})`];
-  expect(new ClassNode(new Any(schema)).machine.mayDiffer()).toBe(mayDiffer);
+test("only a state that has come by a snapshot may differ", () => {
+  const leader = new ClassNode(new Any(family("")));
+  const copy = bySnapshot(leader, new Any(family("")));
+  expect([leader, copy].map(({ machine }) => machine.mayDiffer())).toEqual([false, true]);
 });
