@@ -131,6 +131,8 @@ export class Methods {
   /** A read that is seen to write throws. To undo the others costs more than most of them, so SQLite is asked whether there is a need. */
   private *withoutEffect(invocation: Invocation): Steps<Uint8Array> {
     return yield* undone(this.call(invocation), () => {
+      // Such a class could change definitions, which do not count.
+      if (this.host.object.watchWrites !== undefined) return true;
       const before = this.totalChanges;
       this.totalChanges = this.host.sql.exec("SELECT total_changes() AS count").toArray()[0]?.["count"];
       return this.totalChanges !== before;

@@ -76,7 +76,7 @@ export class UnguardedWrites implements Sql {
   }
 
   private count(): number {
-    const select = "SELECT total_changes() + count(*) AS changes FROM sqlite_schema";
+    const select = "SELECT total_changes() + count(*) + total(length(sql)) AS changes FROM sqlite_schema";
     return this.sql.exec<{ changes: number }>(select).toArray()[0]?.changes ?? 0;
   }
 }

@@ -455,6 +455,7 @@ test("a write with a function that a constructor has bound before it called supe
   const writes: readonly ((kept: Kept) => unknown)[] = [
     ({ bound }) => void bound.exec("INSERT INTO t VALUES (1)"),
     ({ bound }) => void bound.exec("CREATE TABLE other (a)"),
+    ({ bound }) => void bound.exec("ALTER TABLE t ADD b"),
     ({ bound, storage }) => storage.transactionSync(() => bound.put("a", 1)),
   ];
   for (const write of writes) await expect(object.run(write)).rejects.toThrow("Bind the function after super()");
