@@ -146,9 +146,9 @@ function workersKvValue(json: Json, path: string, nowMs: number): Dialectal {
 
 function workersKvEntry(json: Json, path: string, nowMs: number): Entry {
   const fields = new Fields(json, path, workersKvFields);
-  const text = fields.text("value") ?? fields.refuse("value", "is required");
+  const text = fields.longText("value") ?? fields.refuse("value", "is required");
   return checkedEntry(fields, {
-    key: encoder.encode(fields.text("key") ?? fields.refuse("key", "is required")),
+    key: encoder.encode(fields.longText("key") ?? fields.refuse("key", "is required")),
     value: fields.flag("base64") ? base64Of(fields, "value", text) : encoder.encode(text),
     contentType: "",
     metadata: dumpedMetadata(fields.value("metadata"), fields.refuse),
@@ -178,7 +178,7 @@ function consulValue(json: Json, path: string): Pick<Dialectal, "entry" | "space
   const fields = new Fields(lower, path, consulFields);
   const flags = fields.value("flags") ?? 0;
   const entry = checkedEntry(fields, {
-    key: encoder.encode(fields.text("key") ?? fields.refuse("key", "is required")),
+    key: encoder.encode(fields.longText("key") ?? fields.refuse("key", "is required")),
     ...optionalValue(fields),
     contentType: "",
     metadata: Number(flags) === 0 ? "" : dumpedMetadata({ flags }, fields.refuse),
@@ -193,7 +193,7 @@ function etcdEntry(json: Json, path: string): Entry {
   const fields = new Fields(json, path, ["key", "value", "create_revision", "mod_revision", "version", "lease"]);
   const lease = fields.int64("lease") ?? "0";
   return checkedEntry(fields, {
-    key: base64Of(fields, "key", fields.text("key") ?? ""),
+    key: base64Of(fields, "key", fields.longText("key") ?? ""),
     ...optionalValue(fields),
     contentType: "",
     metadata: "",
@@ -203,7 +203,7 @@ function etcdEntry(json: Json, path: string): Entry {
 
 /** etcd and Consul write no value for an empty one. A dump of keys alone looks the same. */
 function optionalValue(fields: Fields): Pick<Entry, "value" | "lacksValue"> {
-  const text = fields.text("value");
+  const text = fields.longText("value");
   return { value: base64Of(fields, "value", text ?? ""), ...(text === undefined && { lacksValue: true }) };
 }
 

@@ -388,6 +388,8 @@ function parseLine(text: string, path: string): unknown {
 }
 
 const headerFields = ["format", "group", "prefix", "prefix_encoding", "since", "revision", "time"];
+/** Each waiting entry keeps the name of its group. */
+const maxGroupLength = 256;
 const endFields = ["keys", "content", "checksum"];
 
 /** An export from its first line on. */
@@ -407,9 +409,13 @@ class Section {
     }
     this.prefix = header.bytes("prefix", "prefix_encoding") ?? new Uint8Array(0);
     this.prefixBytes = this.prefix.length;
+    if (this.prefixBytes > maxKeyBytes) header.refuse("prefix", `must have at most ${maxKeyBytes} bytes`);
     this.wholeRevision = this.prefixBytes === 0 && !header.has("since") ? header.number("revision") : null;
     const unselected = format === exportFormat ? "all" : "range";
-    this.source = { group: header.text("group"), extent: this.wholeRevision === null ? "selection" : unselected };
+    this.source = {
+      group: header.text("group", maxGroupLength),
+      extent: this.wholeRevision === null ? "selection" : unselected,
+    };
   }
 
   /** The line ends that a client may have changed do not count. */

@@ -20,6 +20,31 @@ test.each([
   ["nesting", "batch", () => nested(4e6), "levels deep"],
   ["empty objects", "import?dry_run=true", () => `{"key":"a","metadata":[${"{},".repeat(2e6)}{}]}`, "values"],
   ["short lines", "stream", () => "1\n".repeat(2e6), "too_many_commands"],
+  [
+    "accents",
+    "import?dry_run=true",
+    () => gzip(`{"key":"a","value":"","metadata":"${"é".repeat(8e6)}"}`),
+    "1024 bytes",
+  ],
+  [
+    "slashes",
+    "import?dry_run=true",
+    () => gzip(`{"key":"a","encoding":"base64","value":"\\n${"/".repeat(8e6)}"}`),
+    "value",
+  ],
+  [
+    "letters of a prefix",
+    "import?dry_run=true",
+    () => gzip(`{"export":{"format":1,"prefix":"${"中".repeat(8e6)}"}}`),
+    "2048 bytes",
+  ],
+  [
+    "letters of a group",
+    "import?dry_run=true",
+    () => gzip(`{"export":{"format":1,"group":"${"g".repeat(2e6)}"}}`),
+    "256 characters",
+  ],
+  ["seconds", "txn", () => `{"then":[{"put":{"key":"a","value":"","ttl":"${"1s".repeat(2e6)}"}}]}`, "65536 characters"],
 ])("millions of %s are refused before they are parsed", async (_, path, bodyOf, cause) => {
   const door = doors.find((one) => one.path === path)!;
   expect(await cluster.send({ door, body: bodyOf(), clients: 1 })).toEqual([expect.stringContaining(cause)]);

@@ -17,6 +17,8 @@ type Json = Readonly<Record<string, unknown>>;
 export const maxJsonBytes = 4 * 1024 * 1024;
 
 const maxShownLength = 64;
+/** Far more than any name, cursor or duration has. */
+const maxTextLength = 65_536;
 
 /** They have no UTF-8 encoding: the store would hold another text. Python has them in the names of some files. */
 export const noSurrogates = "must be valid Unicode, without lone surrogates such as \\udcff";
@@ -85,7 +87,13 @@ export class Fields {
     return Object.hasOwn(this.given, name) ? (this.given[name] ?? undefined) : undefined;
   }
 
-  text(name: string): string | undefined {
+  text(name: string, maxLength = maxTextLength): string | undefined {
+    const text = this.longText(name);
+    return (text?.length ?? 0) <= maxLength ? text : this.refuse(name, `must have at most ${maxLength} characters`);
+  }
+
+  /** For keys and values, whose readers check their lengths. */
+  longText(name: string): string | undefined {
     const value = this.value(name);
     if (value === undefined) return undefined;
     if (typeof value !== "string") return this.refuse(name, "must be a string");
@@ -142,7 +150,7 @@ export class Fields {
     const given = this.value(name);
     if (given instanceof Uint8Array) return given;
     const encoding = this.choice(encodingName, ["utf8", "base64"]) ?? "utf8";
-    const text = this.text(name);
+    const text = this.longText(name);
     if (text === undefined) return undefined;
     if (encoding === "utf8") return encodeText(text);
     return decodeBase64(text) ?? this.refuse(name, "must be base64");
