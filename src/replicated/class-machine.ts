@@ -329,7 +329,9 @@ export class ClassMachine implements StateMachine {
       .flatMap((name) => {
         const own = tables.find((table) => table.name === name);
         if (own === undefined) return readShapes(this.sql, [name]);
-        return readExactShape(this.sql, name, own.hasHiddenKey ? own.key[0] : undefined) ?? [];
+        // The migration that takes over leftovers makes the rowids equal, and waits for this comparison.
+        const byKey = this.state.hasLeftovers ? readExactShape(this.sql, name, undefined) : undefined;
+        return byKey ?? readExactShape(this.sql, name, own.hasHiddenKey ? own.key[0] : undefined) ?? [];
       });
   }
 
