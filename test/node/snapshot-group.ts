@@ -43,6 +43,7 @@ export type Event =
 export type Delivery = "lost" | "twice" | "held" | undefined;
 
 export interface GroupOptions {
+  readonly idleAfterMs?: number;
   readonly memory?: MemoryBudget;
   readonly learners?: readonly NodeId[];
   readonly createMachine?: (sql: Sql) => StateMachine;
@@ -87,7 +88,7 @@ export class Member {
     const storage = this.storage();
     const stored = storage.open();
     if (stored === null) throw new Error("nothing is stored");
-    const options = { ...defaultOptions, ...timing };
+    const options = { ...defaultOptions, ...timing, ...this.group.idle };
     this.driver = new Driver(options, stored, this.host(storage), this.group.nowMs);
   }
 
@@ -161,6 +162,7 @@ export class SnapshotGroup {
   readonly limits: SnapshotLimits;
   readonly memory: MemoryBudget | undefined;
   readonly members: ReadonlyMap<NodeId, Member>;
+  readonly idle: Pick<GroupOptions, "idleAfterMs">;
   nowMs = 1000;
   /** Determines the delivery of each message. */
   delivery: (event: Event) => Delivery = () => undefined;
@@ -179,6 +181,7 @@ export class SnapshotGroup {
     this.learners = options.learners ?? [];
     this.createMachine = options.createMachine ?? ((sql) => new WordList(sql));
     this.ids = ids;
+    this.idle = options.idleAfterMs === undefined ? {} : { idleAfterMs: options.idleAfterMs };
     this.memory = options.memory;
     this.limits = { ...limits, ...more };
     this.members = new Map(ids.map((id) => [id, new Member(id, this)]));

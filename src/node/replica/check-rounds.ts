@@ -166,7 +166,8 @@ export class CheckRounds {
     this.agreed = agreed === null ? undefined : { ...agreed, id: check.id };
     if (agreed !== null || different.length > 0) this.dispute = agreed === null ? comparison : null;
     if (own !== null || nowMs >= this.sinceMs + maxAwaitedMs) {
-      this.mayDiffer ||= [...this.reports.values()].some((report) => report?.mayDiffer === true);
+      this.mayDiffer =
+        this.mayDiffer === true || [...this.reports.values()].some((report) => report?.mayDiffer === true);
     }
     const unchecked = reports.flatMap((report) => report.unchecked ?? []);
     if (own === null) {

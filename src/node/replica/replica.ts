@@ -90,13 +90,15 @@ export class Replica {
     return divergence && { state: divergence.isRebuilt ? "rebuilt" : "rebuilding", entry: divergence.index };
   }
 
-  /** Whether this leader's commands wait, see `StateMachine.mayDiffer`. */
+  /** Whether this leader's commands wait, see `StateMachine.mayDiffer`. If so they count as activity, because a quiescent group makes no checks. */
   holdsCommands(nowMs: number): boolean {
     const { applier, raft } = this.host;
     if (this.record.unchecked === null || raft.leadership === null || !applier.has("mayDiffer")) return false;
     if (this.record.isExactCopy === true) return false;
     // Before the first compaction no node needs a snapshot.
-    return raft.log.firstIndex > 1 && (this.leading?.isWorthAwaiting(nowMs) ?? true);
+    if (raft.log.firstIndex === 1 || this.leading?.isWorthAwaiting(nowMs) === false) return false;
+    raft.leadership.wake(nowMs);
+    return true;
   }
 
   /** The header of a call to a peer, or of the response to its call. */

@@ -295,7 +295,7 @@ describe("prepared commands on states that may differ", () => {
       prepare: (commands: readonly Uint8Array[]) => commands.map((one) => [one]),
       mayDiffer: () => suspects.has(sql),
     });
-    const options = { createMachine: (sql: Sql) => Object.assign(createMachine(sql), hooks(sql)) };
+    const options = { idleAfterMs: 1000, createMachine: (sql: Sql) => Object.assign(createMachine(sql), hooks(sql)) };
     const group = new SnapshotGroup(["n1", "n2", "n3"], { keepEntries: 1000, maxEntries: 1000 }, options);
     for (const id of old) group.node(id).isOld = true;
     group.elect("n1");
