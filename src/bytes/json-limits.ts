@@ -6,6 +6,9 @@ import { stringEnd } from "./repeated-name.ts";
 export const maxJsonValues = 200_000;
 /** A number of so many digits may become a bigint, and counts as several values because that takes longer. */
 const [longDigits, valuesPerLong] = [16, 4];
+/** A member with a name such as "34" can give its object a list of that length, so it counts as further values. */
+const valuesPerNumbered = 5;
+const numberedName = /"(?:(?:\\u003)?\d){1,10}"[ \t\r\n]*:/g;
 /** Far more than any valid request has, so that most mistakes get the more helpful error of their field. */
 export const maxJsonDepth = 20_000;
 /** The members of one object. Metadata can have about 200. */
@@ -27,7 +30,7 @@ export function jsonExcess(text: string): string | undefined {
   if (text.length <= maxJsonDigits) return undefined;
   /** The members so far of each enclosing value. */
   const outer: number[] = [];
-  let [values, members, digits, stringEndAt] = [1, 0, 0, -1];
+  let [values, members, digits, stringEndAt] = [1 + numberedValues(text), 0, 0, -1];
   for (let at = 0; at < text.length; at += 1) {
     const code = text.charCodeAt(at);
     digits = code >= 0x30 && code <= 0x39 ? digits + 1 : 0;
@@ -52,12 +55,19 @@ export function jsonExcess(text: string): string | undefined {
   return undefined;
 }
 
+function numberedValues(text: string): number {
+  let values = 0;
+  numberedName.lastIndex = 0;
+  while (values < maxJsonValues && numberedName.test(text)) values += valuesPerNumbered;
+  return values;
+}
+
 /** An empty object or list, with the reference to it. */
 const bytesPerObject = 64;
 
 /** About how much memory the objects and lists of a text take when it is parsed. Brackets within strings count, too. */
 export function objectBytes(text: string): number {
-  let count = 0;
+  let count = numberedValues(text);
   for (const bracket of "{[") {
     for (let at = text.indexOf(bracket); at !== -1 && count < maxJsonValues; at = text.indexOf(bracket, at + 1)) {
       count += 1;

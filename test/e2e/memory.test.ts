@@ -50,6 +50,13 @@ test.each([
   expect(await cluster.send({ door, body: bodyOf(), clients: 1 })).toEqual([expect.stringContaining(cause)]);
 });
 
+test("members with numbers as names count for the lists that they can take", async () => {
+  const door = doors.find(({ path }) => path === "import?dry_run=true")!;
+  const chain = `${'{"34":'.repeat(19)}0${"}".repeat(19)},`;
+  const body = gzip(`{"key":"a","value":"${"中".repeat(6e6)}","metadata":[${chain.repeat(9900)}0]}`);
+  expect(await cluster.send({ door, body, clients: 1 })).toEqual([expect.stringContaining("200000 values")]);
+});
+
 test("a large value keeps its length, although it is sent as a stream", async () => {
   await fetch(`${cluster.base}kv/large`, { method: "PUT", body: "x".repeat(300_000) });
   const response = await fetch(`${cluster.base}kv/large`);
