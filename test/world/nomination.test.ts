@@ -100,3 +100,18 @@ test("a region that hears all nodes badly does not hold the leadership back", as
   });
   expect(seen).toEqual(["n1"]);
 });
+
+test("a region that loses half of its responses from all nodes does not move the leadership", async () => {
+  const leaders = await play(async (world) => {
+    loseResponses(world, /n\d$/, 0.5, "as.worker");
+    const users = (["eu", "as", "as"] as const).map((place) => new User(world, place));
+    const answers = await every(
+      world,
+      () => 500,
+      180,
+      (number) => users[number % 3]!.put(),
+    );
+    return [...new Set(answers.flatMap(({ status, node }) => (status < 300 ? node : [])))];
+  });
+  expect(leaders).toEqual(["n1"]);
+});

@@ -132,7 +132,10 @@ export class NodeClient {
     const view = this.view(call);
     view.called(member.id, startMs);
     const [isUnheard, isLossy] = [view.isUnheard(member.id, startMs), view.isLossy(member.id, startMs)];
-    const attempt = await view.bundler.call(member, isUnheard || isLossy ? { ...call, isUnheard, isLossy } : call);
+    const attempt = await view.bundler.call(
+      member,
+      isUnheard || isLossy ? { ...call, isUnheard, isLossy, ...(isLossy && { from: this.location }) } : call,
+    );
     if (attempt.kind === "answer" && attempt.nominee !== undefined) {
       call.keepAlive?.(probeNominee(view.bundler, call, member, attempt.nominee));
     }

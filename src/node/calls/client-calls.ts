@@ -39,7 +39,7 @@ export async function answerClient(call: ClientCall, node: Node): Promise<Respon
   if (path !== internalPath.callBack) {
     const isHeard = !headers.has(internalHeader.unheard);
     node.leaderProbe.called(missed, isHeard, membersCalls.has(path));
-    if (isHeard) node.leaderPlacement.heard(headers.has(internalHeader.lossy));
+    if (isHeard) node.leaderPlacement.heard(headers.has(internalHeader.lossy), headers.get(internalHeader.from));
   }
   if (membersCalls.has(path)) {
     const outside = node.requests.nonMemberRefusal();

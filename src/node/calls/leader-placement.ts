@@ -73,11 +73,11 @@ export class LeaderPlacement {
   }
 
   /** Records the call of a Worker that has heard this node lately. See `internalHeader.lossy`. */
-  heard(isLossy: boolean): void {
+  heard(isLossy: boolean, from: string | null): void {
     if (this.host.driver.raft.role !== "leader") return;
     const { nomination } = this;
     const nowMs = this.host.nowMs();
-    nomination.called(isLossy, nowMs);
+    nomination.called(isLossy, isLossy ? regionOf(from) : "", nowMs);
     const voter = nomination.successorAt(nowMs);
     if (voter !== undefined) this.moveTo(voter, nowMs, lossyCalmMs);
   }

@@ -23,21 +23,25 @@ export class Nomination {
   private readonly regions = new Map<string, { readonly askedAtMs: number; consent?: Endorsement }>();
   private lossyAskMs = Number.NEGATIVE_INFINITY;
   private lossyAsks = 0;
-  private endorsement: (Endorsement & { losses: number }) | null = null;
+  private endorsement: (Endorsement & { readonly region: string; losses: number }) | null = null;
   private sampledAtMs = Number.NEGATIVE_INFINITY;
-  private losses: readonly boolean[] = [];
+  /** For each sample the region of its caller, if that has lost a call. */
+  private losses: readonly (string | null)[] = [];
 
   /** Whether callers lose a third of their calls to this node. */
   get isLossy(): boolean {
-    return this.losses.filter(Boolean).length >= minLosses;
+    return this.losses.filter((region) => region !== null).length >= minLosses;
   }
 
   /** @param isLossy see `internalHeader.lossy` */
-  called(isLossy: boolean, nowMs: number): void {
+  called(isLossy: boolean, region: string, nowMs: number): void {
     if (nowMs - this.sampledAtMs < sampleEveryMs) return;
-    this.losses = [...(nowMs - this.sampledAtMs < validMs ? this.losses.slice(1 - samples) : []), isLossy];
+    this.losses = [
+      ...(nowMs - this.sampledAtMs < validMs ? this.losses.slice(1 - samples) : []),
+      isLossy ? region : null,
+    ];
     this.sampledAtMs = nowMs;
-    if (isLossy && this.endorsement !== null) this.endorsement.losses += 1;
+    if (isLossy && this.endorsement?.region === region) this.endorsement.losses += 1;
   }
 
   /** The voters take turns until one is endorsed, because the first may share the fault of this node. */
@@ -49,6 +53,8 @@ export class Nomination {
   ask(voter: NodeId, region: string, nowMs: number): boolean {
     const known = this.regions.get(region);
     if (this.isLossy) {
+      // Other regions would endorse a voter that these callers reach no better.
+      if (!this.losses.includes(region)) return false;
       // Most of its responses may be lost.
       if (this.endorsedAt(nowMs) === voter || nowMs - this.lossyAskMs < askEveryMs / 3) return false;
       this.lossyAskMs = nowMs;
@@ -62,7 +68,7 @@ export class Nomination {
   }
 
   endorse(voter: NodeId, region: string, atMs: number): void {
-    this.endorsement = { voter, atMs, losses: 0 };
+    this.endorsement = { voter, atMs, region, losses: 0 };
     this.tolerate(voter, region, atMs);
   }
 
