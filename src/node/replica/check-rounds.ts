@@ -43,13 +43,19 @@ export class CheckRounds {
   open: Check | null = null;
   /** The last check, as long as nodes differ in it and no digest has a majority. */
   dispute: Comparison | null = null;
+  /** Whether a node of an earlier release has responded during the open check. */
+  hasEarlierPeer = false;
   private readonly raft: Raft;
   /** Null for a node that will not report. */
   private readonly reports = new Map<NodeId, Report | null>();
   private readonly sinceMs: number;
   private count: number;
   private openedAtMs = 0;
-  /** Whether any report has said so. Null until the first check has ended. */
+  /** Whether commands have waited for these checks. */
+  private isAwaited = false;
+  /** Whether the last check has lacked a majority because of the code of its nodes. An outage ends by itself. */
+  private isIncomparable = false;
+  /** Whether any report has said or shown so. Null until a peer has taken part in a check. */
   private mayDiffer: boolean | null = null;
   private checkedInRound: number;
   /** When the pause has begun, the end of the log at the last check, and how many pauses that check has earned. */
@@ -85,6 +91,7 @@ export class CheckRounds {
     this.count += 1;
     this.openedAtMs = nowMs;
     this.reports.clear();
+    this.hasEarlierPeer = false;
     const check = { id: this.count, term: raft.term, index: raft.log.lastIndex, from, work: this.pace.work };
     this.open = { ...check, ...(agreed !== undefined && { agreed }) };
     return this.open;
@@ -99,12 +106,8 @@ export class CheckRounds {
   /** Whether commands that need equal states should wait for further checks. The first one shows whether any state may differ. */
   isWorthAwaiting(nowMs: number): boolean {
     if (this.leader.peers.size === 0 || this.mayDiffer === false) return false;
-    return (
-      this.agreed !== undefined ||
-      this.mayDiffer === null ||
-      this.dispute !== null ||
-      nowMs < this.sinceMs + maxAwaitedMs
-    );
+    this.isAwaited = true;
+    return !this.isIncomparable || this.dispute !== null || nowMs < this.sinceMs + maxAwaitedMs;
   }
 
   /** Whether the open check waits for this node. */
@@ -137,8 +140,18 @@ export class CheckRounds {
       if (version !== "" && report?.version === version) reports.set(node, report);
     }
     const comparison = this.compare(check, version, reports);
+    this.assess(comparison, version);
     this.plan(comparison, [...reports.values()], own, nowMs);
     return comparison;
+  }
+
+  private assess({ agreed, different }: Comparison, version: string): void {
+    const reports = [...this.reports.values()];
+    const hasOtherCode =
+      this.hasEarlierPeer || reports.some((report) => report !== null && !["", version].includes(report.version));
+    this.isIncomparable = agreed === null && (hasOtherCode || version === "");
+    if (different.length > 0 || reports.some((report) => report?.mayDiffer === true)) this.mayDiffer = true;
+    else if (agreed !== null || (hasOtherCode && version !== "")) this.mayDiffer ??= false;
   }
 
   private isComplete(nowMs: number): boolean {
@@ -165,10 +178,6 @@ export class CheckRounds {
     const { check, agreed, different } = comparison;
     this.agreed = agreed === null ? undefined : { ...agreed, id: check.id };
     if (agreed !== null || different.length > 0) this.dispute = agreed === null ? comparison : null;
-    if (own !== null || nowMs >= this.sinceMs + maxAwaitedMs) {
-      this.mayDiffer =
-        this.mayDiffer === true || [...this.reports.values()].some((report) => report?.mayDiffer === true);
-    }
     const unchecked = reports.flatMap((report) => report.unchecked ?? []);
     if (own === null) {
       // An earlier version of the state machine may have chosen the part.
@@ -179,7 +188,7 @@ export class CheckRounds {
     }
     // The nodes learn the result with the next check.
     const isUrgent = agreed !== null && (different.length > 0 || unchecked.length > 0);
-    this.pace = isUrgent ? (this.mayDiffer ? awaited : firstPass) : steady;
+    this.pace = isUrgent ? (this.isAwaited && this.mayDiffer === true ? awaited : firstPass) : steady;
     // A single row can be larger than a part.
     this.last = { endedAtMs: nowMs, index: check.index, pauses: Math.max(1, (own?.work ?? 0) / check.work) };
   }

@@ -95,8 +95,10 @@ export class Replica {
     const { applier, raft } = this.host;
     if (this.record.unchecked === null || raft.leadership === null || !applier.has("mayDiffer")) return false;
     if (this.record.isExactCopy === true) return false;
-    // Before the first compaction no node needs a snapshot.
-    if (raft.log.firstIndex === 1 || this.leading?.isWorthAwaiting(nowMs) === false) return false;
+    if (this.leading?.isWorthAwaiting(nowMs) === false) return false;
+    const ownRules = Math.min(applier.machine.rules ?? 0, firstGuardedRules);
+    // No earlier release has had a part in such a log.
+    if (raft.log.firstIndex === 1 && (raft.log.read(1, 1, 0)[0]?.rules ?? 0) >= ownRules) return false;
     raft.leadership.wake(nowMs);
     return true;
   }
@@ -132,6 +134,7 @@ export class Replica {
     if (note?.check !== undefined) this.askedBy = peer;
     else if (this.askedBy === peer) this.askedBy = null;
     if (this.host.raft.role !== "leader") return;
+    if (note === null && this.leading !== null) this.leading.hasEarlierPeer = true;
     if (note === null || note.isDivergent === true) this.leading?.reported(peer, null);
     else if (note.report !== undefined) this.leading?.reported(peer, note.report);
     this.host.peerIs(peer, note === null ? "unknown" : note.isDivergent === true ? "suspended" : "sound", nowMs);

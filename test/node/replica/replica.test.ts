@@ -334,6 +334,20 @@ describe("prepared commands on states that may differ", () => {
     expect(group.node("n1").words()).toContain("held");
   });
 
+  test("go on waiting when a check ends without the peers", () => {
+    const group = upgraded([], []);
+    const fill =
+      "WITH n (i) AS (VALUES (1) UNION SELECT i + 1 FROM n LIMIT 450) INSERT INTO words SELECT -i, 'w' FROM n";
+    for (const { sql } of group.members.values()) sql.exec(fill);
+    group.pass(6100);
+    const { log } = group.node("n1").running.raft;
+    const { lastIndex } = log;
+    group.delivery = () => "lost";
+    group.pass(1000);
+    expect(group.node("n1").compared.at(-1)?.agreed).toBeNull();
+    expect(log.lastIndex).toBe(lastIndex);
+  });
+
   test("go on when the leader of a dispute has become the only member", () => {
     const group = upgraded(["n3"], ["n2"]);
     group.pass(6000);
