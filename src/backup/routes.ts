@@ -167,13 +167,23 @@ function emptyPrefix(): ApiError {
 
 /** What an import has in memory beside a long line: the keys of one call to the leader, and its buffers. */
 const importBytes = 3 * 1024 * 1024;
+/** A dump can have a key every ten bytes, whose entry takes far more. */
+const [freeImportLength, shortImportCopies] = [256, 64];
+/** What about 500,000 leases count as. An import that is alone gets any share of the budget. */
+const maxImportBytes = 144_000_000;
 
 async function reserveForImport(request: Request, dump: DumpReader, waitMs: number): Promise<void> {
   const memory = memoryOf(request);
   Object.assign(memory, { waitMs, use: "imports" });
-  dump.reserve = (length) => memory.reserve(importBytes + bodyCopies * length);
-  const isShort = Number(request.headers.get("content-length") ?? Number.NaN) <= smallBytes;
-  if (!isShort) await dump.reserve(0);
+  dump.reserve = async (length) => {
+    if (bodyCopies * length > maxImportBytes) {
+      throw new ApiError("too_large", "The dump names far more leases than a group can have. Import it in parts.");
+    }
+    await memory.reserve(importBytes + bodyCopies * length);
+  };
+  const length = Number(request.headers.get("content-length") ?? Number.NaN);
+  if (length <= freeImportLength) return;
+  await (length <= smallBytes ? memory.reserve(shortImportCopies * length) : dump.reserve(0));
 }
 
 export function leaseTtlMsOf(parameters: Parameters): number | null {
