@@ -441,6 +441,12 @@ export class Leader implements Role {
     if (this.quiescent && this.raft.clusterTime.isResumable) this.wake(nowMs);
   }
 
+  /** Sends the next heartbeat in this turn. */
+  heartbeatNow(nowMs: number): void {
+    this.wake(nowMs);
+    this.heartbeatDue = true;
+  }
+
   /** Keeps a group that is awake from becoming quiescent early. */
   linger(untilMs: number): void {
     this.quiescence.lingersUntilMs = untilMs;

@@ -63,6 +63,8 @@ export class Replica {
   /** The leader whose latest call has asked for a report. */
   private askedBy: NodeId | null = null;
   private rounds: CheckRounds | null = null;
+  /** When held commands have last caused a heartbeat. */
+  private urgedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(host: ReplicaHost) {
     this.host = host;
@@ -96,11 +98,26 @@ export class Replica {
     if (this.record.unchecked === null || raft.leadership === null || !applier.has("mayDiffer")) return false;
     if (this.record.isExactCopy === true) return false;
     if (this.leading?.isWorthAwaiting(nowMs) === false) return false;
-    const ownRules = Math.min(applier.machine.rules ?? 0, firstGuardedRules);
-    // No earlier release has had a part in such a log.
-    if (raft.log.firstIndex === 1 && (raft.log.read(1, 1, 0)[0]?.rules ?? 0) >= ownRules) return false;
-    raft.leadership.wake(nowMs);
+    if (!this.mayHaveEarlierCommands) return false;
+    // Checks travel with heartbeats, whose alarms can be late.
+    if (nowMs - this.urgedAtMs >= raft.timing.heartbeatMs) {
+      this.urgedAtMs = nowMs;
+      raft.leadership.heartbeatNow(nowMs);
+    }
     return true;
+  }
+
+  /** The entries before the first command can have earlier rules in a new group, too. */
+  private get mayHaveEarlierCommands(): boolean {
+    const { applier, raft } = this.host;
+    if (raft.log.firstIndex > 1) return true;
+    for (let index = 1; index <= raft.log.lastIndex; index += 1) {
+      const [entry] = raft.log.read(index, index, 0);
+      if (entry?.kind === "command") {
+        return (entry.rules ?? 0) < Math.min(applier.machine.rules ?? 0, firstGuardedRules);
+      }
+    }
+    return false;
   }
 
   /** The header of a call to a peer, or of the response to its call. */
