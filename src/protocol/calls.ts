@@ -210,6 +210,8 @@ export type RefusalCode =
   | "outcome_unknown"
   /** The read is a long one, and was not finished before the caller's deadline. */
   | "slow_read"
+  /** The command has waited until the caller's deadline for the comparison of the nodes. It has no effect. */
+  | "held"
   /** A read asked for an index that the group has not reached. No caller can have seen it. */
   | "future_index"
   /** The state machine threw an error while it answered the read or opened the stream. The message is that of the error. */

@@ -304,14 +304,14 @@ export class LeaderSearch {
         return undefined;
       case "refusal": {
         const { code, message, ambiguous } = result.refusal;
-        const { failure, leader: shown, final } = handlingOf(code);
+        const { failure, leader: shown, final, hasReason } = handlingOf(code);
         // Its position has updated the view already, unless that was of an earlier term.
         if (shown !== undefined) this.view.forgetLeader(leader);
         if (shown === "other") this.suspect = leader;
         if (code === "overloaded") this.view.overloaded(kindOf(this.call));
         this.position = result.position;
         if (final !== undefined) throw this.finalError(final(message));
-        const reason = code === "slow_read" ? message : undefined;
+        const reason = hasReason === true ? message : undefined;
         // The discovery that follows finds out whether the whole group was deleted.
         this.failedAttempt(shown === "other" ? "no_leader" : failure, ambiguous, reason);
         return undefined;

@@ -19,6 +19,8 @@ export const overloadedSentence = "This group has more requests than it can answ
 export interface Handling {
   /** The error if no later attempt succeeds. */
   readonly failure: Failure;
+  /** Whether the node's message replaces that of `failure`. */
+  readonly hasReason?: true;
   /** Whether a node that was called as the leader is known not to lead, or may not. */
   readonly leader?: "other" | "uncertain";
   /** Whether the node repeats the refusal until an operator intervenes. */
@@ -49,7 +51,8 @@ const handlings: Readonly<Partial<Record<RefusalCode, Handling>>> = {
   superseded: { failure: "no_leader" },
   timeout: { failure: "timeout", leader: "uncertain" },
   no_memory: { failure: "overloaded" },
-  slow_read: { failure: "timeout" },
+  slow_read: { failure: "timeout", hasReason: true },
+  held: { failure: "timeout", hasReason: true },
   overloaded: { failure, isLocal: true, final: () => ({ code: "overloaded", message: overloadedSentence }) },
   bad_request: {
     failure,

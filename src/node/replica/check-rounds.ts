@@ -5,6 +5,7 @@ import type { Leader } from "../../raft/leader.ts";
 import { voteResult } from "../../raft/quorum.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { DigestPart } from "../../state-machine.ts";
+import { CommandHold } from "./command-hold.ts";
 import type { Check, Digest, Report } from "./note.ts";
 import type { ReplicaRecord } from "./replica-record.ts";
 
@@ -32,8 +33,6 @@ const firstPass: Pace = { work: 2048, pauseMs: 50, busyPauseMs: 250 };
 const awaited: Pace = { ...firstPass, work: 4 * firstPass.work };
 /** How long a check waits for a node that responds, but has not applied its entry yet. */
 const patienceMs = 10_000;
-/** For so long commands wait for peers that can't compare yet: half of a call's default timeout. */
-const maxAwaitedMs = 5000;
 /** A request to an idle group takes two rounds. */
 const maxUncheckedRounds = 200;
 
@@ -49,14 +48,9 @@ export class CheckRounds {
   /** Null for a node that will not report. */
   private readonly reports = new Map<NodeId, Report | null>();
   private readonly sinceMs: number;
+  private readonly hold: CommandHold;
   private count: number;
   private openedAtMs = 0;
-  /** Whether commands have waited for these checks. */
-  private isAwaited = false;
-  /** Whether the last check has lacked a majority because of the code of its nodes. An outage ends by itself. */
-  private isIncomparable = false;
-  /** Whether any report has said or shown so. Null until a peer has taken part in a check. */
-  private mayDiffer: boolean | null = null;
   private checkedInRound: number;
   /** When the pause has begun, the end of the log at the last check, and how many pauses that check has earned. */
   private last: { readonly endedAtMs: number; readonly index: number; readonly pauses: number };
@@ -68,6 +62,7 @@ export class CheckRounds {
     this.raft = raft;
     this.leader = leader;
     this.sinceMs = nowMs;
+    this.hold = new CommandHold(nowMs);
     // The last round of an earlier instance has made the group quiescent, and that was too late for a check.
     this.checkedInRound = Math.max(0, leader.round - 1);
     // The checks of an earlier instance in this term were more than a millisecond apart, so their numbers are lower.
@@ -103,11 +98,9 @@ export class CheckRounds {
     return this.leader.peers.size > 0 && (unchecked !== null || lap(this.leader.round) > lap(this.checkedInRound));
   }
 
-  /** Whether commands that need equal states should wait for further checks. The first one shows whether any state may differ. */
+  /** Whether commands that need equal states should wait for further checks. */
   isWorthAwaiting(nowMs: number): boolean {
-    if (this.leader.peers.size === 0 || this.mayDiffer === false) return false;
-    this.isAwaited = true;
-    return !this.isIncomparable || this.dispute !== null || nowMs < this.sinceMs + maxAwaitedMs;
+    return this.leader.peers.size > 0 && this.hold.holds(this.dispute !== null, nowMs);
   }
 
   /** Whether the open check waits for this node. */
@@ -140,18 +133,15 @@ export class CheckRounds {
       if (version !== "" && report?.version === version) reports.set(node, report);
     }
     const comparison = this.compare(check, version, reports);
-    this.assess(comparison, version);
+    this.hold.checked({
+      version,
+      reports: [...this.reports.values()].filter((report) => report !== null),
+      hasMajority: comparison.agreed !== null,
+      hasDifference: comparison.different.length > 0,
+      hasEarlierPeer: this.hasEarlierPeer,
+    });
     this.plan(comparison, [...reports.values()], own, nowMs);
     return comparison;
-  }
-
-  private assess({ agreed, different }: Comparison, version: string): void {
-    const reports = [...this.reports.values()];
-    const hasOtherCode =
-      this.hasEarlierPeer || reports.some((report) => report !== null && !["", version].includes(report.version));
-    this.isIncomparable = agreed === null && (hasOtherCode || version === "");
-    if (different.length > 0 || reports.some((report) => report?.mayDiffer === true)) this.mayDiffer = true;
-    else if (agreed !== null || (hasOtherCode && version !== "")) this.mayDiffer ??= false;
   }
 
   private isComplete(nowMs: number): boolean {
@@ -188,7 +178,7 @@ export class CheckRounds {
     }
     // The nodes learn the result with the next check.
     const isUrgent = agreed !== null && (different.length > 0 || unchecked.length > 0);
-    this.pace = isUrgent ? (this.isAwaited && this.mayDiffer === true ? awaited : firstPass) : steady;
+    this.pace = isUrgent ? (this.hold.awaitsPass ? awaited : firstPass) : steady;
     // A single row can be larger than a part.
     this.last = { endedAtMs: nowMs, index: check.index, pauses: Math.max(1, (own?.work ?? 0) / check.work) };
   }

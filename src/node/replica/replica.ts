@@ -231,6 +231,7 @@ export class Replica {
     if (this.host.applier.has("mayDiffer")) {
       const isExactCopy = (this.record.rules ?? 0) >= firstGuardedRules;
       this.remember({ isExactCopy, ...(!isExactCopy && { unchecked: "" }) });
+      this.host.storage?.saveReplica(this.record);
     }
     if (!this.isSuspended) return;
     const { isDivergent } = this;

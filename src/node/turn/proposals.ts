@@ -3,7 +3,7 @@
 import type { CallOutcome } from "../../protocol/calls.ts";
 import type { Proposal } from "../../raft/core.ts";
 import type { ConfigurationChange } from "../../raft/entry.ts";
-import { changeRefusals, notLeader, notProposed, overloaded, type Refused } from "../refusals.ts";
+import { changeRefusals, held, notLeader, notProposed, overloaded, type Refused } from "../refusals.ts";
 import type { Capacity } from "../capacity/capacity-keeper.ts";
 import { type RequestGate, tooManyRequests } from "./admission.ts";
 import type { ApplierDriver, MachineHints } from "./applier.ts";
@@ -303,7 +303,8 @@ export class Proposals {
     const { raft } = this.driver;
     // After a loss of the majority, or during a transfer, another leader may take it at once.
     if (term !== raft.term || raft.leadership?.acceptsProposals !== true) return notLeader;
-    return expiresAtMs <= nowMs ? notProposed : null;
+    if (expiresAtMs > nowMs) return null;
+    return this.driver.preparation.wasHeld ? held : notProposed;
   }
 
   /** Asks the state machine once for each command. */

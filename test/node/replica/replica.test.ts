@@ -348,6 +348,14 @@ describe("prepared commands on states that may differ", () => {
     expect(log.lastIndex).toBe(lastIndex);
   });
 
+  test("name the comparison when their time ends", async () => {
+    const group = upgraded(["n3"], ["n2"]);
+    const { proposals } = group.node("n1").running;
+    const outcomes = proposals.submit([new TextEncoder().encode("late")], group.nowMs + 1000, group.nowMs);
+    group.pass(1500);
+    expect(await outcomes).toMatchObject([{ code: "held", ambiguous: false }]);
+  });
+
   test("go on when the leader of a dispute has become the only member", () => {
     const group = upgraded(["n3"], ["n2"]);
     group.pass(6000);
