@@ -54,6 +54,7 @@ const maxHeldKeys = 10_000;
 /** The number of names at the start of a dump that are checked for repetitions. */
 const maxNames = 1000;
 const maxLosses = 10;
+const maxCauseLength = 1000;
 const noValues = "The keys of the dump have no values, as with etcdctl's --keys-only.";
 const accepted = "an export of this API, or a dump of Workers KV, Consul or etcd";
 
@@ -264,7 +265,7 @@ export class DumpReader {
     this.space = space;
     this.count += count;
     this.format = dialect;
-    return entry;
+    return entry && this.withLease(entry, `Value ${part.number}`);
   }
 
   /** Records with unknown fields look like the keys of Workers KV, whose names would be those of the fields. */
@@ -307,7 +308,7 @@ export class DumpReader {
       this.section = null;
       return null;
     } else if (isObject(frame) && name === "error") {
-      const cause = String(frame["message"]);
+      const cause = typeof frame["message"] === "string" ? frame["message"].slice(0, maxCauseLength) : "";
       throw new ApiError("invalid_body", `${path}: the export was not completed. ${cause}`);
     }
     this.section?.add(text);

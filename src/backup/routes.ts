@@ -169,8 +169,8 @@ function emptyPrefix(): ApiError {
 const importBytes = 3 * 1024 * 1024;
 /** A dump can have a key every ten bytes, whose entry takes far more. */
 const [freeImportLength, shortImportCopies] = [256, 64];
-/** What about 500,000 leases count as. An import that is alone gets any share of the budget. */
-const maxImportBytes = 144_000_000;
+/** What about 250,000 leases count as. An import that is alone gets any share of the budget. */
+const maxImportBytes = 72_000_000;
 
 async function reserveForImport(request: Request, dump: DumpReader, waitMs: number): Promise<void> {
   const memory = memoryOf(request);

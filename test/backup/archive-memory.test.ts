@@ -1,7 +1,8 @@
-/** Tests that backups and restores count in the memory of their isolate. */
+/** Tests that backups, restores and imports count in the memory of their isolate. */
 
 import { expect, test, vi } from "vitest";
 import { FakeNamespace } from "../cluster/fake-namespace.ts";
+import { isLong } from "../support/extent.ts";
 import { patience } from "../support/patience.ts";
 import { useBudget } from "../support/use-budget.ts";
 import { BackupClient } from "./backup-client.ts";
@@ -38,3 +39,32 @@ test("a restore whose changed keys exceed the memory is refused before it writes
   expect([await client.pairs("copy"), budget.usedBytes("imports")]).toEqual([[], 0]);
   expect(await client.post("/v1/restore?into=copy&only=x/")).toMatchObject({ created: 100, verified: true });
 });
+
+test("a short import waits for memory, too", async () => {
+  const budget = useBudget();
+  const taken = budget.share("imports");
+  taken.hold(budget.limitBytes, Number.POSITIVE_INFINITY);
+  const dump = JSON.stringify(Array.from({ length: 200 }, (_, at) => ({ key: `k${at}`, value: "v" })));
+  const waiting = new BackupClient().imported(dump, "", { "content-length": String(dump.length) });
+  await vi.waitFor(() => expect(taken.isWanted).toBe(true), patience);
+  taken.release();
+  expect([await waiting, budget.usedBytes("imports")]).toMatchObject([{ created: 200 }, 0]);
+});
+
+test.runIf(isLong)("a dump with more leases than the memory holds is refused", { timeout: 300_000 }, async () => {
+  const kvs = Array.from({ length: 260_000 }, (_, at) => ({ key: btoa(`k${at}`), value: "dg==", lease: at + 1 }));
+  const response = await new BackupClient().import(JSON.stringify({ kvs }), "?format=etcd&dry_run=true&lease_ttl=1h");
+  expect([response.status, await response.text()]).toEqual([413, expect.stringContaining("more leases")]);
+});
+
+test.each([["x".repeat(100_000)], [{ toString: 1 }]])(
+  "the error line of an export is quoted briefly (%#)",
+  async (message) => {
+    const client = new BackupClient();
+    const [header] = (await client.export()).split("\n");
+    const response = await client.import(`${header}\n${JSON.stringify({ error: { message } })}\n`);
+    const text = await response.text();
+    expect([response.status, text]).toEqual([400, expect.stringContaining("not completed")]);
+    expect(text.length).toBeLessThan(1500);
+  },
+);
