@@ -1,6 +1,7 @@
 /** Finds the values in JSON text that arrives in pieces, without parsing them. */
 
 const [quote, comma, backslash] = [0x22, 0x2c, 0x5c];
+const maxParts = 64;
 
 /** How a character changes the depth: 1 for an opening bracket or brace, and -1 for a closing one. */
 export type Nesting = -1 | 0 | 1;
@@ -18,6 +19,9 @@ export abstract class JsonSplitter {
   private at = 0;
   /** The part of the open value that was in earlier pieces. */
   private begun = "";
+  /** Its latest parts, which are joined before they are added to it: each addition takes 32 bytes, however short it is. */
+  private readonly parts: string[] = [];
+  private begunLength = 0;
   /** Where the open value begins in the piece. -1 between values. */
   private start = -1;
   private isInString = false;
@@ -50,7 +54,9 @@ export abstract class JsonSplitter {
     this.at = at - piece.length;
     this.piece = "";
     if (!this.isOpen) return;
-    this.begun += piece.slice(this.start);
+    this.begunLength += piece.length - this.start;
+    const isEnough = this.parts.push(piece.slice(this.start)) === maxParts || piece.length >= maxParts;
+    if (isEnough) this.begun += this.parts.splice(0).join("");
     this.start = 0;
   }
 
@@ -60,12 +66,12 @@ export abstract class JsonSplitter {
 
   /** The length of the value that is not complete yet. */
   get openLength(): number {
-    return this.isOpen ? this.begun.length + Math.min(this.at, this.piece.length) - this.start : 0;
+    return this.isOpen ? this.begunLength + Math.min(this.at, this.piece.length) - this.start : 0;
   }
 
   /** The open value before the current character. */
   protected get openText(): string {
-    return this.isOpen ? this.begun + this.piece.slice(this.start, this.at) : "";
+    return this.isOpen ? this.begun + this.parts.join("") + this.piece.slice(this.start, this.at) : "";
   }
 
   /** The piece from the current character on. */
@@ -81,7 +87,7 @@ export abstract class JsonSplitter {
   /** Closes the open value before the current character, and returns it. */
   protected cut(): string {
     const text = this.openText;
-    this.begun = "";
+    [this.begun, this.begunLength, this.parts.length] = ["", 0, 0];
     this.start = -1;
     return text;
   }

@@ -36,7 +36,7 @@ async function textOf(request: Request): Promise<string> {
 }
 
 /** The requests of usual clients take no share. */
-const freeBytes = 8 * 1024;
+const freeBytes = 4 * 1024;
 /** As bytes, as a text of two bytes a character, and as the strings that are parsed from it. */
 const textCopies = 5;
 const bytesPerValue = 64;
@@ -44,20 +44,37 @@ const bytesPerValue = 64;
 /** Code that waits on a stream still refers to the last request in each of its forms. So the largest one counts until the end. */
 class KeptRequest {
   private readonly share = isolate.memory().share("streamRequests");
+  private largestBytes = 0;
+  private unparsedBytes = 0;
 
   /** Throws a `StatusError` if the text is invalid JSON, or if the isolate has no memory for it. */
   parse(text: string): unknown {
     let values = 0;
     for (const start = /[{[,]/g; start.test(text);) values += 1;
-    const bytes = Math.max(this.share.bytes, textCopies * text.length + bytesPerValue * values);
-    if (bytes > freeBytes && !this.share.fits(bytes)) refuse(outOfMemory());
-    const document = parseJson(text);
-    this.share.holdBeyond(freeBytes, bytes);
-    return document;
+    this.largestBytes = Math.max(this.largestBytes, textCopies * text.length + bytesPerValue * values);
+    this.count();
+    try {
+      return parseJson(text);
+    } catch (error) {
+      this.release();
+      throw error;
+    }
+  }
+
+  /** Counts what has arrived and is not parsed yet. Throws a `StatusError` if the isolate has no memory for it. */
+  holdUnparsed(bytes: number): void {
+    this.unparsedBytes = bytes;
+    this.count();
   }
 
   release(): void {
     this.share.release();
+  }
+
+  private count(): void {
+    const bytes = this.largestBytes + this.unparsedBytes;
+    if (bytes > freeBytes && !this.share.fits(bytes)) refuse(outOfMemory());
+    this.share.holdBeyond(freeBytes, bytes);
   }
 }
 
@@ -84,6 +101,9 @@ function refuse(error: unknown): never {
 
 /** How much of an invalid message is searched for its error. */
 const maxShownLength = 1000;
+
+/** Short, because the documents of a piece take many times its length. */
+const pieceLength = 512;
 
 const openingBrace = 0x7b;
 /** Space, tab, line feed, carriage return, and the byte order mark. */
@@ -120,8 +140,10 @@ export class DocumentReader extends JsonSplitter {
 
   /** Yields the documents that end in this chunk, one piece of it at a time. A long document waits for memory. */
   async *parse(chunk: Uint8Array | string, memory: RequestMemory): AsyncGenerator {
-    for (let at = 0; at < chunk.length; at += smallBytes) {
-      for (const text of this.take(chunk.slice(at, at + smallBytes))) yield this.kept.parse(text);
+    // Like the last request, the last chunk stays in memory while the stream waits.
+    this.kept.holdUnparsed(2 * (chunk.length + Math.min(this.openLength, smallBytes)));
+    for (let at = 0; at < chunk.length; at += pieceLength) {
+      for (const text of this.take(chunk.slice(at, at + pieceLength))) yield this.kept.parse(text);
       if (this.openLength > smallBytes) await memory.reserve(bodyCopies * this.openLength);
       else memory.releaseBody();
     }

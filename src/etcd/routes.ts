@@ -14,7 +14,7 @@ import { defaultGroup, storeTarget, type Target } from "../cluster/target.ts";
 import { identify, type Caller, requireUsable, subprotocolOf, userNameEmpty } from "./access.ts";
 import type { Call } from "./call.ts";
 import { statusOf, StatusError } from "./status.ts";
-import { lineStream, socketStream } from "./streams.ts";
+import { enterStream, lineStream, socketStream } from "./streams.ts";
 import type { StreamMethod } from "./method.ts";
 import { administeringMethods, authenticatePath, methods, rolesOfMethods, unauthenticatedMethods } from "./methods.ts";
 import { readDocument, readDocuments, readOnlyDocument } from "./request-body.ts";
@@ -85,16 +85,20 @@ function isUpgrade(c: ApiContext): boolean {
 }
 
 function overSocket(called: StreamMethod, call: Call, request: Request): Response {
+  const leave = enterStream();
   const serve = (requests: AsyncIterable<unknown>, send: (text: string) => Promise<void>, signal: AbortSignal) =>
-    called.serve({ ...call, signal }, requests, send);
+    called.serve({ ...call, signal }, requests, send).finally(leave);
   return socketStream(serve, subprotocolOf(request.headers));
 }
 
 async function overHttp(called: StreamMethod, call: Call, request: Request): Promise<Response> {
   const requests = called.kind === "oneToMany" ? await readOnlyDocument(request) : readDocuments(request);
+  const leave = called.kind === "oneToMany" ? undefined : enterStream();
   return await lineStream(
     (send, left) =>
-      called.serve({ ...call, maxSilenceMs, signal: AbortSignal.any([call.signal, left]) }, requests, send),
+      called
+        .serve({ ...call, maxSilenceMs, signal: AbortSignal.any([call.signal, left]) }, requests, send)
+        .finally(leave),
     // Without this header, `wrangler dev` compresses JSON and holds lines back.
     { ...answerHeaders, "content-encoding": "identity" },
   );

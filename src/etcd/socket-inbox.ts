@@ -1,12 +1,15 @@
 /** The requests that a client sends over a WebSocket. */
 
 import { RequestMemory } from "../api/body/request-memory.ts";
-import { isolate, smallBytes } from "../support/memory.ts";
+import { isolate } from "../support/memory.ts";
 import { DocumentReader, maxDocumentBytes } from "./request-body.ts";
 
 /** The maximum number of frames that a client may send ahead of the responses. It may create all its watches at once. */
 const maxWaiting = 20_000;
 const maxWaitingBytes = 8 * 1024 * 1024;
+/** The heap of a frame beside its bytes. */
+const frameBytes = 200;
+const freeBytes = 2048;
 
 const encoder = new TextEncoder();
 
@@ -17,7 +20,7 @@ const encoder = new TextEncoder();
 export class SocketInbox {
   private readonly waiting: Uint8Array[] = [];
   private readonly documents = new DocumentReader(maxDocumentBytes);
-  private readonly share = isolate.memory().share("commands");
+  private readonly share = isolate.memory().share("streamRequests");
   private waitingBytes = 0;
   private ended = false;
   private wake: () => void = () => undefined;
@@ -27,7 +30,8 @@ export class SocketInbox {
     if (this.ended || this.waiting.length >= maxWaiting) return false;
     const bytes = typeof frame === "string" ? encoder.encode(frame) : new Uint8Array(frame);
     const total = this.waitingBytes + bytes.length;
-    if (total > maxWaitingBytes || (total > smallBytes && !this.share.fits(total))) return false;
+    const heapBytes = total + frameBytes * (this.waiting.length + 1);
+    if (total > maxWaitingBytes || (heapBytes > freeBytes && !this.share.fits(heapBytes))) return false;
     this.waiting.push(bytes);
     this.count(total);
     this.wake();
@@ -65,6 +69,6 @@ export class SocketInbox {
 
   private count(bytes: number): void {
     this.waitingBytes = bytes;
-    this.share.holdBeyond(smallBytes, bytes);
+    this.share.holdBeyond(freeBytes, this.ended ? 0 : bytes + frameBytes * this.waiting.length);
   }
 }

@@ -1,7 +1,8 @@
 /** Response streams: JSON lines over HTTP, or text frames over a WebSocket. */
 
 import { StreamBody } from "../api/body/stream-body.ts";
-import { answerCopies } from "../support/memory.ts";
+import { ApiError } from "../cluster/errors.ts";
+import { answerCopies, isolate } from "../support/memory.ts";
 import type { Send } from "./method.ts";
 import { SocketInbox } from "./socket-inbox.ts";
 import { SocketPace } from "./socket-pace.ts";
@@ -31,6 +32,21 @@ export async function lineStream(serve: Serve, headers: HeadersInit): Promise<Re
   void served.then(() => body.close()).catch(() => undefined);
   await begun;
   return new Response(body.readable, { headers });
+}
+
+/** What a stream takes with its free messages and one call under way. */
+const streamBytes = 20 * 1024;
+const renewalMs = 5000;
+
+/** Counts a stream of requests among the open watches, and returns the function that ends that. Throws if too many are open. */
+export function enterStream(): () => void {
+  const slot = isolate.memory().watches.enter(3 * renewalMs, streamBytes);
+  if (slot === null) throw new ApiError("overloaded", "Too many streams are open in this Worker. Try again later.");
+  const timer = setInterval(() => slot.renew(3 * renewalMs), renewalMs);
+  return () => {
+    clearInterval(timer);
+    slot.release();
+  };
 }
 
 export type ServeSocket = (requests: AsyncIterable<unknown>, send: Send<string>, signal: AbortSignal) => Promise<void>;

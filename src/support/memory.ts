@@ -40,8 +40,10 @@ const maxParts = {
   surveys: 0.3,
   /** The values that observers of elections have seen last. They never wait. */
   observers: 0.5,
-  /** The largest request of each open stream of etcd's API. They never wait. */
+  /** The largest request of each open stream of etcd's API, and what it has not parsed yet. They never wait. */
   streamRequests: 0.3,
+  /** The unanswered renewals of such streams. They never wait: each stream reads ahead less. */
+  renewals: 0.15,
   /** The open watches of etcd's streams that have many. They never wait. */
   watches: 0.5,
   /** The requests of the WebSockets that nodes serve. They never wait. */
@@ -120,7 +122,7 @@ class Pool {
 }
 
 /** Even the shortest request takes this much while it waits for its group. Measured in workerd 1.20261023. */
-const requestBytes = 11_000;
+export const requestBytes = 11_000;
 export const maxOpenRequests = 5000;
 
 /** What an open request takes with the copies of the keys in its URL. */

@@ -89,3 +89,12 @@ test.each(["bodies", "imports"] as const)("a single share of %s can't have the m
   budget.watches.enter(60_000, 1000 * watchBytes.plain);
   expect(share.fits(100e6)).toBe(true);
 });
+
+test("a stream of renewals counts among the watches until it ends", async () => {
+  const [{ watches }, app] = [useBudget(), new StoreApp()];
+  const renew = () => app.fetch("POST", "groups/default/v3/lease/keepalive", { body: '{"ID":1}' });
+  const others = watches.enter(60_000, maxWatchesBytes);
+  expect((await renew()).status).toBe(429);
+  others?.release();
+  expect([await (await renew()).text(), watches.bytes]).toEqual([expect.stringContaining('"ID":"1"'), 0]);
+});

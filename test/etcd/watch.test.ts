@@ -599,16 +599,16 @@ test("a stream gets only a few watches while those of others fill the memory, an
   const other = budget.share("watches");
   other.hold(500_000, Number.POSITIVE_INFINITY);
   const long = create({ key: base64("a".repeat(2048)) });
-  const client = new Client(...Array<object>(22).fill(long));
-  const reasons = (await client.next(22)).map((line) => line["cancel_reason"]);
-  expect(reasons).toEqual([...Array<undefined>(21).fill(undefined), "etcdserver: no memory for more watches"]);
+  const client = new Client(...Array<object>(3).fill(long));
+  const reasons = (await client.next(3)).map((line) => line["cancel_reason"]);
+  expect(reasons).toEqual([undefined, undefined, "etcdserver: no memory for more watches"]);
   other.release();
   client.send(long, long);
   await client.next(2);
-  expect(budget.usedBytes("watches")).toBe(23 * 6144);
+  expect(budget.usedBytes("watches")).toBe(4 * 6144);
   client.send({ cancel_request: { watch_id: 0 } });
   await client.next(1);
-  expect(budget.usedBytes("watches")).toBe(22 * 6144);
+  expect(budget.usedBytes("watches")).toBe(3 * 6144);
   client.controller.abort();
   await client.ended;
   expect(budget.usedBytes("watches")).toBe(0);
@@ -626,9 +626,9 @@ test("a stream reads only a few requests ahead while others fill the memory", as
   }
   const send = (): Promise<void> => reading.then(() => void (counts.sent += 1));
   void (methods.get("watch") as StreamMethod).serve(new FakeWatches(end.signal).call, requests(), send);
-  await vi.waitUntil(() => counts.taken >= 30, patience);
+  await vi.waitUntil(() => counts.taken >= 2, patience);
   await new Promise(setImmediate);
-  expect(counts.taken).toBe(30);
+  expect(counts.taken).toBe(2);
   read();
   await vi.waitUntil(() => counts.sent === 100, patience);
 });

@@ -3,6 +3,7 @@
 import { mapList } from "../../bytes/lazy-list.ts";
 import { maxTtlMs } from "../../kv/limits.ts";
 import type { LeaseId } from "../../kv/model.ts";
+import { requestBytes } from "../../support/memory.ts";
 import { type Call, header } from "../call.ts";
 import type { Send } from "../method.ts";
 import type {
@@ -40,6 +41,8 @@ export async function revoke(call: Call, request: Request): Promise<{ readonly h
 
 /** The most renewals in one command. */
 const maxRenewals = 1000;
+/** A renewal as a request, in its command, and as a response. */
+const renewalBytes = 512;
 /** The most concurrent renewals of a caller with rights to some keys. Each needs two reads, and a node takes at least 128. */
 const maxCheckedRenewals = 50;
 
@@ -52,9 +55,11 @@ export async function keepAlive(
   requests: AsyncIterable<Request>,
   send: Send<Sent<typeof leaseKeepAliveResponse>>,
 ): Promise<void> {
-  for await (const batch of batchesOf(requests, maxRenewals)) {
+  const isChecked = (call.target.access?.writes ?? null) !== null;
+  const bytesOf = (count: number): number =>
+    renewalBytes * count + (isChecked ? requestBytes * Math.min(count, maxCheckedRenewals) : 0);
+  for await (const batch of batchesOf(requests, maxRenewals, bytesOf)) {
     const ids = batch.map(({ ID }) => toLease(ID));
-    const isChecked = (call.target.access?.writes ?? null) !== null;
     for await (const response of isChecked ? renewEach(call, ids) : await renew(call, ids)) await send(response);
   }
 }

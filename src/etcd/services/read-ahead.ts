@@ -1,14 +1,27 @@
 /** Collects the messages of a stream that arrive while earlier ones are being answered. */
 
+import { isolate } from "../../support/memory.ts";
 import { pause } from "../../support/time.ts";
 
-/** Yields all messages that have arrived, at least one and at most `maxLength`. An error comes after the messages before it. */
+const freeBytes = 4096;
+
+/**
+ * Yields the messages that have arrived: at least one, and at most `maxLength` or as many as the memory allows. An error comes after the
+ * messages before it.
+ *
+ * @param bytesOf what so many messages take until they are answered
+ */
 export async function* batchesOf<Message>(
   messages: AsyncIterable<Message>,
   maxLength: number,
+  bytesOf: (count: number) => number,
 ): AsyncGenerator<Message[]> {
   const arrived: Message[] = [];
-  const state = { isReading: true, isWanted: true };
+  const state = { isReading: true, isWanted: true, yielded: 0 };
+  const share = isolate.memory().share("renewals");
+  const bytesWith = (further: number): number => bytesOf(state.yielded + arrived.length + further);
+  const isFull = (): boolean =>
+    arrived.length >= maxLength || (arrived.length > 0 && bytesWith(1) > freeBytes && !share.fits(bytesWith(1)));
   let change = Promise.withResolvers<void>();
   const notify = (): void => {
     change.resolve();
@@ -17,8 +30,9 @@ export async function* batchesOf<Message>(
   const read = async (): Promise<void> => {
     for await (const message of messages) {
       arrived.push(message);
+      if (state.isWanted) share.holdBeyond(freeBytes, bytesWith(0));
       notify();
-      while (state.isWanted && arrived.length >= maxLength) await change.promise;
+      while (state.isWanted && isFull()) await change.promise;
       if (!state.isWanted) return;
     }
   };
@@ -37,12 +51,16 @@ export async function* batchesOf<Message>(
         await pause(0);
       } else {
         notify();
+        state.yielded = arrived.length;
         yield arrived.splice(0);
+        state.yielded = 0;
+        share.holdBeyond(freeBytes, bytesWith(0));
       }
     }
     await reading;
   } finally {
     state.isWanted = false;
+    share.release();
     notify();
   }
 }

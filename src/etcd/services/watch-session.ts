@@ -22,7 +22,7 @@ export const maxWatches = 10_000;
 /** The heap of an open watch without its keys. */
 const watchBytes = 2048;
 /** The watches of a stream take no share up to this size, so that a client with a few is never refused. */
-const freeBytes = 128 * 1024;
+const freeBytes = 16 * 1024;
 /** How many requests a stream reads ahead of its responses. */
 const maxOpenRequests = 1000;
 /** A request until its response, without its keys. */
