@@ -3,7 +3,6 @@
 import { equalBytes } from "../bytes/compare.ts";
 import { MalformedError } from "../bytes/records.ts";
 import { machineTables } from "../node/snapshot/definitions.ts";
-import { digestShapes, readExactShape, readShapes, type Shape, versionOf } from "../sql/digest-tables.ts";
 import type {
   CommittedCommand,
   DigestPart,
@@ -14,6 +13,7 @@ import type {
   Subscription,
 } from "../state-machine.ts";
 import { decodeCall, decodeCommand, decodeResult, encodeResult, encodeTimer } from "./call-codec.ts";
+import { ClassDigests } from "./class-digests.ts";
 import { ClassState, hasEarlierRelease } from "./class-state.ts";
 import { CommandPreparer, type Prepared } from "./command-preparer.ts";
 import { CommandRunner } from "./command-runner.ts";
@@ -27,7 +27,7 @@ import { type CommandRecord, decodeRecord, isOfMigration, type LogRecord } from 
 import { Messages } from "./sockets/messages.ts";
 import { Methods } from "./methods.ts";
 import type { Part } from "./parts.ts";
-import { isPartTable, namesPartTable, PartTables } from "./part-tables.ts";
+import { namesPartTable, PartTables } from "./part-tables.ts";
 import { Pieces } from "./pieces.ts";
 import { PresentConnections } from "./sockets/presence.ts";
 import { changeOf, Recorder } from "./tables/recorder.ts";
@@ -72,8 +72,8 @@ export class ClassMachine implements StateMachine {
   private isFromSnapshot: boolean | null = null;
   /** When a part has something to do. Null if their tables have changed since. Most calls leave them alone. */
   private partsDueMs: number | null = null;
-  /** The columns of all tables but those of `partTables`, for digests. Null if the definitions may have changed since. */
-  private shapes: readonly Shape[] | null = null;
+  /** Null if the definitions may have changed since. */
+  private digests: ClassDigests | null = null;
   /** The commands that this node has proposed and that call bindings, in a deploy all, by the index of their last entry. */
   private readonly proposed = new Map<number, Prepared>();
   /** The entries that this node has prepared and not applied yet, by their index. */
@@ -248,11 +248,8 @@ export class ClassMachine implements StateMachine {
   }
 
   digest(from: string, work: number): DigestPart {
-    this.shapes ??= this.readShapes();
-    const shapes = [...this.shapes, ...readShapes(this.sql, this.partTables.filled())];
-    const sorted = shapes.toSorted((one, other) => (one.table < other.table ? -1 : 1));
-    // A node that has lost all rows of a table must have the same version, or it would not be compared.
-    return { ...digestShapes(this.sql, sorted, from, work), version: versionOf(this.shapes) };
+    this.digests ??= new ClassDigests(this.sql, this.capture, this.state);
+    return this.digests.of(from, work, this.partTables.filled());
   }
 
   /** Timers, results of effects, and connections that end must go on, or nothing would ever free space again. */
@@ -320,21 +317,6 @@ export class ClassMachine implements StateMachine {
     this.mayHaveStatistics = false;
   }
 
-  /** Snapshots of 75fb1e0 have changed the types and rowids of a class, which can tell. The library can't in its own tables. */
-  private readShapes(): readonly Shape[] {
-    if (this.state.version === 0) return [];
-    const { tables } = this.capture.watch();
-    return this.tables
-      .filter((name) => !isPartTable(name))
-      .flatMap((name) => {
-        const own = tables.find((table) => table.name === name);
-        if (own === undefined) return readShapes(this.sql, [name]);
-        // The migration that takes over leftovers makes the rowids equal, and waits for this comparison.
-        const byKey = this.state.hasLeftovers ? readExactShape(this.sql, name, undefined) : undefined;
-        return byKey ?? readExactShape(this.sql, name, own.hasHiddenKey ? own.key[0] : undefined) ?? [];
-      });
-  }
-
   private readJson(method: string): string {
     const { object, state } = this;
     if (!object.reads.includes(method)) throw new TypeError(`${method}() is not among the class's reads.`);
@@ -387,7 +369,7 @@ export class ClassMachine implements StateMachine {
         this.state.postponeMigration(committed.timeMs);
         return nothing;
       case "migration":
-        this.shapes = null;
+        this.digests = null;
         this.repeat(() => this.state.migrate(record, committed.timeMs));
         return nothing;
       case "piece": {
@@ -400,7 +382,7 @@ export class ClassMachine implements StateMachine {
           this.repeat(() => this.capture.repeat(record.changes));
         } else this.capture.repeat(record.changes);
         // Some tables of the library are created when they are first needed.
-        if (record.changes.some(({ statement }) => defines.test(statement))) this.shapes = null;
+        if (record.changes.some(({ statement }) => defines.test(statement))) this.digests = null;
         this.finish(record, committed.index);
         this.state.changed();
         return record.result;
@@ -419,7 +401,7 @@ export class ClassMachine implements StateMachine {
       if (!lacksDefinition.test(String(error))) throw error;
       const statements = this.setupStatements.flatMap(readStatements);
       this.capture.repeatMigration(statements.map((statement) => changeOf(withQuietTrigger(statement))));
-      this.shapes = null;
+      this.digests = null;
       this.state.checkLeftovers();
       this.runner.attempt(changes);
     }

@@ -1338,3 +1338,18 @@ test("only a state that has come by a snapshot may differ", () => {
   const copy = bySnapshot(leader, new Any(family("")));
   expect([leader, copy].map(({ machine }) => machine.mayDiffer())).toEqual([false, true]);
 });
+
+test.each([
+  "CREATE UNIQUE INDEX once ON posts (author)",
+  "CREATE TABLE further (id INTEGER PRIMARY KEY)",
+  "CREATE VIEW everyone AS SELECT id FROM users",
+  "ALTER TABLE users ADD COLUMN score",
+])("a node that alone has run %s is compared, and differs", (statement) => {
+  const leader = new ClassNode(new Any(family("")));
+  const { sql, machine } = bySnapshot(leader, new Any(family("")));
+  const right = leader.machine.digest("", 100);
+  expect(machine.digest("", 100)).toEqual(right);
+  sql.exec(statement);
+  const wrong = new ClassNode(new Any(family("")), { sql }).machine.digest("", 100);
+  expect([wrong.version === right.version, wrong.value === right.value]).toEqual([true, false]);
+});
