@@ -15,13 +15,14 @@ import { ApiError, type ErrorCode, type ErrorDetails, rateExceeded, sentenceOf, 
 import { askMonitor } from "../health/monitor.ts";
 import type { Target } from "../target.ts";
 import { askForLeader, type Discovered, type OpenCalls } from "./discovery.ts";
-import { firstDiscoveryMs, type GroupView, maxDiscoveryMs } from "./group-view.ts";
+import { firstDiscoveryMs, type GroupView, maxDiscoveryMs, promptMs } from "./group-view.ts";
 import {
   type CallResult,
   isRetried,
   type NodeAnswer,
   type NodeCall,
   type Position,
+  statusIn,
   type Unserved,
 } from "./node-call.ts";
 import { nodeCall, type NodeClient, statusCall } from "./node-client.ts";
@@ -189,7 +190,7 @@ export class LeaderSearch {
     return this.view.discover(2 * this.discoveryMs, async () => {
       const { witnesses } = this;
       this.witnesses = [];
-      if (this.suspect !== null && witnesses.length > 0 && !this.givesChance()) await this.requestElection(witnesses);
+      if (this.suspect !== null && witnesses.length > 0) await this.replaceSuspect(witnesses);
       const found = await askForLeader(this.nodes, this.target, this.discoveryMs, {
         suspect: this.suspect,
         openCalls: this.openCalls,
@@ -209,7 +210,8 @@ export class LeaderSearch {
       if (former === undefined) this.suspect = found.silent ?? this.suspect;
       const mayLead =
         leader !== undefined || (found.silent !== null && found.answered.every(({ id }) => id !== found.silent));
-      if (!mayLead || !this.givesChance()) await this.requestElection(former === undefined ? found.answered : [former]);
+      const asked = former === undefined ? found.answered : [former];
+      await (mayLead ? this.replaceSuspect(asked) : this.requestElection(asked));
       // That node may be the leader, and further calls would only add to its load.
       if (leader === undefined && found.overloaded) throw this.error("overloaded", overloadedSentence);
       if (leader !== undefined) this.view.forgetLeader(leader.id);
@@ -219,10 +221,22 @@ export class LeaderSearch {
     });
   }
 
-  /** Whether the suspect gets another call in place of an election. */
-  private givesChance(): boolean {
+  /** Requests an election once the suspect has had its chances. */
+  private async replaceSuspect(answered: readonly MemberSpecification[]): Promise<void> {
     this.chancesLeft -= 1;
-    return this.chancesLeft >= 0 && this.passedMs < Math.min(firstDiscoveryMs, this.remainingMs / 4);
+    if (this.chancesLeft < 0 || this.passedMs >= firstDiscoveryMs) return await this.requestElection(answered);
+    if (this.passedMs < this.remainingMs / 4) return;
+    const checked = this.checkSuspect(answered);
+    this.target.keepAlive?.(checked);
+  }
+
+  /** A short timeout is no evidence against a distant leader. So it gets one call with the usual time, which can outlast the request. */
+  private async checkSuspect(answered: readonly MemberSpecification[]): Promise<void> {
+    const { nodes, target, suspect, electionRequests } = this;
+    const member = nodes.members(target).find(({ id }) => id === suspect);
+    const call = statusCall({ ...target, memory: undefined }, promptMs);
+    const leads = member !== undefined && statusIn(await nodes.call(member, call))?.leader === suspect;
+    if (!leads && electionRequests === this.electionRequests) await this.requestElection(answered, suspect, call);
   }
 
   /** A short request must have time left for the nodes that the records name. */
@@ -256,14 +270,18 @@ export class LeaderSearch {
    * Asks one node to start an election if its group is quiescent, because then no node monitors the leader. It asks one at a
    * time: together they would split the vote.
    */
-  private async requestElection(answered: readonly MemberSpecification[]): Promise<void> {
+  private async requestElection(
+    answered: readonly MemberSpecification[],
+    suspect = this.suspect,
+    call = statusCall(this.target, this.discoveryMs),
+  ): Promise<void> {
     const voters = answered.filter(({ role }) => role === "voter");
-    const candidates = voters.filter(({ id }) => id !== this.suspect);
+    const candidates = voters.filter(({ id }) => id !== suspect);
     // Learners go on naming a sole voter that has lost its leadership at a restart.
     const chosen = candidates[this.electionRequests % candidates.length] ?? voters[0];
     if (chosen === undefined) return;
     this.electionRequests += 1;
-    await this.nodes.call(chosen, { ...statusCall(this.target, this.discoveryMs), suspect: this.suspect ?? "" });
+    await this.nodes.call(chosen, { ...call, suspect: suspect ?? "" });
   }
 
   /** The call of the next attempt. Throws after the deadline. */

@@ -331,12 +331,14 @@ export class NodeClient {
   private learn(
     node: string,
     attempt: CallResult | Opening<unknown>,
-    { group, path }: NodeCall,
+    { group, path, timeoutMs }: NodeCall,
     startMs: number,
   ): void {
     const view = this.view({ group });
     // The platform's refusal is no response. If no call gets through, the node comes into doubt like a silent one.
     if (attempt.kind === "overloaded") return;
+    // The caller's impatience is no failure of the node, which only remains silent.
+    if (attempt.kind === "unreachable" && attempt.reason === "timeout" && timeoutMs < firstDiscoveryMs) return;
     view.ended(node, attempt.kind !== "unreachable");
     if (attempt.kind !== "unreachable") view.responded(node, startMs);
     if (attempt.kind === "unreachable" && attempt.error !== undefined) {

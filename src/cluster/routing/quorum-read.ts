@@ -42,14 +42,17 @@ export class QuorumRead {
     const view = nodes.view(target);
     const asked = nodes.members(target).filter(({ role }) => role === "voter");
     if (asked.length > maxVoters || !view.beginQuorumRead()) return undefined;
-    const timeoutMs = Math.min(firstDiscoveryMs, Math.ceil(target.timeoutMs / 2));
+    // The calls outlast a short request, or a distant voter would seem lost.
+    const giveUp = (): void => this.outcome.resolve(undefined);
+    const timer = target.timeoutMs < firstDiscoveryMs ? setTimeout(giveUp, target.timeoutMs) : undefined;
     const call = {
-      ...nodeCall({ ...target, memory: undefined }, internalPath.quorumRead, query, timeoutMs),
+      ...nodeCall({ ...target, memory: undefined }, internalPath.quorumRead, query, firstDiscoveryMs),
       minEpoch: target.access?.epochs?.get(target.group),
     };
     const ask = async (voter: MemberSpecification): Promise<void> => this.take(voter.id, await nodes.call(voter, call));
     const all = Promise.all(asked.map(ask));
     const answer = await Promise.race([this.outcome.promise, all.then(() => undefined)]);
+    if (timer !== undefined) clearTimeout(timer);
     view.endQuorumRead(answer !== undefined);
     const rest = all.then(async () => {
       if (answer === undefined) return;
