@@ -6,7 +6,7 @@ import type { MigrationRecord } from "./log-record.ts";
 import { isHalfRestored } from "./marks.ts";
 import type { Methods, MethodsHost } from "./methods.ts";
 import { namesPartTable } from "./part-tables.ts";
-import { markMigrated, mayHaveLeftovers, takeOverLeftovers } from "./tables/leftovers.ts";
+import { markMigrated, mayHaveLeftovers, takeOverLeftovers, takeOverValues } from "./tables/leftovers.ts";
 import { type Change, maxChangeBytes } from "./tables/recorder.ts";
 import { isStorageFailure } from "./replicated-class.ts";
 import type { Moment } from "./same-world.ts";
@@ -205,6 +205,8 @@ export class ClassState {
     const changes = recorder.begin();
     try {
       if (this.hasLeftovers) takeOverLeftovers(sql, this.host.capture, recorder);
+      const isNew = this.version === 0 && this.host.capture.watch().tables.length === 0;
+      if (!isNew) takeOverValues(recorder.watch(sql), object.earlierValues?.() ?? [], this.host.parts.values);
       for (let { from } = progress; from < to; from += 1) {
         progress.from = from;
         yield* this.methods.changeTables(object.migration(from), { ...this.now(), clusterMs }, rewrite);

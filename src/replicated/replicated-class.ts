@@ -70,6 +70,8 @@ export interface ReplicatedClass extends Transactions {
   migration(from: number): Code;
   /** Missing: no code of the class remembers anything. */
   readonly instance?: Instance;
+  /** What this node has in the key-value storage of the platform, where a constructor could write in 75fb1e0. */
+  readonly earlierValues?: () => Iterable<[string, unknown]>;
   /** The definitions that its constructor runs. */
   readonly setupStatements?: () => readonly string[];
   /** A mistake in the class that every call reports; null if none is known. */

@@ -382,7 +382,8 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
     if (this.#isBuilt) {
       throw new Error(
         "The storage can only be used in onCreate(), onMigrate() and replicated calls: call this method through replicas(). " +
-          "If a method has started this code, declare it as async and await the code.",
+          "If a method has started this code, declare it as async and await the code. " +
+          "A constructor's blockConcurrencyWhile() can use it only if the class has no onCreate().",
       );
     }
     const error = this.#usedTooEarly();
@@ -452,6 +453,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
           ["onCreate", "onMigrate"].some((hook) => this.#mayReturn(hook)),
       }),
       instance: this.#instance,
+      earlierValues: () => this.#storage.kv.list(),
       setupStatements: () => this.#setup.statements,
       mistake: () => this.#mistake,
       enter: (scope) => {

@@ -211,7 +211,7 @@ export class StoredObject implements Callee {
       id: { name: this.name },
       // As on the platform, the members are those of prototypes.
       storage: inheriting({
-        kv: inheriting({}),
+        kv: inheriting({ list: () => [] }),
         sql: inheriting({
           databaseSize: 0,
           exec: <Row extends SqlRow>(text: string, ...values: (SqlValue | Uint8Array)[]) =>
