@@ -1,4 +1,4 @@
-/** Decides from a leader's checks whether its commands wait for further ones. See `StateMachine.mayDiffer`. */
+/** Decides from a leader's checks whether its commands wait for further ones (`StateMachine.mayDiffer`). */
 
 import type { Report } from "./note.ts";
 

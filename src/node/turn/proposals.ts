@@ -303,8 +303,9 @@ export class Proposals {
     const { raft } = this.driver;
     // After a loss of the majority, or during a transfer, another leader may take it at once.
     if (term !== raft.term || raft.leadership?.acceptsProposals !== true) return notLeader;
-    if (expiresAtMs > nowMs) return null;
-    return this.driver.preparation.wasHeld ? held : notProposed;
+    // The refusal must reach the caller in time.
+    if (this.driver.preparation.wasHeld && expiresAtMs <= nowMs + 3 * heldPollMs) return held;
+    return expiresAtMs <= nowMs ? notProposed : null;
   }
 
   /** Asks the state machine once for each command. */
