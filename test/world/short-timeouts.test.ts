@@ -1,7 +1,7 @@
-/** Tests that the short timeout of a distant caller is no evidence against a healthy leader. */
+/** Tests that neither a short timeout nor one late response is evidence against a healthy leader. */
 
 import { expect, test } from "vitest";
-import { begin, every, restMs } from "./scenes.ts";
+import { begin, every, restMs, served } from "./scenes.ts";
 import { User } from "./user.ts";
 import { inWorld } from "./world.ts";
 
@@ -33,4 +33,46 @@ test("a read succeeds if the nearest majority responds within its timeout", asyn
 
 test("a leader that hangs is replaced all the same", async () => {
   expect(await fromAsia("put", 200, "hanging")).toMatchObject({ elections: 1 });
+});
+
+test.each([
+  ["POST", "batch", '{"put":{"key":"k","value":"v"}}'],
+  ["POST", "batch?timeout=100ms", '{"put":{"key":"k","value":"v"}}'],
+  ["POST", "batch?timeout=900ms", '{"put":{"key":"k","value":"v"}}'],
+  ["PUT", "kv/k", "v"],
+  ["POST", "locks/a", ""],
+  ["POST", "compact", '{"revision":1}'],
+  ["GET", "kv", null],
+  ["GET", "cluster/members", null],
+])("one late response of a resting leader to %s %s causes no election", async (method, path, body) => {
+  for (const late of [1, 2]) {
+    const elections = await inWorld({ seed: 1, map: "B", commitMs: 15, keepLeader: true }, async (world) => {
+      world.timeline.isTracing = false;
+      await begin(world);
+      await world.sleep(restMs);
+      const before = world.leaders.get("default")!.length;
+      const deliveryOf = world.network.deliveryOf.bind(world.network);
+      let responses = 0;
+      world.network.deliveryOf = (passage) => {
+        const isLate = passage.from === "default/n1" && passage.to.includes("worker") && (responses += 1) === late;
+        return isLate ? { kind: "arrives", afterMs: 1400 } : deliveryOf(passage);
+      };
+      await new User(world, "as").ask(method, path, body === null ? {} : { body });
+      await world.sleep(10_000);
+      return world.leaders.get("default")!.length - before;
+    });
+    expect(elections).toBe(0);
+  }
+});
+
+test("a short read of a new isolate finds a new voter while a founder hangs", async () => {
+  const answer = await inWorld({ seed: 1, map: "A", commitMs: 15, keepLeader: true }, async (world) => {
+    const admin = await begin(world);
+    const body = JSON.stringify({ changes: [{ add: { id: "n4", location_hint: "eeur" } }, { remove: "n3" }] });
+    served(await admin.ask("POST", "cluster/members?force=true&timeout=30s", { body }));
+    await world.sleep(restMs);
+    world.network.faults.set("enam", "hanging");
+    return await new User(world, "eu").get("?timeout=300ms");
+  });
+  expect(answer.status).toBe(200);
 });

@@ -15,7 +15,7 @@ import { ApiError, type ErrorCode, type ErrorDetails, rateExceeded, sentenceOf, 
 import { askMonitor } from "../health/monitor.ts";
 import type { Target } from "../target.ts";
 import { askForLeader, type Discovered, type OpenCalls } from "./discovery.ts";
-import { firstDiscoveryMs, type GroupView, maxDiscoveryMs, promptMs } from "./group-view.ts";
+import { firstDiscoveryMs, type GroupView, maxDiscoveryMs } from "./group-view.ts";
 import {
   type CallResult,
   isRetried,
@@ -110,6 +110,7 @@ export class LeaderSearch {
   /** How many nodes were asked to start an election. */
   private electionRequests = 0;
   private chancesLeft = leaderChances;
+  private isChecking = false;
   /** Whether an attempt may still take effect. */
   private ambiguous = false;
   /** How many leaders were called without a pause. */
@@ -162,6 +163,12 @@ export class LeaderSearch {
     return Math.min(this.remainingMs, this.patienceMs);
   }
 
+  /** The last attempt can be too short for the leader to repeat its reason. */
+  private get timeoutReason(): string {
+    const earlier = this.failure === "timeout" && this.remainingMs <= 0 ? this.reason : undefined;
+    return earlier ?? "The leader did not respond in time.";
+  }
+
   private get view(): GroupView {
     return this.nodes.view(this.target);
   }
@@ -207,11 +214,12 @@ export class LeaderSearch {
       if (leader === undefined && this.passedMs >= this.recordsAfterMs(found)) await this.askRecorded(found);
       // A quiescent leader that has lost its term at a restart gets the first chance to lead again.
       const former = this.electionRequests === 0 && this.suspect === null ? found.restarted : undefined;
+      const needsCheck = found.isHearsay && this.suspect === null;
       if (former === undefined) this.suspect = found.silent ?? this.suspect;
       const mayLead =
         leader !== undefined || (found.silent !== null && found.answered.every(({ id }) => id !== found.silent));
       const asked = former === undefined ? found.answered : [former];
-      await (mayLead ? this.replaceSuspect(asked) : this.requestElection(asked));
+      await (mayLead ? this.replaceSuspect(asked, needsCheck) : this.requestElection(asked));
       // That node may be the leader, and further calls would only add to its load.
       if (leader === undefined && found.overloaded) throw this.error("overloaded", overloadedSentence);
       if (leader !== undefined) this.view.forgetLeader(leader.id);
@@ -221,22 +229,33 @@ export class LeaderSearch {
     });
   }
 
-  /** Requests an election once the suspect has had its chances. */
-  private async replaceSuspect(answered: readonly MemberSpecification[]): Promise<void> {
+  /**
+   * Requests an election once the suspect has had its chances. Neither one late response nor a short timeout is evidence against it.
+   *
+   * @param needsCheck whether a single call has raised the suspicion, and the nodes would believe it
+   */
+  private async replaceSuspect(answered: readonly MemberSpecification[], needsCheck = false): Promise<void> {
+    if (this.isChecking) return;
     this.chancesLeft -= 1;
-    if (this.chancesLeft < 0 || this.passedMs >= firstDiscoveryMs) return await this.requestElection(answered);
-    if (this.passedMs < this.remainingMs / 4) return;
-    const checked = this.checkSuspect(answered);
+    const isOverdue = this.passedMs >= firstDiscoveryMs;
+    const isSilent = isOverdue && !needsCheck && this.remainingMs > 0;
+    if (this.chancesLeft < 0 || isSilent) return await this.requestElection(answered);
+    if (!isOverdue && this.passedMs < this.remainingMs / 4) return;
+    this.isChecking = true;
+    const checked = this.checkSuspect(answered, isOverdue ? 1 : leaderChances).finally(() => (this.isChecking = false));
     this.target.keepAlive?.(checked);
+    if (isOverdue && this.remainingMs > 2 * firstDiscoveryMs) await checked;
   }
 
-  /** A short timeout is no evidence against a distant leader. So it gets one call with the usual time, which can outlast the request. */
-  private async checkSuspect(answered: readonly MemberSpecification[]): Promise<void> {
+  /** Requests an election unless the suspect answers one of so many calls as leader. They can outlast the request. */
+  private async checkSuspect(answered: readonly MemberSpecification[], calls: number): Promise<void> {
     const { nodes, target, suspect, electionRequests } = this;
     const member = nodes.members(target).find(({ id }) => id === suspect);
-    const call = statusCall({ ...target, memory: undefined }, promptMs);
-    const leads = member !== undefined && statusIn(await nodes.call(member, call))?.leader === suspect;
-    if (!leads && electionRequests === this.electionRequests) await this.requestElection(answered, suspect, call);
+    const call = statusCall({ ...target, memory: undefined }, firstDiscoveryMs);
+    for (let left = calls; left > 0; left -= 1) {
+      if (member !== undefined && statusIn(await nodes.call(member, call))?.leader === suspect) return;
+    }
+    if (electionRequests === this.electionRequests) await this.requestElection(answered, suspect, call);
   }
 
   /** A short request must have time left for the nodes that the records name. */
@@ -317,7 +336,7 @@ export class LeaderSearch {
       case "unreachable":
         this.suspect = leader;
         this.platform = result.platform ?? this.platform;
-        if (result.reason === "timeout") this.failedAttempt("timeout", true, "The leader did not respond in time.");
+        if (result.reason === "timeout") this.failedAttempt("timeout", true, this.timeoutReason);
         else this.failedAttempt("unavailable", true);
         return undefined;
       case "refusal": {

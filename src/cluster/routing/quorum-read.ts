@@ -49,16 +49,20 @@ export class QuorumRead {
       ...nodeCall({ ...target, memory: undefined }, internalPath.quorumRead, query, firstDiscoveryMs),
       minEpoch: target.access?.epochs?.get(target.group),
     };
-    const ask = async (voter: MemberSpecification): Promise<void> => this.take(voter.id, await nodes.call(voter, call));
+    const called = new Set(asked.map(({ id }) => id));
+    const ask = async (voter: MemberSpecification): Promise<void> => {
+      this.take(voter.id, await nodes.call(voter, call));
+      // A voter that this isolate did not know may be needed for the majority, or be the only one that knows of a recovery or a deletion.
+      const others = this.voters.filter((id) => !called.has(id));
+      for (const id of others) called.add(id);
+      await Promise.all(others.map((id) => ask({ id, role: "voter" })));
+    };
     const all = Promise.all(asked.map(ask));
     const answer = await Promise.race([this.outcome.promise, all.then(() => undefined)]);
     if (timer !== undefined) clearTimeout(timer);
     view.endQuorumRead(answer !== undefined);
     const rest = all.then(async () => {
       if (answer === undefined) return;
-      // A voter that this isolate did not know may be the only one that knows of a recovery or a deletion.
-      const others = this.voters.filter((id) => asked.every((voter) => voter.id !== id));
-      await Promise.all(others.map((id) => ask({ id, role: "voter" })));
       const isWhole = this.voters.every((id) => this.agreeing.has(id));
       if (!isWhole) view.endQuorumRead(false);
       if (!isWhole || Math.random() < wakingShare) await wake().catch(() => undefined);
