@@ -18,7 +18,7 @@ export const noMemory = refusal("no_memory", "other large calls are using the me
 
 /** Other commands took so long that this one was not proposed before its deadline. */
 export const notProposed = refusal("timeout", "not proposed in time, because other commands took too long");
-export const held = refusal(
+export const notCompared = refusal(
   "held",
   "Writes wait until the nodes have compared their data after an upgrade. If the status shows a dispute, replace a node.",
 );

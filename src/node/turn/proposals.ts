@@ -3,7 +3,7 @@
 import type { CallOutcome } from "../../protocol/calls.ts";
 import type { Proposal } from "../../raft/core.ts";
 import type { ConfigurationChange } from "../../raft/entry.ts";
-import { changeRefusals, held, notLeader, notProposed, overloaded, type Refused } from "../refusals.ts";
+import { changeRefusals, notCompared, notLeader, notProposed, overloaded, type Refused } from "../refusals.ts";
 import type { Capacity } from "../capacity/capacity-keeper.ts";
 import { type RequestGate, tooManyRequests } from "./admission.ts";
 import type { ApplierDriver, MachineHints } from "./applier.ts";
@@ -304,7 +304,7 @@ export class Proposals {
     // After a loss of the majority, or during a transfer, another leader may take it at once.
     if (term !== raft.term || raft.leadership?.acceptsProposals !== true) return notLeader;
     // The refusal must reach the caller in time.
-    if (this.driver.preparation.wasHeld && expiresAtMs <= nowMs + 3 * heldPollMs) return held;
+    if (this.driver.preparation.wasHeld && expiresAtMs <= nowMs + 3 * heldPollMs) return notCompared;
     return expiresAtMs <= nowMs ? notProposed : null;
   }
 
