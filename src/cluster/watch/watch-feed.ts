@@ -14,6 +14,23 @@ export const maxLagBytes = 4 * 1024 * 1024;
 const maxRecentBytes = 1024 * 1024;
 /** Each of the two is at least this, however many feeds share the memory. */
 const minBytes = 32 * 1024;
+/** An event that a member has taken, until its response is written. */
+const copyBytes = 320;
+
+/** All members share one list of events, because one event can concern thousands of them. */
+interface Link {
+  readonly key: KeyText;
+  readonly event: WatchEvent;
+  next: Link | null;
+}
+
+/** The events that a member has not taken: so many of those from `first` on. */
+interface Backlog {
+  readonly first: Link;
+  count: number;
+  /** `readBytes` before the first one. */
+  readonly sinceBytes: number;
+}
 
 export interface FeedMember {
   readonly range: KeyRange;
@@ -21,8 +38,6 @@ export interface FeedMember {
   readonly noDelete: boolean;
   /** The first revision that it has not taken. */
   from: number;
-  /** What it has not taken. */
-  readonly events: WatchEvent[];
   /** The revision of its last event, taken or not. */
   lastRevision: number;
   isProgressDue: boolean;
@@ -32,7 +47,7 @@ export interface FeedMember {
 type Ending = { readonly message: SeenMessage | undefined } | { readonly error: unknown };
 
 interface Recent {
-  readonly events: readonly (readonly [KeyText, WatchEvent])[];
+  readonly links: readonly Link[];
   readonly bytes: number;
 }
 
@@ -46,8 +61,12 @@ export class WatchFeed {
   private readonly progressMs: number;
   private readonly members = new Set<FeedMember>();
   private readonly tree = new RangeTree<FeedMember>();
-  /** The members that have events, the slowest first, each with `readBytes` before its first event. */
-  private readonly waiting = new Map<FeedMember, number>();
+  /** The members that have events, the slowest first. */
+  private readonly waiting = new Map<FeedMember, Backlog>();
+  /** What the members that are still sending have taken, and its sum. */
+  private readonly copies = new Map<FeedMember, number>();
+  private copiedBytes = 0;
+  private last: Link | null = null;
   private readonly recent: Recent[] = [];
   private readonly share = isolate.memory().share("backlogs");
   private recentBytes = 0;
@@ -86,8 +105,8 @@ export class WatchFeed {
     this.members.add(member);
     this.tree.add(member);
     if (member.from > this.seenRevision) return true;
-    for (const { events } of this.recent) {
-      for (const [key, event] of events) if (isWithin(key, member.range)) this.offer(member, event);
+    for (const { links } of this.recent) {
+      for (const link of links) if (isWithin(link.key, member.range)) this.offer(member, link);
     }
     return true;
   }
@@ -96,15 +115,24 @@ export class WatchFeed {
     if (!this.members.delete(member)) return;
     this.tree.delete(member);
     this.waiting.delete(member);
-    member.events.length = 0;
+    this.countCopy(member, 0);
     member.wake();
     this.notify();
   }
 
-  /** Returns the member's next message, undefined after the last, or "left" if it is not a member any more. */
-  async next(member: FeedMember): Promise<SeenMessage | undefined | "left"> {
+  /**
+   * Returns the member's next message, undefined after the last, or "left" if it is not a member any more.
+   *
+   * @param takeTurn what the member waits for while the copies of the others fill the memory
+   */
+  async next(member: FeedMember, takeTurn?: () => Promise<void>): Promise<SeenMessage | undefined | "left"> {
+    this.countCopy(member, 0);
     while (this.has(member)) {
-      if (this.isReady(member)) return this.take(member);
+      if (this.isReady(member)) {
+        const bytes = this.copiedBytes + copyBytes * (this.waiting.get(member)?.count ?? 0);
+        if (bytes > this.limit(maxLagBytes)) await takeTurn?.();
+        return this.has(member) ? this.take(member) : "left";
+      }
       if (this.ending !== null) {
         if ("error" in this.ending) throw this.ending.error;
         return this.ending.message;
@@ -153,11 +181,16 @@ export class WatchFeed {
   }
 
   private distribute(fresh: readonly SeenEvent[]): void {
-    const events = fresh.map((event) => [latin1FromBytes(event.item.key), event] as const);
+    const links: Link[] = [];
     let bytes = 0;
-    for (const [key, event] of events) {
+    for (const event of fresh) {
       const { item, previous, id } = event;
-      this.tree.match(key, (member) => this.offer(member, event));
+      const key = latin1FromBytes(item.key);
+      const link = { key, event, next: null };
+      if (this.last !== null) this.last.next = link;
+      this.last = link;
+      links.push(link);
+      this.tree.match(key, (member) => this.offer(member, link));
       bytes += eventHeapBytes.event + 2 * key.length + item.valueBytes;
       if (previous !== null) bytes += eventHeapBytes.previous + previous.valueBytes;
       this.seenRevision = item.modRevision;
@@ -165,34 +198,45 @@ export class WatchFeed {
     }
     this.readBytes += bytes;
     this.recentBytes += bytes;
-    this.recent.push({ events, bytes });
+    this.recent.push({ links, bytes });
     const keptBytes = this.limit(maxRecentBytes);
     while (this.recentBytes > keptBytes) {
       const oldest = this.recent.shift();
       this.recentBytes -= oldest?.bytes ?? 0;
-      this.recentFrom = (oldest?.events.at(-1)?.[1].item.modRevision ?? this.seenRevision) + 1;
+      this.recentFrom = (oldest?.links.at(-1)?.event.item.modRevision ?? this.seenRevision) + 1;
     }
   }
 
-  private offer(member: FeedMember, event: WatchEvent): void {
-    const { modRevision } = event.item;
-    if (modRevision < member.from || (event.type === "put" ? member.noPut : member.noDelete)) return;
-    if (member.events.push(event) === 1) this.waiting.set(member, this.readBytes);
-    member.lastRevision = modRevision;
+  private offer(member: FeedMember, link: Link): void {
+    if (!wants(member, link.event)) return;
+    const backlog = this.waiting.get(member);
+    if (backlog === undefined) this.waiting.set(member, { first: link, count: 1, sinceBytes: this.readBytes });
+    else backlog.count += 1;
+    member.lastRevision = link.event.item.modRevision;
   }
 
-  private isReady({ events: [first] }: FeedMember): boolean {
-    return first !== undefined && first.item.modRevision <= this.revision;
+  private isReady(member: FeedMember): boolean {
+    const backlog = this.waiting.get(member);
+    return backlog !== undefined && backlog.first.event.item.modRevision <= this.revision;
   }
 
   private take(member: FeedMember): SeenMessage {
-    const whole = member.events.findLastIndex(({ item }) => item.modRevision <= this.revision) + 1;
-    const events = member.events.splice(0, whole).map((event) => ({ ...event, id: `${event.item.modRevision}` }));
+    const { first = null, count = 0 } = this.waiting.get(member) ?? {};
+    const events: SeenEvent[] = [];
+    this.waiting.delete(member);
+    for (let link = first; link !== null && events.length < count; link = link.next) {
+      const { key, event } = link;
+      if (!isWithin(key, member.range) || !wants(member, event)) continue;
+      if (event.item.modRevision > this.revision) {
+        this.waiting.set(member, { first: link, count: count - events.length, sinceBytes: this.readBytes });
+        break;
+      }
+      events.push({ ...event, id: `${event.item.modRevision}` });
+    }
     const revision = events.at(-1)?.item.modRevision ?? 0;
     member.from = revision + 1;
     member.isProgressDue = false;
-    this.waiting.delete(member);
-    if (member.events.length > 0) this.waiting.set(member, this.readBytes);
+    this.countCopy(member, copyBytes * events.length);
     this.notify();
     return { type: "events", revision, events };
   }
@@ -200,16 +244,30 @@ export class WatchFeed {
   /** Also dismisses the members that wait too long for the end of a revision. */
   private mustWait(): boolean {
     if (this.isOver) return false;
-    const [slowestBytes = this.readBytes] = this.waiting.values();
-    this.share.hold(Math.max(this.recentBytes, this.readBytes - slowestBytes), 3 * this.progressMs);
+    this.countMemory();
     const lagBytes = this.limit(maxLagBytes);
-    for (const [member, sinceBytes] of this.waiting) {
+    for (const [member, { sinceBytes }] of this.waiting) {
       if (this.readBytes - sinceBytes <= lagBytes) return false;
       if (this.isReady(member)) return true;
       member.from = this.seenRevision;
       this.leave(member);
     }
     return false;
+  }
+
+  private countCopy(member: FeedMember, bytes: number): void {
+    this.copiedBytes += bytes - (this.copies.get(member) ?? 0);
+    if (bytes === 0) this.copies.delete(member);
+    else this.copies.set(member, bytes);
+    if (!this.isOver) this.countMemory();
+  }
+
+  private countMemory(): void {
+    const [slowest] = this.waiting.values();
+    const listBytes = Math.max(this.recentBytes, this.readBytes - (slowest?.sinceBytes ?? this.readBytes));
+    // An event keeps its whole message in memory.
+    if (listBytes === 0 && slowest === undefined) this.last = null;
+    this.share.hold(listBytes + this.copiedBytes, 3 * this.progressMs);
   }
 
   /** The recent events and the untaken ones overlap, so each may have the whole allowance. */
@@ -229,4 +287,8 @@ export class WatchFeed {
     this.change.resolve();
     this.change = Promise.withResolvers();
   }
+}
+
+function wants({ from, noPut, noDelete }: FeedMember, { type, item }: WatchEvent): boolean {
+  return item.modRevision >= from && !(type === "put" ? noPut : noDelete);
 }

@@ -170,7 +170,7 @@ class SharedWatch implements PooledWatch {
     this.revision = Math.max(present, use.feed.seenRevision);
     const { noPut = false, noDelete = false } = options;
     const from = (options.from?.revision ?? 0) || this.revision + 1;
-    const state = { events: [], lastRevision: 0, isProgressDue: false, wake: ignore };
+    const state = { lastRevision: 0, isProgressDue: false, wake: ignore };
     this.member = { range: keyRange(options), noPut, noDelete, from, ...state };
     use.feed.join(this.member);
   }
@@ -181,7 +181,7 @@ class SharedWatch implements PooledWatch {
 
   async next(takeTurn?: () => Promise<void>): Promise<SeenMessage | undefined> {
     const { feed } = this.use;
-    const shared = await feed.next(this.member);
+    const shared = await feed.next(this.member, takeTurn);
     if (shared !== "left") return shared;
     if (this.own === null && !this.isClosed) await this.pool.catchUpSlots.take(this);
     if (this.isClosed) return undefined;
