@@ -28,8 +28,11 @@ export class WatchOutput {
     return this.open?.sender === sender;
   }
 
-  /** @param build runs when it is the sender's turn. It returns undefined if there is nothing to send any more */
-  async send(sender: object, build: () => WatchResponse | undefined): Promise<void> {
+  /**
+   * @param build runs when it is the sender's turn. It returns undefined if there is nothing to send any more
+   * @param times how often the response is sent
+   */
+  async send(sender: object, build: () => WatchResponse | undefined, times = 1): Promise<void> {
     const release = this.open?.sender === sender ? this.open.release : await this.acquire();
     this.open = null;
     let isLast = true;
@@ -39,6 +42,7 @@ export class WatchOutput {
       isLast = response.fragment !== true;
       if (!isLast) this.open = { sender, release };
       this.sentAtMs = Date.now();
+      for (let left = times; left > 1; left -= 1) await this.write(response);
       const written = this.write(response);
       this.writes += 1;
       // The connection keeps the order of writes, so the next sender need not wait for the client.

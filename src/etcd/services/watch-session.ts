@@ -120,9 +120,14 @@ export class WatchSession {
     const bytes = requestBytes + 2 * (key.length + end.length);
     const answer = this.answered.then(this.begin(request));
     this.countAhead(bytes);
-    answer.then(this.countAhead.bind(this, -bytes), this.fail);
+    answer.then(this.forgetAnswer.bind(this, bytes), this.fail);
     this.answers.push(answer);
-    while (this.answers.length > 0 && !this.mayReadAhead) await this.answers.shift();
+    while (this.answers.length > 0 && !this.mayReadAhead) await this.answers[0];
+  }
+
+  private forgetAnswer(bytes: number): void {
+    void this.answers.shift();
+    this.countAhead(-bytes);
   }
 
   private get mayReadAhead(): boolean {
@@ -281,7 +286,7 @@ export class WatchSession {
     if (!isReached) return;
     this.sentRevision = revision;
     const progress = { header: header(this.call, { position, revision }), watch_id: invalidId };
-    await Promise.all(Array.from({ length: requests }, () => this.send(progress)));
+    await this.output.send(this, () => (this.closed ? undefined : progress), requests);
   }
 
   /** A node reports progress only every few seconds, so the round asks for each watch that is behind. */
