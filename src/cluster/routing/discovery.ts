@@ -1,6 +1,7 @@
 /** Asks the nodes of a group once for their leader. */
 
 import type { MemberSpecification } from "../../protocol/calls.ts";
+import { Deadline } from "../../support/time.ts";
 import type { Target } from "../target.ts";
 import { firstDiscoveryMs } from "./group-view.ts";
 import { type CallResult, statusIn, type Unserved } from "./node-call.ts";
@@ -43,7 +44,7 @@ interface Inquiry {
 
 /**
  * Asks all nodes for their status, until one names a leader. If it names the suspect, this also waits for a voter that can
- * start an election. A leader that is in doubt counts when it has responded itself.
+ * start an election. A leader that is in doubt counts when it has responded itself. Members that a response names are asked at once.
  */
 export function askForLeader(
   nodes: NodeClient,
@@ -59,7 +60,9 @@ export function askForLeader(
   const isDoubted = view.leader !== null && view.doubts(view.leader);
   const call = { ...statusCall(target, timeoutMs), ...(isDoubted && { doubted: view.leader ?? "" }) };
   const members = nodes.members(target);
-  const unheard = new Set(members.map(({ id }) => id));
+  const deadline = new Deadline(timeoutMs);
+  const [asked, unheard] = [new Set<string>(), new Set<string>()];
+  let hasEnded = false;
   let named: { readonly leader: string; readonly isHearsay: boolean } | null = null;
   let chosen: string | undefined;
   const doubted = new Set(members.map(({ id }) => id).filter((id) => view.doubts(id)));
@@ -67,7 +70,7 @@ export function askForLeader(
   const answered: MemberSpecification[] = [];
   const failed: Unserved[] = [];
   const quiescent: MemberSpecification[] = [];
-  let serving = 0;
+  let [serving, deletions] = [0, 0];
   // The last calls of a request have too little time to show that the members are gone.
   const isCutShort = timeoutMs < Math.min(firstDiscoveryMs, target.timeoutMs / 2);
   return new Promise((resolve) => {
@@ -83,17 +86,21 @@ export function askForLeader(
       const isOther = typeof status?.leader === "string" && status.leader !== member.id;
       if (isOther) named = { leader: status.leader, isHearsay: named?.isHearsay === true || status.quiescent };
       const leader = knownLeader();
+      const present = nodes.members(target);
+      if (!hasEnded && leader === undefined && deadline.remainingMs > 0) ask(present, deadline.timeoutMs);
+      const voters = present.filter(isVoter);
       const awaited = named?.isHearsay === true ? named.leader : chosen;
       const isAwaited = awaited !== undefined && awaited !== suspect && unheard.has(awaited);
       // If a majority of the voters knows no leader, no node leads, or one was only just elected. Learners do not count:
       // only a voter can start an election.
-      const isKnownToNone = answered.filter(isVoter).length * 2 > members.filter(isVoter).length;
+      const isKnownToNone = voters.filter(({ id }) => answered.some((one) => one.id === id)).length * 2 > voters.length;
       const isUseful = leader?.id !== suspect || answered.some((other) => isVoter(other) && other.id !== suspect);
-      const deletions = failed.filter((one) => one.kind === "refusal" && one.refusal.code === "deleted");
-      const isGone = deletions.length * 2 > members.length;
+      if (attempt.kind === "refusal" && attempt.refusal.code === "deleted" && members.includes(member)) deletions += 1;
+      const isGone = deletions * 2 > members.length;
       const isOver = (isKnownToNone && !isAwaited) || isGone || unheard.size === 0;
-      if ((failed.length === members.length && !isCutShort) || isGone) view.forgetMembers();
+      if ((failed.length === asked.size && !isCutShort) || isGone) view.forgetMembers();
       if (!isOver && !(leader !== undefined && isUseful)) return;
+      hasEnded = true;
       // A new group of the same name begins on the nodes in wrangler.toml, so only they can rule it out.
       const isDeleted = isGone && leader === undefined && members === target.members;
       const silent = leader === undefined ? (named?.leader ?? null) : null;
@@ -110,13 +117,20 @@ export function askForLeader(
         silent,
         isHearsay: named?.isHearsay === true,
         restarted: quiescent.find(({ id }) => id === silent),
-        hasMajority: 2 * serving > members.filter(isVoter).length,
+        hasMajority: 2 * serving > voters.length,
       });
     };
-    for (const member of members) {
-      const sent = openCalls.get(member.id) ?? nodes.call(member, call).finally(() => openCalls.delete(member.id));
-      openCalls.set(member.id, sent);
-      void sent.then((attempt) => heard(attempt, member));
-    }
+    const ask = (nodesToAsk: readonly MemberSpecification[], forMs: number): void => {
+      for (const member of nodesToAsk.filter(({ id }) => !asked.has(id))) {
+        const { id } = member;
+        const sent =
+          openCalls.get(id) ?? nodes.call(member, { ...call, timeoutMs: forMs }).finally(() => openCalls.delete(id));
+        openCalls.set(id, sent);
+        asked.add(id);
+        unheard.add(id);
+        void sent.then((attempt) => heard(attempt, member));
+      }
+    };
+    ask(members, timeoutMs);
   });
 }

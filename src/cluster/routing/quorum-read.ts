@@ -40,7 +40,8 @@ export class QuorumRead {
   async run(query: Uint8Array, wake: () => Promise<unknown>): Promise<NodeAnswer | undefined> {
     const { nodes, target } = this;
     const view = nodes.view(target);
-    const asked = nodes.members(target).filter(({ role }) => role === "voter");
+    const knownVoters = (): MemberSpecification[] => nodes.members(target).filter(({ role }) => role === "voter");
+    const asked = knownVoters();
     if (asked.length > maxVoters || !view.beginQuorumRead()) return undefined;
     // The calls outlast a short request, or a distant voter would seem lost.
     const giveUp = (): void => this.outcome.resolve(undefined);
@@ -53,7 +54,8 @@ export class QuorumRead {
     const ask = async (voter: MemberSpecification): Promise<void> => {
       this.take(voter.id, await nodes.call(voter, call));
       // A voter that this isolate did not know may be needed for the majority, or be the only one that knows of a recovery or a deletion.
-      const others = this.voters.filter((id) => !called.has(id));
+      const named = this.first === undefined ? knownVoters().map(({ id }) => id) : this.voters;
+      const others = named.filter((id) => !called.has(id));
       for (const id of others) called.add(id);
       await Promise.all(others.map((id) => ask({ id, role: "voter" })));
     };

@@ -1,0 +1,39 @@
+/** Tests new isolates, which know only the founders, at a resting group whose members have changed. */
+
+import { expect, test } from "vitest";
+import { begin, restMs, served } from "./scenes.ts";
+import { User } from "./user.ts";
+import { inWorld } from "./world.ts";
+
+test.each([
+  [["enam"], ["n2"], []],
+  [["apac", "enam"], [], []],
+  [["weur", "eeur"], [], ["n1", "n2"]],
+  [["weur", "eeur"], ["n1", "n3"], ["n2"]],
+  [["weur"], ["n1"], ["n1", "n2"]],
+])(
+  "with new voters in %j and without %j, n4 serves and stays while %j hang",
+  async (hints, removed, hanging: string[]) => {
+    await inWorld({ seed: 1, map: "A", commitMs: 15, keepLeader: true }, async (world) => {
+      world.timeline.isTracing = false;
+      const admin = await begin(world);
+      const added = hints.map((hint, at) => ({ add: { id: `n${at + 4}`, location_hint: hint } }));
+      const body = JSON.stringify({ changes: [...added, ...removed.map((remove) => ({ remove }))] });
+      served(await admin.ask("POST", "cluster/members?force=true&timeout=30s", { body }));
+      await world.sleep(5000);
+      served(await admin.ask("POST", "cluster/transfer", { body: '{"to":"n4"}' }));
+      await world.sleep(restMs);
+      const before = world.leaders.get("default")!.length;
+      const deliveryOf = world.network.deliveryOf.bind(world.network);
+      world.network.deliveryOf = (passage) =>
+        hanging.some((id) => passage.to === `default/${id}`)
+          ? { kind: "lost", noticedAfterMs: null }
+          : deliveryOf(passage);
+      const query = hanging.length > 0 ? "?timeout=500ms" : "";
+      served(await new User(world, "eu").put(`k${query}`));
+      await world.sleep(restMs);
+      served(await new User(world, "eu").get(query));
+      expect(world.leaders.get("default")).toHaveLength(before);
+    });
+  },
+);
