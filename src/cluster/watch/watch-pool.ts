@@ -9,12 +9,14 @@ import type { Position } from "../routing/node-call.ts";
 import type { StoreClient } from "../store/store.ts";
 import { PatientWatch } from "./patient-watch.ts";
 import { lastEventUpTo, openWatch, type StoreWatch, type WatchOptions } from "./store-watch.ts";
-import { maxOwnStreams, StreamSlots } from "./stream-slots.ts";
+import { StreamSlots } from "./stream-slots.ts";
 import type { SeenMessage } from "./watch-cursor.ts";
 import { type FeedMember, WatchFeed } from "./watch-feed.ts";
 
 /** The interval of progress for the members of a feed. */
 const feedProgressMs = 5000;
+/** A request waits for six calls at once. The platform would queue further ones while their timeouts run. */
+const maxOpenings = 5;
 
 export interface PooledWatch {
   /** The store's revision at the start of the watch. */
@@ -46,7 +48,7 @@ export class WatchPool {
   private readonly signal: AbortSignal;
   private readonly feeds = new Map<string, SharedFeed>();
   private readonly ownSlots = new StreamSlots();
-  /** Streams open one after the other in each lane, because a node limits concurrent reads. */
+  /** Streams open one after the other in each lane. */
   private readonly lanes: Promise<unknown>[] = [];
   private lastRead: Promise<unknown> = Promise.resolve();
   private nextRead: Promise<number> | null = null;
@@ -70,7 +72,7 @@ export class WatchPool {
   }
 
   private openInLane(options: WatchOptions): Promise<StoreWatch> {
-    const before = this.lanes.length < maxOwnStreams ? undefined : this.lanes.shift();
+    const before = this.lanes.length < maxOpenings ? undefined : this.lanes.shift();
     const open = async (): Promise<StoreWatch> => {
       this.signal.throwIfAborted();
       return await openWatch(this.store.cluster, this.store.target, options);
