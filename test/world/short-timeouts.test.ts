@@ -76,3 +76,24 @@ test("a short read of a new isolate finds a new voter while a founder hangs", as
   });
   expect(answer.status).toBe(200);
 });
+
+test.each(["eu", "us", "as"] as const)(
+  "one failed write from %s causes no election, wherever the leader is",
+  async (place) => {
+    await inWorld({ seed: 1, map: "A", commitMs: 15, keepLeader: true }, async (world) => {
+      world.timeline.isTracing = false;
+      served(await (await begin(world)).ask("POST", "cluster/transfer", { body: '{"to":"n2"}' }));
+      await world.sleep(restMs);
+      const before = world.leaders.get("default")!.length;
+      const deliveryOf = world.network.deliveryOf.bind(world.network);
+      let writes = 0;
+      world.network.deliveryOf = (passage) =>
+        passage.what.includes("propose") && (writes += 1) === 1
+          ? { kind: "lost", noticedAfterMs: 90 }
+          : deliveryOf(passage);
+      served(await new User(world, place).put());
+      await world.sleep(5000);
+      expect([writes > 1, world.leaders.get("default")!.length]).toEqual([true, before]);
+    });
+  },
+);

@@ -21,8 +21,6 @@ export interface Discovered {
   readonly failed: readonly Unserved[];
   /** The leader that they have named, if it has not responded as leader itself. */
   readonly silent: string | null;
-  /** Whether a quiescent node has named it, which starts an election on the word of its caller. */
-  readonly isHearsay: boolean;
   /** That node, if it has responded as a quiescent voter. */
   readonly restarted: MemberSpecification | undefined;
   /** Whether most voters have responded as members. */
@@ -115,7 +113,6 @@ export function askForLeader(
         failed,
         answered: answered.toSorted((one, other) => Number(other.id === chosen) - Number(one.id === chosen)),
         silent,
-        isHearsay: named?.isHearsay === true,
         restarted: quiescent.find(({ id }) => id === silent),
         hasMajority: 2 * serving > voters.length,
       });

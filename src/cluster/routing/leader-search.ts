@@ -62,7 +62,7 @@ export class Attempts {
   }
 }
 
-/** Calls also fail in a healthy region. So a leader that fails quickly gets so many more before a request asks for an election. */
+/** Calls also fail in a healthy region. So a suspected leader gets so many more before a request asks for an election. */
 const leaderChances = 2;
 const firstBackoffMs = 10;
 /** An election after a crash or a restart takes some 200 ms. */
@@ -109,7 +109,6 @@ export class LeaderSearch {
   private attemptLimitMs = maxAttemptMs;
   /** How many nodes were asked to start an election. */
   private electionRequests = 0;
-  private chancesLeft = leaderChances;
   private isChecking = false;
   /** Whether an attempt may still take effect. */
   private ambiguous = false;
@@ -214,12 +213,11 @@ export class LeaderSearch {
       if (leader === undefined && this.passedMs >= this.recordsAfterMs(found)) await this.askRecorded(found);
       // A quiescent leader that has lost its term at a restart gets the first chance to lead again.
       const former = this.electionRequests === 0 && this.suspect === null ? found.restarted : undefined;
-      const needsCheck = found.isHearsay && this.suspect === null;
       if (former === undefined) this.suspect = found.silent ?? this.suspect;
       const mayLead =
         leader !== undefined || (found.silent !== null && found.answered.every(({ id }) => id !== found.silent));
       const asked = former === undefined ? found.answered : [former];
-      await (mayLead ? this.replaceSuspect(asked, needsCheck) : this.requestElection(asked));
+      await (mayLead ? this.replaceSuspect(asked) : this.requestElection(asked));
       // That node may be the leader, and further calls would only add to its load.
       if (leader === undefined && found.overloaded) throw this.error("overloaded", overloadedSentence);
       if (leader !== undefined) this.view.forgetLeader(leader.id);
@@ -230,32 +228,29 @@ export class LeaderSearch {
   }
 
   /**
-   * Requests an election once the suspect has had its chances. Neither one late response nor a short timeout is evidence against it.
-   *
-   * @param needsCheck whether a single call has raised the suspicion, and the nodes would believe it
+   * A quiescent node believes its caller. But one failed call, one late response or a short timeout is no evidence against a leader. So
+   * unless a whole attempt has timed out, the suspect is checked first, while the search goes on.
    */
-  private async replaceSuspect(answered: readonly MemberSpecification[], needsCheck = false): Promise<void> {
+  private async replaceSuspect(answered: readonly MemberSpecification[]): Promise<void> {
     if (this.isChecking) return;
-    this.chancesLeft -= 1;
-    const isOverdue = this.passedMs >= firstDiscoveryMs;
-    const isSilent = isOverdue && !needsCheck && this.remainingMs > 0;
-    if (this.chancesLeft < 0 || isSilent) return await this.requestElection(answered);
-    if (!isOverdue && this.passedMs < this.remainingMs / 4) return;
+    const hasEvidence = this.electionRequests > 0 || (this.failure === "timeout" && this.remainingMs > 0);
+    if (hasEvidence) return await this.requestElection(answered);
     this.isChecking = true;
-    const checked = this.checkSuspect(answered, isOverdue ? 1 : leaderChances).finally(() => (this.isChecking = false));
+    const checked = this.checkSuspect(answered).finally(() => (this.isChecking = false));
     this.target.keepAlive?.(checked);
-    if (isOverdue && this.remainingMs > 2 * firstDiscoveryMs) await checked;
   }
 
-  /** Requests an election unless the suspect answers one of so many calls as leader. They can outlast the request. */
-  private async checkSuspect(answered: readonly MemberSpecification[], calls: number): Promise<void> {
-    const { nodes, target, suspect, electionRequests } = this;
+  /** Requests an election unless the suspect answers as leader. The calls can outlast the request. */
+  private async checkSuspect(answered: readonly MemberSpecification[]): Promise<void> {
+    const { nodes, target, suspect } = this;
     const member = nodes.members(target).find(({ id }) => id === suspect);
     const call = statusCall({ ...target, memory: undefined }, firstDiscoveryMs);
-    for (let left = calls; left > 0; left -= 1) {
-      if (member !== undefined && statusIn(await nodes.call(member, call))?.leader === suspect) return;
+    for (let left = leaderChances; left > 0; left -= 1) {
+      const result = member && (await nodes.call(member, call));
+      if (result !== undefined && statusIn(result)?.leader === suspect) return;
+      if (result?.kind !== "unreachable") break;
     }
-    if (electionRequests === this.electionRequests) await this.requestElection(answered, suspect, call);
+    if (this.electionRequests === 0) await this.requestElection(answered, suspect, call);
   }
 
   /** A short request must have time left for the nodes that the records name. */
