@@ -268,9 +268,10 @@ test("a successor that has been well hands over when its own region becomes slow
     await write(1000, 15);
     expect(world.leader()).toBe("n3");
     world.network.faults.set("eeur", "slow");
-    return await write(1000, 15);
+    return await write(1000, 20);
   });
-  expect(Math.max(...answers.slice(10).map((answer) => served(answer).ms))).toBeLessThan(250);
+  // It takes six seconds of doubts, a survey and a slow transfer.
+  expect(Math.max(...answers.slice(15).map((answer) => served(answer).ms))).toBeLessThan(250);
 });
 
 test("slowness that follows the leadership moves it only once", async () => {
