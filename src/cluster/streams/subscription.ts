@@ -31,6 +31,8 @@ export interface SubscribeOptions extends SubscribeRequest {
   readonly signal?: AbortSignal | undefined;
   /** The stream renews it, and releases it at its end. */
   readonly slot?: Slot;
+  /** Runs each opening after the first, for a request with many streams. They tend to fail together. */
+  readonly inTurn?: (<Result>(open: () => Promise<Result>) => Promise<Result>) | undefined;
 }
 
 /**
@@ -142,7 +144,10 @@ export class ResumingStream implements MessageStream {
     const timeoutMs = this.brokenSinceMs + maxBreakMs - Date.now();
     const { position } = this;
     if (timeoutMs <= 0) throw new ApiError("unavailable", "No node is available to serve this stream.", { position });
-    this.replace(await this.reopen(this.options.resume(), timeoutMs, position.node));
+    const open = async (): Promise<void> => {
+      if (!this.over) this.replace(await this.reopen(this.options.resume(), timeoutMs, position.node));
+    };
+    await (this.options.inTurn?.(open) ?? open());
   }
 }
 

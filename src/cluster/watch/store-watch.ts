@@ -7,6 +7,7 @@ import { promptProgressMs } from "../../kv/watch/watch-limits.ts";
 import { answerCopies, isolate, type Share, watchBytesFor } from "../../support/memory.ts";
 import { pause } from "../../support/time.ts";
 import type { ClusterClient, MessageStream } from "../cluster-client.ts";
+import type { SubscribeOptions } from "../streams/subscription.ts";
 import { ApiError, notUnderstood, storeRefusal } from "../errors.ts";
 import type { Position } from "../routing/node-call.ts";
 import type { ReadOptions } from "../store/store.ts";
@@ -15,7 +16,7 @@ import type { Target } from "../target.ts";
 import { idOf, type SeenMessage, WatchCursor, type WatchPoint } from "./watch-cursor.ts";
 
 /** The read options apply to the state at the start of the watch. */
-export interface WatchOptions extends KeySpan, ReadOptions {
+export interface WatchOptions extends KeySpan, ReadOptions, Pick<SubscribeOptions, "inTurn"> {
   /** The start of the watch. Missing: the next change. */
   readonly from?: WatchPoint;
   /** The revision of the last event that the reader has. A store that has not reached it is another one. */
@@ -55,7 +56,7 @@ export async function openWatch(cluster: ClusterClient, target: Target, options:
   const bytes = watchBytesFor(options.isPlain === true ? "plain" : "stateful", keyBytes);
   const slot = isolate.memory().watches.enter(target.timeoutMs, bytes);
   if (slot === null) throw new ApiError("overloaded", "Too many watches are open in this Worker. Try again later.");
-  const subscription = { request: request(), resume, node, consistency, bounds, signal, slot };
+  const subscription = { request: request(), resume, node, consistency, bounds, signal, slot, inTurn: options.inTurn };
   const stream = await cluster.subscribe(target, subscription).catch((error: unknown) => {
     slot.release();
     throw error;

@@ -7,6 +7,7 @@ import { promptProgressMs } from "../../kv/watch/watch-limits.ts";
 import { ApiError } from "../errors.ts";
 import type { Position } from "../routing/node-call.ts";
 import type { StoreClient } from "../store/store.ts";
+import { maxBreakMs } from "../streams/subscription.ts";
 import { PatientWatch } from "./patient-watch.ts";
 import { lastEventUpTo, openWatch, type StoreWatch, type WatchOptions } from "./store-watch.ts";
 import { StreamSlots } from "./stream-slots.ts";
@@ -66,16 +67,26 @@ export class WatchPool {
     return await (range === undefined ? this.openOwn(options, slot) : this.openShared(options, range));
   }
 
-  /** For `SharedWatch` only. */
-  async openStream(options: WatchOptions): Promise<PatientWatch> {
-    return new PatientWatch(await this.openInLane(options), options, (again) => this.openInLane(again));
+  /** For `SharedWatch` only. A watch that has begun waits as long for a stream as after the failure of its node. */
+  async openStream(options: WatchOptions, timeoutMs = this.store.target.timeoutMs): Promise<PatientWatch> {
+    return new PatientWatch(await this.openInLane(options, timeoutMs), options, (again) =>
+      this.openInLane(again, maxBreakMs),
+    );
   }
 
-  private openInLane(options: WatchOptions): Promise<StoreWatch> {
+  private openInLane(options: WatchOptions, timeoutMs: number): Promise<StoreWatch> {
+    const [{ cluster }, target] = [this.store, { ...this.store.target, timeoutMs }];
+    // A stream that fails before its first message still has its lane.
+    let hasLane = true;
+    const inTurn: WatchOptions["inTurn"] = (open) => (hasLane ? open() : this.inLane(open));
+    return this.inLane(() => openWatch(cluster, target, { ...options, inTurn }).finally(() => (hasLane = false)));
+  }
+
+  private inLane<Result>(work: () => Promise<Result>): Promise<Result> {
     const before = this.lanes.length < maxOpenings ? undefined : this.lanes.shift();
-    const open = async (): Promise<StoreWatch> => {
+    const open = async (): Promise<Result> => {
       this.signal.throwIfAborted();
-      return await openWatch(this.store.cluster, this.store.target, options);
+      return await work();
     };
     const opened = before?.then(open) ?? open();
     this.lanes.push(opened.then(ignore, ignore));
@@ -225,12 +236,15 @@ class SharedWatch implements PooledWatch {
 
   private async openOwn(): Promise<PatientWatch> {
     const from = { revision: this.member.from, events: 0 };
-    const own = await this.pool.openStream({
-      ...this.options,
-      from,
-      progressMs: promptProgressMs,
-      reportsCompaction: true,
-    });
+    const own = await this.pool.openStream(
+      {
+        ...this.options,
+        from,
+        progressMs: promptProgressMs,
+        reportsCompaction: true,
+      },
+      maxBreakMs,
+    );
     this.own = own;
     if (this.isClosed) this.closeOwn();
     return own;
