@@ -21,6 +21,8 @@ export interface Discovered {
   readonly failed: readonly Unserved[];
   /** The leader that they have named, if it has not responded as leader itself. */
   readonly silent: string | null;
+  /** Whether any voter has responded as quiescent. */
+  readonly isResting: boolean;
   /** That node, if it has responded as a quiescent voter. */
   readonly restarted: MemberSpecification | undefined;
   /** Whether most voters have responded as members. */
@@ -113,6 +115,7 @@ export function askForLeader(
         failed,
         answered: answered.toSorted((one, other) => Number(other.id === chosen) - Number(one.id === chosen)),
         silent,
+        isResting: quiescent.length > 0,
         restarted: quiescent.find(({ id }) => id === silent),
         hasMajority: 2 * serving > voters.length,
       });

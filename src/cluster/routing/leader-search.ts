@@ -109,6 +109,7 @@ export class LeaderSearch {
   private attemptLimitMs = maxAttemptMs;
   /** How many nodes were asked to start an election. */
   private electionRequests = 0;
+  private chancesLeft = leaderChances;
   private isChecking = false;
   /** Whether an attempt may still take effect. */
   private ambiguous = false;
@@ -217,7 +218,8 @@ export class LeaderSearch {
       const mayLead =
         leader !== undefined || (found.silent !== null && found.answered.every(({ id }) => id !== found.silent));
       const asked = former === undefined ? found.answered : [former];
-      await (mayLead ? this.replaceSuspect(asked) : this.requestElection(asked));
+      if (mayLead && found.isResting) await this.replaceSuspect(asked);
+      else if (!mayLead || !this.givesChance()) await this.requestElection(asked);
       // That node may be the leader, and further calls would only add to its load.
       if (leader === undefined && found.overloaded) throw this.error("overloaded", overloadedSentence);
       if (leader !== undefined) this.view.forgetLeader(leader.id);
@@ -225,6 +227,12 @@ export class LeaderSearch {
       this.suspect = former === undefined ? found.silent : null;
       return undefined;
     });
+  }
+
+  /** Whether the suspect of an active group goes unreported for now. Its followers check it themselves. */
+  private givesChance(): boolean {
+    this.chancesLeft -= 1;
+    return this.chancesLeft >= 0 && this.passedMs < firstDiscoveryMs;
   }
 
   /**
