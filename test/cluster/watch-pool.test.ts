@@ -20,7 +20,7 @@ test("streams that open at once leave one call free", async () => {
 test("so do streams that resume at once", async () => {
   useBudget();
   const value = encodeWatchMessage({ type: "created", revision: 1 });
-  const subscribe = vi.fn(async (_: unknown, _options: SubscribeOptions) => ({ next: async () => ({ value }) }));
+  const subscribe = vi.fn(async (_target: unknown, _options: SubscribeOptions) => ({ next: async () => ({ value }) }));
   const store = { cluster: { subscribe }, target: { timeoutMs: 1000 } } as unknown as StoreClient;
   const pool = new WatchPool(store, new AbortController().signal);
   for (let key = 0; key < 20; key += 1) await pool.openStream({ key: Uint8Array.of(key), rangeEnd: null });
