@@ -229,7 +229,7 @@ export class LeaderSearch {
     });
   }
 
-  /** Whether the suspect of an active group goes unreported for now. Its followers check it themselves. */
+  /** Whether the suspect of an active group gets another call before it is reported. Its followers check it themselves. */
   private givesChance(): boolean {
     this.chancesLeft -= 1;
     return this.chancesLeft >= 0 && this.passedMs < firstDiscoveryMs;
