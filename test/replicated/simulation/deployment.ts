@@ -74,12 +74,12 @@ export class Deployment {
   private readonly random: Random;
   private readonly isolates: readonly Isolate[];
 
-  constructor(seed: number, trace: TraceHash) {
+  constructor(seed: number, trace: TraceHash, mayDiffer = false) {
     const { timeline } = this;
     this.random = new Random(seed, "clocks");
     this.network = new Network(new Random(seed, "network"), { latencyMs: 3, jitterMs: 2, slowShare: 0 });
     this.runtime = { timeline, network: this.network, note: (actor, what) => trace.note(timeline.nowMs, actor, what) };
-    this.undo.push(installPlatform(timeline, new Random(seed, "platform"), this.runtime));
+    this.undo.push(installPlatform(timeline, new Random(seed, "platform"), this.runtime, mayDiffer));
     this.service = new Service(this.runtime, new Random(seed, "service"));
     const { fetch } = globalThis;
     Object.assign(globalThis, { fetch: this.service.fetch.bind(this.service) });

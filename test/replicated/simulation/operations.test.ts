@@ -58,6 +58,12 @@ beforeEach(() => {
 
 afterEach(() => deployment.close());
 
+/** For a test that gives its nodes different definitions, which their comparison reports. */
+function allowDivergence(): void {
+  deployment.close();
+  deployment = new Deployment(1, new TraceHash(), true);
+}
+
 /** Calls the object from a Worker. */
 async function use<Result>(work: (stub: Stub) => Promise<Result>, name = "a", using = replicas): Promise<Result> {
   const { timeline } = deployment;
@@ -199,6 +205,7 @@ test("a virtual table of an earlier release's constructor refuses the writes tha
 });
 
 test("a node gets the table that an earlier release's constructor has created on the others", async () => {
+  allowDivergence();
   await extendAndUpgrade(["CREATE TABLE IF NOT EXISTS log (cents)"], ["n1", "n2"]);
   await run("INSERT INTO log VALUES (1)");
   await pass(3000);
@@ -206,6 +213,7 @@ test("a node gets the table that an earlier release's constructor has created on
 });
 
 test.each(nodes)("%s gets the column that an earlier release's constructor has added on the others", async (away) => {
+  allowDivergence();
   const definitions = ["ALTER TABLE lines ADD COLUMN note TEXT"];
   deployment.firstClass = ledgerOn(former.Replicated);
   await use((stub) => stub.add(1));
