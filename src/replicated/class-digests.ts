@@ -7,6 +7,7 @@ import { RowHash } from "../sql/row-hash.ts";
 import type { DigestPart, Sql } from "../state-machine.ts";
 import type { ClassState } from "./class-state.ts";
 import { isPartTable } from "./part-tables.ts";
+import { earlierValuesTable } from "./tables/earlier-values.ts";
 import type { RowCapture } from "./tables/row-capture.ts";
 import type { WatchedSchema } from "./tables/watched-schema.ts";
 
@@ -43,7 +44,7 @@ export class ClassDigests {
 /** Snapshots of 75fb1e0 have changed the types and rowids of a class, which can tell. The library can't in its own tables. */
 function shapesOf(sql: Sql, { tables }: WatchedSchema, hasLeftovers: boolean): readonly Shape[] {
   return machineTables(sql)
-    .filter((name) => !isPartTable(name))
+    .filter((name) => !isPartTable(name) && name !== earlierValuesTable)
     .flatMap((name) => {
       const own = tables.find((table) => table.name === name);
       if (own === undefined) return readShapes(sql, [name]);

@@ -6,7 +6,8 @@ import type { MigrationRecord } from "./log-record.ts";
 import { isHalfRestored } from "./marks.ts";
 import type { Methods, MethodsHost } from "./methods.ts";
 import { namesPartTable } from "./part-tables.ts";
-import { markMigrated, mayHaveLeftovers, takeOverLeftovers, takeOverValues } from "./tables/leftovers.ts";
+import { keepEarlierValues, takeOverEarlierValues } from "./tables/earlier-values.ts";
+import { markMigrated, mayHaveLeftovers, takeOverLeftovers } from "./tables/leftovers.ts";
 import { type Change, maxChangeBytes } from "./tables/recorder.ts";
 import { isStorageFailure } from "./replicated-class.ts";
 import type { Moment } from "./same-world.ts";
@@ -66,6 +67,7 @@ export class ClassState {
     const [row] = sql.exec<{ version: number; time_ms: number }>(select).toArray();
     if (row === undefined) sql.exec("INSERT INTO replicated_state VALUES (1, 0, 0)");
     else [this.version, this.timeMs] = [row.version, row.time_ms];
+    keepEarlierValues(sql, object);
     this.checkLeftovers();
     this.nextMigrationMs = this.isOld ? 0 : Number.POSITIVE_INFINITY;
   }
@@ -206,7 +208,7 @@ export class ClassState {
     try {
       if (this.hasLeftovers) takeOverLeftovers(sql, this.host.capture, recorder);
       const isNew = this.version === 0 && this.host.capture.watch().tables.length === 0;
-      if (!isNew) takeOverValues(recorder.watch(sql), object.earlierValues?.() ?? [], this.host.parts.values);
+      if (!isNew) takeOverEarlierValues(recorder.watch(sql));
       for (let { from } = progress; from < to; from += 1) {
         progress.from = from;
         yield* this.methods.changeTables(object.migration(from), { ...this.now(), clusterMs }, rewrite);

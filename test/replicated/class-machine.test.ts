@@ -442,24 +442,3 @@ test("digests follow the tables that migrations change and that calls create", (
   expect(other.sql.exec("SELECT v2 FROM items").toArray()).toHaveLength(1);
   expectFresh();
 });
-
-test("the next migration gives all nodes the values that a constructor of 75fb1e0 has put, once", () => {
-  class Journaled extends Stock {
-    override migrate(from: number): void {
-      const { values } = this.scope.parts;
-      values.put([[`seen from ${from}`, values.get("journal") ?? null]]);
-      values.delete("journal");
-    }
-
-    nothing(): void {}
-  }
-  const storages = [new ClassNode(new Journaled()).sql, new ClassNode(new Journaled()).sql];
-  const lists = [2, 3].map((version) => {
-    const [leader, other] = storages.map((sql) => new ClassNode(new Journaled(), { version, sql }));
-    for (const node of [leader!, other!]) node.index = 10 * version;
-    Object.assign(leader!.object, { earlierValues: () => [["journal", 7]] });
-    leader!.apply(write("nothing"), {}, [other!]);
-    return Object.fromEntries(other!.machine.parts.values.list({}));
-  });
-  expect(lists.at(-1)).toEqual({ "seen from 1": 7, "seen from 2": null });
-});

@@ -35,6 +35,7 @@ export interface ClassOptions {
   readonly deletes?: readonly string[];
   readonly checksMethods?: boolean;
   readonly instance?: Instance;
+  readonly earlierValues?: Record<string, unknown>;
   /** Leaves it to the log to create the tables of a new node. */
   readonly isEmpty?: boolean;
   /** The storage of an earlier node with other code. A new node gets its tables at once. */
@@ -76,6 +77,7 @@ export class ClassNode {
       },
       migration: (from) => ({ run: () => (from === 0 ? instance.create() : instance.migrate(from)), isAsync: false }),
       ...(options.instance && { instance: options.instance }),
+      earlierValues: () => Object.entries(options.earlierValues ?? {}),
       mistake: () => null,
       enter: (scope) => {
         instance.scope = scope;

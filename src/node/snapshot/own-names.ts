@@ -20,6 +20,7 @@ const derived = ["cursor", "cut", "staged", "watch"];
 const parts = [
   "attendance",
   "calls",
+  "earlier_values",
   "effects",
   "import_parts",
   "imports",

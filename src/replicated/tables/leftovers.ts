@@ -9,12 +9,10 @@ import { modeTable, withQuietTrigger } from "./fence.ts";
 import type { Recorder } from "./recorder.ts";
 import type { RowCapture } from "./row-capture.ts";
 import { readStatements } from "./statement.ts";
-import type { StoredValues } from "./stored-values.ts";
 import type { WatchedSchema } from "./watched-schema.ts";
 
 /** Says that the rowids and definitions have come through a migration of this release, or a later one. */
 const mark = "rowids";
-const valuesMark = "earlier values";
 
 /** Nothing notes the writes to a virtual table with rows of its own, so a migration must check each one. */
 export function mayHaveLeftovers(sql: Sql, read: () => WatchedSchema): boolean {
@@ -44,18 +42,6 @@ export function takeOverLeftovers(sql: Sql, capture: RowCapture, recorder: Recor
   for (const { name } of triggers) define(`DROP TRIGGER IF EXISTS ${quoted(name)}`);
   shareRowids(recorder.watch(sql), capture.watch());
   for (const trigger of triggers.flatMap((entry) => readStatements(entry.sql))) define(withQuietTrigger(trigger));
-}
-
-/**
- * Copies the values that a constructor has put, once. A migrator can have its journal there, and would begin again without it.
- *
- * @param sql is recorded
- */
-export function takeOverValues(sql: Sql, earlier: Iterable<[string, unknown]>, values: StoredValues): void {
-  const entries = [...earlier];
-  if (entries.length === 0 || readMark(sql, valuesMark) !== undefined) return;
-  values.put(entries.filter(([key]) => values.get(key) === undefined));
-  writeMark(sql, valuesMark, 1);
 }
 
 /** Whether it is a trigger that would run again when a node repeats the changed rows. */

@@ -12,7 +12,7 @@ export function createValues(sql: Sql): void {
 }
 
 /** Like the platform, a clone keeps the fields of an object and drops its class. It can take far more memory than its original. */
-function encodeForPut(value: unknown): Uint8Array {
+export function encodeForPut(value: unknown): Uint8Array {
   try {
     return encodeStored(value, "The value contains");
   } catch {
