@@ -1,0 +1,141 @@
+/** Reads the rows whose keys the triggers have noted, as edits for the other nodes. */
+
+import { notesTable } from "../../node/snapshot/own-names.ts";
+import { compareKey, listed, quoted, toRead } from "../../node/snapshot/table-shape.ts";
+import { type Exact, joined, maxValues, readExact, sizeOf } from "../../sql/exact.ts";
+import type { Value } from "../../sql/insert-rows.ts";
+import type { Sql } from "../../state-machine.ts";
+import { maxChangeBytes, maxChangedValues } from "./recorder.ts";
+import type { TableEdits } from "./row-edits.ts";
+import { noted, type WatchedSchema, type WatchedTable } from "./watched-schema.ts";
+
+/** Up to so many notes, JavaScript groups them faster than SQLite sets up its temporary tables. */
+const fewNotes = 100;
+
+/**
+ * Returns null if the rows are too large.
+ *
+ * @param count the number of notes
+ * @param mayReplace whether a new row may have replaced one with its key
+ */
+export function readEdits(
+  sql: Sql,
+  { tables }: WatchedSchema,
+  count: number,
+  mayReplace: boolean,
+): readonly TableEdits[] | null {
+  const select = `SELECT ${count > fewNotes ? "DISTINCT" : ""} number FROM ${notesTable}`;
+  const numbers =
+    tables.length === 1
+      ? [0]
+      : sql
+          .exec(select)
+          .toArray()
+          .map((row) => row["number"]);
+  const all: TableEdits[] = [];
+  let [bytes, values] = [0, 0];
+  for (const table of tables.filter(({ number }) => numbers.includes(number))) {
+    const edits: TableEdits = { table, deleted: [], columns: table.columns, inserted: [], updated: [] };
+    all.push(edits);
+    if (count > fewNotes && !keysFit(sql, table)) return null;
+    const notes = readNotes(sql, table, count);
+    const added = notes.filter(({ what }) => what.includes(noted.added)).length;
+    values += added * table.columns.length;
+    if (values > maxChangedValues) return null;
+    if (added > 0) bytes += addInserts(sql, edits, maxChangeBytes - bytes);
+    for (const { key, what } of notes) {
+      const edited = addEdit(sql, edits, key, what, mayReplace);
+      bytes += edited.reduce<number>((sum, value) => sum + sizeOf(value) + 2, 0);
+      values += edited.length;
+      if (bytes > maxChangeBytes || values > maxChangedValues) return null;
+    }
+  }
+  return all;
+}
+
+function keysFit(sql: Sql, { number, key }: WatchedTable): boolean {
+  const names = key.map((_, at) => `k${at}`);
+  const size = joined(
+    names.map((name) => `ifnull(octet_length(${name}), 0)`),
+    "+",
+  );
+  const select = `SELECT total(${size}) AS bytes, count(*) AS keys FROM (SELECT DISTINCT ${names.join(", ")} FROM ${notesTable} WHERE number = ?)`;
+  const [found] = sql.exec<{ bytes: number; keys: number }>(select, number).toArray();
+  return found !== undefined && found.bytes <= maxChangeBytes && found.keys * key.length <= maxChangedValues;
+}
+
+/** Returns what has happened to each key of a table. `count` is that of all notes. */
+function readNotes(
+  sql: Sql,
+  table: WatchedTable,
+  count: number,
+): readonly { key: readonly Exact[]; what: readonly string[] }[] {
+  const keys = toRead(table, table.key).map(({ affinity }, at) => ({ name: `k${at}`, affinity }));
+  const read = (what: string, end: string): Exact[][] =>
+    readExact(sql, [{ name: what, affinity: "other" }, ...keys], `FROM ${notesTable} WHERE number = ? ${end}`, [
+      table.number,
+    ]);
+  // Other keys can be equal for SQLite only.
+  const mayBeNumbers = keys.length === 1 && keys[0]?.affinity === "numeric";
+  const all = count <= fewNotes && mayBeNumbers ? read("what", "") : null;
+  if (all?.every(([, key]) => typeof key === "number") === true) {
+    const byKey = Map.groupBy(all, ([, key = null]) => key);
+    return Array.from(byKey, ([key, notes]) => ({ key: [key], what: notes.map(([what]) => what as string) }));
+  }
+  const groups = table.collations.map((collation, at) => `k${at}${collation}`).join(", ");
+  const grouped = read("group_concat(DISTINCT what)", `GROUP BY ${groups}`);
+  return grouped.map(([what, ...key]) => ({ key, what: (what as string).split(",") }));
+}
+
+/** Reads all new rows with one statement, unless they have more than `maxBytes`. Returns their size. */
+function addInserts(sql: Sql, { table, inserted }: TableEdits, maxBytes: number): number {
+  const { name, number, key, collations, columns } = table;
+  const keys = key.map((column, at) => quoted(column) + (collations[at] ?? "")).join(", ");
+  const added = `SELECT ${collations.map((collation, at) => `k${at}${collation}`).join(", ")} FROM ${notesTable} WHERE number = ${number} AND what = '${noted.added}'`;
+  // For one column SQLite picks an index by the collation on the left alone. For several, one there would rule out all indexes.
+  const source = `FROM ${quoted(name)} WHERE (${key.length === 1 ? keys : listed(key)}) IN (${added})`;
+  const size = joined(
+    columns.map((column) => `ifnull(octet_length(${quoted(column)}), 0)`),
+    "+",
+  );
+  const [measured] = sql.exec<{ bytes: number }>(`SELECT total(${size}) AS bytes ${source}`).toArray();
+  const bytes = measured?.bytes ?? 0;
+  if (bytes > maxBytes) return bytes;
+  for (const row of readExact(sql, toRead(table, columns), `${source} ORDER BY ${keys}`)) inserted.push(row);
+  return bytes;
+}
+
+/** Adds what else has happened to a key. Returns the values that this has added. */
+function addEdit(
+  sql: Sql,
+  edits: TableEdits,
+  key: readonly Exact[],
+  what: readonly string[],
+  mayReplace: boolean,
+): readonly Exact[] {
+  const { table } = edits;
+  const read = (columns: readonly string[]): Exact[] | undefined => {
+    const values: Value[] = [];
+    const source = `FROM ${quoted(table.name)} WHERE ${compareKey(table, "=", key, values)}`;
+    return readExact(sql, toRead(table, columns), source, values)[0];
+  };
+  const columns = table.looseColumns.filter((_, at) => what.some((digits) => digits[at] === "1"));
+  const isRemoved = what.includes(noted.removed);
+  if (what.includes(noted.added)) {
+    if (!isRemoved && !mayReplace) return [];
+    edits.deleted.push(key);
+    return key;
+  }
+  // One statement can't have so many values.
+  if (!isRemoved && columns.length + key.length > maxValues) {
+    const row = read(table.columns);
+    edits.deleted.push(key);
+    if (row !== undefined) edits.inserted.push(row);
+    return row ?? key;
+  }
+  const values = isRemoved ? undefined : read(columns.length > 0 ? columns : table.key);
+  if (values === undefined) edits.deleted.push(key);
+  else if (columns.length > 0) edits.updated.push({ key, columns, values });
+  else return [];
+  return [...key, ...(values ?? [])];
+}
