@@ -170,7 +170,9 @@ export class Methods {
     const { length } = recorder;
     // The method may change its arguments.
     const args = decodeValue(encodeValue(invocation.args, "")) as readonly unknown[];
-    const result = yield* caught(invocation.method, this.write({ ...invocation, args }));
+    // To reach that limit takes seconds, and further runs would use up the caller's time.
+    const endsCheck = (error: unknown): boolean => error instanceof WroteTooMuch;
+    const result = yield* caught(invocation.method, this.write({ ...invocation, args }), endsCheck);
     return { changes: [...invocation.sql.writes, ...recorder.since(length)], result };
   }
 
@@ -353,12 +355,12 @@ export class Methods {
   }
 }
 
-/** Returns the error of the steps as a result. */
-function* caught(method: string, steps: Steps<Uint8Array>): Steps<Uint8Array> {
+/** Returns the error of the steps as a result, unless it `passes`. */
+function* caught(method: string, steps: Steps<Uint8Array>, passes?: (error: unknown) => boolean): Steps<Uint8Array> {
   try {
     return yield* steps;
   } catch (error) {
-    if (error instanceof StorageFailure || error instanceof MustAwait) throw error;
+    if (error instanceof StorageFailure || error instanceof MustAwait || passes?.(error) === true) throw error;
     return encodeError(error, method);
   }
 }

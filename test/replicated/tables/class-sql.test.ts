@@ -27,3 +27,25 @@ test("rowsWritten is the same while the leader sends a snapshot", () => {
   expect(counts).toEqual([0, 1].map((value) => ({ kind: "returned", value })));
   expect(exactRows(copy.sql)).toEqual(exactRows(node.sql));
 });
+
+class Looping extends TestClass {
+  runs = 0;
+
+  create(): void {
+    this.sql.exec("CREATE TABLE t (id INTEGER PRIMARY KEY, name)");
+  }
+
+  overflow(): void {
+    this.runs += 1;
+    for (let id = 0; id < 9; id += 1) this.sql.exec("INSERT INTO t VALUES (?, ?)", id, "x".repeat(1_000_000));
+  }
+}
+
+test("the check of methods runs one that writes too much only once", () => {
+  const instance = new Looping();
+  const node = new ClassNode(instance, { checksMethods: true });
+  expect(node.apply(write("overflow"))).toMatchObject({
+    error: { message: expect.stringContaining("overflow() wrote more than") as unknown },
+  });
+  expect([instance.runs, exactRows(node.sql)]).toEqual([1, []]);
+});
