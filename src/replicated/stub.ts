@@ -46,6 +46,7 @@ interface Binding {
 const defaultTimeoutMs = 10_000;
 /** A Worker may take the names of methods from its requests. */
 const maxKnownWrites = 1024;
+const maxKnownLength = 256;
 /** The platform can end a request without running its `finally`. */
 const maxHeldMs = 60_000;
 /** What an open call takes beside its arguments. */
@@ -92,7 +93,7 @@ export function stubOf(
     if (!known.has(method) && (consistency === "stale" || (await clientOf(target).mayBeRead(target, method)))) {
       const result = await read(left(), { method, args }, consistency);
       if (result.kind !== "notARead") return result;
-      if (result.needsLog !== true && known.size < maxKnownWrites) known.add(method);
+      if (result.needsLog !== true && known.size < maxKnownWrites && method.length <= maxKnownLength) known.add(method);
     }
     const id = crypto.getRandomValues(new Uint8Array(callIdBytes));
     const keptMs = Math.ceil(Math.min(timeoutMs, maxKeptMs)) + keptLongerMs;
