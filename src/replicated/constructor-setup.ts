@@ -2,7 +2,7 @@
 
 import type { Sql } from "../state-machine.ts";
 import type { Scope } from "./replicated-class.ts";
-import { readStatements } from "./tables/statement.ts";
+import { readStatements, type Statement, tableAfter } from "./tables/statement.ts";
 
 export class ConstructorSetup {
   /** Whether the constructor, or code that it has started, was refused the storage and may have given up without a word. */
@@ -16,13 +16,14 @@ export class ConstructorSetup {
 
   /** Returns false for SQL that can't wait, because it has a result or must not run twice. */
   addStatement(text: string): boolean {
-    const statements = readStatements(text);
+    const statements = readStatements(text).filter((statement) => !enablesForeignKeys(statement));
+    if (statements.length === 0) return true;
     const canWait = statements.every(({ tokens }) => {
       const keys = tokens.slice(0, 6).map(({ key }) => key);
       return (keys[0] === "create" && keys.includes("exists")) || (keys[0] === "alter" && keys.includes("add"));
     });
     if (!canWait) return false;
-    this.statements.push(...statements.map((statement) => statement.text));
+    for (const statement of statements) this.statements.splice(placeOf(statement, this.statements), 0, statement.text);
     // It has tried whether a column exists, and has gone on.
     this.isUnfinished = false;
     return true;
@@ -61,6 +62,19 @@ export class ConstructorSetup {
         "once and on one node. Read values from the storage in the methods that need them.",
     );
   }
+}
+
+/** They are always on when a call begins. */
+function enablesForeignKeys({ tokens }: Statement): boolean {
+  return /^pragma foreign_keys [=(] (?:on|1|true|yes)(?: \))?$/.test(tokens.map(({ value }) => value).join(" "));
+}
+
+/** A constructor can alter the table of older objects first, and catch the error in new ones. So its creation goes before that. */
+function placeOf(statement: Statement, earlier: readonly string[]): number {
+  const table = tableAfter("create", statement);
+  const alters = (text: string): boolean => readStatements(text).some((one) => tableAfter("alter", one) === table);
+  const at = table === undefined ? -1 : earlier.findIndex(alters);
+  return at < 0 ? earlier.length : at;
 }
 
 /** Lists a value with all that its maps, sets, arrays and plain objects hold. Objects of libraries can have caches. */
