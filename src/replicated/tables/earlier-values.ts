@@ -11,18 +11,30 @@ import { createValues, encodeForPut, valuesTable } from "./stored-values.ts";
  */
 export const earlierValuesTable = "replicated_earlier_values";
 const mark = "earlier values";
+/** The node's own values at its last start. They change if a deploy goes back to 75fb1e0. */
+const seenTable = "raft_watch_values";
+const columns = "(key TEXT PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID";
 
-/** Call it when a node starts. The values of a snapshot take precedence over its own. @param sql is not recorded */
+/**
+ * Call it when a node starts. The values of a snapshot take precedence over those that it had before.
+ *
+ * @param sql is not recorded
+ */
 export function keepEarlierValues(sql: Sql, object: ReplicatedClass): void {
-  let isKept: boolean | undefined;
-  for (const [key, value] of object.earlierValues?.() ?? []) {
-    isKept ??= exists(sql) || readMark(sql, mark) !== undefined;
-    if (isKept) return;
-    sql.exec(
-      "CREATE TABLE IF NOT EXISTS replicated_earlier_values (key TEXT PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID",
-    );
+  if (readMark(sql, mark) !== undefined) return;
+  // An unfinished list would keep SQLite from dropping any table.
+  const own = [...(object.earlierValues?.() ?? [])];
+  if (own.length === 0) return;
+  const isKept = exists(sql);
+  sql.exec(`CREATE TABLE IF NOT EXISTS replicated_earlier_values ${columns}`);
+  sql.exec(`CREATE TABLE IF NOT EXISTS ${seenTable} ${columns}`);
+  for (const [key, value] of own) {
     try {
-      sql.exec(`INSERT INTO ${earlierValuesTable} VALUES (?, ?)`, key, encodeForPut(value));
+      const row = [key, encodeForPut(value)];
+      const seen = sql.exec(`SELECT 1 FROM ${seenTable} WHERE key = ? AND value = ?`, ...row).toArray();
+      if (isKept && seen.length > 0) continue;
+      for (const table of [earlierValuesTable, seenTable])
+        sql.exec(`INSERT OR REPLACE INTO ${table} VALUES (?, ?)`, ...row);
     } catch (error) {
       if (isStorageFailure(error)) throw error;
       object.failed(`the copy of the stored value ${JSON.stringify(key)}`, error);

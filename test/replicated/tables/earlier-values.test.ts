@@ -1,6 +1,7 @@
 /** Tests how the values that a constructor has put under 75fb1e0 reach all nodes. */
 
 import { expect, test } from "vitest";
+import { keepEarlierValues } from "../../../src/replicated/tables/earlier-values.ts";
 import { ClassNode, TestClass, write } from "../class-node.ts";
 import { bySnapshot } from "../copies.ts";
 
@@ -42,6 +43,27 @@ test.each([
   leader.apply(write("nothing"), {}, [sender]);
   expect(valuesOf(sender)).toEqual({ "seen from 1": 7 });
   expect(leader.state).toEqual(sender.state);
+});
+
+test("values that have changed after a return to 75fb1e0 replace those that were kept", () => {
+  const copy = bySnapshot(deploy(2, { journal: 7 }), new Journaled(), undefined, deploy(2, { journal: 6 }));
+  const leader = deploy(2, { journal: 8 }, copy);
+  leader.apply(write("nothing"));
+  expect(valuesOf(leader)).toEqual({ "seen from 1": 8 });
+});
+
+test("no start leaves the platform's list of values open", () => {
+  const node = deploy(2, { journal: 7 });
+  let open = 0;
+  function* earlierValues(): Iterable<[string, unknown]> {
+    open += 1;
+    yield ["journal", 7];
+    open -= 1;
+  }
+  keepEarlierValues(node.sql, { ...node.object, earlierValues });
+  node.apply(write("nothing"));
+  keepEarlierValues(node.sql, { ...node.object, earlierValues });
+  expect(open).toBe(0);
 });
 
 test("nodes that have drawn different values are not in dispute", () => {
