@@ -23,7 +23,8 @@ export class ConstructorSetup {
       return (keys[0] === "create" && keys.includes("exists")) || (keys[0] === "alter" && keys.includes("add"));
     });
     if (!canWait) return false;
-    for (const statement of statements) this.statements.splice(placeOf(statement, this.statements), 0, statement.text);
+    for (const statement of statements)
+      this.statements.splice(positionOf(statement, this.statements), 0, statement.text);
     // It has tried whether a column exists, and has gone on.
     this.isUnfinished = false;
     return true;
@@ -70,7 +71,7 @@ function enablesForeignKeys({ tokens }: Statement): boolean {
 }
 
 /** A constructor can alter the table of older objects first, and catch the error in new ones. So its creation goes before that. */
-function placeOf(statement: Statement, earlier: readonly string[]): number {
+function positionOf(statement: Statement, earlier: readonly string[]): number {
   const table = tableAfter("create", statement);
   const alters = (text: string): boolean => readStatements(text).some((one) => tableAfter("alter", one) === table);
   const at = table === undefined ? -1 : earlier.findIndex(alters);
