@@ -205,6 +205,20 @@ test("values of many pages arrive as they are at the end, also after a failed at
   expect(await successor.read(({ storage }) => [...storage.kv.list()])).toEqual(all);
 });
 
+test("tables can be dropped after a move of values, also after one that has failed", async () => {
+  const { name, plain } = movingPair();
+  await runInDurableObject(plain(), async (_, state) => {
+    const { kv, sql } = state.storage;
+    for (const key of ["b", "c"]) kv.put(key, 1);
+    kv.put("a", /a/.exec("a"));
+    await expect(moveTables(state, LAB, name)).rejects.toThrow("named properties");
+    expect(() => sql.exec("CREATE TABLE spare (a); DROP TABLE spare")).not.toThrow();
+    kv.delete("a");
+    await moveTables(state, LAB, name);
+    expect(() => sql.exec("DROP TABLE notes")).not.toThrow();
+  });
+});
+
 test("a second object that moves to a name leaves its values alone", async () => {
   const { name, plain, successor } = movingPair();
   await runInDurableObject(plain(), (_, state) => moveTables(state, LAB, name));

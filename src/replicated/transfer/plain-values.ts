@@ -24,8 +24,17 @@ export const valuesShape: TableShape = {
 const maxMovedValueBytes = 1_990_000;
 
 export function hasValues(kv: SyncKvStorage): boolean {
-  const [first] = kv.list();
+  const [first] = closingList(kv, {});
   return first !== undefined;
+}
+
+/** An unfinished list keeps SQLite from dropping any table, and only the next list ends it. */
+function* closingList(kv: SyncKvStorage, range: SyncKvListOptions): Iterable<[string, unknown]> {
+  try {
+    yield* kv.list(range);
+  } finally {
+    Array.from(kv.list({ limit: 1 }));
+  }
 }
 
 /** Like `readPage`. Throws an error for a key or a value that would change. */
@@ -38,7 +47,7 @@ export function readValues(
   const rows = new Map<string, Uint8Array>();
   let bytes = 0;
   let last: Row | null = null;
-  for (const [key, value] of kv.list(range)) {
+  for (const [key, value] of closingList(kv, range)) {
     if (rows.size >= sliceRows || bytes >= sliceBytes) {
       last = [...rows.keys()].slice(-1);
       break;
