@@ -6,7 +6,7 @@ import type { MigrationRecord } from "./log-record.ts";
 import { isHalfRestored } from "./marks.ts";
 import type { Methods, MethodsHost } from "./methods.ts";
 import { namesPartTable } from "./part-tables.ts";
-import { keepEarlierValues, takeOverEarlierValues } from "./tables/earlier-values.ts";
+import { dropEarlierValues, hasEarlierValues, keepEarlierValues } from "./tables/earlier-values.ts";
 import { markMigrated, mayHaveLeftovers, takeOverLeftovers } from "./tables/leftovers.ts";
 import { type Change, maxChangeBytes } from "./tables/recorder.ts";
 import { isStorageFailure } from "./replicated-class.ts";
@@ -208,7 +208,8 @@ export class ClassState {
     try {
       if (this.hasLeftovers) takeOverLeftovers(sql, this.host.capture, recorder);
       const isNew = this.version === 0 && this.host.capture.watch().tables.length === 0;
-      if (!isNew) takeOverEarlierValues(recorder.watch(sql));
+      if (!isNew && hasEarlierValues(sql)) this.host.parts.values.create();
+      dropEarlierValues(recorder.watch(sql));
       for (let { from } = progress; from < to; from += 1) {
         progress.from = from;
         yield* this.methods.changeTables(object.migration(from), { ...this.now(), clusterMs }, rewrite);

@@ -50,6 +50,15 @@ export function encodeStored(value: unknown, what: string): Uint8Array<ArrayBuff
   return encoder.writer.finish();
 }
 
+/** Like the platform, a clone keeps the fields of an object and drops its class. It can take far more memory than its original. */
+export function encodeForPut(value: unknown): Uint8Array {
+  try {
+    return encodeStored(value, "The value contains");
+  } catch {
+    return encodeStored(structuredClone(value), "The value contains");
+  }
+}
+
 /** Throws a `MalformedError` for other bytes. */
 export function decodeValue(bytes: Uint8Array): unknown {
   const decoder = new ValueDecoder(bytes);

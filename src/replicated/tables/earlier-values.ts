@@ -3,7 +3,7 @@
 import type { Sql } from "../../state-machine.ts";
 import { readMark, writeMark } from "../marks.ts";
 import { isStorageFailure, type ReplicatedClass } from "../replicated-class.ts";
-import { createValues, encodeForPut, valuesTable } from "./stored-values.ts";
+import { encodeForPut } from "../values.ts";
 
 /**
  * A migrator can have its journal among these values, and would begin again without it. So snapshots carry them with the tables
@@ -42,12 +42,20 @@ export function keepEarlierValues(sql: Sql, object: ReplicatedClass): void {
   }
 }
 
-/** Call it before the code of a migration. @param sql is recorded */
-export function takeOverEarlierValues(sql: Sql): void {
+export function hasEarlierValues(sql: Sql): boolean {
+  return exists(sql) && readMark(sql, mark) === undefined;
+}
+
+/** Returns them once in the life of an object. @param sql is recorded */
+export function takeEarlierValues(sql: Sql): readonly { readonly key: string; readonly value: ArrayBuffer }[] {
+  if (!hasEarlierValues(sql)) return [];
+  writeMark(sql, mark, 1);
+  return sql.exec<{ key: string; value: ArrayBuffer }>(`SELECT key, value FROM ${earlierValuesTable}`).toArray();
+}
+
+/** Only a migration can drop a table. @param sql is recorded */
+export function dropEarlierValues(sql: Sql): void {
   if (!exists(sql)) return;
-  const rows = sql.exec<{ key: string; value: ArrayBuffer }>(`SELECT key, value FROM ${earlierValuesTable}`).toArray();
-  createValues(sql);
-  for (const { key, value } of rows) sql.exec(`INSERT OR IGNORE INTO ${valuesTable} VALUES (?, ?)`, key, value);
   sql.exec(`DROP TABLE IF EXISTS ${earlierValuesTable}`);
   writeMark(sql, mark, 1);
 }

@@ -2,22 +2,14 @@
 
 import { compareBytes } from "../../bytes/compare.ts";
 import type { Sql, SqlRow } from "../../state-machine.ts";
-import { decodeValue, encodeStored } from "../values.ts";
+import { decodeValue, encodeForPut } from "../values.ts";
+import { earlierValuesTable, hasEarlierValues, takeEarlierValues } from "./earlier-values.ts";
 
 export const valuesTable = "replicated_values";
 
 /** The log creates the table when it is first needed, because nodes of earlier releases don't. */
 export function createValues(sql: Sql): void {
   sql.exec("CREATE TABLE IF NOT EXISTS replicated_values (key TEXT PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID");
-}
-
-/** Like the platform, a clone keeps the fields of an object and drops its class. It can take far more memory than its original. */
-export function encodeForPut(value: unknown): Uint8Array {
-  try {
-    return encodeStored(value, "The value contains");
-  } catch {
-    return encodeStored(structuredClone(value), "The value contains");
-  }
 }
 
 const [pageRows, pageBytes] = [1000, 1_000_000];
@@ -47,8 +39,9 @@ export class StoredValues {
   }
 
   get(key: string): unknown {
-    const select = "SELECT value FROM replicated_values WHERE key = ?";
-    const [row] = this.exists ? this.sql.exec<{ value: ArrayBuffer }>(select, key).toArray() : [];
+    const { source } = this;
+    if (source === null) return undefined;
+    const [row] = this.sql.exec<{ value: ArrayBuffer }>(`SELECT value FROM ${source} WHERE key = ?`, key).toArray();
     return row && decodeValue(new Uint8Array(row.value));
   }
 
@@ -64,13 +57,22 @@ export class StoredValues {
     if (entries.some(([, value]) => value === undefined)) throw new TypeError("put() called with undefined value.");
     const rows = entries.map(([key, value]) => [key, encodeForPut(value)] as const);
     this.changed();
-    if (!this.exists) createValues(this.sql);
+    if (!this.exists) this.create();
     for (const row of rows) this.sql.exec("INSERT OR REPLACE INTO replicated_values VALUES (?, ?)", ...row);
+  }
+
+  /** Creates the table on all nodes, with this node's earlier values. */
+  create(): void {
+    createValues(this.sql);
+    for (const { key, value } of takeEarlierValues(this.sql)) {
+      this.sql.exec("INSERT OR IGNORE INTO replicated_values VALUES (?, ?)", key, value);
+    }
   }
 
   /** Returns whether the key had a value. */
   delete(key: string): boolean {
     this.changed();
+    if (this.source === earlierValuesTable) this.create();
     return (
       this.exists && this.sql.exec("DELETE FROM replicated_values WHERE key = ? RETURNING 1", key).toArray().length > 0
     );
@@ -79,7 +81,7 @@ export class StoredValues {
   /** Reads a page at a time, because all values may not fit into memory. Like a cursor, it sees the changes ahead of it. */
   *list(range: Partial<KeyRange>): Generator<[string, unknown], undefined> {
     let last: ArrayBuffer | undefined;
-    for (let [left, size] = [range.limit ?? Infinity, pageRows]; left > 0 && this.exists;) {
+    for (let [left, size] = [range.limit ?? Infinity, pageRows]; left > 0;) {
       const [rows, { changes }] = [this.page(range, last, Math.min(left, size)), this];
       if (rows.length === 0) return;
       for (const { key, exact, value } of rows) {
@@ -94,12 +96,14 @@ export class StoredValues {
 
   /** @param last the bytes of the key before, whose text may not be valid Unicode */
   private page(range: Partial<KeyRange>, last: ArrayBuffer | undefined, limit: number): ListedRow[] {
+    const table = this.source;
+    if (table === null) return [];
     const { start, prefix = "", reverse = false } = range;
     const [startAfter = null, end = null] = reverse
       ? [range.startAfter, last ?? range.end]
       : [last ?? range.startAfter, range.end];
     // No text has the byte 255.
-    const source = `FROM replicated_values WHERE key >= max(CAST(?1 AS TEXT), ?2) AND key <> ifnull(CAST(?3 AS TEXT), x'')
+    const source = `FROM ${table} WHERE key >= max(CAST(?1 AS TEXT), ?2) AND key <> ifnull(CAST(?3 AS TEXT), x'')
       AND key < min(ifnull(CAST(?4 AS TEXT), x''), ?2 || CAST(x'ff' AS TEXT)) ORDER BY key ${reverse ? "DESC" : ""} LIMIT ?5`;
     const read = <Row extends SqlRow>(columns: string, count: number): Row[] =>
       this.sql
@@ -109,6 +113,12 @@ export class StoredValues {
     let sum = 0;
     const count = sizes.findIndex(({ bytes }) => (sum += bytes) >= pageBytes) + 1 || sizes.length;
     return count === 0 ? [] : read<ListedRow>("key, CAST(key AS BLOB) AS exact, value", count);
+  }
+
+  /** Until the first write or migration, a node reads what a constructor has put under 75fb1e0. */
+  private get source(): string | null {
+    if (this.exists) return valuesTable;
+    return hasEarlierValues(this.sql) ? earlierValuesTable : null;
   }
 
   private get exists(): boolean {

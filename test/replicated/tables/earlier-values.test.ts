@@ -17,6 +17,15 @@ class Journaled extends TestClass {
   }
 
   nothing(): void {}
+
+  increment(key: string): void {
+    const { values } = this.scope.parts;
+    values.put([[key, Number(values.get(key)) + 1]]);
+  }
+
+  remove(key: string): void {
+    this.scope.parts.values.delete(key);
+  }
 }
 
 function deploy(version: number, earlierValues: Record<string, unknown>, { sql } = new ClassNode(new Journaled())) {
@@ -64,6 +73,19 @@ test("no start leaves the platform's list of values open", () => {
   node.apply(write("nothing"));
   keepEarlierValues(node.sql, { ...node.object, earlierValues });
   expect(open).toBe(0);
+});
+
+test.each([
+  ["increment", { count: 2 }],
+  ["remove", {}],
+])("a call of %s before the migration sees the values, and its change lasts", (method, left) => {
+  const own = { count: 1, journal: 7 };
+  const [leader, other] = [deploy(1, own), deploy(1, { ...own, count: 5 })];
+  expect(valuesOf(leader)).toEqual(own);
+  leader.apply(write(method, "count"), {}, [other]);
+  deploy(2, own, other).apply(write("nothing"), {}, [deploy(2, own, leader)]);
+  expect(valuesOf(leader)).toEqual({ ...left, "seen from 1": 7 });
+  expect(leader.state).toEqual(other.state);
 });
 
 test("nodes that have drawn different values are not in dispute", () => {
