@@ -2,7 +2,6 @@
 
 import type { Sql } from "../../state-machine.ts";
 import { readMark, writeMark } from "../marks.ts";
-import { isStorageFailure, type ReplicatedClass } from "../replicated-class.ts";
 import { encodeForPut } from "../values.ts";
 
 /**
@@ -15,30 +14,28 @@ const mark = "earlier values";
 const seenTable = "raft_watch_values";
 const columns = "(key TEXT PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID";
 
+interface Owner {
+  readonly earlierValues?: () => Iterable<[string, unknown]>;
+  failed(what: string, error: unknown): void;
+}
+
 /**
  * Call it when a node starts. The values of a snapshot take precedence over those that it had before.
  *
  * @param sql is not recorded
  */
-export function keepEarlierValues(sql: Sql, object: ReplicatedClass): void {
+export function keepEarlierValues(sql: Sql, object: Owner): void {
   if (readMark(sql, mark) !== undefined) return;
-  // An unfinished list would keep SQLite from dropping any table.
-  const own = [...(object.earlierValues?.() ?? [])];
+  const own = ownRows(object);
   if (own.length === 0) return;
   const isKept = exists(sql);
   sql.exec(`CREATE TABLE IF NOT EXISTS replicated_earlier_values ${columns}`);
   sql.exec(`CREATE TABLE IF NOT EXISTS ${seenTable} ${columns}`);
-  for (const [key, value] of own) {
-    try {
-      const row = [key, encodeForPut(value)];
-      const seen = sql.exec(`SELECT 1 FROM ${seenTable} WHERE key = ? AND value = ?`, ...row).toArray();
-      if (isKept && seen.length > 0) continue;
-      for (const table of [earlierValuesTable, seenTable])
-        sql.exec(`INSERT OR REPLACE INTO ${table} VALUES (?, ?)`, ...row);
-    } catch (error) {
-      if (isStorageFailure(error)) throw error;
-      object.failed(`the copy of the stored value ${JSON.stringify(key)}`, error);
-    }
+  for (const row of own) {
+    const seen = sql.exec(`SELECT 1 FROM ${seenTable} WHERE key = ? AND value = ?`, ...row).toArray();
+    if (isKept && seen.length > 0) continue;
+    sql.exec(`INSERT OR REPLACE INTO ${earlierValuesTable} VALUES (?, ?)`, ...row);
+    sql.exec(`INSERT OR REPLACE INTO ${seenTable} VALUES (?, ?)`, ...row);
   }
 }
 
@@ -58,6 +55,18 @@ export function dropEarlierValues(sql: Sql): void {
   if (!exists(sql)) return;
   sql.exec(`DROP TABLE IF EXISTS ${earlierValuesTable}`);
   writeMark(sql, mark, 1);
+}
+
+/** It reads all, because an unfinished list would keep SQLite from dropping any table. */
+function ownRows(object: Owner): readonly (readonly [string, Uint8Array])[] {
+  return [...(object.earlierValues?.() ?? [])].flatMap(([key, value]) => {
+    try {
+      return [[key, encodeForPut(value)] as const];
+    } catch (error) {
+      object.failed(`the copy of the stored value ${JSON.stringify(key)}`, error);
+      return [];
+    }
+  });
 }
 
 function exists(sql: Sql): boolean {
