@@ -23,8 +23,9 @@ export class ConstructorSetup {
       return (keys[0] === "create" && keys.includes("exists")) || (keys[0] === "alter" && keys.includes("add"));
     });
     if (!canWait) return false;
-    for (const statement of statements)
+    for (const statement of statements) {
       this.statements.splice(positionOf(statement, this.statements), 0, statement.text);
+    }
     // It has tried whether a column exists, and has gone on.
     this.isUnfinished = false;
     return true;
