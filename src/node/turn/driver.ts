@@ -37,6 +37,7 @@ import type { Scheduler } from "./scheduler.ts";
 import { StateMachineTimerSource } from "./state-machine-timer-source.ts";
 import type { StoredNode } from "../storage/storage.ts";
 import { type Connection, Subscriptions } from "../streams/subscriptions.ts";
+import { VoterLag } from "./voter-lag.ts";
 import { Waiters } from "./waiters.ts";
 
 /** The host of a driver. On Cloudflare it is a Durable Object, in tests a simulator. */
@@ -144,7 +145,7 @@ export class Driver {
       () => this.proposals.flush(this.turnMs),
       (atMs) => this.replica.holdsCommands(atMs),
     );
-    this.proposals = new Proposals(this, host.capacity);
+    this.proposals = new Proposals(this, host.capacity, new VoterLag(raft, host.storage));
     this.reads = new ReadRequests(this);
     this.readSteps = new ReadSteps((atMs) => this.current(atMs), raft, scheduler, host.memory);
     this.headroom = new Headroom(host, raft, applier, snapshots);

@@ -8,6 +8,7 @@ import type { Capacity } from "../capacity/capacity-keeper.ts";
 import { type RequestGate, tooManyRequests } from "./admission.ts";
 import type { ApplierDriver, MachineHints } from "./applier.ts";
 import { heldPollMs, type Preparation } from "./preparation.ts";
+import type { VoterLag } from "./voter-lag.ts";
 import type { Settle } from "./waiters.ts";
 
 /** Commands that are proposed in their order: those of one call, or of all calls of a stream. */
@@ -73,6 +74,8 @@ export interface ProposalsDriver extends Pick<ApplierDriver, "raft" | "waiters" 
 const maxWaitMs = 5;
 /** How long a command waits at most for the state machine to free space, and for no more than half of its time. */
 const maxSpaceWaitMs = 2000;
+/** The same for a long command and a voter that is behind. A slow minority must not make writes fail. */
+const maxLagWaitMs = 4000;
 
 /**
  * Group commit. The command of a single client is proposed at once. With several clients, the batch first lets all
@@ -82,6 +85,7 @@ const maxSpaceWaitMs = 2000;
 export class Proposals {
   private readonly driver: ProposalsDriver;
   private readonly capacity: Capacity;
+  private readonly lag: VoterLag;
   private readonly pace = new CommandPace();
   private queue: QueuedProposal[] = [];
   private queuedBytes = 0;
@@ -91,7 +95,8 @@ export class Proposals {
   /** Whether a command had to wait for space or for a backlog when commands were last proposed. */
   private isHeldUp = false;
 
-  constructor(driver: ProposalsDriver, capacity: Capacity) {
+  constructor(driver: ProposalsDriver, capacity: Capacity, lag: VoterLag) {
+    this.lag = lag;
     this.driver = driver;
     this.capacity = capacity;
   }
@@ -199,7 +204,7 @@ export class Proposals {
   /** A turn must follow before any other event. */
   private proposeBatch(nowMs: number): void {
     const { raft, preparation, readSteps } = this.driver;
-    this.pace.begin(raft.term, raft.log.appliedIndex, readSteps.holdMuch);
+    this.pace.begin(raft.term, raft.log.appliedIndex, readSteps.holdMuch, this.awaitsVoter(nowMs));
     if (this.leads) this.capacity.begin();
     this.isHeldUp = false;
     const mustWait = preparation.mustWait(nowMs);
@@ -280,6 +285,11 @@ export class Proposals {
     return refusal !== null || typeof addedBytes === "object";
   }
 
+  private awaitsVoter(nowMs: number): boolean {
+    if (!this.queue.some(({ command }) => command.length > shortBytes)) return false;
+    return this.lag.isHigh(nowMs) && this.queue.every((queued) => mayWait(queued, maxLagWaitMs, nowMs));
+  }
+
   private meetsBacklog({ command }: QueuedProposal, nowMs: number): boolean {
     const { machine, raft } = this.driver;
     const mustWait = machine.mustWait?.(command, raft.clusterTime.read(nowMs)) ?? false;
@@ -289,9 +299,7 @@ export class Proposals {
 
   /** Returns false if it is not known yet whether the command fits. */
   private checkCapacity(queued: QueuedProposal, nowMs: number): boolean {
-    const { command, proposedAtMs, expiresAtMs } = queued;
-    const mayWait = nowMs - proposedAtMs < Math.min(maxSpaceWaitMs, (expiresAtMs - proposedAtMs) / 2);
-    const verdict = this.capacity.check(command, mayWait);
+    const verdict = this.capacity.check(queued.command, mayWait(queued, maxSpaceWaitMs, nowMs));
     if (verdict === "later") this.isHeldUp = true;
     else queued.addedBytes = verdict;
     return verdict !== "later";
@@ -328,6 +336,10 @@ export class Proposals {
     const { commitIndex, lastIndex } = this.driver.raft.log;
     return this.leads && (this.pace.isBusy || this.isHeldUp || commitIndex < lastIndex);
   }
+}
+
+function mayWait({ proposedAtMs, expiresAtMs }: QueuedProposal, maxMs: number, nowMs: number): boolean {
+  return nowMs - proposedAtMs < Math.min(maxMs, (expiresAtMs - proposedAtMs) / 2);
 }
 
 /** Proposes the entries of one command. Returns the position of the last one, without which the others have no effect. */
@@ -390,15 +402,16 @@ class CommandPace {
    * Called before commands are proposed. In another term, the earlier ones may be lost.
    *
    * @param isHeld whether all commands with work have to wait
+   * @param holdsLong whether all long ones have to
    */
-  begin(term: number, appliedIndex: number, isHeld: boolean): void {
+  begin(term: number, appliedIndex: number, isHeld: boolean, holdsLong: boolean): void {
     this.open = term === this.term ? this.open.filter(({ index }) => index > appliedIndex) : [];
     this.term = term;
     this.work = this.open.reduce((sum, { work }) => sum + work, 0);
     this.isHeld = isHeld;
     this.isFull = false;
     this.bytes = 0;
-    this.isLong = false;
+    this.isLong = holdsLong;
   }
 
   /** Whether commands had to wait for others when commands were last proposed. */

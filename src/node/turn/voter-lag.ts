@@ -1,0 +1,54 @@
+/** Tells a leader when a voter that is receiving its entries falls behind. */
+
+import { isVoter } from "../../raft/configuration.ts";
+import type { Progress } from "../../raft/progress.ts";
+import type { Raft } from "../../raft/raft.ts";
+import type { NodeStorage } from "../storage/storage.ts";
+
+/** Well within the log that each follower keeps, and a few seconds on the longest routes. */
+const maxLagBytes = 6 * 1024 * 1024;
+
+interface Seen {
+  readonly matchIndex: number;
+  /** When that index was first seen, or the peer last had the whole log. */
+  readonly movedMs: number;
+  /** The least that it has lacked since it is receiving. So one that returns from an outage only must not lose ground. */
+  readonly leastBytes: number;
+}
+
+/**
+ * Near voters commit faster than a far one receives. If one of them then fails, nothing commits until the far one has caught up,
+ * and under a new leader that can take a snapshot of the whole state.
+ */
+export class VoterLag {
+  private readonly seen = new WeakMap<Progress, Seen>();
+  private readonly raft: Raft;
+  private readonly storage: Pick<NodeStorage, "bytesUpTo">;
+
+  constructor(raft: Raft, storage: Pick<NodeStorage, "bytesUpTo">) {
+    this.raft = raft;
+    this.storage = storage;
+  }
+
+  isHigh(nowMs: number): boolean {
+    const { leadership, configuration, log, timing } = this.raft;
+    let endBytes: number | undefined;
+    let isHigh = false;
+    for (const [id, progress] of leadership?.peers ?? []) {
+      if (!isVoter(configuration, id)) continue;
+      const { matchIndex, lastContactMs, state } = progress;
+      const bytes =
+        matchIndex === log.lastIndex
+          ? 0
+          : (endBytes ??= this.storage.bytesUpTo(log.lastIndex)) - this.storage.bytesUpTo(matchIndex);
+      const before = this.seen.get(progress);
+      const movedMs = bytes > 0 && before?.matchIndex === matchIndex ? before.movedMs : nowMs;
+      const isReceiving =
+        state !== "snapshot" && nowMs - Math.min(movedMs, lastContactMs ?? -Infinity) < timing.electionMaxMs;
+      const leastBytes = isReceiving ? Math.min(bytes, before?.leastBytes ?? bytes) : bytes;
+      this.seen.set(progress, { matchIndex, movedMs, leastBytes });
+      isHigh ||= bytes - leastBytes > maxLagBytes;
+    }
+    return isHigh;
+  }
+}
