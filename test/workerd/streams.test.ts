@@ -8,7 +8,7 @@ import { maxRequestBytes } from "../../src/node/streams/subscribers.ts";
 import { numbersRequest } from "../support/number-machine.ts";
 import { faults } from "./faults.ts";
 import { NumberGroup } from "./number-node.ts";
-import { type Answer, bytes, eventually, refusalOf } from "./test-group.ts";
+import { type Answer, bytes, eventually, refusalOf, steady } from "./test-group.ts";
 import { askForStream, openStream, TestStream } from "./test-stream.ts";
 
 afterEach(async () => {
@@ -41,7 +41,10 @@ async function expectNobody(group: NumberGroup, id: string): Promise<void> {
 
 describe("a stream", () => {
   test("replays old messages and continues with new ones on each node, with what waits in one chunk", async () => {
-    const { group, leader } = await settledGroup();
+    // It opens each stream once, and a node refuses that during an election. The query starts the first one.
+    const group = new NumberGroup(steady);
+    await group.call("n1", internalPath.query, bytes("how many?"));
+    const leader = await group.leader();
     await add(group, leader.id, 2);
     const streams = await Promise.all(group.ids.map((id) => openStream(group, id, { from: 1, opening: true })));
     for (const number of [2, 3]) await group.add(leader.id, number);

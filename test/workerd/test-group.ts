@@ -33,6 +33,8 @@ export type Ended<Result> = { readonly done: Result; readonly index: number } | 
 
 /** Long timeouts, so that a busy machine causes no unintended elections. */
 export const calm: Timing = { heartbeatMs: 50, electionMinMs: 500, electionMaxMs: 800 };
+/** Keeps a leader even if the process stands still for seconds. */
+export const steady: Timing = { heartbeatMs: 50, electionMinMs: 10_000, electionMaxMs: 12_000 };
 /** The timings of `npm start`. */
 export const brisk: Timing = { heartbeatMs: 50, electionMinMs: 150, electionMaxMs: 300 };
 
@@ -159,9 +161,9 @@ export class TestGroup {
   }
 }
 
-/** Creates a group that keeps its leader even if the process stands still for seconds. A request starts its election. */
+/** Creates a group with the timing `steady`. A request starts its election. */
 export async function steadyGroup(): Promise<TestGroup> {
-  const group = new TestGroup({ heartbeatMs: 50, electionMinMs: 10_000, electionMaxMs: 12_000 });
+  const group = new TestGroup(steady);
   await group.get("n1", "key");
   return group;
 }
