@@ -35,7 +35,7 @@ export class FakeDriver {
       },
       wakeGroup: () => {},
     };
-    this.proposals = new Proposals(driver, unlimitedCapacity);
+    this.proposals = new Proposals(driver, unlimitedCapacity, { isHigh: () => false });
     const { flush } = this.proposals;
     Object.assign(this.proposals, { flush: (nowMs: number) => this.takesTurns && flush(nowMs) });
   }
