@@ -221,6 +221,12 @@ export interface StateMachineHooks {
   readonly needsRules?: boolean;
 
   /**
+   * Rules that divide the voters into those that know them and the rest. The commands of `prepare` wait until a majority is on this
+   * node's side, and meanwhile it passes the leadership to the other side. Missing or null: any leader can prepare commands.
+   */
+  readonly dividingRules?: number | null;
+
+  /**
    * Whether a snapshot of an earlier release may have changed this state. If that is true at any node, the commands of `prepare` wait
    * until all of the leader's state is compared, also while it is disputed.
    */

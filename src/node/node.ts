@@ -406,6 +406,7 @@ export class Node implements Cache {
       scheduler: this.scheduler,
       memory: isolate.memory(),
       configured: (configuration) => this.configured(configuration),
+      lacksMajorityOfCode: () => this.peers.lacksMajorityOfCode(),
       abort: (error) => this.abort(error),
       replicaObserver: this.events,
       observer: this.events,

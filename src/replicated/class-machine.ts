@@ -68,6 +68,8 @@ export class ClassMachine implements StateMachine {
   private readonly fatalTimers: FatalTimers;
   /** The last entry of the log that this instance has applied. */
   private appliedIndex = 0;
+  /** Whether this node has prepared commands on tables of newer code, which shows that a majority has gone back. */
+  private hasGoneBack = false;
   private mayHaveStatistics = true;
   private isFromSnapshot: boolean | null = null;
   /** When a part has something to do. Null if their tables have changed since. Most calls leave them alone. */
@@ -152,7 +154,11 @@ export class ClassMachine implements StateMachine {
 
   /** Calls wait for the tables, so a node that is away must not hold them up. It gets them as rows, whatever its code. */
   get needsRules(): boolean {
-    return this.state.isBehind;
+    return this.state.isBehind || this.state.isAhead;
+  }
+
+  get dividingRules(): number | null {
+    return this.state.dividingRules;
   }
 
   /** Snapshots of 75fb1e0 have changed values. Each snapshot renames its tables at its end, and SQLite then quotes their names. */
@@ -178,6 +184,7 @@ export class ClassMachine implements StateMachine {
   /** Runs the commands one after the other, and undoes what they have changed. Returns nothing while their code may go on. */
   prepare(commands: readonly Uint8Array[], next: NextEntry): readonly (readonly Uint8Array[])[] {
     if (this.preparer.isWaiting) return [];
+    this.hasGoneBack = this.state.isAhead;
     // Until the new triggers are committed, a rollback of the class would abort its cursors.
     if (this.capture.startNoting() && !this.state.isBehind) this.preparer.awaitsCommit = true;
     this.capture.isInDeploy = hasEarlierRelease(next.rules);
@@ -242,7 +249,11 @@ export class ClassMachine implements StateMachine {
       return encodeResult({ kind: "returned", value: exportRanges(this.sql, args[0] as ExportRequest) }, method);
     }
     if (!this.object.reads.includes(method)) return encodeResult({ kind: "notARead" }, method);
-    const needsLog = this.state.isBehind || this.object.mistake() !== null || this.object.instance?.isOutdated === true;
+    const needsLog =
+      this.state.isBehind ||
+      (this.state.isAhead && !this.hasGoneBack) ||
+      this.object.mistake() !== null ||
+      this.object.instance?.isOutdated === true;
     const result = needsLog ? null : this.read(method, args);
     return result ?? encodeResult({ kind: "notARead", needsLog: true }, method);
   }

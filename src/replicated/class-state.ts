@@ -76,6 +76,20 @@ export class ClassState {
     return Math.min(rulesBefore + this.host.object.version, maxVersion);
   }
 
+  /** Whether newer code than this node's has made the tables. */
+  get isAhead(): boolean {
+    return this.version > this.host.object.version;
+  }
+
+  /**
+   * Old code could write where new code no longer looks. So tables get a version only while a majority has its code, and older code
+   * runs on them only when a majority has gone back.
+   */
+  get dividingRules(): number | null {
+    if (this.isAhead) return Math.min(rulesBefore + this.version, maxVersion);
+    return this.version === 0 && this.host.object.version > 1 ? this.rules : null;
+  }
+
   /** The time and fresh random numbers, for code that runs outside of a command. */
   now(): Moment {
     const { timeMs, seed } = this.host.object.circumstances();

@@ -76,6 +76,7 @@ export class Peers {
       reclaimCapacityFor: (peer) => this.isNeeded(peer) && host.environment.calls.reclaimCapacityFor(peer),
       receive: (messages) => {
         host.driver.receive(messages, null, host.nowMs());
+        if (host.driver.isActive && messages[0] !== undefined) this.yieldToOtherCode(messages[0].from);
         if (host.driver.isActive) host.leaderPlacement.received();
       },
       scheduler: host.scheduler,
@@ -145,9 +146,33 @@ export class Peers {
     if (this.host.driver.machine.needsRules !== true) return;
     const answered = [rules, ...known.filter((ofPeer) => ofPeer !== null).filter((ofPeer) => ofPeer > 0)];
     const lowest = Math.min(...answered);
-    if (lowest >= firstGuardedRules && 2 * answered.length > raft.configuration.voters.length) {
-      raft.commonRules = lowest;
-    }
+    const ofMajority = majorityReached(raft.configuration, (id) =>
+      id === raft.id ? rules : (known[peers.indexOf(id)] ?? 0),
+    );
+    if (lowest >= firstGuardedRules && ofMajority > 0) raft.commonRules = lowest;
+  }
+
+  /** See `StateMachine.dividingRules`. */
+  lacksMajorityOfCode(): boolean {
+    const { raft } = this.host.driver;
+    return majorityReached(raft.configuration, (voter) => Number(this.sideOf(voter) === "same")) < 1;
+  }
+
+  private yieldToOtherCode(peer: NodeId): void {
+    const { driver } = this.host;
+    if (driver.raft.leadership?.transferee !== null || this.sideOf(peer) !== "other") return;
+    if (this.lacksMajorityOfCode()) driver.transfer(peer, this.host.nowMs());
+  }
+
+  private sideOf(node: NodeId): "same" | "other" | "unknown" {
+    const { raft, machine } = this.host.driver;
+    const { dividingRules = null } = machine;
+    if (dividingRules === null || node === raft.id) return "same";
+    const rules = this.host.environment.calls.rulesOf(node);
+    // A deploy can have reached it since it responded in an earlier term.
+    if (rules === null || (raft.leadership?.peers.get(node)?.matchIndex ?? 0) === 0) return "unknown";
+    // Earlier releases number their rules differently.
+    return rules < firstGuardedRules || rules < dividingRules === this.host.rules < dividingRules ? "same" : "other";
   }
 
   /** Whether the peer is a voter, and the voters without an overdue response are not a majority. */

@@ -59,6 +59,8 @@ export interface DriverHost extends ApplierHost, SnapshotsHost {
    * may not if the host knows that the group means another node by this name, or has removed this node.
    */
   configured(configuration: Configuration): boolean;
+  /** See `StateMachine.dividingRules`. */
+  lacksMajorityOfCode?(): boolean;
   /** Called when the role, the term or the leader has changed. */
   roleChanged(change: { readonly role: RoleName; readonly term: number; readonly leader: NodeId | null }): void;
   /** Ends this instance, because its memory may no longer match its storage. */
@@ -143,7 +145,7 @@ export class Driver {
       raft,
       applier,
       () => this.proposals.flush(this.turnMs),
-      (atMs) => this.replica.holdsCommands(atMs),
+      (atMs) => this.replica.holdsCommands(atMs) || host.lacksMajorityOfCode?.() === true,
     );
     this.proposals = new Proposals(this, host.capacity, new VoterLag(raft, host.storage));
     this.reads = new ReadRequests(this);

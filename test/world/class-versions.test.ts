@@ -1,0 +1,82 @@
+/** Tests calls of a replicated object whose nodes run two versions of its class. */
+
+import { expect, test } from "vitest";
+import { Replicated } from "../../src/replicated/replicated.ts";
+import { served } from "./scenes.ts";
+import { type cartClass, User } from "./user.ts";
+import { inWorld, type World } from "./world.ts";
+
+class Noting extends Replicated {
+  override onCreate(): void {
+    this.sql.exec("CREATE TABLE calls (id INTEGER PRIMARY KEY, code, tables)");
+  }
+
+  add(id: number): void {
+    const { version } = this.constructor as typeof Noting;
+    this.sql.exec("INSERT INTO calls VALUES (?, ?, ?)", id, version, this.tableVersion);
+  }
+}
+
+const nodeClass = Noting as unknown as typeof cartClass;
+const seeds = [1, 2, 3];
+
+function deploy(world: World, version: number, ...nodes: readonly string[]): void {
+  for (const node of nodes) {
+    const object = world.object(`cart/${node}`);
+    Object.assign(object.nodeClass, { version });
+    object.crash();
+  }
+}
+
+/** Returns the versions of the code and of the tables in each call. */
+function versionsAfter(
+  seed: number,
+  scene: (world: World, call: () => Promise<void>) => Promise<void>,
+): Promise<unknown[]> {
+  return inWorld({ seed, map: "A", commitMs: 15, keepLeader: true, nodeClass }, async (world) => {
+    let id = 0;
+    await scene(world, async () => {
+      served(await new User(world, "eu").add((id += 1)));
+      await world.sleep(12_000);
+    });
+    const rows = world.object(`cart/${world.leader("cart")}`).sql.exec("SELECT code, tables FROM calls");
+    return rows.toArray().map(Object.values);
+  });
+}
+
+test.each(seeds)("a leader with old code runs no call on new tables (seed %i)", async (seed) => {
+  const versions = await versionsAfter(seed, async (world, call) => {
+    await call();
+    world.network.faults.set("eeur", "down");
+    deploy(world, 2, "n1", "n2");
+    await call();
+    // Then only n3 has the log for an election.
+    world.network.faults.clear();
+    world.network.faults.set("enam", "down");
+    await call();
+    world.network.faults.clear();
+    world.network.faults.set("weur", "down");
+    await call();
+    expect(world.leaders.get("cart")?.map(({ node }) => node)).toContain("n3");
+  });
+  expect(versions.join(" ")).toBe("1,1 2,2 2,2 2,2");
+});
+
+test.each(seeds)("a minority with new code creates no tables that the others lack code for (seed %i)", async (seed) => {
+  const versions = await versionsAfter(seed, async (world, call) => {
+    deploy(world, 2, "n1");
+    await call();
+  });
+  expect(versions).toEqual([[1, 1]]);
+});
+
+test.each(seeds)("a majority that has gone back serves while a node is away (seed %i)", async (seed) => {
+  const versions = await versionsAfter(seed, async (world, call) => {
+    deploy(world, 2, "n1", "n2", "n3");
+    await call();
+    world.network.faults.set("enam", "down");
+    deploy(world, 1, "n1", "n3");
+    await call();
+  });
+  expect(versions.join(" ")).toBe("2,2 1,2");
+});
