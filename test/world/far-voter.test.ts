@@ -1,8 +1,9 @@
 /** Tests long writes in a group whose near voters commit faster than its far one receives. */
 
 import { expect, test } from "vitest";
+import { Replicated } from "../../src/replicated/replicated.ts";
 import { begin, served } from "./scenes.ts";
-import type { User } from "./user.ts";
+import { type cartClass, User } from "./user.ts";
 import { inWorld, type World } from "./world.ts";
 
 const settings = { seed: 1, map: "A", commitMs: 15, keepLeader: true } as const;
@@ -12,7 +13,7 @@ function delayFarVoter({ network }: World, delayMs: number): void {
   const deliveryOf = network.deliveryOf.bind(network);
   network.deliveryOf = (passage) => {
     const delivery = deliveryOf(passage);
-    const isFar = delivery.kind === "arrives" && passage.to.startsWith("default/n2") && passage.way === "request";
+    const isFar = delivery.kind === "arrives" && passage.to.includes("/n2") && passage.way === "request";
     return isFar ? { ...delivery, afterMs: delivery.afterMs + delayMs } : delivery;
   };
 }
@@ -43,4 +44,37 @@ test("a voter that hangs holds up long writes for a few seconds, fails none, and
   });
   expect(Math.max(...long)).toBeGreaterThan(1000);
   expect(Math.max(...long.slice(-4), served(short).ms)).toBeLessThan(200);
+});
+
+test("a crowd of writers does not wait for a far voter", async () => {
+  const answers = await inWorld(settings, async (world) => {
+    const user = await begin(world);
+    world.network.faults.set("enam", "hanging");
+    await writeLong(user, 7);
+    const put = () => new User(world, "eu").ask("PUT", "kv/k", { body: body.slice(0, 2000) });
+    return await Promise.all(Array.from({ length: 64 }, put));
+  });
+  expect(Math.max(...answers.map((answer) => served(answer).ms))).toBeLessThan(1000);
+});
+
+class Growing extends Replicated {
+  override onCreate(): void {
+    this.sql.exec("CREATE TABLE items (id INTEGER PRIMARY KEY, data)");
+  }
+
+  add(bytes: number): void {
+    this.sql.exec("INSERT INTO items VALUES (NULL, zeroblob(?))", bytes);
+  }
+}
+
+test("short calls that write much wait for the far voter, too", async () => {
+  const written = await inWorld({ ...settings, nodeClass: Growing as unknown as typeof cartClass }, async (world) => {
+    const user = new User(world, "eu");
+    served(await user.add(1));
+    delayFarVoter(world, 900);
+    for (let count = 0; count < 36; count += 1) served(await user.add(body.length));
+    world.network.faults.set("weur", "hanging");
+    return await user.add(1);
+  });
+  expect(written.status).toBe(200);
 });

@@ -40,6 +40,11 @@ export class Admission {
     return true;
   }
 
+  /** Whether so many are open that a delay could lead to refusals. */
+  get isCrowded(): boolean {
+    return this.open >= minRequests / 2;
+  }
+
   /** Counts a request until its outcome is known. */
   accept(outcome: Promise<CallOutcome | readonly CallOutcome[]>, nowMs: number): void {
     this.passed(nowMs);

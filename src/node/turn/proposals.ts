@@ -76,6 +76,8 @@ const maxWaitMs = 5;
 const maxSpaceWaitMs = 2000;
 /** The same for a long command and a voter that is behind. A slow minority must not make writes fail. */
 const maxLagWaitMs = 4000;
+/** A check of the lag reads the storage, so it follows only after this many bytes. */
+const lagCheckBytes = 256 * 1024;
 
 /**
  * Group commit. The command of a single client is proposed at once. With several clients, the batch first lets all
@@ -89,6 +91,8 @@ export class Proposals {
   private readonly pace = new CommandPace();
   private queue: QueuedProposal[] = [];
   private queuedBytes = 0;
+  /** What was proposed since the voters were last found to keep up. */
+  private uncheckedBytes = 0;
   /** How many calls have added to the queue since the last batch, and before that batch. */
   private callers = 0;
   private lastCallers = 0;
@@ -204,10 +208,12 @@ export class Proposals {
   /** A turn must follow before any other event. */
   private proposeBatch(nowMs: number): void {
     const { raft, preparation, readSteps } = this.driver;
-    this.pace.begin(raft.term, raft.log.appliedIndex, readSteps.holdMuch, this.awaitsVoter(nowMs));
+    const awaitsVoter = this.awaitsVoter(nowMs);
+    this.pace.begin(raft.term, raft.log.appliedIndex, readSteps.holdMuch, awaitsVoter);
     if (this.leads) this.capacity.begin();
     this.isHeldUp = false;
-    const mustWait = preparation.mustWait(nowMs);
+    // Any command can become a long entry when it is prepared.
+    const mustWait = preparation.mustWait(nowMs) || (awaitsVoter && preparation.isNeeded);
     const mayTake = (queued: QueuedProposal): boolean =>
       !mustWait &&
       !this.meetsBacklog(queued, nowMs) &&
@@ -262,6 +268,7 @@ export class Proposals {
     const { sequence, settle, expiresAtMs, proposedAtMs } = queued;
     const proposal = proposeEntries(entries, (entry) => this.driver.raft.propose(entry, nowMs));
     if (proposal.accepted) {
+      for (const entry of entries) this.uncheckedBytes += entry.length;
       const work = this.workIn(queued);
       if (work > 0) this.pace.proposed(proposal.index, work);
       if (typeof queued.addedBytes === "number") this.capacity.proposed(proposal.index, queued.addedBytes);
@@ -285,9 +292,16 @@ export class Proposals {
     return refusal !== null || typeof addedBytes === "object";
   }
 
+  /** A queue that is nearly full does not wait, because further commands would be refused. */
   private awaitsVoter(nowMs: number): boolean {
-    if (!this.queue.some(({ command }) => command.length > shortBytes)) return false;
-    return this.lag.isHigh(nowMs) && this.queue.every((queued) => mayWait(queued, maxLagWaitMs, nowMs));
+    if (this.uncheckedBytes < lagCheckBytes) return false;
+    if (!this.lag.isHigh(nowMs)) {
+      this.uncheckedBytes = 0;
+      return false;
+    }
+    const { gate, raft } = this.driver;
+    const hasSpace = !gate.writes.isCrowded && this.queuedBytes < 0.8 * raft.options.maxUncommittedBytes;
+    return hasSpace && this.queue.every((queued) => mayWait(queued, maxLagWaitMs, nowMs));
   }
 
   private meetsBacklog({ command }: QueuedProposal, nowMs: number): boolean {

@@ -7,13 +7,13 @@ import type { NodeStorage } from "../storage/storage.ts";
 
 /** Well within the log that each follower keeps, and a few seconds on the longest routes. */
 const maxLagBytes = 6 * 1024 * 1024;
+/** Followers keep no more by default. Waiting has not helped a voter that lacks so much, and would only delay writes. */
+const lostLagBytes = 16 * 1024 * 1024;
 
 interface Seen {
   readonly matchIndex: number;
   /** When that index was first seen, or the peer last had the whole log. */
   readonly movedMs: number;
-  /** The least that it has lacked since it is receiving. So one that returns from an outage only must not lose ground. */
-  readonly leastBytes: number;
 }
 
 /**
@@ -45,9 +45,8 @@ export class VoterLag {
       const movedMs = bytes > 0 && before?.matchIndex === matchIndex ? before.movedMs : nowMs;
       const isReceiving =
         state !== "snapshot" && nowMs - Math.min(movedMs, lastContactMs ?? -Infinity) < timing.electionMaxMs;
-      const leastBytes = isReceiving ? Math.min(bytes, before?.leastBytes ?? bytes) : bytes;
-      this.seen.set(progress, { matchIndex, movedMs, leastBytes });
-      isHigh ||= bytes - leastBytes > maxLagBytes;
+      this.seen.set(progress, { matchIndex, movedMs });
+      isHigh ||= isReceiving && bytes > maxLagBytes && bytes < lostLagBytes;
     }
     return isHigh;
   }
