@@ -80,3 +80,17 @@ test.each(seeds)("a majority that has gone back serves while a node is away (see
   });
   expect(versions.join(" ")).toBe("2,2 1,2");
 });
+
+test("a new node that would give old code a majority votes only when the deploy has reached it", async () => {
+  const versions = await versionsAfter(1, async (world, call) => {
+    world.regions.set("n4", "enam");
+    deploy(world, 2, "n1", "n2", "n3");
+    await call();
+    deploy(world, 1, "n3");
+    await expect(new User(world, "eu").replaceNode("n2", "n4")).rejects.toThrow("when the deploy is over");
+    deploy(world, 2, "n4");
+    await new User(world, "eu").replaceNode("n2", "n4");
+    await call();
+  });
+  expect(versions.join(" ")).toBe("2,2 2,2");
+});

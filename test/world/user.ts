@@ -75,6 +75,12 @@ export class User {
     });
   }
 
+  /** Replaces a node of that object. */
+  replaceNode(old: string, id: string): Promise<void> {
+    this.world.timeline.current = this.isolate.actor;
+    return this.carts.get("cart", { timeoutMs: 60_000 }).$admin.replaceNode(old, { id });
+  }
+
   async watch(): Promise<Watch> {
     let onChange = (): void => {};
     const read = async (body: ReadableStream<Uint8Array> | null): Promise<void> => {

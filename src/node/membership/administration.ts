@@ -17,6 +17,8 @@ export interface AdministrationHost {
   join(newcomer: Newcomer, request: JoinRequest): Promise<JoinAnswer | FailedJoin>;
   /** The information that a new node needs. */
   joinRequest(force: boolean): JoinRequest;
+  /** See `Peers.haveOldCode`. */
+  haveOldCode?(voters: readonly NodeId[]): boolean;
   /** Called when a requested transfer of leadership has ended. */
   transferEnded(to: NodeId, moved: boolean): void;
 }
@@ -181,7 +183,9 @@ export class Administration {
     const inContact = (id: NodeId): boolean => this.hears(leadership, id);
     const caughtUp = (id: NodeId): boolean => this.isCaughtUp(leadership, id);
     const plan = planChange(request, { self, configuration, inContact, caughtUp });
-    return "done" in plan || plan.voters.some((id) => this.mayLead(id)) ? plan : noneMayLead;
+    if ("done" in plan) return plan;
+    if (this.host.haveOldCode?.(plan.voters) === true) return oldCodeWouldLead;
+    return plan.voters.some((id) => this.mayLead(id)) ? plan : noneMayLead;
   }
 
   /** A node that waits for a snapshot needs a leader to get it. */
@@ -229,6 +233,11 @@ export class Administration {
 const noneMayLead = refusal(
   "no_voters",
   "All voters that would remain are being rebuilt, so none of them could lead. Wait until one is rebuilt.",
+);
+
+const oldCodeWouldLead = refusal(
+  "no_voters",
+  "Most voters would run older code than that of the tables. Call again when the deploy is over.",
 );
 
 const notCompleted = refusal(

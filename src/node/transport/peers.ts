@@ -3,7 +3,7 @@
 import { internalPath } from "../../protocol/calls.ts";
 import { isVoter, members } from "../../raft/configuration.ts";
 import { firstGuardedRules, type NodeId } from "../../raft/entry.ts";
-import { majorityReached } from "../../raft/quorum.ts";
+import { majority, majorityReached } from "../../raft/quorum.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { Message } from "../../raft/message.ts";
 import { LeaderHealth, slowCallMs } from "../calls/leader-health.ts";
@@ -156,6 +156,15 @@ export class Peers {
   lacksMajorityOfCode(): boolean {
     const { raft } = this.host.driver;
     return majorityReached(raft.configuration, (voter) => Number(this.sideOf(voter) === "same")) < 1;
+  }
+
+  /** Whether most of these voters lack the rules of the log, which this node has. They would seem to have gone back. */
+  haveOldCode(voters: readonly NodeId[]): boolean {
+    const { driver, environment, rules } = this.host;
+    if (driver.machine.dividingRules === undefined) return false;
+    const needed = Math.min(rules, driver.raft.log.lastRules);
+    const old = voters.filter((voter) => (environment.calls.rulesOf(voter) ?? needed) < needed);
+    return needed > firstGuardedRules && old.length >= majority(voters.length);
   }
 
   private yieldToOtherCode(peer: NodeId): void {
