@@ -87,7 +87,7 @@ const lagCheckBytes = 256 * 1024;
 export class Proposals {
   private readonly driver: ProposalsDriver;
   private readonly capacity: Capacity;
-  private readonly lag: VoterLag;
+  private readonly lag: Pick<VoterLag, "isHigh">;
   private readonly pace = new CommandPace();
   private queue: QueuedProposal[] = [];
   private queuedBytes = 0;
@@ -99,7 +99,7 @@ export class Proposals {
   /** Whether a command had to wait for space or for a backlog when commands were last proposed. */
   private isHeldUp = false;
 
-  constructor(driver: ProposalsDriver, capacity: Capacity, lag: VoterLag) {
+  constructor(driver: ProposalsDriver, capacity: Capacity, lag: Pick<VoterLag, "isHigh">) {
     this.lag = lag;
     this.driver = driver;
     this.capacity = capacity;
