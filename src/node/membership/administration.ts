@@ -79,6 +79,8 @@ export class Administration {
     if (!plan.voters.includes(driver.raft.id)) {
       // A learner that this change promotes can't lead yet.
       const successor = this.bestSuccessor(plan.voters.filter((id) => isVoter(driver.raft.configuration, id)));
+      // It would hand the leadership back.
+      if (successor !== null && this.host.haveOldCode?.([successor]) === true) return oldCodeWouldLead;
       const stillLeads = successor === null || (await this.handOver(successor)) === driver.raft.id;
       // If the transfer has failed, `force` allows the leader to make the change itself.
       if (!stillLeads || !request.force) return notLeader;
@@ -237,7 +239,7 @@ const noneMayLead = refusal(
 
 const oldCodeWouldLead = refusal(
   "no_voters",
-  "Most voters would run older code than that of the tables. Call again when the deploy is over.",
+  "Nodes with older code than that of the tables would lead. Call again when the deploy is over.",
 );
 
 const notCompleted = refusal(
