@@ -24,6 +24,7 @@ import {
   type StreamedCommands,
   type StreamNode,
 } from "../protocol/stream.ts";
+import { isolate } from "../support/memory.ts";
 import { linesOf } from "./body/body-text.ts";
 import { parseJsonText } from "./body/json-fields.ts";
 import { lineJson } from "./operation-results.ts";
@@ -32,6 +33,11 @@ import { jsonWithin } from "./respond.ts";
 
 /** JSON can be six times as long as the text in it, and an isolate holds a message of a WebSocket several times. */
 const maxAnswerLength = 24 * 1024 * 1024;
+/** With one such character, each character of an answer takes two bytes, in its lines and again when they are joined. */
+const wideCharacter = /[\u0100-\uffff]/;
+const wideBytes = 4;
+/** What an answer may take beyond the budget, for the moment in which it is sent. */
+const unbudgetedBytes = 32 * 1024 * 1024;
 
 /** The memory of a line until its answer, and of each of its operations, however short their JSON is. */
 const [lineBytes, operationBytes] = [1024, 256];
@@ -275,12 +281,14 @@ class MessageCommands implements StreamedCommands {
   }
 
   private textOf(answers: readonly (CommandResult | ApiError)[]): string {
-    let left = maxAnswerLength;
+    let [length, isWide] = [0, false];
     const texts = answers.map((answer, at) => {
       const line = this.lines[at] as Line;
-      const text = jsonWithin(answerJson(answer, line), left);
+      const text = jsonWithin(answerJson(answer, line), maxAnswerLength - length);
       if (text === undefined) return JSON.stringify(answerJson(tooLong(line), line));
-      left -= text.length;
+      const turnsWide = isWide || wideCharacter.test(text);
+      if (turnsWide && !fitsWide(length + text.length)) return JSON.stringify(answerJson(lacksMemory(line), line));
+      [length, isWide] = [length + text.length, turnsWide];
       return text;
     });
     return texts.join("\n");
@@ -474,6 +482,15 @@ function errorOf(refused: Refused): ApiError {
 /** A write has taken effect all the same. */
 function tooLong({ kind }: Line): ApiError {
   const message = "The response to this message would be too long, because JSON escapes many of its characters.";
+  return new ApiError("answer_too_large", message, { ambiguous: kind === "write" });
+}
+
+function fitsWide(length: number): boolean {
+  return wideBytes * length <= Math.max(0, isolate.memory().spareBytes) + unbudgetedBytes;
+}
+
+function lacksMemory({ kind }: Line): ApiError {
+  const message = "The response to this message does not fit into memory beside other work. Ask for less at a time.";
   return new ApiError("answer_too_large", message, { ambiguous: kind === "write" });
 }
 

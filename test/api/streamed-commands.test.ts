@@ -12,6 +12,7 @@ import { encodeAnswer } from "../../src/kv/query-codec.ts";
 import { encodeResult } from "../../src/kv/result-codec.ts";
 import type { CallOutcome } from "../../src/protocol/calls.ts";
 import type { StreamNode } from "../../src/protocol/stream.ts";
+import { isolate } from "../../src/support/memory.ts";
 import { pause } from "../../src/support/time.ts";
 
 const revision = 7;
@@ -57,6 +58,21 @@ test("a message of a WebSocket stays short, however long the JSON of its results
   ]);
   expect(count).toBe(4);
   expect(text.length).toBeLessThan(24 * 1024 * 1024);
+});
+
+test.each([
+  ["€", 0, false],
+  ["é", 70, false],
+  ["€", 70, true],
+])("a long answer with %s beside %i MiB of other work is refused: %s", async (character, mebibytes, isRefused) => {
+  const share = isolate.memory().share("bodies");
+  share.hold(mebibytes * 1024 * 1024);
+  onTestFinished(() => share.release());
+  const results = [found(new TextEncoder().encode(character)), found(new Uint8Array(2_000_000).fill(1))];
+  const commands = new StreamReader("").read('{"get":{"key":"a"}}\n{"get":{"key":"b"}}')!;
+  await commands.start({ ...idleNode, query: async () => done(encodeAnswer({ status: "reads", revision, results })) });
+  const lines = (await commands.answer()).text.split("\n");
+  expect(lines.map((line) => line.includes("does not fit into memory"))).toEqual([false, isRefused]);
 });
 
 test.for(["expires_at", "expires\\u005fat"])("a repeated write with %s has the same fingerprint", async (name) => {
