@@ -417,6 +417,9 @@ export interface Attempt {
   readonly seenIndex: number;
 }
 
+/** A repeatable attempt leaves time for another one, in case its node hangs. Only a request with twice this time makes one so long. */
+export const maxAttemptMs = 2500;
+
 /** Begins the `Attempt.write` of a command that has no idempotency key, and must take effect at most once. */
 export const keylessMark = "keyless-";
 

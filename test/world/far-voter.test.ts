@@ -57,6 +57,35 @@ test("a crowd of writers does not wait for a far voter", async () => {
   expect(Math.max(...answers.map((answer) => served(answer).ms))).toBeLessThan(1000);
 });
 
+test("the repetition of a long write waits for the entry of its first attempt", async () => {
+  const [entries, written] = await inWorld(settings, async (world) => {
+    const user = await begin(world);
+    const lastIndex = () =>
+      world
+        .object("default/n1")
+        .sql.exec<{ last: number }>("SELECT max(last_index) AS last FROM raft_log")
+        .toArray()[0]!.last;
+    const before = lastIndex();
+    world.network.faults.set("eeur", "hanging").set("enam", "down");
+    const sent = user.ask("PUT", "kv/long", { body, headers: { "idempotency-key": "once" } });
+    await world.sleep(2400);
+    world.network.faults.clear();
+    const answer = served(await sent);
+    return [lastIndex() - before, answer] as const;
+  });
+  expect([entries, written.status, written.ms > 2400]).toEqual([1, 201, true]);
+});
+
+test("a first attempt with an idempotency key waits for a voter as long as it lasts", async () => {
+  const written = await inWorld(settings, async (world) => {
+    const user = await begin(world);
+    world.network.faults.set("enam", "hanging");
+    await writeLong(user, 7);
+    return await user.ask("PUT", "kv/long", { body, headers: { "idempotency-key": "once" } });
+  });
+  expect(served(written).ms).toBeGreaterThan(2250);
+});
+
 class Growing extends Replicated {
   override onCreate(): void {
     this.sql.exec("CREATE TABLE items (id INTEGER PRIMARY KEY, data)");

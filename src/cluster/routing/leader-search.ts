@@ -7,6 +7,7 @@ import {
   type Consistency,
   internalPath,
   keylessMark,
+  maxAttemptMs,
   type MemberSpecification,
   type ReadBounds,
 } from "../../protocol/calls.ts";
@@ -74,8 +75,6 @@ const maxLateBackoffMs = 1000;
 const maxElectionMs = 2000;
 /** The time of two discoveries that no node answers. The third would take longer than both. */
 const maxSilenceMs = 3 * firstDiscoveryMs;
-/** A repeatable attempt leaves time for another one, in case its node hangs. */
-const maxAttemptMs = 2500;
 /**
  * After a timeout, the next attempt of a read may take this many times as long. If all attempts were short, a long read would
  * never finish. If the second one could take all the time, a lost call would block its client.

@@ -204,6 +204,7 @@ async function propose(
   if (node.driver.raft.role !== "leader") node.driver.wakeGroup(null, node.nowMs());
   const logged = node.requests.identify(command, attempt);
   const [outcome = notLeader] = await node.requests.proposeAll([logged], timeoutMs, {
+    isSingle: true,
     refusal: null,
     write: attempt?.write,
   });

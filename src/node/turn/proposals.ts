@@ -1,8 +1,10 @@
 /** Proposes the commands and membership changes of callers, commands in batches. */
 
-import type { CallOutcome } from "../../protocol/calls.ts";
+import { equalBytes } from "../../bytes/compare.ts";
+import { type CallOutcome, keylessMark, maxAttemptMs } from "../../protocol/calls.ts";
 import type { Proposal } from "../../raft/core.ts";
 import type { ConfigurationChange } from "../../raft/entry.ts";
+import { BoundedMap } from "../../support/bounded-map.ts";
 import { changeRefusals, notCompared, notLeader, notProposed, overloaded, type Refused } from "../refusals.ts";
 import type { Capacity } from "../capacity/capacity-keeper.ts";
 import { type RequestGate, tooManyRequests } from "./admission.ts";
@@ -24,6 +26,8 @@ export interface CommandSequence {
   stoppedBy?: Refused;
   /** `Attempt.write` if the call is an attempt of a write, or the name that a stream shares with those that it replaces. */
   readonly write?: string | undefined;
+  /** Whether that write is one command, and nothing follows it. */
+  readonly isSingle?: boolean;
 }
 
 /**
@@ -78,6 +82,7 @@ const maxSpaceWaitMs = 2000;
 const maxLagWaitMs = 4000;
 /** A check of the lag reads the storage, so it follows only after this many bytes. */
 const lagCheckBytes = 256 * 1024;
+const maxLongWrites = 256;
 
 /**
  * Group commit. The command of a single client is proposed at once. With several clients, the batch first lets all
@@ -91,6 +96,8 @@ export class Proposals {
   private readonly pace = new CommandPace();
   private queue: QueuedProposal[] = [];
   private queuedBytes = 0;
+  /** The indexes of the latest long commands, by their writes. */
+  private readonly longWrites = new BoundedMap<string, number>(maxLongWrites);
   /** What was proposed since the voters were last found to keep up. */
   private uncheckedBytes = 0;
   /** How many calls have added to the queue since the last batch, and before that batch. */
@@ -195,6 +202,13 @@ export class Proposals {
       return Promise.resolve(notLeader);
     }
     if (sequence.stoppedBy !== undefined) return Promise.resolve(sequence.stoppedBy);
+    const earlier = this.abandonedEntry(command, sequence);
+    if (earlier !== null) {
+      return new Promise((settle) => {
+        const waiter = { term: raft.term, proposedAtMs: nowMs, expiresAtMs, settle };
+        this.driver.turn(nowMs, () => this.driver.waiters.addProposal(earlier, waiter));
+      });
+    }
     // An empty queue takes a command of any size.
     if (this.queue.length > 0 && this.queuedBytes + command.length > raft.options.maxUncommittedBytes) {
       return Promise.resolve(refuseRest(sequence, overloaded));
@@ -203,6 +217,19 @@ export class Proposals {
     return new Promise((settle) => {
       this.queue.push({ command, sequence, term: raft.term, proposedAtMs: nowMs, expiresAtMs, settle });
     });
+  }
+
+  /**
+   * Returns the index of an uncommitted attempt of the same command whose caller has given up. A repetition waits for that entry: a
+   * second one would add to the load that has delayed the first.
+   */
+  private abandonedEntry(command: Uint8Array, { write, isSingle }: CommandSequence): number | null {
+    const index = write === undefined || isSingle !== true ? undefined : this.longWrites.get(write);
+    if (write === undefined || index === undefined || this.holds(write)) return null;
+    const { log, term } = this.driver.raft;
+    if (index <= log.commitIndex || log.term(index) !== term || this.driver.waiters.awaits(index, term)) return null;
+    const [entry] = log.read(index, index, Number.POSITIVE_INFINITY);
+    return entry !== undefined && equalBytes(entry.data, command) ? index : null;
   }
 
   /** A turn must follow before any other event. */
@@ -269,6 +296,10 @@ export class Proposals {
     const proposal = proposeEntries(entries, (entry) => this.driver.raft.propose(entry, nowMs));
     if (proposal.accepted) {
       for (const entry of entries) this.uncheckedBytes += entry.length;
+      if (sequence.write !== undefined) {
+        if (queued.command.length > shortBytes) this.longWrites.set(sequence.write, proposal.index);
+        else this.longWrites.delete(sequence.write);
+      }
       const work = this.workIn(queued);
       if (work > 0) this.pace.proposed(proposal.index, work);
       if (typeof queued.addedBytes === "number") this.capacity.proposed(proposal.index, queued.addedBytes);
@@ -301,7 +332,7 @@ export class Proposals {
     }
     const { gate, raft } = this.driver;
     const hasSpace = !gate.writes.isCrowded && this.queuedBytes < 0.8 * raft.options.maxUncommittedBytes;
-    return hasSpace && this.queue.every((queued) => mayWait(queued, maxLagWaitMs, nowMs));
+    return hasSpace && this.queue.every((queued) => willBeRepeated(queued) || mayWait(queued, maxLagWaitMs, nowMs));
   }
 
   private meetsBacklog({ command }: QueuedProposal, nowMs: number): boolean {
@@ -350,6 +381,12 @@ export class Proposals {
     const { commitIndex, lastIndex } = this.driver.raft.log;
     return this.leads && (this.pace.isBusy || this.isHeldUp || commitIndex < lastIndex);
   }
+}
+
+/** Whether it is a first attempt of full length, of which the node gets most. A longer one follows if it waits in vain. */
+function willBeRepeated({ sequence, proposedAtMs, expiresAtMs }: QueuedProposal): boolean {
+  const share = (expiresAtMs - proposedAtMs) / maxAttemptMs;
+  return sequence.write?.startsWith(keylessMark) === false && share > 0.85 && share <= 1;
 }
 
 function mayWait({ proposedAtMs, expiresAtMs }: QueuedProposal, maxMs: number, nowMs: number): boolean {
