@@ -226,6 +226,9 @@ export interface StateMachineHooks {
    */
   readonly dividingRules?: number | null;
 
+  /** Whether every voter has to be on this node's side of `dividingRules`, and not only a majority. */
+  readonly needsEveryVoter?: boolean;
+
   /**
    * Whether a snapshot of an earlier release may have changed this state. If that is true at any node, the commands of `prepare` wait
    * until all of the leader's state is compared, also while it is disputed.

@@ -135,7 +135,7 @@ export class Node implements Cache {
       nowMs: () => this.nowMs(),
       join: (newcomer, request) => environment.join(newcomer, request),
       joinRequest: (force) => this.membership.joinRequest(this.driver.raft.log.appliedIndex, force),
-      haveOldCode: (voters) => this.peers.haveOldCode(voters),
+      hasOlderCode: (peer) => this.peers.hasOlderCode(peer),
       transferEnded: (to, moved) => this.events.transferEnded(to, moved),
     });
     if (environment.repair) {

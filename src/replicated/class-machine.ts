@@ -157,6 +157,10 @@ export class ClassMachine implements StateMachine {
     return this.state.isBehind || this.state.isAhead;
   }
 
+  get needsEveryVoter(): boolean {
+    return this.state.needsEveryVoter;
+  }
+
   get dividingRules(): number | null {
     return this.state.dividingRules;
   }

@@ -2,6 +2,7 @@
 
 import { numbersPerMs } from "../protocol/membership.ts";
 import type { NextEntry, Sql } from "../state-machine.ts";
+import { highestVersion } from "./highest-version.ts";
 import type { MigrationRecord } from "./log-record.ts";
 import { isHalfRestored } from "./marks.ts";
 import type { Methods, MethodsHost } from "./methods.ts";
@@ -49,6 +50,7 @@ export class ClassState {
   private pauseMs = firstPauseMs;
   /** The last migration that this node has prepared, until anything else changes the tables. */
   private prepared: MigrationRecord | null = null;
+  private readonly highestVersion: number;
   private readonly sql: Sql;
   private readonly host: MethodsHost;
   private readonly methods: Methods;
@@ -67,6 +69,7 @@ export class ClassState {
     const [row] = sql.exec<{ version: number; time_ms: number }>(select).toArray();
     if (row === undefined) sql.exec("INSERT INTO replicated_state VALUES (1, 0, 0)");
     else [this.version, this.timeMs] = [row.version, row.time_ms];
+    this.highestVersion = highestVersion(sql, object.version);
     keepEarlierValues(sql, object);
     this.checkLeftovers();
     this.nextMigrationMs = this.isOld ? 0 : Number.POSITIVE_INFINITY;
@@ -87,7 +90,13 @@ export class ClassState {
    */
   get dividingRules(): number | null {
     if (this.isAhead) return Math.min(rulesBefore + this.version, maxVersion);
-    return this.version === 0 && this.host.object.version > 1 ? this.rules : null;
+    // A single step waits for the common rules in `advance`.
+    return this.host.object.version - this.version > 1 ? this.rules : null;
+  }
+
+  /** Whether this node has never run the code of its tables. A majority of such nodes may be new, and still await the deploy. */
+  get needsEveryVoter(): boolean {
+    return this.highestVersion < this.version;
   }
 
   /** The time and fresh random numbers, for code that runs outside of a command. */
@@ -121,7 +130,9 @@ export class ClassState {
     const { object, partTables } = this.host;
     const isInDeploy = hasEarlierRelease(rules);
     const common = isInDeploy || rules === maxVersion ? rules : rules - rulesBefore;
-    const to = this.version === 0 ? object.version : Math.max(this.version, Math.min(common, object.version));
+    // A migrator runs all its migrations at once, so it can't stop at a version in between. Earlier releases take no higher one.
+    const goesToOwn = this.version === 0 || (common > this.version && !isInDeploy);
+    const to = Math.max(this.version, goesToOwn ? object.version : Math.min(common, object.version));
     if (this.hasFailedInDeploy && !isInDeploy) [this.failure, this.hasFailedInDeploy] = [null, false];
     if ((to === this.version && !this.hasLeftovers) || this.failure !== null || isHalfRestored(partTables)) return null;
     let record = this.prepared?.version === to ? this.prepared : null;

@@ -81,16 +81,31 @@ test.each(seeds)("a majority that has gone back serves while a node is away (see
   expect(versions.join(" ")).toBe("2,2 1,2");
 });
 
-test("a new node that would give old code a majority votes only when the deploy has reached it", async () => {
+test("a majority that the deploy has not reached waits for the node with the new code", async () => {
   const versions = await versionsAfter(1, async (world, call) => {
     world.regions.set("n4", "enam");
-    deploy(world, 2, "n1", "n2", "n3");
+    deploy(world, 2, "n1", "n2");
+    world.network.faults.set("eeur", "down");
     await call();
-    deploy(world, 1, "n3");
-    await expect(new User(world, "eu").replaceNode("n2", "n4")).rejects.toThrow("when the deploy is over");
-    deploy(world, 2, "n4");
+    world.network.faults.clear();
     await new User(world, "eu").replaceNode("n2", "n4");
+    world.network.faults.set("weur", "down");
+    expect((await new User(world, "eu").add(9)).status).toBe(503);
+    world.network.faults.clear();
     await call();
   });
   expect(versions.join(" ")).toBe("2,2 2,2");
 });
+
+test.each([[["n1"]], [["n1", "n3"]]])(
+  "an object that has slept through a deploy is migrated to its leader's version (%j)",
+  async (reached) => {
+    const versions = await versionsAfter(1, async (world, call) => {
+      await call();
+      deploy(world, 2, "n1", "n2", "n3");
+      deploy(world, 3, ...reached);
+      await call();
+    });
+    expect(["1,1 2,2", "1,1 3,3"]).toContain(versions.join(" "));
+  },
+);

@@ -17,8 +17,8 @@ export interface AdministrationHost {
   join(newcomer: Newcomer, request: JoinRequest): Promise<JoinAnswer | FailedJoin>;
   /** The information that a new node needs. */
   joinRequest(force: boolean): JoinRequest;
-  /** See `Peers.haveOldCode`. */
-  haveOldCode?(voters: readonly NodeId[]): boolean;
+  /** See `Peers.hasOlderCode`. */
+  hasOlderCode?(peer: NodeId): boolean;
   /** Called when a requested transfer of leadership has ended. */
   transferEnded(to: NodeId, moved: boolean): void;
 }
@@ -78,9 +78,10 @@ export class Administration {
     const isOvertaken = (): boolean => driver.raft.configuration !== planned;
     if (!plan.voters.includes(driver.raft.id)) {
       // A learner that this change promotes can't lead yet.
-      const successor = this.bestSuccessor(plan.voters.filter((id) => isVoter(driver.raft.configuration, id)));
-      // It would hand the leadership back.
-      if (successor !== null && this.host.haveOldCode?.([successor]) === true) return oldCodeWouldLead;
+      const staying = plan.voters.filter((id) => isVoter(driver.raft.configuration, id));
+      const current = staying.filter((id) => this.host.hasOlderCode?.(id) !== true);
+      const successor = this.bestSuccessor(current);
+      if (successor === null && current.length < staying.length) return oldCodeWouldLead;
       const stillLeads = successor === null || (await this.handOver(successor)) === driver.raft.id;
       // If the transfer has failed, `force` allows the leader to make the change itself.
       if (!stillLeads || !request.force) return notLeader;
@@ -185,9 +186,7 @@ export class Administration {
     const inContact = (id: NodeId): boolean => this.hears(leadership, id);
     const caughtUp = (id: NodeId): boolean => this.isCaughtUp(leadership, id);
     const plan = planChange(request, { self, configuration, inContact, caughtUp });
-    if ("done" in plan) return plan;
-    if (this.host.haveOldCode?.(plan.voters) === true) return oldCodeWouldLead;
-    return plan.voters.some((id) => this.mayLead(id)) ? plan : noneMayLead;
+    return "done" in plan || plan.voters.some((id) => this.mayLead(id)) ? plan : noneMayLead;
   }
 
   /** A node that waits for a snapshot needs a leader to get it. */
@@ -239,7 +238,7 @@ const noneMayLead = refusal(
 
 const oldCodeWouldLead = refusal(
   "no_voters",
-  "Nodes with older code than that of the tables would lead. Call again when the deploy is over.",
+  "The leader stays, because the nodes that could follow it run older code. Call again when the deploy is over.",
 );
 
 const notCompleted = refusal(

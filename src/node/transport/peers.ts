@@ -3,7 +3,7 @@
 import { internalPath } from "../../protocol/calls.ts";
 import { isVoter, members } from "../../raft/configuration.ts";
 import { firstGuardedRules, type NodeId } from "../../raft/entry.ts";
-import { majority, majorityReached } from "../../raft/quorum.ts";
+import { majorityReached } from "../../raft/quorum.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { Message } from "../../raft/message.ts";
 import { LeaderHealth, slowCallMs } from "../calls/leader-health.ts";
@@ -154,17 +154,18 @@ export class Peers {
 
   /** See `StateMachine.dividingRules`. */
   lacksMajorityOfCode(): boolean {
-    const { raft } = this.host.driver;
-    return majorityReached(raft.configuration, (voter) => Number(this.sideOf(voter) === "same")) < 1;
+    const { raft, machine } = this.host.driver;
+    const { configuration } = raft;
+    const isSame = (voter: NodeId): boolean => this.sideOf(voter) === "same";
+    if (machine.needsEveryVoter === true) return ![...configuration.voters, ...configuration.outgoing].every(isSame);
+    return majorityReached(configuration, (voter) => Number(isSame(voter))) < 1;
   }
 
-  /** Whether most of these voters lack the rules of the log, which this node has. They would seem to have gone back. */
-  haveOldCode(voters: readonly NodeId[]): boolean {
+  /** Whether the peer could pass the leadership back because of `StateMachine.dividingRules`. */
+  hasOlderCode(peer: NodeId): boolean {
     const { driver, environment, rules } = this.host;
-    if (driver.machine.dividingRules === undefined) return false;
-    const needed = Math.min(rules, driver.raft.log.lastRules);
-    const old = voters.filter((voter) => (environment.calls.rulesOf(voter) ?? needed) < needed);
-    return needed > firstGuardedRules && old.length >= majority(voters.length);
+    const ofPeer = environment.calls.rulesOf(peer) ?? rules;
+    return driver.machine.dividingRules !== undefined && ofPeer >= firstGuardedRules && ofPeer < rules;
   }
 
   private yieldToOtherCode(peer: NodeId): void {
