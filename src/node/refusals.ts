@@ -20,7 +20,7 @@ export const noMemory = refusal("no_memory", "other large calls are using the me
 export const notProposed = refusal("timeout", "not proposed in time, because other commands took too long");
 export const notCompared = refusal(
   "held",
-  "Writes wait until the nodes have compared their data after an upgrade. If the status shows a dispute, replace a node.",
+  "Writes wait until the nodes have compared their data after an upgrade, or agree on their code in a deploy. If the status shows a dispute, replace a node.",
 );
 export const superseded = refusal(
   "superseded",

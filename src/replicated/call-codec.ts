@@ -132,6 +132,15 @@ export function encodeResult(result: CallResult, method: string): Uint8Array<Arr
   return writer.finish();
 }
 
+/** Marks the error of an object that runs no method until its code is corrected. Earlier releases pass the field on. */
+export function asNeedingDeploy(error: Error): Error {
+  return Object.assign(error, { needsDeploy: true });
+}
+
+export function needsDeploy(error: unknown): boolean {
+  return error instanceof Error && "needsDeploy" in error;
+}
+
 /** Throws a `MalformedError` for other bytes. */
 export function decodeResult(bytes: Uint8Array): CallResult {
   const reader = new ByteReader(bytes);

@@ -2,7 +2,7 @@
 
 import { equalBytes } from "../bytes/compare.ts";
 import type { NextEntry } from "../state-machine.ts";
-import { decodeCommand, encodeResult, encodeTimer, isCall } from "./call-codec.ts";
+import { asNeedingDeploy, decodeCommand, encodeResult, encodeTimer, isCall } from "./call-codec.ts";
 import type { ClassState } from "./class-state.ts";
 import type { CommandRunner } from "./command-runner.ts";
 import type { DeferredCall } from "./deferred-calls.ts";
@@ -222,7 +222,7 @@ export class CommandPreparer {
       return migration === null ? [encodeNoMigration()] : encodeRecord(migration);
     }
     if (error !== null) {
-      const result = encodeResult({ kind: "threw", error }, "");
+      const result = encodeResult({ kind: "threw", error: asNeedingDeploy(error) }, "");
       return encodeRecord({ kind: "command", timeMs: state.timeMs, kept: null, result, changes: [] });
     }
     const record = yield* this.host.commands.run(command, next, state.timeMs);

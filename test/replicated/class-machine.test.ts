@@ -188,7 +188,7 @@ test("calls say why their tables can't be migrated", () => {
   const node = new ClassNode(new Wrong(), { version: 2, sql: new Node().sql });
   node.apply(node.machine.timerCommand(), { rules: 7 });
   expect(node.apply(write("add", "a", 1))).toMatchObject({
-    error: { message: "onMigrate(1) failed: Error: no such column" },
+    error: { message: "onMigrate(1) failed: Error: no such column", needsDeploy: true },
   });
   expect(node.machine.nextTimerMs()).toBeNull();
 });

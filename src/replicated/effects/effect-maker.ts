@@ -3,6 +3,7 @@
 import { ApiError } from "../../cluster/errors.ts";
 import { groupTarget } from "../../cluster/target.ts";
 import { answerCopies, isolate, type Share } from "../../support/memory.ts";
+import { needsDeploy } from "../call-codec.ts";
 import { effectHosts, groupEnvironment } from "../deployment.ts";
 import type { FetchAnswer, FetchEffect, ObjectEffect, QueueEffect, ServiceEffect } from "./effect.ts";
 import { hostRefusal } from "./allowed-hosts.ts";
@@ -137,7 +138,7 @@ async function callService({ service, call, args = [] }: ServiceEffect, env: obj
   return { kind: "returned", value: await inTime(Promise.resolve(binding[call]?.(...args))) };
 }
 
-/** Its result is final, also if the method threw. */
+/** Its result is final, also if the method threw. An object whose migration has failed gets it again. */
 async function callObject(effect: ObjectEffect, id: string, endsMs: number, env: object): Promise<Outcome> {
   const namespace = bindingOf(env, effect.object) as DurableObjectNamespace | undefined;
   if (namespace === undefined) return missing(effect.object);
@@ -149,6 +150,7 @@ async function callObject(effect: ObjectEffect, id: string, endsMs: number, env:
   try {
     const result = await write(target, call);
     if (result.kind === "returned") return result;
+    if (result.kind === "threw" && needsDeploy(result.error)) throw result.error;
     if (result.kind === "threw") return { kind: "threw", value: result.error };
     return { kind: "failed", value: "the object runs another version of its class" };
   } catch (error) {
