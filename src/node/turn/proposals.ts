@@ -9,6 +9,7 @@ import { changeRefusals, notCompared, notLeader, notProposed, overloaded, type R
 import type { Capacity } from "../capacity/capacity-keeper.ts";
 import { type RequestGate, tooManyRequests } from "./admission.ts";
 import type { ApplierDriver, MachineHints } from "./applier.ts";
+import { CommandPace, shortBytes } from "./command-pace.ts";
 import { heldPollMs, type Preparation } from "./preparation.ts";
 import type { VoterLag } from "./voter-lag.ts";
 import type { Settle } from "./waiters.ts";
@@ -96,8 +97,8 @@ export class Proposals {
   private readonly pace = new CommandPace();
   private queue: QueuedProposal[] = [];
   private queuedBytes = 0;
-  /** The indexes of the latest long commands, by their writes. */
-  private readonly longWrites = new BoundedMap<string, number>(maxLongWrites);
+  /** The last entry of each recent write that has a long command or several. */
+  private readonly longWrites = new BoundedMap<string, { index: number; sequence: CommandSequence }>(maxLongWrites);
   /** What was proposed since the voters were last found to keep up. */
   private uncheckedBytes = 0;
   /** How many calls have added to the queue since the last batch, and before that batch. */
@@ -224,7 +225,7 @@ export class Proposals {
    * second one would add to the load that has delayed the first.
    */
   private abandonedEntry(command: Uint8Array, { write, isSingle }: CommandSequence): number | null {
-    const index = write === undefined || isSingle !== true ? undefined : this.longWrites.get(write);
+    const index = write === undefined || isSingle !== true ? undefined : this.longWrites.get(write)?.index;
     if (write === undefined || index === undefined || this.holds(write)) return null;
     const { log, term } = this.driver.raft;
     if (index <= log.commitIndex || log.term(index) !== term || this.driver.waiters.awaits(index, term)) return null;
@@ -243,6 +244,7 @@ export class Proposals {
     const mustWait = preparation.mustWait(nowMs) || (awaitsVoter && preparation.isNeeded);
     const mayTake = (queued: QueuedProposal): boolean =>
       !mustWait &&
+      !this.followsOpenAttempt(queued) &&
       !this.meetsBacklog(queued, nowMs) &&
       this.pace.take(this.workIn(queued), queued.command.length) &&
       this.checkCapacity(queued, nowMs);
@@ -297,7 +299,8 @@ export class Proposals {
     if (proposal.accepted) {
       for (const entry of entries) this.uncheckedBytes += entry.length;
       if (sequence.write !== undefined) {
-        if (queued.command.length > shortBytes) this.longWrites.set(sequence.write, proposal.index);
+        if (queued.command.length > shortBytes || sequence.isSingle !== true)
+          this.longWrites.set(sequence.write, { index: proposal.index, sequence });
         else this.longWrites.delete(sequence.write);
       }
       const work = this.workIn(queued);
@@ -333,6 +336,15 @@ export class Proposals {
     const { gate, raft } = this.driver;
     const hasSpace = !gate.writes.isCrowded && this.queuedBytes < 0.8 * raft.options.maxUncommittedBytes;
     return hasSpace && this.queue.every((queued) => willBeRepeated(queued) || mayWait(queued, maxLagWaitMs, nowMs));
+  }
+
+  /** Repetitions would otherwise pile up in the log faster than a slow majority stores them. */
+  private followsOpenAttempt({ sequence }: QueuedProposal): boolean {
+    const last = sequence.write === undefined ? undefined : this.longWrites.get(sequence.write);
+    const { log, term } = this.driver.raft;
+    return (
+      last !== undefined && last.sequence !== sequence && last.index > log.commitIndex && log.term(last.index) === term
+    );
   }
 
   private meetsBacklog({ command }: QueuedProposal, nowMs: number): boolean {
@@ -422,75 +434,4 @@ function lightFirst(taken: readonly QueuedProposal[]): readonly QueuedProposal[]
     return false;
   });
   return [...light, ...heavy];
-}
-
-/** The most work of commands that are proposed and not applied yet, unless it is a single one. */
-const maxWork = 4096;
-/** After so many bytes, further long commands wait for a few milliseconds. All nodes have to store them. */
-const maxBytes = 1024 * 1024;
-/** Longer commands are long. */
-const shortBytes = 1024;
-
-/**
- * Only short commands without much work pass others. All others keep their order, because an attempt to repeat a command must
- * follow the earlier attempt.
- */
-class CommandPace {
-  /** The commands with work that are proposed and not applied yet, in order. */
-  private open: { readonly index: number; readonly work: number }[] = [];
-  private term = 0;
-  /** The work of the open commands, and of those that were taken since `begin`. */
-  private work = 0;
-  /** Whether a command has to wait until others are applied, and so all later ones with work. */
-  private isFull = false;
-  private isHeld = false;
-  /** The bytes of the long commands that were taken since `begin`. */
-  private bytes = 0;
-  /** Whether a long command has to wait, and so all later ones. */
-  private isLong = false;
-
-  /**
-   * Called before commands are proposed. In another term, the earlier ones may be lost.
-   *
-   * @param isHeld whether all commands with work have to wait
-   * @param holdsLong whether all long ones have to
-   */
-  begin(term: number, appliedIndex: number, isHeld: boolean, holdsLong: boolean): void {
-    this.open = term === this.term ? this.open.filter(({ index }) => index > appliedIndex) : [];
-    this.term = term;
-    this.work = this.open.reduce((sum, { work }) => sum + work, 0);
-    this.isHeld = isHeld;
-    this.isFull = false;
-    this.bytes = 0;
-    this.isLong = holdsLong;
-  }
-
-  /** Whether commands had to wait for others when commands were last proposed. */
-  get isBusy(): boolean {
-    return this.isFull || this.isLong;
-  }
-
-  /** Returns whether a command with this work and length can be proposed now. */
-  take(work: number, bytes: number): boolean {
-    return this.takeBytes(bytes) && this.takeWork(work);
-  }
-
-  private takeBytes(bytes: number): boolean {
-    if (bytes <= shortBytes) return true;
-    this.isLong ||= this.bytes >= maxBytes;
-    if (!this.isLong) this.bytes += bytes;
-    return !this.isLong;
-  }
-
-  private takeWork(work: number): boolean {
-    if (work === 0) return true;
-    this.isFull ||= this.isHeld || (this.work > 0 && this.work + work > maxWork);
-    if (!this.isFull) this.work += work;
-    return !this.isFull;
-  }
-
-  /** Called when a command with work was proposed. */
-  proposed(index: number, work: number): void {
-    this.open.push({ index, work });
-  }
 }

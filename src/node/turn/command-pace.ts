@@ -1,0 +1,72 @@
+/** Limits the work and the bytes of the commands that a leader proposes at a time. */
+
+/** The most work of commands that are proposed and not applied yet, unless it is a single one. */
+const maxWork = 4096;
+/** After so many bytes, further long commands wait for a few milliseconds. All nodes have to store them. */
+const maxBytes = 1024 * 1024;
+/** Longer commands are long. */
+export const shortBytes = 1024;
+
+/**
+ * Only short commands without much work pass others. All others keep their order, because an attempt to repeat a command must
+ * follow the earlier attempt.
+ */
+export class CommandPace {
+  /** The commands with work that are proposed and not applied yet, in order. */
+  private open: { readonly index: number; readonly work: number }[] = [];
+  private term = 0;
+  /** The work of the open commands, and of those that were taken since `begin`. */
+  private work = 0;
+  /** Whether a command has to wait until others are applied, and so all later ones with work. */
+  private isFull = false;
+  private isHeld = false;
+  /** The bytes of the long commands that were taken since `begin`. */
+  private bytes = 0;
+  /** Whether a long command has to wait, and so all later ones. */
+  private isLong = false;
+
+  /**
+   * Called before commands are proposed. In another term, the earlier ones may be lost.
+   *
+   * @param isHeld whether all commands with work have to wait
+   * @param holdsLong whether all long ones have to
+   */
+  begin(term: number, appliedIndex: number, isHeld: boolean, holdsLong: boolean): void {
+    this.open = term === this.term ? this.open.filter(({ index }) => index > appliedIndex) : [];
+    this.term = term;
+    this.work = this.open.reduce((sum, { work }) => sum + work, 0);
+    this.isHeld = isHeld;
+    this.isFull = false;
+    this.bytes = 0;
+    this.isLong = holdsLong;
+  }
+
+  /** Whether commands had to wait for others when commands were last proposed. */
+  get isBusy(): boolean {
+    return this.isFull || this.isLong;
+  }
+
+  /** Returns whether a command with this work and length can be proposed now. */
+  take(work: number, bytes: number): boolean {
+    return this.takeBytes(bytes) && this.takeWork(work);
+  }
+
+  private takeBytes(bytes: number): boolean {
+    if (bytes <= shortBytes) return true;
+    this.isLong ||= this.bytes >= maxBytes;
+    if (!this.isLong) this.bytes += bytes;
+    return !this.isLong;
+  }
+
+  private takeWork(work: number): boolean {
+    if (work === 0) return true;
+    this.isFull ||= this.isHeld || (this.work > 0 && this.work + work > maxWork);
+    if (!this.isFull) this.work += work;
+    return !this.isFull;
+  }
+
+  /** Called when a command with work was proposed. */
+  proposed(index: number, work: number): void {
+    this.open.push({ index, work });
+  }
+}
