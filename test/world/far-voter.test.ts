@@ -67,7 +67,7 @@ test("the repetition of a long write waits for the entry of its first attempt", 
         .toArray()[0]!.last;
     const before = lastIndex();
     world.network.faults.set("eeur", "hanging").set("enam", "down");
-    const sent = user.ask("PUT", "kv/long", { body, headers: { "idempotency-key": "once" } });
+    const sent = user.ask("PUT", "kv/long", { body: body.slice(0, 2000), headers: { "idempotency-key": "once" } });
     await world.sleep(2400);
     world.network.faults.clear();
     const answer = served(await sent);
@@ -81,7 +81,7 @@ test("a first attempt with an idempotency key waits for a voter as long as it la
     const user = await begin(world);
     world.network.faults.set("enam", "hanging");
     await writeLong(user, 7);
-    return await user.ask("PUT", "kv/long", { body, headers: { "idempotency-key": "once" } });
+    return await user.ask("PUT", "kv/long", { body: body.slice(0, 2000), headers: { "idempotency-key": "once" } });
   });
   expect(served(written).ms).toBeGreaterThan(2250);
 });
@@ -106,4 +106,13 @@ test("short calls that write much wait for the far voter, too", async () => {
     return await user.add(1);
   });
   expect(written.status).toBe(200);
+});
+
+test("a long write with an idempotency key still leaves a leader that hangs", async () => {
+  const written = await inWorld(settings, async (world) => {
+    const user = await begin(world);
+    world.network.faults.set("weur", "hanging");
+    return await user.ask("PUT", "kv/long", { body, headers: { "idempotency-key": "once" } });
+  });
+  expect(served(written).ms).toBeLessThan(5000);
 });

@@ -80,9 +80,8 @@ const maxSilenceMs = 3 * firstDiscoveryMs;
  * never finish. If the second one could take all the time, a lost call would block its client.
  */
 const patienceFactor = 4;
-/** From this size on, an attempt of a batch also gets the time that its bytes take on the longest routes. */
-const longBatchBytes = 1_000_000;
-const slowBytesPerMs = 1000;
+/** Between regions, a write of this size gets that patience at once. It is more often slow than lost, and a repetition adds to the load. */
+const longWriteBytes = 64 * 1024;
 /** No attempt is shorter than a slow commit around the world. */
 const minAttemptMs = 1000;
 
@@ -133,9 +132,8 @@ export class LeaderSearch {
     this.target = target;
     this.call = call;
     this.deadline = new Deadline(target.timeoutMs);
-    // A repetition of several commands sends them all to the majority again.
-    const bytes = isProposal(call.path) && call.path !== internalPath.propose ? (call.body?.length ?? 0) : 0;
-    if (bytes >= longBatchBytes) this.attemptLimitMs += Math.ceil(bytes / slowBytesPerMs);
+    const isLong = isProposal(call.path) && (call.body?.length ?? 0) >= longWriteBytes;
+    if (isLong && routesWith(target.env, "repeatWrites")) this.attemptLimitMs *= patienceFactor;
     this.attempts = call.attempts ?? new Attempts();
     this.isKeyless = !call.repeatable && call.path === internalPath.propose && routesWith(target.env, "repeatWrites");
   }

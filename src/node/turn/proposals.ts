@@ -299,9 +299,9 @@ export class Proposals {
     if (proposal.accepted) {
       for (const entry of entries) this.uncheckedBytes += entry.length;
       if (sequence.write !== undefined) {
-        if (queued.command.length > shortBytes || sequence.isSingle !== true)
+        if (queued.command.length > shortBytes || sequence.isSingle !== true) {
           this.longWrites.set(sequence.write, { index: proposal.index, sequence });
-        else this.longWrites.delete(sequence.write);
+        } else this.longWrites.delete(sequence.write);
       }
       const work = this.workIn(queued);
       if (work > 0) this.pace.proposed(proposal.index, work);
