@@ -50,7 +50,7 @@ export class ClassState {
   private pauseMs = firstPauseMs;
   /** The last migration that this node has prepared, until anything else changes the tables. */
   private prepared: MigrationRecord | null = null;
-  private readonly highestVersion: number;
+  private highestVersion: number;
   private readonly sql: Sql;
   private readonly host: MethodsHost;
   private readonly methods: Methods;
@@ -69,7 +69,7 @@ export class ClassState {
     const [row] = sql.exec<{ version: number; time_ms: number }>(select).toArray();
     if (row === undefined) sql.exec("INSERT INTO replicated_state VALUES (1, 0, 0)");
     else [this.version, this.timeMs] = [row.version, row.time_ms];
-    this.highestVersion = highestVersion(sql, object.version);
+    this.highestVersion = highestVersion(sql, Math.min(object.version, this.version));
     keepEarlierValues(sql, object);
     this.checkLeftovers();
     this.nextMigrationMs = this.isOld ? 0 : Number.POSITIVE_INFINITY;
@@ -150,6 +150,7 @@ export class ClassState {
   migrate({ version, changes }: MigrationRecord, clusterMs: number): void {
     this.host.capture.repeatMigration(changes);
     this.version = version;
+    this.highestVersion = highestVersion(this.sql, Math.min(this.host.object.version, version));
     this.checkLeftovers();
     this.failure = null;
     this.postponeMigration(clusterMs);

@@ -1,4 +1,4 @@
-/** Remembers the highest version of its class that a node has run. */
+/** Remembers the highest version of its tables for which a node has had the code. */
 
 import type { Sql } from "../state-machine.ts";
 

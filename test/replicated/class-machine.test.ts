@@ -442,3 +442,14 @@ test("digests follow the tables that migrations change and that calls create", (
   expect(other.sql.exec("SELECT v2 FROM items").toArray()).toHaveLength(1);
   expectFresh();
 });
+
+test("a node counts as gone back only if it has had the code together with the tables", () => {
+  const { sql } = new Node();
+  // A deploy reaches it and is taken back before any migration.
+  expect(new ClassNode(new Stock(), { version: 2, sql }).machine.needsEveryVoter).toBe(false);
+  const follower = new ClassNode(new Stock(), { sql });
+  const leader = new ClassNode(new Stock(), { version: 2, sql: new Node().sql });
+  leader.apply(write("add", "a", 1), {}, [follower]);
+  const returned = new ClassNode(new Stock(), { sql: leader.sql });
+  expect([follower.machine.needsEveryVoter, returned.machine.needsEveryVoter]).toEqual([true, false]);
+});
