@@ -116,3 +116,14 @@ test("a long write with an idempotency key still leaves a leader that hangs", as
   });
   expect(served(written).ms).toBeLessThan(5000);
 });
+
+test("a short batch with an idempotency key gets longer attempts while commits are slow", async () => {
+  const written = await inWorld(settings, async (world) => {
+    const user = await begin(world);
+    world.network.faults.set("eeur", "down");
+    delayFarVoter(world, 2300);
+    const lines = ["a", "b"].map((key) => JSON.stringify({ put: { key, value: "1" } })).join("\n");
+    return await user.ask("POST", "batch?timeout=30s", { body: lines, headers: { "idempotency-key": "once" } });
+  });
+  expect(served(written).text).not.toContain("error");
+});

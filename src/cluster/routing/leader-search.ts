@@ -41,6 +41,8 @@ export interface LeaderCall {
   readonly bounds?: ReadBounds;
   /** Numbers the attempts, if earlier calls belong to the same request. */
   readonly attempts?: Attempts;
+  /** How many of those calls had commands that timed out at the leader. Each doubles the time of an attempt. */
+  readonly timeouts?: number;
 }
 
 /** Numbers the attempts of one request. */
@@ -132,6 +134,7 @@ export class LeaderSearch {
     this.target = target;
     this.call = call;
     this.deadline = new Deadline(target.timeoutMs);
+    this.attemptLimitMs *= 2 ** (call.timeouts ?? 0);
     const isLong = isProposal(call.path) && (call.body?.length ?? 0) >= longWriteBytes;
     if (isLong && routesWith(target.env, "repeatWrites")) this.attemptLimitMs *= patienceFactor;
     this.attempts = call.attempts ?? new Attempts();

@@ -88,6 +88,7 @@ export function sendBatch(
   const ambiguous = new Set<number>();
   let failure: Failure = "unavailable";
   let position: Position | undefined;
+  let timeouts = 0;
 
   const errorOf = (index: number, reason?: FinalError): ApiError => {
     const { code, message } = reason ?? { code: failure, message: failureMessages[failure] };
@@ -119,6 +120,7 @@ export function sendBatch(
     });
     // This node returned no result for some commands, so look for the leader again.
     if (open.size > 0) view.forgetLeader(position.node);
+    if (failure === "timeout") timeouts += 1;
     // An open command keeps this error if the deadline comes before the next round.
     return answers.map((answer) => (typeof answer === "number" ? errorOf(answer) : answer));
   };
@@ -126,7 +128,7 @@ export function sendBatch(
   const send = async (round: Round, remainingMs: number): Promise<CommandAnswer[]> => {
     open = new Map();
     try {
-      return take(round, await ask({ ...call, body: encodeParts([...round.values()]) }, remainingMs));
+      return take(round, await ask({ ...call, timeouts, body: encodeParts([...round.values()]) }, remainingMs));
     } catch (error) {
       // A request beyond the caller's rate is refused as a whole.
       if (!(error instanceof ApiError) || error.code === "quota_exceeded") throw error;
