@@ -222,7 +222,9 @@ export class CommandPreparer {
       return migration === null ? [encodeNoMigration()] : encodeRecord(migration);
     }
     if (error !== null) {
-      const result = encodeResult({ kind: "threw", error: asNeedingDeploy(error) }, "");
+      const result =
+        this.host.commands.earlierResult(decodeCommand(command)) ??
+        encodeResult({ kind: "threw", error: asNeedingDeploy(error) }, "");
       return encodeRecord({ kind: "command", timeMs: state.timeMs, kept: null, result, changes: [] });
     }
     const record = yield* this.host.commands.run(command, next, state.timeMs);

@@ -36,6 +36,11 @@ export class CommandRunner {
     this.host = host;
   }
 
+  /** A repeated call gets the result of the first one. */
+  earlierResult(command: ReturnType<typeof decodeCommand>): Uint8Array | undefined {
+    return command?.kind === "call" ? this.host.results.find(nameOfCall(command.call.id)) : undefined;
+  }
+
   /** @param objectMs the object's time, which never goes back */
   *run(bytes: Uint8Array, next: NextEntry, objectMs: number): Steps<CommandRecord> {
     const command = decodeCommand(bytes);
@@ -48,8 +53,7 @@ export class CommandRunner {
         result: yield* this.host.methods.read(method, args, this.contextAt(next, objectMs).moment),
       };
     }
-    // A repeated call gets the result of the first one.
-    const known = command.kind === "call" ? this.host.results.find(nameOfCall(command.call.id)) : undefined;
+    const known = this.earlierResult(command);
     if (known !== undefined) return { ...unchanged, result: known };
     const context = this.contextAt(next, objectMs);
     let result: Uint8Array = encodeResult({ kind: "returned", value: undefined }, "");

@@ -185,8 +185,11 @@ test("calls say why their tables can't be migrated", () => {
       throw new Error("no such column");
     }
   }
-  const node = new ClassNode(new Wrong(), { version: 2, sql: new Node().sql });
+  const [old, earlier] = [new Node(), write("add", "b", 5)];
+  old.apply(earlier);
+  const node = new ClassNode(new Wrong(), { version: 2, sql: old.sql });
   node.apply(node.machine.timerCommand(), { rules: 7 });
+  expect(node.apply(earlier)).toEqual({ kind: "returned", value: 5 });
   expect(node.apply(write("add", "a", 1))).toMatchObject({
     error: { message: "onMigrate(1) failed: Error: no such column", needsDeploy: true },
   });
