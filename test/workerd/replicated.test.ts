@@ -2,11 +2,11 @@
 
 import { reset, runInDurableObject } from "cloudflare:test";
 import { env } from "cloudflare:workers";
-import { afterEach, expect, test, vi } from "vitest";
+import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { type DeferredCall, deferCalls } from "../../src/replicated/deferred-calls.ts";
 import { LeftCalls } from "../../src/replicated/left-calls.ts";
 import { replicas } from "../../src/replicated/replicas.ts";
-import { isolate } from "../../src/support/memory.ts";
+import { isolate, MemoryBudget } from "../../src/support/memory.ts";
 import type { Cart } from "./cart.ts";
 import { rowsOf } from "./node-rows.ts";
 
@@ -83,6 +83,9 @@ test.each([
   ["calls", 100_000, 1],
   ["shortCalls", 1, 100_000],
 ] as const)("while %s fill their memory, only another of their size is refused", async (use, length, otherLength) => {
+  // Other files share this isolate. A call of an object that they have aborted holds its memory until its timeout.
+  const own = vi.spyOn(isolate, "memory").mockReturnValue(new MemoryBudget());
+  onTestFinished(() => own.mockRestore());
   const cart = replicas(CART, brisk).get(use);
   const others = isolate.memory().share(use);
   others.hold(32 * 1024 * 1024, 60_000);
