@@ -1,5 +1,6 @@
 /** Pauses the timers or effects of a node that a method without a caller has ended, as by exceeding the platform's memory or time. */
 
+import { hasTable } from "../node/snapshot/definitions.ts";
 import type { Sql } from "../state-machine.ts";
 
 /** Each node has its own. It has a row while a watched method runs, and during the pause after one that has ended the node. */
@@ -88,7 +89,7 @@ export class FatalTimers {
   }
 
   private readPauses(): readonly { id: number; end_ms: number }[] {
-    if (this.sql.exec("SELECT 1 FROM pragma_table_info(?) LIMIT 1", table).toArray().length === 0) return [];
+    if (!hasTable(this.sql, table)) return [];
     return this.sql.exec<{ id: number; end_ms: number }>(`SELECT id, end_ms FROM ${table}`).toArray();
   }
 }

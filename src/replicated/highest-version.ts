@@ -1,5 +1,6 @@
 /** Remembers the highest version of its tables for which a node has had the code. */
 
+import { hasTable } from "../node/snapshot/definitions.ts";
 import type { Sql } from "../state-machine.ts";
 
 /** Each node has its own, from version 2 on. */
@@ -7,8 +8,7 @@ const table = "raft_watch_version";
 
 /** Records the present version, and returns the highest one. @param sql is not recorded */
 export function highestVersion(sql: Sql, present: number): number {
-  const exists = sql.exec("SELECT 1 FROM pragma_table_info(?) LIMIT 1", table).toArray().length > 0;
-  const rows = exists ? sql.exec<{ version: number }>(`SELECT version FROM ${table}`).toArray() : [];
+  const rows = hasTable(sql, table) ? sql.exec<{ version: number }>(`SELECT version FROM ${table}`).toArray() : [];
   const highest = rows[0]?.version ?? 1;
   if (present <= highest) return highest;
   sql.exec(`CREATE TABLE IF NOT EXISTS ${table} (id INTEGER PRIMARY KEY, version INTEGER NOT NULL)`);

@@ -1,5 +1,6 @@
 /** Keeps named numbers that only few objects need. */
 
+import { hasTable } from "../node/snapshot/definitions.ts";
 import type { Sql } from "../state-machine.ts";
 
 export function readMark(sql: Sql, name: string): number | undefined {
@@ -43,5 +44,5 @@ export function latestCopy(sql: Sql): number {
 }
 
 function exists(sql: Sql): boolean {
-  return sql.exec("SELECT 1 FROM pragma_table_info('replicated_marks') LIMIT 1").toArray().length > 0;
+  return hasTable(sql, "replicated_marks");
 }

@@ -4,6 +4,7 @@ import { DurableObject } from "cloudflare:workers";
 import type { Env } from "../env.ts";
 import type { SqlValue } from "../state-machine.ts";
 import { log } from "../node/metrics/log-lines.ts";
+import { hasTable } from "../node/snapshot/definitions.ts";
 import { afterTimer } from "../support/time.ts";
 import { hasAsyncCode, noteAsyncCode } from "./async-code.ts";
 import { ClassMachine } from "./class-machine.ts";
@@ -122,8 +123,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
       this.#isStarting = false;
     });
     this.#node = new ClassObject(ctx, this.#nodeEnv, own, (sql) => {
-      const select = "SELECT 1 FROM pragma_table_info('replicated_state')";
-      if (this.#past === "used" && sql.exec(select).toArray().length === 0) this.#past = "erased";
+      if (this.#past === "used" && !hasTable(sql, "replicated_state")) this.#past = "erased";
       const unguarded = actsBeforeSuper(this.constructor, Replicated) ? new UnguardedWrites(sql) : undefined;
       return new ClassMachine(unguarded ?? sql, this.#asReplicatedClass(unguarded));
     });

@@ -90,6 +90,10 @@ export function readDefinitions(sql: Sql, tables: readonly string[], schema = re
   });
 }
 
+export function hasTable(sql: Sql, name: string): boolean {
+  return sql.exec("SELECT 1 FROM pragma_table_info(?) LIMIT 1", name).toArray().length > 0;
+}
+
 /** Whether there is `sqlite_sequence`. It outlasts the last table with `AUTOINCREMENT`, and triggers and views can still use it. */
 export function hasSequences(sql: Sql): boolean {
   return sql.exec("SELECT 1 FROM sqlite_schema WHERE name = 'sqlite_sequence'").toArray().length > 0;

@@ -1,5 +1,6 @@
 /** Brings the values that a constructor has put past the log, as it could in 75fb1e0, to all nodes. */
 
+import { hasTable } from "../../node/snapshot/definitions.ts";
 import type { Sql } from "../../state-machine.ts";
 import { readMark, writeMark } from "../marks.ts";
 import { encodeForPut } from "../values.ts";
@@ -28,7 +29,7 @@ export function keepEarlierValues(sql: Sql, object: Owner): void {
   if (readMark(sql, mark) !== undefined) return;
   const own = ownRows(object);
   if (own.length === 0) return;
-  const isKept = exists(sql);
+  const isKept = hasTable(sql, earlierValuesTable);
   sql.exec(`CREATE TABLE IF NOT EXISTS replicated_earlier_values ${columns}`);
   sql.exec(`CREATE TABLE IF NOT EXISTS ${seenTable} ${columns}`);
   for (const row of own) {
@@ -40,7 +41,7 @@ export function keepEarlierValues(sql: Sql, object: Owner): void {
 }
 
 export function hasEarlierValues(sql: Sql): boolean {
-  return exists(sql) && readMark(sql, mark) === undefined;
+  return hasTable(sql, earlierValuesTable) && readMark(sql, mark) === undefined;
 }
 
 /** Returns them once in the life of an object. @param sql is recorded */
@@ -52,7 +53,7 @@ export function takeEarlierValues(sql: Sql): readonly { readonly key: string; re
 
 /** Only a migration can drop a table. @param sql is recorded */
 export function dropEarlierValues(sql: Sql): void {
-  if (!exists(sql)) return;
+  if (!hasTable(sql, earlierValuesTable)) return;
   sql.exec(`DROP TABLE IF EXISTS ${earlierValuesTable}`);
   writeMark(sql, mark, 1);
 }
@@ -67,8 +68,4 @@ function ownRows(object: Owner): readonly (readonly [string, Uint8Array])[] {
       return [];
     }
   });
-}
-
-function exists(sql: Sql): boolean {
-  return sql.exec("SELECT 1 FROM pragma_table_info(?) LIMIT 1", earlierValuesTable).toArray().length > 0;
 }

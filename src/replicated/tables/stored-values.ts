@@ -1,5 +1,6 @@
 /** Keeps the keys and values of `ctx.storage.put` in a table, so that every node has them. */
 
+import { hasTable } from "../../node/snapshot/definitions.ts";
 import { compareBytes } from "../../bytes/compare.ts";
 import type { Sql, SqlRow } from "../../state-machine.ts";
 import { decodeValue, encodeForPut } from "../values.ts";
@@ -122,6 +123,6 @@ export class StoredValues {
   }
 
   private get exists(): boolean {
-    return this.sql.exec("SELECT 1 FROM pragma_table_info('replicated_values') LIMIT 1").toArray().length > 0;
+    return hasTable(this.sql, valuesTable);
   }
 }
