@@ -126,13 +126,9 @@ export class ClassState {
    * it does.
    */
   *advance(next: NextEntry): Steps<MigrationRecord | null> {
-    const { rules } = next;
-    const { object, partTables } = this.host;
-    const isInDeploy = hasEarlierRelease(rules);
-    const common = isInDeploy || rules === maxVersion ? rules : rules - rulesBefore;
-    // A migrator runs all its migrations at once, so it can't stop at a version in between. Earlier releases take no higher one.
-    const goesToOwn = this.version === 0 || (common > this.version && !isInDeploy);
-    const to = Math.max(this.version, goesToOwn ? object.version : Math.min(common, object.version));
+    const { partTables } = this.host;
+    const isInDeploy = hasEarlierRelease(next.rules);
+    const to = Math.max(this.version, this.versionUnder(next.rules));
     if (this.hasFailedInDeploy && !isInDeploy) [this.failure, this.hasFailedInDeploy] = [null, false];
     if ((to === this.version && !this.hasLeftovers) || this.failure !== null || isHalfRestored(partTables)) return null;
     let record = this.prepared?.version === to ? this.prepared : null;
@@ -181,6 +177,17 @@ export class ClassState {
   /** Call it when the class may have got tables from a node of an earlier release. */
   checkLeftovers(): void {
     this.hasLeftovers = this.version > 0 && mayHaveLeftovers(this.sql, () => readWatchedSchema(this.sql));
+  }
+
+  /**
+   * The version that the tables get while all members know these rules. A migrator runs all its migrations at once, so it can't
+   * stop at a version in between. Earlier releases take no higher one than theirs, so it waits for the end of their upgrade.
+   */
+  private versionUnder(rules: number): number {
+    const { version: own, migratesAtOnce = false } = this.host.object;
+    if (this.version === 0) return own;
+    if (hasEarlierRelease(rules)) return rules < own && migratesAtOnce ? this.version : Math.min(rules, own);
+    return rules === maxVersion || rules - rulesBefore > this.version ? own : this.version;
   }
 
   private get isOld(): boolean {

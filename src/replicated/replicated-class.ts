@@ -68,6 +68,8 @@ export interface ReplicatedClass extends Transactions {
   makesRoom(name: string): boolean;
   /** The code that brings the tables from this version to the next one, and creates them from 0. */
   migration(from: number): Code;
+  /** Whether its migration may go past the next version, as a migrator does. */
+  readonly migratesAtOnce?: boolean;
   /** Missing: no code of the class remembers anything. */
   readonly instance?: Instance;
   /** What this node has in the key-value storage of the platform, where a constructor could write in 75fb1e0. */

@@ -452,6 +452,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
           hasAsyncCode(this.constructor, Replicated) ||
           ["onCreate", "onMigrate"].some((hook) => this.#mayReturn(hook)),
       }),
+      migratesAtOnce: this.#setup.awaits || this.onMigrate.length === 0,
       instance: this.#instance,
       earlierValues: () => this.#storage.kv.list(),
       setupStatements: () => this.#setup.statements,

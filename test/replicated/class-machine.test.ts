@@ -179,6 +179,20 @@ test("the first call of an object that has slept through a deploy meets the new 
   expect([columnsOf(renewed.sql).at(-1), renewed.machine.needsRules]).toEqual(["v2", false]);
 });
 
+test.each([
+  { migratesAtOnce: false, column: "v2" },
+  { migratesAtOnce: true, column: "at" },
+])("only single steps stop at the version of an earlier release (%o)", ({ migratesAtOnce, column }) => {
+  const old = new ClassNode(new Stock(), { isEmpty: true });
+  old.apply(old.machine.timerCommand(), { rules: 1 });
+  const node = new ClassNode(new Stock(), { version: 3, sql: old.sql });
+  Object.assign(node.object, { migratesAtOnce });
+  node.apply(node.machine.timerCommand(), { rules: 2 });
+  expect(columnsOf(node.sql).at(-1)).toBe(column);
+  node.apply(node.machine.timerCommand(), { rules: 8, timeMs: 1000 });
+  expect(columnsOf(node.sql).at(-1)).toBe("v3");
+});
+
 test("calls say why their tables can't be migrated", () => {
   class Wrong extends Stock {
     override migrate(): void {
