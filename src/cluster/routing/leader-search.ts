@@ -29,6 +29,7 @@ import {
 import { nodeCall, type NodeClient, statusCall } from "./node-client.ts";
 import type { PlatformRefusal } from "./platform-refusals.ts";
 import { type Failure, failureMessages, type FinalError, handlingOf, overloadedSentence } from "./refusals.ts";
+import { readingPaths } from "./sent-writes.ts";
 
 /** A call to the leader. */
 export interface LeaderCall {
@@ -86,9 +87,6 @@ const patienceFactor = 4;
 const longWriteBytes = 64 * 1024;
 /** No attempt is shorter than a slow commit around the world. */
 const minAttemptMs = 1000;
-
-/** Calls that change nothing. */
-const harmlessPaths: ReadonlySet<string> = new Set([internalPath.query, internalPath.subscribe, internalPath.stream]);
 
 export class LeaderSearch {
   readonly target: Target;
@@ -398,7 +396,7 @@ export class LeaderSearch {
     if (path === internalPath.query && failure === "timeout") this.attemptLimitMs *= patienceFactor;
     // A slow majority would otherwise commit each attempt of a write just after its end.
     else if (isProposal(path) && failure === "timeout") this.attemptLimitMs *= 2;
-    if (!ambiguous || harmlessPaths.has(path)) {
+    if (!ambiguous || readingPaths.has(path)) {
       // After a write that may take effect, the request must not be refused for its rate.
       const { rate, writes } = this.target;
       if (rate !== undefined && writes?.mayHaveEffect !== true) rate.giveBack();

@@ -12,7 +12,7 @@ import { type CallResult, isRetried, type NodeCall } from "./node-call.ts";
 type Path = NodeCall["path"];
 
 /** A call to any other path counts as a write, so a new kind of call errs on the safe side. */
-const readingPaths: ReadonlySet<Path> = new Set([
+export const readingPaths: ReadonlySet<Path> = new Set([
   internalPath.query,
   internalPath.subscribe,
   internalPath.stream,
