@@ -18,6 +18,7 @@ const defaults = {
       electionMaxMs: 5000,
       electionLimitMs: 10_000,
       idleAfterMs: 30_000,
+      repeatWrites: true,
       keepLeader: true,
     },
   },

@@ -25,6 +25,11 @@ async function writeLong(user: User, count: number, query = ""): Promise<number[
   return times;
 }
 
+function lastIndexIn(world: World): number {
+  const { sql } = world.object("default/n1");
+  return sql.exec<{ last: number }>("SELECT max(last_index) AS last FROM raft_log").toArray()[0]!.last;
+}
+
 test("the far voter stays close enough to serve when the leader's region hangs", async () => {
   const written = await inWorld(settings, async (world) => {
     const user = await begin(world);
@@ -60,18 +65,13 @@ test("a crowd of writers does not wait for a far voter", async () => {
 test("the repetition of a long write waits for the entry of its first attempt", async () => {
   const [entries, written] = await inWorld(settings, async (world) => {
     const user = await begin(world);
-    const lastIndex = () =>
-      world
-        .object("default/n1")
-        .sql.exec<{ last: number }>("SELECT max(last_index) AS last FROM raft_log")
-        .toArray()[0]!.last;
-    const before = lastIndex();
+    const before = lastIndexIn(world);
     world.network.faults.set("eeur", "hanging").set("enam", "down");
     const sent = user.ask("PUT", "kv/long", { body: body.slice(0, 2000), headers: { "idempotency-key": "once" } });
     await world.sleep(2400);
     world.network.faults.clear();
     const answer = served(await sent);
-    return [lastIndex() - before, answer] as const;
+    return [lastIndexIn(world) - before, answer] as const;
   });
   expect([entries, written.status, written.ms > 2400]).toEqual([1, 201, true]);
 });
@@ -108,6 +108,23 @@ test("short calls that write much wait for the far voter, too", async () => {
   expect(written.status).toBe(200);
 });
 
+class Replacing extends Growing {
+  override add(data: unknown): void {
+    this.sql.exec("INSERT OR REPLACE INTO items VALUES (1, ?)", data);
+  }
+}
+
+test("a crowd of long calls is served by a majority with a round trip of a second", async () => {
+  const answers = await inWorld({ ...settings, nodeClass: Replacing as unknown as typeof cartClass }, async (world) => {
+    const add = (data: string) => new User(world, "eu").add(data as never);
+    served(await add(""));
+    world.network.faults.set("eeur", "hanging");
+    delayFarVoter(world, 1000);
+    return await Promise.all(Array.from({ length: 120 }, (_, at) => add(at + body.slice(0, 100_000))));
+  });
+  expect(answers.filter(({ status }) => status !== 200)).toEqual([]);
+});
+
 test("a long write with an idempotency key still leaves a leader that hangs", async () => {
   const written = await inWorld(settings, async (world) => {
     const user = await begin(world);
@@ -126,4 +143,28 @@ test("a short batch with an idempotency key gets longer attempts while commits a
     return await user.ask("POST", "batch?timeout=30s", { body: lines, headers: { "idempotency-key": "once" } });
   });
   expect(served(written).text).not.toContain("error");
+});
+
+test("the repetition of a batch stays out of the log while its first attempt is uncommitted", async () => {
+  const entries = await inWorld(settings, async (world) => {
+    const user = await begin(world);
+    const before = lastIndexIn(world);
+    world.network.faults.set("eeur", "hanging").set("enam", "down");
+    const lines = ["a", "b"].map((key) => JSON.stringify({ put: { key, value: "1" } })).join("\n");
+    const sent = user.ask("POST", "batch?timeout=3s", { body: lines, headers: { "idempotency-key": "once" } });
+    await world.sleep(2400);
+    const added = lastIndexIn(world) - before;
+    await sent;
+    return added;
+  });
+  expect(entries).toBe(2);
+});
+
+test("a list of the members that fails does not say that it may take effect", async () => {
+  const answer = await inWorld(settings, async (world) => {
+    const user = await begin(world);
+    world.network.faults.set("eeur", "down").set("weur", "down");
+    return await user.ask("GET", "cluster/members?timeout=2s");
+  });
+  expect([answer.status, answer.text.includes("take effect")]).toEqual([503, false]);
 });

@@ -4,6 +4,8 @@
 const maxWork = 4096;
 /** After so many bytes, further long commands wait for a few milliseconds. All nodes have to store them. */
 const maxBytes = 1024 * 1024;
+/** A batch of prepared commands waits until the one before is applied, so this is all that a round trip carries. */
+const maxPreparedBytes = 4 * maxBytes;
 /** Longer commands are long. */
 export const shortBytes = 1024;
 
@@ -47,13 +49,13 @@ export class CommandPace {
   }
 
   /** Returns whether a command with this work and length can be proposed now. */
-  take(work: number, bytes: number): boolean {
-    return this.takeBytes(bytes) && this.takeWork(work);
+  take(work: number, bytes: number, isPrepared: boolean): boolean {
+    return this.takeBytes(bytes, isPrepared ? maxPreparedBytes : maxBytes) && this.takeWork(work);
   }
 
-  private takeBytes(bytes: number): boolean {
+  private takeBytes(bytes: number, limit: number): boolean {
     if (bytes <= shortBytes) return true;
-    this.isLong ||= this.bytes >= maxBytes;
+    this.isLong ||= this.bytes >= limit;
     if (!this.isLong) this.bytes += bytes;
     return !this.isLong;
   }

@@ -246,7 +246,7 @@ export class Proposals {
       !mustWait &&
       !this.followsOpenAttempt(queued) &&
       !this.meetsBacklog(queued, nowMs) &&
-      this.pace.take(this.workIn(queued), queued.command.length) &&
+      this.pace.take(this.workIn(queued), queued.command.length, preparation.isNeeded) &&
       this.checkCapacity(queued, nowMs);
     const taken = lightFirst(this.take((queued) => this.refusalOf(queued, nowMs) !== null || mayTake(queued)));
     if (preparation.isNeeded) this.proposePrepared(taken, nowMs);
