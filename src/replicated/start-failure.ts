@@ -1,14 +1,14 @@
 /** Tells a caller why the constructor of a class throws, whose nodes would otherwise merely seem unreachable. */
 
 import type { Target } from "../cluster/target.ts";
-import { internalOrigin, objectName } from "../protocol/calls.ts";
+import { objectName } from "../protocol/calls.ts";
+import { clientOf } from "./object-calls.ts";
+import { probe } from "./silent-regions.ts";
 
 /** The classes of which an object has answered in this isolate. */
 const working = new WeakSet<object>();
 /** Nearly all calls end sooner. */
 const patienceMs = 1000;
-/** A probe of a node that hangs holds one of its caller's six calls for so long. */
-const probeMs = 3000;
 
 /** Returns the result of the call, or throws the error with which every node fails to start. */
 export async function unlessBroken<Result>(target: Target, call: Promise<Result>): Promise<Result> {
@@ -16,6 +16,7 @@ export async function unlessBroken<Result>(target: Target, call: Promise<Result>
   if (working.has(namespace)) return await call;
   const { promise: broken, reject } = Promise.withResolvers<never>();
   const check = async (): Promise<void> => {
+    if (working.has(namespace) || clientOf(target).lastPosition(target.group) !== undefined) return;
     // Nodes that end at the same moment, as in a deploy, start again at the second request.
     const reason = await failureOf(target);
     if (reason !== null && reason === (await failureOf(target))) {
@@ -40,9 +41,7 @@ async function failureOf({ env, group, members }: Target): Promise<string | null
         const options = {
           ...(locationHint !== undefined && { locationHint: locationHint as DurableObjectLocationHint }),
         };
-        const stub = env.RAFT_NODE.getByName(objectName(group, id), options);
-        const response = await stub.fetch(`${internalOrigin}/`, { signal: AbortSignal.timeout(probeMs) });
-        await response.body?.cancel();
+        await probe(env.RAFT_NODE.getByName(objectName(group, id), options));
         return null;
       } catch (error) {
         const { remote, retryable, overloaded } = error as Readonly<Record<string, unknown>>;

@@ -13,6 +13,7 @@ import { afterCall } from "./deferred-calls.ts";
 import { groupEnvironment } from "./deployment.ts";
 import { forward } from "./forward.ts";
 import { clientOf, read, write } from "./object-calls.ts";
+import { avoidingSilentRegions } from "./silent-regions.ts";
 import { unlessBroken } from "./start-failure.ts";
 
 export interface ReplicaConnections {
@@ -130,7 +131,8 @@ export function stubOf(
 function bindingOf(namespace: DurableObjectNamespace, env: object): Binding {
   const known = bindings.get(namespace);
   if (known?.env === env) return known;
-  const binding = { env, environment: groupEnvironment(namespace, env), writes: known?.writes ?? new Set<string>() };
+  const nodes = known?.environment.RAFT_NODE ?? avoidingSilentRegions(namespace, keepAlive);
+  const binding = { env, environment: groupEnvironment(nodes, env), writes: known?.writes ?? new Set<string>() };
   bindings.set(namespace, binding);
   return binding;
 }

@@ -4,6 +4,7 @@ import type { KeyValueNode } from "../../src/kv-node.ts";
 import { replicas } from "../../src/replicated/replicas.ts";
 import { Replicated } from "../../src/replicated/replicated.ts";
 import { Client, type Sent } from "../system/client.ts";
+import { Invocation } from "../system/invocation.ts";
 import { Isolate } from "../system/isolate.ts";
 import { callers, type Place } from "./map.ts";
 import type { Chain } from "./traced-timeline.ts";
@@ -73,6 +74,17 @@ export class User {
       const error = await this.carts.get("cart").add(id).catch(String);
       return { status: error === undefined ? 200 : 503, text: error ?? "", node: null };
     });
+  }
+
+  /** Calls so many objects at once, within the six calls of one request. Returns the errors. */
+  async addToEach(count: number): Promise<string[]> {
+    const { timeline } = this.world;
+    timeline.current = this.isolate.actor;
+    const add = (_: unknown, at: number) => this.carts.get(`cart${at}`).add(1).catch(String);
+    const outcomes = await timeline.request.run(new Invocation(), () =>
+      Promise.all(Array.from({ length: count }, add)),
+    );
+    return outcomes.filter((outcome) => typeof outcome === "string");
   }
 
   /** Replaces a node of that object. */
