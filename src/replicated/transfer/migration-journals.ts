@@ -33,14 +33,17 @@ const journalDefinitions = [
 const versionName = /^_*schema_?version$/i;
 
 /**
- * Whether a journal has to keep its rows, because those of the source have an earlier format. Drizzle 1.0 would
+ * Whether a journal has to keep its rows, because those of the source have another format. Drizzle 1.0 would
  * not recognize them. Throws an error if the source is at another migration.
  */
 export function keepsJournal(sql: Sql, table: TableShape, { columns, count, isWhole, isMove }: JournalPage): boolean {
   const own = sql.exec<{ n: number }>(`SELECT count(*) AS n FROM ${quoted(table.name)}`).toArray()[0]?.n ?? 0;
   const declared = table.columns.slice(table.hasHiddenKey ? 1 : 0);
   const isOwn = isFilledByClass(sql, `journal ${table.name}`, own > 0);
-  const keeps = isOwn && declared.some((column) => !columns.includes(column));
+  // Drizzle 1.0 adds its columns to an earlier journal, whose ids stay null and whose key stays the rowid.
+  const isDrizzle = [columns, declared].every((names) => names.join().includes("id,hash,created_at"));
+  const isOtherDrizzle = isDrizzle && columns.some((column) => !table.columns.includes(column));
+  const keeps = isOwn && (isOtherDrizzle || declared.some((column) => !columns.includes(column)));
   if (count === null) return keeps;
   if (keeps && !isWhole) {
     throw new Error(

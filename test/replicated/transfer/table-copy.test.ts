@@ -264,11 +264,17 @@ test.each([
   expect(exactRows(replicated)).toEqual(exactRows(plain));
 });
 
-test("a journal keeps its rows if those of the source have an earlier format", async () => {
+test.each([
+  [earlierJournal],
+  [
+    "(id SERIAL PRIMARY KEY, hash, created_at, name, applied_at)",
+    "(id INTEGER PRIMARY KEY, hash, created_at, name, applied_at)",
+  ],
+])("a journal keeps its rows if those of the source have the format %s", async (from, to = laterJournal) => {
   const { plain, replicated, copy } = pair();
   const name = "__drizzle_migrations";
-  createJournal(plain, name, earlierJournal, 2);
-  createJournal(replicated, name, laterJournal, 2);
+  createJournal(plain, name, from, 2);
+  createJournal(replicated, name, to, 2);
   replicated.exec(`UPDATE ${name} SET name = id`);
   const before = exactRows(replicated);
   // A restore begins with such a page.
