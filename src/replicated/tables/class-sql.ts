@@ -50,6 +50,8 @@ export class ClassSql implements Sql {
   readsAhead: boolean;
   /** See `checkCursors`. */
   hasLostCursor = false;
+  /** The last error that the platform has thrown for a statement of the class. */
+  private platformError: unknown = null;
   private hasUndoneAfterRead = false;
   /** Whether the code has tried to change the tables outside of a migration. */
   hasTriedToDefine = false;
@@ -104,9 +106,17 @@ export class ClassSql implements Sql {
       this.lastError = error;
       if (isStorageFailure(error)) {
         this.failure = new StorageFailure(String(error), { cause: error });
-      }
+      } else if (error instanceof Error && this.isRefusedChange(error, text)) this.spoiled ??= error.message;
       throw error;
     }
+  }
+
+  /** A plain object would have made the change. Code that ignores the error could go on to drop the rows that it has not copied. */
+  private isRefusedChange(error: Error, text: string): boolean {
+    if (this.changes === "nothing" || error === this.platformError || failureOf(error).startsWith("SQLITE_"))
+      return false;
+    const kinds = readStatements(text).map(({ kind }) => kind);
+    return kinds.includes("define") ? this.changes === "tables" : kinds.includes("write");
   }
 
   /** Runs a transaction of the class. */
@@ -180,8 +190,14 @@ export class ClassSql implements Sql {
       this.hasReplacing ||= replaces(tokens);
     }
     const values = (bindings ?? []).map(valueOf);
-    const open = (chosen = text): SqlStorageCursor<Row> =>
-      this.sql.exec<Row>(chosen, ...values) as SqlStorageCursor<Row>;
+    const open = (chosen = text): SqlStorageCursor<Row> => {
+      try {
+        return this.sql.exec<Row>(chosen, ...values) as SqlStorageCursor<Row>;
+      } catch (error) {
+        this.platformError = error;
+        throw error;
+      }
+    };
     if (kind === "read") {
       if (this.writes.length > 0 && (mayVary(tokens) || capture.watch().hasVaryingCode)) {
         capture.lastWrite.restore(true);

@@ -512,7 +512,7 @@ test.each([
   const node = new ClassNode(new Any([...family("ON DELETE CASCADE ON UPDATE CASCADE"), trigger]));
   const before = exactRows(node.sql);
   expect(node.apply(write("run", "PRAGMA foreign_keys = OFF", statement))).toMatchObject({
-    value: ["done", expect.stringContaining("the rows that refer to users") as string],
+    error: { message: expect.stringContaining("the rows that refer to users") as string },
   });
   expect(exactRows(node.sql)).toEqual(before);
   expect(node.apply(write("select", "PRAGMA foreign_keys"))).toMatchObject({ value: [{ foreign_keys: 1 }] });
