@@ -9,6 +9,18 @@ export class ConstructorSetup {
   isUnfinished = false;
   readonly statements: string[] = [];
   private readonly callbacks: (() => unknown)[] = [];
+  /** The words of each read that was refused, unless it has only tried whether a column exists. */
+  private readonly reads: (readonly string[])[] = [];
+  /** How many callbacks were passed before the first `ALTER TABLE`. */
+  private earlyCallbacks = Number.POSITIVE_INFINITY;
+  /** Whether such a statement has failed in this step, although the constructor has seen it succeed. */
+  private hasFoundColumn = false;
+  /** How often code has reached for the storage. */
+  uses = 0;
+
+  get mistake(): Error | null {
+    return this.reads.length === 0 ? null : misled("has caught the refusal of a read");
+  }
 
   get awaits(): boolean {
     return this.callbacks.length > 0;
@@ -25,10 +37,16 @@ export class ConstructorSetup {
     if (!canWait) return false;
     for (const statement of statements) {
       this.statements.splice(positionOf(statement, this.statements), 0, statement.text);
+      const altered = tableAfter("alter", statement);
+      if (altered === undefined) continue;
+      this.earlyCallbacks = Math.min(this.earlyCallbacks, this.callbacks.length);
+      if (this.reads.at(-1)?.includes(altered) === true) this.reads.pop();
     }
-    // It has tried whether a column exists, and has gone on.
-    this.isUnfinished = false;
     return true;
+  }
+
+  refusedRead(text: string): void {
+    this.reads.push(readStatements(text).flatMap(({ tokens }) => tokens.map(({ value }) => value)));
   }
 
   /** Takes the argument of `blockConcurrencyWhile`. */
@@ -37,12 +55,14 @@ export class ConstructorSetup {
   }
 
   runStatements(sql: Sql): void {
+    this.hasFoundColumn = false;
     for (const statement of this.statements) {
       try {
         sql.exec(statement);
       } catch (error) {
         // SQLite has no `ADD COLUMN IF NOT EXISTS`, so constructors catch this.
         if (!/^alter/i.test(statement) || !String(error).includes("duplicate column name")) throw error;
+        this.hasFoundColumn = true;
       }
     }
   }
@@ -50,7 +70,14 @@ export class ConstructorSetup {
   /** Throws an error if they fill fields of the object, which would be empty on the next node and after a restart. */
   async runCallbacks(object: object, { sql, parts }: Scope): Promise<void> {
     const before = new Map(Object.entries(object).map(([name, value]) => [name, contentOf(value)]));
-    for (const callback of this.callbacks) await callback();
+    for (const [at, callback] of this.callbacks.entries()) {
+      const { uses } = this;
+      await callback();
+      // Test tools pass a callback of their own, which leaves the storage alone.
+      if (this.hasFoundColumn && at >= this.earlyCallbacks && this.uses > uses) {
+        throw misled("alters a table before blockConcurrencyWhile()");
+      }
+    }
     const [field = fieldSetBy(this.callbacks, object)] =
       Object.entries(object).find(([name, value]) => !isSame(contentOf(value), before.get(name))) ?? [];
     // Variables outside of the object can't be seen. Callbacks that leave the storage empty were there to fill some.
@@ -64,6 +91,17 @@ export class ConstructorSetup {
         "once and on one node. Read values from the storage in the methods that need them.",
     );
   }
+}
+
+/**
+ * In a constructor each read fails and each `ALTER TABLE` succeeds, whatever the tables are. Code that concludes "not migrated yet"
+ * from that would repeat its migration on newer rows.
+ */
+function misled(what: string): Error {
+  return new Error(
+    `The constructor ${what}. It runs on every node, so it can't use the storage to see what is migrated. ` +
+      "Move that into the callback of blockConcurrencyWhile(), or to onCreate() and onMigrate().",
+  );
 }
 
 /** They are always on when a call begins. */

@@ -119,6 +119,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
     void Promise.resolve().then(async () => {
       restoreBindings();
       this.#isBuilt = true;
+      this.#mistake ??= this.#setup.mistake;
       await quiet();
       this.#isStarting = false;
     });
@@ -337,9 +338,10 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
       return this.#storage.sql.exec("SELECT 1 WHERE 0");
     }
     if (this.#access === null && readStatements(statement).every(({ kind }) => kind === "read")) {
-      this.#setup.isUnfinished ||= !this.#isBuilt;
-      // A constructor may try whether a column exists.
-      if (!this.#isBuilt) throw this.#usedTooEarly();
+      if (!this.#isBuilt) {
+        this.#setup.refusedRead(statement);
+        throw this.#usedTooEarly();
+      }
       // Tests and inspections read the copy of one node.
       if (this.ctx.id.name?.includes("/") === true) return this.#storage.sql.exec(statement, ...bindings);
     }
@@ -350,6 +352,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
   #reach(): Scope | null {
     // Another call can have woken it.
     if (presentState() === "abandoned" || (this.#isLingering && presentState() === "failed")) return null;
+    this.#setup.uses += 1;
     this.#setup.isUnfinished ||= this.#isStarting && this.#access === null;
     if (this.#access !== null) this.#access.used();
     else if (this.#strays.watchers > 0) this.#strays.count += 1;
@@ -442,8 +445,8 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
       },
       migration: (from) => ({
         run: () => {
-          // An object that began without its tables would not get them from corrected code.
-          if (from === 0 && this.#setup.isUnfinished && !this.#defines("onCreate")) throw this.#usedTooEarly();
+          // Corrected code would not make up for a step that has counted as done.
+          if (this.#setup.isUnfinished && !this.#defines("onCreate")) throw this.#usedTooEarly();
           this.#setup.runStatements(this.#present().sql);
           return from === 0 ? this.onCreate() : this.onMigrate(from);
         },

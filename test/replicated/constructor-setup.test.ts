@@ -22,3 +22,22 @@ test.each(["SELECT 1", "CREATE TABLE t (a)"])(
     expect(sql.exec("SELECT name FROM pragma_table_info('t')").toArray()).toEqual([{ name: "a" }, { name: "b" }]);
   },
 );
+
+test.each([
+  ["read", "caught the refusal"],
+  ["read create callback", "caught the refusal"],
+  ["read alterOther", "caught the refusal"],
+  ["create read alter", "none"],
+  ["create callback", "none"],
+])("the mistake of a constructor with the steps %s: %s", (names, mistake) => {
+  const setup = new ConstructorSetup();
+  const steps = {
+    read: () => setup.refusedRead('SELECT b FROM "T"'),
+    create: () => setup.addStatement("CREATE TABLE IF NOT EXISTS t (a)"),
+    alter: () => setup.addStatement("ALTER TABLE t ADD b"),
+    alterOther: () => setup.addStatement("ALTER TABLE other ADD b"),
+    callback: () => setup.addCallback(() => undefined),
+  };
+  for (const name of names.split(" ")) steps[name as keyof typeof steps]();
+  expect(setup.mistake?.message ?? "none").toContain(mistake);
+});

@@ -79,7 +79,7 @@ test("a method that is in the way of the node is named by the first call", async
 
 test("a constructor can add columns, and what else it would lose is named by the first call", async () => {
   const objects = replicas(Reflect.get(env, "PORTED") as DurableObjectNamespace<Ported>, brisk);
-  const names = ["alters", "seeds", "loads", "fills", "starts", "asks"];
+  const names = ["alters", "seeds", "loads", "fills", "starts", "asks", "backfills"];
   const outcomes = [];
   for (const name of names) outcomes.push(await objects.get(name).add().catch(String));
   expect(outcomes).toEqual([
@@ -88,6 +88,7 @@ test("a constructor can add columns, and what else it would lose is named by the
     expect.stringContaining("sets the field cache"),
     expect.stringContaining("sets the field settings"),
     expect.stringContaining("The constructor of Ported runs on every node"),
-    expect.stringContaining("The constructor of Ported runs on every node"),
+    expect.stringContaining("has caught the refusal of a read"),
+    expect.stringContaining("alters a table before blockConcurrencyWhile()"),
   ]);
 });
