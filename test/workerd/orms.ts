@@ -153,8 +153,9 @@ export class Ported extends Replicated {
       }
     }
     const { all } = this.settings;
-    if (habit === "backfills")
+    if (habit === "backfills") {
       void ctx.blockConcurrencyWhile(() => Promise.resolve(this.sql.exec("UPDATE t SET a = 0")));
+    }
     if (habit === "fills") void ctx.blockConcurrencyWhile(() => Promise.resolve(all.push(1)));
     const migrateLater = async (): Promise<unknown> => {
       if (habit === "starts") await Promise.resolve();

@@ -113,8 +113,9 @@ export class ClassSql implements Sql {
 
   /** A plain object would have made the change. Code that ignores the error could go on to drop the rows that it has not copied. */
   private isRefusedChange(error: Error, text: string): boolean {
-    if (this.changes === "nothing" || error === this.platformError || failureOf(error).startsWith("SQLITE_"))
+    if (this.changes === "nothing" || error === this.platformError || failureOf(error).startsWith("SQLITE_")) {
       return false;
+    }
     const kinds = readStatements(text).map(({ kind }) => kind);
     return kinds.includes("define") ? this.changes === "tables" : kinds.includes("write");
   }
