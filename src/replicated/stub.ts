@@ -128,7 +128,7 @@ export function stubOf(
   });
 }
 
-function bindingOf(namespace: DurableObjectNamespace, env: object): Binding {
+export function bindingOf(namespace: DurableObjectNamespace, env: object): Binding {
   const known = bindings.get(namespace);
   if (known?.env === env) return known;
   const nodes = known?.environment.RAFT_NODE ?? avoidingSilentRegions(namespace, keepAlive);
