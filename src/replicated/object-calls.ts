@@ -12,14 +12,16 @@ import {
   type Sent,
   type WriteCall,
 } from "./call-codec.ts";
+import { namespaceOf } from "./fan-out.ts";
 
 /** Objects of two classes can have the same name, so each binding has a client with its own view of the groups. */
 const clients = new WeakMap<object, ClusterClient>();
 
 /** The client of the groups of one class. */
-export function clientOf({ env }: Target): ClusterClient {
-  const known = clients.get(env.RAFT_NODE) ?? new ClusterClient();
-  clients.set(env.RAFT_NODE, known);
+export function clientOf(target: Target): ClusterClient {
+  const namespace = namespaceOf(target);
+  const known = clients.get(namespace) ?? new ClusterClient();
+  clients.set(namespace, known);
   return known;
 }
 

@@ -2,17 +2,19 @@
 
 import type { Target } from "../cluster/target.ts";
 import { objectName } from "../protocol/calls.ts";
+import { namespaceOf, probe } from "./fan-out.ts";
 import { clientOf } from "./object-calls.ts";
-import { probe } from "./silent-regions.ts";
 
 /** The classes of which an object has answered in this isolate. */
 const working = new WeakSet<object>();
 /** Nearly all calls end sooner. */
 const patienceMs = 1000;
+/** A probe of a node that hangs holds one of its caller's six calls for so long. */
+const probeMs = 3000;
 
 /** Returns the result of the call, or throws the error with which every node fails to start. */
 export async function unlessBroken<Result>(target: Target, call: Promise<Result>): Promise<Result> {
-  const namespace = target.env.RAFT_NODE;
+  const namespace = namespaceOf(target);
   if (working.has(namespace)) return await call;
   const { promise: broken, reject } = Promise.withResolvers<never>();
   const check = async (): Promise<void> => {
@@ -41,7 +43,7 @@ async function failureOf({ env, group, members }: Target): Promise<string | null
         const options = {
           ...(locationHint !== undefined && { locationHint: locationHint as DurableObjectLocationHint }),
         };
-        await probe(env.RAFT_NODE.getByName(objectName(group, id), options));
+        await probe(env.RAFT_NODE.getByName(objectName(group, id), options), probeMs);
         return null;
       } catch (error) {
         const { remote, retryable, overloaded } = error as Readonly<Record<string, unknown>>;

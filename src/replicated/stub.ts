@@ -11,9 +11,9 @@ import { callContext } from "./call-context.ts";
 import { type ConnectOptions, connectTo } from "./sockets/connect.ts";
 import { afterCall } from "./deferred-calls.ts";
 import { groupEnvironment } from "./deployment.ts";
+import { joinFanOut } from "./fan-out.ts";
 import { forward } from "./forward.ts";
 import { clientOf, read, write } from "./object-calls.ts";
-import { avoidingSilentRegions } from "./silent-regions.ts";
 import { unlessBroken } from "./start-failure.ts";
 
 export interface ReplicaConnections {
@@ -77,12 +77,15 @@ export function stubOf(
     work: (target: Target, isLeft: boolean) => Promise<Result>,
     argumentBytes = 0,
   ): Promise<Result> => {
+    const fanOut = joinFanOut(namespace, group);
     return afterCall(async (limit) => {
       const share = limit === undefined ? shareOf(argumentBytes, timeoutMs) : null;
       try {
         const target = await found;
         const chosen =
-          limit === undefined ? target : { ...target, env: { ...environment, RAFT_NODE: limit(namespace) } };
+          limit === undefined
+            ? fanOut.guard(target)
+            : { ...target, env: { ...environment, RAFT_NODE: limit(namespace) } };
         return await work(chosen, limit !== undefined).catch(withOwnAdvice);
       } finally {
         share?.release();
@@ -128,11 +131,10 @@ export function stubOf(
   });
 }
 
-export function bindingOf(namespace: DurableObjectNamespace, env: object): Binding {
+function bindingOf(namespace: DurableObjectNamespace, env: object): Binding {
   const known = bindings.get(namespace);
   if (known?.env === env) return known;
-  const nodes = known?.environment.RAFT_NODE ?? avoidingSilentRegions(namespace, keepAlive);
-  const binding = { env, environment: groupEnvironment(nodes, env), writes: known?.writes ?? new Set<string>() };
+  const binding = { env, environment: groupEnvironment(namespace, env), writes: known?.writes ?? new Set<string>() };
   bindings.set(namespace, binding);
   return binding;
 }

@@ -21,9 +21,23 @@ test("an isolate that has found all regions silent reaches them when they are ba
   const counts = await inWorld(settings, async (world) => {
     const user = new User(world, "eu");
     for (const region of world.regions.values()) world.network.faults.set(region, "hanging");
-    const during = await user.addToEach(6);
+    const during = await user.addToEach(8);
     world.network.faults.clear();
-    return [during.length, (await user.addToEach(6)).length];
+    return [during.length, (await user.addToEach(8)).length];
   });
-  expect(counts).toEqual([6, 0]);
+  expect(counts).toEqual([8, 0]);
+});
+
+test("objects that hang hold up no other request of their isolate", async () => {
+  const answer = await inWorld(settings, async (world) => {
+    const user = new User(world, "eu");
+    await user.add(1);
+    await world.sleep(2000);
+    const deliveryOf = world.network.deliveryOf.bind(world.network);
+    world.network.deliveryOf = (passage) =>
+      /^cart\d/.test(passage.to) ? { kind: "lost", noticedAfterMs: null } : deliveryOf(passage);
+    const [, other] = await Promise.all([user.addToEach(8), world.sleep(2000).then(() => user.add(1))]);
+    return other;
+  });
+  expect([answer.status, answer.ms < 300]).toEqual([200, true]);
 });

@@ -2,11 +2,11 @@
 
 import { env as workerEnvironment } from "cloudflare:workers";
 import { groupTarget, type Target } from "../../cluster/target.ts";
+import { groupEnvironment } from "../deployment.ts";
 import { groupOf } from "../object-names.ts";
 import { changeMarkOf, hasMoved, isGuarded, markAsMoved, movedKey, movedTo } from "./moved-object.ts";
 import { endMove, nextCopy, sendCheck, sendPages } from "./page-calls.ts";
 import type { Replicated } from "../replicated.ts";
-import { bindingOf } from "../stub.ts";
 import { TableCopy } from "./table-copy.ts";
 import type { TablePage } from "./table-import.ts";
 
@@ -49,7 +49,7 @@ async function move<Class extends Replicated>(
   env: object,
 ): Promise<void> {
   const destination = movedTo(ctx) ?? name;
-  const target = groupTarget(bindingOf(namespace, env).environment, await groupOf(destination), timeoutMs);
+  const target = groupTarget(groupEnvironment(namespace, env), await groupOf(destination), timeoutMs);
   if (!hasMoved(ctx)) await copyTables(ctx, target, name);
   await endMove(target, String(ctx.id));
   ctx.storage.kv.delete(untoldKey);
