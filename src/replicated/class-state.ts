@@ -246,6 +246,8 @@ export class ClassState {
       for (let { from } = progress; from < to; from += 1) {
         progress.from = from;
         yield* this.methods.changeTables(object.migration(from), { ...this.now(), clusterMs }, rewrite);
+        const mistake = object.mistake();
+        if (mistake !== null) throw mistake;
         if (recorder.bytes > maxChangeBytes) throw new RangeError(`It wrote more than ${maxChangeBytes} bytes.`);
       }
       requireContent(this.host.capture.watch());

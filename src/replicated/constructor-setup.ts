@@ -11,15 +11,15 @@ export class ConstructorSetup {
   private readonly callbacks: (() => unknown)[] = [];
   /** The words of each read that was refused, unless it has only tried whether a column exists. */
   private readonly reads: (readonly string[])[] = [];
-  /** How many callbacks were passed before the first `ALTER TABLE`. */
-  private earlyCallbacks = Number.POSITIVE_INFINITY;
-  /** Whether such a statement has failed in this step, although the constructor has seen it succeed. */
-  private hasFoundColumn = false;
-  /** How often code has reached for the storage. */
-  uses = 0;
+  private hasAltered = false;
+  /** That of the migration step in which the callbacks last ran, if the constructor alters a table. */
+  private callbackScope: Scope | null = null;
+  /** Test tools pass a callback of their own, which leaves the storage alone. */
+  private hasCallbackUsedStorage = false;
 
   get mistake(): Error | null {
-    return this.reads.length === 0 ? null : misled("has caught the refusal of a read");
+    if (this.reads.length > 0) return misled("has caught the refusal of a read");
+    return this.hasCallbackUsedStorage ? misled("alters a table outside of its callback") : null;
   }
 
   get awaits(): boolean {
@@ -39,10 +39,15 @@ export class ConstructorSetup {
       this.statements.splice(positionOf(statement, this.statements), 0, statement.text);
       const altered = tableAfter("alter", statement);
       if (altered === undefined) continue;
-      this.earlyCallbacks = Math.min(this.earlyCallbacks, this.callbacks.length);
+      this.hasAltered = true;
       if (this.reads.at(-1)?.includes(altered) === true) this.reads.pop();
     }
     return true;
+  }
+
+  /** Called whenever code of the class reaches for the storage. */
+  used(scope: Scope): void {
+    this.hasCallbackUsedStorage ||= scope === this.callbackScope;
   }
 
   refusedRead(text: string): void {
@@ -55,29 +60,22 @@ export class ConstructorSetup {
   }
 
   runStatements(sql: Sql): void {
-    this.hasFoundColumn = false;
     for (const statement of this.statements) {
       try {
         sql.exec(statement);
       } catch (error) {
         // SQLite has no `ADD COLUMN IF NOT EXISTS`, so constructors catch this.
         if (!/^alter/i.test(statement) || !String(error).includes("duplicate column name")) throw error;
-        this.hasFoundColumn = true;
       }
     }
   }
 
   /** Throws an error if they fill fields of the object, which would be empty on the next node and after a restart. */
-  async runCallbacks(object: object, { sql, parts }: Scope): Promise<void> {
+  async runCallbacks(object: object, scope: Scope): Promise<void> {
+    const { sql, parts } = scope;
     const before = new Map(Object.entries(object).map(([name, value]) => [name, contentOf(value)]));
-    for (const [at, callback] of this.callbacks.entries()) {
-      const { uses } = this;
-      await callback();
-      // Test tools pass a callback of their own, which leaves the storage alone.
-      if (this.hasFoundColumn && at >= this.earlyCallbacks && this.uses > uses) {
-        throw misled("alters a table before blockConcurrencyWhile()");
-      }
-    }
+    if (this.hasAltered) this.callbackScope = scope;
+    for (const callback of this.callbacks) await callback();
     const [field = fieldSetBy(this.callbacks, object)] =
       Object.entries(object).find(([name, value]) => !isSame(contentOf(value), before.get(name))) ?? [];
     // Variables outside of the object can't be seen. Callbacks that leave the storage empty were there to fill some.

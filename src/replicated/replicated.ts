@@ -119,7 +119,6 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
     void Promise.resolve().then(async () => {
       restoreBindings();
       this.#isBuilt = true;
-      this.#mistake ??= this.#setup.mistake;
       await quiet();
       this.#isStarting = false;
     });
@@ -352,10 +351,11 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
   #reach(): Scope | null {
     // Another call can have woken it.
     if (presentState() === "abandoned" || (this.#isLingering && presentState() === "failed")) return null;
-    this.#setup.uses += 1;
     this.#setup.isUnfinished ||= this.#isStarting && this.#access === null;
-    if (this.#access !== null) this.#access.used();
-    else if (this.#strays.watchers > 0) this.#strays.count += 1;
+    if (this.#access !== null) {
+      this.#access.used();
+      this.#setup.used(this.#access);
+    } else if (this.#strays.watchers > 0) this.#strays.count += 1;
     else if (this.#isBuilt) {
       this.#report("method_failed", { method: "", reason: "Code has used the storage outside of a call." });
     }
@@ -459,7 +459,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
       instance: this.#instance,
       earlierValues: () => this.#storage.kv.list(),
       setupStatements: () => this.#setup.statements,
-      mistake: () => this.#mistake,
+      mistake: () => this.#mistake ?? this.#setup.mistake,
       enter: (scope) => {
         const stopDeferring = deferCalls(scope.deferred, this.env as object, this);
         this.#access = scope;

@@ -89,6 +89,6 @@ test("a constructor can add columns, and what else it would lose is named by the
     expect.stringContaining("sets the field settings"),
     expect.stringContaining("The constructor of Ported runs on every node"),
     expect.stringContaining("has caught the refusal of a read"),
-    expect.stringContaining("alters a table before blockConcurrencyWhile()"),
+    expect.stringContaining("alters a table outside of its callback"),
   ]);
 });

@@ -144,7 +144,6 @@ export class Ported extends Replicated {
     const [habit] = ctx.id.name?.split("/") ?? [];
     this.sql.exec("CREATE TABLE IF NOT EXISTS t (a)");
     const alter = ["ALTER TABLE t ADD COLUMN a", "SELECT b FROM t", "ALTER TABLE t ADD COLUMN b DEFAULT 5"];
-    if (habit === "loads") void ctx.blockConcurrencyWhile(() => Promise.resolve(this.load()));
     for (const statement of habit === "seeds" ? ["INSERT INTO t VALUES (0)"] : alter) {
       try {
         this.sql.exec(statement);
@@ -153,6 +152,7 @@ export class Ported extends Replicated {
       }
     }
     const { all } = this.settings;
+    if (habit === "loads") void ctx.blockConcurrencyWhile(() => Promise.resolve(this.load()));
     if (habit === "backfills") {
       void ctx.blockConcurrencyWhile(() => Promise.resolve(this.sql.exec("UPDATE t SET a = 0")));
     }

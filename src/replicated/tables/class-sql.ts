@@ -116,8 +116,14 @@ export class ClassSql implements Sql {
     if (this.changes === "nothing" || error === this.platformError || failureOf(error).startsWith("SQLITE_")) {
       return false;
     }
-    const kinds = readStatements(text).map(({ kind }) => kind);
-    return kinds.includes("define") ? this.changes === "tables" : kinds.includes("write");
+    const statements = readStatements(text);
+    if (this.changes === "tables") return statements.some(({ kind }) => kind !== "read");
+    // Methods of libraries repeat their definitions, which then fail or do nothing in a plain object, too.
+    if (statements[0]?.tokens[0]?.key === "alter") return false;
+    const tables = this.capture.watch().tables.map(({ name }) => folded(name));
+    return statements.some(
+      (one) => ["write", "pragma"].includes(one.kind) || tables.includes(tableAfter("drop", one) ?? ""),
+    );
   }
 
   /** Runs a transaction of the class. */

@@ -24,6 +24,10 @@ test.each([
   ["migration", "CREATE TABLE c AS SELECT n, random() FROM a", "threw", 1],
   ["migration", "INSERT OR ROLLBACK INTO b SELECT n FROM a", "threw", 1],
   ["method", "INSERT OR ROLLBACK INTO b SELECT n FROM a", "threw", 1],
+  ["method", "CREATE INDEX IF NOT EXISTS i ON b (n); INSERT INTO b SELECT n FROM a", "threw", 1],
+  ["method", "DROP TABLE b", "threw", 1],
+  ["method", "PRAGMA case_sensitive_like = ON", "threw", 1],
+  ["method", "ALTER TABLE a ADD n; UPDATE a SET n = 0", "returned", 0],
   ["migration", "ALTER TABLE a ADD n", "returned", 0],
   ["method", "INSERT INTO missing VALUES (1)", "returned", 0],
 ])("a %s can ignore only what fails in a plain object, too: %s", (place, statement, kind, rows) => {
