@@ -73,6 +73,8 @@ export interface NodeQuery {
 
 /** A call that any node may serve. */
 interface NodeRounds<Served> {
+  /** Whether a node may have to hear from the leader before it serves the call. */
+  readonly needsLeader: boolean;
   /** The nodes of the next round, in their order. */
   members(): Promise<readonly MemberSpecification[]> | readonly MemberSpecification[];
   call(member: MemberSpecification): Promise<Served | Unserved>;
@@ -440,6 +442,7 @@ export class ClusterClient {
     const search = new LeaderSearch(this.nodes, target, readCall(internalPath.query, query, bounds));
     let waitedInVain = false;
     const { body, position } = await callInTurn<Exclude<CallResult, Unserved>>(search, {
+      needsLeader: consistency === "linearizable" || bounds.maxStalenessMs !== undefined,
       members: () => this.nodes.byDistance(target, members),
       call: async (member) => {
         const startMs = Date.now();
@@ -471,6 +474,7 @@ export class ClusterClient {
     const isLeaderNeeded = node === undefined && consistency === "linearizable" && nodes.location === null;
     if (isLeaderNeeded && nodes.knownLeader(target) === undefined) await search.discover();
     return await callInTurn<Opened<Stream>>(search, {
+      needsLeader: consistency === "linearizable" || bounds.maxStalenessMs !== undefined,
       members: async () => {
         if (node !== undefined) return [await nodes.findMember(target, node)];
         const view = nodes.view(target);
@@ -517,6 +521,8 @@ async function callInTurn<Served extends { readonly kind: "answer" | "open" }>(
       if (isChecked || isOneOfThree || !search.hasTimedOut) continue;
       rest = await search.withoutSilent(rest, failures);
       isChecked = true;
+      // The leader may be among the silent ones, and the next node would wait for it in vain.
+      if (rounds.needsLeader && failed.kind === "unreachable") await search.discover();
     }
     if (failures.every(isOverloaded)) throw search.error("overloaded", "The nodes have too many streams or requests.");
     if (rounds.isLast?.(failures) === true) throw search.exhausted();
