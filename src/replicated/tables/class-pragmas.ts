@@ -27,6 +27,9 @@ export class ClassPragmas {
   hasDeferred = false;
   /** Whether a statement has written without foreign keys, so that they need not hold at the end. */
   hasIgnoredKeys = false;
+  private hasSwitchedOff = false;
+  /** Whether a transaction of the class has begun without foreign keys. SQLite would not switch them on in it. */
+  private staysOff = false;
   private readonly values = { ...defaults };
   private readonly sql: Sql;
 
@@ -46,10 +49,40 @@ export class ClassPragmas {
     const name = first.value as Name;
     const value = rest.find(({ key }) => !["=", "(", "+"].includes(key))?.value;
     if (value === undefined) return `SELECT ${Number(this.values[name])} AS ${name}`;
-    this.values[name] = ["on", "yes", "true"].includes(value) || Number(value) > 0;
+    const isOn = ["on", "yes", "true"].includes(value) || Number(value) > 0;
+    if (name !== "foreign_keys" || !this.staysOff) this.set(name, isOn);
+    return "SELECT 1 WHERE 0";
+  }
+
+  inTransaction<Result>(work: () => Result): Result {
+    const { staysOff } = this;
+    this.staysOff = !this.hasForeignKeys;
+    try {
+      return work();
+    } finally {
+      this.staysOff = staysOff;
+    }
+  }
+
+  /**
+   * drizzle-kit switches foreign keys on again after the first of several rebuilds (0.31), which a plain object ignores within the
+   * platform's transaction. So once they were off, no `DROP TABLE` of the step runs their actions.
+   */
+  inDefinition<Result>(statement: Statement, work: () => Result): Result {
+    if (!this.hasSwitchedOff || !this.hasForeignKeys || tableAfter("drop", statement) === undefined) return work();
+    this.set("foreign_keys", false);
+    try {
+      return work();
+    } finally {
+      this.set("foreign_keys", true);
+    }
+  }
+
+  private set(name: Name, isOn: boolean): void {
+    this.values[name] = isOn;
+    this.hasSwitchedOff ||= !this.hasForeignKeys;
     this.hasDeferred ||= this.values.defer_foreign_keys;
     if (name !== "legacy_alter_table") this.sql.exec(`PRAGMA defer_foreign_keys = ${this.defers ? "ON" : "OFF"}`);
-    return "SELECT 1 WHERE 0";
   }
 
   /** Throws an error for a write that would run actions which the class has switched off. No trigger could skip only those. */

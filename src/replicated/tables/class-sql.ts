@@ -130,7 +130,7 @@ export class ClassSql implements Sql {
   attempt<Result>(transaction: () => Result): Result {
     const { lastError } = this;
     try {
-      return transaction();
+      return this.pragmas.inTransaction(transaction);
     } catch (error) {
       this.hasUndoneAfterRead ||= this.cursors.length > 0;
       this.hasUndoneError ||= this.lastError !== lastError;
@@ -235,7 +235,9 @@ export class ClassSql implements Sql {
       // SQLite drops nothing while rows are still to be read.
       if (tokens[0]?.key === "drop") this.closeCursors();
       const chosen = this.rewrite(statement);
-      const cursor = this.define(chosen, values, () => new ReadCursor(open(chosen.text)));
+      const cursor = this.pragmas.inDefinition(chosen, () =>
+        this.define(chosen, values, () => new ReadCursor(open(chosen.text))),
+      );
       this.checkDefinition(chosen);
       return cursor;
     }
