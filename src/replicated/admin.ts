@@ -161,7 +161,10 @@ async function survey(
         ? [(attempt.refusal as DeletedRefusal).epoch]
         : [],
     ),
-    silent: ids.filter((_, at) => attempts[at]?.kind === "unreachable"),
+    silent: ids.filter((_, at) => {
+      const attempt = attempts[at];
+      return attempt?.kind === "unreachable" && attempt.reason !== "empty";
+    }),
   };
 }
 

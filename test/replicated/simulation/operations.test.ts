@@ -443,6 +443,20 @@ test("a recovered object is deleted only with its former nodes, and an isolate t
   expect(count).toBe(1);
 });
 
+test("nodes that an unfinished deletion has erased do not hold up the next one", async () => {
+  await use(async ({ $admin, add, count }) => {
+    await add(1);
+    await $admin.setNodes(["n1", "n4", "n5"].map((id) => ({ id })));
+    change("n4", { isDown: true });
+    await expect($admin.delete()).rejects.toThrow("n4 did not respond");
+    deployment.heal();
+    await $admin.create();
+    await add(2);
+    await $admin.delete();
+    await expect(count()).rejects.toMatchObject({ code: "group_deleted" });
+  });
+});
+
 test("no object begins while nodes of the deleted one could form its majority", async () => {
   await use((stub) => stub.add(1));
   change("n3", { isDown: true });
