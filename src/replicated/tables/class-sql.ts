@@ -119,7 +119,7 @@ export class ClassSql implements Sql {
     const statements = readStatements(text);
     if (this.changes === "tables") return statements.some(({ kind }) => kind !== "read");
     // Methods of libraries repeat their definitions, which then fail or do nothing in a plain object, too.
-    if (statements[0]?.tokens[0]?.key === "alter") return false;
+    if (statements[0] !== undefined && addsExisting(statements[0], this.capture.watch())) return false;
     const tables = this.capture.watch().tables.map(({ name }) => folded(name));
     return statements.some(
       (one) => ["write", "pragma"].includes(one.kind) || tables.includes(tableAfter("drop", one) ?? ""),
@@ -404,6 +404,14 @@ function createsExisting({ tokens }: Statement, { entries }: WatchedSchema): boo
   if (tokens[0]?.key !== "create" || at < 0 || tokens[1]?.key.startsWith("temp") === true) return false;
   const created = tokens[tokens[at + 1]?.value === "main" && tokens[at + 2]?.key === "." ? at + 3 : at + 1];
   return entries.some(({ type, name }) => type === tokens[at - 3]?.key && folded(name) === created?.value);
+}
+
+/** Whether it is `ALTER TABLE … ADD` of a column that exists. */
+function addsExisting(statement: Statement, { tables }: WatchedSchema): boolean {
+  const words = statement.tokens.filter(({ key }) => key !== "column");
+  const added = words.find((_, at) => words[at - 1]?.key === "add")?.value;
+  const table = tables.find(({ name }) => folded(name) === tableAfter("alter", statement));
+  return table?.columns.some((column) => folded(column) === added) === true;
 }
 
 function refuseVaryingRows(statement: Statement, schema: () => WatchedSchema): void {

@@ -25,6 +25,7 @@ test.each([
   ["migration", "INSERT OR ROLLBACK INTO b SELECT n FROM a", "threw", 1],
   ["method", "INSERT OR ROLLBACK INTO b SELECT n FROM a", "threw", 1],
   ["method", "CREATE INDEX IF NOT EXISTS i ON b (n); INSERT INTO b SELECT n FROM a", "threw", 1],
+  ["method", "ALTER TABLE a ADD COLUMN m; UPDATE a SET m = n", "threw", 1],
   ["method", "DROP TABLE b", "threw", 1],
   ["method", "PRAGMA case_sensitive_like = ON", "threw", 1],
   ["method", "ALTER TABLE a ADD n; UPDATE a SET n = 0", "returned", 0],
