@@ -522,7 +522,7 @@ async function callInTurn<Served extends { readonly kind: "answer" | "open" }>(
       rest = await search.withoutSilent(rest, failures);
       isChecked = true;
       // The leader may be among the silent ones, and the next node would wait for it in vain.
-      if (rounds.needsLeader && failed.kind === "unreachable") await search.discover();
+      if (rounds.needsLeader && failed.kind === "unreachable") search.discoverMeanwhile();
     }
     if (failures.every(isOverloaded)) throw search.error("overloaded", "The nodes have too many streams or requests.");
     if (rounds.isLast?.(failures) === true) throw search.exhausted();

@@ -233,6 +233,18 @@ export class LeaderSearch {
     });
   }
 
+  /** Gets a lost leader replaced while this search goes on. Its own attempts report what fails. */
+  discoverMeanwhile(): void {
+    if (this.remainingMs <= 0) return;
+    const other = new LeaderSearch(
+      this.nodes,
+      { ...this.target, memory: undefined, timeoutMs: this.remainingMs },
+      this.call,
+    );
+    const discovered = other.discover().catch(() => undefined);
+    this.target.keepAlive?.(discovered);
+  }
+
   /** Whether the suspect of an active group gets another call before it is reported. Its followers check it themselves. */
   private givesChance(): boolean {
     this.chancesLeft -= 1;
