@@ -18,6 +18,7 @@ export function hasAsyncCode(subclass: object, base: object): boolean {
     const rest = typeof onRequest === "function" ? source.replace(String(onRequest), "") : source;
     found =
       /\basync\b|\.then\(|\bwaitUntil\(|\bblockConcurrencyWhile\(|\bqueueMicrotask\(/.test(rest) ||
+      /\bsetAlarm\(|\bstorage\.(?:put|delete)\(/.test(rest) ||
       hasAsyncCode(Object.getPrototypeOf(subclass) as object, base);
     known.set(subclass, found);
   }

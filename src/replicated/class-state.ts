@@ -203,9 +203,19 @@ export class ClassState {
   private *prepareOnce(to: number, isInDeploy: boolean, next: NextEntry): Steps<MigrationRecord | null> {
     const instance = to > this.version ? this.host.object.instance : undefined;
     if (instance?.hasMigrated === true) throw new NeedsNewInstance("A migration has to run again");
-    const record = yield* this.prepare(to, isInDeploy, next);
-    if (instance !== undefined) instance.hasMigrated = true;
-    return record;
+    const { runs } = this.methods.counts;
+    let hasEnded = false;
+    try {
+      const record = yield* this.prepare(to, isInDeploy, next);
+      hasEnded = true;
+      return record;
+    } finally {
+      if (instance !== undefined && this.methods.counts.runs > runs) {
+        instance.hasMigrated = true;
+        // The code has turned out to await, which the next instance has to know beforehand.
+        if (!hasEnded) this.host.object.noteAsync?.();
+      }
+    }
   }
 
   /** Runs the code of the class, undoes it, and repeats its record as the other nodes will. */

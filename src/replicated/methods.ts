@@ -345,8 +345,10 @@ export class Methods {
       if (!runner.canAwait && run.state !== "valid") runAs(run, () => dropCalls(sql.deferred));
       leaveWorld();
       leaveScope();
-      // Code that expects `ADD COLUMN` to fail for a column that exists takes the refusal for success.
-      if (sql.hasTriedToDefine && object.instance !== undefined) object.instance.hasMigrated = true;
+      // A method can run a migrator, which does not learn that its writes are undone, and takes a refused `ADD COLUMN` for success.
+      if ((sql.hasTriedToDefine || changes === "rows") && object.instance !== undefined) {
+        object.instance.hasMigrated = true;
+      }
       // Whatever the method has made of it, the other nodes have another result.
       // oxlint-disable-next-line eslint/no-unsafe-finally
       if (sql.failure !== null) throw sql.failure;

@@ -45,7 +45,7 @@ export interface Code {
 
 /** One instance of the class. It outlasts the machines of its node, and its fields keep what a transaction has undone. */
 export interface Instance {
-  /** Whether `onCreate` or `onMigrate` has run on it, or a method has tried to do their work. */
+  /** Whether `onCreate` or `onMigrate` has run on it, or a method that may have done their work in vain. */
   hasMigrated: boolean;
   /** Whether code of the class has run on it while its node was the leader. */
   hasLed: boolean;
@@ -90,6 +90,8 @@ export interface ReplicatedClass extends Transactions {
    * code of the class counts as async. Missing: no code of the class goes on.
    */
   readonly hasGoneOn?: () => Promise<boolean>;
+  /** Lets all code of the class count as async, also on later instances. */
+  readonly noteAsync?: () => void;
   /** Returns the function that throws an error if code has written past its scope since. Missing: no code can. */
   readonly watchWrites?: () => () => void;
   /** Waits until all writes of the node are durable. Missing: no code of the class can end its node. */

@@ -472,6 +472,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
         };
       },
       linger: (scope) => this.#linger(scope),
+      noteAsync: () => noteAsyncCode(this.constructor),
       hasGoneOn: () => this.#hasGoneOn(),
       sync: () => this.#storage.sync(),
       attemptAsync: (work) => this.#storage.transaction(work),

@@ -263,6 +263,23 @@ test("a migration runs on a new instance after a method has tried to make it dur
   await vi.waitFor(() => expect(instance.restart).toHaveBeenCalledOnce());
 });
 
+test.each(["a call on the old tables", "a run that has turned out to await"])(
+  "a migration runs on a new instance after %s",
+  async (past) => {
+    class Promising extends Stock {
+      override migrate(from: number): void {
+        super.migrate(from);
+        if (past.endsWith("await")) this.scope.promised();
+      }
+    }
+    const instance = newInstance();
+    const node = new ClassNode(new Promising(), { version: 2, sql: new Node().sql, instance });
+    if (past.endsWith("tables")) node.apply(write("add", "a", 1), { rules: 6 });
+    expect(node.machine.prepare([write("add", "a", 1)], { index: 3, timeMs: 0, most: 1, rules: 7 })).toEqual([]);
+    await vi.waitFor(() => expect(instance.restart).toHaveBeenCalledOnce());
+  },
+);
+
 test.each(["log", "snapshot"])("a former leader runs no code after the writes of another came by %s", async (way) => {
   const instance = newInstance();
   const [node, other] = [new ClassNode(new Stock(), { instance }), new Node()];
