@@ -395,7 +395,14 @@ export class LeaderSearch {
   async withoutSilent(members: MemberSpecification[], failures: readonly Unserved[]): Promise<MemberSpecification[]> {
     const timeoutMs = Math.min(this.remainingMs, Math.max(firstDiscoveryMs, Math.ceil(this.passedMs / 4)));
     if (timeoutMs <= 0) return members;
-    const asked = await this.nodes.callEach(members, statusCall(this.target, timeoutMs));
+    const heard = members.filter(({ id }) => !this.view.doubts(id));
+    const isMajority =
+      2 * (heard.length + failures.filter(({ kind }) => kind === "refusal").length) > members.length + failures.length;
+    // Each round would wait for the same silent minority.
+    const asked = await this.nodes.callEach(
+      isMajority && heard.length > 0 ? heard : members,
+      statusCall(this.target, timeoutMs),
+    );
     const responding = asked.filter(({ attempt }) => attempt.kind !== "unreachable").map(({ member }) => member);
     return responding.length > 0 || failures.some(({ kind }) => kind === "refusal") ? responding : members;
   }

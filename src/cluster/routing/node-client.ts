@@ -107,7 +107,10 @@ export class NodeClient {
       view.doubts(id) ? 4 : location !== null && view.isSlow(id) ? 2 : 0;
     const doubted = members.filter((member) => penalty(member) > 0);
     if (doubted.length > 0 && doubted.length < members.length && view.may("askDoubted")) {
-      const asked = this.callEach(doubted, statusCall({ ...target, memory: undefined }, maxDiscoveryMs));
+      // A search calls the same nodes. Two calls to each of three that hang would hold all six of the request.
+      const chosen =
+        doubted.length < 3 ? doubted : [doubted[Math.floor(Math.random() * doubted.length)] as MemberSpecification];
+      const asked = this.callEach(chosen, statusCall({ ...target, memory: undefined }, maxDiscoveryMs));
       target.keepAlive?.(asked);
     }
     const rank = (member: MemberSpecification): number =>
