@@ -32,7 +32,7 @@ export interface Target {
   readonly keepAlive?: KeepAlive | undefined;
   /** For a caller that may be a Durable Object. */
   readonly mayBeObject?: MayBeObject | undefined;
-  /** Called before each attempt at the leader. Throws an `ApiError` if the caller has lost rights since the request was checked. */
+  /** Called before each attempt at the leader. Throws if none may follow, such as when the caller has lost rights since. */
   readonly checkAgain?: (() => Promise<void>) | undefined;
   /** The caller's rights. Missing: all. */
   readonly access?: Access | undefined;

@@ -12,22 +12,28 @@ const patienceMs = 1000;
 /** A probe of a node that hangs holds one of its caller's six calls for so long. */
 const probeMs = 3000;
 
-/** Returns the result of the call, or throws the error with which every node fails to start. */
-export async function unlessBroken<Result>(target: Target, call: Promise<Result>): Promise<Result> {
+/** Returns the result of the call, or throws the error with which every node fails to start. The call then has no effect. */
+export async function unlessBroken<Result>(target: Target, call: (target: Target) => Promise<Result>): Promise<Result> {
   const namespace = namespaceOf(target);
-  if (working.has(namespace)) return await call;
+  if (working.has(namespace)) return await call(target);
   const { promise: broken, reject } = Promise.withResolvers<never>();
+  let failure: Error | null = null;
+  // The search goes on after that error, and the next deploy can give it a leader.
+  const checkAgain = (): Promise<void> => (failure === null ? Promise.resolve() : Promise.reject(failure));
+  const hasAnswered = (): boolean =>
+    working.has(namespace) || clientOf(target).lastPosition(target.group) !== undefined;
   const check = async (): Promise<void> => {
-    if (working.has(namespace) || clientOf(target).lastPosition(target.group) !== undefined) return;
+    if (hasAnswered()) return;
     // Nodes that end at the same moment, as in a deploy, start again at the second request.
     const reason = await failureOf(target);
-    if (reason !== null && reason === (await failureOf(target))) {
-      reject(new Error(`No node of this object starts. ${reason}`));
+    if (reason !== null && reason === (await failureOf(target)) && !hasAnswered()) {
+      failure = new Error(`No node of this object starts. ${reason}`);
+      reject(failure);
     }
   };
   const timer = setTimeout(() => void check(), Math.min(patienceMs, target.timeoutMs / 2));
   try {
-    const result = await Promise.race([call, broken]);
+    const result = await Promise.race([call({ ...target, checkAgain }), broken]);
     working.add(namespace);
     return result;
   } finally {

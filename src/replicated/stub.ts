@@ -122,9 +122,9 @@ export function stubOf(
           return using(() => Promise.reject(error as Error));
         }
         return using(async (target, isLeft) => {
-          const sent = call(target, method, args);
+          const send = (to: Target): Promise<CallResult> => call(to, method, args);
           // A node has no calls to spare for probes.
-          return valueOf(await (isLeft ? sent : unlessBroken(target, sent)));
+          return valueOf(await (isLeft ? send(target) : unlessBroken(target, send)));
         }, args.length);
       };
     },
