@@ -3,6 +3,7 @@
 import { firstDiscoveryMs, maxDiscoveryMs } from "../cluster/routing/group-view.ts";
 import type { Target } from "../cluster/target.ts";
 import { internalOrigin } from "../protocol/calls.ts";
+import { BoundedMap } from "../support/bounded-map.ts";
 import { pause } from "../support/time.ts";
 
 /** Calls of objects with so many nodes in total, such as six of three, save the round trip of a probe. */
@@ -14,6 +15,8 @@ const maxPollMs = 50;
 type Group = string | Promise<string>;
 
 const bindings = new WeakMap<object, DurableObjectNamespace>();
+/** The nodes that have left a probe unanswered. Later probes prefer others. */
+const silent = new BoundedMap<string, true>(256);
 let present: FanOut | null = null;
 
 /** The platform does not tell which request is running. But calls that begin without an `await` between them belong to one. */
@@ -78,30 +81,31 @@ class Route {
   /** It doubles, in case the region is only slow. */
   private probeMs = firstDiscoveryMs;
   private readonly stubs = new Map<string, () => DurableObjectStub>();
-  private probes = 0;
 
   /** Throws the reason of the signal if that comes first. */
   async open(name: string, stub: () => DurableObjectStub, signal: AbortSignal): Promise<void> {
     this.stubs.set(name, stub);
     for (let pollMs = firstPollMs; !this.isOpen; pollMs = Math.min(pollMs + firstPollMs, maxPollMs)) {
-      if (!this.isProbing) void this.probeNext(stub);
+      // The other nodes are known after the first pause.
+      if (!this.isProbing && (pollMs > firstPollMs || !silent.has(name))) void this.probeNext(name, stub);
       await pause(pollMs);
       signal.throwIfAborted();
     }
   }
 
-  /** Single objects can hang, too. So the probes go to the first object, the last one, the second, and so on. */
-  private async probeNext(fallback: () => DurableObjectStub): Promise<void> {
-    const position = this.probes % 2 === 0 ? this.probes / 2 : -(this.probes + 1) / 2;
-    const stub = [...this.stubs.values()].at(position) ?? fallback;
-    this.probes += 1;
+  /** Single objects can hang, too, so each probe goes to another one. */
+  private async probeNext(...own: [string, () => DurableObjectStub]): Promise<void> {
+    const fresh = [...this.stubs].filter(([one]) => !silent.has(one));
+    const [name, stub] = fresh[Math.floor(fresh.length / 2)] ?? own;
     this.isProbing = true;
     try {
       await probe(stub(), this.probeMs);
       this.isOpen = true;
+      silent.delete(name);
     } catch (error) {
       // Calls that fail do not stay open, and their callers need the error.
       this.isOpen = !(error instanceof Error && error.name === "TimeoutError");
+      if (!this.isOpen) silent.set(name, true);
     }
     this.isProbing = false;
     this.probeMs = Math.min(2 * this.probeMs, maxDiscoveryMs);
