@@ -4,7 +4,8 @@ import { quoted, type TableShape } from "../../node/snapshot/table-shape.ts";
 import type { Exact } from "../../sql/exact.ts";
 import { tokensOf } from "../../sql/tokens.ts";
 import type { Sql } from "../../state-machine.ts";
-import { readMark, writeMark } from "../marks.ts";
+import { marksAfter, readMark, writeMark } from "../marks.ts";
+import { StoredValues, valuesTable } from "../tables/stored-values.ts";
 
 /** Describes a page of the source's journal. */
 export interface JournalPage {
@@ -31,6 +32,8 @@ const journalDefinitions = [
 ];
 /** The table or the key under which simpler migrators store one number. */
 const versionName = /^_*schema_?version$/i;
+/** The keys of `put` under which migrators store how far they are, such as `__sql_migrations_lastID` of durable-utils. */
+const journalKey = /migrat|(?:schema|db|database|sql|table|storage)[\W_]?version/i;
 
 /**
  * Whether a journal has to keep its rows, because those of the source have another format. Drizzle 1.0 would
@@ -94,6 +97,31 @@ export function requireSameVersion(
   }
 }
 
+/** Throws an error if `replace` changes a journal that the class has stored with `put` before the first values of a move came. */
+export function withSameStoredJournals(sql: Sql, replace: () => void): void {
+  if (readMark(sql, "values seen") === undefined) {
+    writeMark(sql, "values seen", 1);
+    for (const { key } of sql.exec<{ key: string }>(`SELECT key FROM ${valuesTable} LIMIT 10000`).toArray()) {
+      if (journalKey.test(key)) writeMark(sql, `journal-key ${key}`, 1);
+    }
+  }
+  const values = new StoredValues(sql);
+  const before = marksAfter(sql, "journal-key ").map((key) => [key, progressIn(values.get(key))] as const);
+  replace();
+  for (const [key, own] of before) {
+    const source = progressIn(values.get(key));
+    if (source !== own) throw mismatch(`stored value ${JSON.stringify(key)}`, own, source);
+  }
+}
+
+/** Leaves out what differs between two objects at the same migration, such as its time. */
+function progressIn(value: unknown): string {
+  if (value === undefined) return "missing";
+  if (Array.isArray(value) || value instanceof Set || value instanceof Map) return `a list of ${[...value].length}`;
+  if (typeof value !== "number" && typeof value !== "string" && typeof value !== "boolean") return "set";
+  return /^\d{10,13}\b|\d:\d\d/.test(String(value)) ? "a time" : String(value);
+}
+
 function normalizedColumns(definition: string): string {
   return tokensOf(definition)
     .filter(({ depth }) => depth > 0)
@@ -101,9 +129,9 @@ function normalizedColumns(definition: string): string {
     .join(" ");
 }
 
-function mismatch(what: string, own: number, source: number): Error {
+function mismatch(what: string, own: number | string, source: number | string): Error {
   return new Error(
     `The ${what} is ${own} in the replicated class, and ${source} in the source. ` +
-      "Give both the same migrations, or the migrator would repeat or skip some.",
+      "Give both the same migrations, and let the source run them first. Otherwise the migrator would repeat or skip some.",
   );
 }

@@ -9,7 +9,13 @@ import type { Sql } from "../../state-machine.ts";
 import { countStep, requireEarlierSteps } from "./copy-steps.ts";
 import { orderedBy, rangeOf, readFirstRows } from "./key-ranges.ts";
 import { isHalfRestored, latestCopy } from "../marks.ts";
-import { isJournal, type JournalPage, keepsJournal, requireSameVersion } from "./migration-journals.ts";
+import {
+  isJournal,
+  type JournalPage,
+  keepsJournal,
+  requireSameVersion,
+  withSameStoredJournals,
+} from "./migration-journals.ts";
 import {
   checkMove,
   markCopied,
@@ -349,8 +355,12 @@ function importPart(sql: Sql, page: TablePage, { clusterMs, timeMs }: Clock): vo
   if (page.table === "replicated_values") createValues(sql);
   const shape = readShape(sql, page.table);
   const { condition, values } = rangeOf(shape, after, upTo);
-  sql.exec(`DELETE FROM ${shape.name} ${condition}`, ...values);
-  insertExact(sql, { table: shape.name, columns: shape.columns, insertion: "INSERT" }, rows);
+  const replace = (): void => {
+    sql.exec(`DELETE FROM ${shape.name} ${condition}`, ...values);
+    insertExact(sql, { table: shape.name, columns: shape.columns, insertion: "INSERT" }, rows);
+  };
+  if (page.table === "replicated_values" && page.version === undefined) withSameStoredJournals(sql, replace);
+  else replace();
   // Each group has a cluster time of its own. Overdue methods keep their order.
   if (page.table === "replicated_schedules") {
     sql.exec(`UPDATE ${shape.name} SET due_ms = time_ms + ? ${condition}`, clusterMs - timeMs, ...values);

@@ -11,6 +11,8 @@ import {
   type TablePage,
 } from "../../../src/replicated/transfer/table-import.ts";
 import { pageOf } from "../../../src/replicated/transfer/table-pages.ts";
+import { valuesShape } from "../../../src/replicated/transfer/plain-values.ts";
+import { StoredValues } from "../../../src/replicated/tables/stored-values.ts";
 import { Recorder } from "../../../src/replicated/tables/recorder.ts";
 import { RowCapture } from "../../../src/replicated/tables/row-capture.ts";
 import { decodeValue, encodeValue } from "../../../src/replicated/values.ts";
@@ -490,5 +492,38 @@ test("a numeric foreign key gets no index that would convert the text of its par
     expect(node.apply(write(importMethod, { ...page, copy }))).toHaveProperty("value", 1);
     expect(node.sql.exec("SELECT code FROM f('007')").toArray()).toEqual([{ code: "007" }]);
     node.sql.exec("INSERT INTO f (f, rank) VALUES ('integrity-check', 1)");
+  }
+});
+
+/** Returns a function that moves values into an object that has its own, and returns all that it then has. */
+function movingValues(own: object) {
+  const { replicated } = pair();
+  const values = new StoredValues(replicated);
+  values.put(Object.entries(own));
+  return (source: object) => {
+    const rows = Object.entries(source).map(([key, value]) => [key, encodeValue(value, "")]);
+    take(replicated, { ...pageOf(valuesShape, null, null, rows), copy: 1 });
+    return Object.fromEntries(values.list({}));
+  };
+}
+
+test.each([
+  ["__sql_migrations_lastID", 2, 1],
+  ["schemaVersion", 2, 3],
+  ["db:version", "1.2", "1.1"],
+  ["migrations", ["a", "b"], ["a"]],
+  ["migrated_v2", true, false],
+])("a move can't change or delete the stored journal %s", (key, own, other) => {
+  const move = movingValues({ [key]: own });
+  expect(() => move({ [key]: other })).toThrow(`The stored value "${key}" is`);
+  expect(() => move({ count: 1 })).toThrow("and missing in the source");
+  expect(move({ [key]: own, count: 1 })).toEqual({ [key]: own, count: 1 });
+});
+
+test("times of migrations, other values and those of earlier pages can change in a move", () => {
+  const move = movingValues({ migratedAt: 1_800_000_000_000, version: 9 });
+  for (const count of [2, 1]) {
+    const source = { migratedAt: 1_700_000_000_000, version: count, "migration:storks": count };
+    expect(move(source)).toEqual(source);
   }
 });
