@@ -1,6 +1,13 @@
 /** Finds out whether the methods of a class can start work that goes on after they have returned. */
 
+import { hasTable } from "../node/snapshot/definitions.ts";
+import type { Sql } from "../state-machine.ts";
+
 const known = new WeakMap<object, boolean>();
+/** The classes whose source does not show it. */
+const noted = new WeakSet<object>();
+/** Exists on a node that has restarted with such a class. */
+const table = "raft_watch_async";
 
 /**
  * Nothing shows that a method has started a promise, until its code runs after the call. So this reads the source of the class.
@@ -28,4 +35,14 @@ export function hasAsyncCode(subclass: object, base: object): boolean {
 /** Call it when a library has continued the work of a method, which the source of the class does not show. */
 export function noteAsyncCode(subclass: object): void {
   known.set(subclass, true);
+  noted.add(subclass);
+}
+
+/** Call it before a restart. In another isolate the node would find out again, and restart again. */
+export function storeAsyncNote(subclass: object, sql: Sql): void {
+  if (noted.has(subclass)) sql.exec(`CREATE TABLE IF NOT EXISTS ${table} (id INTEGER PRIMARY KEY)`);
+}
+
+export function loadAsyncNote(subclass: object, sql: Sql): void {
+  if (hasTable(sql, table)) noteAsyncCode(subclass);
 }

@@ -6,7 +6,7 @@ import type { SqlValue } from "../state-machine.ts";
 import { log } from "../node/metrics/log-lines.ts";
 import { hasTable } from "../node/snapshot/definitions.ts";
 import { afterTimer } from "../support/time.ts";
-import { hasAsyncCode, noteAsyncCode } from "./async-code.ts";
+import { hasAsyncCode, loadAsyncNote, noteAsyncCode, storeAsyncNote } from "./async-code.ts";
 import { ClassMachine } from "./class-machine.ts";
 import { ClassObject } from "./class-object.ts";
 import { classStorage } from "./class-storage.ts";
@@ -124,10 +124,12 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
     });
     this.#node = new ClassObject(ctx, this.#nodeEnv, own, (sql) => {
       if (this.#past === "used" && !hasTable(sql, "replicated_state")) this.#past = "erased";
+      loadAsyncNote(this.constructor, sql);
       const unguarded = actsBeforeSuper(this.constructor, Replicated) ? new UnguardedWrites(sql) : undefined;
       return new ClassMachine(unguarded ?? sql, this.#asReplicatedClass(unguarded));
     });
     const restart = async (reason: string): Promise<void> => {
+      if (this.#past !== "erased") storeAsyncNote(this.constructor, own.storage.sql);
       await own.storage.sync();
       own.abort(`${reason}, so the class needs a new instance.`);
     };

@@ -1,0 +1,14 @@
+/** Tests what a node remembers about asynchronous code that the source of its class does not show. */
+
+import { expect, test } from "vitest";
+import { machineTables } from "../../src/node/snapshot/definitions.ts";
+import { hasAsyncCode, loadAsyncNote, noteAsyncCode, storeAsyncNote } from "../../src/replicated/async-code.ts";
+import { NodeSql } from "../support/node-sql.ts";
+
+test.each([true, false])("the class in the next isolate counts as async if it was noted: %s", (isNoted) => {
+  const [sql, first, next] = [new NodeSql(), class extends Map {}, class extends Map {}];
+  if (isNoted) noteAsyncCode(first);
+  storeAsyncNote(first, sql);
+  loadAsyncNote(next, sql);
+  expect([hasAsyncCode(next, Map), machineTables(sql)]).toEqual([isNoted, []]);
+});
