@@ -38,7 +38,7 @@ export function classStorage(sql: GuardedStorage["sql"], present: () => Scope): 
       return await inTurn(present(), async () => {
         const rollback = present().begin();
         try {
-          return await work({ ...storage, rollback });
+          return await work(transactionOf(sql, present, rollback));
         } catch (error) {
           rollback();
           throw error;
@@ -65,6 +65,19 @@ export function classStorage(sql: GuardedStorage["sql"], present: () => Scope): 
   };
   // The platform's types let the caller choose those of the values.
   return storage as unknown as GuardedStorage;
+}
+
+function transactionOf(sql: GuardedStorage["sql"], present: () => Scope, undo: () => void): object {
+  let isRolledBack = false;
+  const storage = classStorage(sql, () => {
+    if (isRolledBack) throw new Error("The transaction was rolled back, so it can't be used.");
+    return present();
+  });
+  const rollback = (): void => {
+    isRolledBack = true;
+    undo();
+  };
+  return { ...storage, rollback };
 }
 
 function textOf(key: unknown): string {

@@ -350,6 +350,13 @@ test("a transaction that awaits takes effect, or fails with its whole call", asy
     );
   await put(1, false);
   await expect(put(2, true)).rejects.toThrow("only with the whole call");
+  const late = object.wait(({ storage }) =>
+    storage.transaction(async (transaction) => {
+      transaction.rollback();
+      await transaction.put("n", 3);
+    }),
+  );
+  await expect(late).rejects.toThrow("was rolled back");
   expect(await object.read(({ storage }) => storage.kv.get("n"))).toBe(1);
 });
 
