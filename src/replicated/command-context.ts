@@ -24,6 +24,7 @@ export interface ContextHost {
   changedBytes(): number;
   readonly runner: Runner;
   hasMethod(method: string): boolean;
+  hasOldTables(): boolean;
   /** Drops what the method returns. */
   run(method: string, args: readonly unknown[], moment: Moment, command: CommandContext): Steps<Uint8Array>;
   failed(method: string, error: unknown): void;
@@ -92,9 +93,9 @@ export class Context implements CommandContext {
     return this.host.hasMethod(method);
   }
 
-  run(method: string, args: readonly unknown[], atLeastMs = 0): void {
+  run(method: string, args: readonly unknown[], atLeastMs = 0, retry?: () => void): void {
     const { runner } = this.host;
-    const steps = this.stepsOf(method, args, atLeastMs);
+    const steps = this.stepsOf(method, args, atLeastMs, retry);
     if (runner.canAwait) this.postponed.push(steps);
     else runner.now(steps);
   }
@@ -114,11 +115,13 @@ export class Context implements CommandContext {
     yield* this.finish();
   }
 
-  private *stepsOf(method: string, args: readonly unknown[], atLeastMs: number): Steps<void> {
+  private *stepsOf(method: string, args: readonly unknown[], atLeastMs: number, retry?: () => void): Steps<void> {
     this.timeMs = Math.max(this.timeMs, atLeastMs);
     this.runs += 1;
     const result = decodeResult(yield* this.host.run(method, args, this.moment, this));
-    if (result.kind === "threw") this.host.failed(method, result.error);
+    if (result.kind !== "threw") return;
+    this.host.failed(method, result.error);
+    if (this.host.hasOldTables()) retry?.();
   }
 }
 

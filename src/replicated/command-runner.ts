@@ -10,7 +10,7 @@ import type { Messages } from "./sockets/messages.ts";
 import type { Methods } from "./methods.ts";
 import type { Part } from "./parts.ts";
 import type { Recorder } from "./tables/recorder.ts";
-import type { ReplicatedClass } from "./replicated-class.ts";
+import { type ReplicatedClass, tableVersionIn } from "./replicated-class.ts";
 import type { Runner, Steps } from "./steps.ts";
 
 /** How long the result of a call is kept at most: an effect of another object can repeat it for a week, and some time more. */
@@ -76,6 +76,7 @@ export class CommandRunner {
       runner,
       changedBytes: () => recorder.bytes,
       hasMethod: (method) => object.methodOf(method) !== undefined,
+      hasOldTables: () => tableVersionIn({ sql }) < object.version,
       run: (method, args, moment, context) => methods.run(method, args, moment, context, false),
       failed: (method, error) => object.failed(method, error),
     };

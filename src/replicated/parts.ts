@@ -22,8 +22,12 @@ export interface CommandContext {
   copy(): CommandContext;
   /** Whether the code of this node has the method. During a deploy, only other nodes may have it. */
   hasMethod(method: string): boolean;
-  /** Runs a method like a call without a caller: if it throws, its effect is undone and the error is logged. */
-  run(method: string, args: readonly unknown[], atLeastMs?: number): void;
+  /**
+   * Runs a method like a call without a caller: if it throws, its effect is undone and the error is logged.
+   *
+   * @param retry called if it has thrown during a deploy, on tables that are older than its code
+   */
+  run(method: string, args: readonly unknown[], atLeastMs?: number, retry?: () => void): void;
   /** Does `work` when the methods that `run` was given have run, which is later if they may await. Only then `isFull` counts them. */
   inTurn(work: () => void): void;
 }

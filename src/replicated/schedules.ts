@@ -18,7 +18,7 @@ const retryId = -1;
 /** As on the platform (Durable Objects docs, "Alarms"). */
 const alarmRetries = 6;
 const firstRetryMs = 2000;
-/** A method that the leader does not have is retried for so long, which is far longer than a deploy. */
+/** A method whose code or tables are missing is retried for so long, which is far longer than a deploy. */
 const missingMethodMs = 3_600_000;
 /** Far longer than a move takes from one page to the next. */
 const holdMs = 600_000;
@@ -146,12 +146,13 @@ export class Schedules implements Part {
     if (row === undefined) return;
     const args = decodeValue(new Uint8Array(row.args)) as readonly unknown[];
     const retries = row.method === alarmMethod ? Number(args[0]) : alarmRetries;
+    let retry: (() => void) | undefined;
     if (!command.hasMethod(row.method)) this.postpone(row, command);
     else if (retries < alarmRetries) {
       // The alarm's method deletes this first, which is undone if it throws.
       this.insert(retryId, firstRetryMs * 2 ** retries, alarmMethod, encodeValue([retries + 1], ""), command);
-    }
-    command.run(row.method, args, row.time_ms);
+    } else retry = () => this.postpone(row, command);
+    command.run(row.method, args, row.time_ms, retry);
   }
 
   /** The pauses double, so that many schedules of a removed method leave time for calls. */

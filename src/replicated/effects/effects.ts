@@ -266,7 +266,8 @@ export class Effects implements Part, EffectQueue {
       return;
     }
     const canRun = command.hasMethod(method) && !this.schedules.isHeld(command);
-    if (canRun || !this.schedules.tryToAdd(method, [result], command)) command.run(method, [result]);
+    const schedule = (): boolean => this.schedules.tryToAdd(method, [result], command);
+    if (canRun || !schedule()) command.run(method, [result], 0, schedule);
   }
 }
 
