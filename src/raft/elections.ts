@@ -7,13 +7,16 @@ import type { HardStateTracker } from "./hard-state.ts";
 import { Leader } from "./leader.ts";
 import type { NodeId } from "./entry.ts";
 
+/** A peer that never wins, because replies do not reach it, ends at most so many pre-votes of this node in a row. */
+const maxYields = 4;
+
 export class Elections {
   private readonly raft: Core;
   private readonly hardState: HardStateTracker;
   /** The follower as which this node started. It has heard from no leader, and has not campaigned yet. */
   private newcomer: Follower | null = null;
-  /** Whether this node has let a peer's campaign go first. It does so once before each campaign of its own. */
-  private hasYielded = false;
+  /** How often this node has let a peer's campaign go first, since `yieldAgain`. */
+  private yields = 0;
   private forbidden = false;
   /** Whether elections are postponed. `due`: an election timeout has passed in the meantime. */
   private postponed: "no" | "yes" | "due" = "no";
@@ -80,7 +83,7 @@ export class Elections {
   get mayWake(): boolean {
     const { current, options } = this.raft;
     if (!(current instanceof Follower)) return false;
-    const isNew = current === this.newcomer && current.lastContactMs === null && !this.hasYielded;
+    const isNew = current === this.newcomer && current.lastContactMs === null && this.yields === 0;
     return current.quiescent || (isNew && options.preVote && options.checkQuorum);
   }
 
@@ -118,22 +121,22 @@ export class Elections {
   /**
    * Lets a peer's campaign go first after this node has granted it a pre-vote. Otherwise nodes whose timers fire
    * together would split the votes, on a busy machine again and again. Of two that campaign already, the one with the
-   * lower id continues. A peer that never wins, because replies do not reach it, delays this node only once.
+   * lower id continues. A follower waits only once, because the peer may never win.
    */
   onPreVoteGranted(candidate: NodeId, nowMs: number): void {
     const { current, id, term } = this.raft;
-    if (this.hasYielded) return;
+    if (this.yields >= (current instanceof Follower ? 1 : maxYields)) return;
     if (current instanceof Follower && !current.quiescent) current.restartTimer(nowMs);
     else if (current.name === "preCandidate" && candidate < id) this.raft.becomeFollower(term, null, nowMs);
     else return;
-    this.hasYielded = true;
+    this.yields += 1;
     // The nodes of a new group postpone their elections until the same moment.
     if (this.postponed === "due") this.postponed = "yes";
   }
 
-  /** This node lets a campaign go first again: it has heard from a leader, or its own campaign has failed. */
+  /** This node lets a campaign go first again: it has voted or heard from a leader, or its own campaign has failed. */
   yieldAgain(): void {
-    this.hasYielded = false;
+    this.yields = 0;
   }
 
   private startElection(transfer: boolean, nowMs: number): void {

@@ -19,8 +19,8 @@ export class VoteHandler {
   private readonly promiseBeforeStart: { readonly term: number; readonly promiseMs: number; readonly untilMs: number };
   /** When this node first withheld its vote since it last heard a leader, because it was suspended. */
   private askedSinceMs: number | null = null;
-  /** The last pre-vote that this node has ignored because it had a leader, or had postponed its elections. */
-  private ignored: { readonly request: RequestVote; readonly atMs: number } | null = null;
+  /** The last pre-vote of each peer that this node has ignored because it had a leader, or had postponed its elections. */
+  private readonly ignored = new Map<NodeId, { readonly request: RequestVote; readonly atMs: number }>();
 
   constructor(raft: Core, hardState: HardStateTracker, nowMs: number) {
     this.raft = raft;
@@ -51,14 +51,21 @@ export class VoteHandler {
     return nowMs >= this.promise.untilMs && !this.isEarlierPromiseHeld(nowMs);
   }
 
-  /** Grants a pre-vote that came just before this node lost its leader or ended a postponement, too. Returns whether there was one. */
+  /**
+   * Grants the pre-votes that came just before this node lost its leader or ended a postponement, too. The sender of the last one
+   * may have given way to another. Returns whether there was one.
+   */
   grantIgnored(role: Role, nowMs: number): boolean {
-    const { ignored, raft } = this;
-    this.ignored = null;
-    if (ignored === null || nowMs - ignored.atMs > 2 * raft.timing.heartbeatMs) return false;
-    const { term, lastLogIndex, lastLogTerm } = ignored.request;
-    if (term <= raft.term || !raft.log.isUpToDate(lastLogIndex, lastLogTerm)) return false;
-    return this.preprocess(ignored.request, role, nowMs);
+    const { raft } = this;
+    const recent = [...this.ignored.values()]
+      .filter(({ atMs }) => nowMs - atMs <= 2 * raft.timing.heartbeatMs)
+      .map(({ request }) => request)
+      .filter(
+        ({ term, lastLogIndex, lastLogTerm }) => term > raft.term && raft.log.isUpToDate(lastLogIndex, lastLogTerm),
+      );
+    this.ignored.clear();
+    for (const request of recent) this.preprocess(request, role, nowMs);
+    return recent.length > 0;
   }
 
   private isEarlierPromiseHeld(nowMs: number): boolean {
@@ -72,12 +79,12 @@ export class VoteHandler {
       if (!this.mayVote(nowMs)) return true;
       // This node may have lost its log. With its vote, a founder that never had one would begin the group again.
       if (this.raft.elections.postponesVoteFor(message.lastLogIndex)) {
-        if (message.preVote) this.ignored = { request: message, atMs: nowMs };
+        if (message.preVote) this.ignored.set(message.from, { request: message, atMs: nowMs });
         return true;
       }
       // A node with a leader ignores the request, so that no removed node can depose the leader (thesis, 4.2.3).
       if (message.term > term && role.refusesVote(message.from, nowMs)) {
-        if (message.preVote) this.ignored = { request: message, atMs: nowMs };
+        if (message.preVote) this.ignored.set(message.from, { request: message, atMs: nowMs });
         role.onVoteRefused(message.from, nowMs);
         return true;
       }
@@ -114,6 +121,7 @@ export class VoteHandler {
     if (granted && !preVote) {
       hardState.voteFor(from);
       raft.clusterTime.voted(term);
+      raft.elections.yieldAgain();
       // A vote restarts the election timer (Raft paper, figure 2, rules for followers).
       if (raft.current instanceof Follower) raft.current.wake(nowMs);
     }

@@ -74,7 +74,7 @@ describe("a pre-vote", () => {
     expect(node.sent.at(-1)).toMatchObject({ to: "n2", preVote: true, granted: true });
   });
 
-  test("gives way to that of a node with a lower id, once, and not to others", () => {
+  test("gives way to that of a node with a lower id, four times in a row, and not to others", () => {
     const node = campaigning({ id: "n3" });
     const asks = (from: string): void => {
       const lastEntry = { lastLogIndex: 2, lastLogTerm: 2 };
@@ -85,9 +85,19 @@ describe("a pre-vote", () => {
     expect(node.raft.role).toBe("preCandidate");
     asks("n1");
     expect(node.raft).toMatchObject({ role: "follower", deadlineMs: 150 });
-    node.expire();
-    asks("n1");
-    expect(node.raft.role).toBe("preCandidate");
+    for (const role of ["follower", "follower", "follower", "preCandidate"]) {
+      node.expire();
+      asks("n1");
+      expect(node.raft.role).toBe(role);
+    }
+  });
+
+  test("of each peer that asked just before this node lost its leader is granted", () => {
+    const node = new TestNode({ configuration: group(5) });
+    node.receive(heartbeat({ from: "n5", term: 1 }));
+    for (const from of ["n2", "n3"]) expect(node.receive(requestVote({ from, term: 2, preVote: true }))).toEqual([]);
+    node.turn(() => node.raft.leaderFailed(node.nowMs));
+    expect(ofType(node.sent, "voteReply")).toMatchObject(["n2", "n3"].map((to) => ({ to, granted: true })));
   });
 
   test("adopts the later term of a refusal", () => {
