@@ -7,6 +7,9 @@ import type { Message, VoteReply } from "./message.ts";
 import { type VoteResult, voteResult } from "./quorum.ts";
 import type { Role } from "./role.ts";
 
+/** Otherwise one failed call would cost a bare majority a whole election timeout. */
+const maxRepetitions = 2;
+
 export class Candidate implements Role {
   readonly name: "preCandidate" | "candidate";
   readonly leader = null;
@@ -15,6 +18,7 @@ export class Candidate implements Role {
   private readonly raft: Core;
   private readonly transfer: boolean;
   private readonly votes = new Map<NodeId, boolean>();
+  private readonly repetitions = new Map<NodeId, number>();
 
   /** @param transfer the leader has requested this election */
   constructor(raft: Core, preVote: boolean, transfer: boolean, nowMs: number) {
@@ -51,9 +55,15 @@ export class Candidate implements Role {
   requestVotes(nowMs: number): void {
     const { configuration } = this.raft;
     const voters = members(configuration).filter((id) => isVoter(configuration, id));
-    const preVote = this.name === "preCandidate";
-    const request = { term: this.electionTerm, preVote, transfer: this.transfer };
-    this.raft.electionTimes.start(this.raft.voteRequests.send(voters, request), nowMs);
+    this.raft.electionTimes.start(this.ask(voters), nowMs);
+  }
+
+  /** Asks a voter again after messages to it were lost. */
+  reportUnreachable(peer: NodeId): void {
+    const count = this.repetitions.get(peer) ?? 0;
+    if (count >= maxRepetitions || this.votes.has(peer) || !isVoter(this.raft.configuration, peer)) return;
+    this.repetitions.set(peer, count + 1);
+    this.ask([peer]);
   }
 
   step(message: Message, nowMs: number): void {
@@ -87,6 +97,11 @@ export class Candidate implements Role {
     // A learner must not win: as leader it could not promote itself.
     if (this.raft.isVoter) this.raft.elections.onVotesCounted(this, nowMs);
     else this.raft.becomeFollower(this.raft.term, null, nowMs);
+  }
+
+  private ask(voters: readonly NodeId[]): number {
+    const preVote = this.name === "preCandidate";
+    return this.raft.voteRequests.send(voters, { term: this.electionTerm, preVote, transfer: this.transfer });
   }
 
   private recordVote({ from, preVote, granted, term, requestId }: VoteReply, nowMs: number): void {

@@ -343,7 +343,7 @@ export class Raft implements Core {
 
   /** Reports that messages to a peer were lost. */
   reportUnreachable(peer: NodeId): void {
-    this.leadership?.reportUnreachable(peer);
+    this.current.reportUnreachable?.(peer);
   }
 
   /** Reports whether a snapshot was delivered to a peer. */

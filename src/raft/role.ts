@@ -27,4 +27,6 @@ export interface Role {
   readIndex(context: number, nowMs: number): boolean;
   /** Called when another configuration takes effect. */
   reconfigured(nowMs: number): void;
+  /** Called when messages to a peer were lost. */
+  reportUnreachable?(peer: NodeId): void;
 }

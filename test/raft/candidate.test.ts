@@ -108,6 +108,14 @@ describe("a pre-vote", () => {
 });
 
 describe("an election", () => {
+  test("repeats a lost request twice, and only to a voter that has not replied", () => {
+    const node = campaigning({ ...withoutPreVote, configuration: group(5, 1) });
+    node.receive(voteReply({ term: 3 }));
+    const before = node.sent.length;
+    for (const peer of ["n2", "l1", "n3", "n3", "n3"]) node.turn(() => node.raft.reportUnreachable(peer));
+    expect(node.sent.slice(before)).toMatchObject(["n3", "n3"].map((to) => ({ to, term: 3, preVote: false })));
+  });
+
   test("is won with the votes of a majority, each counted once", () => {
     const node = campaigning(withoutPreVote);
     node.receive(voteReply({ term: 3 }), voteReply({ term: 3 }), voteReply({ term: 3 }));
