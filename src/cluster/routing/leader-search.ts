@@ -413,8 +413,8 @@ export class LeaderSearch {
     this.reason = reason;
     const { path } = this.call;
     if (path === internalPath.query && failure === "timeout") this.attemptLimitMs *= patienceFactor;
-    // A slow majority would otherwise commit each attempt of a write just after its end.
-    else if (isProposal(path) && failure === "timeout") this.attemptLimitMs *= 2;
+    // A slow majority would otherwise commit each attempt of a write, or confirm that of a watch, just after its end.
+    else if ((isProposal(path) || path === internalPath.subscribe) && failure === "timeout") this.attemptLimitMs *= 2;
     if (!ambiguous || readingPaths.has(path)) {
       // After a write that may take effect, the request must not be refused for its rate.
       const { rate, writes } = this.target;
