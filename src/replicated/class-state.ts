@@ -85,13 +85,12 @@ export class ClassState {
   }
 
   /**
-   * Old code could write where new code no longer looks. So tables get a version only while a majority has its code, and older code
-   * runs on them only when a majority has gone back.
+   * Old code could write where new code no longer looks, and a migration could overwrite what new code has written before it. So new
+   * code waits until a majority has it, and then migrates first. Older code runs on such tables only when a majority has gone back.
    */
   get dividingRules(): number | null {
     if (this.isAhead) return Math.min(rulesBefore + this.version, maxVersion);
-    // A single step waits for the common rules in `advance`.
-    return this.host.object.version - this.version > 1 ? this.rules : null;
+    return this.host.object.version > Math.max(1, this.version) ? this.rules : null;
   }
 
   /** Whether this node has never run the code of its tables. A majority of such nodes may be new, and still await the deploy. */
@@ -113,13 +112,13 @@ export class ClassState {
     return this.version === 0 || (this.isOld && this.failure === null);
   }
 
-  /** The error of each call; null if calls can run. In a deploy they run on the old tables until all nodes can have the new ones. */
+  /** The error of each call; null if calls can run. Beside earlier releases they run on the old tables until all nodes can have the new ones. */
   get refusal(): Error | null {
     return this.hasFailedInDeploy && this.version > 0 && !this.hasLeftovers ? null : this.failure;
   }
 
   /**
-   * Creates the first tables in the version of the class, or brings them to the version that the members have code for. Returns
+   * Creates the first tables in the version of the class, or brings them to it. Returns
    * null if they have it, or if the class can't. Call it in a transaction that is undone.
    *
    * A migration of large tables can take longer than an election. Then this node leads no more, and need not make it again when
@@ -185,9 +184,8 @@ export class ClassState {
    */
   private versionUnder(rules: number): number {
     const { version: own, migratesAtOnce = false } = this.host.object;
-    if (this.version === 0) return own;
-    if (hasEarlierRelease(rules)) return rules < own && migratesAtOnce ? this.version : Math.min(rules, own);
-    return rules === maxVersion || rules - rulesBefore > this.version ? own : this.version;
+    if (this.version === 0 || !hasEarlierRelease(rules)) return own;
+    return rules < own && migratesAtOnce ? this.version : Math.min(rules, own);
   }
 
   private get isOld(): boolean {
@@ -210,11 +208,8 @@ export class ClassState {
       hasEnded = true;
       return record;
     } finally {
-      if (instance !== undefined && this.methods.counts.runs > runs) {
-        instance.hasMigrated = true;
-        // The code has turned out to await, which the next instance has to know beforehand.
-        if (!hasEnded) this.host.object.noteAsync?.();
-      }
+      // The code has turned out to await, which the next instance has to know beforehand.
+      if (!hasEnded && this.methods.counts.runs > runs) this.host.object.noteAsync?.();
     }
   }
 

@@ -345,10 +345,8 @@ export class Methods {
       if (!runner.canAwait && run.state !== "valid") runAs(run, () => dropCalls(sql.deferred));
       leaveWorld();
       leaveScope();
-      // A method can run a migrator, which does not learn that its writes are undone, and takes a refused `ADD COLUMN` for success.
-      if ((sql.hasTriedToDefine || changes === "rows") && object.instance !== undefined) {
-        object.instance.hasMigrated = true;
-      }
+      // Any method can run a migrator, which may not learn that its writes are refused or undone.
+      if (object.instance !== undefined) object.instance.hasMigrated = true;
       // Whatever the method has made of it, the other nodes have another result.
       // oxlint-disable-next-line eslint/no-unsafe-finally
       if (sql.failure !== null) throw sql.failure;

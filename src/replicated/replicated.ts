@@ -283,8 +283,8 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
   }
 
   /**
-   * The version that the tables have at present, during a call. In a deploy it stays behind `version` until every node runs the
-   * new code, and it is the same on all of them. So let a method do new things from the version on that brought them.
+   * The version that the tables have at present, during a call. It can be behind `version` while nodes of 75fb1e0 remain, and
+   * ahead of it after the code has gone back.
    */
   protected get tableVersion(): number {
     const access = this.#reach();

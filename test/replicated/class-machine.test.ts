@@ -160,12 +160,12 @@ test("a failure of one node's storage is no result", () => {
   expect(() => node.apply(write("fail"))).toThrow(StorageFailure);
 });
 
-test("tables migrate at one place of the log, when all members have the code, and are like those of a new node", () => {
+test("tables migrate at one place of the log, when no earlier release lacks the code, and are like those of a new node", () => {
   const old = new Node(1);
   old.apply(write("add", "a", 1));
   const renewed = new ClassNode(new Stock(), { version: 3, sql: old.sql });
   expect(renewed.machine.nextTimerMs()).not.toBeNull();
-  renewed.apply(renewed.machine.timerCommand(), { rules: 6 });
+  renewed.apply(renewed.machine.timerCommand(), { rules: 1 });
   expect(columnsOf(old.sql)).toEqual(["id", "count", "at"]);
   renewed.apply(renewed.machine.timerCommand(), { rules: 8, timeMs: 1000 });
   expect(columnsOf(old.sql)).toEqual(columnsOf(new Node(3).sql));
@@ -258,12 +258,12 @@ test("a migration runs on a new instance after a method has tried to make it dur
   }
   const instance = newInstance();
   const node = new ClassNode(new Lazy(), { version: 2, sql: new Node().sql, instance });
-  expect(node.apply(write("migrate", 1), { rules: 6 })).toMatchObject({ kind: "returned" });
+  expect(node.apply(write("migrate", 1), { rules: 1 })).toMatchObject({ kind: "returned" });
   expect(node.machine.prepare([write("add", "a", 1)], { index: 3, timeMs: 0, most: 1, rules: 7 })).toEqual([]);
   await vi.waitFor(() => expect(instance.restart).toHaveBeenCalledOnce());
 });
 
-test.each(["a call on the old tables", "a run that has turned out to await"])(
+test.each(["a call on the old tables", "a read of them", "a run that has turned out to await"])(
   "a migration runs on a new instance after %s",
   async (past) => {
     class Promising extends Stock {
@@ -273,8 +273,9 @@ test.each(["a call on the old tables", "a run that has turned out to await"])(
       }
     }
     const instance = newInstance();
-    const node = new ClassNode(new Promising(), { version: 2, sql: new Node().sql, instance });
-    if (past.endsWith("tables")) node.apply(write("add", "a", 1), { rules: 6 });
+    const node = new ClassNode(new Promising(), { version: 2, sql: new Node().sql, instance, reads: ["count"] });
+    if (past.endsWith("them")) node.apply(write("count", "a"), { rules: 1 });
+    if (past.endsWith("tables")) node.apply(write("add", "a", 1), { rules: 1 });
     expect(node.machine.prepare([write("add", "a", 1)], { index: 3, timeMs: 0, most: 1, rules: 7 })).toEqual([]);
     await vi.waitFor(() => expect(instance.restart).toHaveBeenCalledOnce());
   },

@@ -101,6 +101,7 @@ test.each([2, 3])(
 
 test("the machine says before which commands it changes its tables", () => {
   const machine = deployed(nodeWithRows(1), 3);
-  const commands = [migration(machine, 1), migration(machine, 2), proposed(machine, write("add", "d"), 1)];
+  const current = deployed(nodeWithRows(1), 1);
+  const commands = [migration(current, 1), migration(machine, 2), proposed(current, write("add", "d"), 1)];
   expect(commands.map((entries) => machine.changesTables(entries))).toEqual([false, true, false]);
 });

@@ -154,7 +154,7 @@ test("a method that fails on the old tables during a deploy runs again on the ne
   const old = new ClassNode(new Diary());
   for (const text of ["kept", "bad"]) old.apply(write("later", 10, text));
   const node = new ClassNode(new Newer(), { sql: old.sql, version: 2 });
-  for (const timeMs of [10, 11]) node.apply(node.machine.timerCommand(), { timeMs, rules: old.machine.rules });
+  for (const timeMs of [10, 11]) node.apply(node.machine.timerCommand(), { timeMs, rules: 1 });
   expect([notesOf(node), node.failures.length]).toEqual([[], 2]);
   for (const timeMs of [5000, 5001]) ring(node, timeMs);
   expect([notesOf(node), node.failures.length, node.machine.nextTimerMs()]).toEqual([["kept"], 3, null]);

@@ -109,3 +109,18 @@ test.each([[["n1"]], [["n1", "n3"]]])(
     expect(["1,1 2,2", "1,1 3,3"]).toContain(versions.join(" "));
   },
 );
+
+test.each([
+  [["n1"], "1,1"],
+  [["n1", "n2"], "2,2"],
+  [["n1", "n3"], "2,2"],
+])("new code on %j runs no call on old tables", async (reached, during) => {
+  const versions = await versionsAfter(1, async (world, call) => {
+    await call();
+    deploy(world, 2, ...reached);
+    await call();
+    deploy(world, 2, "n1", "n2", "n3");
+    await call();
+  });
+  expect(versions.join(" ")).toBe(`1,1 ${during} 2,2`);
+});

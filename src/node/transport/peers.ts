@@ -49,6 +49,7 @@ export class Peers {
   private requestsBefore = 0;
   /** For each peer, when the first call since its last response began. */
   private readonly awaitedSinceMs = new Map<NodeId, number>();
+  private codeWait = { term: 0, untilMs: 0 };
 
   constructor(host: PeersHost) {
     this.host = host;
@@ -171,7 +172,17 @@ export class Peers {
   private yieldToOtherCode(peer: NodeId): void {
     const { driver } = this.host;
     if (driver.raft.leadership?.transferee !== null || this.sideOf(peer) !== "other") return;
-    if (this.lacksMajorityOfCode()) driver.transfer(peer, this.host.nowMs());
+    if (!this.lacksMajorityOfCode() || (this.hasOlderCode(peer) && this.awaitsFartherVoters())) return;
+    driver.transfer(peer, this.host.nowMs());
+  }
+
+  /** The nearest voter responds first. If the leader went by that one, a majority with new code would never keep the leadership. */
+  private awaitsFartherVoters(): boolean {
+    const { term, configuration, timing } = this.host.driver.raft;
+    const nowMs = this.host.nowMs();
+    if (this.codeWait.term !== term) this.codeWait = { term, untilMs: nowMs + 2 * timing.heartbeatMs };
+    const isPossible = majorityReached(configuration, (voter) => Number(this.sideOf(voter) !== "other")) > 0;
+    return isPossible && nowMs < this.codeWait.untilMs;
   }
 
   private sideOf(node: NodeId): "same" | "other" | "unknown" {

@@ -53,8 +53,6 @@ export class ClassSql implements Sql {
   /** The last error that the platform has thrown for a statement of the class. */
   private platformError: unknown = null;
   private hasUndoneAfterRead = false;
-  /** Whether the code has tried to change the tables outside of a migration. */
-  hasTriedToDefine = false;
   /** The rows that violate deferred foreign keys when the code has returned. Its caller compares them with those before. */
   orphans = noOrphans;
   /** The tables that the code may have changed, when it has returned. */
@@ -225,7 +223,6 @@ export class ClassSql implements Sql {
       if (changes !== "tables") {
         // Libraries make sure of their tables once in each instance.
         if (createsExisting(statement, capture.watch())) return new ReadCursor(open("SELECT 1 WHERE 0"));
-        this.hasTriedToDefine = true;
         this.refuseMissingTable(statement);
         throw new Error(
           "Tables can only be changed in onCreate() and onMigrate(), so that all nodes have the same ones.",
