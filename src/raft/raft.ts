@@ -99,6 +99,8 @@ export class Raft implements Core {
     this.current = follower;
     const { quiescentState } = this.clusterTime;
     if (quiescentState === false) return;
+    // It can be the reading of a clock that lags less. The time up to it is counted already.
+    this.clocks.observe(quiescentState.sinceMs, nowMs);
     follower.quiesce(0);
     if (options.keepLeader !== true || quiescentState.term !== this.term) return;
     const { leader = null, round } = quiescentState;

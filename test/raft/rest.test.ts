@@ -298,3 +298,13 @@ describe("a leader that keeps its term", () => {
     expect(cluster.node("n1").raft.role).toBe("follower");
   });
 });
+
+test("a leader that restarts with a lagging clock does not count the lag as time", () => {
+  const { cluster } = resting(hourMs, { options: { keepLeader: true } });
+  const node = cluster.node("n1");
+  const { sinceMs, timeMs } = node.raft.clusterTime.quiescentState || expect.unreachable();
+  node.nowMs = sinceMs - 50;
+  node.restart();
+  node.raft.clusterTime.resume(node.nowMs);
+  expect(node.raft.clusterTime.read(sinceMs + 10)).toBe(Math.floor(timeMs + 10));
+});
