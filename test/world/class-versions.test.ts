@@ -124,3 +124,14 @@ test.each([
   });
   expect(versions.join(" ")).toBe(`1,1 ${during} 2,2`);
 });
+
+test("a majority that has gone back serves while the nearest node has the next deploy", async () => {
+  const versions = await versionsAfter(1, async (world, call) => {
+    deploy(world, 2, "n1", "n2", "n3");
+    await call();
+    deploy(world, 1, "n2", "n3");
+    deploy(world, 4, "n1");
+    await call();
+  });
+  expect(versions.join(" ")).toBe("2,2 1,2");
+});

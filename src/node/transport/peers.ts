@@ -172,11 +172,11 @@ export class Peers {
   private yieldToOtherCode(peer: NodeId): void {
     const { driver } = this.host;
     if (driver.raft.leadership?.transferee !== null || this.sideOf(peer) !== "other") return;
-    if (!this.lacksMajorityOfCode() || (this.hasOlderCode(peer) && this.awaitsFartherVoters())) return;
+    if (!this.lacksMajorityOfCode() || this.awaitsFartherVoters()) return;
     driver.transfer(peer, this.host.nowMs());
   }
 
-  /** The nearest voter responds first. If the leader went by that one, a majority with new code would never keep the leadership. */
+  /** The nearest voter responds first. If the leader went by that one, a majority with its code would never keep the leadership. */
   private awaitsFartherVoters(): boolean {
     const { term, configuration, timing } = this.host.driver.raft;
     const nowMs = this.host.nowMs();
