@@ -5,6 +5,7 @@ import type { NodeId } from "./entry.ts";
 import { Follower } from "./follower.ts";
 import type { HardStateTracker } from "./hard-state.ts";
 import { type Heartbeat, isFromLeader, type Message, type RequestVote, type VoteReply } from "./message.ts";
+import { RestartingPeers } from "./restarting-peers.ts";
 import type { Role } from "./role.ts";
 
 /** A leader that only restarts is back long before. */
@@ -21,6 +22,7 @@ export class VoteHandler {
   private askedSinceMs: number | null = null;
   /** The last pre-vote of each peer that this node has ignored because it had a leader, or had postponed its elections. */
   private readonly ignored = new Map<NodeId, { readonly request: RequestVote; readonly atMs: number }>();
+  private readonly restarting = new RestartingPeers();
 
   constructor(raft: Core, hardState: HardStateTracker, nowMs: number) {
     this.raft = raft;
@@ -64,7 +66,7 @@ export class VoteHandler {
         ({ term, lastLogIndex, lastLogTerm }) => term > raft.term && raft.log.isUpToDate(lastLogIndex, lastLogTerm),
       );
     this.ignored.clear();
-    for (const request of recent) this.preprocess(request, role, nowMs);
+    for (const request of recent) this.handle(request, role, nowMs);
     return recent.length > 0;
   }
 
@@ -74,6 +76,15 @@ export class VoteHandler {
 
   /** Handles terms and vote requests. Returns false if the role has to handle the message. */
   preprocess(message: Message, role: Role, nowMs: number): boolean {
+    const isCampaign = message.type === "requestVote" && message.preVote && !message.transfer;
+    const isRestarting = isCampaign && this.restarting.observe(message, this.raft.timing.electionMinMs, nowMs);
+    if (!isRestarting || message.term <= this.hardState.term) return this.handle(message, role, nowMs);
+    this.ignored.delete(message.from);
+    role.onVoteRefused(message.from, nowMs);
+    return true;
+  }
+
+  private handle(message: Message, role: Role, nowMs: number): boolean {
     const { term } = this.hardState;
     if (message.type === "requestVote" && !message.transfer) {
       if (!this.mayVote(nowMs)) return true;

@@ -77,7 +77,7 @@ describe("a pre-vote", () => {
   test("gives way to that of a node with a lower id, four times in a row, and not to others", () => {
     const node = campaigning({ id: "n3" });
     const asks = (from: string): void => {
-      const lastEntry = { lastLogIndex: 2, lastLogTerm: 2 };
+      const lastEntry = { lastLogIndex: 2, lastLogTerm: 2, requestId: node.sent.length };
       const [reply] = node.receive(requestVote({ from, to: "n3", term: 3, preVote: true, ...lastEntry }));
       expect(reply).toMatchObject({ to: from, granted: true });
     };
@@ -98,6 +98,15 @@ describe("a pre-vote", () => {
     for (const from of ["n2", "n3"]) expect(node.receive(requestVote({ from, term: 2, preVote: true }))).toEqual([]);
     node.turn(() => node.raft.leaderFailed(node.nowMs));
     expect(ofType(node.sent, "voteReply")).toMatchObject(["n2", "n3"].map((to) => ({ to, granted: true })));
+  });
+
+  test("of a peer that keeps restarting is ignored, until it has run for an election timeout", () => {
+    const node = new TestNode({ configuration: group(3) });
+    const replies = (requestId: number): number =>
+      node.receive(requestVote({ from: "n2", term: 1, preVote: true, requestId })).length;
+    expect([1, 2, 3, 1, 1, 2].map(replies)).toEqual([1, 1, 1, 1, 0, 0]);
+    node.expire();
+    expect(replies(3)).toBe(1);
   });
 
   test("adopts the later term of a refusal", () => {

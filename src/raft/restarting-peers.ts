@@ -1,0 +1,25 @@
+/** Recognizes peers that restart again and again, by their pre-votes. */
+
+import type { NodeId } from "./entry.ts";
+import type { RequestVote } from "./message.ts";
+
+/** One could be a repeated or late message. */
+const minRestarts = 2;
+
+/** Each instance campaigns at once, and each grant restarts the timers of the others. So none of them would ever be elected. */
+export class RestartingPeers {
+  private readonly peers = new Map<NodeId, { requestId: number; restarts: number; restartedAtMs: number }>();
+
+  /** Returns whether the sender keeps restarting, each time within `withinMs`. A new instance numbers its requests from 1. */
+  observe({ from, requestId }: RequestVote, withinMs: number, nowMs: number): boolean {
+    const peer = this.peers.get(from) ?? { requestId: -1, restarts: 0, restartedAtMs: nowMs };
+    this.peers.set(from, peer);
+    if (nowMs - peer.restartedAtMs >= withinMs) peer.restarts = 0;
+    if (requestId <= peer.requestId) {
+      peer.restarts += 1;
+      peer.restartedAtMs = nowMs;
+    }
+    peer.requestId = requestId;
+    return peer.restarts >= minRestarts;
+  }
+}
