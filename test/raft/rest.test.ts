@@ -1,6 +1,7 @@
 /** Time and timers in a quiescent group, in memory and evicted. */
 
 import { describe, expect, test } from "vitest";
+import type { QuiescentState } from "../../src/raft/cluster-time.ts";
 import type { NodeId } from "../../src/raft/entry.ts";
 import { textOf } from "./build.ts";
 import { Cluster, type ClusterSettings } from "./cluster.ts";
@@ -302,7 +303,7 @@ describe("a leader that keeps its term", () => {
 test("a leader that restarts with a lagging clock does not count the lag as time", () => {
   const { cluster } = resting(hourMs, { options: { keepLeader: true } });
   const node = cluster.node("n1");
-  const { sinceMs, timeMs } = node.raft.clusterTime.quiescentState || expect.unreachable();
+  const { sinceMs, timeMs } = node.raft.clusterTime.quiescentState as QuiescentState;
   node.nowMs = sinceMs - 50;
   node.restart();
   node.raft.clusterTime.resume(node.nowMs);
