@@ -56,8 +56,8 @@ module raft {
     commit: int,
     // Confirmed reads that wait until their index is applied.
     confirmed: Set[Read],
-    // It has let a peer's campaign go first, and does so again after contact with a leader.
-    yielded: bool,
+    // How often it has let a campaign go first, since its last vote or contact with a leader.
+    yields: int,
     // Fields of a follower.
     // It has recently heard from its leader, and refuses to elect another.
     sticky: bool,
@@ -382,9 +382,9 @@ module raft {
   // Lets a peer's campaign go first after a granted pre-vote. Of two that campaign, the one with the lower id continues.
   pure def yieldTo(node: NodeState, candidate: Node): NodeState = {
     val isFirst = positions.get(candidate) < positions.get(node.id)
-    if (node.yielded) node
-    else if (node.role == Follower and not(node.resting)) { ...node, yielded: true }
-    else if (node.role == PreCandidate and isFirst) { ...becomeFollower(node, node.term, noNode), yielded: true }
+    if (node.yields >= (if (node.role == Follower) 1 else 4)) node
+    else if (node.role == Follower and not(node.resting)) { ...node, yields: node.yields + 1 }
+    else if (node.role == PreCandidate and isFirst) { ...becomeFollower(node, node.term, noNode), yields: node.yields + 1 }
     else node
   }
 
@@ -429,7 +429,7 @@ module raft {
       val seen = if (upToDate or deposed) now else missedBy(now, m.from)
       if (not(free) or not(upToDate)) reply(seen, false, seen.term)
       else if (m.preVote) reply(yieldTo(seen, m.from), true, m.term)
-      else reply({ ...seen, vote: m.from, resting: if (seen.role == Follower) false else seen.resting }, true, m.term)
+      else reply({ ...seen, vote: m.from, yields: 0, resting: if (seen.role == Follower) false else seen.resting }, true, m.term)
     }
   }
 
@@ -461,7 +461,7 @@ module raft {
     if (node.resting and round <= node.restingSince) { ...node, leader: from }
     else {
       ...node,
-      leader: from, sticky: true, resting: false, yielded: false,
+      leader: from, sticky: true, resting: false, yields: 0,
       newestRound: if (round > node.newestRound) round else node.newestRound,
     }
 
@@ -583,7 +583,7 @@ module raft {
   pure def restarted(node: NodeState): NodeState =
     {
       ...fresh(node),
-      commit: node.applied, confirmed: Set(), yielded: false, resting: node.resting, restingSince: 0, isNew: true,
+      commit: node.applied, confirmed: Set(), yields: 0, resting: node.resting, restingSince: 0, isNew: true,
     }
 
   pure def askRead(node: NodeState, context: int): Turn =
@@ -645,7 +645,7 @@ module raft {
 
   pure def blank(id: Node): NodeState = {
     id: id, term: 0, vote: noNode, log: [], applied: 0, role: Follower, leader: noNode, commit: 0, confirmed: Set(),
-    yielded: false, sticky: false, resting: false, restingSince: 0, newestRound: 0, asked: Set(), granted: Set(), refused: Set(),
+    yields: 0, sticky: false, resting: false, restingSince: 0, newestRound: 0, asked: Set(), granted: Set(), refused: Set(),
     matched: zeros, acked: zeros, active: Set(), round: 0, waiting: Set(), rounds: [], heartbeatDue: false,
     pendingChange: 0, departing: false, calm: 0, askedRest: 0, restingPeers: Set(), checks: 0, isNew: true,
   }

@@ -34,6 +34,7 @@ class Replay {
   /** All entries that leaders have created. */
   private readonly entries = new Map<string, Entry>();
   private readonly served = new Map<string, number>();
+  private requests = 0;
 
   constructor(ids: Iterable<string>) {
     for (const id of ids) {
@@ -107,7 +108,8 @@ class Replay {
     if (message.tag === "Append") return this.appendOf(message.value);
     const found = this.sent.get(wordsOf(message));
     if (found === undefined) throw new Error("the core has never sent that");
-    return found;
+    // The model does not number requests. A repeated number would look like a restart, and the request would be ignored as if lost.
+    return found.type === "requestVote" ? { ...found, requestId: (this.requests += 1) } : found;
   }
 
   private appendOf({ from, to, term, prevIndex, prevTerm, entries, commit, round }: ModelAppend): AppendEntries {
