@@ -141,7 +141,7 @@ test("a leader that was replaced during a long migration need not make it again"
   expect(prepare()).toEqual(prepare());
   expect(notes.migrations).toBe(1);
   // Another leader has taken a call in between, whose row the migration could change.
-  node.apply(write("count"), { rules: 6 });
+  node.apply(write("count"), { rules: 1 });
   prepare();
   expect(notes.migrations).toBe(2);
 });
