@@ -48,6 +48,10 @@ export function recordingStorage(inner: NodeStorage, listener: WriteListener): N
       record.appliedIndex = index;
       listener.step("after the applied index");
     },
+    saveQuiescent: (quiescent, appliedIndex) => {
+      inner.saveQuiescent(quiescent, appliedIndex);
+      if (appliedIndex !== undefined) record.appliedIndex = appliedIndex;
+    },
     restore: (snapshot) => {
       inner.restore(snapshot);
       record.restored = snapshot;
