@@ -2,6 +2,8 @@
 
 import { reset, runInDurableObject } from "cloudflare:test";
 import { env } from "cloudflare:workers";
+import { Kysely } from "kysely";
+import { DODialect } from "kysely-do";
 import { afterEach, expect, test, vi } from "vitest";
 import { moveTables } from "../../src/replicated/transfer/move.ts";
 import { guardMove, hasMoved } from "../../src/replicated/transfer/moved-object.ts";
@@ -129,6 +131,22 @@ test("a constructor migrates a moved object, and no way to write is open from th
   await runInDurableObject(plain(), (_, state) => state.abort("restart")).catch(() => undefined);
   expect(await plain().writeInEachWay()).toEqual(refusals);
   expect(await plain().describe()).toEqual({ starts: 2, name, listed: 0 });
+});
+
+test("the mark of a move adds no table that a migrator would find", async () => {
+  const { name, plain } = movingPair();
+  const list = () =>
+    runInDurableObject(plain(), async (_, ctx) => [
+      await new Kysely({ dialect: new DODialect({ ctx }) }).introspection.getTables(),
+      ctx.storage.sql.exec("SELECT 1; SELECT name FROM main.sqlite_schema WHERE type = ?", "table").toArray(),
+      ctx.storage.sql.exec("SELECT name FROM pragma_table_list ORDER BY name").toArray(),
+    ]);
+  const before = await list();
+  expect(before[1]).toEqual([{ name: "starts" }, { name: "notes" }]);
+  await runInDurableObject(plain(), (_, state) => moveTables(state, LAB, name));
+  expect(await list()).toEqual(before);
+  await runInDurableObject(plain(), (_, state) => state.abort("restart")).catch(() => undefined);
+  expect(await list()).toEqual(before);
 });
 
 test("values move with the rows, so that no concurrent write is lost", async () => {

@@ -2,6 +2,8 @@
 
 import { machineTables } from "../../node/snapshot/definitions.ts";
 import { quoted } from "../../node/snapshot/table-shape.ts";
+import { withClassTablesOnly } from "../tables/own-schema.ts";
+import { readStatements } from "../tables/statement.ts";
 
 /** Begins the keys that the library stores in a plain object. */
 export const movedKey = "durable-raft:moved";
@@ -100,7 +102,8 @@ function refusal(): Error {
 /** Triggers would outlast the instance, and fail a constructor that writes its initial rows again. */
 function guardStatements(storage: DurableObjectStorage): void {
   const exec = storage.sql.exec.bind(storage.sql);
-  storage.sql.exec = <Row extends Record<string, SqlStorageValue>>(query: string, ...bindings: unknown[]) => {
+  storage.sql.exec = <Row extends Record<string, SqlStorageValue>>(given: string, ...bindings: unknown[]) => {
+    const query = withoutTableOfMark(given, storage);
     if (!refusing.has(storage)) return exec<Row>(query, ...bindings);
     return storage.transactionSync(() => {
       const before = countChanges({ exec });
@@ -111,6 +114,12 @@ function guardStatements(storage: DurableObjectStorage): void {
       throw refusal();
     });
   };
+}
+
+/** The mark can be the first value, for which the platform adds a table that SQL may not read. Kysely's migrator would fail on it. */
+function withoutTableOfMark(query: string, { kv }: DurableObjectStorage): string {
+  if (!/sqlite_(?:master|schema)|table_list/i.test(query) || kv.get(movedKey) === undefined) return query;
+  return readStatements(query).map(withClassTablesOnly).join(";\n");
 }
 
 /** The functions with promises throw at once too, because callers rarely await a write. */
