@@ -12,7 +12,7 @@ import { internalPath, type MemberSpecification, type NodeStatus } from "../prot
 import { type DeletedRefusal, epochOf, memberRecord, recoveryConfirmation } from "../protocol/membership.ts";
 import { exportObject, restoreObject } from "./transfer/backup.ts";
 import { encodeCall } from "./call-codec.ts";
-import { clientOf } from "./object-calls.ts";
+import { clientOf, reworded } from "./object-calls.ts";
 
 /** A node as `RAFT_MEMBERS` lists it. Its role is `voter` by default. */
 export interface ObjectNode extends Pick<MemberSpecification, "id" | "locationHint"> {
@@ -80,7 +80,7 @@ export function adminOf(using: <Result>(work: (target: Target) => Promise<Result
           node,
           force: force === true,
           probe: encodeCall({ method: "", args: [] }),
-        });
+        }).catch(reworded(/force=true/g, "{ force: true }"));
       }),
   };
 }
@@ -224,5 +224,5 @@ async function replaceNode(target: Target, id: string, by: ObjectNode): Promise<
 async function setNodes(target: Target, nodes: readonly ObjectNode[]): Promise<void> {
   const wanted = readMembers({ ...target.env, RAFT_MEMBERS: nodes.map((node) => ({ role: "voter", ...node })) });
   refuseMoves((await clientOf(target).leaderStatus(target)).status.members, wanted);
-  await placeGroup(clientOf(target), target, wanted, "replace");
+  await placeGroup(clientOf(target), target, wanted, "replace").catch(reworded(/ force=true[^.]*\./g, ""));
 }

@@ -1,6 +1,7 @@
 /** Sends commands and queries to the groups of replicated objects. */
 
 import { ClusterClient } from "../cluster/cluster-client.ts";
+import { ApiError } from "../cluster/errors.ts";
 import type { Target } from "../cluster/target.ts";
 import {
   type Call,
@@ -49,4 +50,13 @@ export async function write(target: Target, call: Sent<WriteCall>): Promise<Call
 /** Replicates a command that can be repeated. */
 export async function propose(target: Target, command: Uint8Array): Promise<void> {
   await clientOf(target).propose(target, command, true);
+}
+
+/** Returns a function that throws an error again, with a stub's advice in place of that for the HTTP API. */
+export function reworded(advice: RegExp, instead: string): (error: unknown) => never {
+  return (error) => {
+    if (!(error instanceof ApiError)) throw error;
+    const message = error.message.replace(advice, instead);
+    throw message === error.message ? error : new ApiError(error.code, message, error);
+  };
 }

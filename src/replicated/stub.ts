@@ -13,7 +13,7 @@ import { afterCall } from "./deferred-calls.ts";
 import { groupEnvironment } from "./deployment.ts";
 import { joinFanOut } from "./fan-out.ts";
 import { forward } from "./forward.ts";
-import { clientOf, read, write } from "./object-calls.ts";
+import { clientOf, read, reworded, write } from "./object-calls.ts";
 import { unlessBroken } from "./start-failure.ts";
 
 export interface ReplicaConnections {
@@ -154,11 +154,7 @@ function shareOf(size: number, timeoutMs: number): Share {
 }
 
 /** The client of a group advises an `Idempotency-Key`. A stub takes none: each of its calls is a new one. */
-function withOwnAdvice(error: unknown): never {
-  if (!(error instanceof ApiError)) throw error;
-  const message = error.message.replace(/[^.]*Idempotency-Key[^.]*\.$/, " Read the state before you call again.");
-  throw message === error.message ? error : new ApiError(error.code, message, error);
-}
+const withOwnAdvice = reworded(/[^.]*Idempotency-Key[^.]*\.$/, " Read the state before you call again.");
 
 function valueOf(result: CallResult): unknown {
   if (result.kind === "returned") return result.value;

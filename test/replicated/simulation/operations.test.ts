@@ -402,6 +402,7 @@ test("a lost node is replaced, and an object that has lost its majority is recov
   for (const id of ["n1", "n2"]) change(id, { isDown: true });
   await recover();
   await use((stub) => stub.$admin.setNodes([{ id: "n4" }, { id: "n5" }, { id: "n6" }]));
+  await expect(use((stub) => stub.$admin.setNodes([{ id: "n4" }, { id: "n5" }]))).rejects.toThrow(/in one change\.$/);
   await use((stub) => stub.add(5));
   change("n4", { isDown: true });
   expect(await use((stub) => stub.count())).toBe(2);
