@@ -122,16 +122,16 @@ export class ClassMachine implements StateMachine {
     this.results = new KeptResults(sql);
     this.pieces = new Pieces(partTables);
     this.fatalTimers = new FatalTimers(given);
-    const { methods, results, inOrder: parts } = this;
-    const commands = new CommandRunner({ sql, object, methods, recorder, runner, results, messages, parts });
-    this.state = new ClassState(host, methods);
+    this.state = new ClassState(host, this.methods);
+    const { methods, results, state, inOrder: parts } = this;
+    const commands = new CommandRunner({ sql, object, methods, recorder, runner, results, messages, parts, state });
     this.preparer = new CommandPreparer({
       object,
       methods,
       runner,
       capture,
       commands,
-      state: this.state,
+      state,
       parts: this.parts,
       effectsPart: partNumbers.effects,
       fatalTimers: this.fatalTimers,
@@ -377,8 +377,9 @@ export class ClassMachine implements StateMachine {
       this.partTables.create();
       this.partsDueMs = null;
     }
+    const hasMarks = "changes" in record && record.changes.some(namesMarks);
     // A mark holds the schedules.
-    if ("changes" in record && record.changes.some(namesMarks)) this.partsDueMs = null;
+    if (hasMarks) this.partsDueMs = null;
     switch (record.kind) {
       case "noMigration":
         this.state.postponeMigration(committed.timeMs);
@@ -398,6 +399,7 @@ export class ClassMachine implements StateMachine {
         } else this.capture.repeat(record.changes);
         // Some tables of the library are created when they are first needed.
         if (record.changes.some(({ statement }) => defines.test(statement))) this.digests = null;
+        if (hasMarks) this.state.readMarks();
         this.finish(record, committed.index);
         this.state.changed();
         return record.result;

@@ -4,7 +4,7 @@ import { numbersPerMs } from "../protocol/membership.ts";
 import type { NextEntry, Sql } from "../state-machine.ts";
 import { highestVersion } from "./highest-version.ts";
 import type { MigrationRecord } from "./log-record.ts";
-import { isHalfRestored } from "./marks.ts";
+import { deleteMarks, isHalfRestored, readMark, writeMark } from "./marks.ts";
 import type { Methods, MethodsHost } from "./methods.ts";
 import { namesPartTable } from "./part-tables.ts";
 import { dropEarlierValues, hasEarlierValues, keepEarlierValues } from "./tables/earlier-values.ts";
@@ -28,6 +28,8 @@ const rulesBefore = 5;
 /** How long the leader waits until it tries a migration again that not all members can make yet. It doubles each time. */
 const firstPauseMs = 1000;
 const maxPauseMs = 60_000;
+/** The version of the tables, if older code has run the last command on them. */
+const goneBackMark = "gone back";
 
 /** @param rules those that every member knows */
 export function hasEarlierRelease(rules: number): boolean {
@@ -51,6 +53,8 @@ export class ClassState {
   /** The last migration that this node has prepared, until anything else changes the tables. */
   private prepared: MigrationRecord | null = null;
   private highestVersion: number;
+  /** The applied value of `goneBackMark`. */
+  private goneBackFrom: number | undefined;
   private readonly sql: Sql;
   private readonly host: MethodsHost;
   private readonly methods: Methods;
@@ -70,6 +74,7 @@ export class ClassState {
     if (row === undefined) sql.exec("INSERT INTO replicated_state VALUES (1, 0, 0)");
     else [this.version, this.timeMs] = [row.version, row.time_ms];
     this.highestVersion = highestVersion(sql, Math.min(object.version, this.version));
+    this.readMarks();
     keepEarlierValues(sql, object);
     this.checkLeftovers();
     this.nextMigrationMs = this.isOld ? 0 : Number.POSITIVE_INFINITY;
@@ -93,9 +98,22 @@ export class ClassState {
     return this.host.object.version > Math.max(1, this.version) ? this.rules : null;
   }
 
-  /** Whether this node has never run the code of its tables. A majority of such nodes may be new, and still await the deploy. */
+  /** Whether neither this node's past nor the log shows a rollback. A majority of such nodes may be new, and still await the deploy. */
   get needsEveryVoter(): boolean {
-    return this.highestVersion < this.version;
+    return this.highestVersion < this.version && this.goneBackFrom !== this.version;
+  }
+
+  /** Adds to the record of a command whether older code has run it, unless the nodes know that. */
+  recordRollback(): void {
+    if (this.goneBackFrom === (this.isAhead ? this.version : undefined)) return;
+    const sql = this.host.recorder.watch(this.sql);
+    if (this.isAhead) writeMark(sql, goneBackMark, this.version);
+    else deleteMarks(sql, goneBackMark);
+  }
+
+  /** Call it when a command of the log has changed a mark. */
+  readMarks(): void {
+    this.goneBackFrom = readMark(this.sql, goneBackMark);
   }
 
   /** The time and fresh random numbers, for code that runs outside of a command. */

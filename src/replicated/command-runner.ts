@@ -3,6 +3,7 @@
 import { MalformedError } from "../bytes/records.ts";
 import type { NextEntry, Sql } from "../state-machine.ts";
 import { type Command, decodeCommand, encodeResult, nameOfCall, type WriteCall } from "./call-codec.ts";
+import type { ClassState } from "./class-state.ts";
 import { Context, type ContextHost } from "./command-context.ts";
 import type { KeptResults } from "./kept-results.ts";
 import type { CommandRecord } from "./log-record.ts";
@@ -25,6 +26,7 @@ export interface RunnerHost {
   readonly runner: Runner;
   readonly results: KeptResults;
   readonly messages: Messages;
+  readonly state: ClassState;
   /** By the numbers with which commands name them. */
   readonly parts: readonly Part[];
 }
@@ -62,6 +64,7 @@ export class CommandRunner {
       if (command.kind === "call") result = yield* this.call(command.call, context);
       else if (!this.runPart(command, context)) result = unknownCommand();
       yield* context.finish();
+      this.host.state.recordRollback();
     } finally {
       this.host.recorder.end();
     }

@@ -81,6 +81,24 @@ test.each(seeds)("a majority that has gone back serves while a node is away (see
   expect(versions.join(" ")).toBe("2,2 1,2");
 });
 
+test.each([
+  [[2, 1], 200, "2,2 1,2 1,2"],
+  [[2, 1, 2], 503, "2,2 1,2 2,2"],
+])("after the deploys %j, voters that never had version 2 respond with %i", async (deploys, status, expected) => {
+  const versions = await versionsAfter(1, async (world, call) => {
+    world.regions.set("n4", "enam");
+    for (const version of deploys) {
+      deploy(world, version, "n1", "n2");
+      await call();
+    }
+    await new User(world, "eu").replaceNode("n2", "n4");
+    world.network.faults.set("weur", "down");
+    expect((await new User(world, "eu").add(9)).status).toBe(status);
+    await world.sleep(12_000);
+  });
+  expect(versions.join(" ")).toBe(expected);
+});
+
 test("a majority that the deploy has not reached waits for the node with the new code", async () => {
   const versions = await versionsAfter(1, async (world, call) => {
     world.regions.set("n4", "enam");
