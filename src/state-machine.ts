@@ -226,7 +226,7 @@ export interface StateMachineHooks {
    */
   readonly dividingRules?: number | null;
 
-  /** Whether every voter has to be on this node's side of `dividingRules`, and not only a majority. */
+  /** Whether those commands also wait while any voter is silent, or has exactly the `dividingRules`. */
   readonly needsEveryVoter?: boolean;
 
   /**

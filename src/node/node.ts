@@ -135,7 +135,7 @@ export class Node implements Cache {
       nowMs: () => this.nowMs(),
       join: (newcomer, request) => environment.join(newcomer, request),
       joinRequest: (force) => this.membership.joinRequest(this.driver.raft.log.appliedIndex, force),
-      hasOlderCode: (peer) => this.peers.hasOlderCode(peer),
+      hasOlderCode: (peer) => this.peers.code.isOlderAt(peer),
       transferEnded: (to, moved) => this.events.transferEnded(to, moved),
     });
     if (environment.repair) {
@@ -407,7 +407,7 @@ export class Node implements Cache {
       scheduler: this.scheduler,
       memory: isolate.memory(),
       configured: (configuration) => this.configured(configuration),
-      lacksMajorityOfCode: () => this.peers.lacksMajorityOfCode(),
+      lacksMajorityOfCode: () => this.peers.code.isMissing(),
       abort: (error) => this.abort(error),
       replicaObserver: this.events,
       observer: this.events,

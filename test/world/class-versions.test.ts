@@ -153,3 +153,20 @@ test("a majority that has gone back serves while the nearest node has the next d
   });
   expect(versions.join(" ")).toBe("2,2 1,2");
 });
+
+const mixes = [1, 2, 3, 4].flatMap((one, _, all) => all.flatMap((two) => all.map((three) => [one, two, three])));
+
+test.each(mixes)("tables of version 2 get a leader among the versions %i, %i and %i", async (...mix) => {
+  const versions = await versionsAfter(1, async (world, call) => {
+    deploy(world, 2, "n1", "n2");
+    await call();
+    for (const [at, version] of mix.entries()) deploy(world, version, `n${at + 1}`);
+    const before = world.leaders.get("cart")?.length ?? 0;
+    served(await new User(world, "eu").add(9));
+    expect(world.leaders.get("cart")?.length).toBeLessThanOrEqual(before + 3);
+    await world.sleep(12_000);
+  });
+  const [code, tables] = versions[1] as [number, number];
+  expect(tables).toBe(Math.max(code, 2));
+  expect(code > 1 || mix.filter((version) => version === 1).length > 1).toBe(true);
+});

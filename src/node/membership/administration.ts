@@ -17,7 +17,7 @@ export interface AdministrationHost {
   join(newcomer: Newcomer, request: JoinRequest): Promise<JoinAnswer | FailedJoin>;
   /** The information that a new node needs. */
   joinRequest(force: boolean): JoinRequest;
-  /** See `Peers.hasOlderCode`. */
+  /** See `CodeMajority.isOlderAt`. */
   hasOlderCode?(peer: NodeId): boolean;
   /** Called when a requested transfer of leadership has ended. */
   transferEnded(to: NodeId, moved: boolean): void;

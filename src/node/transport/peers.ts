@@ -14,6 +14,7 @@ import type { GroupMembership } from "../membership/group-membership.ts";
 import type { NodeEvents, NodeMetrics } from "../metrics/node-metrics.ts";
 import type { SnapshotPage } from "../snapshot/snapshot-page.ts";
 import type { Scheduler } from "../turn/scheduler.ts";
+import { CodeMajority } from "./code-majority.ts";
 import type { PeerCalls } from "./peer-calls.ts";
 import { type CallAnswer, type CallFailure, SparePeers, Transport } from "./transport.ts";
 
@@ -44,15 +45,16 @@ export interface PeersHost {
 export class Peers {
   private readonly host: PeersHost;
   readonly transport: Transport;
+  readonly code: CodeMajority;
   private readonly spares: SparePeers;
   /** How many requests the node had accepted when it sent the last page of a snapshot. */
   private requestsBefore = 0;
   /** For each peer, when the first call since its last response began. */
   private readonly awaitedSinceMs = new Map<NodeId, number>();
-  private codeWait = { term: 0, untilMs: 0 };
 
   constructor(host: PeersHost) {
     this.host = host;
+    this.code = new CodeMajority(host);
     this.spares = new SparePeers(() => host.driver.raft);
     const health = new LeaderHealth({
       raft: () => host.driver.raft,
@@ -77,7 +79,7 @@ export class Peers {
       reclaimCapacityFor: (peer) => this.isNeeded(peer) && host.environment.calls.reclaimCapacityFor(peer),
       receive: (messages) => {
         host.driver.receive(messages, null, host.nowMs());
-        if (host.driver.isActive && messages[0] !== undefined) this.yieldToOtherCode(messages[0].from);
+        if (host.driver.isActive && messages[0] !== undefined) this.code.responded(messages[0].from);
         if (host.driver.isActive) host.leaderPlacement.received();
       },
       scheduler: host.scheduler,
@@ -151,49 +153,6 @@ export class Peers {
       id === raft.id ? rules : (known[peers.indexOf(id)] ?? 0),
     );
     if (lowest >= firstGuardedRules && ofMajority > 0) raft.commonRules = lowest;
-  }
-
-  /** See `StateMachine.dividingRules`. */
-  lacksMajorityOfCode(): boolean {
-    const { raft, machine } = this.host.driver;
-    const { configuration } = raft;
-    const isSame = (voter: NodeId): boolean => this.sideOf(voter) === "same";
-    if (machine.needsEveryVoter === true) return ![...configuration.voters, ...configuration.outgoing].every(isSame);
-    return majorityReached(configuration, (voter) => Number(isSame(voter))) < 1;
-  }
-
-  /** Whether the peer could pass the leadership back because of `StateMachine.dividingRules`. */
-  hasOlderCode(peer: NodeId): boolean {
-    const { driver, environment, rules } = this.host;
-    const ofPeer = environment.calls.rulesOf(peer) ?? rules;
-    return driver.machine.dividingRules !== undefined && ofPeer >= firstGuardedRules && ofPeer < rules;
-  }
-
-  private yieldToOtherCode(peer: NodeId): void {
-    const { driver } = this.host;
-    if (driver.raft.leadership?.transferee !== null || this.sideOf(peer) !== "other") return;
-    if (!this.lacksMajorityOfCode() || this.awaitsFartherVoters()) return;
-    driver.transfer(peer, this.host.nowMs());
-  }
-
-  /** The nearest voter responds first. If the leader went by that one, a majority with its code would never keep the leadership. */
-  private awaitsFartherVoters(): boolean {
-    const { term, configuration, timing } = this.host.driver.raft;
-    const nowMs = this.host.nowMs();
-    if (this.codeWait.term !== term) this.codeWait = { term, untilMs: nowMs + 2 * timing.heartbeatMs };
-    const isPossible = majorityReached(configuration, (voter) => Number(this.sideOf(voter) !== "other")) > 0;
-    return isPossible && nowMs < this.codeWait.untilMs;
-  }
-
-  private sideOf(node: NodeId): "same" | "other" | "unknown" {
-    const { raft, machine } = this.host.driver;
-    const { dividingRules = null } = machine;
-    if (dividingRules === null || node === raft.id) return "same";
-    const rules = this.host.environment.calls.rulesOf(node);
-    // A deploy can have reached it since it responded in an earlier term.
-    if (rules === null || (raft.leadership?.peers.get(node)?.matchIndex ?? 0) === 0) return "unknown";
-    // Earlier releases number their rules differently.
-    return rules < firstGuardedRules || rules < dividingRules === this.host.rules < dividingRules ? "same" : "other";
   }
 
   /** Whether the peer is a voter, and the voters without an overdue response are not a majority. */

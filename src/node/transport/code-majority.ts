@@ -1,0 +1,90 @@
+/** Finds a leader whose code may run commands, while the voters run several versions (`StateMachine.dividingRules`). */
+
+import { firstGuardedRules, type NodeId } from "../../raft/entry.ts";
+import { majorityReached } from "../../raft/quorum.ts";
+import type { Driver } from "../turn/driver.ts";
+import type { PeerCalls } from "./peer-calls.ts";
+
+export interface CodeMajorityHost {
+  readonly environment: { readonly calls: Pick<PeerCalls, "rulesOf"> };
+  readonly driver: Driver;
+  /** The newest rules that this node's state machine knows. */
+  readonly rules: number;
+  nowMs(): number;
+}
+
+/** How many heartbeats a leader waits for the first response of a voter, and for the next one of a better successor. */
+const patience = { silent: 2, better: 4 } as const;
+
+export class CodeMajority {
+  private readonly host: CodeMajorityHost;
+  private wait = { term: 0, sinceMs: 0 };
+
+  constructor(host: CodeMajorityHost) {
+    this.host = host;
+  }
+
+  /** Whether this leader's commands have to wait. */
+  isMissing(): boolean {
+    const { raft, machine } = this.host.driver;
+    const mayRun = (rules: number | null): boolean =>
+      rules === null || (rules === machine.dividingRules && rules !== this.host.rules);
+    if (machine.needsEveryVoter === true && this.rulesOfPeers().some(mayRun)) return true;
+    return majorityReached(raft.configuration, (voter) => Number(this.sideOf(this.rulesOf(voter)) === "same")) < 1;
+  }
+
+  /** Whether the peer could pass the leadership back. */
+  isOlderAt(peer: NodeId): boolean {
+    const { driver, environment, rules } = this.host;
+    const ofPeer = environment.calls.rulesOf(peer) ?? rules;
+    return driver.machine.dividingRules !== undefined && ofPeer >= firstGuardedRules && ofPeer < rules;
+  }
+
+  /** Passes the leadership to this peer if its code is more likely to run. */
+  responded(peer: NodeId): void {
+    const { driver } = this.host;
+    const rules = this.rulesOf(peer);
+    if (driver.raft.leadership?.transferee !== null || rules === null || this.sideOf(rules) !== "other") return;
+    if (this.isMissing() && !this.awaitsBetterThan(rules)) driver.transfer(peer, this.host.nowMs());
+  }
+
+  /**
+   * The nearest voter responds first, and two neighbours would pass the leadership back and forth. So it goes to the closest
+   * version on the other side. Step by step, that reaches the one which can run.
+   */
+  private awaitsBetterThan(offered: number): boolean {
+    const { term, timing } = this.host.driver.raft;
+    const nowMs = this.host.nowMs();
+    if (this.wait.term !== term) this.wait = { term, sinceMs: nowMs };
+    const heartbeats = (nowMs - this.wait.sinceMs) / timing.heartbeatMs;
+    const distanceOf = (rules: number): number => Math.abs(rules - this.host.rules);
+    const isBetter = (rules: number): boolean =>
+      this.sideOf(rules) === "other" && distanceOf(rules) < distanceOf(offered);
+    return this.rulesOfPeers().some((rules) =>
+      rules === null ? heartbeats < patience.silent : isBetter(rules) && heartbeats < patience.better,
+    );
+  }
+
+  private sideOf(rules: number | null): "same" | "other" | "unknown" {
+    const { dividingRules = null } = this.host.driver.machine;
+    if (dividingRules === null) return "same";
+    if (rules === null) return "unknown";
+    // Earlier releases number their rules differently.
+    return rules < firstGuardedRules || rules < dividingRules === this.host.rules < dividingRules ? "same" : "other";
+  }
+
+  /** Those of the other voters. */
+  private rulesOfPeers(): readonly (number | null)[] {
+    const { id, configuration } = this.host.driver.raft;
+    const voters = [...configuration.voters, ...configuration.outgoing];
+    return voters.filter((voter) => voter !== id).map((voter) => this.rulesOf(voter));
+  }
+
+  /** Null until the node has responded in this term, because a deploy can have reached it since. */
+  private rulesOf(node: NodeId): number | null {
+    const { raft } = this.host.driver;
+    if (node === raft.id) return this.host.rules;
+    const hasResponded = (raft.leadership?.peers.get(node)?.matchIndex ?? 0) > 0;
+    return hasResponded ? this.host.environment.calls.rulesOf(node) : null;
+  }
+}
