@@ -23,6 +23,8 @@ export class VoteHandler {
   /** The last pre-vote of each peer that this node has ignored because it had a leader, or had postponed its elections. */
   private readonly ignored = new Map<NodeId, { readonly request: RequestVote; readonly atMs: number }>();
   private readonly restarting = new RestartingPeers();
+  /** The term of the last pre-vote that this node has granted. */
+  private supportedTerm = 0;
 
   constructor(raft: Core, hardState: HardStateTracker, nowMs: number) {
     this.raft = raft;
@@ -93,8 +95,10 @@ export class VoteHandler {
         if (message.preVote) this.ignored.set(message.from, { request: message, atMs: nowMs });
         return true;
       }
+      // The leader may have been heard again since the pre-vote, but the candidate's term will depose it in any case.
+      const isSupported = !message.preVote && message.term === this.supportedTerm;
       // A node with a leader ignores the request, so that no removed node can depose the leader (thesis, 4.2.3).
-      if (message.term > term && role.refusesVote(message.from, nowMs)) {
+      if (message.term > term && !isSupported && role.refusesVote(message.from, nowMs)) {
         if (message.preVote) this.ignored.set(message.from, { request: message, atMs: nowMs });
         role.onVoteRefused(message.from, nowMs);
         return true;
@@ -136,7 +140,10 @@ export class VoteHandler {
       // A vote restarts the election timer (Raft paper, figure 2, rules for followers).
       if (raft.current instanceof Follower) raft.current.wake(nowMs);
     }
-    if (granted && preVote && !request.transfer) raft.elections.onPreVoteGranted(from, nowMs);
+    if (granted && preVote && !request.transfer) {
+      this.supportedTerm = term;
+      raft.elections.onPreVoteGranted(from, nowMs);
+    }
     const answerTerm = granted ? term : hardState.term;
     const point = raft.log.commitPoint;
     raft.send({

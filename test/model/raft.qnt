@@ -58,6 +58,8 @@ module raft {
     confirmed: Set[Read],
     // How often it has let a campaign go first, since its last vote or contact with a leader.
     yields: int,
+    // The term of the last pre-vote that it has granted.
+    supported: int,
     // Fields of a follower.
     // It has recently heard from its leader, and refuses to elect another.
     sticky: bool,
@@ -418,7 +420,8 @@ module raft {
       from: by.id, to: m.from, term: term, preVote: m.preVote, granted: granted,
       commit: by.commit, commitTerm: termAt(by.log, by.commit),
     }))
-    if (m.term > node.term and refusesVote(node, m.from)) silent(missedBy(node, m.from))
+    val isSupported = not(m.preVote) and m.term == node.supported
+    if (m.term > node.term and not(isSupported) and refusesVote(node, m.from)) silent(missedBy(node, m.from))
     else if (m.term < node.term) { if (m.preVote) reply(node, false, node.term) else silent(node) }
     else {
       val deposed = m.term > node.term and not(m.preVote)
@@ -428,7 +431,7 @@ module raft {
       val upToDate = isUpToDate(now.log, m.lastIndex, m.lastTerm)
       val seen = if (upToDate or deposed) now else missedBy(now, m.from)
       if (not(free) or not(upToDate)) reply(seen, false, seen.term)
-      else if (m.preVote) reply(yieldTo(seen, m.from), true, m.term)
+      else if (m.preVote) reply(yieldTo({ ...seen, supported: m.term }, m.from), true, m.term)
       else reply({ ...seen, vote: m.from, yields: 0, resting: if (seen.role == Follower) false else seen.resting }, true, m.term)
     }
   }
@@ -583,7 +586,7 @@ module raft {
   pure def restarted(node: NodeState): NodeState =
     {
       ...fresh(node),
-      commit: node.applied, confirmed: Set(), yields: 0, resting: node.resting, restingSince: 0, isNew: true,
+      commit: node.applied, confirmed: Set(), yields: 0, supported: 0, resting: node.resting, restingSince: 0, isNew: true,
     }
 
   pure def askRead(node: NodeState, context: int): Turn =
@@ -645,7 +648,7 @@ module raft {
 
   pure def blank(id: Node): NodeState = {
     id: id, term: 0, vote: noNode, log: [], applied: 0, role: Follower, leader: noNode, commit: 0, confirmed: Set(),
-    yields: 0, sticky: false, resting: false, restingSince: 0, newestRound: 0, asked: Set(), granted: Set(), refused: Set(),
+    yields: 0, supported: 0, sticky: false, resting: false, restingSince: 0, newestRound: 0, asked: Set(), granted: Set(), refused: Set(),
     matched: zeros, acked: zeros, active: Set(), round: 0, waiting: Set(), rounds: [], heartbeatDue: false,
     pendingChange: 0, departing: false, calm: 0, askedRest: 0, restingPeers: Set(), checks: 0, isNew: true,
   }

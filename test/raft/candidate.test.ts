@@ -100,6 +100,15 @@ describe("a pre-vote", () => {
     expect(ofType(node.sent, "voteReply")).toMatchObject(["n2", "n3"].map((to) => ({ to, granted: true })));
   });
 
+  test("that was granted lets the vote of its term pass, although the leader is heard again", () => {
+    const node = new TestNode({ configuration: group(5) });
+    node.receive(requestVote({ from: "n2", term: 2, preVote: true }));
+    node.receive(heartbeat({ from: "n5", term: 1 }));
+    expect(node.receive(requestVote({ from: "n3", term: 2, preVote: true }))).toEqual([]);
+    expect(node.receive(requestVote({ from: "n4", term: 3 }))).toEqual([]);
+    expect(node.receive(requestVote({ from: "n2", term: 2 }))).toMatchObject([{ granted: true, term: 2 }]);
+  });
+
   test("of a peer that keeps restarting is ignored, until it has run for an election timeout", () => {
     const node = new TestNode({ configuration: group(3) });
     const replies = (requestId: number): number =>

@@ -42,8 +42,8 @@ interface Outage {
 }
 
 export class LeaderProbe {
-  /** The term that this node leads, if any. */
-  private ledTerm = Number.NaN;
+  /** The term at the last change of the role. */
+  private lastTerm = Number.NaN;
   private readonly host: LeaderProbeHost;
   private isRunning = false;
   /** The leader that a caller has missed since the last response to it. */
@@ -113,16 +113,17 @@ export class LeaderProbe {
   }
 
   /**
-   * A leader can respond again between a pre-vote and its election. Its followers then refuse their votes, and the candidate's term
-   * deposes it all the same. So if no successor appears, it starts a pre-vote without waiting for its election timeout.
+   * A leader can add entries between a pre-vote and its election. Nodes that have them refuse their votes, and the candidate's term
+   * deposes the leader all the same. So if no successor appears, they start a pre-vote without waiting for their election timeouts.
+   * If only the former leader did, a sick one would win again and again.
    */
   roleChanged({ role, term }: Pick<Raft, "role" | "term">): void {
     const { driver, environment } = this.host;
-    const isDeposed = term > this.ledTerm;
-    this.ledTerm = role === "leader" ? term : Number.NaN;
+    const hasLearnedTerm = role === "follower" && term > this.lastTerm;
+    this.lastTerm = term;
     const hasNoSuccessor = (): boolean =>
       driver.raft.term === term && (driver.raft.leader ?? driver.raft.vote) === null;
-    if (!isDeposed || !hasNoSuccessor()) return;
+    if (!hasLearnedTerm || !hasNoSuccessor()) return;
     const campaign = (): void => {
       const nowMs = this.host.nowMs();
       if (hasNoSuccessor()) driver.turn(nowMs, () => driver.raft.leaderFailed(nowMs));

@@ -1,0 +1,28 @@
+/** Tests a bare majority of seven voters beside a leader that is heard now and then. */
+
+import { expect, test } from "vitest";
+import { begin, every } from "./scenes.ts";
+import { User } from "./user.ts";
+import { inWorld } from "./world.ts";
+
+const regions = ["enam", "apac", "apac", "weur", "weur", "eeur", "eeur"] as const;
+const members = regions.map((locationHint, at) => ({ id: `n${at + 1}`, locationHint, role: "voter" }));
+const settings = { map: "B", commitMs: 15, keepLeader: true, vars: { RAFT_MEMBERS: members } } as const;
+
+test.each([1, 2, 3, 4, 5, 6, 7, 8])("a slow leader is replaced while two voters hang (seed %i)", async (seed) => {
+  await inWorld({ ...settings, seed }, async (world) => {
+    world.timeline.isTracing = false;
+    for (const { id, locationHint } of members) world.regions.set(id, locationHint);
+    await begin(world);
+    world.network.faults.set("enam", "slow").set("apac", "hanging");
+    const answers = await every(
+      world,
+      () => 500,
+      30,
+      () => new User(world, "eu").put(),
+    );
+    expect(answers.filter(({ status }) => status >= 300)).toEqual([]);
+    expect(world.leaders.get("default")?.filter(({ node }) => node === "n1")).toHaveLength(1);
+    expect(world.leader()).not.toBe("n1");
+  });
+});
