@@ -1,6 +1,5 @@
 /** Reads the bodies of requests up to a limit. */
 
-import { concatenate } from "../../bytes/records.ts";
 import { maxValueBytes } from "../../kv/limits.ts";
 import { ApiError } from "../../cluster/errors.ts";
 import { type ChunkReader, chunkReader } from "../../cluster/streams/chunk-reader.ts";
@@ -98,9 +97,6 @@ export function readStream(
   return gather(chunksOf(stream, cause, memory), valueLimit, memory);
 }
 
-/** A chunk takes about 200 bytes of heap even if it has a single byte. So this many become one. */
-const maxLooseChunks = 64;
-
 /**
  * Joins chunks, up to a limit. Takes memory only when the first bytes have arrived, so a client cannot hold any by a header alone.
  *
@@ -112,25 +108,30 @@ export async function gather(
   memory?: RequestMemory,
   declaredBytes?: number,
 ): Promise<Uint8Array> {
-  const all: Uint8Array[] = [];
-  let [length, reserved, count] = [0, smallBytes, 0];
+  let buffer = new Uint8Array(0);
+  let length = 0;
+  const refuse = async (error: unknown): Promise<never> => {
+    memory?.releaseBody();
+    buffer = new Uint8Array(0);
+    // See `discardBody`.
+    if (declaredBytes !== undefined) for await (const _ of chunks);
+    throw error;
+  };
   for await (const chunk of chunks) {
     length += chunk.length;
     if (length > limit.maxBytes) throw tooLarge(limit);
-    all.push(chunk);
-    count += 1;
-    if (count % maxLooseChunks === 0) all.push(concatenate(all.splice(-maxLooseChunks)));
-    if (length <= reserved) continue;
-    reserved = Math.min(Math.max(length, declaredBytes ?? 2 * length), limit.maxBytes);
-    await memory?.reserve(bodyCopies * reserved).catch(async (error: unknown) => {
-      memory.releaseBody();
-      // See `discardBody`.
-      if (declaredBytes !== undefined) for await (const _ of chunks);
-      throw error;
-    });
+    if (length > buffer.length) {
+      const most = length <= smallBytes ? smallBytes : limit.maxBytes;
+      const capacity = Math.min(Math.max(length, declaredBytes ?? 2 * length), most);
+      if (length > smallBytes) await memory?.reserve(bodyCopies * capacity).catch(refuse);
+      const larger = new Uint8Array(capacity);
+      larger.set(buffer);
+      buffer = larger;
+    }
+    buffer.set(chunk, length - chunk.length);
   }
   if (length > smallBytes) await memory?.reserve(bodyCopies * length);
-  return concatenate(all);
+  return length === buffer.length ? buffer : buffer.slice(0, length);
 }
 
 /** Cancels the stream if the caller stops early. `cause` is the message for a stream that breaks. */
