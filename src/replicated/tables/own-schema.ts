@@ -16,9 +16,10 @@ function withOwnSchema({ text, tokens, kind }: Statement): string {
   const first = tokens.findIndex(({ key }) => !["explain", "query", "plan"].includes(key));
   if ((kind !== "read" && kind !== "write") || !tokens.some(isSchema)) return text;
   // A common table expression hides the table of its name, unless that follows `main.`. It has no rowid of its own.
-  const columns = tokens.some((token) => token.kind !== "string" && token.value === "rowid")
-    ? "*, rowid AS rowid"
-    : "*";
+  const rowids = ["rowid", "_rowid_", "oid"].filter((name) =>
+    tokens.some((one) => one.kind !== "string" && one.value === name),
+  );
+  const columns = ["*", ...rowids.map((name) => `rowid AS ${name}`)].join(", ");
   const own = `sqlite_schema AS (SELECT ${columns} FROM main.sqlite_schema WHERE NOT ${isOwnNameIn("name")}
     AND NOT ${isOwnNameIn("tbl_name")}), sqlite_master AS (SELECT * FROM sqlite_schema)`;
   const unqualified = tokens
@@ -43,12 +44,12 @@ function withOwnTables(text: string): string {
     const schema = tokens.length === 2 ? "" : ` AND schema = ${literal(tokens[1]?.value ?? "")}`;
     return listsAll ? `SELECT * FROM pragma_table_list ${own}${schema}` : text;
   }
-  const sources = tokens.filter(
-    ({ value }, at) =>
-      value === "pragma_table_list" &&
-      ["from", "join"].includes(tokens[at - 1]?.key ?? "") &&
-      tokens[at + 1]?.key !== "(",
-  );
+  const sources = tokens.flatMap(({ value, start, end }, at) => {
+    if (value !== "pragma_table_list" || !["from", "join"].includes(tokens[at - 1]?.key ?? "")) return [];
+    const [open, close] = tokens.slice(at + 1, at + 3);
+    if (open?.key !== "(") return { start, end };
+    return close?.key === ")" ? { start, end: close.end } : [];
+  });
   // A subquery would not have the name by which the statement refers to its columns.
   const isNamed = tokens.some(({ value }, at) => value === "pragma_table_list" && tokens[at + 1]?.key === ".");
   const list = `(SELECT * FROM pragma_table_list ${own})${isNamed ? " AS pragma_table_list" : ""}`;

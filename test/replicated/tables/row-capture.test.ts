@@ -258,6 +258,7 @@ test("a class finds only its own tables in the schema", () => {
   const node = new ClassNode(new Any(["CREATE TABLE t (a)"]));
   for (const select of [
     "SELECT sqlite_master.name FROM sqlite_master ORDER BY rowid",
+    "SELECT name FROM sqlite_master ORDER BY _rowid_, oid",
     'SELECT name FROM"main".sqlite_schema',
     "SELECT main.sqlite_master.name FROM main . sqlite_master",
     "WITH s AS (SELECT name FROM sqlite_master) SELECT * FROM s",
@@ -268,6 +269,7 @@ test("a class finds only its own tables in the schema", () => {
   }
   for (const list of [
     "PRAGMA main.table_list",
+    "SELECT name FROM pragma_table_list() WHERE schema = 'main'",
     "SELECT l.name FROM pragma_table_list l WHERE schema = 'main'",
     "SELECT pragma_table_list.name FROM pragma_table_list WHERE schema = 'main'",
   ]) {
