@@ -133,6 +133,21 @@ test("a constructor migrates a moved object, and no way to write is open from th
   expect(await plain().describe()).toEqual({ starts: 2, name, listed: 0 });
 });
 
+test("a setup that fails stops a plain object, but not one that has moved", async () => {
+  const [moved, other] = [movingPair(), movingPair()];
+  await runInDurableObject(moved.plain(), (_, state) => moveTables(state, LAB, moved.name));
+  for (const { plain } of [moved, other]) {
+    await runInDurableObject(
+      plain(),
+      (_, { storage }) => void storage.sql.exec("CREATE UNIQUE INDEX one ON starts (at)"),
+    );
+    await runInDurableObject(plain(), (_, state) => state.abort("restart")).catch(() => undefined);
+  }
+  expect(await moved.plain().describe()).toEqual({ starts: 1, name: moved.name, listed: 0 });
+  expect(await moved.plain().writeInEachWay()).not.toContain("written");
+  expect(await other.plain().describe().catch(String)).toContain("UNIQUE");
+});
+
 test("the mark of a move adds no table that a migrator would find", async () => {
   const { name, plain } = movingPair();
   const list = () =>

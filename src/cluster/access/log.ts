@@ -16,6 +16,7 @@ export interface AccessLine {
     | "bucket_failed"
     | "call_failed"
     | "webhook_failed"
+    | "setup_failed"
     | "internal_error";
   readonly [field: string]: string | number | null;
 }

@@ -1,9 +1,11 @@
 /** Keeps a plain object that has moved from taking writes again. */
 
+import { logAccess } from "../../cluster/access/log.ts";
 import { machineTables } from "../../node/snapshot/definitions.ts";
 import { quoted } from "../../node/snapshot/table-shape.ts";
 import { withClassTablesOnly } from "../tables/own-schema.ts";
 import { readStatements } from "../tables/statement.ts";
+import { thrownText } from "../thrown-text.ts";
 
 /** Begins the keys that the library stores in a plain object. */
 export const movedKey = "durable-raft:moved";
@@ -27,8 +29,8 @@ export function hasMoved(ctx: DurableObjectState): boolean {
 
 /**
  * Call it first in the constructor of a plain object. Once the object has moved, a change of rows or values throws, because the
- * replicated object would never get it. The constructor and its `blockConcurrencyWhile` can still set up and migrate the tables.
- * `deleteAll` keeps the mark of the move.
+ * replicated object would never get it. The constructor and its `blockConcurrencyWhile` can still set up and migrate the tables,
+ * and an error of that callback is only logged. `deleteAll` keeps the mark of the move.
  */
 export function guardMove(ctx: DurableObjectState): void {
   const { storage } = ctx;
@@ -55,16 +57,22 @@ export function guardMove(ctx: DurableObjectState): void {
 function afterSetup(ctx: DurableObjectState, work: () => void): void {
   const block = ctx.blockConcurrencyWhile.bind(ctx);
   let open = 0;
-  ctx.blockConcurrencyWhile = (callback) => {
+  ctx.blockConcurrencyWhile = <Result>(callback: () => Promise<Result>) => {
     open += 1;
     return block(async () => {
-      const result = await callback();
-      open -= 1;
-      if (open === 0) {
-        ctx.blockConcurrencyWhile = block;
-        work();
+      try {
+        return await callback();
+      } catch (error) {
+        // The rows are out of date or dropped, so a later migration can fail on them. The object must go on forwarding its calls.
+        logAccess({ event: "setup_failed", object: String(ctx.id), reason: thrownText(error) });
+        return undefined as Result;
+      } finally {
+        open -= 1;
+        if (open === 0) {
+          ctx.blockConcurrencyWhile = block;
+          work();
+        }
       }
-      return result;
     });
   };
   // It runs after the constructor, and after the callbacks that were given before.
