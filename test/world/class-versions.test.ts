@@ -99,6 +99,23 @@ test.each([
   expect(versions.join(" ")).toBe(expected);
 });
 
+test("a leader that waits for all voters notices one that returns during a rest", async () => {
+  const versions = await versionsAfter(1, async (world, call) => {
+    world.regions.set("n4", "enam");
+    deploy(world, 2, "n1", "n2");
+    await call();
+    await new User(world, "eu").replaceNode("n2", "n4");
+    await world.sleep(120_000);
+    deploy(world, 1, "n1");
+    world.network.faults.set("weur", "down");
+    expect((await new User(world, "eu").add(9)).status).toBe(503);
+    await world.sleep(200_000);
+    world.network.faults.clear();
+    await call();
+  });
+  expect(versions.join(" ")).toBe("2,2 1,2");
+});
+
 test("a majority that the deploy has not reached waits for the node with the new code", async () => {
   const versions = await versionsAfter(1, async (world, call) => {
     world.regions.set("n4", "enam");

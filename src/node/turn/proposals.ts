@@ -242,6 +242,8 @@ export class Proposals {
     this.isHeldUp = false;
     // Any command can become a long entry when it is prepared.
     const mustWait = preparation.mustWait(nowMs) || (awaitsVoter && preparation.isNeeded);
+    // Only the responses of peers can end that wait.
+    if (preparation.wasHeld && this.queue.length > 0) raft.leadership?.wake(nowMs);
     const mayTake = (queued: QueuedProposal): boolean =>
       !mustWait &&
       !this.followsOpenAttempt(queued) &&
