@@ -19,6 +19,8 @@ export interface ClusterSettings {
   readonly withInspector?: boolean;
   /** Called with each line that the Worker, the nodes and workerd log. */
   readonly onLog?: (line: string) => void;
+  /** Called when workerd has crashed, and runs again. */
+  readonly onCrash?: () => void;
 }
 
 export interface LocalCluster {
@@ -41,7 +43,7 @@ const objectBinding = "RAFT_NODE";
 
 /** Throws a `StateInUseError`, or a `MiniflareError` with the code `ERR_ADDRESS_IN_USE`. */
 export async function runCluster(project: Project, options: ClusterSettings): Promise<LocalCluster> {
-  const { statePath, port = 0, members = project.members, onLog = () => {} } = options;
+  const { statePath, port = 0, members = project.members, onLog = () => {}, onCrash = () => {} } = options;
   const { name } = project.worker;
   const variables: Readonly<Record<string, unknown>> = {
     ...project.worker.variables,
@@ -54,7 +56,7 @@ export async function runCluster(project: Project, options: ClusterSettings): Pr
   const unlockState = lockState(statePath);
   const workers = [worker, ...project.companions];
   const withInspector = options.withInspector === true;
-  const settings = { statePath, onLog, withInspector, projectPath: project.path };
+  const settings = { statePath, onLog, onCrash, withInspector, projectPath: project.path };
   const miniflare = await startWorkers(workers, settings).catch((error: unknown) => {
     unlockState();
     throw error;

@@ -43,6 +43,8 @@ interface ProcessOptions {
   readonly statePath?: string;
   /** Called with each line that the Workers and workerd log. */
   readonly onLog?: (line: string) => void;
+  /** Called when workerd has crashed, and runs again. */
+  readonly onCrash?: () => void;
   /** Opens V8's inspector on a free port of 127.0.0.1. */
   readonly withInspector?: boolean;
   /** The project whose Miniflare runs; by default this package's. */
@@ -52,7 +54,7 @@ interface ProcessOptions {
 /** Throws a `MiniflareError`, with the code `ERR_ADDRESS_IN_USE` if a port is taken. */
 export async function startWorkers(
   workers: readonly LocalWorker[],
-  { statePath, onLog = () => {}, withInspector = false, projectPath }: ProcessOptions = {},
+  { statePath, onLog = () => {}, onCrash = () => {}, withInspector = false, projectPath }: ProcessOptions = {},
 ): Promise<Miniflare> {
   const options = await Promise.all(workers.map(toWorkerOptions));
   await stopBundler(projectPath);
@@ -70,6 +72,7 @@ export async function startWorkers(
     ...(statePath !== undefined && { resourcePersistencePath: statePath }),
     ...(withInspector && { inspectorPort: 0 }),
     handleStructuredLogs: ({ message }) => onLog(message),
+    unsafeHandleRuntimeRestart: onCrash,
     workers: options,
   });
   try {

@@ -35,9 +35,10 @@ export async function serve(
   if (fresh) forgetState(statePath);
   const members = chooseMembers(statePath, nodes, regions || network);
   const log = openLog(resolve(statePath, "nodes.log"), isOwn);
+  const onCrash = (): void => print("workerd has crashed, and was started again. nodes.log may have the cause.");
   const build = async (): Promise<Project> => await emulate(await readProject(), options);
   const start = (built: Project, port: number): Promise<LocalCluster> => {
-    const settings = { statePath, port, variables: variablesOf(built, options), onLog: log.write };
+    const settings = { statePath, port, variables: variablesOf(built, options), onLog: log.write, onCrash };
     return runCluster(built, { ...settings, ...(members && { members }) }).catch((error: unknown) => {
       const isTaken = error instanceof Error && "code" in error && error.code === "ERR_ADDRESS_IN_USE";
       throw isTaken ? new Error(`port ${port} is taken: choose another with --port`) : error;
