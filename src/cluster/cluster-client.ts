@@ -21,6 +21,7 @@ import { ApiError, notUnderstood, sentenceOf } from "./errors.ts";
 import { KnownGroups } from "./groups/known-groups.ts";
 import { askForLeader } from "./routing/discovery.ts";
 import { firstDiscoveryMs, maxDiscoveryMs } from "./routing/group-view.ts";
+import { withReportMemory } from "./routing/inquiries.ts";
 import { Attempts, isProposal, type LeaderCall, LeaderSearch } from "./routing/leader-search.ts";
 import {
   type CallResult,
@@ -296,14 +297,14 @@ export class ClusterClient {
   callAll(target: Target, path: NodeCall["path"], limitMs: number): Promise<NodeAttempt[]> {
     return this.authorized(target, async (access) => {
       const timeoutMs = Math.min(target.timeoutMs, limitMs);
-      if (path !== internalPath.status) {
-        // The metrics count the requests and the bytes of all callers.
-        permitWhole(access);
+      // The metrics count the requests and the bytes of all callers.
+      if (path !== internalPath.status) permitWhole(access);
+      return await withReportMemory({ path, timeoutMs: target.timeoutMs }, this.members(target).length, async () => {
         // The status of any node includes members that wrangler.toml does not list.
-        const isKnown = this.nodes.view(target).members !== undefined;
+        const isKnown = path === internalPath.status || this.nodes.view(target).members !== undefined;
         if (!isKnown) await askForLeader(this.nodes, target, Math.min(timeoutMs, firstDiscoveryMs));
-      }
-      return await this.nodes.callMembers(target, nodeCall(target, path, null, timeoutMs));
+        return await this.nodes.callMembers(target, nodeCall(target, path, null, timeoutMs));
+      });
     });
   }
 

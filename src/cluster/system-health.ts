@@ -3,6 +3,7 @@
 import { internalPath, type NodeStatus, refusalStatus } from "../protocol/calls.ts";
 import type { ClusterClient } from "./cluster-client.ts";
 import { ApiError } from "./errors.ts";
+import { withReportMemory } from "./routing/inquiries.ts";
 import { type NodeCall, statusIn } from "./routing/node-call.ts";
 import { fetchNode } from "./routing/node-fetch.ts";
 import { askUntil, idsOf, isMajority, maxStatusMs } from "./routing/node-status.ts";
@@ -11,9 +12,11 @@ import { type Target, within } from "./target.ts";
 
 /** Throws an `ApiError` that names the system group, unless it has a working majority. */
 export async function requireSystemGroup(cluster: ClusterClient, target: Target): Promise<void> {
-  if (await reportsMajority(cluster, target)) return;
   // A deployment of the first release has no tokens yet, and a load balancer must not take it out during its deploy.
-  if (await refusesGroupName(within(target, maxStatusMs))) return;
+  const seemsReady = async (): Promise<boolean> =>
+    (await reportsMajority(cluster, target)) || (await refusesGroupName(within(target, maxStatusMs)));
+  const call = { path: internalPath.status, timeoutMs: target.timeoutMs };
+  if (await withReportMemory(call, cluster.members(target).length, seemsReady)) return;
   try {
     // The members may have changed, or an election may be under way.
     await new StoreClient(cluster, target).query("status", { kind: "status" });

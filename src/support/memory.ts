@@ -38,6 +38,10 @@ const maxParts = {
   exports: 0.3,
   /** The reports of all groups, until the client has the health or the metrics of the deployment. */
   surveys: 0.3,
+  /** The calls by which a request asks all nodes of a group for a report, with their answers. */
+  reports: 0.15,
+  /** Open calls for a status or a quorum read, of which a request makes several at once. They never wait: no further search begins. */
+  searches: 0.3,
   /** The values that observers of elections have seen last. They never wait. */
   observers: 0.5,
   /** The largest request of each open stream of etcd's API, and what it has not parsed yet. They never wait. */

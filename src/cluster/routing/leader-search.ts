@@ -17,6 +17,7 @@ import { askMonitor } from "../health/monitor.ts";
 import type { Target } from "../target.ts";
 import { askForLeader, type Discovered, type OpenCalls } from "./discovery.ts";
 import { firstDiscoveryMs, type GroupView, maxDiscoveryMs } from "./group-view.ts";
+import { maySearch } from "./inquiries.ts";
 import {
   type CallResult,
   isRetried,
@@ -198,6 +199,7 @@ export class LeaderSearch {
    * down.
    */
   discover(): Promise<MemberSpecification | undefined> {
+    if (!maySearch()) return Promise.resolve(undefined);
     return this.view.discover(2 * this.discoveryMs, async () => {
       const { witnesses } = this;
       this.witnesses = [];
@@ -394,7 +396,7 @@ export class LeaderSearch {
    */
   async withoutSilent(members: MemberSpecification[], failures: readonly Unserved[]): Promise<MemberSpecification[]> {
     const timeoutMs = Math.min(this.remainingMs, Math.max(firstDiscoveryMs, Math.ceil(this.passedMs / 4)));
-    if (timeoutMs <= 0) return members;
+    if (timeoutMs <= 0 || !maySearch()) return members;
     const heard = members.filter(({ id }) => !this.view.doubts(id));
     const isMajority =
       2 * (heard.length + failures.filter(({ kind }) => kind === "refusal").length) > members.length + failures.length;

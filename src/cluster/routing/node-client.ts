@@ -11,6 +11,7 @@ import { logAccess } from "../access/log.ts";
 import { ApiError } from "../errors.ts";
 import type { Target } from "../target.ts";
 import { firstDiscoveryMs, GroupView, maxDiscoveryMs, maxReports, maxSilenceMs, promptMs } from "./group-view.ts";
+import { shareOfSearch, withReportMemory } from "./inquiries.ts";
 import { type CallResult, type NodeCall, type Opening, type Position, statusIn } from "./node-call.ts";
 import { probeNominee } from "./nominee-probe.ts";
 
@@ -72,7 +73,8 @@ export class NodeClient {
     if (known !== undefined) return known;
     if (isIdentifier(id)) {
       const call = statusCall(target, Math.min(target.timeoutMs, firstDiscoveryMs));
-      const asked = await this.callEach(this.members(target), call);
+      const members = this.members(target);
+      const asked = await withReportMemory(call, members.length, () => this.callEach(members, call));
       const joined = find();
       if (joined !== undefined) return joined;
       if (asked.every(({ attempt }) => attempt.kind === "unreachable" || attempt.kind === "overloaded")) {
@@ -135,10 +137,12 @@ export class NodeClient {
     const view = this.view(call);
     view.called(member.id, startMs);
     const [isUnheard, isLossy] = [view.isUnheard(member.id, startMs), view.isLossy(member.id, startMs)];
+    const share = shareOfSearch(call);
     const attempt = await view.bundler.call(
       member,
       isUnheard || isLossy ? { ...call, isUnheard, isLossy, ...(isLossy && { from: this.location }) } : call,
     );
+    share?.release();
     if (attempt.kind === "answer" && attempt.nominee !== undefined) {
       call.keepAlive?.(probeNominee(view.bundler, call, member, attempt.nominee));
     }

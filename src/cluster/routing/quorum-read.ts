@@ -5,6 +5,7 @@ import { internalPath, type MemberSpecification } from "../../protocol/calls.ts"
 import { decodeVoterAnswer } from "../../protocol/quorum-read.ts";
 import type { Target } from "../target.ts";
 import { firstDiscoveryMs } from "./group-view.ts";
+import { maySearch } from "./inquiries.ts";
 import type { CallResult, NodeAnswer } from "./node-call.ts";
 import { nodeCall, type NodeClient } from "./node-client.ts";
 
@@ -42,7 +43,7 @@ export class QuorumRead {
     const view = nodes.view(target);
     const knownVoters = (): MemberSpecification[] => nodes.members(target).filter(({ role }) => role === "voter");
     const asked = knownVoters();
-    if (asked.length > maxVoters || !view.beginQuorumRead()) return undefined;
+    if (asked.length > maxVoters || !maySearch() || !view.beginQuorumRead()) return undefined;
     // The calls outlast a short request, or a distant voter would seem lost.
     const giveUp = (): void => this.outcome.resolve(undefined);
     const timer = target.timeoutMs < firstDiscoveryMs ? setTimeout(giveUp, target.timeoutMs) : undefined;

@@ -4,6 +4,7 @@ import { internalPath } from "../../protocol/calls.ts";
 import { Deadline, pause } from "../../support/time.ts";
 import { hasGroup, openingAgeMs } from "../access/access.ts";
 import type { ClusterClient } from "../cluster-client.ts";
+import { ignoring } from "../errors.ts";
 import { type GroupPage, GroupDirectory } from "../groups/directory.ts";
 import { tellNodes } from "../routing/node-status.ts";
 import type { Target } from "../target.ts";
@@ -49,7 +50,9 @@ export async function disconnectToken(
 
 async function disconnectInGroup(cluster: ClusterClient, target: Target, id: string): Promise<readonly string[]> {
   // The statuses name the present members.
-  const nodes = (await cluster.callAll(target, internalPath.status, maxNodeMs)).map(({ member }) => member.id);
+  const asked = await cluster.callAll(target, internalPath.status, maxNodeMs).catch(ignoring("overloaded"));
+  // A crowd of the token's own requests must not keep its streams open.
+  const nodes = (asked?.map(({ member }) => member) ?? cluster.members(target)).map((member) => member.id);
   const missed = await tellNodes(cluster, target, nodes, internalPath.disconnect, id);
-  return missed.map((node) => `${target.group}/${node}`);
+  return asked === undefined ? [target.group] : missed.map((node) => `${target.group}/${node}`);
 }

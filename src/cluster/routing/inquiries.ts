@@ -1,0 +1,46 @@
+/** Accounts for the memory of requests that call all nodes of a group at once. The slot of a request covers one call. */
+
+import { internalPath } from "../../protocol/calls.ts";
+import { isolate, type Share } from "../../support/memory.ts";
+import { ApiError } from "../errors.ts";
+import type { NodeCall } from "./node-call.ts";
+
+const openCallBytes = 8 * 1024;
+/** For each node: the call, its answer, and what is built from that. */
+const reportBytes = { status: 16 * 1024, metrics: 64 * 1024 } as const;
+const maxWaitingReports = 1000;
+/** A report takes a few rounds of calls. The platform can end its request without running its `finally`. */
+const maxReportMs = 10_000;
+
+/** Runs `work` when there is memory for a report of so many nodes. Throws `overloaded` if none becomes free in time. */
+export async function withReportMemory<Result>(
+  { path, timeoutMs }: Pick<NodeCall, "path" | "timeoutMs">,
+  nodes: number,
+  work: () => Promise<Result>,
+): Promise<Result> {
+  const budget = isolate.memory();
+  const share = budget.share("reports");
+  const bytes = nodes * reportBytes[path === internalPath.metrics ? "metrics" : "status"];
+  if (!(await share.take(bytes, budget.waitingFor("reports") < maxWaitingReports ? timeoutMs : 0))) {
+    throw new ApiError("overloaded", "Too many requests in this Worker are asking all nodes. Try again later.");
+  }
+  share.hold(bytes, maxReportMs);
+  try {
+    return await work();
+  } finally {
+    share.release();
+  }
+}
+
+/** Whether a request may call several nodes at once, to find one that serves it. */
+export function maySearch(): boolean {
+  return isolate.memory().load("searches") < 1;
+}
+
+/** Counts a call that may be part of a search, until the share is released. */
+export function shareOfSearch({ path, timeoutMs }: NodeCall): Share | null {
+  if (path !== internalPath.status && path !== internalPath.quorumRead) return null;
+  const share = isolate.memory().share("searches");
+  share.hold(openCallBytes, timeoutMs);
+  return share;
+}
