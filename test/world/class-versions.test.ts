@@ -108,8 +108,10 @@ test("a leader that waits for all voters notices one that returns during a rest"
     await world.sleep(120_000);
     deploy(world, 1, "n1");
     world.network.faults.set("weur", "down");
-    expect((await new User(world, "eu").add(9)).status).toBe(503);
-    await world.sleep(200_000);
+    // The calls keep the leader in memory.
+    for (const endMs = world.nowMs + 120_000; world.nowMs < endMs; await world.sleep(5000)) {
+      expect((await new User(world, "eu").add(9)).status).toBe(503);
+    }
     world.network.faults.clear();
     await call();
   });
