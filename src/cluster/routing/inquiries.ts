@@ -1,4 +1,4 @@
-/** Accounts for the memory of requests that call all nodes of a group at once. The slot of a request covers one call. */
+/** Accounts for the memory of requests that call all nodes of a group at once, since their slots cover only one call. */
 
 import { internalPath } from "../../protocol/calls.ts";
 import { isolate, type Share } from "../../support/memory.ts";
