@@ -39,7 +39,10 @@ export function guardContext(
 ): DurableObjectState {
   const real = ofPlatform(ctx).storage;
   const before = new Map(
-    ["blockConcurrencyWhile", ...Object.keys(refused)].map((name) => [name, Reflect.get(ctx, name) as unknown]),
+    ["blockConcurrencyWhile", "waitUntil", ...Object.keys(refused)].map((name) => [
+      name,
+      Reflect.get(ctx, name) as unknown,
+    ]),
   );
   const abort = Reflect.get(ctx, "abort");
   before.set("abort", (...args: Parameters<DurableObjectState["abort"]>) => {

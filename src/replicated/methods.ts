@@ -6,6 +6,7 @@ import { isHalfRestored, latestCopy } from "./marks.ts";
 import { ClassSql } from "./tables/class-sql.ts";
 import { type DeferredCall, dropCalls } from "./deferred-calls.ts";
 import { type MethodRun, runAs } from "./late-code.ts";
+import { LostRefusals } from "./lost-refusals.ts";
 import { countOrphans, refuseNewOrphans } from "./tables/orphans.ts";
 import { namesPartTable, type PartTables } from "./part-tables.ts";
 import type { Clock, CommandContext } from "./parts.ts";
@@ -271,6 +272,7 @@ export class Methods {
     const run: MethodRun = { state: "valid" };
     let ending: MethodRun["state"] = "failed";
     let awaited: Promise<unknown> | undefined;
+    const refusals = new LostRefusals();
     const scope: Scope = {
       run,
       sql,
@@ -281,6 +283,7 @@ export class Methods {
         uses += 1;
         if (hasReturned) this.counts.lateUses += 1;
       },
+      rejected: refusals.rejected,
       promised: () => void (promises += 1),
       ...(clock && { clock }),
       begin: () => sql.begin(),
@@ -289,11 +292,12 @@ export class Methods {
     };
     const refuseOtherWrites = object.watchWrites?.();
     const leaveScope = object.enter(scope);
-    const leaveWorld = enterSameWorld(moment);
+    const leaveWorld = enterSameWorld(moment, refusals);
     try {
       let value: unknown;
       try {
         value = runAs(run, () => code.run(...args));
+        if (refusals.hasTimer) scope.promised();
       } finally {
         hasReturned = true;
         // What the code has started and does not await belongs to its call.
@@ -318,6 +322,8 @@ export class Methods {
         leaveScope();
         yield { event: object.linger(scope) };
       }
+      refusals.throwIfLost(awaited !== undefined);
+      if (refusals.first !== null) object.failed(method, refusals.first);
       refuseOtherWrites?.();
       sql.finish();
       ending = "valid";
@@ -345,6 +351,7 @@ export class Methods {
       if (!runner.canAwait && run.state !== "valid") runAs(run, () => dropCalls(sql.deferred));
       leaveWorld();
       leaveScope();
+      refusals.end();
       // Any method can run a migrator, which may not learn that its writes are refused or undone.
       if (object.instance !== undefined) object.instance.hasMigrated = true;
       // Whatever the method has made of it, the other nodes have another result.

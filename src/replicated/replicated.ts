@@ -110,6 +110,13 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
     );
     this.#storage = own.storage;
     this.#takeEvents(own);
+    const waitUntil = (work: Promise<unknown>): void => {
+      // The query of a library runs each time that its `then` is called.
+      const promise = Promise.resolve(work);
+      if (this.#access !== null) promise.catch(this.#access.rejected);
+      own.waitUntil(promise);
+    };
+    Object.defineProperty(ctx, "waitUntil", { value: waitUntil, configurable: true, writable: true });
     this.#nodeEnv = nodeEnvironment(
       ctx.id,
       Object.fromEntries(Object.entries(env as object).map(([name, value]) => [name, real(value)])),

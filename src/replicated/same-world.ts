@@ -1,6 +1,7 @@
 /** Runs a method so that it does the same each time: time and chance come from the call, and nothing else gets in. */
 
 import { Chance } from "./chance.ts";
+import { InstantTimers } from "./instant-timers.ts";
 
 /** What a call brings with it. */
 export interface Moment {
@@ -11,13 +12,18 @@ export interface Moment {
   readonly clock?: { reads: number };
 }
 
+export interface RefusalObserver {
+  refused(error: Error, isTimer: boolean): void;
+}
+
+let present: RefusalObserver | undefined;
+
+const noWaiting = "a replicated method ends before anything else happens";
 /** What code must not reach during a call, with what to use in its place. */
 const outside = {
   fetch: "call other services first, and pass their response as an argument",
-  setTimeout: "a replicated method ends before anything else happens",
-  setInterval: "a replicated method ends before anything else happens",
-  setImmediate: "a replicated method ends before anything else happens",
-  scheduler: "a replicated method ends before anything else happens",
+  setInterval: noWaiting,
+  scheduler: noWaiting,
   caches: "use it before or after the call",
   WebSocket: "reach clients with this.send()",
 } as const;
@@ -25,7 +31,8 @@ const outside = {
 /**
  * Returns the function that ends it. Call that before the next event of the isolate, whose other objects need the real globals.
  */
-export function enterSameWorld({ timeMs, seed, clock }: Moment): () => void {
+export function enterSameWorld({ timeMs, seed, clock }: Moment, observer?: RefusalObserver): () => void {
+  present = observer;
   const chance = new Chance(seed);
   const undo: (() => void)[] = [];
   // A library can keep one of these functions, as `uuid` does at its first use. After the call it stands for the present one.
@@ -37,7 +44,25 @@ export function enterSameWorld({ timeMs, seed, clock }: Moment): () => void {
         args,
       ) as unknown;
     });
+  let instant: InstantTimers | undefined;
+  // Few calls have timers, and each replaced global takes time.
+  const lendTimers = (): InstantTimers => {
+    const timers = new InstantTimers();
+    for (const name of ["clearTimeout", "clearImmediate"]) {
+      const clear = Reflect.get(globalThis, name) as ((id: unknown) => void) | undefined;
+      undo.push(lend(globalThis, name, (id: unknown) => void (timers.cancel(id) || clear?.(id))));
+    }
+    return timers;
+  };
+  const startTimer = (name: string, callback: Callback, delayMs: number, args: readonly unknown[]): number =>
+    (delayMs > 0 ? undefined : (instant ??= lendTimers()).start(() => callback(...args))) ?? refuseUse(name, noWaiting);
   undo.push(
+    lend(globalThis, "setTimeout", (callback: Callback, delayMs = 0, ...args: unknown[]) =>
+      startTimer("setTimeout()", callback, delayMs, args),
+    ),
+    lend(globalThis, "setImmediate", (callback: Callback, ...args: unknown[]) =>
+      startTimer("setImmediate()", callback, 0, args),
+    ),
     lend(Date, "now", () => timeMs),
     ...(clock === undefined ? [] : [replace(globalThis, "Date", countingDate(clock))]),
     lend(Math, "random", () => chance.number()),
@@ -51,15 +76,22 @@ export function enterSameWorld({ timeMs, seed, clock }: Moment): () => void {
     ),
   );
   return () => {
+    if (undo.length > 0) present = undefined;
     for (const restore of undo.splice(0).toReversed()) restore();
   };
 }
 
+type Callback = (...args: unknown[]) => void;
+
+function refuseUse(name: string, advice: string): never {
+  const error = new Error(`${name} can't be used in a replicated method: ${advice}.`);
+  present?.refused(error, advice === noWaiting);
+  throw error;
+}
+
 const refusals = Object.entries(outside).map(([name, advice]) => {
   const refuse = function (): never {
-    throw new Error(
-      `${name}${["scheduler", "caches"].includes(name) ? "" : "()"} can't be used in a replicated method: ${advice}.`,
-    );
+    return refuseUse(["scheduler", "caches"].includes(name) ? name : `${name}()`, advice);
   };
   // These are objects with methods.
   return [name, ["scheduler", "caches"].includes(name) ? new Proxy({}, { get: refuse }) : refuse] as const;

@@ -428,6 +428,37 @@ test("work that a method does not await belongs to its call, however long it com
   expect(await object.exec("SELECT a FROM t")).toEqual([[1]]);
 });
 
+const sleep = (ms: number): Promise<void> => new Promise((resolve) => void setTimeout(resolve, ms));
+
+test("a timer without a delay belongs to its call, unless it is canceled or polls without end", async () => {
+  const object = lab("instant", "CREATE TABLE t (a)");
+  await object.wait(async ({ sql }) => {
+    const insert = (a: number): void => void sql.exec("INSERT INTO t VALUES (?)", a);
+    await sleep(0);
+    clearTimeout(setTimeout(insert, 0, 1));
+    setTimeout(insert, 0, 2);
+  });
+  const poll = async (): Promise<never> => {
+    for (;;) await sleep(0);
+  };
+  await expect(object.wait(poll)).rejects.toThrow("setTimeout()");
+  expect(await object.exec("SELECT a FROM t")).toEqual([[2]]);
+});
+
+test("a refusal in work that is not awaited fails its call, unless the class catches it", async () => {
+  const object = lab("cut-short", "CREATE TABLE t (a)");
+  const work = async ({ sql }: Kept, wait: () => unknown): Promise<void> => {
+    sql.exec("INSERT INTO t VALUES (1)");
+    await wait();
+    sql.exec("INSERT INTO t VALUES (2)");
+  };
+  const [timer, cache] = [() => sleep(5), () => caches.open("a")];
+  await expect(object.run((kept) => kept.ctx.waitUntil(work(kept, timer)))).rejects.toThrow("setTimeout()");
+  await expect(object.wait((kept) => kept.ctx.waitUntil(work(kept, cache)))).rejects.toThrow("caches");
+  await object.wait((kept) => kept.ctx.waitUntil(work(kept, timer).catch(() => undefined)));
+  expect(await object.exec("SELECT a FROM t")).toEqual([[1]]);
+});
+
 test("fields that throw when they are read keep no call from running", async () => {
   const object = lab("fields", "CREATE TABLE t (a)");
   await object.run((kept) => {
