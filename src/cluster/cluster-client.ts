@@ -13,6 +13,7 @@ import { readLocation } from "../support/distances.ts";
 import { encodeJson } from "../protocol/json.ts";
 import { epochOf } from "../protocol/membership.ts";
 import { endsAtHeader, limitedMark } from "../protocol/stream.ts";
+import type { Share } from "../support/memory.ts";
 import { Deadline } from "../support/time.ts";
 import { encodeLimitedStream } from "./access/access-codec.ts";
 import { type Access, authorized, callerHeaders, laterCheck, openingAgeMs, requireRole } from "./access/access.ts";
@@ -21,7 +22,7 @@ import { ApiError, notUnderstood, sentenceOf } from "./errors.ts";
 import { KnownGroups } from "./groups/known-groups.ts";
 import { askForLeader } from "./routing/discovery.ts";
 import { firstDiscoveryMs, maxDiscoveryMs } from "./routing/group-view.ts";
-import { withReportMemory } from "./routing/inquiries.ts";
+import { shareOfRepeatedRead, withReportMemory } from "./routing/inquiries.ts";
 import { Attempts, isProposal, type LeaderCall, LeaderSearch } from "./routing/leader-search.ts";
 import {
   type CallResult,
@@ -442,6 +443,7 @@ export class ClusterClient {
   ): Promise<NodeAnswer> {
     const search = new LeaderSearch(this.nodes, target, readCall(internalPath.query, query, bounds));
     let waitedInVain = false;
+    let share: Share | undefined;
     const { body, position } = await callInTurn<Exclude<CallResult, Unserved>>(search, {
       needsLeader: consistency === "linearizable" || bounds.maxStalenessMs !== undefined,
       members: () => this.nodes.byDistance(target, members),
@@ -450,6 +452,7 @@ export class ClusterClient {
         // Only the leader knows whether the group has reached the index that this node has waited for.
         const result = await this.nodes.call(member, search.nextCall(waitedInVain ? "linearizable" : consistency));
         if (result.kind === "answer" && members.length > 1) this.nodes.reconsider(target, member, Date.now() - startMs);
+        if (result.kind !== "answer") share ??= shareOfRepeatedRead(search.remainingMs);
         const isTimeout = result.kind === "refusal" && result.refusal.code === "timeout";
         waitedInVain = bounds.minIndex !== undefined && !waitedInVain && isTimeout;
         return result;
@@ -457,7 +460,7 @@ export class ClusterClient {
       isLast: (failures) =>
         once || failures.every((one) => one.kind === "refusal" && handlingOf(one.refusal.code).isLasting === true),
       prepare: () => this.wakeLeader(search, consistency),
-    });
+    }).finally(() => share?.release());
     return { body, position, ambiguous: false };
   }
 

@@ -29,3 +29,18 @@ test.each(["metrics", "cluster", "readyz", "kv/k?node=n9"])(
     });
   },
 );
+
+test("only a part of a crowd of stale reads goes on from a node that hangs", async () => {
+  await inWorld({ seed: 1, map: "A", commitMs: 15, keepLeader: true }, async (world) => {
+    world.timeline.isTracing = false;
+    await begin(world);
+    const user = new User(world, "eu");
+    const statuses = async (): Promise<Set<number>> => {
+      const answers = await Promise.all(Array.from({ length: 600 }, () => user.get("?consistency=stale")));
+      return new Set(answers.map(({ status }) => status));
+    };
+    world.network.faults.set("weur", "hanging");
+    expect(await statuses()).toEqual(new Set([200, 429]));
+    expect(await statuses()).toEqual(new Set([200]));
+  });
+});

@@ -1,4 +1,4 @@
-/** Accounts for the memory of requests that call all nodes of a group at once, since their slots cover only one call. */
+/** Accounts for the memory of requests that call several nodes of a group, since their slots cover only one call. */
 
 import { internalPath } from "../../protocol/calls.ts";
 import { isolate, type Share } from "../../support/memory.ts";
@@ -8,6 +8,8 @@ import type { NodeCall } from "./node-call.ts";
 const openCallBytes = 8 * 1024;
 /** For each node: the call, its answer, and what is built from that. */
 const reportBytes = { status: 16 * 1024, metrics: 64 * 1024 } as const;
+/** A call that was given up can stay in the queue of its node, and its signal stays until its timeout. */
+const repeatedReadBytes = 32 * 1024;
 const maxWaitingReports = 1000;
 /** A report takes a few rounds of calls. The platform can end its request without running its `finally`. */
 const maxReportMs = 10_000;
@@ -42,5 +44,15 @@ export function shareOfSearch({ path, timeoutMs }: NodeCall): Share | null {
   if (path !== internalPath.status && path !== internalPath.quorumRead) return null;
   const share = isolate.memory().share("searches");
   share.hold(openCallBytes, timeoutMs);
+  return share;
+}
+
+/** Counts a read whose first node has not served it. Throws `overloaded` for a crowd, whose repetitions would only add to the load. */
+export function shareOfRepeatedRead(forMs: number): Share {
+  const share = isolate.memory().share("repeatedReads");
+  if (!share.fits(repeatedReadBytes)) {
+    throw new ApiError("overloaded", "Too many reads in this Worker are waiting for a node. Try again later.");
+  }
+  share.hold(repeatedReadBytes, forMs);
   return share;
 }
