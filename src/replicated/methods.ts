@@ -6,7 +6,6 @@ import { isHalfRestored, latestCopy } from "./marks.ts";
 import { ClassSql } from "./tables/class-sql.ts";
 import { type DeferredCall, dropCalls } from "./deferred-calls.ts";
 import { type MethodRun, runAs } from "./late-code.ts";
-import { LostRefusals } from "./lost-refusals.ts";
 import { countOrphans, refuseNewOrphans } from "./tables/orphans.ts";
 import { namesPartTable, type PartTables } from "./part-tables.ts";
 import type { Clock, CommandContext } from "./parts.ts";
@@ -24,6 +23,7 @@ import { halfRestored, importMethod, importPages, type ImportStep, type TablePag
 import { decodeValue, encodeValue } from "./values.ts";
 import { thrownText } from "./thrown-text.ts";
 import { startNested } from "./turns.ts";
+import { UnawaitedWork } from "./unawaited-work.ts";
 
 /** SQLite's rows have at most 2 MB. */
 const maxResultBytes = 1_500_000;
@@ -272,7 +272,7 @@ export class Methods {
     const run: MethodRun = { state: "valid" };
     let ending: MethodRun["state"] = "failed";
     let awaited: Promise<unknown> | undefined;
-    const refusals = new LostRefusals();
+    const unawaited = new UnawaitedWork(sql.deferred);
     const scope: Scope = {
       run,
       sql,
@@ -283,7 +283,7 @@ export class Methods {
         uses += 1;
         if (hasReturned) this.counts.lateUses += 1;
       },
-      rejected: refusals.rejected,
+      unawaited,
       promised: () => void (promises += 1),
       ...(clock && { clock }),
       begin: () => sql.begin(),
@@ -292,12 +292,16 @@ export class Methods {
     };
     const refuseOtherWrites = object.watchWrites?.();
     const leaveScope = object.enter(scope);
-    const leaveWorld = enterSameWorld(moment, refusals);
+    const yielded = (): void => {
+      uses += 1;
+      promises += 1;
+    };
+    const leaveWorld = enterSameWorld(moment, { progress, yielded, refused: unawaited.refused });
     try {
       let value: unknown;
       try {
         value = runAs(run, () => code.run(...args));
-        if (refusals.hasTimer) scope.promised();
+        if (unawaited.hasRefusedTimer) scope.promised();
       } finally {
         hasReturned = true;
         // What the code has started and does not await belongs to its call.
@@ -316,14 +320,15 @@ export class Methods {
         this.awaiting.add(method);
         awaited = promise;
         value = yield { promise, progress, unblock: () => startNested(scope) };
+        yield* unawaited.settle(progress);
       }
       if (runner.canAwait && changes !== "nothing" && object.linger !== undefined) {
         leaveWorld();
         leaveScope();
         yield { event: object.linger(scope) };
       }
-      refusals.throwIfLost(awaited !== undefined);
-      if (refusals.first !== null) object.failed(method, refusals.first);
+      unawaited.throwIfCutShort(awaited !== undefined);
+      if (unawaited.refusal !== null) object.failed(method, unawaited.refusal);
       refuseOtherWrites?.();
       sql.finish();
       ending = "valid";
@@ -351,7 +356,7 @@ export class Methods {
       if (!runner.canAwait && run.state !== "valid") runAs(run, () => dropCalls(sql.deferred));
       leaveWorld();
       leaveScope();
-      refusals.end();
+      unawaited.end();
       // Any method can run a migrator, which may not learn that its writes are refused or undone.
       if (object.instance !== undefined) object.instance.hasMigrated = true;
       // Whatever the method has made of it, the other nodes have another result.

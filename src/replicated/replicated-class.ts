@@ -27,8 +27,8 @@ export interface Scope {
   readonly used: () => void;
   /** Call it for each promise that the storage gives to the code. */
   readonly promised: () => void;
-  /** Call it when work fails that the code has passed to `ctx.waitUntil`. */
-  readonly rejected: () => void;
+  /** Takes what the code passes to `ctx.waitUntil`. */
+  readonly unawaited: { add(promise: Promise<unknown>): void };
   /** Undoes all that `work` writes if it throws. */
   readonly attempt: ReplicatedClass["attempt"];
   /** Begins a transaction that awaits. Returns the function that undoes it. */

@@ -113,7 +113,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
     const waitUntil = (work: Promise<unknown>): void => {
       // The query of a library runs each time that its `then` is called.
       const promise = Promise.resolve(work);
-      if (this.#access !== null) promise.catch(this.#access.rejected);
+      this.#access?.unawaited.add(promise);
       own.waitUntil(promise);
     };
     Object.defineProperty(ctx, "waitUntil", { value: waitUntil, configurable: true, writable: true });

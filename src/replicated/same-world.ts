@@ -1,7 +1,7 @@
 /** Runs a method so that it does the same each time: time and chance come from the call, and nothing else gets in. */
 
 import { Chance } from "./chance.ts";
-import { InstantTimers } from "./instant-timers.ts";
+import { type InstantTimer, InstantTimers, type TimerObserver } from "./instant-timers.ts";
 
 /** What a call brings with it. */
 export interface Moment {
@@ -12,11 +12,11 @@ export interface Moment {
   readonly clock?: { reads: number };
 }
 
-export interface RefusalObserver {
-  refused(error: Error, isTimer: boolean): void;
+export interface WorldObserver extends TimerObserver {
+  readonly refused: (error: Error, isTimer: boolean) => void;
 }
 
-let present: RefusalObserver | undefined;
+let present: WorldObserver | undefined;
 
 const noWaiting = "a replicated method ends before anything else happens";
 /** What code must not reach during a call, with what to use in its place. */
@@ -31,7 +31,7 @@ const outside = {
 /**
  * Returns the function that ends it. Call that before the next event of the isolate, whose other objects need the real globals.
  */
-export function enterSameWorld({ timeMs, seed, clock }: Moment, observer?: RefusalObserver): () => void {
+export function enterSameWorld({ timeMs, seed, clock }: Moment, observer?: WorldObserver): () => void {
   present = observer;
   const chance = new Chance(seed);
   const undo: (() => void)[] = [];
@@ -47,14 +47,14 @@ export function enterSameWorld({ timeMs, seed, clock }: Moment, observer?: Refus
   let instant: InstantTimers | undefined;
   // Few calls have timers, and each replaced global takes time.
   const lendTimers = (): InstantTimers => {
-    const timers = new InstantTimers();
+    const timers = new InstantTimers(observer);
     for (const name of ["clearTimeout", "clearImmediate"]) {
       const clear = Reflect.get(globalThis, name) as ((id: unknown) => void) | undefined;
       undo.push(lend(globalThis, name, (id: unknown) => void (timers.cancel(id) || clear?.(id))));
     }
     return timers;
   };
-  const startTimer = (name: string, callback: Callback, delayMs: number, args: readonly unknown[]): number =>
+  const startTimer = (name: string, callback: Callback, delayMs: number, args: readonly unknown[]): InstantTimer =>
     (delayMs > 0 ? undefined : (instant ??= lendTimers()).start(() => callback(...args))) ?? refuseUse(name, noWaiting);
   undo.push(
     lend(globalThis, "setTimeout", (callback: Callback, delayMs = 0, ...args: unknown[]) =>

@@ -37,9 +37,9 @@ export class NeedsNewInstance extends MustAwait {}
 export class WaitsForOutside extends TypeError {}
 
 /** A library that is asynchronous in form takes some dozens of microtasks from one statement to the next. */
-const maxIdleMicrotasks = 100_000;
+export const maxIdleMicrotasks = 100_000;
 /** Code that nothing awaits keeps the globals of its call for so many. Each call that can have such code pays for them. */
-const quietMicrotasks = 1000;
+export const quietMicrotasks = 1000;
 
 /** Undoes all that the steps write if they throw. */
 export function* attempt<Result>(steps: Steps<Result>): Steps<Result> {
@@ -164,8 +164,8 @@ export class Runner {
 }
 
 /** Waits with microtasks, until `progress` has stood still for long. */
-export async function quiet(progress = (): number => 0): Promise<void> {
-  for (let [idle, seen] = [0, progress()]; idle < quietMicrotasks; idle += 1) {
+export async function quiet(progress = (): number => 0, microtasks = quietMicrotasks): Promise<void> {
+  for (let [idle, seen] = [0, progress()]; idle < microtasks; idle += 1) {
     await Promise.resolve();
     if (progress() !== seen) [idle, seen] = [0, progress()];
   }

@@ -436,13 +436,29 @@ test("a timer without a delay belongs to its call, unless it is canceled or poll
     const insert = (a: number): void => void sql.exec("INSERT INTO t VALUES (?)", a);
     await sleep(0);
     clearTimeout(setTimeout(insert, 0, 1));
-    setTimeout(insert, 0, 2);
+    const buffer: number[] = [];
+    setTimeout(() => buffer.map(insert), 0);
+    for (let wait = 0; wait < 100; wait += 1) await Promise.resolve();
+    buffer.push(2);
   });
   const poll = async (): Promise<never> => {
     for (;;) await sleep(0);
   };
   await expect(object.wait(poll)).rejects.toThrow("setTimeout()");
   expect(await object.exec("SELECT a FROM t")).toEqual([[2]]);
+});
+
+test("the work of waitUntil ends within the call of an async method, or fails it", async () => {
+  const object = lab("until", "CREATE TABLE t (a)");
+  const insert = async ({ sql }: Kept): Promise<void> => {
+    for (let wait = 0; wait < 5000; wait += 1) await Promise.resolve();
+    for (let wait = 0; wait < 5; wait += 1) await sleep(0);
+    sql.exec("INSERT INTO t VALUES (1)");
+  };
+  await object.wait((kept) => kept.ctx.waitUntil(insert(kept)));
+  const hang = (kept: Kept): void => kept.ctx.waitUntil(insert(kept).then(() => Promise.race([])));
+  await expect(object.wait(hang)).rejects.toThrow("ctx.waitUntil()");
+  expect(await object.exec("SELECT a FROM t")).toEqual([[1]]);
 });
 
 test("a refusal in work that is not awaited fails its call, unless the class catches it", async () => {
