@@ -54,10 +54,10 @@ export class InstantTimers {
   /** A timer follows the other code, but comes before the call would end for lack of progress. */
   private async run(): Promise<void> {
     this.isRunning = true;
-    for (const [timer, callback] of this.open) {
+    for (const [timer, fire] of this.open) {
       await quiet(this.observer?.progress, quietMicrotasks / 2);
       this.observer?.yielded();
-      void Promise.resolve().then(() => this.open.delete(timer) && callback());
+      void Promise.resolve().then(() => this.open.delete(timer) && fire());
       await Promise.resolve();
     }
     this.isRunning = false;
