@@ -461,6 +461,18 @@ test("the work of waitUntil ends within the call of an async method, or fails it
   expect(await object.exec("SELECT a FROM t")).toEqual([[1]]);
 });
 
+test("work that an error has left behind still gets the timers of its call", async () => {
+  const object = lab("left-behind", "CREATE TABLE t (a)");
+  const seen: unknown[] = [];
+  const job = async ({ sql }: Kept): Promise<void> => {
+    for (let wait = 0; wait < 3000; wait += 1) await Promise.resolve();
+    await sleep(0);
+    seen.push(sql.exec("INSERT INTO t VALUES (1) RETURNING a").one());
+  };
+  await expect(object.wait((kept) => Promise.all([job(kept), Promise.reject(new Error("no"))]))).rejects.toThrow("no");
+  expect([seen[0], await object.exec("SELECT a FROM t")]).toEqual([{ a: 1 }, []]);
+});
+
 test("a refusal in work that is not awaited fails its call, unless the class catches it", async () => {
   const object = lab("cut-short", "CREATE TABLE t (a)");
   const work = async ({ sql }: Kept, wait: () => unknown): Promise<void> => {
