@@ -22,7 +22,7 @@ import { ApiError, notUnderstood, sentenceOf } from "./errors.ts";
 import { KnownGroups } from "./groups/known-groups.ts";
 import { askForLeader } from "./routing/discovery.ts";
 import { firstDiscoveryMs, maxDiscoveryMs } from "./routing/group-view.ts";
-import { shareOfRepeatedRead, withReportMemory } from "./routing/inquiries.ts";
+import { shareOfRepeatedOpening, shareOfRepeatedRead, withReportMemory } from "./routing/inquiries.ts";
 import { Attempts, isProposal, type LeaderCall, LeaderSearch } from "./routing/leader-search.ts";
 import {
   type CallResult,
@@ -57,7 +57,7 @@ import {
   type SubscribeOptions,
   type SubscribeRequest,
 } from "./streams/subscription.ts";
-import { countdown, type Target } from "./target.ts";
+import { countdown, defaultTimeoutMs, type Target } from "./target.ts";
 
 export type { NodeAnswer } from "./routing/node-call.ts";
 export type { BatchAnswer } from "./routing/proposals.ts";
@@ -477,6 +477,7 @@ export class ClusterClient {
     // The discovery measures which nodes are near.
     const isLeaderNeeded = node === undefined && consistency === "linearizable" && nodes.location === null;
     if (isLeaderNeeded && nodes.knownLeader(target) === undefined) await search.discover();
+    let share: Share | undefined;
     return await callInTurn<Opened<Stream>>(search, {
       needsLeader: consistency === "linearizable" || bounds.maxStalenessMs !== undefined,
       members: async () => {
@@ -491,6 +492,10 @@ export class ClusterClient {
         if (opening.kind === "refusal" && isBadRequest(opening)) {
           throw search.error("unavailable", sentenceOf(opening.refusal.message));
         }
+        // Until then all go on at once, as they must when a node with many streams fails.
+        if (opening.kind !== "open" && search.passedMs > defaultTimeoutMs) {
+          share ??= await shareOfRepeatedOpening(search.remainingMs, () => search.next(false));
+        }
         return opening;
       },
       prepare: async () => {
@@ -498,7 +503,7 @@ export class ClusterClient {
         await search.discover();
         if (node !== undefined) await this.wakeLeader(search, consistency);
       },
-    });
+    }).finally(() => share?.release());
   }
 }
 

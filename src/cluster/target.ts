@@ -51,7 +51,7 @@ export interface Target {
 }
 
 export const defaultGroup = "default";
-const defaultTimeoutMs = 10_000;
+export const defaultTimeoutMs = 10_000;
 
 /** Throws an `ApiError` if the group's name or the configured nodes are invalid, or the caller may not use the group. */
 export function groupTarget(

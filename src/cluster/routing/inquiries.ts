@@ -56,3 +56,11 @@ export function shareOfRepeatedRead(forMs: number): Share {
   share.hold(repeatedReadBytes, forMs);
   return share;
 }
+
+/** The same for the opening of a stream, which waits for its turn. @param pause throws at the deadline */
+export async function shareOfRepeatedOpening(forMs: number, pause: () => Promise<void>): Promise<Share> {
+  const share = isolate.memory().share("repeatedOpenings");
+  while (!share.fits(repeatedReadBytes)) await pause();
+  share.hold(repeatedReadBytes, forMs);
+  return share;
+}
