@@ -338,7 +338,7 @@ export class Methods {
       if (error instanceof WaitsForOutside) {
         ending = "abandoned";
         hanging?.add(run);
-        void Promise.allSettled([awaited]).then(() => hanging?.delete(run));
+        void Promise.allSettled([awaited, ...unawaited.open]).then(() => hanging?.delete(run));
       }
       if (runner.canAwait && sql.deferred.length > 0) {
         // What this wakes ends before the next call, and reaches nothing.

@@ -10,8 +10,9 @@ export class UnawaitedWork {
   /** The first refusal of the run. */
   refusal: Error | null = null;
   hasRefusedTimer = false;
+  /** The promises of `ctx.waitUntil` that have not settled. */
+  readonly open = new Set<Promise<unknown>>();
   private hasRejection = false;
-  private openPromises = 0;
   private readonly deferred: readonly DeferredCall[];
 
   constructor(deferred: readonly DeferredCall[]) {
@@ -26,8 +27,8 @@ export class UnawaitedWork {
 
   /** Takes a promise of `ctx.waitUntil`. */
   add(promise: Promise<unknown>): void {
-    this.openPromises += 1;
-    void promise.catch(this.rejected).then(() => (this.openPromises -= 1));
+    this.open.add(promise);
+    void promise.catch(this.rejected).then(() => this.open.delete(promise));
   }
 
   /** Gives those promises as many microtasks as one that is awaited. */
@@ -54,7 +55,7 @@ export class UnawaitedWork {
 
   /** Work that waits for a binding can only go on after the call. */
   private get isOpen(): boolean {
-    return this.openPromises > 0 && this.deferred.length === 0;
+    return this.open.size > 0 && this.deferred.length === 0;
   }
 
   /** A library can have replaced the error of the refusal. */
