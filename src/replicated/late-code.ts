@@ -20,6 +20,7 @@ interface NodeGlobals {
 /** An import would keep a Worker with `no_nodejs_compat` from starting. */
 const hooks = (globalThis as NodeGlobals).process?.getBuiltinModule?.("node:async_hooks");
 const runs = asyncStorage<MethodRun>();
+export const knowsRuns = runs !== undefined;
 
 /** Undefined without Node.js compatibility. */
 export function asyncStorage<Value>(): AsyncStorage<Value> | undefined {
@@ -31,9 +32,10 @@ export function runAs<Result>(run: MethodRun, work: () => Result): Result {
   return runs === undefined ? work() : runs.run(run, work);
 }
 
-/** Whether the present code follows from code of a class. */
-export function isInRun(): boolean {
-  return runs?.getStore() !== undefined;
+/** Whether the present code follows from code of a class, or from this run of it. */
+export function isInRun(run?: MethodRun): boolean {
+  const present = runs?.getStore();
+  return present !== undefined && present === (run ?? present);
 }
 
 /** The state of the run to which the present code belongs. */

@@ -13,7 +13,7 @@ import { maxChangeBytes, type Recorder, WroteTooMuch } from "./tables/recorder.t
 import { differenceOf, type Run } from "./rehearsal.ts";
 import { type Code, type Parts, type ReplicatedClass, type Scope, StorageFailure } from "./replicated-class.ts";
 import type { RowCapture } from "./tables/row-capture.ts";
-import { enterSameWorld, type Moment } from "./same-world.ts";
+import { enterSameWorld, keepTimers, type Moment } from "./same-world.ts";
 import { alarmMethod } from "./schedules.ts";
 import type { Statement } from "./tables/statement.ts";
 import { valuesTable } from "./tables/stored-values.ts";
@@ -296,7 +296,20 @@ export class Methods {
       uses += 1;
       promises += 1;
     };
-    const leaveWorld = enterSameWorld(moment, { progress, yielded, refused: unawaited.refused });
+    const observer = { progress, yielded, refused: unawaited.refused };
+    let leaveWorld = enterSameWorld(moment, observer);
+    let refusesDelays = true;
+    const keepOnlyTimers = (): void => {
+      leaveWorld();
+      leaveWorld = keepTimers(run, observer, refusesDelays);
+    };
+    // Only the next event shows that the code has come to its end.
+    function* linger(): Steps<void> {
+      if (object.linger === undefined || (changes === "nothing" && awaited === undefined)) return;
+      keepOnlyTimers();
+      leaveScope();
+      yield { event: object.linger(scope) };
+    }
     try {
       let value: unknown;
       try {
@@ -309,7 +322,8 @@ export class Methods {
         if (isAtWork) this.awaiting.add(method);
         if (!isPromise(value) && (isAtWork || runner.canAwait)) {
           // Classes of earlier releases can reach the outside from such code.
-          if (!isAtWork) leaveWorld();
+          refusesDelays = isAtWork;
+          if (!isAtWork) keepOnlyTimers();
           yield { progress };
         }
       }
@@ -322,11 +336,7 @@ export class Methods {
         value = yield { promise, progress, unblock: () => startNested(scope) };
         yield* unawaited.settle(progress);
       }
-      if (runner.canAwait && changes !== "nothing" && object.linger !== undefined) {
-        leaveWorld();
-        leaveScope();
-        yield { event: object.linger(scope) };
-      }
+      if (runner.canAwait) yield* linger();
       unawaited.throwIfCutShort(awaited !== undefined);
       if (unawaited.refusal !== null) object.failed(method, unawaited.refusal);
       refuseOtherWrites?.();
@@ -345,6 +355,11 @@ export class Methods {
         run.state = "abandoned";
         runAs(run, () => dropCalls(sql.deferred));
         yield { progress };
+      }
+      if (runner.canAwait) {
+        // An error often leaves work behind, as in `Promise.all`. It must not run into the next call.
+        if (run.state === "valid") run.state = ending;
+        yield* linger();
       }
       if (this.followsHangingCode && hanging?.has(run) === true) {
         throw new NeedsNewInstance("A call may wait for one that has failed");

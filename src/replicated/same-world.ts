@@ -1,7 +1,9 @@
 /** Runs a method so that it does the same each time: time and chance come from the call, and nothing else gets in. */
 
 import { Chance } from "./chance.ts";
-import { type InstantTimer, InstantTimers, type TimerObserver } from "./instant-timers.ts";
+import { InstantTimers, type TimerObserver } from "./instant-timers.ts";
+import { isInRun, knowsRuns, type MethodRun } from "./late-code.ts";
+import { Loan } from "./loan.ts";
 
 /** What a call brings with it. */
 export interface Moment {
@@ -17,6 +19,8 @@ export interface WorldObserver extends TimerObserver {
 }
 
 let present: WorldObserver | undefined;
+/** Ends the last `keepTimers`. Globals must be put back in reverse order, and the microtasks of that run are over when another begins. */
+let endKeptTimers: (() => void) | undefined;
 
 const noWaiting = "a replicated method ends before anything else happens";
 /** What code must not reach during a call, with what to use in its place. */
@@ -32,60 +36,79 @@ const outside = {
  * Returns the function that ends it. Call that before the next event of the isolate, whose other objects need the real globals.
  */
 export function enterSameWorld({ timeMs, seed, clock }: Moment, observer?: WorldObserver): () => void {
+  endKeptTimers?.();
   present = observer;
   const chance = new Chance(seed);
-  const undo: (() => void)[] = [];
-  // A library can keep one of these functions, as `uuid` does at its first use. After the call it stands for the present one.
-  const lend = (owner: object, name: string, during: (...args: never[]) => unknown): (() => void) =>
-    replace(owner, name, function (...args: unknown[]): unknown {
-      return Reflect.apply(
-        undo.length > 0 ? during : (Reflect.get(owner, name) as typeof during),
-        owner,
-        args,
-      ) as unknown;
-    });
-  let instant: InstantTimers | undefined;
-  // Few calls have timers, and each replaced global takes time.
-  const lendTimers = (): InstantTimers => {
-    const timers = new InstantTimers(observer);
-    for (const name of ["clearTimeout", "clearImmediate"]) {
-      const clear = Reflect.get(globalThis, name) as ((id: unknown) => void) | undefined;
-      undo.push(lend(globalThis, name, (id: unknown) => void (timers.cancel(id) || clear?.(id))));
-    }
-    return timers;
-  };
-  const startTimer = (name: string, callback: Callback, delayMs: number, args: readonly unknown[]): InstantTimer =>
-    (delayMs > 0 ? undefined : (instant ??= lendTimers()).start(() => callback(...args))) ?? refuseUse(name, noWaiting);
-  undo.push(
-    lend(globalThis, "setTimeout", (callback: Callback, delayMs = 0, ...args: unknown[]) =>
-      startTimer("setTimeout()", callback, delayMs, args),
-    ),
-    lend(globalThis, "setImmediate", (callback: Callback, ...args: unknown[]) =>
-      startTimer("setImmediate()", callback, 0, args),
-    ),
-    lend(Date, "now", () => timeMs),
-    ...(clock === undefined ? [] : [replace(globalThis, "Date", countingDate(clock))]),
-    lend(Math, "random", () => chance.number()),
-    lend(crypto, "randomUUID", () => chance.uuid()),
-    lend(crypto, "getRandomValues", (view: ArrayBufferView | null) => {
-      if (view !== null) chance.draw(new Uint8Array(view.buffer, view.byteOffset, view.byteLength));
-      return view;
-    }),
-    ...refusals.map(([name, refuse]) =>
-      typeof refuse === "function" ? lend(globalThis, name, refuse as () => never) : replace(globalThis, name, refuse),
-    ),
-  );
+  const loan = new Loan();
+  lendTimers(loan, observer, (name) => refuseUse(`${name}()`, noWaiting));
+  loan.lend(Date, "now", () => timeMs);
+  if (clock !== undefined) loan.replace(globalThis, "Date", countingDate(clock));
+  loan.lend(Math, "random", () => chance.number());
+  loan.lend(crypto, "randomUUID", () => chance.uuid());
+  loan.lend(crypto, "getRandomValues", (view: ArrayBufferView | null) => {
+    if (view !== null) chance.draw(new Uint8Array(view.buffer, view.byteOffset, view.byteLength));
+    return view;
+  });
+  for (const [name, refuse] of refusals) {
+    if (typeof refuse === "function") loan.lend(globalThis, name, refuse as () => never);
+    else loan.replace(globalThis, name, refuse);
+  }
   return () => {
-    if (undo.length > 0) present = undefined;
-    for (const restore of undo.splice(0).toReversed()) restore();
+    if (loan.isOpen) present = undefined;
+    loan.end();
   };
 }
 
-type Callback = (...args: unknown[]) => void;
+/**
+ * For the rest of a run after its world has ended. Its timers without a delay still fire before the next event, however long it
+ * computes. Other code gets real timers, so this may last beyond that event. Returns the function that ends it.
+ *
+ * @param refusesDelays otherwise the run gets real timers for these
+ */
+export function keepTimers(run: MethodRun, observer: WorldObserver, refusesDelays: boolean): () => void {
+  endKeptTimers?.();
+  const loan = new Loan();
+  const refuse = (name: string): void => {
+    if (refusesDelays) refuseUse(`${name}()`, noWaiting, observer);
+  };
+  if (knowsRuns) lendTimers(loan, observer, refuse, () => isInRun(run));
+  return (endKeptTimers = () => loan.end());
+}
 
-function refuseUse(name: string, advice: string): never {
+/** @param refuse called before the run would get a real timer */
+function lendTimers(
+  loan: Loan,
+  observer: TimerObserver | undefined,
+  refuse: (name: string) => void,
+  isOwn = (): boolean => true,
+): void {
+  let instant: InstantTimers | undefined;
+  // Few calls have timers, and each replaced global takes time.
+  const begin = (): InstantTimers => {
+    const timers = new InstantTimers(observer);
+    for (const name of ["clearTimeout", "clearInterval", "clearImmediate"]) {
+      const clear = Reflect.get(globalThis, name) as Callback | undefined;
+      loan.lend(globalThis, name, (id: unknown) => void (timers.cancel(id) || clear?.(id)));
+    }
+    return timers;
+  };
+  for (const name of ["setTimeout", "setImmediate"]) {
+    const real = Reflect.get(globalThis, name) as Callback;
+    loan.lend(globalThis, name, (callback: Callback, ...rest: unknown[]) => {
+      if (!isOwn()) return real(callback, ...rest);
+      const [delayMs, ...args] = name === "setTimeout" ? rest : [0, ...rest];
+      const timer = Number(delayMs) > 0 ? undefined : (instant ??= begin()).start(() => callback(...args));
+      if (timer === undefined) refuse(name);
+      return timer ?? real(callback, ...rest);
+    });
+  }
+}
+
+type Callback = (...args: unknown[]) => unknown;
+
+function refuseUse(name: string, advice: string, observer = present): never {
   const error = new Error(`${name} can't be used in a replicated method: ${advice}.`);
-  present?.refused(error, advice === noWaiting);
+  observer?.refused(error, advice === noWaiting);
   throw error;
 }
 
@@ -96,21 +119,6 @@ const refusals = Object.entries(outside).map(([name, advice]) => {
   // These are objects with methods.
   return [name, ["scheduler", "caches"].includes(name) ? new Proxy({}, { get: refuse }) : refuse] as const;
 });
-
-/** Replaces a property, and returns the function that puts it back. */
-function replace(owner: object, name: string, value: unknown): () => void {
-  const before = Object.getOwnPropertyDescriptor(owner, name);
-  Object.defineProperty(owner, name, {
-    value,
-    configurable: true,
-    writable: true,
-    enumerable: before?.enumerable ?? true,
-  });
-  return () => {
-    if (before === undefined) Reflect.deleteProperty(owner, name);
-    else Object.defineProperty(owner, name, before);
-  };
-}
 
 function countingDate(clock: { reads: number }): DateConstructor {
   return new Proxy(Date, {

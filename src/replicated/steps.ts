@@ -40,8 +40,6 @@ export class WaitsForOutside extends TypeError {}
 export const maxIdleMicrotasks = 100_000;
 /** Code that nothing awaits keeps the globals of its call for so many. Each call that can have such code pays for them. */
 export const quietMicrotasks = 1000;
-/** An error often leaves work behind, as in `Promise.all`. Effect's scheduler would stop for good at a timer that it sets after the call. */
-const quietAfterError = 10_000;
 
 /** Undoes all that the steps write if they throw. */
 export function* attempt<Result>(steps: Steps<Result>): Steps<Result> {
@@ -141,8 +139,8 @@ export class Runner {
   }
 
   /**
-   * A full-text index whose creation is undone stays in SQLite's transaction, and fails it when it writes what it has in memory
-   *. A savepoint makes it write that now.
+   * A full-text index whose creation is undone stays in SQLite's transaction, and fails it when it writes what it has in memory.
+   * A savepoint makes it write that now.
    */
   private undoing(restore: () => void): void {
     if (this.hasSearches()) this.transactions.attempt(() => undefined);
@@ -178,9 +176,6 @@ async function waitFor(step: Exclude<Step, { attempt: unknown }>): Promise<unkno
   if ("event" in step) return await step.event;
   try {
     return "promise" in step ? await settled(step) : undefined;
-  } catch (error) {
-    await quiet(step.progress, quietAfterError);
-    throw error;
   } finally {
     await quiet(step.progress);
   }

@@ -461,16 +461,37 @@ test("the work of waitUntil ends within the call of an async method, or fails it
   expect(await object.exec("SELECT a FROM t")).toEqual([[1]]);
 });
 
-test("work that an error has left behind still gets the timers of its call", async () => {
+async function computeLong(): Promise<void> {
+  for (let wait = 0; wait < 30_000; wait += 1) await Promise.resolve();
+}
+
+test("work that an error has left behind ends before the next call, however long it computes", async () => {
   const object = lab("left-behind", "CREATE TABLE t (a)");
-  const seen: unknown[] = [];
+  let open = 0;
   const job = async ({ sql }: Kept): Promise<void> => {
-    for (let wait = 0; wait < 3000; wait += 1) await Promise.resolve();
-    await sleep(0);
-    seen.push(sql.exec("INSERT INTO t VALUES (1) RETURNING a").one());
+    open += 1;
+    for (let turn = 0; turn < 3; turn += 1) await computeLong().then(() => sleep(0));
+    open -= 1;
+    sql.exec("INSERT INTO t VALUES (1)");
   };
-  await expect(object.wait((kept) => Promise.all([job(kept), Promise.reject(new Error("no"))]))).rejects.toThrow("no");
-  expect([seen[0], await object.exec("SELECT a FROM t")]).toEqual([{ a: 1 }, []]);
+  const fail = (kept: Kept) => Promise.all([Promise.reject(new Error(`${open} open`)), job(kept)]);
+  const errors = await Promise.all([1, 2, 3].map(() => object.wait(fail).catch(String)));
+  expect(new Set(errors)).toEqual(new Set(["Error: 0 open"]));
+  expect(await object.exec("SELECT a FROM t")).toEqual([]);
+});
+
+test("work that is not awaited has the timers of its call, however long it computes", async () => {
+  const object = lab("long-work", "CREATE TABLE t (a)");
+  const job = async ({ sql }: Kept): Promise<void> => {
+    for (let turn = 0; turn < 3; turn += 1) await computeLong().then(() => sleep(0));
+    clearInterval(setTimeout(() => sql.exec("INSERT INTO t VALUES (2)"), 0));
+    const refusal = await sleep(5).catch(String);
+    sql.exec("INSERT INTO t VALUES (?)", String(refusal));
+  };
+  const real = setTimeout;
+  await object.wait((kept) => Promise.resolve(void job(kept)));
+  expect(await object.exec("SELECT a FROM t")).toEqual([[expect.stringContaining("setTimeout() can't be used")]]);
+  expect(setTimeout).toBe(real);
 });
 
 test("a refusal in work that is not awaited fails its call, unless the class catches it", async () => {
