@@ -13,7 +13,6 @@ import { readLocation } from "../support/distances.ts";
 import { encodeJson } from "../protocol/json.ts";
 import { epochOf } from "../protocol/membership.ts";
 import { endsAtHeader, limitedMark } from "../protocol/stream.ts";
-import type { Share } from "../support/memory.ts";
 import { Deadline } from "../support/time.ts";
 import { encodeLimitedStream } from "./access/access-codec.ts";
 import { type Access, authorized, callerHeaders, laterCheck, openingAgeMs, requireRole } from "./access/access.ts";
@@ -22,7 +21,7 @@ import { ApiError, notUnderstood, sentenceOf } from "./errors.ts";
 import { KnownGroups } from "./groups/known-groups.ts";
 import { askForLeader } from "./routing/discovery.ts";
 import { firstDiscoveryMs, maxDiscoveryMs } from "./routing/group-view.ts";
-import { shareOfRepeatedOpening, shareOfRepeatedRead, withReportMemory } from "./routing/inquiries.ts";
+import { withReportMemory } from "./routing/inquiries.ts";
 import { Attempts, isProposal, type LeaderCall, LeaderSearch } from "./routing/leader-search.ts";
 import {
   type CallResult,
@@ -57,7 +56,7 @@ import {
   type SubscribeOptions,
   type SubscribeRequest,
 } from "./streams/subscription.ts";
-import { countdown, defaultTimeoutMs, type Target } from "./target.ts";
+import { countdown, type Target } from "./target.ts";
 
 export type { NodeAnswer } from "./routing/node-call.ts";
 export type { BatchAnswer } from "./routing/proposals.ts";
@@ -297,10 +296,11 @@ export class ClusterClient {
   /** Calls all nodes at the same time, and waits up to `limitMs` for each. */
   callAll(target: Target, path: NodeCall["path"], limitMs: number): Promise<NodeAttempt[]> {
     return this.authorized(target, async (access) => {
-      const timeoutMs = Math.min(target.timeoutMs, limitMs);
       // The metrics count the requests and the bytes of all callers.
       if (path !== internalPath.status) permitWhole(access);
-      return await withReportMemory({ path, timeoutMs: target.timeoutMs }, this.members(target).length, async () => {
+      const { length } = this.members(target);
+      return await withReportMemory({ path, timeoutMs: target.timeoutMs }, length, async (remainingMs) => {
+        const timeoutMs = Math.min(remainingMs, limitMs);
         // The status of any node includes members that wrangler.toml does not list.
         const isKnown = path === internalPath.status || this.nodes.view(target).members !== undefined;
         if (!isKnown) await askForLeader(this.nodes, target, Math.min(timeoutMs, firstDiscoveryMs));
@@ -395,6 +395,9 @@ export class ClusterClient {
       const known = isProposal(call.path) ? generations?.get(target.group) : undefined;
       if (known !== undefined && known < (this.lastPosition(target.group)?.generation ?? 0)) {
         await this.refuseSuccessor(target, search, known);
+      } else if (leader !== undefined && !sharesRequests(call) && !search.admits(leader)) {
+        await search.awaitTurn();
+        continue;
       } else if (leader !== undefined) {
         const sent = this.nodes.awaitLeader(target, leader, send(leader, search.nextCall("linearizable")), {
           isRepeatable: search.mayRepeat,
@@ -443,7 +446,6 @@ export class ClusterClient {
   ): Promise<NodeAnswer> {
     const search = new LeaderSearch(this.nodes, target, readCall(internalPath.query, query, bounds));
     let waitedInVain = false;
-    let share: Share | undefined;
     const { body, position } = await callInTurn<Exclude<CallResult, Unserved>>(search, {
       needsLeader: consistency === "linearizable" || bounds.maxStalenessMs !== undefined,
       members: () => this.nodes.byDistance(target, members),
@@ -452,7 +454,6 @@ export class ClusterClient {
         // Only the leader knows whether the group has reached the index that this node has waited for.
         const result = await this.nodes.call(member, search.nextCall(waitedInVain ? "linearizable" : consistency));
         if (result.kind === "answer" && members.length > 1) this.nodes.reconsider(target, member, Date.now() - startMs);
-        if (result.kind !== "answer") share ??= shareOfRepeatedRead(search.remainingMs);
         const isTimeout = result.kind === "refusal" && result.refusal.code === "timeout";
         waitedInVain = bounds.minIndex !== undefined && !waitedInVain && isTimeout;
         return result;
@@ -460,7 +461,7 @@ export class ClusterClient {
       isLast: (failures) =>
         once || failures.every((one) => one.kind === "refusal" && handlingOf(one.refusal.code).isLasting === true),
       prepare: () => this.wakeLeader(search, consistency),
-    }).finally(() => share?.release());
+    });
     return { body, position, ambiguous: false };
   }
 
@@ -477,7 +478,6 @@ export class ClusterClient {
     // The discovery measures which nodes are near.
     const isLeaderNeeded = node === undefined && consistency === "linearizable" && nodes.location === null;
     if (isLeaderNeeded && nodes.knownLeader(target) === undefined) await search.discover();
-    let share: Share | undefined;
     return await callInTurn<Opened<Stream>>(search, {
       needsLeader: consistency === "linearizable" || bounds.maxStalenessMs !== undefined,
       members: async () => {
@@ -492,10 +492,6 @@ export class ClusterClient {
         if (opening.kind === "refusal" && isBadRequest(opening)) {
           throw search.error("unavailable", sentenceOf(opening.refusal.message));
         }
-        // Until then all go on at once, as they must when a node with many streams fails.
-        if (opening.kind !== "open" && search.passedMs > defaultTimeoutMs) {
-          share ??= await shareOfRepeatedOpening(search.remainingMs, () => search.next(false));
-        }
         return opening;
       },
       prepare: async () => {
@@ -503,7 +499,7 @@ export class ClusterClient {
         await search.discover();
         if (node !== undefined) await this.wakeLeader(search, consistency);
       },
-    }).finally(() => share?.release());
+    });
   }
 }
 
@@ -515,8 +511,12 @@ async function callInTurn<Served extends { readonly kind: "answer" | "open" }>(
   for (;;) {
     const failures: Unserved[] = [];
     let rest = [...(await rounds.members())];
-    let isChecked = false;
+    let [isChecked, isCrowded] = [false, false];
     for (let member = rest.shift(); member !== undefined; member = rest.shift()) {
+      if (!search.admits(member)) {
+        isCrowded = true;
+        continue;
+      }
       const result = await rounds.call(member);
       if (result.kind === "answer" || result.kind === "open") return result;
       const failed = result as Unserved;
@@ -533,11 +533,21 @@ async function callInTurn<Served extends { readonly kind: "answer" | "open" }>(
       // The leader may be among the silent ones, and the next node would wait for it in vain.
       if (rounds.needsLeader && failed.kind === "unreachable") search.discoverMeanwhile();
     }
+    if (isCrowded) {
+      await search.awaitTurn();
+      if (failures.length > 0) await rounds.prepare();
+      continue;
+    }
     if (failures.every(isOverloaded)) throw search.error("overloaded", "The nodes have too many streams or requests.");
     if (rounds.isLast?.(failures) === true) throw search.exhausted();
     await search.next(false);
     await rounds.prepare();
   }
+}
+
+/** A crowd of these calls reaches the leader in a few bundles. */
+function sharesRequests({ path }: LeaderCall): boolean {
+  return path === internalPath.propose || path === internalPath.query;
 }
 
 function withLast(members: readonly MemberSpecification[], last: string | null | undefined): MemberSpecification[] {

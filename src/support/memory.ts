@@ -42,10 +42,6 @@ const maxParts = {
   reports: 0.15,
   /** Open calls for a status or a quorum read, of which a request makes several at once. They never wait: no further search begins. */
   searches: 0.3,
-  /** Reads that go from node to node, with what their earlier calls have left. They never wait. */
-  repeatedReads: 0.2,
-  /** The same for streams that are being opened. Further ones pause, because they may continue a stream whose node has failed. */
-  repeatedOpenings: 0.2,
   /** The values that observers of elections have seen last. They never wait. */
   observers: 0.5,
   /** The largest request of each open stream of etcd's API, and what it has not parsed yet. They never wait. */

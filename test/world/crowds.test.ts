@@ -1,6 +1,7 @@
 /** Tests crowds of requests of which each calls all nodes. */
 
 import { expect, test } from "vitest";
+import { maxQueuedCalls } from "../../src/cluster/routing/call-window.ts";
 import { begin, served } from "./scenes.ts";
 import { User } from "./user.ts";
 import { inWorld } from "./world.ts";
@@ -30,17 +31,28 @@ test.each(["metrics", "cluster", "readyz", "kv/k?node=n9"])(
   },
 );
 
-test("only a part of a crowd of stale reads goes on from a node that hangs", async () => {
-  await inWorld({ seed: 1, map: "A", commitMs: 15, keepLeader: true }, async (world) => {
-    world.timeline.isTracing = false;
-    await begin(world);
-    const user = new User(world, "eu");
-    const statuses = async (): Promise<Set<number>> => {
-      const answers = await Promise.all(Array.from({ length: 600 }, () => user.get("?consistency=stale")));
-      return new Set(answers.map(({ status }) => status));
-    };
-    world.network.faults.set("weur", "hanging");
-    expect(await statuses()).toEqual(new Set([200, 429]));
-    expect(await statuses()).toEqual(new Set([200]));
-  });
-});
+test.each(["kv/k?consistency=stale", "watch?key=k"])(
+  "a node that hangs gets only a part of a crowd of GET %s, and the others serve all",
+  async (path) => {
+    await inWorld({ seed: 1, map: "A", commitMs: 15, keepLeader: true }, async (world) => {
+      world.timeline.isTracing = false;
+      await begin(world);
+      const user = new User(world, "eu");
+      const { node: near } = await user.get("?consistency=stale");
+      world.network.faults.set("weur", "hanging");
+      const deliveryOf = world.network.deliveryOf.bind(world.network);
+      let calls = 0;
+      world.network.deliveryOf = (passage) => {
+        if (/query|subscribe/.test(passage.what) && passage.to.endsWith(`/${near}`)) calls += 1;
+        return deliveryOf(passage);
+      };
+      const crowd = 4 * maxQueuedCalls;
+      const answers = await Promise.all(
+        Array.from({ length: crowd }, () => (path.startsWith("watch") ? user.watch() : user.ask("GET", path))),
+      );
+      expect(new Set(answers.map(({ status }) => status))).toEqual(new Set([200]));
+      expect(calls).toBeGreaterThanOrEqual(maxQueuedCalls);
+      expect(calls).toBeLessThan(2 * maxQueuedCalls);
+    });
+  },
+);

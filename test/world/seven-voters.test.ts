@@ -26,3 +26,22 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8])("a slow leader is replaced while two voters 
     expect(world.leader()).not.toBe("n1");
   });
 });
+
+test("a crowd of stale reads shares the search for the nodes that hang", async () => {
+  await inWorld({ ...settings, seed: 1 }, async (world) => {
+    world.timeline.isTracing = false;
+    for (const { id, locationHint } of members) world.regions.set(id, locationHint);
+    await begin(world);
+    world.network.faults.set("weur", "hanging");
+    const deliveryOf = world.network.deliveryOf.bind(world.network);
+    let statuses = 0;
+    world.network.deliveryOf = (passage) => {
+      if (passage.what === "/status" && passage.way === "request") statuses += 1;
+      return deliveryOf(passage);
+    };
+    const user = new User(world, "eu");
+    const answers = await Promise.all(Array.from({ length: 100 }, () => user.get("?consistency=stale")));
+    expect(answers.filter(({ status }) => status !== 200)).toEqual([]);
+    expect(statuses).toBeLessThan(answers.length);
+  });
+});

@@ -2,7 +2,9 @@
 
 import type { MemberSpecification } from "../../protocol/calls.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
+import { maxOpenRequests } from "../../support/memory.ts";
 import { CallBundler } from "./call-bundler.ts";
+import { CallWindow } from "./call-window.ts";
 import type { Position } from "./node-call.ts";
 
 /** The members of a group at `index`, up to which the reporting node had applied the log. */
@@ -20,6 +22,8 @@ export const maxDiscoveryMs = 5000;
 const sameMs = 20;
 /** An overloaded leader has work for longer than this, so it does not run out of work during the pause. */
 const overloadPauseMs = 100;
+/** An object takes about so long for a request. */
+const turnMs = 1;
 const maxDiscoveries = 4;
 const maxSilentNodes = 16;
 /** After a quorum read has failed, reads go to the leader for this time. */
@@ -43,6 +47,7 @@ const pausesMs = {
   askDoubted: maxDiscoveryMs,
   learnMembers: 60_000,
   measureLate: promptMs,
+  findSilent: 100,
 } as const;
 
 type OccasionalCall = keyof typeof pausesMs;
@@ -64,6 +69,8 @@ export class GroupView {
   private readonly silentSinceMs = new BoundedMap<string, number>(maxSilentNodes);
   /** For each node, when its last prompt response arrived. */
   private readonly heardAtMs = new BoundedMap<string, number>(maxSilentNodes);
+  private readonly windows = new BoundedMap<string, CallWindow>(maxSilentNodes);
+  private lastTurnAtMs = 0;
   private reportsEndMs = Number.NEGATIVE_INFINITY;
   /** When each kind of call in `pausesMs` was last made. */
   private readonly madeAtMs: Partial<Record<OccasionalCall, number>> = {};
@@ -123,6 +130,24 @@ export class GroupView {
     const recorded = await read();
     if (recorded.length > 0) this.regionsReadAtMs = Number.NEGATIVE_INFINITY;
     return recorded;
+  }
+
+  windowOf(node: string): CallWindow {
+    return this.windows.ensure(node, () => new CallWindow());
+  }
+
+  /** How long a request waits that no node has admitted. They take turns, because thousands of timers would keep the isolate busy. */
+  nextTurnMs(): number {
+    const nowMs = Date.now();
+    this.lastTurnAtMs = Math.min(Math.max(this.lastTurnAtMs, nowMs), nowMs + maxOpenRequests * turnMs) + turnMs;
+    return this.lastTurnAtMs - nowMs;
+  }
+
+  /** Call it when any call begins, and its result when the node has responded. */
+  beginCall(node: string): () => void {
+    const window = this.windows.get(node);
+    const sent = window?.sent ?? 0;
+    return () => window?.responded(sent);
   }
 
   called(node: string, nowMs: number): void {

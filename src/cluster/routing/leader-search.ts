@@ -113,6 +113,7 @@ export class LeaderSearch {
   private electionRequests = 0;
   private chancesLeft = leaderChances;
   private isChecking = false;
+  private hasFailed = false;
   /** Whether an attempt may still take effect. */
   private ambiguous = false;
   /** How many leaders were called without a pause. */
@@ -324,6 +325,18 @@ export class LeaderSearch {
     await this.nodes.call(chosen, { ...call, suspect: suspect ?? "" });
   }
 
+  /** Whether the next attempt may go to this node now, see `CallWindow`. */
+  admits({ id }: MemberSpecification): boolean {
+    return this.view.windowOf(id).admit();
+  }
+
+  /** Pauses because a node has admitted no call. Throws after the deadline. */
+  async awaitTurn(): Promise<void> {
+    if (!this.hasFailed) [this.failure, this.reason] = ["overloaded", overloadedSentence];
+    await pause(Math.max(0, Math.min(this.view.nextTurnMs(), this.remainingMs)));
+    await this.next(false);
+  }
+
   /** The call of the next attempt. Throws after the deadline. */
   nextCall(consistency: Consistency): NodeCall {
     const { path, body, areLines = false, bounds = {} } = this.call;
@@ -397,7 +410,11 @@ export class LeaderSearch {
   async withoutSilent(members: MemberSpecification[], failures: readonly Unserved[]): Promise<MemberSpecification[]> {
     const timeoutMs = Math.min(this.remainingMs, Math.max(firstDiscoveryMs, Math.ceil(this.passedMs / 4)));
     if (timeoutMs <= 0 || !maySearch()) return members;
+    // The calls of a crowd would keep slow nodes from their heartbeats.
+    const isAsking = this.view.may("findSilent");
+    if (!isAsking) await pause(Math.min(timeoutMs, firstDiscoveryMs));
     const heard = members.filter(({ id }) => !this.view.doubts(id));
+    if (!isAsking) return heard.length > 0 ? heard : members;
     const isMajority =
       2 * (heard.length + failures.filter(({ kind }) => kind === "refusal").length) > members.length + failures.length;
     // Each round would wait for the same silent minority.
@@ -411,6 +428,7 @@ export class LeaderSearch {
 
   /** Records an attempt without a result. Throws if it may still take effect and must not be repeated. */
   private failedAttempt(failure: Failure, ambiguous: boolean, reason?: string): void {
+    this.hasFailed = true;
     this.failure = failure;
     this.reason = reason;
     const { path } = this.call;

@@ -138,11 +138,13 @@ export class NodeClient {
     view.called(member.id, startMs);
     const [isUnheard, isLossy] = [view.isUnheard(member.id, startMs), view.isLossy(member.id, startMs)];
     const share = shareOfSearch(call);
+    const responded = view.beginCall(member.id);
     const attempt = await view.bundler.call(
       member,
       isUnheard || isLossy ? { ...call, isUnheard, isLossy, ...(isLossy && { from: this.location }) } : call,
     );
     share?.release();
+    if ("position" in attempt) responded();
     if (attempt.kind === "answer" && attempt.nominee !== undefined) {
       call.keepAlive?.(probeNominee(view.bundler, call, member, attempt.nominee));
     }
@@ -179,7 +181,9 @@ export class NodeClient {
     open: (call: NodeCall) => Promise<Opening<Stream>>,
   ): Promise<Opening<Stream>> {
     const startMs = Date.now();
+    const responded = this.view(call).beginCall(member.id);
     const opening = await open({ ...call, isUnheard: this.view(call).isUnheard(member.id, startMs) });
+    if ("position" in opening) responded();
     this.learn(member.id, opening, call, startMs);
     return opening;
   }
