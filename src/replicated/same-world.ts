@@ -92,12 +92,13 @@ function lendTimers(
     }
     return timers;
   };
+  const start = (fire: () => void): unknown => (instant ??= begin()).start(fire);
   for (const name of ["setTimeout", "setImmediate"]) {
     const real = Reflect.get(globalThis, name) as Callback;
     loan.lend(globalThis, name, (callback: Callback, ...rest: unknown[]) => {
       if (!isOwn()) return real(callback, ...rest);
       const [delayMs, ...args] = name === "setTimeout" ? rest : [0, ...rest];
-      const timer = Number(delayMs) > 0 ? undefined : (instant ??= begin()).start(() => callback(...args));
+      const timer = Number(delayMs) > 0 ? undefined : start(() => callback(...args));
       if (timer === undefined) refuse(name);
       return timer ?? real(callback, ...rest);
     });
