@@ -8,6 +8,8 @@ const known = new WeakMap<object, boolean>();
 const noted = new WeakSet<object>();
 /** Exists on a node that has restarted with such a class. */
 const table = "raft_watch_async";
+/** Exists only from a restart to the next start, because a deploy can change the methods. */
+const methodsTable = "raft_watch_awaiting";
 
 /**
  * Nothing shows that a method has started a promise, until its code runs after the call. So this reads the source of the class.
@@ -39,10 +41,15 @@ export function noteAsyncCode(subclass: object): void {
 }
 
 /** Call it before a restart. In another isolate the node would find out again, and restart again. */
-export function storeAsyncNote(subclass: object, sql: Sql): void {
+export function storeAsyncNote(subclass: object, awaiting: ReadonlySet<string>, sql: Sql): void {
   if (noted.has(subclass)) sql.exec(`CREATE TABLE IF NOT EXISTS ${table} (id INTEGER PRIMARY KEY)`);
+  if (awaiting.size > 0) sql.exec(`CREATE TABLE IF NOT EXISTS ${methodsTable} (name TEXT)`);
+  for (const name of awaiting) sql.exec(`INSERT INTO ${methodsTable} VALUES (?)`, name);
 }
 
-export function loadAsyncNote(subclass: object, sql: Sql): void {
+export function loadAsyncNote(subclass: object, awaiting: Set<string>, sql: Sql): void {
   if (hasTable(sql, table)) noteAsyncCode(subclass);
+  if (!hasTable(sql, methodsTable)) return;
+  for (const { name } of sql.exec<{ name: string }>(`SELECT name FROM ${methodsTable}`).toArray()) awaiting.add(name);
+  sql.exec(`DROP TABLE ${methodsTable}`);
 }

@@ -158,6 +158,10 @@ export class CommandPreparer {
         awaited.outcome = { prepared: first };
         return;
       }
+      // It may hold a lock of the class, or write when the second run wakes it.
+      if ((this.host.object.instance?.cutOff.size ?? 0) > 0) {
+        throw new NeedsNewInstance("The first run of a method has not ended");
+      }
       if (hasGoneOn) this.host.state.forgetAttempt();
       // Entries of another leader can have come meanwhile.
       this.host.capture.startNoting();

@@ -1,6 +1,6 @@
 /** Holds back what a method calls on the Worker's bindings until its call has taken effect. */
 
-import { hasOwnGetter, hideFromLateCode, presentState, refuseLateCode } from "./late-code.ts";
+import { hasOwnGetter, hideFromLateCode, presentRun, presentState, refuseLateCode } from "./late-code.ts";
 
 /** Returns a namespace whose calls count towards those that a node may make at once. */
 export type LimitCalls = (namespace: DurableObjectNamespace) => DurableObjectNamespace;
@@ -61,10 +61,15 @@ export function replaceBindings(env: object, holder: object): () => void {
 
 /** Call it after a run that has failed, whose code may go on. That code then reaches neither these bindings nor `fetch`. */
 export function shutOutLateCode(env: object, holder: object): void {
+  watchLateCode(env, holder);
+  hideFromLateCode(globalThis, "fetch", (value) => (presentState() === "valid" ? value : refuseLateCode));
+}
+
+/** Gives stand-ins to late code alone, so this can last while other objects run. */
+export function watchLateCode(env: object, holder: object): void {
   for (const { owner, name } of bindingsIn(env, holder)) {
     hideFromLateCode(owner, name, (value) => (isBinding(value) ? standIn(() => value, value) : value));
   }
-  hideFromLateCode(globalThis, "fetch", () => refuseLateCode);
 }
 
 /**
@@ -142,7 +147,8 @@ export function real<Value>(value: Value): Value {
 /** Throws an error for code whose call has failed. A library that began its loop in such a call can serve later ones. */
 function presentList(): DeferredCall[] | null {
   const state = presentState();
-  return state === "abandoned" || (state === "failed" && current === null) ? refuseLateCode() : current;
+  if (state === "abandoned" || (state === "failed" && current === null)) refuseLateCode();
+  return current ?? (presentRun()?.deferred as DeferredCall[] | undefined) ?? null;
 }
 
 function bindingsIn(env: object, holder: object): readonly { owner: object; name: string }[] {

@@ -4,6 +4,10 @@
 export interface MethodRun {
   /** `abandoned`: it has failed because it waited for the outside. */
   state: "valid" | "failed" | "abandoned";
+  /** Takes its calls of bindings while it waits for the event after its last microtask. */
+  deferred?: unknown[] | undefined;
+  /** See `RunTimers`. */
+  readonly timers?: { start(name: string, callback: () => unknown, delayMs: number): object | undefined };
 }
 
 interface AsyncStorage<Value> {
@@ -20,7 +24,6 @@ interface NodeGlobals {
 /** An import would keep a Worker with `no_nodejs_compat` from starting. */
 const hooks = (globalThis as NodeGlobals).process?.getBuiltinModule?.("node:async_hooks");
 const runs = asyncStorage<MethodRun>();
-export const knowsRuns = runs !== undefined;
 
 /** Undefined without Node.js compatibility. */
 export function asyncStorage<Value>(): AsyncStorage<Value> | undefined {
@@ -32,10 +35,13 @@ export function runAs<Result>(run: MethodRun, work: () => Result): Result {
   return runs === undefined ? work() : runs.run(run, work);
 }
 
-/** Whether the present code follows from code of a class, or from this run of it. */
-export function isInRun(run?: MethodRun): boolean {
-  const present = runs?.getStore();
-  return present !== undefined && present === (run ?? present);
+export function presentRun(): MethodRun | undefined {
+  return runs?.getStore();
+}
+
+/** Whether the present code follows from code of a class. */
+export function isInRun(): boolean {
+  return runs?.getStore() !== undefined;
 }
 
 /** The state of the run to which the present code belongs. */
@@ -55,12 +61,13 @@ export function hasOwnGetter(owner: object, name: string): boolean {
   return get !== undefined && !hiding.has(get);
 }
 
-/** Lets the code of failed runs find another value in a property. All other code finds what it did before. */
+/** Lets the code of runs that have failed or have a list `deferred` find another value in a property. All other code finds what it did before. */
 export function hideFromLateCode(owner: object, name: string, instead: (value: unknown) => unknown): void {
   const own = Object.getOwnPropertyDescriptor(owner, name);
   if (runs === undefined || (own !== undefined && !("value" in own))) return;
   let value: unknown = Reflect.get(owner, name);
-  const get = (): unknown => (presentState() === "valid" ? value : instead(value));
+  const get = (): unknown =>
+    presentState() === "valid" && presentRun()?.deferred === undefined ? value : instead(value);
   hiding.add(get);
   Reflect.defineProperty(owner, name, {
     get,

@@ -13,7 +13,8 @@ import { maxChangeBytes, type Recorder, WroteTooMuch } from "./tables/recorder.t
 import { differenceOf, type Run } from "./rehearsal.ts";
 import { type Code, type Parts, type ReplicatedClass, type Scope, StorageFailure } from "./replicated-class.ts";
 import type { RowCapture } from "./tables/row-capture.ts";
-import { enterSameWorld, keepTimers, type Moment } from "./same-world.ts";
+import { RunTimers } from "./run-timers.ts";
+import { enterSameWorld, type Moment, refuseTimer } from "./same-world.ts";
 import { alarmMethod } from "./schedules.ts";
 import type { Statement } from "./tables/statement.ts";
 import { valuesTable } from "./tables/stored-values.ts";
@@ -61,13 +62,14 @@ export class Methods {
   /** Whether code of an earlier batch still hangs. A new instance has none, so a restart for this reason is not repeated. */
   followsHangingCode = false;
   private readonly host: MethodsHost;
-  /** The code that has returned or used a promise before, by its name. */
-  private readonly awaiting = new Set<string>();
+  /** See `Instance.awaiting`. */
+  private readonly awaiting: Set<string>;
   /** SQLite's count of changed rows at the end of the last read. It never falls. */
   private totalChanges: unknown = null;
 
   constructor(host: MethodsHost) {
     this.host = host;
+    this.awaiting = host.object.instance?.awaiting ?? new Set();
   }
 
   /** Runs a method that only reads. Returns its encoded result. */
@@ -258,6 +260,12 @@ export class Methods {
     return { run, isAsync: false };
   }
 
+  private cutOff(promise: Promise<unknown>): void {
+    const open = this.host.object.instance?.cutOff;
+    open?.add(promise);
+    void Promise.allSettled([promise]).then(() => open?.delete(promise));
+  }
+
   private *invoke(
     code: Code,
     { method, args, moment, sql, command, clock = command }: Invocation,
@@ -269,10 +277,20 @@ export class Methods {
     let [promises, uses, hasReturned] = [0, 0, false];
     const progress = (): number => uses;
     if (changes !== "nothing") this.counts.runs += 1;
-    const run: MethodRun = { state: "valid" };
+    let refusesDelays = true;
+    const timers = new RunTimers({
+      progress,
+      yielded: () => {
+        uses += 1;
+        promises += 1;
+      },
+      waits: (name): void => void (refusesDelays && refuseTimer(name, observer)),
+    });
+    const run: MethodRun = { state: "valid", timers };
     let ending: MethodRun["state"] = "failed";
     let awaited: Promise<unknown> | undefined;
     const unawaited = new UnawaitedWork(sql.deferred);
+    const observer = { timers, refused: unawaited.refused };
     const scope: Scope = {
       run,
       sql,
@@ -292,21 +310,11 @@ export class Methods {
     };
     const refuseOtherWrites = object.watchWrites?.();
     const leaveScope = object.enter(scope);
-    const yielded = (): void => {
-      uses += 1;
-      promises += 1;
-    };
-    const observer = { progress, yielded, refused: unawaited.refused };
-    let leaveWorld = enterSameWorld(moment, observer);
-    let refusesDelays = true;
-    const keepOnlyTimers = (): void => {
-      leaveWorld();
-      leaveWorld = keepTimers(run, observer, refusesDelays);
-    };
+    const leaveWorld = enterSameWorld(moment, observer);
     // Only the next event shows that the code has come to its end.
     function* linger(): Steps<void> {
       if (object.linger === undefined || (changes === "nothing" && awaited === undefined)) return;
-      keepOnlyTimers();
+      leaveWorld();
       leaveScope();
       yield { event: object.linger(scope) };
     }
@@ -323,7 +331,7 @@ export class Methods {
         if (!isPromise(value) && (isAtWork || runner.canAwait)) {
           // Classes of earlier releases can reach the outside from such code.
           refusesDelays = isAtWork;
-          if (!isAtWork) keepOnlyTimers();
+          if (!isAtWork) leaveWorld();
           yield { progress };
         }
       }
@@ -333,6 +341,7 @@ export class Methods {
         promise.catch(() => undefined);
         this.awaiting.add(method);
         awaited = promise;
+        if (!runner.canAwait) this.cutOff(promise);
         value = yield { promise, progress, unblock: () => startNested(scope) };
         yield* unawaited.settle(progress);
       }
@@ -366,6 +375,7 @@ export class Methods {
       }
       throw error;
     } finally {
+      refusesDelays = false;
       // Other code has ended.
       if (runner.canAwait || this.awaiting.has(method)) run.state = ending;
       if (!runner.canAwait && run.state !== "valid") runAs(run, () => dropCalls(sql.deferred));

@@ -35,7 +35,7 @@ export interface Scope {
   readonly begin: () => () => void;
   /** Receives the calls of bindings. */
   readonly deferred: DeferredCall[];
-  readonly run: Readonly<MethodRun>;
+  readonly run: MethodRun;
 }
 
 /** A method of the class. */
@@ -47,6 +47,10 @@ export interface Code {
 
 /** One instance of the class. It outlasts the machines of its node, and its fields keep what a transaction has undone. */
 export interface Instance {
+  /** The code that has returned or used a promise before, by its name. The instance after `restart` begins with these. */
+  readonly awaiting: Set<string>;
+  /** The open promises of runs that were undone because they turned out to await. */
+  readonly cutOff: Set<Promise<unknown>>;
   /** Whether `onCreate` or `onMigrate` has run on it, or a method that may have done their work in vain. */
   hasMigrated: boolean;
   /** Whether code of the class has run on it while its node was the leader. */

@@ -11,7 +11,7 @@ import { ClassMachine } from "./class-machine.ts";
 import { ClassObject } from "./class-object.ts";
 import { classStorage } from "./class-storage.ts";
 import { ConstructorSetup } from "./constructor-setup.ts";
-import { afterCall, deferCalls, real, replaceBindings, shutOutLateCode } from "./deferred-calls.ts";
+import { afterCall, deferCalls, real, replaceBindings, shutOutLateCode, watchLateCode } from "./deferred-calls.ts";
 import { checksMethods, circumstances, nodeEnvironment } from "./deployment.ts";
 import type { Effect } from "./effects/effect.ts";
 import { LeftCalls } from "./left-calls.ts";
@@ -129,18 +129,27 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
       await quiet();
       this.#isStarting = false;
     });
+    const awaiting = new Set<string>();
     this.#node = new ClassObject(ctx, this.#nodeEnv, own, (sql) => {
       if (this.#past === "used" && !hasTable(sql, "replicated_state")) this.#past = "erased";
-      loadAsyncNote(this.constructor, sql);
+      loadAsyncNote(this.constructor, awaiting, sql);
       const unguarded = actsBeforeSuper(this.constructor, Replicated) ? new UnguardedWrites(sql) : undefined;
       return new ClassMachine(unguarded ?? sql, this.#asReplicatedClass(unguarded));
     });
     const restart = async (reason: string): Promise<void> => {
-      if (this.#past !== "erased") storeAsyncNote(this.constructor, own.storage.sql);
+      if (this.#past !== "erased") storeAsyncNote(this.constructor, awaiting, own.storage.sql);
       await own.storage.sync();
       own.abort(`${reason}, so the class needs a new instance.`);
     };
-    this.#instance = { hasMigrated: false, hasLed: false, isOutdated: false, hanging: new Set(), restart };
+    this.#instance = {
+      hasMigrated: false,
+      hasLed: false,
+      isOutdated: false,
+      hanging: new Set(),
+      awaiting,
+      cutOff: new Set(),
+      restart,
+    };
     const [group = ""] = (ctx.id.name ?? "").split("/");
     const { budget } = this.#node;
     const limitedEnv = { ...this.#nodeEnv, RAFT_NODE: this.#node.namespace };
@@ -384,7 +393,10 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
   /** Another event comes only when all microtasks have run, however many there are. */
   async #linger(scope: Scope): Promise<void> {
     [this.#access, this.#isLingering] = [scope, true];
+    watchLateCode(this.env as object, this);
+    scope.run.deferred = scope.deferred;
     await afterTimer();
+    scope.run.deferred = undefined;
     [this.#access, this.#isLingering] = [null, false];
   }
 

@@ -1,9 +1,8 @@
 /** Runs a method so that it does the same each time: time and chance come from the call, and nothing else gets in. */
 
 import { Chance } from "./chance.ts";
-import { InstantTimers, type TimerObserver } from "./instant-timers.ts";
-import { isInRun, knowsRuns, type MethodRun } from "./late-code.ts";
 import { Loan } from "./loan.ts";
+import { type RunTimers, takeAllTimers } from "./run-timers.ts";
 
 /** What a call brings with it. */
 export interface Moment {
@@ -14,13 +13,12 @@ export interface Moment {
   readonly clock?: { reads: number };
 }
 
-export interface WorldObserver extends TimerObserver {
+export interface WorldObserver {
+  readonly timers: RunTimers;
   readonly refused: (error: Error, isTimer: boolean) => void;
 }
 
 let present: WorldObserver | undefined;
-/** Ends the last `keepTimers`. Globals must be put back in reverse order, and the microtasks of that run are over when another begins. */
-let endKeptTimers: (() => void) | undefined;
 
 const noWaiting = "a replicated method ends before anything else happens";
 /** What code must not reach during a call, with what to use in its place. */
@@ -35,12 +33,11 @@ const outside = {
 /**
  * Returns the function that ends it. Call that before the next event of the isolate, whose other objects need the real globals.
  */
-export function enterSameWorld({ timeMs, seed, clock }: Moment, observer?: WorldObserver): () => void {
-  endKeptTimers?.();
+export function enterSameWorld({ timeMs, seed, clock }: Moment, observer: WorldObserver): () => void {
   present = observer;
   const chance = new Chance(seed);
   const loan = new Loan();
-  lendTimers(loan, observer, (name) => refuseUse(`${name}()`, noWaiting));
+  takeAllTimers(observer.timers);
   loan.lend(Date, "now", () => timeMs);
   if (clock !== undefined) loan.replace(globalThis, "Date", countingDate(clock));
   loan.lend(Math, "random", () => chance.number());
@@ -54,58 +51,16 @@ export function enterSameWorld({ timeMs, seed, clock }: Moment, observer?: World
     else loan.replace(globalThis, name, refuse);
   }
   return () => {
-    if (loan.isOpen) present = undefined;
+    if (!loan.isOpen) return;
+    present = undefined;
+    takeAllTimers(undefined);
     loan.end();
   };
 }
 
-/**
- * For the rest of a run after its world has ended. Its timers without a delay still fire before the next event, however long it
- * computes. Other code gets real timers, so this may last beyond that event. Returns the function that ends it.
- *
- * @param refusesDelays otherwise the run gets real timers for these
- */
-export function keepTimers(run: MethodRun, observer: WorldObserver, refusesDelays: boolean): () => void {
-  endKeptTimers?.();
-  const loan = new Loan();
-  const refuse = (name: string): void => {
-    if (refusesDelays) refuseUse(`${name}()`, noWaiting, observer);
-  };
-  if (knowsRuns) lendTimers(loan, observer, refuse, () => isInRun(run));
-  return (endKeptTimers = () => loan.end());
+export function refuseTimer(name: string, observer: WorldObserver): never {
+  return refuseUse(`${name}()`, noWaiting, observer);
 }
-
-/** @param refuse called before the run would get a real timer */
-function lendTimers(
-  loan: Loan,
-  observer: TimerObserver | undefined,
-  refuse: (name: string) => void,
-  isOwn = (): boolean => true,
-): void {
-  let instant: InstantTimers | undefined;
-  // Few calls have timers, and each replaced global takes time.
-  const begin = (): InstantTimers => {
-    const timers = new InstantTimers(observer);
-    for (const name of ["clearTimeout", "clearInterval", "clearImmediate"]) {
-      const clear = Reflect.get(globalThis, name) as Callback | undefined;
-      loan.lend(globalThis, name, (id: unknown) => void (timers.cancel(id) || clear?.(id)));
-    }
-    return timers;
-  };
-  const start = (fire: () => void): unknown => (instant ??= begin()).start(fire);
-  for (const name of ["setTimeout", "setImmediate"]) {
-    const real = Reflect.get(globalThis, name) as Callback;
-    loan.lend(globalThis, name, (callback: Callback, ...rest: unknown[]) => {
-      if (!isOwn()) return real(callback, ...rest);
-      const [delayMs, ...args] = name === "setTimeout" ? rest : [0, ...rest];
-      const timer = Number(delayMs) > 0 ? undefined : start(() => callback(...args));
-      if (timer === undefined) refuse(name);
-      return timer ?? real(callback, ...rest);
-    });
-  }
-}
-
-type Callback = (...args: unknown[]) => unknown;
 
 function refuseUse(name: string, advice: string, observer = present): never {
   const error = new Error(`${name} can't be used in a replicated method: ${advice}.`);

@@ -212,6 +212,8 @@ test("calls say why their tables can't be migrated", () => {
 
 function newInstance(): Instance & { restart: Mock<Instance["restart"]> } {
   return {
+    awaiting: new Set<string>(),
+    cutOff: new Set<Promise<unknown>>(),
     hasMigrated: false,
     hasLed: false,
     isOutdated: false,

@@ -3,13 +3,16 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { Chance } from "../../src/replicated/chance.ts";
-import { enterSameWorld, type Moment } from "../../src/replicated/same-world.ts";
+import { RunTimers } from "../../src/replicated/run-timers.ts";
+import { enterSameWorld, type Moment, refuseTimer } from "../../src/replicated/same-world.ts";
 import { decodeValue, encodeStored, encodeValue } from "../../src/replicated/values.ts";
 
 /** Newer than the types of this project. */
 const { Float16Array } = globalThis as unknown as { readonly Float16Array: Float32ArrayConstructor };
 function inSameWorld<Result>(moment: Moment, work: () => Result): Result {
-  const leave = enterSameWorld(moment);
+  const waits = (name: string): void => refuseTimer(name, observer);
+  const observer = { refused: () => {}, timers: new RunTimers({ progress: () => 0, yielded: () => {}, waits }) };
+  const leave = enterSameWorld(moment, observer);
   try {
     return work();
   } finally {

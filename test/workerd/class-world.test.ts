@@ -179,6 +179,29 @@ test("a lock that a failed call keeps for good does not stop later calls", async
   expect(await object.exec("SELECT a FROM t")).toEqual([[1]]);
 });
 
+test.each(["a timer", "an error"])(
+  "a method that turns out to await works if its first run meets %s under a lock",
+  async (kind) => {
+    const object = lab(`cut-off-${kind.length}`, "CREATE TABLE t (a)");
+    await object.exec("INSERT INTO t VALUES (1)");
+    const locks = new WeakMap<Lab, Promise<unknown>>();
+    const read = async (kept: Kept): Promise<unknown> => {
+      const [before, { promise, resolve }] = [locks.get(kept.object), Promise.withResolvers<void>()];
+      locks.set(kept.object, promise);
+      await before;
+      for (let turn = 0; turn < 20; turn += 1) await sleep(0);
+      try {
+        return kept.sql.exec("SELECT a FROM t").one();
+      } catch {
+        return kind === "an error" && (await Promise.race([]));
+      } finally {
+        resolve();
+      }
+    };
+    expect([await object.read(read), await object.read(read)]).toEqual([{ a: 1 }, { a: 1 }]);
+  },
+);
+
 test("transactions can be nested by code that keeps their callbacks open", async () => {
   const object = lab("parked", "CREATE TABLE t (a)");
   await object.wait(async ({ storage, sql }) => {
@@ -488,10 +511,29 @@ test("work that is not awaited has the timers of its call, however long it compu
     const refusal = await sleep(5).catch(String);
     sql.exec("INSERT INTO t VALUES (?)", String(refusal));
   };
-  const real = setTimeout;
   await object.wait((kept) => Promise.resolve(void job(kept)));
   expect(await object.exec("SELECT a FROM t")).toEqual([[expect.stringContaining("setTimeout() can't be used")]]);
-  expect(setTimeout).toBe(real);
+});
+
+test("a call that work makes after it has computed for long is dropped with its method", async () => {
+  const [object, other] = [lab("late-caller", ""), lab("late-callee", "CREATE TABLE t (a)")];
+  const start = (value: number): void =>
+    void computeLong()
+      .then(() => other.exec("INSERT INTO t VALUES (?)", value))
+      .catch(String);
+  await expect(object.wait(() => [start(1), start])).rejects.toThrow("function");
+  await object.wait(() => start(2));
+  await expect.poll(() => other.exec("SELECT a FROM t"), { timeout: 10_000 }).toEqual([[2]]);
+});
+
+test("a loop that catches each refused timer lets its call end", async () => {
+  const state = { isOver: false, turns: 0 };
+  const loop = async (): Promise<void> => {
+    for (; !state.isOver && state.turns < 10_000; state.turns += 1) await sleep(500).catch(String);
+  };
+  await lab("loop", "").wait(() => void loop());
+  state.isOver = true;
+  expect(state.turns).toBeLessThan(10_000);
 });
 
 test("a refusal in work that is not awaited fails its call, unless the class catches it", async () => {
