@@ -527,11 +527,14 @@ async function callInTurn<Served extends { readonly kind: "answer" | "open" }>(
       if (failed.kind === "refusal" && failed.refusal.code === "timeout") await search.discover();
       // If one node of three hangs, the others are the majority, so a check would only cost time.
       const isOneOfThree = failed.kind === "unreachable" && failures.length + rest.length <= 3;
-      if (isChecked || isOneOfThree || !search.hasTimedOut) continue;
-      rest = await search.withoutSilent(rest, failures);
-      isChecked = true;
+      if (isOneOfThree || !search.hasTimedOut) continue;
+      if (!isChecked) rest = await search.withoutSilent(rest, failures);
       // The leader may be among the silent ones, and the next node would wait for it in vain.
-      if (rounds.needsLeader && failed.kind === "unreachable") search.discoverMeanwhile();
+      if (!isChecked && rounds.needsLeader && failed.kind === "unreachable") search.discoverMeanwhile();
+      isChecked = true;
+      // Further followers may respond and be cut off from it.
+      const leader = rounds.needsLeader ? search.heardLeader : undefined;
+      rest.sort((one, other) => Number(other.id === leader) - Number(one.id === leader));
     }
     if (isCrowded) {
       await search.awaitTurn();

@@ -42,6 +42,8 @@ const maxParts = {
   reports: 0.15,
   /** Open calls for a status or a quorum read, of which a request makes several at once. They never wait: no further search begins. */
   searches: 0.3,
+  /** Calls that may be in the queues of nodes. They never wait: each node gets fewer at a time (`Share.rationBytes`). */
+  queuedCalls: 0.1,
   /** The values that observers of elections have seen last. They never wait. */
   observers: 0.5,
   /** The largest request of each open stream of etcd's API, and what it has not parsed yet. They never wait. */
@@ -358,6 +360,12 @@ export class Share {
   /** Whether no other share of this use has held memory for longer. */
   get isOldest(): boolean {
     return this.pool.holders.values().next().value === this;
+  }
+
+  /** An equal part while its use is full, and otherwise infinite. */
+  get rationBytes(): number {
+    const { budget, use, pool } = this;
+    return budget.load(use) < 1 ? Infinity : budget.allowedBytes(use) / pool.holders.size;
   }
 
   /** What a cache may hold: an equal part, and no more than the others have left. */

@@ -45,3 +45,22 @@ test("a crowd of stale reads shares the search for the nodes that hang", async (
     expect(statuses).toBeLessThan(answers.length);
   });
 });
+
+test("a watch opens while the three nearest voters respond and can't call their leader", async () => {
+  await inWorld({ ...settings, seed: 1 }, async (world) => {
+    for (const { id, locationHint } of members) world.regions.set(id, locationHint);
+    await begin(world);
+    const deliveryOf = world.network.deliveryOf.bind(world.network);
+    world.network.deliveryOf = (passage) =>
+      passage.way === "request" && /\/n[456]$/.test(passage.from)
+        ? { kind: "lost", noticedAfterMs: null }
+        : deliveryOf(passage);
+    const answers = await every(
+      world,
+      () => 500,
+      10,
+      () => new User(world, "eu").watch(),
+    );
+    expect(answers.filter(({ status }) => status !== 200)).toEqual([]);
+  });
+});

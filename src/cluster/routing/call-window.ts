@@ -1,9 +1,15 @@
 /** Limits the calls of an isolate that can be in the queue of one node. */
 
+import { isolate, maxOpenRequests } from "../../support/memory.ts";
+
 /** An object takes about 1,000 requests a second, and the heartbeats of its group wait in the same queue. */
 export const maxQueuedCalls = 128;
 /** A full window lets one call pass after so long. Its calls may all be lost, or wait for something at the node. */
 const probeMs = 100;
+const callBytes = 8 * 1024;
+/** The calls to a node that gets no further ones count for so long. */
+const countedMs = 10_000;
+const turnMs = 1;
 
 /**
  * A call that its caller has given up stays in the queue of a slow node, so the repetitions of a crowd would fill its memory. A
@@ -14,19 +20,41 @@ export class CallWindow {
   sent = 0;
   private taken = 0;
   private sentAtMs = 0;
+  private readonly share = isolate.memory().share("queuedCalls");
 
   /** Whether a further call may be made now. If so, it counts. */
   admit(): boolean {
     const nowMs = Date.now();
+    const size = Math.min(maxQueuedCalls, Math.ceil(this.share.rationBytes / callBytes));
+    const pauseMs = (probeMs * maxQueuedCalls) / size;
     // Requests and objects of one isolate have different clocks.
-    if (this.sent - this.taken >= maxQueuedCalls && Math.abs(nowMs - this.sentAtMs) < probeMs) return false;
+    if (this.sent - this.taken >= size && Math.abs(nowMs - this.sentAtMs) < pauseMs) return false;
     this.sent += 1;
     this.sentAtMs = nowMs;
+    this.count();
     return true;
   }
 
   /** @param sent its value when the call began that has now got a response */
   responded(sent: number): void {
-    this.taken = Math.max(this.taken, sent);
+    if (sent <= this.taken) return;
+    this.taken = sent;
+    this.count();
+  }
+
+  private count(): void {
+    this.share.hold(Math.min(maxQueuedCalls, this.sent - this.taken) * callBytes, countedMs);
+  }
+}
+
+/** Spaces the requests that no node has admitted, because thousands of timers at once would keep the isolate busy. */
+export class Turns {
+  private lastAtMs = 0;
+
+  /** How long the next one waits. */
+  nextMs(): number {
+    const nowMs = Date.now();
+    this.lastAtMs = Math.min(Math.max(this.lastAtMs, nowMs), nowMs + maxOpenRequests * turnMs) + turnMs;
+    return this.lastAtMs - nowMs;
   }
 }

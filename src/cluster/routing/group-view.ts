@@ -2,7 +2,6 @@
 
 import type { MemberSpecification } from "../../protocol/calls.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
-import { maxOpenRequests } from "../../support/memory.ts";
 import { CallBundler } from "./call-bundler.ts";
 import { CallWindow } from "./call-window.ts";
 import type { Position } from "./node-call.ts";
@@ -22,8 +21,6 @@ export const maxDiscoveryMs = 5000;
 const sameMs = 20;
 /** An overloaded leader has work for longer than this, so it does not run out of work during the pause. */
 const overloadPauseMs = 100;
-/** An object takes about so long for a request. */
-const turnMs = 1;
 const maxDiscoveries = 4;
 const maxSilentNodes = 16;
 /** After a quorum read has failed, reads go to the leader for this time. */
@@ -70,7 +67,6 @@ export class GroupView {
   /** For each node, when its last prompt response arrived. */
   private readonly heardAtMs = new BoundedMap<string, number>(maxSilentNodes);
   private readonly windows = new BoundedMap<string, CallWindow>(maxSilentNodes);
-  private lastTurnAtMs = 0;
   private reportsEndMs = Number.NEGATIVE_INFINITY;
   /** When each kind of call in `pausesMs` was last made. */
   private readonly madeAtMs: Partial<Record<OccasionalCall, number>> = {};
@@ -134,13 +130,6 @@ export class GroupView {
 
   windowOf(node: string): CallWindow {
     return this.windows.ensure(node, () => new CallWindow());
-  }
-
-  /** How long a request waits that no node has admitted. They take turns, because thousands of timers would keep the isolate busy. */
-  nextTurnMs(): number {
-    const nowMs = Date.now();
-    this.lastTurnAtMs = Math.min(Math.max(this.lastTurnAtMs, nowMs), nowMs + maxOpenRequests * turnMs) + turnMs;
-    return this.lastTurnAtMs - nowMs;
   }
 
   /** Call it when any call begins, and its result when the node has responded. */

@@ -186,6 +186,12 @@ export class LeaderSearch {
     return nodes.knownLeader(target) ?? (mayPresume ? nodes.presumedLeader(target) : undefined);
   };
 
+  /** The leader, also if one slow write has brought it into doubt. */
+  get heardLeader(): string | undefined {
+    const { leader } = this.view;
+    return leader === null || this.view.isUnheard(leader, Date.now()) ? this.knownLeader()?.id : leader;
+  }
+
   /** Throws `overloaded` if the leader has just refused a call like this one for its load. */
   refuseDuringOverload(): void {
     const isPaused = this.view.isOverloaded(kindOf(this.call)) && isOrdinary(this.call);
@@ -333,7 +339,7 @@ export class LeaderSearch {
   /** Pauses because a node has admitted no call. Throws after the deadline. */
   async awaitTurn(): Promise<void> {
     if (!this.hasFailed) [this.failure, this.reason] = ["overloaded", overloadedSentence];
-    await pause(Math.max(0, Math.min(this.view.nextTurnMs(), this.remainingMs)));
+    await pause(Math.max(0, Math.min(this.nodes.turns.nextMs(), this.remainingMs)));
     await this.next(false);
   }
 
@@ -413,7 +419,7 @@ export class LeaderSearch {
     // The calls of a crowd would keep slow nodes from their heartbeats.
     const isAsking = this.view.may("findSilent");
     if (!isAsking) await pause(Math.min(timeoutMs, firstDiscoveryMs));
-    const heard = members.filter(({ id }) => !this.view.doubts(id));
+    const heard = members.filter(({ id }) => !this.view.doubts(id) || id === this.heardLeader);
     if (!isAsking) return heard.length > 0 ? heard : members;
     const isMajority =
       2 * (heard.length + failures.filter(({ kind }) => kind === "refusal").length) > members.length + failures.length;

@@ -10,8 +10,9 @@ import { pause } from "../../support/time.ts";
 import { logAccess } from "../access/log.ts";
 import { ApiError } from "../errors.ts";
 import type { Target } from "../target.ts";
+import { Turns } from "./call-window.ts";
 import { firstDiscoveryMs, GroupView, maxDiscoveryMs, maxReports, maxSilenceMs, promptMs } from "./group-view.ts";
-import { shareOfSearch, withReportMemory } from "./inquiries.ts";
+import { shareOfSearch, SilenceBrake, withReportMemory } from "./inquiries.ts";
 import { type CallResult, type NodeCall, type Opening, type Position, statusIn } from "./node-call.ts";
 import { probeNominee } from "./nominee-probe.ts";
 
@@ -43,6 +44,8 @@ export const regionalRecords = regions.map((region): MemberSpecification => {
 });
 
 export class NodeClient {
+  private readonly brake = new SilenceBrake();
+  readonly turns = new Turns();
   private readonly views = new BoundedMap<string, GroupView>(maxGroups);
   /** The errors of stubs that this isolate has logged. */
   private readonly logged = new BoundedMap<string, true>(maxLoggedErrors);
@@ -137,13 +140,11 @@ export class NodeClient {
     const view = this.view(call);
     view.called(member.id, startMs);
     const [isUnheard, isLossy] = [view.isUnheard(member.id, startMs), view.isLossy(member.id, startMs)];
-    const share = shareOfSearch(call);
     const responded = view.beginCall(member.id);
-    const attempt = await view.bundler.call(
+    const attempt = await this.send(
       member,
       isUnheard || isLossy ? { ...call, isUnheard, isLossy, ...(isLossy && { from: this.location }) } : call,
     );
-    share?.release();
     if ("position" in attempt) responded();
     if (attempt.kind === "answer" && attempt.nominee !== undefined) {
       call.keepAlive?.(probeNominee(view.bundler, call, member, attempt.nominee));
@@ -160,6 +161,20 @@ export class NodeClient {
     // A node that knows only of the deletion of an earlier group has nothing to say about this one.
     const isOutdated = call.path === internalPath.status && (deletedEpochIn(attempt) ?? view.epoch) < view.epoch;
     return isOutdated ? { kind: "unreachable", reason: "empty" } : attempt;
+  }
+
+  /** Makes a call within the limits of searches. */
+  private async send(member: MemberSpecification, call: NodeCall): Promise<CallResult> {
+    const view = this.view(call);
+    if (this.brake.drops(call, view.doubts(member.id))) {
+      await pause(Math.min(call.timeoutMs, promptMs));
+      return { kind: "unreachable", reason: "timeout" };
+    }
+    const share = shareOfSearch(call);
+    const result = await view.bundler.call(member, call);
+    share?.release();
+    this.brake.ended(call, result);
+    return result;
   }
 
   /**
@@ -304,7 +319,7 @@ export class NodeClient {
     };
     const read = nodeCall(target, memberRecord.path, encodeJson([]), timeoutMs);
     const readRegions = async (): Promise<readonly string[]> =>
-      (await Promise.all(regionalRecords.map((one) => follow(view.bundler.call(one, read))))).flat();
+      (await Promise.all(regionalRecords.map((one) => follow(this.send(one, read))))).flat();
     await Promise.all([
       follow(this.call({ id: memberRecord.node, role: "voter" }, read)),
       ...(skipsRegions ? [] : [view.readRegions(readRegions)]),

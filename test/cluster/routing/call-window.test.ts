@@ -2,8 +2,12 @@
 
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { CallWindow, maxQueuedCalls } from "../../../src/cluster/routing/call-window.ts";
+import { useBudget } from "../../support/use-budget.ts";
 
-beforeEach(() => void vi.useFakeTimers());
+beforeEach(() => {
+  vi.useFakeTimers();
+  useBudget();
+});
 afterEach(() => void vi.useRealTimers());
 
 const admitted = (window: CallWindow): number => Array.from({ length: 1000 }).filter(() => window.admit()).length;
@@ -25,4 +29,10 @@ test.each([100, -5000])("after all calls were lost, one passes when the clock ha
   expect(admitted(window)).toBe(1);
   window.responded(window.sent);
   expect(admitted(window)).toBe(maxQueuedCalls);
+});
+
+test("many silent nodes share one budget, and each still gets a call", () => {
+  const counts = Array.from({ length: 140 }, () => admitted(new CallWindow()));
+  expect(counts.reduce((sum, count) => sum + count)).toBeLessThan(4096);
+  expect(counts).not.toContain(0);
 });

@@ -1,0 +1,22 @@
+/** Tests the budget of the calls that look for nodes. */
+
+import { expect, test } from "vitest";
+import { maySearch, shareOfSearch, SilenceBrake } from "../../../src/cluster/routing/inquiries.ts";
+import type { NodeCall } from "../../../src/cluster/routing/node-call.ts";
+import { internalPath } from "../../../src/protocol/calls.ts";
+import { memberRecord } from "../../../src/protocol/membership.ts";
+import { useBudget } from "../../support/use-budget.ts";
+
+test.each([internalPath.status, memberRecord.path])("open calls of %s stop searches, then such calls", (path) => {
+  useBudget();
+  const [call, brake] = [{ path, timeoutMs: 600 } as NodeCall, new SilenceBrake()];
+  const state = () => [maySearch(), brake.drops(call, false)];
+  const open = () => Array.from({ length: 3072 }, () => shareOfSearch(call));
+  const shares = open();
+  expect(state()).toEqual([false, false]);
+  shares.push(...open());
+  expect(state()).toEqual([false, true]);
+  expect(brake.drops({ ...call, path: internalPath.propose }, true)).toBe(false);
+  for (const share of shares) share?.release();
+  expect(state()).toEqual([true, false]);
+});
