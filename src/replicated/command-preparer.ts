@@ -199,6 +199,7 @@ export class CommandPreparer {
     const hanging = (): number => this.host.object.instance?.hanging.size ?? 0;
     const hangingBefore = hanging();
     this.host.methods.followsHangingCode = hangingBefore > 0;
+    this.host.methods.followsFailure = this.host.methods.counts.failures > 0;
     try {
       for (const [at, command] of commands.entries()) {
         const entries = yield* this.prepareNext(command, { ...next, index }, at === commands.length - 1);

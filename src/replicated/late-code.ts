@@ -6,6 +6,8 @@ export interface MethodRun {
   state: "valid" | "failed" | "abandoned";
   /** Takes its calls of bindings while it waits for the event after its last microtask. */
   deferred?: unknown[] | undefined;
+  /** Called each time that its code is refused outside of its call. */
+  readonly refusedLate?: (() => void) | undefined;
   /** See `RunTimers`. */
   readonly timers?: { start(name: string, callback: () => unknown, delayMs: number): object | undefined };
 }
@@ -50,6 +52,7 @@ export function presentState(): MethodRun["state"] {
 }
 
 export function refuseLateCode(): never {
+  presentRun()?.refusedLate?.();
   throw new Error("The call of this replicated method has failed, so its code can't reach the outside any more.");
 }
 

@@ -23,7 +23,7 @@ import { refuseMovingTables } from "./transfer/move-marks.ts";
 import { halfRestored, importMethod, importPages, type ImportStep, type TablePage } from "./transfer/table-import.ts";
 import { decodeValue, encodeValue } from "./values.ts";
 import { thrownText } from "./thrown-text.ts";
-import { startNested } from "./turns.ts";
+import { dropTurns, finishTurns, refuseWaitingTurns, startNested } from "./turns.ts";
 import { UnawaitedWork } from "./unawaited-work.ts";
 
 /** SQLite's rows have at most 2 MB. */
@@ -57,10 +57,12 @@ interface Invocation {
 export class Methods {
   /** The calls of bindings by code that has returned. Their taker removes them. */
   readonly deferred: DeferredCall[] = [];
-  /** How often code has run that may write, and how often it has used its scope after it had returned. */
-  readonly counts = { runs: 0, lateUses: 0 };
+  /** How often code has run that may write, has used its scope after it had returned, and has failed where it could await. */
+  readonly counts = { runs: 0, lateUses: 0, failures: 0 };
   /** Whether code of an earlier batch still hangs. A new instance has none, so a restart for this reason is not repeated. */
   followsHangingCode = false;
+  /** Whether such a failure in an earlier batch may have left a lock. That is worth a restart for a method that no caller would repeat. */
+  followsFailure = false;
   private readonly host: MethodsHost;
   /** See `Instance.awaiting`. */
   private readonly awaiting: Set<string>;
@@ -260,15 +262,15 @@ export class Methods {
     return { run, isAsync: false };
   }
 
-  private cutOff(promise: Promise<unknown>): void {
-    const open = this.host.object.instance?.cutOff;
-    open?.add(promise);
-    void Promise.allSettled([promise]).then(() => open?.delete(promise));
+  private cutOff(method: string, promise: Promise<unknown>): void {
+    const { instance } = this.host.object;
+    instance?.cutOff.add(promise);
+    void promise.catch(() => instance?.spoiled.add(method)).then(() => instance?.cutOff.delete(promise));
   }
 
   private *invoke(
     code: Code,
-    { method, args, moment, sql, command, clock = command }: Invocation,
+    { method, args, moment, sql, command, clock = command, hasCaller }: Invocation,
     changes: Scope["changes"],
   ): Steps<unknown> {
     const { object, parts, runner } = this.host;
@@ -284,13 +286,13 @@ export class Methods {
         uses += 1;
         promises += 1;
       },
-      waits: (name): void => void (refusesDelays && refuseTimer(name, observer)),
+      waits: (name): void => void (refusesDelays && !unawaited.isLooping() && refuseTimer(name, observer)),
     });
-    const run: MethodRun = { state: "valid", timers };
+    const run: MethodRun = { state: "valid", timers, refusedLate: object.refusedLate };
     let ending: MethodRun["state"] = "failed";
     let awaited: Promise<unknown> | undefined;
     const unawaited = new UnawaitedWork(sql.deferred);
-    const observer = { timers, refused: unawaited.refused };
+    const observer = { timers, refused: unawaited.refused, isLooping: unawaited.isLooping };
     const scope: Scope = {
       run,
       sql,
@@ -341,15 +343,18 @@ export class Methods {
         promise.catch(() => undefined);
         this.awaiting.add(method);
         awaited = promise;
-        if (!runner.canAwait) this.cutOff(promise);
+        if (!runner.canAwait) this.cutOff(method, promise);
         value = yield { promise, progress, unblock: () => startNested(scope) };
-        yield* unawaited.settle(progress);
       }
+      if (runner.canAwait && promises > 0) yield* finishTurns(scope, progress);
+      if (awaited !== undefined) yield* unawaited.settle(progress);
       if (runner.canAwait) yield* linger();
+      if (runner.canAwait && promises > 0) refuseWaitingTurns(scope);
       unawaited.throwIfCutShort(awaited !== undefined);
       if (unawaited.refusal !== null) object.failed(method, unawaited.refusal);
       refuseOtherWrites?.();
       sql.finish();
+      object.instance?.spoiled.delete(method);
       ending = "valid";
       return value;
     } catch (error) {
@@ -368,9 +373,15 @@ export class Methods {
       if (runner.canAwait) {
         // An error often leaves work behind, as in `Promise.all`. It must not run into the next call.
         if (run.state === "valid") run.state = ending;
+        dropTurns(scope);
+        this.counts.failures += 1;
         yield* linger();
       }
-      if (this.followsHangingCode && hanging?.has(run) === true) {
+      if (awaited !== undefined && (object.instance?.spoiled.size ?? 0) > 0) {
+        throw new NeedsNewInstance("A field may have kept the error of a first run");
+      }
+      const mayBeBlocked = this.followsHangingCode || (this.followsFailure && hasCaller === false);
+      if (mayBeBlocked && hanging?.has(run) === true) {
         throw new NeedsNewInstance("A call may wait for one that has failed");
       }
       throw error;

@@ -51,6 +51,8 @@ export interface Instance {
   readonly awaiting: Set<string>;
   /** The open promises of runs that were undone because they turned out to await. */
   readonly cutOff: Set<Promise<unknown>>;
+  /** The methods of which such a run has failed, until one succeeds. A field can have kept that error. */
+  readonly spoiled: Set<string>;
   /** Whether `onCreate` or `onMigrate` has run on it, or a method that may have done their work in vain. */
   hasMigrated: boolean;
   /** Whether code of the class has run on it while its node was the leader. */
@@ -96,6 +98,8 @@ export interface ReplicatedClass extends Transactions {
    * code of the class counts as async. Missing: no code of the class goes on.
    */
   readonly hasGoneOn?: () => Promise<boolean>;
+  /** See `MethodRun.refusedLate`. Missing: no code of the class goes on. */
+  readonly refusedLate?: () => void;
   /** Lets all code of the class count as async, also on later instances. */
   readonly noteAsync?: () => void;
   /** Returns the function that throws an error if code has written past its scope since. Missing: no code can. */

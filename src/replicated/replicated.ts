@@ -15,6 +15,7 @@ import { afterCall, deferCalls, real, replaceBindings, shutOutLateCode, watchLat
 import { checksMethods, circumstances, nodeEnvironment } from "./deployment.ts";
 import type { Effect } from "./effects/effect.ts";
 import { LeftCalls } from "./left-calls.ts";
+import { loopBreaker } from "./loop-breaker.ts";
 import { effectHost } from "./effects/effect-host.ts";
 import { EffectRunner } from "./effects/effect-runner.ts";
 import { forwardedHeader } from "./forward.ts";
@@ -89,8 +90,9 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
   /** Whether code of the class has run on this instance, and whether the storage was erased since. */
   #past: "none" | "used" | "erased" = "none";
   readonly #instance: Instance;
+  readonly #refusedLate: () => void;
   /** How often code has reached for the storage outside of a call, and how many runs are watching for that. */
-  readonly #strays = { count: 0, watchers: 0 };
+  readonly #strays = { count: 0, watchers: 0, reportedAtMs: 0 };
 
   constructor(ctx: DurableObjectState, env: Environment) {
     super(ctx, env);
@@ -109,6 +111,10 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
       () => this.#node.budget.cancelOwnCalls(),
     );
     this.#storage = own.storage;
+    this.#refusedLate = loopBreaker((reason) => {
+      this.#report("method_failed", { method: "", reason });
+      own.abort(reason);
+    });
     this.#takeEvents(own);
     const waitUntil = (work: Promise<unknown>): void => {
       // The query of a library runs each time that its `then` is called.
@@ -148,6 +154,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
       hanging: new Set(),
       awaiting,
       cutOff: new Set(),
+      spoiled: new Set(),
       restart,
     };
     const [group = ""] = (ctx.id.name ?? "").split("/");
@@ -374,7 +381,8 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
       this.#access.used();
       this.#setup.used(this.#access);
     } else if (this.#strays.watchers > 0) this.#strays.count += 1;
-    else if (this.#isBuilt) {
+    else if (this.#isBuilt && Math.abs(Date.now() - this.#strays.reportedAtMs) >= strayReportMs) {
+      this.#strays.reportedAtMs = Date.now();
       this.#report("method_failed", { method: "", reason: "Code has used the storage outside of a call." });
     }
     return this.#access;
@@ -404,6 +412,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
     const access = this.#reach();
     if (access !== null) return access;
     if (this.#isBuilt) {
+      this.#refusedLate();
       throw new Error(
         "The storage can only be used in onCreate(), onMigrate() and replicated calls: call this method through replicas(). " +
           "If a method has started this code, declare it as async and await the code. " +
@@ -427,6 +436,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
   #recording(name: string): Scope & { readonly command: CommandContext } {
     const access = this.#reach();
     if (access?.command !== undefined) return { ...access, command: access.command };
+    if (access === null) this.#refusedLate();
     throw new Error(`${name}() can only be used during a replicated call that may write.`);
   }
 
@@ -492,6 +502,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
           if (scope.run.state !== "valid") shutOutLateCode(this.env as object, this);
         };
       },
+      refusedLate: this.#refusedLate,
       linger: (scope) => this.#linger(scope),
       noteAsync: () => noteAsyncCode(this.constructor),
       hasGoneOn: () => this.#hasGoneOn(),
@@ -509,6 +520,9 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
     };
   }
 }
+
+/** A loop would fill the log. */
+const strayReportMs = 100;
 
 /** Under `wrangler dev` a subclass stores the object's name through its context, at each start (Miniflare 5, 2026-12). */
 const localName = /^(?:CREATE TABLE IF NOT EXISTS|INSERT OR REPLACE INTO) __miniflare_do_name [^;]*$/;

@@ -5,8 +5,6 @@ import { quiet, quietMicrotasks } from "./steps.ts";
 
 /** Code that polls for the outside would never end. */
 const maxInstantTimers = 10_000;
-/** A loop that catches each refusal would never let another event come. */
-const maxRefusals = 100;
 
 type Callback = (...args: unknown[]) => unknown;
 
@@ -35,7 +33,6 @@ class InstantTimer {
 /** Schedulers such as Effect's yield this way. An error or a lost timer would leave them stuck, for all objects of the isolate. */
 export class RunTimers {
   private started = 0;
-  private waited = 0;
   private last: Promise<unknown> | undefined;
   private readonly observer: TimerObserver;
 
@@ -47,8 +44,7 @@ export class RunTimers {
   start(name: string, fire: () => unknown, delayMs: number): object | undefined {
     const { progress, yielded, waits } = this.observer;
     if (delayMs > 0 || this.started === maxInstantTimers) {
-      this.waited += 1;
-      if (this.waited <= maxRefusals) waits(name);
+      waits(name);
       return undefined;
     }
     this.started += 1;

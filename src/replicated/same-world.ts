@@ -15,6 +15,8 @@ export interface Moment {
 
 export interface WorldObserver {
   readonly timers: RunTimers;
+  /** Then code gets a promise that never settles in place of each error. */
+  readonly isLooping?: () => boolean;
   readonly refused: (error: Error, isTimer: boolean) => void;
 }
 
@@ -58,6 +60,10 @@ export function enterSameWorld({ timeMs, seed, clock }: Moment, observer: WorldO
   };
 }
 
+export function isInSameWorld(): boolean {
+  return present !== undefined;
+}
+
 export function refuseTimer(name: string, observer: WorldObserver): never {
   return refuseUse(`${name}()`, noWaiting, observer);
 }
@@ -68,12 +74,15 @@ function refuseUse(name: string, advice: string, observer = present): never {
   throw error;
 }
 
+const never = (): Promise<never> => new Promise(() => {});
+
 const refusals = Object.entries(outside).map(([name, advice]) => {
-  const refuse = function (): never {
-    return refuseUse(["scheduler", "caches"].includes(name) ? name : `${name}()`, advice);
+  const hasMethods = ["scheduler", "caches"].includes(name);
+  const refuse = function (): unknown {
+    if (present?.isLooping?.() === true) return hasMethods ? never : never();
+    return refuseUse(hasMethods ? name : `${name}()`, advice);
   };
-  // These are objects with methods.
-  return [name, ["scheduler", "caches"].includes(name) ? new Proxy({}, { get: refuse }) : refuse] as const;
+  return [name, hasMethods ? new Proxy({}, { get: refuse }) : refuse] as const;
 });
 
 function countingDate(clock: { reads: number }): DateConstructor {

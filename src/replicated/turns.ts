@@ -1,6 +1,7 @@
 /** Runs the transactions of a call, and its callbacks of `blockConcurrencyWhile`, one after the other as the platform does. */
 
 import { asyncStorage } from "./late-code.ts";
+import { maxIdleMicrotasks, quietMicrotasks, type Steps, WaitsForOutside } from "./steps.ts";
 
 interface Turn {
   readonly call: object;
@@ -45,6 +46,32 @@ export function startNested(call: object): boolean {
   if (start === undefined || other !== undefined) return false;
   start();
   return true;
+}
+
+/** Lets all work start that waits for its turn. Otherwise its writes would be missing, and its library could keep a lock for good. */
+export function* finishTurns(call: object, progress: () => number): Steps<void> {
+  for (let idle = 0; isWaiting(call);) {
+    const before = progress();
+    yield { progress };
+    idle = progress() === before ? idle + quietMicrotasks : 0;
+    if (idle < maxIdleMicrotasks) continue;
+    if (!startNested(call)) refuseWaitingTurns(call);
+    idle = 0;
+    yield { progress };
+  }
+}
+
+export function refuseWaitingTurns(call: object): void {
+  if (isWaiting(call)) throw new WaitsForOutside("Transactions that the method does not await have not ended.");
+}
+
+function isWaiting(call: object): boolean {
+  return (waiting.get(call)?.size ?? 0) > 0;
+}
+
+/** Starts all waiting work of a call that has failed. The storage refuses it, so its library releases its locks. */
+export function dropTurns(call: object): void {
+  for (const start of waiting.get(call) ?? []) start();
 }
 
 function waitFor(before: Promise<unknown>, call: object): Promise<void> {

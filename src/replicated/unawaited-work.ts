@@ -3,6 +3,7 @@
 import type { DeferredCall } from "./deferred-calls.ts";
 import { maxIdleMicrotasks, quietMicrotasks, type Steps, WaitsForOutside } from "./steps.ts";
 
+const maxRefusals = 100;
 /** Node has none. */
 const events = globalThis as Partial<Pick<EventTarget, "addEventListener" | "removeEventListener">>;
 
@@ -10,6 +11,7 @@ export class UnawaitedWork {
   /** The first refusal of the run. */
   refusal: Error | null = null;
   hasRefusedTimer = false;
+  private refusals = 0;
   /** The promises of `ctx.waitUntil` that have not settled. */
   readonly open = new Set<Promise<unknown>>();
   private hasRejection = false;
@@ -22,8 +24,12 @@ export class UnawaitedWork {
   readonly refused = (error: Error, isTimer: boolean): void => {
     if (this.refusal === null) events.addEventListener?.("unhandledrejection", this.rejected);
     this.refusal ??= error;
+    this.refusals += 1;
     this.hasRefusedTimer ||= isTimer;
   };
+
+  /** Whether a loop seems to catch each refusal. It must neither keep the call open nor the next event from coming. */
+  readonly isLooping = (): boolean => this.refusals >= maxRefusals;
 
   /** Takes a promise of `ctx.waitUntil`. */
   add(promise: Promise<unknown>): void {

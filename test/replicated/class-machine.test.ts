@@ -214,6 +214,7 @@ function newInstance(): Instance & { restart: Mock<Instance["restart"]> } {
   return {
     awaiting: new Set<string>(),
     cutOff: new Set<Promise<unknown>>(),
+    spoiled: new Set<string>(),
     hasMigrated: false,
     hasLed: false,
     isOutdated: false,

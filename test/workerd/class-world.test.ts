@@ -526,15 +526,59 @@ test("a call that work makes after it has computed for long is dropped with its 
   await expect.poll(() => other.exec("SELECT a FROM t"), { timeout: 10_000 }).toEqual([[2]]);
 });
 
-test("a loop that catches each refused timer lets its call end", async () => {
-  const state = { isOver: false, turns: 0 };
-  const loop = async (): Promise<void> => {
-    for (; !state.isOver && state.turns < 10_000; state.turns += 1) await sleep(500).catch(String);
+test("nested transactions end with their call if nothing awaits them, also beside an error", async () => {
+  const object = lab("unawaited-nested", "CREATE TABLE t (a)");
+  let open = 0;
+  const nest = async ({ storage, sql }: Kept): Promise<void> => {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    open += 1;
+    void storage.transaction(() => promise);
+    await storage.transaction(() => Promise.resolve(sql.exec("INSERT INTO t VALUES (1)"))).catch(String);
+    open -= 1;
+    resolve();
   };
-  await lab("loop", "").wait(() => void loop());
-  state.isOver = true;
-  expect(state.turns).toBeLessThan(10_000);
+  await object.wait((kept) => void nest(kept));
+  await expect(object.wait((kept) => Promise.all([nest(kept), Promise.reject(new Error("no"))]))).rejects.toThrow("no");
+  expect([open, await object.exec("SELECT a FROM t")]).toEqual([0, [[1]]]);
 });
+
+test("a scheduled method runs although a failed call has kept its lock", async () => {
+  const object = lab("kept-lock", "CREATE TABLE t (a)");
+  const locks = new WeakMap<Lab, Promise<unknown>>();
+  const fail = (kept: Kept): Promise<never> => {
+    locks.set(kept.object, Promise.race([]));
+    return Promise.reject(new Error("no"));
+  };
+  await expect(object.wait(fail)).rejects.toThrow("no");
+  await object.later((kept) =>
+    Promise.resolve(locks.get(kept.object)).then(() => void kept.sql.exec("INSERT INTO t VALUES (1)")),
+  );
+  await expect.poll(() => object.exec("SELECT a FROM t"), { timeout: 20_000 }).toEqual([[1]]);
+});
+
+test("a field that has kept the error of a first run fails no call", async () => {
+  const object = lab("spoiled", "CREATE TABLE t (a)");
+  await object.exec("INSERT INTO t VALUES (1)");
+  const memos = new WeakMap<Lab, Promise<unknown>>();
+  const read = ({ object: own, sql }: Kept): unknown =>
+    memos.set(own, memos.get(own) ?? Promise.resolve().then(() => sql.exec("SELECT a FROM t").one())).get(own);
+  expect([await object.read(read), await object.wait(read)]).toEqual([{ a: 1 }, { a: 1 }]);
+});
+
+test.each([sleep, (ms: number) => scheduler.wait(ms)])(
+  "a loop that catches each refused timer lets its call end (%#)",
+  async (wait) => {
+    const state = { isOver: false, turns: 0 };
+    const loop = async (): Promise<void> => {
+      for (; !state.isOver && state.turns < 10_000; state.turns += 1) {
+        await Promise.resolve(500).then(wait).catch(String);
+      }
+    };
+    await lab("loop", "").wait(() => void loop());
+    state.isOver = true;
+    expect(state.turns).toBeLessThan(10_000);
+  },
+);
 
 test("a refusal in work that is not awaited fails its call, unless the class catches it", async () => {
   const object = lab("cut-short", "CREATE TABLE t (a)");
