@@ -16,8 +16,7 @@ type ListOptions = { readonly [Name in keyof SyncKvListOptions]?: unknown } | nu
 export function classStorage(sql: GuardedStorage["sql"], present: () => Scope): GuardedStorage {
   const writing = (): Scope => {
     const scope = present();
-    if (scope.changes !== "nothing") return scope;
-    throw new Error("This method is one of the class's reads, so it may not write.");
+    return scope.changes === "nothing" ? scope.refuseWrite() : scope;
   };
   const promise = <Value>(value: Value): Promise<Value> => {
     present().promised();

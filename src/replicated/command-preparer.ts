@@ -158,9 +158,9 @@ export class CommandPreparer {
         awaited.outcome = { prepared: first };
         return;
       }
-      // It may hold a lock of the class, or write when the second run wakes it.
+      // It may hold a lock of the class, write when the second run wakes it, or have left its error in a field.
       if ((this.host.object.instance?.cutOff.size ?? 0) > 0) {
-        throw new NeedsNewInstance("The first run of a method has not ended");
+        throw new NeedsNewInstance("A method that is not declared as async has returned a promise");
       }
       if (hasGoneOn) this.host.state.forgetAttempt();
       // Entries of another leader can have come meanwhile.
@@ -198,8 +198,7 @@ export class CommandPreparer {
     let [index, bytes] = [next.index, 0];
     const hanging = (): number => this.host.object.instance?.hanging.size ?? 0;
     const hangingBefore = hanging();
-    this.host.methods.followsHangingCode = hangingBefore > 0;
-    this.host.methods.followsFailure = this.host.methods.counts.failures > 0;
+    this.host.methods.beginBatch();
     try {
       for (const [at, command] of commands.entries()) {
         const entries = yield* this.prepareNext(command, { ...next, index }, at === commands.length - 1);
@@ -212,7 +211,7 @@ export class CommandPreparer {
       }
       return prepared;
     } finally {
-      this.host.methods.deferred.length = 0;
+      this.host.methods.endBatch();
     }
   }
 

@@ -3,7 +3,7 @@
 import type { Sql } from "../state-machine.ts";
 import { type CallResult, decodeResult, encodeResult } from "./call-codec.ts";
 import { isHalfRestored, latestCopy } from "./marks.ts";
-import { ClassSql } from "./tables/class-sql.ts";
+import { ClassSql, stemsFromWriteInRead } from "./tables/class-sql.ts";
 import { type DeferredCall, dropCalls } from "./deferred-calls.ts";
 import { type MethodRun, runAs } from "./late-code.ts";
 import { countOrphans, refuseNewOrphans } from "./tables/orphans.ts";
@@ -57,12 +57,17 @@ interface Invocation {
 export class Methods {
   /** The calls of bindings by code that has returned. Their taker removes them. */
   readonly deferred: DeferredCall[] = [];
-  /** How often code has run that may write, has used its scope after it had returned, and has failed where it could await. */
-  readonly counts = { runs: 0, lateUses: 0, failures: 0 };
+  /** How often code has run that may write, and how often it has used its scope after it had returned. */
+  readonly counts = { runs: 0, lateUses: 0 };
   /** Whether code of an earlier batch still hangs. A new instance has none, so a restart for this reason is not repeated. */
-  followsHangingCode = false;
-  /** Whether such a failure in an earlier batch may have left a lock. That is worth a restart for a method that no caller would repeat. */
-  followsFailure = false;
+  private followsHangingCode = false;
+  /** Whether a read of an earlier batch has tried to write, perhaps in the setup of a library that keeps the error. */
+  private followsRefusedWrite = false;
+  private hasRefusedWrite = false;
+  /** The methods that have ended without leaving work. */
+  private readonly synchronous = new Set<string>();
+  /** Whether the next method is the first of its batch. */
+  private isFirst = false;
   private readonly host: MethodsHost;
   /** See `Instance.awaiting`. */
   private readonly awaiting: Set<string>;
@@ -72,6 +77,17 @@ export class Methods {
   constructor(host: MethodsHost) {
     this.host = host;
     this.awaiting = host.object.instance?.awaiting ?? new Set();
+  }
+
+  beginBatch(): void {
+    this.followsHangingCode = (this.host.object.instance?.hanging.size ?? 0) > 0;
+    this.isFirst = true;
+    this.followsRefusedWrite = this.hasRefusedWrite;
+  }
+
+  endBatch(): void {
+    this.deferred.length = 0;
+    this.isFirst = false;
   }
 
   /** Runs a method that only reads. Returns its encoded result. */
@@ -262,20 +278,30 @@ export class Methods {
     return { run, isAsync: false };
   }
 
-  private cutOff(method: string, promise: Promise<unknown>): void {
+  /** To cut off a run can cost a restart. So an unknown method counts, unless earlier ones of its batch would have to run again. */
+  private mayAwait(method: string): boolean {
+    if (this.awaiting.has(method)) return true;
+    return this.isFirst && method !== "" && this.host.object.linger !== undefined && !this.synchronous.has(method);
+  }
+
+  private cutOff(promise: Promise<unknown>): void {
     const { instance } = this.host.object;
-    instance?.cutOff.add(promise);
-    void promise.catch(() => instance?.spoiled.add(method)).then(() => instance?.cutOff.delete(promise));
+    if (instance === undefined) return;
+    const { lateRefusals, cutOff } = instance;
+    cutOff.add(promise);
+    void Promise.allSettled([promise]).then(() => instance.lateRefusals === lateRefusals && cutOff.delete(promise));
   }
 
   private *invoke(
     code: Code,
-    { method, args, moment, sql, command, clock = command, hasCaller }: Invocation,
+    { method, args, moment, sql, command, clock = command }: Invocation,
     changes: Scope["changes"],
   ): Steps<unknown> {
     const { object, parts, runner } = this.host;
     // What follows its first `await` would run outside of the call.
-    if (!runner.canAwait && (code.isAsync || this.awaiting.has(method))) throw new MustAwait();
+    if (!runner.canAwait && (code.isAsync || this.mayAwait(method))) throw new MustAwait();
+    this.isFirst &&= method === "";
+    const { lateUses } = this.counts;
     let [promises, uses, hasReturned] = [0, 0, false];
     const progress = (): number => uses;
     if (changes !== "nothing") this.counts.runs += 1;
@@ -306,6 +332,7 @@ export class Methods {
       unawaited,
       promised: () => void (promises += 1),
       ...(clock && { clock }),
+      refuseWrite: () => sql.refuseWrite(),
       begin: () => sql.begin(),
       attempt: (work) => sql.attempt(() => runner.attempt(work)),
       ...(command && { command }),
@@ -315,7 +342,8 @@ export class Methods {
     const leaveWorld = enterSameWorld(moment, observer);
     // Only the next event shows that the code has come to its end.
     function* linger(): Steps<void> {
-      if (object.linger === undefined || (changes === "nothing" && awaited === undefined)) return;
+      if (changes === "nothing" && awaited === undefined && run.state === "valid") return;
+      if (object.linger === undefined) return void (yield { progress });
       leaveWorld();
       leaveScope();
       yield { event: object.linger(scope) };
@@ -343,7 +371,7 @@ export class Methods {
         promise.catch(() => undefined);
         this.awaiting.add(method);
         awaited = promise;
-        if (!runner.canAwait) this.cutOff(method, promise);
+        if (!runner.canAwait) this.cutOff(promise);
         value = yield { promise, progress, unblock: () => startNested(scope) };
       }
       if (runner.canAwait && promises > 0) yield* finishTurns(scope, progress);
@@ -354,7 +382,7 @@ export class Methods {
       if (unawaited.refusal !== null) object.failed(method, unawaited.refusal);
       refuseOtherWrites?.();
       sql.finish();
-      object.instance?.spoiled.delete(method);
+      (this.counts.lateUses > lateUses && changes !== "nothing" ? this.awaiting : this.synchronous).add(method);
       ending = "valid";
       return value;
     } catch (error) {
@@ -364,29 +392,25 @@ export class Methods {
         hanging?.add(run);
         void Promise.allSettled([awaited, ...unawaited.open]).then(() => hanging?.delete(run));
       }
-      if (runner.canAwait && sql.deferred.length > 0) {
-        // What this wakes ends before the next call, and reaches nothing.
-        run.state = "abandoned";
-        runAs(run, () => dropCalls(sql.deferred));
-        yield { progress };
-      }
       if (runner.canAwait) {
-        // An error often leaves work behind, as in `Promise.all`. It must not run into the next call.
-        if (run.state === "valid") run.state = ending;
+        // An error often leaves work behind, as in `Promise.all`. It goes on until the next event, and is undone with the call.
+        if (ending === "failed") yield* finishTurns(scope, progress);
+        // What the dropped calls wake reaches nothing.
+        run.state = sql.deferred.length > 0 ? "abandoned" : ending;
+        runAs(run, () => dropCalls(sql.deferred));
         dropTurns(scope);
-        this.counts.failures += 1;
         yield* linger();
       }
-      if (awaited !== undefined && (object.instance?.spoiled.size ?? 0) > 0) {
-        throw new NeedsNewInstance("A field may have kept the error of a first run");
+      if (this.followsRefusedWrite && changes !== "nothing" && stemsFromWriteInRead(error)) {
+        throw new NeedsNewInstance("A field may have kept the error of a read that tried to write");
       }
-      const mayBeBlocked = this.followsHangingCode || (this.followsFailure && hasCaller === false);
-      if (mayBeBlocked && hanging?.has(run) === true) {
+      if (this.followsHangingCode && hanging?.has(run) === true) {
         throw new NeedsNewInstance("A call may wait for one that has failed");
       }
       throw error;
     } finally {
       refusesDelays = false;
+      if (awaited !== undefined && sql.hasRefusedWrite) this.hasRefusedWrite = true;
       // Other code has ended.
       if (runner.canAwait || this.awaiting.has(method)) run.state = ending;
       if (!runner.canAwait && run.state !== "valid") runAs(run, () => dropCalls(sql.deferred));

@@ -36,6 +36,8 @@ export interface Scope {
   /** Receives the calls of bindings. */
   readonly deferred: DeferredCall[];
   readonly run: MethodRun;
+  /** For a read. */
+  refuseWrite(): never;
 }
 
 /** A method of the class. */
@@ -49,10 +51,10 @@ export interface Code {
 export interface Instance {
   /** The code that has returned or used a promise before, by its name. The instance after `restart` begins with these. */
   readonly awaiting: Set<string>;
-  /** The open promises of runs that were undone because they turned out to await. */
+  /** The promises of runs that were undone because they turned out to await, unless they have ended without a refusal. */
   readonly cutOff: Set<Promise<unknown>>;
-  /** The methods of which such a run has failed, until one succeeds. A field can have kept that error. */
-  readonly spoiled: Set<string>;
+  /** How often its code was refused outside of a call. */
+  lateRefusals: number;
   /** Whether `onCreate` or `onMigrate` has run on it, or a method that may have done their work in vain. */
   hasMigrated: boolean;
   /** Whether code of the class has run on it while its node was the leader. */

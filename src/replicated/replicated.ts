@@ -111,10 +111,14 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
       () => this.#node.budget.cancelOwnCalls(),
     );
     this.#storage = own.storage;
-    this.#refusedLate = loopBreaker((reason) => {
+    const breakLoop = loopBreaker((reason) => {
       this.#report("method_failed", { method: "", reason });
       own.abort(reason);
     });
+    this.#refusedLate = () => {
+      this.#instance.lateRefusals += 1;
+      breakLoop();
+    };
     this.#takeEvents(own);
     const waitUntil = (work: Promise<unknown>): void => {
       // The query of a library runs each time that its `then` is called.
@@ -154,7 +158,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
       hanging: new Set(),
       awaiting,
       cutOff: new Set(),
-      spoiled: new Set(),
+      lateRefusals: 0,
       restart,
     };
     const [group = ""] = (ctx.id.name ?? "").split("/");
@@ -375,7 +379,8 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
   /** Returns the scope of the present call. Without one the caller throws, and nothing may be there to catch that. */
   #reach(): Scope | null {
     // Another call can have woken it.
-    if (presentState() === "abandoned" || (this.#isLingering && presentState() === "failed")) return null;
+    const isOfOtherCall = this.#isLingering && presentState() === "failed" && this.#access?.run.state === "valid";
+    if (presentState() === "abandoned" || isOfOtherCall) return null;
     this.#setup.isUnfinished ||= this.#isStarting && this.#access === null;
     if (this.#access !== null) {
       this.#access.used();

@@ -55,7 +55,7 @@ export function* finishTurns(call: object, progress: () => number): Steps<void> 
     yield { progress };
     idle = progress() === before ? idle + quietMicrotasks : 0;
     if (idle < maxIdleMicrotasks) continue;
-    if (!startNested(call)) refuseWaitingTurns(call);
+    if (!startNested(call)) return;
     idle = 0;
     yield { progress };
   }
@@ -69,7 +69,7 @@ function isWaiting(call: object): boolean {
   return (waiting.get(call)?.size ?? 0) > 0;
 }
 
-/** Starts all waiting work of a call that has failed. The storage refuses it, so its library releases its locks. */
+/** Starts all waiting work of a call that has failed. Its order no longer matters, and its library releases its locks. */
 export function dropTurns(call: object): void {
   for (const start of waiting.get(call) ?? []) start();
 }

@@ -214,7 +214,7 @@ function newInstance(): Instance & { restart: Mock<Instance["restart"]> } {
   return {
     awaiting: new Set<string>(),
     cutOff: new Set<Promise<unknown>>(),
-    spoiled: new Set<string>(),
+    lateRefusals: 0,
     hasMigrated: false,
     hasLed: false,
     isOutdated: false,

@@ -52,19 +52,40 @@ export class NodeSql implements Sql {
 
   /** Like `transactionSync`: if `body` throws, all its changes are rolled back. Transactions can be nested. */
   transaction<Result>(body: () => Result): Result {
+    const { commit, undo } = this.begin();
+    try {
+      const result = body();
+      commit();
+      return result;
+    } catch (error) {
+      undo();
+      throw error;
+    }
+  }
+
+  /** Like `storage.transaction`, for a body that ends before the next simulated event. */
+  async transactionAsync<Result>(body: () => Promise<Result>): Promise<Result> {
+    const { commit, undo } = this.begin();
+    try {
+      const result = await body();
+      commit();
+      return result;
+    } catch (error) {
+      undo();
+      throw error;
+    }
+  }
+
+  private begin(): Readonly<Record<"commit" | "undo", () => void>> {
     const [begin, commit, undo] = this.database.isTransaction
       ? ["SAVEPOINT nested", "RELEASE nested", "ROLLBACK TO nested; RELEASE nested"]
       : ["BEGIN", "COMMIT", "ROLLBACK"];
     this.database.exec(begin);
-    try {
-      const result = body();
-      this.database.exec(commit);
-      return result;
-    } catch (error) {
+    return {
+      commit: () => this.database.exec(commit),
       // SQLite itself undoes the whole transaction when the disk is full.
-      if (this.database.isTransaction) this.database.exec(undo);
-      throw error;
-    }
+      undo: () => void (this.database.isTransaction && this.database.exec(undo)),
+    };
   }
 
   /** The size of all used pages, as `ctx.storage.sql.databaseSize`. */

@@ -219,6 +219,7 @@ export class StoredObject implements Callee {
         }),
         setAlarm: (atMs: number) => Promise.resolve(held(() => this.setAlarm(atMs - epochMs - instance.actor.skewMs))),
         transactionSync: <Result>(body: () => Result) => held(() => this.sql.transaction(body)),
+        transaction: <Result>(body: () => Promise<Result>) => held(() => this.sql.transactionAsync(body)),
         sync: () => Promise.resolve(),
         deleteAll: () => Promise.resolve(held(() => this.forget())),
       }),

@@ -191,7 +191,7 @@ test.each(["a timer", "an error"])(
       await before;
       for (let turn = 0; turn < 20; turn += 1) await sleep(0);
       try {
-        return kept.sql.exec("SELECT a FROM t").one();
+        return kept.storage.transactionSync(() => kept.sql.exec("SELECT a FROM t").one());
       } catch {
         return kind === "an error" && (await Promise.race([]));
       } finally {
@@ -542,26 +542,34 @@ test("nested transactions end with their call if nothing awaits them, also besid
   expect([open, await object.exec("SELECT a FROM t")]).toEqual([0, [[1]]]);
 });
 
-test("a scheduled method runs although a failed call has kept its lock", async () => {
-  const object = lab("kept-lock", "CREATE TABLE t (a)");
-  const locks = new WeakMap<Lab, Promise<unknown>>();
-  const fail = (kept: Kept): Promise<never> => {
-    locks.set(kept.object, Promise.race([]));
-    return Promise.reject(new Error("no"));
+test("a setup that a read has begun, and that writes, fails no later write", async () => {
+  const object = lab("lazy-seed", "CREATE TABLE t (a)");
+  const memos = new WeakMap<Lab, Promise<unknown>>();
+  await object.read(() => Promise.resolve());
+  const seed = ({ object: own, storage }: Kept): unknown => {
+    const setup = memos.get(own) ?? Promise.resolve().then(() => storage.put("seed", 1));
+    setup.catch(() => memos.set(own, setup));
+    return setup;
   };
-  await expect(object.wait(fail)).rejects.toThrow("no");
-  await object.later((kept) =>
-    Promise.resolve(locks.get(kept.object)).then(() => void kept.sql.exec("INSERT INTO t VALUES (1)")),
-  );
-  await expect.poll(() => object.exec("SELECT a FROM t"), { timeout: 20_000 }).toEqual([[1]]);
+  await expect(object.read(seed)).rejects.toThrow("may not write");
+  await object.wait(seed);
+  expect(await object.wait(({ storage }) => storage.get("seed"))).toBe(1);
 });
 
 test("a field that has kept the error of a first run fails no call", async () => {
   const object = lab("spoiled", "CREATE TABLE t (a)");
   await object.exec("INSERT INTO t VALUES (1)");
   const memos = new WeakMap<Lab, Promise<unknown>>();
-  const read = ({ object: own, sql }: Kept): unknown =>
-    memos.set(own, memos.get(own) ?? Promise.resolve().then(() => sql.exec("SELECT a FROM t").one())).get(own);
+  const read = ({ object: own, sql, storage }: Kept): unknown =>
+    memos
+      .set(
+        own,
+        memos.get(own) ??
+          Promise.resolve()
+            .then(() => storage.transactionSync(() => sql.exec("SELECT a FROM t").one()))
+            .catch(String),
+      )
+      .get(own);
   expect([await object.read(read), await object.wait(read)]).toEqual([{ a: 1 }, { a: 1 }]);
 });
 

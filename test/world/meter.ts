@@ -47,6 +47,7 @@ export class Meter {
     const { storage } = ctx;
     const exec = storage.sql.exec.bind(storage.sql);
     const [setAlarm, transactionSync] = [storage.setAlarm.bind(storage), storage.transactionSync.bind(storage)];
+    const transaction = storage.transaction.bind(storage);
     // As on the platform, the members stay those of prototypes.
     Object.assign(Object.getPrototypeOf(storage.sql) as object, {
       exec: (text: string, ...values: unknown[]) => {
@@ -67,6 +68,13 @@ export class Meter {
         const { timeline } = this;
         const waitMs = Math.max(0, this.durableAtMs - timeline.nowMs);
         return new Promise<void>((resolve) => timeline.after(waitMs, timeline.current, resolve));
+      },
+      transaction: (body: () => Promise<unknown>) => {
+        const before = this.durableAtMs;
+        return transaction(body).catch((error: unknown) => {
+          this.durableAtMs = before;
+          throw error;
+        });
       },
       transactionSync: (body: () => unknown) => {
         const before = this.durableAtMs;

@@ -44,6 +44,7 @@ export class ClassSql implements Sql {
   failure: StorageFailure | null = null;
   /** The last error of a statement, which a library may have replaced with a vaguer one. */
   lastError: unknown = null;
+  hasRefusedWrite = false;
   /** Whether a transaction of the class was undone by the error of one of its statements. */
   hasUndoneError = false;
   /** Whether each statement reads its rows at once, up to `maxAheadBytes`. */
@@ -177,6 +178,11 @@ export class ClassSql implements Sql {
     this.orphans = this.findOrphans(this.changes === "tables" ? this.capture.watch().tables : changed);
   }
 
+  refuseWrite(): never {
+    this.hasRefusedWrite = true;
+    throw new Error(writeInRead);
+  }
+
   /** Call it when the code has ended, in any way. */
   close(): void {
     this.checkCursors();
@@ -238,7 +244,7 @@ export class ClassSql implements Sql {
       this.checkDefinition(chosen);
       return cursor;
     }
-    if (changes === "nothing") throw new Error("This method is one of the class's reads, so it may not write.");
+    if (changes === "nothing") this.refuseWrite();
     this.refuseSearchSettings(statement);
     this.pragmas.allowWrite(statement, capture.watch());
     const change = changeOf(text, values);
@@ -427,4 +433,12 @@ function valueOf(value: unknown): Value {
 
 function isStored(value: unknown): value is Value {
   return value === null || value instanceof ArrayBuffer || !["object", "function", "boolean"].includes(typeof value);
+}
+
+const writeInRead = "This method is one of the class's reads, so it may not write.";
+const maxCauses = 8;
+
+export function stemsFromWriteInRead(error: unknown, depth = 0): boolean {
+  if (!(error instanceof Error) || depth === maxCauses) return false;
+  return error.message === writeInRead || stemsFromWriteInRead(error.cause, depth + 1);
 }
