@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { maxQueuedCalls } from "../../src/cluster/routing/call-window.ts";
-import { begin, every, served } from "./scenes.ts";
+import { begin, served } from "./scenes.ts";
 import { User } from "./user.ts";
 import { inWorld } from "./world.ts";
 
@@ -56,30 +56,3 @@ test.each(["kv/k?consistency=stale", "watch?key=k"])(
     });
   },
 );
-
-test("while no node responds, an isolate asks for few statuses, and it serves afterwards", async () => {
-  await inWorld({ seed: 1, map: "A", commitMs: 15, keepLeader: true }, async (world) => {
-    world.timeline.isTracing = false;
-    await begin(world);
-    const user = new User(world, "eu");
-    const deliveryOf = world.network.deliveryOf.bind(world.network);
-    let calls = 0;
-    world.network.deliveryOf = (passage) => {
-      if (passage.what === "/status") calls += 1;
-      return passage.to.includes("/") ? { kind: "lost", noticedAfterMs: null } : deliveryOf(passage);
-    };
-    const probes = every(
-      world,
-      () => 20,
-      1000,
-      () => user.ask("GET", "cluster"),
-    );
-    await world.sleep(10_000);
-    calls = 0;
-    await world.sleep(5000);
-    expect(calls).toBeLessThanOrEqual(5 * 20 + 1);
-    world.network.deliveryOf = deliveryOf;
-    served(await user.put());
-    expect((await probes).at(-1)?.status).toBe(200);
-  });
-});

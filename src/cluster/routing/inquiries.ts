@@ -5,7 +5,7 @@ import { memberRecord } from "../../protocol/membership.ts";
 import { isolate, type Share } from "../../support/memory.ts";
 import { Deadline } from "../../support/time.ts";
 import { ApiError } from "../errors.ts";
-import type { CallResult, NodeCall } from "./node-call.ts";
+import type { NodeCall } from "./node-call.ts";
 
 const openCallBytes = 8 * 1024;
 /** For each node: the call, its answer, and what is built from that. */
@@ -14,8 +14,6 @@ const reportBytes = { status: 16 * 1024, metrics: 64 * 1024 } as const;
 const maxLatenessMs = 10_000;
 /** Searches that have begun, and checks in the background, go on until their calls take so many times their budget. */
 const maxSearchLoad = 2;
-const maxTimeoutsInRow = 256;
-const brakedPauseMs = 50;
 const maxWaitingReports = 1000;
 /** A report takes a few rounds of calls. The platform can end its request without running its `finally`. */
 const maxReportMs = 10_000;
@@ -54,28 +52,9 @@ export function shareOfSearch({ path, timeoutMs }: NodeCall): Share | null {
   return share;
 }
 
-/**
- * If no node at all responds in time, they may share this isolate and be too busy. Each call that is given up would stay in their
- * queues, and the searches of all groups would add more. So then only a few ask the nodes in doubt, until any node responds.
- */
-export class SilenceBrake {
-  private timeouts = 0;
-  private passedAtMs = 0;
-
-  /** Whether this call is left out, as if it were lost. */
-  drops(call: NodeCall, isInDoubt: boolean): boolean {
-    if (!isInquiry(call)) return false;
-    if (isolate.memory().load("searches") >= maxSearchLoad) return true;
-    if (this.timeouts < maxTimeoutsInRow || !isInDoubt) return false;
-    if (Math.abs(Date.now() - this.passedAtMs) < brakedPauseMs) return true;
-    this.passedAtMs = Date.now();
-    return false;
-  }
-
-  ended(call: NodeCall, result: CallResult): void {
-    if ("position" in result) this.timeouts = 0;
-    else if (isInquiry(call) && result.kind === "unreachable" && result.reason === "timeout") this.timeouts += 1;
-  }
+/** Whether this call is left out, as if it were lost. Busy nodes in this isolate would keep it in their queues. */
+export function isOneTooMany(call: NodeCall): boolean {
+  return isInquiry(call) && isolate.memory().load("searches") >= maxSearchLoad;
 }
 
 function isInquiry({ path }: Pick<NodeCall, "path">): boolean {

@@ -12,7 +12,7 @@ import { ApiError } from "../errors.ts";
 import type { Target } from "../target.ts";
 import { Turns } from "./call-window.ts";
 import { firstDiscoveryMs, GroupView, maxDiscoveryMs, maxReports, maxSilenceMs, promptMs } from "./group-view.ts";
-import { shareOfSearch, SilenceBrake, withReportMemory } from "./inquiries.ts";
+import { isOneTooMany, shareOfSearch, withReportMemory } from "./inquiries.ts";
 import { type CallResult, type NodeCall, type Opening, type Position, statusIn } from "./node-call.ts";
 import { probeNominee } from "./nominee-probe.ts";
 
@@ -44,7 +44,6 @@ export const regionalRecords = regions.map((region): MemberSpecification => {
 });
 
 export class NodeClient {
-  private readonly brake = new SilenceBrake();
   readonly turns = new Turns();
   private readonly views = new BoundedMap<string, GroupView>(maxGroups);
   /** The errors of stubs that this isolate has logged. */
@@ -165,15 +164,13 @@ export class NodeClient {
 
   /** Makes a call within the limits of searches. */
   private async send(member: MemberSpecification, call: NodeCall): Promise<CallResult> {
-    const view = this.view(call);
-    if (this.brake.drops(call, view.doubts(member.id))) {
+    if (isOneTooMany(call)) {
       await pause(Math.min(call.timeoutMs, promptMs));
       return { kind: "unreachable", reason: "timeout" };
     }
     const share = shareOfSearch(call);
-    const result = await view.bundler.call(member, call);
+    const result = await this.view(call).bundler.call(member, call);
     share?.release();
-    this.brake.ended(call, result);
     return result;
   }
 

@@ -1,7 +1,7 @@
 /** Tests the budget of the calls that look for nodes. */
 
 import { expect, test } from "vitest";
-import { maySearch, shareOfSearch, SilenceBrake } from "../../../src/cluster/routing/inquiries.ts";
+import { isOneTooMany, maySearch, shareOfSearch } from "../../../src/cluster/routing/inquiries.ts";
 import type { NodeCall } from "../../../src/cluster/routing/node-call.ts";
 import { internalPath } from "../../../src/protocol/calls.ts";
 import { memberRecord } from "../../../src/protocol/membership.ts";
@@ -9,14 +9,14 @@ import { useBudget } from "../../support/use-budget.ts";
 
 test.each([internalPath.status, memberRecord.path])("open calls of %s stop searches, then such calls", (path) => {
   useBudget();
-  const [call, brake] = [{ path, timeoutMs: 600 } as NodeCall, new SilenceBrake()];
-  const state = () => [maySearch(), brake.drops(call, false)];
+  const call = { path, timeoutMs: 600 } as NodeCall;
+  const state = () => [maySearch(), isOneTooMany(call)];
   const open = () => Array.from({ length: 3072 }, () => shareOfSearch(call));
   const shares = open();
   expect(state()).toEqual([false, false]);
   shares.push(...open());
   expect(state()).toEqual([false, true]);
-  expect(brake.drops({ ...call, path: internalPath.propose }, true)).toBe(false);
+  expect(isOneTooMany({ ...call, path: internalPath.propose })).toBe(false);
   for (const share of shares) share?.release();
   expect(state()).toEqual([true, false]);
 });
