@@ -26,12 +26,16 @@ const deferredBytes = new WeakMap<readonly DeferredCall[], number>();
 
 /** They compute their results without reaching anything. */
 const pure = new Set<string | symbol>(["idFromName", "idFromString", "newUniqueId"]);
+/** So do these of a namespace of Durable Objects, but the calls of their results are held back. */
+const addressing = new Set<string | symbol>(["get", "getByName", "jurisdiction"]);
 /** The receiver refuses deeper arguments, and its error says more than an overflow of the stack. */
 const maxCopiedDepth = 256;
 /** The value that each stand-in has, or will have. */
 const standIns = new WeakMap<object, () => unknown>();
 /** The list of the method that is running in this isolate. */
 let current: DeferredCall[] | null = null;
+/** Undefined where it can't be imported. */
+let workerEnv: object | undefined;
 
 /**
  * Replaces the bindings among the properties of two objects with stand-ins, whose calls go to the list. Returns the function that
@@ -155,7 +159,7 @@ function bindingsIn(env: object, holder: object): readonly { owner: object; name
   const found: { owner: object; name: string }[] = [];
   const bindings = new Set<unknown>();
   for (const [name, value] of Object.entries(env)) {
-    if (!isBinding(value)) continue;
+    if (!isBinding(value) || !isOfWorker(name, value)) continue;
     bindings.add(value);
     found.push({ owner: env, name });
   }
@@ -172,6 +176,16 @@ function heldIn(owner: object, name: string): unknown {
   return property?.get === undefined ? property?.value : property.get.call(owner);
 }
 
+/** Call it with the environment of the Worker. A class can add objects of its own to a copy, and those may use its storage. */
+export function knowWorkerEnv(env: object): void {
+  workerEnv = Object.values(env).some(isBinding) ? env : undefined;
+}
+
+function isOfWorker(name: string, value: unknown): boolean {
+  if (workerEnv === undefined || name in workerEnv || standIns.has(value as object) || isStub(value)) return true;
+  return Object.values(workerEnv).some((binding) => real(binding) === value);
+}
+
 /** Variables are strings or JSON. */
 function isBinding(value: unknown): boolean {
   return (
@@ -185,11 +199,22 @@ function isBinding(value: unknown): boolean {
 function isStub(value: unknown): boolean {
   try {
     const prototype = isBinding(value) ? (Object.getPrototypeOf(value) as object | null) : null;
-    return ["DurableObject", "Fetcher", "LoopbackServiceStub"].includes(prototype?.constructor.name ?? "");
+    const isNamed = ["DurableObject", "Fetcher", "LoopbackServiceStub"].includes(prototype?.constructor.name ?? "");
+    return isNamed && String(prototype?.constructor).includes("[native code]");
   } catch {
     // A field can hold a revoked proxy, such as a draft of Immer.
     return false;
   }
+}
+
+function isNamespace(value: unknown): boolean {
+  return isBinding(value) && !isStub(value) && typeof Reflect.get(value as object, "idFromName") === "function";
+}
+
+function refuseValue(): never {
+  throw new TypeError(
+    "A call of a binding is held back, so a replicated method can't read its result. Use this.after().",
+  );
 }
 
 /** @param known the value, if it exists already */
@@ -206,8 +231,12 @@ function standIn(valueOf: () => unknown, known?: unknown): unknown {
           const given = args.map((arg) => (Array.isArray(arg) ? arg.map(real) : real(arg)));
           return Reflect.apply(member() as () => unknown, valueOf(), given);
         };
-        return (...args: readonly unknown[]) => {
+        const method = (...args: readonly unknown[]): unknown => {
           const list = presentList();
+          if (list !== null && addressing.has(name) && isNamespace(known)) {
+            const made = call(args);
+            return standIn(() => made, made);
+          }
           if (list === null || (known !== undefined && pure.has(name))) {
             const made = call(args);
             // A class can keep a stub, and call it in a method.
@@ -218,6 +247,8 @@ function standIn(valueOf: () => unknown, known?: unknown): unknown {
           list.push({ make: () => void (result = call(held)), refuse: (error) => rejectFor(name, args, error) });
           return standIn(() => result);
         };
+        // It may be no method, and its source would then be stored as its value.
+        return Object.assign(method, { toString: refuseValue, toJSON: refuseValue });
       },
     },
   );

@@ -92,7 +92,9 @@ export class Methods {
 
   /** Runs a method that only reads. Returns its encoded result. */
   *read(method: string, args: readonly unknown[], moment: Moment): Steps<Uint8Array> {
-    return yield* this.resultOf(method, args, "nothing", (given) => this.withoutEffect({ ...given, method, moment }));
+    return yield* this.resultOf(method, { args, moment }, "nothing", (given) =>
+      this.withoutEffect({ ...given, method }),
+    );
   }
 
   /** Returns the encoded result, or the error of a method that threw and therefore has no effect. */
@@ -103,8 +105,8 @@ export class Methods {
     command: CommandContext,
     hasCaller = true,
   ): Steps<Uint8Array> {
-    return yield* this.resultOf(method, args, "rows", (given) => {
-      const invocation = { ...given, method, moment, command, hasCaller };
+    return yield* this.resultOf(method, { args, moment }, "rows", (given) => {
+      const invocation = { ...given, method, command, hasCaller };
       return this.host.object.checksMethods ? this.check(invocation) : this.write(invocation);
     });
   }
@@ -135,18 +137,20 @@ export class Methods {
   /** A run that has lost a cursor is undone, and the next one needs none. */
   private *resultOf(
     method: string,
-    args: readonly unknown[],
+    { args, moment }: Pick<Invocation, "args" | "moment">,
     changes: Scope["changes"],
-    run: (given: Pick<Invocation, "args" | "sql">) => Steps<Uint8Array>,
+    run: (given: Pick<Invocation, "args" | "moment" | "sql">) => Steps<Uint8Array>,
   ): Steps<Uint8Array> {
     // The method may change its arguments.
     const saved = args.some((one) => typeof one === "object") ? encodeValue(args, "") : null;
     const sql = this.sqlFor(changes);
-    const result = yield* caught(method, this.deferring(sql, run({ args, sql })));
+    const result = yield* caught(method, this.deferring(sql, run({ args, moment, sql })));
     if (!sql.hasLostCursor) return result;
     const next = Object.assign(this.sqlFor(changes), { readsAhead: true });
     const again = saved === null ? args : (decodeValue(saved) as readonly unknown[]);
-    return yield* caught(method, this.deferring(next, run({ args: again, sql: next })));
+    // A library can have kept random bytes of the first run, and would get them twice.
+    const seed = moment.seed.map((byte) => byte ^ 0xff);
+    return yield* caught(method, this.deferring(next, run({ args: again, moment: { ...moment, seed }, sql: next })));
   }
 
   /** A read that is seen to write throws. To undo the others costs more than most of them, so SQLite is asked whether there is a need. */
@@ -395,8 +399,7 @@ export class Methods {
       if (runner.canAwait) {
         // An error often leaves work behind, as in `Promise.all`. It goes on until the next event, and is undone with the call.
         if (ending === "failed") yield* finishTurns(scope, progress);
-        // What the dropped calls wake reaches nothing.
-        run.state = sql.deferred.length > 0 ? "abandoned" : ending;
+        run.state = ending;
         runAs(run, () => dropCalls(sql.deferred));
         dropTurns(scope);
         yield* linger();

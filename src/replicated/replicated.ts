@@ -1,6 +1,6 @@
 /** The base of classes whose objects are replicated. */
 
-import { DurableObject } from "cloudflare:workers";
+import { DurableObject, env as workerEnv } from "cloudflare:workers";
 import type { Env } from "../env.ts";
 import type { SqlValue } from "../state-machine.ts";
 import { log } from "../node/metrics/log-lines.ts";
@@ -11,7 +11,15 @@ import { ClassMachine } from "./class-machine.ts";
 import { ClassObject } from "./class-object.ts";
 import { classStorage } from "./class-storage.ts";
 import { ConstructorSetup } from "./constructor-setup.ts";
-import { afterCall, deferCalls, real, replaceBindings, shutOutLateCode, watchLateCode } from "./deferred-calls.ts";
+import {
+  afterCall,
+  deferCalls,
+  knowWorkerEnv,
+  real,
+  replaceBindings,
+  shutOutLateCode,
+  watchLateCode,
+} from "./deferred-calls.ts";
 import { checksMethods, circumstances, nodeEnvironment } from "./deployment.ts";
 import type { Effect } from "./effects/effect.ts";
 import { LeftCalls } from "./left-calls.ts";
@@ -131,6 +139,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
       ctx.id,
       Object.fromEntries(Object.entries(env as object).map(([name, value]) => [name, real(value)])),
     );
+    knowWorkerEnv(workerEnv);
     // The constructor of the class can keep bindings where no call finds them.
     const restoreBindings = replaceBindings(env as object, {});
     void Promise.resolve().then(async () => {

@@ -542,6 +542,32 @@ test("nested transactions end with their call if nothing awaits them, also besid
   expect([open, await object.exec("SELECT a FROM t")]).toEqual([0, [[1]]]);
 });
 
+test("a method reads the id and name of a stub, and no part of a result that is held back", async () => {
+  const object = lab("stub-names", "");
+  const stubIn = ({ env }: Kept) => (env["LAB"] as DurableObjectNamespace).getByName("named/n1");
+  const names = await object.run((kept) => [stubIn(kept).name, stubIn(kept).id.toString()]);
+  expect(names).toEqual(["named/n1", LAB.idFromName("named/n1").toString()]);
+  const status = (kept: Kept) => String(Reflect.get(stubIn(kept).fetch("https://node/"), "status"));
+  await expect(object.run(status)).rejects.toThrow("held back");
+});
+
+test("objects of the class are no bindings, whatever their name or place", async () => {
+  const object = lab("own-objects", "CREATE TABLE t (a)");
+  await object.run(({ object: own, env, sql }) => {
+    class Fetcher {
+      readonly add = (value: number): unknown => sql.exec("INSERT INTO t VALUES (?)", value);
+    }
+    Object.assign(own, { fetcher: new Fetcher(), env: { ...env, db: new Fetcher() } });
+  });
+  await object.run(({ object: own }) => {
+    type Adder = { add(value: number): void };
+    const { fetcher, env } = own as unknown as { fetcher: Adder; env: { db: Adder } };
+    fetcher.add(1);
+    env.db.add(2);
+  });
+  expect(await object.exec("SELECT a FROM t")).toEqual([[1], [2]]);
+});
+
 test("a setup that a read has begun, and that writes, fails no later write", async () => {
   const object = lab("lazy-seed", "CREATE TABLE t (a)");
   const memos = new WeakMap<Lab, Promise<unknown>>();
