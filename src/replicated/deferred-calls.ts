@@ -159,7 +159,7 @@ function bindingsIn(env: object, holder: object): readonly { owner: object; name
   const found: { owner: object; name: string }[] = [];
   const bindings = new Set<unknown>();
   for (const [name, value] of Object.entries(env)) {
-    if (!isBinding(value) || !isOfWorker(name, value)) continue;
+    if (!isBinding(value) || !isOfWorker(value)) continue;
     bindings.add(value);
     found.push({ owner: env, name });
   }
@@ -181,9 +181,13 @@ export function knowWorkerEnv(env: object): void {
   workerEnv = Object.values(env).some(isBinding) ? env : undefined;
 }
 
-function isOfWorker(name: string, value: unknown): boolean {
-  if (workerEnv === undefined || name in workerEnv || standIns.has(value as object) || isStub(value)) return true;
-  return Object.values(workerEnv).some((binding) => real(binding) === value);
+function isOfWorker(value: unknown): boolean {
+  if (workerEnv === undefined || standIns.has(value as object) || isStub(value)) return true;
+  // A proxy around a binding has its prototype.
+  const kind: unknown = Object.getPrototypeOf(value);
+  return Object.values(workerEnv)
+    .map(real)
+    .some((binding) => isBinding(binding) && Object.getPrototypeOf(binding) === kind);
 }
 
 /** Variables are strings or JSON. */

@@ -68,6 +68,7 @@ export class Methods {
   private readonly synchronous = new Set<string>();
   /** Whether the next method is the first of its batch. */
   private isFirst = false;
+  private lastRun: MethodRun | undefined;
   private readonly host: MethodsHost;
   /** See `Instance.awaiting`. */
   private readonly awaiting: Set<string>;
@@ -165,9 +166,22 @@ export class Methods {
   }
 
   private *deferring(sql: ClassSql, steps: Steps<Uint8Array>): Steps<Uint8Array> {
-    const result = yield* steps;
-    if (sql.deferred.length > 0 && decodeResult(result).kind === "returned") this.deferred.push(...sql.deferred);
-    return result;
+    try {
+      const result = yield* steps;
+      if (sql.deferred.length > 0 && decodeResult(result).kind === "returned") this.deferred.push(...sql.deferred);
+      return result;
+    } catch (error) {
+      // A call can fail after its method has returned. What its dropped calls wake must not reach the next one.
+      const run = this.lastRun;
+      if (run !== undefined && sql.deferred.length > 0) {
+        run.state = "abandoned";
+        runAs(run, () => dropCalls(sql.deferred));
+        if (this.host.runner.canAwait) yield { progress: () => 0 };
+      }
+      throw error;
+    } finally {
+      this.lastRun = undefined;
+    }
   }
 
   private sqlFor(changes: Scope["changes"]): ClassSql {
@@ -301,11 +315,12 @@ export class Methods {
     { method, args, moment, sql, command, clock = command }: Invocation,
     changes: Scope["changes"],
   ): Steps<unknown> {
-    const { object, parts, runner } = this.host;
+    const { object, parts, recorder, runner } = this.host;
     // What follows its first `await` would run outside of the call.
     if (!runner.canAwait && (code.isAsync || this.mayAwait(method))) throw new MustAwait();
     this.isFirst &&= method === "";
     const { lateUses } = this.counts;
+    const { overflow } = recorder;
     let [promises, uses, hasReturned] = [0, 0, false];
     const progress = (): number => uses;
     if (changes !== "nothing") this.counts.runs += 1;
@@ -319,6 +334,7 @@ export class Methods {
       waits: (name): void => void (refusesDelays && !unawaited.isLooping() && refuseTimer(name, observer)),
     });
     const run: MethodRun = { state: "valid", timers, refusedLate: object.refusedLate };
+    this.lastRun = run;
     let ending: MethodRun["state"] = "failed";
     let awaited: Promise<unknown> | undefined;
     const unawaited = new UnawaitedWork(sql.deferred);
@@ -385,6 +401,7 @@ export class Methods {
       unawaited.throwIfCutShort(awaited !== undefined);
       if (unawaited.refusal !== null) object.failed(method, unawaited.refusal);
       refuseOtherWrites?.();
+      if (recorder.overflow !== null && recorder.overflow !== overflow) throw recorder.overflow;
       sql.finish();
       (this.counts.lateUses > lateUses && changes !== "nothing" ? this.awaiting : this.synchronous).add(method);
       ending = "valid";

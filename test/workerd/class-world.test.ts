@@ -557,15 +557,26 @@ test("objects of the class are no bindings, whatever their name or place", async
     class Fetcher {
       readonly add = (value: number): unknown => sql.exec("INSERT INTO t VALUES (?)", value);
     }
-    Object.assign(own, { fetcher: new Fetcher(), env: { ...env, db: new Fetcher() } });
+    Object.assign(own, { fetcher: new Fetcher(), env: { ...env, LAB: new Fetcher() } });
   });
   await object.run(({ object: own }) => {
     type Adder = { add(value: number): void };
-    const { fetcher, env } = own as unknown as { fetcher: Adder; env: { db: Adder } };
+    const { fetcher, env } = own as unknown as { fetcher: Adder; env: { LAB: Adder } };
     fetcher.add(1);
-    env.db.add(2);
+    env.LAB.add(2);
   });
   expect(await object.exec("SELECT a FROM t")).toEqual([[1], [2]]);
+});
+
+test("a call that fails after its method has returned rejects the calls that it held", async () => {
+  const [object, other] = [lab("late-failure", ""), lab("never-called", "")];
+  const errors: string[] = [];
+  const call = (): symbol => {
+    other.exec("SELECT 1").catch((error: unknown) => errors.push(String(error)));
+    return Symbol("can't be copied");
+  };
+  await expect(object.wait(call)).rejects.toThrow("symbol");
+  expect(errors).toEqual([expect.stringContaining("this call was not made")]);
 });
 
 test("a setup that a read has begun, and that writes, fails no later write", async () => {

@@ -55,16 +55,24 @@ export class Recorder {
   bytes = 0;
   /** Is called before each change by the library. */
   beforeWrite = (): void => undefined;
+  /** The last error that may have come between a change and its record, as an overflow of the stack can. */
+  overflow: Error | null = null;
 
   /** Returns the same database, whose changes are recorded. It is for the library's statements, which do the same on every node. */
   watch(sql: Sql): Sql {
     return {
       exec: <Row extends SqlRow>(statement: string, ...values: Value[]): SqlCursor<Row> => {
         const isChange = this.changes !== null && readStatements(statement)[0]?.kind !== "read";
-        if (isChange) this.beforeWrite();
-        const cursor = sql.exec<Row>(statement, ...values);
-        if (isChange) this.add(changeOf(statement, values));
-        return cursor;
+        if (!isChange) return sql.exec<Row>(statement, ...values);
+        try {
+          this.beforeWrite();
+          const cursor = sql.exec<Row>(statement, ...values);
+          this.add(changeOf(statement, values));
+          return cursor;
+        } catch (error) {
+          if (error instanceof RangeError) this.overflow = error;
+          throw error;
+        }
       },
     };
   }
