@@ -2,6 +2,7 @@
 
 import { numbersPerMs } from "../protocol/membership.ts";
 import type { NextEntry, Sql } from "../state-machine.ts";
+import type { DeferredCall } from "./deferred-calls.ts";
 import { highestVersion } from "./highest-version.ts";
 import type { MigrationRecord } from "./log-record.ts";
 import { deleteMarks, isHalfRestored, readMark, writeMark } from "./marks.ts";
@@ -52,6 +53,8 @@ export class ClassState {
   private pauseMs = firstPauseMs;
   /** The last migration that this node has prepared, until anything else changes the tables. */
   private prepared: MigrationRecord | null = null;
+  /** The calls of bindings that its code has left. */
+  private preparedCalls: readonly DeferredCall[] = [];
   private highestVersion: number;
   /** The applied value of `goneBackMark`. */
   private goneBackFrom: number | undefined;
@@ -149,9 +152,13 @@ export class ClassState {
     if (this.hasFailedInDeploy && !isInDeploy) [this.failure, this.hasFailedInDeploy] = [null, false];
     if ((to === this.version && !this.hasLeftovers) || this.failure !== null || isHalfRestored(partTables)) return null;
     let record = this.prepared?.version === to ? this.prepared : null;
-    if (record === null) record = yield* this.prepareOnce(to, isInDeploy, next);
-    else this.repeat(record.changes);
+    const { deferred } = this.methods;
+    if (record === null) {
+      record = yield* this.prepareOnce(to, isInDeploy, next);
+      this.preparedCalls = deferred.splice(0);
+    } else this.repeat(record.changes);
     if (record === null) return null;
+    deferred.push(...this.preparedCalls);
     this.version = to;
     this.hasLeftovers = false;
     this.write();
@@ -185,6 +192,7 @@ export class ClassState {
   /** Call it when an entry of the log has changed the tables. */
   changed(): void {
     this.prepared = null;
+    this.preparedCalls = [];
   }
 
   write(): void {

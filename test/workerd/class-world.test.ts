@@ -579,6 +579,18 @@ test("a call that fails after its method has returned rejects the calls that it 
   expect(errors).toEqual([expect.stringContaining("this call was not made")]);
 });
 
+test("only a migration that takes effect makes its calls", async () => {
+  const index = lab("index", "CREATE TABLE t (a)");
+  const create = (name: string, statement: string) =>
+    lab(name, ({ sql }) => {
+      void index.exec("INSERT INTO t VALUES (?)", name);
+      sql.exec(statement);
+    }).exec("SELECT 1");
+  await expect(create("refused", "CREATE VIRTUAL TABLE f USING fts5(a, content = '')")).rejects.toThrow("onCreate");
+  await create("created", "CREATE TABLE t (a)");
+  await expect.poll(() => index.exec("SELECT a FROM t"), { timeout: 10_000 }).toEqual([["created"]]);
+});
+
 test("a setup that a read has begun, and that writes, fails no later write", async () => {
   const object = lab("lazy-seed", "CREATE TABLE t (a)");
   const memos = new WeakMap<Lab, Promise<unknown>>();
