@@ -1,6 +1,7 @@
 /** Tests what a token opens while the group with the tokens is out of reach. */
 
 import { expect, test } from "vitest";
+import { defaultTimeoutMs } from "../../src/cluster/target.ts";
 import { systemGroup } from "../../src/env.ts";
 import { faults } from "../cluster/faults.ts";
 import { elapse, useVirtualTime } from "../cluster/virtual-time.ts";
@@ -15,6 +16,6 @@ test("nothing, and the client learns that it may try again", async () => {
   const { value, elapsedMs } = await elapse(client.get("/v1/kv", { authorization }));
   expect(value.headers.get("retry-after")).toBe("1");
   expect(await failure(value)).toEqual({ status: 503, code: "unavailable", ambiguous: false });
-  expect(elapsedMs).toBeLessThanOrEqual(5000);
+  expect(elapsedMs).toBeLessThanOrEqual(defaultTimeoutMs);
   expect((await elapse(client.get("/v1/kv", { authorization: "Bearer first-admin" }))).value.status).toBe(200);
 });

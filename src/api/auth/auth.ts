@@ -5,12 +5,14 @@ import type { Access } from "../../cluster/access/access.ts";
 import { logAccess } from "../../cluster/access/log.ts";
 import type { ClusterClient } from "../../cluster/cluster-client.ts";
 import type { KeepAlive } from "../../cluster/routing/node-call.ts";
-import { accessSettingsOf } from "../../cluster/target.ts";
+import { accessSettingsOf, defaultTimeoutMs } from "../../cluster/target.ts";
 import { readToken, resemblesToken } from "../../cluster/tokens/secret.ts";
 import { TokenDirectory } from "../../cluster/tokens/token-directory.ts";
 import { UserDirectory } from "../../cluster/users/user-directory.ts";
 import type { Env } from "../../env.ts";
 import { ApiError } from "../../cluster/errors.ts";
+import { maxTimeoutMs } from "../group-request.ts";
+import { parseDurationMs } from "../parse.ts";
 import { unauthorized } from "./caller.ts";
 import { authorizeJwt } from "./jwt.ts";
 
@@ -43,7 +45,8 @@ export class Authorizer {
       throw new ApiError("no_token_configured", closedReason(request, env));
     }
     const token = given === undefined ? undefined : readToken(given);
-    if (token !== undefined) return await this.tokens.authorize(token, { env, keepAlive });
+    const timeoutMsOfNew = (): number => timeoutMsIn(request);
+    if (token !== undefined) return await this.tokens.authorize(token, { env, keepAlive, timeoutMsOfNew });
     const settings = env.RAFT_JWT ?? undefined;
     const jwt = jwtOf(request, given);
     if (settings !== undefined && jwt !== undefined) {
@@ -62,6 +65,12 @@ export class Authorizer {
     if (first !== undefined) throw unauthorized();
     return undefined;
   }
+}
+
+/** The route refuses a malformed one later. */
+function timeoutMsIn({ url }: Request): number {
+  const timeoutMs = parseDurationMs(new URL(url).searchParams.get("timeout") ?? "") ?? defaultTimeoutMs;
+  return Math.min(timeoutMs, maxTimeoutMs);
 }
 
 const bearer = /^Bearer +(.+)$/i;

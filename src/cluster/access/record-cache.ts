@@ -2,13 +2,14 @@
 
 import { isolate } from "../../support/memory.ts";
 import type { ClusterClient } from "../cluster-client.ts";
+import { ApiError } from "../errors.ts";
 import { systemTarget, type Target } from "../target.ts";
 
 /** How long a record is used after it was read. A revoked right may keep working for this long. */
 export const maxRecordAgeMs = 10_000;
 /** A record that is in use is read again in the background after this time. */
 const refreshAgeMs = 5000;
-/** How long a request waits for a record. */
+/** How long a request waits for a record, unless it has a longer timeout. */
 const lookupTimeoutMs = 5000;
 
 /** So much is remembered even if the isolate has no memory left for caches. */
@@ -26,7 +27,10 @@ interface Known<Value> {
   isRefreshed: boolean;
 }
 
-export type LookupContext = Pick<Target, "env" | "keepAlive">;
+export interface LookupContext extends Pick<Target, "env" | "keepAlive"> {
+  /** Only for a request that has just arrived, and counts nowhere else yet. Returns its timeout. */
+  readonly timeoutMsOfNew?: (() => number) | undefined;
+}
 
 export abstract class RecordCache<Value> {
   protected readonly cluster: ClusterClient;
@@ -51,7 +55,7 @@ export abstract class RecordCache<Value> {
   protected async get(id: string, context: LookupContext, maxAgeMs = maxRecordAgeMs): Promise<Value | undefined> {
     const known = this.known.get(id) ?? this.unknown.get(id);
     const ageMs = known === undefined ? Number.POSITIVE_INFINITY : Date.now() - known.readAtMs;
-    if (known === undefined || ageMs >= maxAgeMs) return (await this.load(id, context)).value;
+    if (known === undefined || ageMs >= maxAgeMs) return (await this.loadFor(id, context)).value;
     if (ageMs >= refreshAgeMs && !known.isRefreshed && known.value !== undefined && context.keepAlive !== undefined) {
       known.isRefreshed = true;
       // If this fails, the next request after `maxRecordAgeMs` reads the record itself.
@@ -67,9 +71,21 @@ export abstract class RecordCache<Value> {
     this.unknown.delete(id);
   }
 
-  private async load(id: string, { env, keepAlive }: LookupContext): Promise<Known<Value>> {
+  private async loadFor(id: string, context: LookupContext): Promise<Known<Value>> {
+    if (context.timeoutMsOfNew === undefined) return await this.load(id, context);
+    const timeoutMs = Math.max(lookupTimeoutMs, context.timeoutMsOfNew());
+    const slot = isolate.memory().requests.enter(timeoutMs);
+    if (slot === null) throw new ApiError("overloaded", "Too many requests are open in this Worker. Try again later.");
+    return await this.load(id, context, timeoutMs).finally(() => slot.release());
+  }
+
+  private async load(
+    id: string,
+    { env, keepAlive }: LookupContext,
+    timeoutMs = lookupTimeoutMs,
+  ): Promise<Known<Value>> {
     const readAtMs = Date.now();
-    const value = await this.readRecord(systemTarget(env, lookupTimeoutMs, keepAlive), id);
+    const value = await this.readRecord(systemTarget(env, timeoutMs, keepAlive), id);
     const bytes = entryBytes + (value === undefined ? 0 : this.bytesOf(value));
     const known: Known<Value> = { readAtMs, value, bytes, isRefreshed: false };
     const last = this.known.get(id) ?? this.unknown.get(id);

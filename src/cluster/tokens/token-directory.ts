@@ -30,8 +30,9 @@ export class TokenDirectory extends RecordCache<Known> {
    */
   async authorize({ id, secret }: ReadToken, context: LookupContext): Promise<Access> {
     const digest = await digestOf(secret);
-    const renew = async (maxAgeMs?: number): Promise<Access> => {
-      const token = await this.get(id, context, maxAgeMs);
+    const renew = (maxAgeMs?: number): Promise<Access> => check({ ...context, timeoutMsOfNew: undefined }, maxAgeMs);
+    const check = async (lookup: LookupContext, maxAgeMs?: number): Promise<Access> => {
+      const token = await this.get(id, lookup, maxAgeMs);
       if (token !== undefined) {
         const reason = mistakeIn(token.record, digest, Date.now());
         if (reason === null) return { ...token.access, renew };
@@ -39,7 +40,7 @@ export class TokenDirectory extends RecordCache<Known> {
       }
       throw new ApiError("unauthorized", "This token is wrong, revoked or expired.");
     };
-    return await renew();
+    return await check(context);
   }
 }
 
