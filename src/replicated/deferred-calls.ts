@@ -34,8 +34,8 @@ const maxCopiedDepth = 256;
 const standIns = new WeakMap<object, () => unknown>();
 /** The list of the method that is running in this isolate. */
 let current: DeferredCall[] | null = null;
-/** Undefined where it can't be imported. */
-let workerEnv: object | undefined;
+/** The prototypes of the Worker's bindings, which proxies around them have too. Empty where its environment can't be imported. */
+const bindingKinds = new Set<unknown>();
 
 /**
  * Replaces the bindings among the properties of two objects with stand-ins, whose calls go to the list. Returns the function that
@@ -178,16 +178,13 @@ function heldIn(owner: object, name: string): unknown {
 
 /** Call it with the environment of the Worker. A class can add objects of its own to a copy, and those may use its storage. */
 export function knowWorkerEnv(env: object): void {
-  workerEnv = Object.values(env).some(isBinding) ? env : undefined;
+  for (const value of Object.values<unknown>({ ...env }).map(real)) {
+    if (isBinding(value)) bindingKinds.add(Object.getPrototypeOf(value));
+  }
 }
 
 function isOfWorker(value: unknown): boolean {
-  if (workerEnv === undefined || standIns.has(value as object) || isStub(value)) return true;
-  // A proxy around a binding has its prototype.
-  const kind: unknown = Object.getPrototypeOf(value);
-  return Object.values(workerEnv)
-    .map(real)
-    .some((binding) => isBinding(binding) && Object.getPrototypeOf(binding) === kind);
+  return bindingKinds.size === 0 || bindingKinds.has(Object.getPrototypeOf(value)) || isStub(value);
 }
 
 /** Variables are strings or JSON. */
