@@ -117,7 +117,8 @@ test("a call of a replicated object stays behind its caller's gate, also while o
   await cart.add("other", 0);
   const others = { goOn: true };
   const busy = Array.from({ length: 8 }, async () => {
-    while (others.goOn) await cart.add("other", 0);
+    // Calls that follow each other without a timer can keep those of the test from firing.
+    while (others.goOn) await cart.add("other", 0).then(() => scheduler.wait(1));
   });
   for (let round = 0; round < 5; round += 1) {
     expect(await run([spoil("x"), add("lost")])).toMatchObject({ answers: ["reset"], written: [[]] });
