@@ -1,0 +1,62 @@
+/** Offers a call that any node may serve to one node after another. */
+
+import type { MemberSpecification } from "../../protocol/calls.ts";
+import type { LeaderSearch } from "./leader-search.ts";
+import { isOverloaded, type Unserved } from "./node-call.ts";
+
+interface NodeRounds<Served> {
+  /** Whether a node may have to hear from the leader before it serves the call. */
+  readonly needsLeader: boolean;
+  /** The nodes of the next round, in their order. */
+  members(): Promise<readonly MemberSpecification[]> | readonly MemberSpecification[];
+  call(member: MemberSpecification): Promise<Served | Unserved>;
+  /** Whether no further round follows these failures. */
+  isLast?(failures: readonly Unserved[]): boolean;
+  /** Runs between two rounds. */
+  prepare(): Promise<void>;
+}
+
+/** Returns the first result. Throws an `ApiError` if no node serves the call in time. */
+export async function callInTurn<Served extends { readonly kind: "answer" | "open" }>(
+  search: LeaderSearch,
+  rounds: NodeRounds<Served>,
+): Promise<Served> {
+  for (;;) {
+    const failures: Unserved[] = [];
+    let rest = [...(await rounds.members())];
+    let [isChecked, isCrowded] = [false, false];
+    for (let member = rest.shift(); member !== undefined; member = rest.shift()) {
+      if (!search.admits(member)) {
+        isCrowded = true;
+        continue;
+      }
+      const result = await rounds.call(member);
+      if (result.kind === "answer" || result.kind === "open") return result;
+      const failed = result as Unserved;
+      failures.push(failed);
+      search.failedNode(failed);
+      if (rest.length === 0) break;
+      // That node may have waited for a leader that was lost while the group was quiescent. So would all others.
+      if (failed.kind === "refusal" && failed.refusal.code === "timeout") await search.discover();
+      // If one node of three hangs, the others are the majority, so a check would only cost time.
+      const isOneOfThree = failed.kind === "unreachable" && failures.length + rest.length <= 3;
+      if (isOneOfThree || !search.hasTimedOut) continue;
+      if (!isChecked) rest = await search.withoutSilent(rest, failures);
+      // The leader may be among the silent ones, and the next node would wait for it in vain.
+      if (!isChecked && rounds.needsLeader && failed.kind === "unreachable") search.discoverMeanwhile();
+      isChecked = true;
+      // Further followers may respond and be cut off from it.
+      const leader = rounds.needsLeader ? search.heardLeader : undefined;
+      rest.sort((one, other) => Number(other.id === leader) - Number(one.id === leader));
+    }
+    if (isCrowded) {
+      await search.awaitTurn();
+      if (failures.length > 0) await rounds.prepare();
+      continue;
+    }
+    if (failures.every(isOverloaded)) throw search.error("overloaded", "The nodes have too many streams or requests.");
+    if (rounds.isLast?.(failures) === true) throw search.exhausted();
+    await search.next(false);
+    await rounds.prepare();
+  }
+}
