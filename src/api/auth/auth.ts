@@ -68,7 +68,7 @@ export class Authorizer {
 }
 
 /** The route refuses a malformed one later. */
-function timeoutMsIn({ url }: Request): number {
+export function timeoutMsIn({ url }: Request): number {
   const timeoutMs = parseDurationMs(new URL(url).searchParams.get("timeout") ?? "") ?? defaultTimeoutMs;
   return Math.min(timeoutMs, maxTimeoutMs);
 }

@@ -27,7 +27,7 @@ interface Known<Value> {
   isRefreshed: boolean;
 }
 
-export interface LookupContext extends Pick<Target, "env" | "keepAlive"> {
+export interface LookupContext extends Pick<Target, "env" | "keepAlive">, Partial<Pick<Target, "timeoutMs">> {
   /** Only for a request that has just arrived, and counts nowhere else yet. Returns its timeout. */
   readonly timeoutMsOfNew?: (() => number) | undefined;
 }
@@ -72,8 +72,8 @@ export abstract class RecordCache<Value> {
   }
 
   private async loadFor(id: string, context: LookupContext): Promise<Known<Value>> {
-    if (context.timeoutMsOfNew === undefined) return await this.load(id, context);
-    const timeoutMs = Math.max(lookupTimeoutMs, context.timeoutMsOfNew());
+    const timeoutMs = Math.max(lookupTimeoutMs, context.timeoutMsOfNew?.() ?? context.timeoutMs ?? 0);
+    if (context.timeoutMsOfNew === undefined) return await this.load(id, context, timeoutMs);
     const slot = isolate.memory().requests.enter(timeoutMs);
     if (slot === null) throw new ApiError("overloaded", "Too many requests are open in this Worker. Try again later.");
     return await this.load(id, context, timeoutMs).finally(() => slot.release());

@@ -57,14 +57,15 @@ export class UserDirectory extends RecordCache<FoundUsers> {
       if (user === undefined || !isRight) return undefined;
       return { ...accessOfUser(group, user, record), epochs: new Map(record.epoch > 0 ? [[group, record.epoch]] : []) };
     };
-    const renew = async (): Promise<Access> => {
+    const renew = (): Promise<Access> => check({ ...context, timeoutMsOfNew: undefined });
+    const check = async (lookup: LookupContext): Promise<Access> => {
       const access =
-        (await accessIn(await this.get(group, context))) ??
-        (await accessIn(await this.get(group, context, refusalAgeMs)));
+        (await accessIn(await this.get(group, lookup))) ??
+        (await accessIn(await this.get(group, lookup, refusalAgeMs)));
       if (access !== undefined) return { ...access, renew };
       logAccess({ event: "unauthorized", token: scopeOfUser(group, name), name, reason: "wrong_token" });
       throw new ApiError("unauthorized", "This token is invalid or has been revoked.");
     };
-    return await renew();
+    return await check(context);
   }
 }

@@ -35,10 +35,10 @@ interface Credential {
 
 /** Undefined if the password is not a token of the deployment. */
 async function knownToken({ authorizer, target }: Call, given: string): Promise<Credential | undefined> {
-  const { env, keepAlive } = target;
+  const { env } = target;
   const token = readToken(given);
   if (token !== undefined) {
-    return { token: given, access: await authorizer.tokens.authorize(token, { env, keepAlive }).catch(refuseWrong) };
+    return { token: given, access: await authorizer.tokens.authorize(token, target).catch(refuseWrong) };
   }
   const first = apiToken(env);
   return first !== undefined && (await timingSafeEqual(given, first)) ? { token: given, access: undefined } : undefined;
