@@ -60,6 +60,13 @@ const bindings = new WeakMap<object, Binding>();
 /** Calls of several requests travel together, so none may end before its answer. */
 const keepAlive = (work: Promise<unknown>): void => waitUntil(work);
 
+/** A plain stub has an `id` and a `name`. Ported code would store the source of a function in their place. */
+const noText = {
+  toString(): never {
+    throw new TypeError("A stub of replicas() has no id or name. Use the name that you have passed to get().");
+  },
+};
+
 /** Any other property of the stub calls the method of that name. */
 export function stubOf(
   namespace: DurableObjectNamespace,
@@ -113,7 +120,7 @@ export function stubOf(
       if (typeof method !== "string" || method === "then") return undefined;
       if (method === "$admin") return adminOf(using);
       if (Object.hasOwn(own, method)) return own[method as keyof ReplicaConnections];
-      return (...given: unknown[]) => {
+      const invoke = (...given: unknown[]): Promise<unknown> => {
         // The caller can change the arguments afterwards, and as objects they take many times their size.
         let args: Uint8Array;
         try {
@@ -127,6 +134,7 @@ export function stubOf(
           return valueOf(await (isLeft ? send(target) : unlessBroken(target, send)));
         }, args.length);
       };
+      return method === "id" || method === "name" ? Object.assign(invoke, noText) : invoke;
     },
   });
 }

@@ -45,9 +45,15 @@ export function encodeValue(value: unknown, what: string): Uint8Array<ArrayBuffe
 export function encodeStored(value: unknown, what: string): Uint8Array<ArrayBuffer> {
   const encoder = new ValueEncoder(what);
   encoder.write(value, 0);
-  const hasNames = (one: object): boolean => Array.isArray(one) && !/^\d+$/.test(Object.keys(one).at(-1) ?? "0");
   if ([...encoder.seen.keys()].some(hasNames)) throw encoder.refusal("an array with named properties");
   return encoder.writer.finish();
+}
+
+/** Names follow the indexes. A number such as a timestamp is a name too. */
+function hasNames(value: object): boolean {
+  if (!Array.isArray(value)) return false;
+  const last = Object.keys(value).at(-1);
+  return last !== undefined && (String(Number(last) >>> 0) !== last || Number(last) >= value.length);
 }
 
 /** Like the platform, a clone keeps the fields of an object and drops its class. It can take far more memory than its original. */

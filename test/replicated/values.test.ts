@@ -107,7 +107,9 @@ describe("the same world", () => {
 });
 
 test("an array with named properties is not stored without them", () => {
-  expect(() => encodeStored({ list: Object.assign([1], { total: 5 }) }, "It has")).toThrow("named properties");
+  for (const name of ["total", "00", -1, 2 ** 32 - 1, 1_800_000_000_000]) {
+    expect(() => encodeStored({ list: Object.assign([1], { [name]: 5 }) }, "It has")).toThrow("named properties");
+  }
   expect(decodeValue(encodeStored([[], [1]], ""))).toEqual([[], [1]]);
 });
 
