@@ -78,6 +78,7 @@ export default defineConfig({
             main: "./test/workerd/worker.ts",
             wrangler: { configPath: "./wrangler.toml" },
             miniflare: {
+              d1Databases: ["D1"],
               r2Buckets: ["RAFT_BACKUPS"],
               bindings: { RAFT_EFFECT_HOSTS: ["pay.example.com"], RAFT_CHECK_METHODS: true },
               durableObjects: {

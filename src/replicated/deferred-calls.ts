@@ -178,7 +178,7 @@ function heldIn(owner: object, name: string): unknown {
 
 /** Call it with the environment of the Worker. A class can add objects of its own to a copy, and those may use its storage. */
 export function knowWorkerEnv(env: object): void {
-  for (const value of Object.values<unknown>({ ...env }).map(real)) {
+  for (const value of Object.values<unknown>({ ...env })) {
     if (isBinding(value)) bindingKinds.add(Object.getPrototypeOf(value));
   }
 }
@@ -206,6 +206,11 @@ function isStub(value: unknown): boolean {
     // A field can hold a revoked proxy, such as a draft of Immer.
     return false;
   }
+}
+
+function isOfD1(value: unknown): boolean {
+  const prototype = isBinding(value) ? (Object.getPrototypeOf(value) as object | null) : null;
+  return /^D1(?:PreparedStatement|DatabaseSession)$/.test(prototype?.constructor.name ?? "");
 }
 
 function isNamespace(value: unknown): boolean {
@@ -240,8 +245,8 @@ function standIn(valueOf: () => unknown, known?: unknown): unknown {
           }
           if (list === null || (known !== undefined && pure.has(name))) {
             const made = call(args);
-            // A class can keep a stub, and call it in a method.
-            return isStub(made) ? standIn(() => made, made) : made;
+            // A class can keep these, and call them in a method.
+            return isStub(made) || isOfD1(made) ? standIn(() => made, made) : made;
           }
           let result: unknown;
           const held = asOfNow(args);

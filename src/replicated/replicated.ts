@@ -8,6 +8,7 @@ import { hasTable } from "../node/snapshot/definitions.ts";
 import { afterTimer } from "../support/time.ts";
 import { hasAsyncCode, loadAsyncNote, noteAsyncCode, storeAsyncNote } from "./async-code.ts";
 import { ClassMachine } from "./class-machine.ts";
+import { isAsync, isCallable, keepHandler, taken } from "./class-members.ts";
 import { ClassObject } from "./class-object.ts";
 import { classStorage } from "./class-storage.ts";
 import { ConstructorSetup } from "./constructor-setup.ts";
@@ -56,13 +57,8 @@ interface ClassOptions {
   readonly deletes?: readonly string[];
 }
 
-/** What the node needs itself, and what takes its place in a class. */
-const taken = {
-  fetch: "onRequest()",
-  webSocketMessage: "onMessage()",
-  webSocketClose: "this.connected()",
-  webSocketError: "this.connected()",
-} as const;
+// Later the Worker or a class can have added objects of its own.
+knowWorkerEnv(workerEnv);
 
 /**
  * Extend it, and bind your class as a Durable Object with SQLite storage. Callers reach its methods through `replicas`. The
@@ -139,7 +135,6 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
       ctx.id,
       Object.fromEntries(Object.entries(env as object).map(([name, value]) => [name, real(value)])),
     );
-    knowWorkerEnv(workerEnv);
     // The constructor of the class can keep bindings where no call finds them.
     const restoreBindings = replaceBindings(env as object, {});
     void Promise.resolve().then(async () => {
@@ -456,7 +451,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
 
   #requireMethod(name: unknown): void {
     if (typeof name !== "string") throw new TypeError("The name of a method must be a string.");
-    if (!isCallable(this, name)) throw new TypeError(`This class has no method ${name}().`);
+    if (!isCallable(this, Replicated.prototype, name)) throw new TypeError(`This class has no method ${name}().`);
   }
 
   #report(event: "method_failed" | "effect_failed", details: Readonly<Record<string, string>>): void {
@@ -483,7 +478,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
       makesRoom: (name) => deletes.includes(name),
       methodOf: (name) => {
         if (name === alarmMethod) return this.#defines("alarm") ? this.#alarmCode() : undefined;
-        const method: unknown = isCallable(this, name) ? Reflect.get(this, name) : undefined;
+        const method: unknown = isCallable(this, Replicated.prototype, name) ? Reflect.get(this, name) : undefined;
         if (typeof method !== "function") return undefined;
         const mayGoOn = !reads.includes(name) && hasAsyncCode(this.constructor, Replicated);
         return { run: (...args) => method.apply(this, args) as unknown, isAsync: mayGoOn || isAsync(method) };
@@ -540,38 +535,3 @@ const strayReportMs = 100;
 
 /** Under `wrangler dev` a subclass stores the object's name through its context, at each start (Miniflare 5, 2026-12). */
 const localName = /^(?:CREATE TABLE IF NOT EXISTS|INSERT OR REPLACE INTO) __miniflare_do_name [^;]*$/;
-
-const hooks: readonly string[] = ["constructor", "onCreate", "onMigrate", "onRequest", "alarm", ...Object.keys(taken)];
-
-/**
- * Gives the object the node's handler of an event. Calls `replaced` after the constructor if a field has taken its place. One that
- * wraps the handler has read it before.
- */
-function keepHandler(object: Replicated, name: string, handler: unknown, replaced: () => void): void {
-  let isRead = false;
-  const get = (): unknown => {
-    isRead = true;
-    return handler;
-  };
-  const set = (value: unknown): void => void Object.defineProperty(object, name, { value, writable: true });
-  Object.defineProperty(object, name, { get, set, configurable: true });
-  void Promise.resolve().then(() => {
-    if (!isRead && Object.getOwnPropertyDescriptor(object, name)?.writable !== undefined) replaced();
-  });
-}
-
-/** Whether a subclass has defined this method, and not one of the object's own classes. */
-function isCallable(object: Replicated, name: string): boolean {
-  if (hooks.includes(name)) return false;
-  let owner: unknown = Object.getPrototypeOf(object);
-  while (owner !== null && owner !== Replicated.prototype) {
-    const found = Object.getOwnPropertyDescriptor(owner, name);
-    if (found !== undefined) return typeof found.value === "function";
-    owner = Object.getPrototypeOf(owner);
-  }
-  return false;
-}
-
-function isAsync(method: unknown): boolean {
-  return Object.prototype.toString.call(method) === "[object AsyncFunction]";
-}

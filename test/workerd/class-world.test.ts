@@ -6,7 +6,7 @@ import { afterEach, expect, test } from "vitest";
 import { groupOf } from "../../src/replicated/object-names.ts";
 import { type Kept, LAB, type Lab, lab } from "./lab.ts";
 
-const { GATE } = bindings as unknown as { readonly GATE: DurableObjectNamespace };
+const { GATE, D1 } = bindings as unknown as { readonly GATE: DurableObjectNamespace; readonly D1: D1Database };
 
 afterEach(() => reset());
 
@@ -694,4 +694,35 @@ test("a write with a function that a constructor has bound before it called supe
     storage.transactionSync(() => sql.exec("INSERT INTO t VALUES ('b'); INSERT INTO f (rowid, a) VALUES (2, 'b')"));
   });
   expect(await object.exec("SELECT a FROM t")).toEqual([["a"], ["b"]]);
+});
+
+test("a statement of D1 from the constructor is held back", async () => {
+  await D1.exec("CREATE TABLE sent (text)");
+  const object = lab("statement", ({ insert }) => void insert.bind("created").run());
+  const failing = object.run(({ insert }) => {
+    void insert.bind("undone").run();
+    throw new Error("no");
+  });
+  await expect(failing).rejects.toThrow("no");
+  await object.run(({ env, insert }) => void (env["D1"] as D1Database).batch([insert.bind("done")]));
+  const sent = (): Promise<unknown> => D1.prepare("SELECT text FROM sent ORDER BY text").raw();
+  await expect.poll(sent, { timeout: 10_000 }).toEqual([["created"], ["done"]]);
+});
+
+test("an object that a class has put into env does not become a binding when other nodes start", async () => {
+  class Writer {
+    add({ sql }: Kept): void {
+      sql.exec("INSERT INTO t VALUES (1)");
+    }
+  }
+  const [first, second] = [lab("sharing1", ""), lab("sharing2", "CREATE TABLE t (a)")];
+  await first.run(({ env }) => Reflect.set(env, "writer", new Writer()));
+  await second.run((kept) => (kept.env["writer"] as Writer).add(kept));
+  await first.run(({ env }) => Reflect.deleteProperty(env, "writer"));
+  expect(await second.exec("SELECT a FROM t")).toEqual([[1]]);
+});
+
+test("the id and the name of a stub are not taken for text", () => {
+  const { stub } = lab("nameless", "");
+  for (const name of ["id", "name"]) expect(() => String(Reflect.get(stub, name))).toThrow("no id or name");
 });

@@ -12,6 +12,7 @@ export interface Kept {
   readonly sql: SqlStorage;
   readonly env: Readonly<Record<string, unknown>>;
   readonly stub: Pick<DurableObjectStub, "fetch">;
+  readonly insert: D1PreparedStatement;
   /** Taken before the call of `super`. */
   readonly early: Pick<DurableObjectStorage, "sql" | "kv"> & { readonly storage: DurableObjectStorage };
   /** Bound before the call of `super`. */
@@ -33,7 +34,8 @@ export class Lab extends Replicated {
     const bound = { exec: early.sql.exec.bind(early.sql), put: early.kv.put.bind(early.kv) };
     super(ctx, env);
     const stub = (env["LAB"] as DurableObjectNamespace).getByName("other/n1");
-    this.#kept = { object: this, ctx, storage: ctx.storage, sql: ctx.storage.sql, env, stub, early, bound };
+    const insert = (env["D1"] as D1Database).withSession().prepare("INSERT INTO sent VALUES (?)");
+    this.#kept = { object: this, ctx, storage: ctx.storage, sql: ctx.storage.sql, env, stub, insert, early, bound };
     if (ctx.id.name?.startsWith("alarm-field/") === true) this.alarm = () => Promise.resolve();
     if (ctx.id.name?.startsWith("alarm-bound/") === true) this.alarm = this.alarm.bind(this);
   }

@@ -1,0 +1,44 @@
+/** Tells the methods of a class that callers can reach from those that its node needs. */
+
+/** What the node needs itself, and what takes its place in a class. */
+export const taken = {
+  fetch: "onRequest()",
+  webSocketMessage: "onMessage()",
+  webSocketClose: "this.connected()",
+  webSocketError: "this.connected()",
+} as const;
+
+const hooks: readonly string[] = ["constructor", "onCreate", "onMigrate", "onRequest", "alarm", ...Object.keys(taken)];
+
+/**
+ * Gives the object the node's handler of an event. Calls `replaced` after the constructor if a field has taken its place. One that
+ * wraps the handler has read it before.
+ */
+export function keepHandler(object: object, name: string, handler: unknown, replaced: () => void): void {
+  let isRead = false;
+  const get = (): unknown => {
+    isRead = true;
+    return handler;
+  };
+  const set = (value: unknown): void => void Object.defineProperty(object, name, { value, writable: true });
+  Object.defineProperty(object, name, { get, set, configurable: true });
+  void Promise.resolve().then(() => {
+    if (!isRead && Object.getOwnPropertyDescriptor(object, name)?.writable !== undefined) replaced();
+  });
+}
+
+/** Whether a class that inherits from the prototype `base` has defined this method for callers. */
+export function isCallable(object: object, base: object, name: string): boolean {
+  if (hooks.includes(name)) return false;
+  let owner: unknown = Object.getPrototypeOf(object);
+  while (owner !== null && owner !== base) {
+    const found = Object.getOwnPropertyDescriptor(owner, name);
+    if (found !== undefined) return typeof found.value === "function";
+    owner = Object.getPrototypeOf(owner);
+  }
+  return false;
+}
+
+export function isAsync(method: unknown): boolean {
+  return Object.prototype.toString.call(method) === "[object AsyncFunction]";
+}
