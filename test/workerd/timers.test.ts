@@ -31,6 +31,8 @@ async function resting(inMs: number): Promise<Resting> {
   const leader = await group.leader();
   const dueMs = await group.set(leader.id, inMs);
   await group.rests();
+  // A pause of the process can cause an election. The group's time stands meanwhile, so neither of these would hold.
+  if ((await group.leader()).term !== leader.term) return await resting(inMs);
   return { group, leader, dueMs };
 }
 
