@@ -1,6 +1,6 @@
 /** Identifies the caller of etcd's API: a token of the deployment or of a user, in each form that etcd's clients send. */
 
-import { apiToken, type Authorizer, closedReason, isOpen, jwtOf, timeoutMsIn } from "../api/auth/auth.ts";
+import { apiToken, type Authorizer, closedReason, isOpen, jwtOf, lookupFor } from "../api/auth/auth.ts";
 import type { Access } from "../cluster/access/access.ts";
 import type { Target } from "../cluster/target.ts";
 import { readUserToken } from "../cluster/users/password.ts";
@@ -34,7 +34,7 @@ export async function identify(
   const user = given === undefined ? undefined : readUserToken(given);
   const isUser = user !== undefined && isIdentifier(group);
   const access = isUser
-    ? await authorizer.users.authorize(user, group, { env, keepAlive, timeoutMsOfNew: () => timeoutMsIn(request) })
+    ? await authorizer.users.authorize(user, group, lookupFor(request, env, keepAlive))
     : await authorizer.authorize(request, given, env, keepAlive);
   return { access };
 }

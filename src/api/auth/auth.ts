@@ -3,6 +3,8 @@
 import { timingSafeEqual } from "hono/utils/buffer";
 import type { Access } from "../../cluster/access/access.ts";
 import { logAccess } from "../../cluster/access/log.ts";
+import { asOpenRequest } from "../../cluster/access/open-request.ts";
+import type { LookupContext } from "../../cluster/access/record-cache.ts";
 import type { ClusterClient } from "../../cluster/cluster-client.ts";
 import type { KeepAlive } from "../../cluster/routing/node-call.ts";
 import { accessSettingsOf, defaultTimeoutMs } from "../../cluster/target.ts";
@@ -45,8 +47,7 @@ export class Authorizer {
       throw new ApiError("no_token_configured", closedReason(request, env));
     }
     const token = given === undefined ? undefined : readToken(given);
-    const timeoutMsOfNew = (): number => timeoutMsIn(request);
-    if (token !== undefined) return await this.tokens.authorize(token, { env, keepAlive, timeoutMsOfNew });
+    if (token !== undefined) return await this.tokens.authorize(token, lookupFor(request, env, keepAlive));
     const settings = env.RAFT_JWT ?? undefined;
     const jwt = jwtOf(request, given);
     if (settings !== undefined && jwt !== undefined) {
@@ -56,7 +57,7 @@ export class Authorizer {
         const advice = "Send a token in the header Authorization, or list the origin in RAFT_ACCESS.origins.";
         throw new ApiError("forbidden", `A page of another origin may not use your sign-in. ${advice}`);
       }
-      return await authorizeJwt(jwt, settings);
+      return await asOpenRequest(request.url + jwt, defaultTimeoutMs, () => authorizeJwt(jwt, settings));
     }
     // An open server ignores the tokens of other deployments. But it must not allow everything for a mistyped one.
     if (given !== undefined && (first !== undefined || resemblesToken(given))) {
@@ -67,10 +68,11 @@ export class Authorizer {
   }
 }
 
-/** The route refuses a malformed one later. */
-export function timeoutMsIn({ url }: Request): number {
-  const timeoutMs = parseDurationMs(new URL(url).searchParams.get("timeout") ?? "") ?? defaultTimeoutMs;
-  return Math.min(timeoutMs, maxTimeoutMs);
+/** For a request that has just arrived. Its route refuses a malformed timeout later. */
+export function lookupFor({ url }: Request, env: Env, keepAlive?: KeepAlive): LookupContext {
+  const given = url.includes("timeout=") ? new URL(url).searchParams.get("timeout") : null;
+  const timeoutMs = Math.min(parseDurationMs(given ?? "") ?? defaultTimeoutMs, maxTimeoutMs);
+  return { env, keepAlive, timeoutMs, urlOfNew: url };
 }
 
 const bearer = /^Bearer +(.+)$/i;

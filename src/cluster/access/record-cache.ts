@@ -2,8 +2,8 @@
 
 import { isolate } from "../../support/memory.ts";
 import type { ClusterClient } from "../cluster-client.ts";
-import { ApiError } from "../errors.ts";
 import { systemTarget, type Target } from "../target.ts";
+import { asOpenRequest } from "./open-request.ts";
 
 /** How long a record is used after it was read. A revoked right may keep working for this long. */
 export const maxRecordAgeMs = 10_000;
@@ -28,8 +28,8 @@ interface Known<Value> {
 }
 
 export interface LookupContext extends Pick<Target, "env" | "keepAlive">, Partial<Pick<Target, "timeoutMs">> {
-  /** Only for a request that has just arrived, and counts nowhere else yet. Returns its timeout. */
-  readonly timeoutMsOfNew?: (() => number) | undefined;
+  /** Only for a request that has just arrived, and counts nowhere else yet. */
+  readonly urlOfNew?: string | undefined;
 }
 
 export abstract class RecordCache<Value> {
@@ -72,11 +72,9 @@ export abstract class RecordCache<Value> {
   }
 
   private async loadFor(id: string, context: LookupContext): Promise<Known<Value>> {
-    const timeoutMs = Math.max(lookupTimeoutMs, context.timeoutMsOfNew?.() ?? context.timeoutMs ?? 0);
-    if (context.timeoutMsOfNew === undefined) return await this.load(id, context, timeoutMs);
-    const slot = isolate.memory().requests.enter(timeoutMs);
-    if (slot === null) throw new ApiError("overloaded", "Too many requests are open in this Worker. Try again later.");
-    return await this.load(id, context, timeoutMs).finally(() => slot.release());
+    const timeoutMs = Math.max(lookupTimeoutMs, context.timeoutMs ?? 0);
+    if (context.urlOfNew === undefined) return await this.load(id, context, timeoutMs);
+    return await asOpenRequest(context.urlOfNew, timeoutMs, () => this.load(id, context, timeoutMs));
   }
 
   private async load(

@@ -30,7 +30,10 @@ export class TokenDirectory extends RecordCache<Known> {
    */
   async authorize({ id, secret }: ReadToken, context: LookupContext): Promise<Access> {
     const digest = await digestOf(secret);
-    const renew = (maxAgeMs?: number): Promise<Access> => check({ ...context, timeoutMsOfNew: undefined }, maxAgeMs);
+    const { env, keepAlive, timeoutMs = 0 } = context;
+    // A caller that only prefers a newer record gives up while the former one is still valid.
+    const renew = (maxAgeMs?: number): Promise<Access> =>
+      check({ env, keepAlive, timeoutMs: maxAgeMs === undefined ? timeoutMs : 0 }, maxAgeMs);
     const check = async (lookup: LookupContext, maxAgeMs?: number): Promise<Access> => {
       const token = await this.get(id, lookup, maxAgeMs);
       if (token !== undefined) {

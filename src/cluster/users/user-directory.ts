@@ -57,7 +57,7 @@ export class UserDirectory extends RecordCache<FoundUsers> {
       if (user === undefined || !isRight) return undefined;
       return { ...accessOfUser(group, user, record), epochs: new Map(record.epoch > 0 ? [[group, record.epoch]] : []) };
     };
-    const renew = (): Promise<Access> => check({ ...context, timeoutMsOfNew: undefined });
+    const renew = (): Promise<Access> => check({ ...context, urlOfNew: undefined });
     const check = async (lookup: LookupContext): Promise<Access> => {
       const access =
         (await accessIn(await this.get(group, lookup))) ??

@@ -1,0 +1,19 @@
+/** Counts a request among the open ones while it waits for its authorization, before any route does. */
+
+import { isolate, requestBytesFor } from "../../support/memory.ts";
+import { ApiError } from "../errors.ts";
+
+/**
+ * Throws `overloaded` if there are too many.
+ *
+ * @param text what the request holds meanwhile, such as its URL
+ */
+export async function asOpenRequest<Value>(
+  text: string,
+  timeoutMs: number,
+  work: () => Promise<Value>,
+): Promise<Value> {
+  const slot = isolate.memory().requests.enter(timeoutMs, requestBytesFor(text));
+  if (slot === null) throw new ApiError("overloaded", "Too many requests are open in this Worker. Try again later.");
+  return await work().finally(() => slot.release());
+}
