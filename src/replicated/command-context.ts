@@ -15,6 +15,8 @@ const firstCounted = 2 ** 50;
 
 /** Each method can write twice as much. All changes of a command are in the log at once. */
 const maxBytesBefore = 4_000_000;
+/** The methods of a command share its numbers, and each must find nearly all of them. */
+const maxNumbersBefore = 5535;
 
 /** The object's methods. */
 export interface ContextHost {
@@ -64,7 +66,7 @@ export class Context implements CommandContext {
   }
 
   get isFull(): boolean {
-    return this.host.changedBytes() > maxBytesBefore;
+    return this.host.changedBytes() > maxBytesBefore || this.numbers > maxNumbersBefore;
   }
 
   get hasTime(): boolean {

@@ -143,7 +143,12 @@ export class Methods {
     run: (given: Pick<Invocation, "args" | "moment" | "sql">) => Steps<Uint8Array>,
   ): Steps<Uint8Array> {
     // The method may change its arguments.
-    const saved = args.some((one) => typeof one === "object") ? encodeValue(args, "") : null;
+    let saved: Uint8Array | null;
+    try {
+      saved = args.some((one) => typeof one === "object") ? encodeValue(args, "The arguments contain") : null;
+    } catch (error) {
+      return encodeError(error, method);
+    }
     const sql = this.sqlFor(changes);
     const result = yield* caught(method, this.deferring(sql, run({ args, moment, sql })));
     if (!sql.hasLostCursor) return result;

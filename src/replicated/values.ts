@@ -34,18 +34,26 @@ const errorFields = ["message", "name", "cause", "stack"];
 /** Values that are deeper than this are refused: a node must not run out of stack. */
 const maxDepth = 200;
 
-/** Throws a `TypeError` for a value that can't be copied. Its message begins with `what`. */
-export function encodeValue(value: unknown, what: string): Uint8Array<ArrayBuffer> {
+/**
+ * Throws a `TypeError` for a value that can't be copied. Its message begins with `what`.
+ *
+ * @param depth the levels that will be around it later
+ */
+export function encodeValue(value: unknown, what: string, depth = 0): Uint8Array<ArrayBuffer> {
   const encoder = new ValueEncoder(what);
-  encoder.write(value, 0);
+  encoder.write(value, depth);
   return encoder.writer.finish();
 }
 
-/** The same for a value that is stored. It refuses an array with named properties, which would be lost. */
+/** The same for a value that is stored. It refuses what the platform would store in another way. */
 export function encodeStored(value: unknown, what: string): Uint8Array<ArrayBuffer> {
   const encoder = new ValueEncoder(what);
   encoder.write(value, 0);
-  if ([...encoder.seen.keys()].some(hasNames)) throw encoder.refusal("an array with named properties");
+  for (const one of encoder.seen.keys()) {
+    if (hasNames(one)) throw encoder.refusal("an array with named properties");
+    const isOfSubclass = [Map, Set, Date].some((kind) => one instanceof kind && one.constructor !== kind);
+    if (isOfSubclass) throw encoder.refusal(`an object of the class ${one.constructor.name}`);
+  }
   return encoder.writer.finish();
 }
 

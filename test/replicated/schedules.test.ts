@@ -225,3 +225,16 @@ test("an alarm that is due runs at its new time if an earlier method of the same
   ring(node, 20_020);
   expect(notesOf(node)).toEqual(["alarm"]);
 });
+
+test("methods that are due together do not use up each other's numbers", () => {
+  class Spreading extends Diary {
+    override note(text: string): void {
+      for (let count = 0; count < Number(text); count += 1) this.scope.command!.nextNumber();
+      super.note(text);
+    }
+  }
+  const [node, counts] = [new ClassNode(new Spreading()), ["1", "1", "1", "5532", "60000", "60000"]];
+  for (const count of counts) node.apply(write("later", 10, count));
+  for (const _ of counts) ring(node, 20);
+  expect(notesOf(node)).toEqual(counts);
+});

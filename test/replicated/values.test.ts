@@ -5,7 +5,7 @@ import { describe, expect, test } from "vitest";
 import { Chance } from "../../src/replicated/chance.ts";
 import { RunTimers } from "../../src/replicated/run-timers.ts";
 import { enterSameWorld, type Moment, refuseTimer } from "../../src/replicated/same-world.ts";
-import { decodeValue, encodeStored, encodeValue } from "../../src/replicated/values.ts";
+import { decodeValue, encodeForPut, encodeStored, encodeValue } from "../../src/replicated/values.ts";
 
 /** Newer than the types of this project. */
 const { Float16Array } = globalThis as unknown as { readonly Float16Array: Float32ArrayConstructor };
@@ -138,4 +138,13 @@ test("a collection that misreports its size or changes meanwhile can still be de
     growing,
   ];
   expect(decodeValue(encodeValue(values, ""))).toEqual([new Map([[1, 2]]), new Set([1]), /a/g, [{ length: 2 }]]);
+});
+
+test("put stores the entries of a map, whatever its class iterates over", () => {
+  class Hiding extends Map<string, number> {
+    override [Symbol.iterator]() {
+      return new Map<string, number>().entries();
+    }
+  }
+  expect(decodeValue(encodeForPut(new Hiding([["a", 1]])))).toEqual(new Map([["a", 1]]));
 });

@@ -37,7 +37,8 @@ export async function tryEffect(due: DueEffect, env: object): Promise<Attempt> {
 /** The effect has happened, so an answer that can't be kept must not lead to another try. */
 function encoded(kind: Attempt["kind"], value: unknown): Pick<Attempt, "kind" | "value"> {
   try {
-    const bytes = encodeValue(value, "The answer contains");
+    // A list of arguments and a result will be around it, and perhaps an error.
+    const bytes = encodeValue(value, "The answer contains", kind === "threw" ? 3 : 2);
     if (bytes.length > maxAnswerBytes) throw tooLong();
     return { kind, value: bytes };
   } catch (error) {

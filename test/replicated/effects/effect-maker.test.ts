@@ -104,3 +104,11 @@ test("another object is not called any more when it may have forgotten the first
   const { kind } = await tryEffect({ target: "t", number: 1, id, effect, endsMs, tries: 2 }, { OBJECT });
   expect([kind, called]).toEqual(["impossible", []]);
 });
+
+test.each([
+  [198, "returned"],
+  [199, "threw"],
+])("an answer of %i levels counts as %s, because a method has to get it", async (levels, kind) => {
+  const tree = (): unknown => JSON.parse("[".repeat(levels) + "]".repeat(levels));
+  expect((await attempt({ service: "S", call: "tree", args: [] }, { S: { tree } }))[0]).toBe(kind);
+});
