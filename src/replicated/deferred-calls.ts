@@ -28,6 +28,8 @@ const deferredBytes = new WeakMap<readonly DeferredCall[], number>();
 const pure = new Set<string | symbol>(["idFromName", "idFromString", "newUniqueId"]);
 /** So do these of a namespace of Durable Objects, but the calls of their results are held back. */
 const addressing = new Set<string | symbol>(["get", "getByName", "jurisdiction"]);
+/** The same for D1, so a class can keep a statement from a call that has failed. */
+const preparing = new Set<string | symbol>(["prepare", "bind", "withSession"]);
 /** The receiver refuses deeper arguments, and its error says more than an overflow of the stack. */
 const maxCopiedDepth = 256;
 /** The value that each stand-in has, or will have. */
@@ -210,7 +212,7 @@ function isStub(value: unknown): boolean {
 
 function isOfD1(value: unknown): boolean {
   const prototype = isBinding(value) ? (Object.getPrototypeOf(value) as object | null) : null;
-  return /^D1(?:PreparedStatement|DatabaseSession)$/.test(prototype?.constructor.name ?? "");
+  return /^D1(?:Database|DatabaseSession|PreparedStatement)$/.test(prototype?.constructor.name ?? "");
 }
 
 function isNamespace(value: unknown): boolean {
@@ -239,14 +241,14 @@ function standIn(valueOf: () => unknown, known?: unknown): unknown {
         };
         const method = (...args: readonly unknown[]): unknown => {
           const list = presentList();
-          if (list !== null && addressing.has(name) && isNamespace(known)) {
+          if ((list !== null && addressing.has(name) && isNamespace(known)) || (preparing.has(name) && isOfD1(known))) {
             const made = call(args);
             return standIn(() => made, made);
           }
           if (list === null || (known !== undefined && pure.has(name))) {
             const made = call(args);
-            // A class can keep these, and call them in a method.
-            return isStub(made) || isOfD1(made) ? standIn(() => made, made) : made;
+            // A class can keep a stub, and call it in a method.
+            return isStub(made) ? standIn(() => made, made) : made;
           }
           let result: unknown;
           const held = asOfNow(args);

@@ -696,17 +696,19 @@ test("a write with a function that a constructor has bound before it called supe
   expect(await object.exec("SELECT a FROM t")).toEqual([["a"], ["b"]]);
 });
 
-test("a statement of D1 from the constructor is held back", async () => {
+test("a statement of D1 from the constructor or a failed call is held back", async () => {
   await D1.exec("CREATE TABLE sent (text)");
   const object = lab("statement", ({ insert }) => void insert.bind("created").run());
-  const failing = object.run(({ insert }) => {
+  const kept: D1PreparedStatement[] = [];
+  const failing = object.run(({ env, insert }) => {
+    kept.push((env["D1"] as D1Database).prepare("INSERT INTO sent VALUES ('kept')"));
     void insert.bind("undone").run();
     throw new Error("no");
   });
   await expect(failing).rejects.toThrow("no");
-  await object.run(({ env, insert }) => void (env["D1"] as D1Database).batch([insert.bind("done")]));
+  await object.run(({ env, insert }) => void (env["D1"] as D1Database).batch([insert.bind("done"), kept[0]!]));
   const sent = (): Promise<unknown> => D1.prepare("SELECT text FROM sent ORDER BY text").raw();
-  await expect.poll(sent, { timeout: 10_000 }).toEqual([["created"], ["done"]]);
+  await expect.poll(sent, { timeout: 10_000 }).toEqual([["created"], ["done"], ["kept"]]);
 });
 
 test("an object that a class has put into env does not become a binding when other nodes start", async () => {
