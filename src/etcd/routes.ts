@@ -149,6 +149,7 @@ async function health(cluster: ClusterClient, authorizer: Authorizer, c: ApiCont
     const site = siteOf(c);
     const caller = await identify(authorizer, c.req.raw, site);
     if (caller === null) throw userNameEmpty();
+    memoryOf(c.req.raw).enter(c.req.url);
     call = callOf(cluster, authorizer, c, site, caller);
   } catch (error) {
     return failure(error, false);
