@@ -52,7 +52,8 @@ export interface QuiescentState extends KeptLeadership {
  *
  * 8. While it leads, a gap counts for at most the longest election timeout, because after that another node may lead.
  * 9. Quiescence counts in full if it ends near the next timer. All nodes have alarms for that time. If none has fired
- *    long after it, all nodes were down or the clock was set forward, and the quiescence counts nothing.
+ *    long after it, all nodes were down or the clock was set forward, and the quiescence counts nothing. A timer of 0 is
+ *    work that a deploy has brought, and had no alarm. The end of the next lease takes its place.
  * 10. A clock that was set back shortens the time, at most to zero.
  *
  * A node's clock may also lag, and then jump. An entry that is stamped in between would seem older than it is:
@@ -246,7 +247,8 @@ export class ClusterTime {
   }
 
   private isOutage(timeMs: number): boolean {
-    return timeMs > this.timerMs + outageTimeouts * this.timing.electionMaxMs;
+    const alarmMs = this.timerMs === 0 ? this.leaseEndMs : this.timerMs;
+    return timeMs > alarmMs + outageTimeouts * this.timing.electionMaxMs;
   }
 }
 

@@ -283,11 +283,15 @@ export class ClassMachine implements StateMachine {
 
   /** An idle object migrates, too, because a new member needs the same tables. */
   nextTimerMs(): number | null {
-    this.partsDueMs ??= Math.min(...this.inOrder.map((part) => part.nextTimerMs?.() ?? Infinity));
-    const dueMs = this.refusal === null ? this.partsDueMs : Infinity;
-    const startMs = dueMs === Infinity ? dueMs : Math.max(dueMs, this.fatalTimers.pauseEndsMs);
-    const nextMs = Math.min(this.state.nextMigrationMs, startMs);
+    const nextMs = Math.min(this.state.nextMigrationMs, this.nextLeaseEndMs() ?? Infinity);
     return nextMs === Infinity ? null : nextMs;
+  }
+
+  /** Any schedule can end something that a caller would have renewed. */
+  nextLeaseEndMs(): number | null {
+    this.partsDueMs ??= Math.min(...this.inOrder.map((part) => part.nextTimerMs?.() ?? Infinity));
+    if (this.refusal !== null || this.partsDueMs === Infinity) return null;
+    return Math.max(this.partsDueMs, this.fatalTimers.pauseEndsMs);
   }
 
   timerCommand(): Uint8Array {

@@ -208,6 +208,12 @@ describe("a quiescent node", () => {
     return time;
   }
 
+  test("counts as much if a deploy has brought work that is due at once", () => {
+    const time = restarted();
+    [time.timerMs, time.leaseEndMs] = [0, time.timerMs];
+    expect([1, 2].map((hours) => time.read(1_000_000 + hours * hourMs))).toEqual([5_000 + hourMs, 5_000]);
+  });
+
   test("counts time by the wall clock, across a restart", () => {
     const time = restarted();
     expect(time.quiescentState).toEqual(rest);
