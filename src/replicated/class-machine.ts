@@ -290,8 +290,8 @@ export class ClassMachine implements StateMachine {
   /** Any schedule can end something that a caller would have renewed. */
   nextLeaseEndMs(): number | null {
     this.partsDueMs ??= Math.min(...this.inOrder.map((part) => part.nextTimerMs?.() ?? Infinity));
-    if (this.refusal !== null || this.partsDueMs === Infinity) return null;
-    return Math.max(this.partsDueMs, this.fatalTimers.pauseEndsMs);
+    if (this.partsDueMs === Infinity) return null;
+    return Math.max(this.partsDueMs, this.fatalTimers.pauseEndsMs, this.refusal === null ? 0 : this.state.nextLookMs);
   }
 
   timerCommand(): Uint8Array {

@@ -46,6 +46,8 @@ export class ClassState {
   hasLeftovers = false;
   /** When the leader tries the next migration. Infinite if there is none. */
   nextMigrationMs: number;
+  /** When overdue timers next look for code that can run, because a deploy wakes no object. */
+  nextLookMs = 0;
   /** Why this node's class can't bring the tables to its version. */
   failure: Error | null = null;
   /** Whether nodes of earlier releases were members when that failed. It is tried again without them. */
@@ -180,6 +182,7 @@ export class ClassState {
   postponeMigration(clusterMs: number): void {
     const isPossible = this.isOld && (this.failure === null || this.hasFailedInDeploy);
     this.nextMigrationMs = isPossible ? clusterMs + this.pauseMs : Number.POSITIVE_INFINITY;
+    this.nextLookMs = clusterMs + maxPauseMs;
     this.pauseMs = Math.min(2 * this.pauseMs, maxPauseMs);
   }
 

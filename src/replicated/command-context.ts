@@ -27,8 +27,8 @@ export interface ContextHost {
   readonly runner: Runner;
   hasMethod(method: string): boolean;
   hasOldTables(): boolean;
-  /** The size of `Instance.hanging`. */
-  hangingRuns(): number;
+  /** How many runs have failed because they waited for the outside. */
+  waits(): number;
   /** Drops what the method returns. */
   run(method: string, args: readonly unknown[], moment: Moment, command: CommandContext): Steps<Uint8Array>;
   failed(method: string, error: unknown): void;
@@ -122,13 +122,12 @@ export class Context implements CommandContext {
   private *stepsOf(method: string, args: readonly unknown[], atLeastMs: number, retry?: () => void): Steps<void> {
     this.timeMs = Math.max(this.timeMs, atLeastMs);
     this.runs += 1;
-    const hanging = this.host.hangingRuns();
+    const waits = this.host.waits();
     const result = decodeResult(yield* this.host.run(method, args, this.moment, this));
     if (result.kind !== "threw") return;
     this.host.failed(method, result.error);
-    // It may have waited for the lock of an earlier method of this command.
-    const isBlocked = hanging > 0 && this.host.hangingRuns() > hanging;
-    if (isBlocked || this.host.hasOldTables()) retry?.();
+    // It may have waited for something that passes, such as a lock or the first import of a module.
+    if (this.host.waits() > waits || this.host.hasOldTables()) retry?.();
   }
 }
 

@@ -80,7 +80,7 @@ export class CommandRunner {
       changedBytes: () => recorder.bytes,
       hasMethod: (method) => object.methodOf(method) !== undefined,
       hasOldTables: () => tableVersionIn({ sql }) < object.version,
-      hangingRuns: () => object.instance?.hanging.size ?? 0,
+      waits: () => methods.counts.waits,
       run: (method, args, moment, context) => methods.run(method, args, moment, context, false),
       failed: (method, error) => object.failed(method, error),
     };

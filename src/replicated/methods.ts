@@ -57,8 +57,8 @@ interface Invocation {
 export class Methods {
   /** The calls of bindings by code that has returned. Their taker removes them. */
   readonly deferred: DeferredCall[] = [];
-  /** How often code has run that may write, and how often it has used its scope after it had returned. */
-  readonly counts = { runs: 0, lateUses: 0 };
+  /** How often code has run that may write, has used its scope after it had returned, and has waited for the outside. */
+  readonly counts = { runs: 0, lateUses: 0, waits: 0 };
   /** Whether code of an earlier batch still hangs. A new instance has none, so a restart for this reason is not repeated. */
   private followsHangingCode = false;
   /** Whether a read of an earlier batch has tried to write, perhaps in the setup of a library that keeps the error. */
@@ -415,6 +415,7 @@ export class Methods {
       const hanging = object.instance?.hanging;
       if (error instanceof WaitsForOutside) {
         ending = "abandoned";
+        this.counts.waits += 1;
         hanging?.add(run);
         void Promise.allSettled([awaited, ...unawaited.open]).then(() => hanging?.delete(run));
       }

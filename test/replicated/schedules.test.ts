@@ -134,7 +134,8 @@ test("schedules wait while the migration fails, and run with mended code", () =>
   new ClassNode(new Diary(), { sql }).apply(write("later", 10, "waited"));
   const broken = new ClassNode(new Broken(), { sql, version: 2 });
   for (const timeMs of [10, 11]) ring(broken, timeMs);
-  expect([notesOf(broken), broken.machine.nextTimerMs()]).toEqual([[], null]);
+  // A deploy wakes no object, so a timer remains.
+  expect([notesOf(broken), broken.machine.nextTimerMs()]).toEqual([[], 60_011]);
   const mended = new ClassNode(new Diary(), { sql, version: 2 });
   for (const timeMs of [12, 13]) ring(mended, timeMs);
   expect(notesOf(mended)).toEqual(["waited"]);

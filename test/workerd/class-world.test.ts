@@ -728,3 +728,18 @@ test("the id and the name of a stub are not taken for text", () => {
   const { stub } = lab("nameless", "");
   for (const name of ["id", "name"]) expect(() => String(Reflect.get(stub, name))).toThrow("no id or name");
 });
+
+test("a scheduled method that has waited for the outside runs again", async () => {
+  const object = lab("loading", "CREATE TABLE t (a)");
+  const state = { runs: 0, isLoaded: false };
+  const work = async ({ sql, stub }: Kept): Promise<void> => {
+    state.runs += 1;
+    if (!state.isLoaded) await stub.fetch("https://module.example.com");
+    sql.exec("INSERT INTO t VALUES (1)");
+  };
+  await object.later(work);
+  await expect.poll(() => state.runs, { timeout: 10_000 }).toBeGreaterThan(0);
+  expect(await object.exec("SELECT a FROM t")).toEqual([]);
+  state.isLoaded = true;
+  await expect.poll(() => object.exec("SELECT a FROM t"), { timeout: 20_000 }).toEqual([[1]]);
+});
