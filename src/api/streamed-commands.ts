@@ -4,7 +4,7 @@ import { type Access, rateOf } from "../cluster/access/access.ts";
 import { decodeLimitedStream } from "../cluster/access/access-codec.ts";
 import { encodeLine, runReads, type TxnLine, txnLineOf, unorderedRead } from "../cluster/store/batch.ts";
 import { ApiError, errorJson, notUnderstood, rateExceeded, returning, storeRefusal } from "../cluster/errors.ts";
-import { permitCommand, permitReads } from "../cluster/access/guard.ts";
+import { checkEach, type LeaseLookup, permitCommand, permitReads } from "../cluster/access/guard.ts";
 import { cancellationOf, isProbeResult, keyOfRead } from "../cluster/store/idempotency.ts";
 import { failureMessages, finalError, handlingOf } from "../cluster/routing/refusals.ts";
 import { isRefusal } from "../cluster/store/store.ts";
@@ -236,7 +236,12 @@ class MessageCommands implements StreamedCommands {
     this.node = node;
     const { order } = this.stream;
     this.areLines = this.stream.isRepeatable && node.rules >= exactRules;
-    const prepared = await Promise.all(this.lines.map((line) => this.prepare(line, node)));
+    const prepared = await checkEach(
+      this.stream.access,
+      this.lines,
+      (query) => readLinearizably(node, query),
+      (line, lookup) => this.prepare(line, node, lookup),
+    );
     const steps = prepared.map((step) => this.keepOrder(step));
     if (steps.some(({ line, isPinned }) => line.kind === "read" && isPinned !== true)) {
       this.confirmed = confirmedRevision(node);
@@ -295,7 +300,7 @@ class MessageCommands implements StreamedCommands {
   }
 
   /** Encodes the command of a line. Replaces a line that the client may not send by its error. */
-  private async prepare(line: Line, node: StreamNode): Promise<Step> {
+  private async prepare(line: Line, node: StreamNode, lookup: LeaseLookup): Promise<Step> {
     const { access, order, session, isRepeatable } = this.stream;
     const pinId = this.areLines && line.kind === "read" && line.id !== undefined ? String(line.id) : undefined;
     const isPinned = order.mayBeRepeatedRead(pinId);
@@ -310,12 +315,12 @@ class MessageCommands implements StreamedCommands {
       const marks = this.areLines ? { isLine: true as const } : {};
       if (line.kind === "write") {
         const command = await encodeLine(line, isRepeatable ? once : null, this.count, marks);
-        return { line, command: await this.permit(command, node) };
+        return { line, command: await this.permit(command, lookup) };
       }
       if (pinId === undefined) return { line };
       const check = await encodeLine(line, await keyOfRead(once), this.count, marks);
       // A client that may not store keys may still read.
-      return await this.permit(check, node).then(
+      return await this.permit(check, lookup).then(
         (command) => ({ line, command, isPinned }),
         () => ({ line }),
       );
@@ -336,10 +341,10 @@ class MessageCommands implements StreamedCommands {
   }
 
   /** Returns the command as a limited client may propose it. */
-  private async permit(command: Uint8Array, node: StreamNode): Promise<Uint8Array> {
+  private async permit(command: Uint8Array, lookup: LeaseLookup): Promise<Uint8Array> {
     const { access } = this.stream;
     if (access === null) return command;
-    return withOrigin(await permitCommand(access, command, (query) => readLinearizably(node, query)), access.origin);
+    return withOrigin(await permitCommand(access, command, lookup), access.origin);
   }
 
   /** @param outcomes those of the cancellations, and then one for each step with a command */

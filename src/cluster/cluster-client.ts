@@ -325,7 +325,15 @@ export class ClusterClient {
   }
 
   private leaseLookup(target: Target): LeaseLookup {
-    return async (query) => (await this.query({ ...target, access: undefined }, query)).body;
+    const left = countdown(target);
+    const first: Promise<unknown>[] = [];
+    return async (query) => {
+      // The two reads of the first lease find the leader. A search for each further one would fill the request's six calls.
+      if (first.length === 2) await Promise.allSettled(first);
+      const answer = this.query({ ...left(), access: undefined }, query);
+      if (first.length < 2) first.push(answer);
+      return (await answer).body;
+    };
   }
 
   /** Every write passes here: it is checked against the caller's rights, gets its origin, and is then sent. */

@@ -2,7 +2,8 @@
 
 import { internalPath, type NodeStatus } from "../../protocol/calls.ts";
 import type { ChangeRequest } from "../../protocol/membership.ts";
-import { pause } from "../../support/time.ts";
+import { Deadline, pause } from "../../support/time.ts";
+import { mapInLanes } from "../../support/lanes.ts";
 import type { GroupRequest } from "../group-request.ts";
 import { authorized, requireRole, requireWholeDeployment } from "../../cluster/access/access.ts";
 import type { ClusterClient } from "../../cluster/cluster-client.ts";
@@ -13,6 +14,7 @@ import { GroupDirectory } from "../../cluster/groups/directory.ts";
 import { hasWrites } from "../../cluster/groups/reconciliation.ts";
 import { permitWhole } from "../../cluster/access/guard.ts";
 import { authorOf, logAccess } from "../../cluster/access/log.ts";
+import { maxReportMs, withReportMemory } from "../../cluster/routing/inquiries.ts";
 import { readMemberStatus, reportGroup } from "../../cluster/routing/node-status.ts";
 import { countdown, defaultGroup, systemTarget, type Target } from "../../cluster/target.ts";
 import type { TokenDirectory } from "../../cluster/tokens/token-directory.ts";
@@ -28,6 +30,8 @@ import { type Resource, resource } from "./resource.ts";
 const maxLimit = 1000;
 /** With the status of each group, which takes a call to a node. */
 const maxStatusLimit = 100;
+/** The platform queues a request's further calls, and their timeouts would run meanwhile. */
+const concurrentGroups = 6;
 
 /** @param tokens gets the changes that this isolate makes at once */
 export function groupRoutes(tokens: TokenDirectory): readonly Resource[] {
@@ -49,13 +53,25 @@ async function listGroups({ cluster, target, parameters }: GroupRequest): Promis
   const after = keyBeforePage(parameters);
   const directory = new GroupDirectory(cluster, target);
   const page = await directory.page(deleted ? "deleted" : "present", after && new TextDecoder().decode(after), limit);
-  const describe = async (group: string): Promise<object> => ({
-    group,
-    ...(withStatus && !deleted && stateJson(await readMemberStatus(cluster, { ...target, group }))),
-  });
-  const groups = await Promise.all(page.groups.map(describe));
-  const cursor = page.next === null ? null : encodeCursor(new TextEncoder().encode(page.next));
+  const groups =
+    withStatus && !deleted ? await withStates(cluster, target, page.groups) : page.groups.map((group) => ({ group }));
+  const next = groups.length < page.groups.length ? (groups.at(-1)?.group ?? null) : page.next;
+  const cursor = next === null ? null : encodeCursor(new TextEncoder().encode(next));
   return jsonResponse(200, { groups, cursor }, undefined);
+}
+
+/** Describes the first of these groups, and as many further ones as the time allows. */
+function withStates(cluster: ClusterClient, target: Target, groups: readonly string[]): Promise<{ group: string }[]> {
+  return withReportMemory({ ...target, path: internalPath.status }, target.members.length, async (remainingMs) => {
+    const deadline = new Deadline(Math.min(remainingMs, maxReportMs));
+    const silent = new Set<string>();
+    let isLate = false;
+    const describe = async (group: string, at: number): Promise<{ group: string }[]> => {
+      isLate ||= at > 0 && deadline.remainingMs <= 0;
+      return isLate ? [] : [{ group, ...stateJson(await readMemberStatus(cluster, { ...target, group }, silent)) }];
+    };
+    return (await mapInLanes(groups, describe, concurrentGroups)).flat();
+  });
 }
 
 async function describeGroup({ cluster, target }: GroupRequest): Promise<Response> {

@@ -17,6 +17,8 @@ import { isOwnedBy } from "../../kv/session-id.ts";
 import { decodeAnswer, decodeQuery, encodeQuery, isUnknownQuery } from "../../kv/query-codec.ts";
 import { bytesFromLatin1, keyRange, type KeyRange, latin1FromBytes, prefixEnd } from "../../kv/store/key-text.ts";
 import { decodeWatchStart } from "../../kv/watch-codec.ts";
+import { BoundedMap } from "../../support/bounded-map.ts";
+import { mapInLanes } from "../../support/lanes.ts";
 import { ApiError, notUnderstood, returning, type Sentence, storeRefusal } from "../errors.ts";
 import { asFirstLine } from "../store/idempotency.ts";
 import { type Access, covers, coversRange, forbidden, keysOutside, requireRole } from "./access.ts";
@@ -29,6 +31,8 @@ type Ranges = readonly KeyRange[];
 
 /** Makes a linearizable read with all rights, for the keys and the owner of a lease. */
 export type LeaseLookup = (query: Uint8Array) => Promise<Uint8Array>;
+
+const maxSharedReads = 32;
 
 const useKey: Sentence = (terms) => `use an ${terms.idempotencyKey} without the right to write`;
 
@@ -52,9 +56,9 @@ export async function permitCommand(access: Access, bytes: Uint8Array, lookup: L
   if (access.writes !== null) {
     const { writes } = access;
     const permit = command.body.kind === "leaseKeepAlive" ? permitRenewal : permitLease;
-    for (const [lease, keys] of leases) {
-      await Promise.all([permit(access, writes, lease, lookup), permitOwner(access, writes, lease, keys, lookup)]);
-    }
+    await mapInLanes([...leases], ([lease, keys]) =>
+      Promise.all([permit(access, writes, lease, lookup), permitOwner(access, writes, lease, keys, lookup)]),
+    );
   }
   const { idempotency } = command;
   if (idempotency === null || access.scope === "") return bytes;
@@ -83,8 +87,8 @@ export async function permitCommands(
   lookup: LeaseLookup,
   areLines: boolean,
 ): Promise<readonly (Uint8Array | ApiError)[]> {
-  const verdicts = await Promise.all(
-    commands.map((command) => permitCommand(access, command, lookup).catch(returning())),
+  const verdicts = await checkEach(access, commands, lookup, (command, shared) =>
+    permitCommand(access, command, shared).catch(returning()),
   );
   const first = verdicts.findIndex((verdict) => verdict instanceof Uint8Array);
   if (areLines && first > 0) {
@@ -93,6 +97,24 @@ export async function permitCommands(
   const unchecked = verdicts.find((verdict) => verdict instanceof ApiError && verdict.code !== "forbidden");
   if (areLines && unchecked !== undefined) verdicts.fill(unchecked, verdicts.indexOf(unchecked));
   return verdicts;
+}
+
+/** Checks commands that have arrived together. They share their reads of leases, which only a caller with prefixes needs. */
+export function checkEach<Item, Result>(
+  access: Access | null,
+  items: readonly Item[],
+  lookup: LeaseLookup,
+  check: (item: Item, lookup: LeaseLookup) => Promise<Result>,
+): Promise<Result[]> {
+  if ((access?.writes ?? null) === null) return Promise.all(items.map((item) => check(item, lookup)));
+  const answers = new BoundedMap<string, Promise<Uint8Array>>(maxSharedReads);
+  const shared: LeaseLookup = (query) => {
+    const key = latin1FromBytes(query);
+    const answer = answers.get(key) ?? lookup(query);
+    answers.set(key, answer);
+    return answer;
+  };
+  return mapInLanes(items, (item) => check(item, shared));
 }
 
 /** Throws `forbidden` if the caller may not send the query. */
@@ -274,9 +296,12 @@ async function permitOwner(
 ): Promise<void> {
   const owner = await ownerOf(lookup, lease);
   if (owner === "" || owner === access.origin.author) return;
-  for (const needed of attached.length === 0 ? [ranges] : attached.map((key) => [keyRange(oneKey(key))])) {
-    if (!(await hasKeys(lookup, lease, needed))) throw forbidden(access, beyond.owner);
-  }
+  await mapInLanes(
+    attached.length === 0 ? [ranges] : attached.map((key) => [keyRange(oneKey(key))]),
+    async (needed) => {
+      if (!(await hasKeys(lookup, lease, needed))) throw forbidden(access, beyond.owner);
+    },
+  );
 }
 
 /** The caller may know how long a key lives that it may read, but not which other keys have the same lease. */

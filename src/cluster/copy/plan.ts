@@ -7,6 +7,7 @@ import { maxGetKeys, maxKeyBytes, maxPageItems } from "../../kv/limits.ts";
 import { type Item, type KeySpan, type LeaseId, noLease, type PutOperation } from "../../kv/model.ts";
 import { keysWithPrefix, listQuery, oneKey, putOperation, rangeOperation } from "../../kv/operations.ts";
 import { splitByCount } from "../../support/split.ts";
+import { mapInLanes } from "../../support/lanes.ts";
 import { ApiError } from "../errors.ts";
 import { type Ask, leftMsAt, mayJoin, readLeases, readTimeMs } from "../store/past-lifetimes.ts";
 import type { StoreClient } from "../store/store.ts";
@@ -148,7 +149,7 @@ async function readLifetimes(
     if (!joins.has(lease)) joins.set(lease, mayJoin(store(), item));
     return (await joins.get(lease)) === true ? { lease } : { ttlMs: leftMsAt(terms, timeMs) };
   };
-  return await Promise.all(items.map(lifetimeOf));
+  return await mapInLanes(items, lifetimeOf);
 }
 
 /** The present keys with these names, in their order. */

@@ -16,7 +16,7 @@ const maxLatenessMs = 10_000;
 const maxSearchLoad = 2;
 const maxWaitingReports = 1000;
 /** A report takes a few rounds of calls. The platform can end its request without running its `finally`. */
-const maxReportMs = 10_000;
+export const maxReportMs = 10_000;
 
 /** Runs `work` when there is memory for a report of so many nodes. Throws `overloaded` if none becomes free in half the time. */
 export async function withReportMemory<Result>(

@@ -120,15 +120,25 @@ export function isMajority(nodes: readonly string[], voters: readonly string[]):
   return voters.filter((id) => nodes.includes(id)).length * 2 > voters.length;
 }
 
-/** Returns the status of the first member that responds, or null. It wakes that node, but not its idle group. */
-export async function readMemberStatus(cluster: ClusterClient, target: Target): Promise<NodeStatus | null> {
+/**
+ * Returns the status of the first member that responds, or null. It wakes that node, but not its idle group.
+ *
+ * @param silent collects the ids that gave none. In other groups they are usually in the same region, so they come last.
+ */
+export async function readMemberStatus(
+  cluster: ClusterClient,
+  target: Target,
+  silent = new Set<string>(),
+): Promise<NodeStatus | null> {
   const asked = new Set<string>();
   for (;;) {
     // A former member names the present ones.
-    const next = cluster.members(target).find(({ id }) => !asked.has(id));
+    const rest = cluster.members(target).filter(({ id }) => !asked.has(id));
+    const next = rest.find(({ id }) => !silent.has(id)) ?? rest[0];
     if (next === undefined) return null;
     asked.add(next.id);
     const status = await askStatus(cluster, within(target, maxStatusMs), next.id);
     if (status?.standing === "member") return status;
+    silent.add(next.id);
   }
 }

@@ -3,6 +3,7 @@
 import { type Item, type KeyAtRevision, type LeaseId, type LeaseTerms, noLease, type Query } from "../../kv/model.ts";
 import { isUnknownQuery } from "../../kv/query-codec.ts";
 import { splitByCount } from "../../support/split.ts";
+import { mapInLanes } from "../../support/lanes.ts";
 import type { NodeAnswer } from "../cluster-client.ts";
 import { hasCode } from "../errors.ts";
 import { foundIn, type StoreClient } from "./store.ts";
@@ -52,9 +53,7 @@ export async function readLeases(ask: Ask, items: readonly Item[], revision?: nu
   const open = new Set(leased.flatMap(({ lease }, at) => ((past[at] ?? null) === null ? [lease] : [])));
   const nowMs = open.size === 0 ? 0 : await readTimeMs(ask, 0);
   const present = new Map<LeaseId, FoundLease | null>();
-  for (const ids of splitByCount([...open], together)) {
-    await Promise.all(ids.map(async (id) => present.set(id, await readPresentLease(ask, id, nowMs))));
-  }
+  await mapInLanes([...open], async (id) => present.set(id, await readPresentLease(ask, id, nowMs)), together);
   let at = 0;
   return items.map(({ lease }) => (lease === noLease ? null : (past[at++] ?? present.get(lease) ?? null)));
 }
