@@ -17,7 +17,14 @@ import {
 } from "../../cluster/tokens/token-store.ts";
 import { pageOfUsers } from "../../cluster/users/user-store.ts";
 import { callerOf, writesOf } from "../auth/caller.ts";
-import { type ApiContext, type GroupRequest, keepAliveOf, type RouteCall, timeoutMsOf } from "../group-request.ts";
+import {
+  type ApiContext,
+  enterRequest,
+  type GroupRequest,
+  keepAliveOf,
+  type RouteCall,
+  timeoutMsOf,
+} from "../group-request.ts";
 import { Fields, readJsonBody, readOptionalJsonBody } from "../body/json-fields.ts";
 import { refuseIdempotency } from "../headers.ts";
 import { encodeCursor, keyBeforePage, pageLimit, Parameters, refuseParameters } from "../parameters.ts";
@@ -151,6 +158,7 @@ function administer(handle: (request: Administration) => Promise<Response>): (ca
     requireWholeDeployment(access);
     const parameters = new Parameters(c.req.raw, known);
     const [timeoutMs, writes] = [timeoutMsOf(parameters), writesOf(c.req.raw)];
+    enterRequest(c.req.raw, timeoutMs);
     const system = administeredSystem(groupTarget(c.env, defaultGroup, timeoutMs, keepAliveOf(c), access, writes));
     const disconnects = parameters.firmFlag("disconnect");
     const disconnect = async (groups: readonly string[]): Promise<object> =>

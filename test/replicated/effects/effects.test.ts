@@ -209,7 +209,7 @@ test("a command whose methods may await takes no further results when it is full
     sql: shop.sql,
     runner,
     run,
-    hangingRuns: () => 0,
+    waits: () => 0,
     hasMethod: () => true,
     hasOldTables: () => false,
     changedBytes: () => runs * 3_000_000,
