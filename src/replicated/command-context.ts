@@ -18,6 +18,9 @@ const maxBytesBefore = 4_000_000;
 /** The methods of a command share its numbers, and each must find nearly all of them. */
 const maxNumbersBefore = 5535;
 
+/** A method that waits for the outside is retried until it is so late. If it hangs for good, each try can cost a restart. */
+const maxWaitingMs = 60_000;
+
 /** The object's methods. */
 export interface ContextHost {
   /** Recorded. */
@@ -127,7 +130,8 @@ export class Context implements CommandContext {
     if (result.kind !== "threw") return;
     this.host.failed(method, result.error);
     // It may have waited for something that passes, such as a lock or the first import of a module.
-    if (this.host.waits() > waits || this.host.hasOldTables()) retry?.();
+    const isRecent = atLeastMs === 0 || this.timeMs - atLeastMs < maxWaitingMs;
+    if ((this.host.waits() > waits && isRecent) || this.host.hasOldTables()) retry?.();
   }
 }
 
