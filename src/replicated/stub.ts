@@ -111,7 +111,7 @@ export function stubOf(
     return await write(left(), { method, args, id, keptMs });
   };
   const connections: Omit<ReplicaConnections, "$admin"> = {
-    connect: (request, options) => using((target) => connectTo(target, request, options)),
+    connect: (request, options) => using((target) => connectTo(target, requestForConnect(request), options)),
     fetch: (request) => using((target, isLeft) => forward(target, request, isLeft)),
   };
   return new Proxy(connections as ReplicaConnections, {
@@ -137,6 +137,12 @@ export function stubOf(
       return method === "id" || method === "name" ? Object.assign(invoke, noText) : invoke;
     },
   });
+}
+
+/** The caller may have meant a method of the class. */
+function requestForConnect(request: Request): Request {
+  if ("headers" in Object(request)) return request;
+  throw new TypeError("connect() belongs to the stub, and takes a Request. Give a method of the class another name.");
 }
 
 function bindingOf(namespace: DurableObjectNamespace, env: object): Binding {

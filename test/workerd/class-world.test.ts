@@ -743,3 +743,9 @@ test("a scheduled method that has waited for the outside runs again", async () =
   state.isLoaded = true;
   await expect.poll(() => object.exec("SELECT a FROM t"), { timeout: 20_000 }).toEqual([[1]]);
 });
+
+test("a caller learns that the stub has taken the name connect", async () => {
+  await expect(lab("connecting", "").stub.connect("ann" as never, { topics: [] })).rejects.toThrow(
+    "belongs to the stub",
+  );
+});
