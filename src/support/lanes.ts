@@ -16,7 +16,7 @@ const maxHeldMs = 60_000;
 export async function mapInLanes<Item, Result>(
   items: readonly Item[],
   work: (item: Item, at: number) => Promise<Result>,
-  maxLanes = 64,
+  maxLanes = 128,
 ): Promise<Result[]> {
   if (items.length <= 1) return await Promise.all(items.map(work));
   const budget = isolate.memory();

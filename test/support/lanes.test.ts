@@ -14,7 +14,7 @@ test("a crowd shares the further lanes, and each request gets its results in the
     open -= 1;
     return item;
   };
-  expect([await mapInLanes(items, work), most]).toEqual([items, 64]);
+  expect([await mapInLanes(items, work), most]).toEqual([items, 128]);
   expect(await Promise.all(items.map(() => mapInLanes(items, work)))).toEqual(items.map(() => items));
   expect(most).toBeLessThan(3 * items.length);
   expect(isolate.memory().load("reports")).toBe(0);

@@ -7,10 +7,10 @@ import { inWorld } from "./world.ts";
 
 const options = { seed: 1, map: "A", commitMs: 15, keepLeader: true } as const;
 
-test.each([1, 300])("a token with a prefix writes a batch of 1,000 keys on %i leases", async (leases) => {
+test.each([1, 40, 1000])("a token with a prefix writes a batch of 1,000 keys on %i leases", async (leases) => {
   await inWorld(options, async (world) => {
     await begin(world);
-    const user = new User(world, "us");
+    const user = new User(world, "as");
     const grant = JSON.stringify({ name: "app", role: "writer", groups: ["default"], prefixes: ["a/"] });
     const { token } = JSON.parse((await user.ask("POST", "tokens", { body: grant })).text) as { token: string };
     const headers = { authorization: `Bearer ${token}` };

@@ -17,7 +17,6 @@ import { isOwnedBy } from "../../kv/session-id.ts";
 import { decodeAnswer, decodeQuery, encodeQuery, isUnknownQuery } from "../../kv/query-codec.ts";
 import { bytesFromLatin1, keyRange, type KeyRange, latin1FromBytes, prefixEnd } from "../../kv/store/key-text.ts";
 import { decodeWatchStart } from "../../kv/watch-codec.ts";
-import { BoundedMap } from "../../support/bounded-map.ts";
 import { mapInLanes } from "../../support/lanes.ts";
 import { ApiError, notUnderstood, returning, type Sentence, storeRefusal } from "../errors.ts";
 import { asFirstLine } from "../store/idempotency.ts";
@@ -32,7 +31,9 @@ type Ranges = readonly KeyRange[];
 /** Makes a linearizable read with all rights, for the keys and the owner of a lease. */
 export type LeaseLookup = (query: Uint8Array) => Promise<Uint8Array>;
 
-const maxSharedReads = 32;
+/** Enough for the 500 leases that can repeat in a batch. */
+const maxSharedBytes = 512 * 1024;
+const sharedReadBytes = 256;
 
 const useKey: Sentence = (terms) => `use an ${terms.idempotencyKey} without the right to write`;
 
@@ -107,11 +108,15 @@ export function checkEach<Item, Result>(
   check: (item: Item, lookup: LeaseLookup) => Promise<Result>,
 ): Promise<Result[]> {
   if ((access?.writes ?? null) === null) return Promise.all(items.map((item) => check(item, lookup)));
-  const answers = new BoundedMap<string, Promise<Uint8Array>>(maxSharedReads);
+  const answers = new Map<string, Promise<Uint8Array>>();
+  let bytes = 0;
   const shared: LeaseLookup = (query) => {
     const key = latin1FromBytes(query);
-    const answer = answers.get(key) ?? lookup(query);
-    answers.set(key, answer);
+    const known = answers.get(key);
+    if (known !== undefined) return known;
+    const answer = lookup(query);
+    bytes += sharedReadBytes + key.length;
+    if (bytes <= maxSharedBytes) answers.set(key, answer);
     return answer;
   };
   return mapInLanes(items, (item) => check(item, shared));
