@@ -31,8 +31,8 @@ type Ranges = readonly KeyRange[];
 /** Makes a linearizable read with all rights, for the keys and the owner of a lease. */
 export type LeaseLookup = (query: Uint8Array) => Promise<Uint8Array>;
 
-/** Enough for the 500 leases that can repeat in a batch. */
-const maxSharedBytes = 512 * 1024;
+/** Of the memory that each line has taken, shared reads may keep so much. That suffices if each lease has two lines. */
+const sharedBytesPerLine = 512;
 const sharedReadBytes = 256;
 
 const useKey: Sentence = (terms) => `use an ${terms.idempotencyKey} without the right to write`;
@@ -116,7 +116,7 @@ export function checkEach<Item, Result>(
     if (known !== undefined) return known;
     const answer = lookup(query);
     bytes += sharedReadBytes + key.length;
-    if (bytes <= maxSharedBytes) answers.set(key, answer);
+    if (bytes <= sharedBytesPerLine * items.length) answers.set(key, answer);
     return answer;
   };
   return mapInLanes(items, (item) => check(item, shared));
