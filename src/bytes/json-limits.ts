@@ -62,16 +62,19 @@ function numberedValues(text: string): number {
   return values;
 }
 
-/** An empty object or list, with the reference to it. */
+/** An empty object or list with the reference to it, or the hidden class that a member can add. */
 const bytesPerObject = 64;
 
-/** About how much memory the objects and lists of a text take when it is parsed. Brackets within strings count, too. */
+/** About how much memory the objects, lists and members of a text take when it is parsed. Their marks within strings count, too. */
 export function objectBytes(text: string): number {
-  let count = numberedValues(text);
-  for (const bracket of "{[") {
-    for (let at = text.indexOf(bracket); at !== -1 && count < maxJsonValues; at = text.indexOf(bracket, at + 1)) {
-      count += 1;
-    }
+  return Math.min(maxJsonValues, numberedValues(text) + countMarks(text, "{[:", maxJsonValues)) * bytesPerObject;
+}
+
+/** How often these characters occur, up to `most` times. */
+export function countMarks(text: string, marks: string, most: number): number {
+  let count = 0;
+  for (const mark of marks) {
+    for (let at = text.indexOf(mark); at !== -1 && count < most; at = text.indexOf(mark, at + 1)) count += 1;
   }
-  return count * bytesPerObject;
+  return count;
 }

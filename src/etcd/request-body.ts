@@ -1,6 +1,7 @@
 /** Reads JSON from request bodies: one document, or a stream of them. */
 
 import { readText, textChunks } from "../api/body/body-text.ts";
+import { countMarks, objectBytes } from "../bytes/json-limits.ts";
 import { parseStrictJson } from "../api/body/json-fields.ts";
 import { bodyCopies, outOfMemory, RequestMemory } from "../api/body/request-memory.ts";
 import { JsonSplitter } from "../bytes/json-splitter.ts";
@@ -10,6 +11,15 @@ import { invalidArgument, statusOf } from "./status.ts";
 
 /** etcd takes 1.5 MiB, which is 2 MiB in base64. The rest is for the names of fields. */
 export const maxDocumentBytes = (2 * 1024 + 128) * 1024;
+
+/** Each object becomes a message with all its fields and byte arrays, and then an operation or a comparison. */
+const messageBytes = 640;
+/** A request with more is refused before it waits for anything. */
+const maxCountedMessages = 16_384;
+
+function builtBytesOf(text: string): number {
+  return objectBytes(text) + messageBytes * countMarks(text, "{", maxCountedMessages);
+}
 
 /** An empty body is an empty object. Throws a `StatusError` if the body is invalid JSON or too large. */
 export async function readDocument(request: Request): Promise<unknown> {
@@ -31,7 +41,11 @@ export async function readOnlyDocument(request: Request): Promise<AsyncIterable<
 }
 
 async function textOf(request: Request): Promise<string> {
-  const text = await readText(request, { maxBytes: maxDocumentBytes, message: "request is too large" }).catch(refuse);
+  const text = await readText(
+    request,
+    { maxBytes: maxDocumentBytes, message: "request is too large" },
+    builtBytesOf,
+  ).catch(refuse);
   return text.trim() === "" ? "{}" : text;
 }
 
