@@ -257,6 +257,7 @@ export class ClassMachine implements StateMachine {
       this.state.isBehind ||
       (this.state.isAhead && !this.hasGoneBack) ||
       this.object.mistake() !== null ||
+      (this.state.refusal !== null && this.state.version < this.object.version) ||
       this.object.instance?.isOutdated === true;
     const result = needsLog ? null : this.read(method, args);
     return result ?? encodeResult({ kind: "notARead", needsLog: true }, method);

@@ -201,8 +201,9 @@ test("calls say why their tables can't be migrated", () => {
   }
   const [old, earlier] = [new Node(), write("add", "b", 5)];
   old.apply(earlier);
-  const node = new ClassNode(new Wrong(), { version: 2, sql: old.sql });
+  const node = new ClassNode(new Wrong(), { version: 2, sql: old.sql, reads: ["count"] });
   node.apply(node.machine.timerCommand(), { rules: 7 });
+  expect(node.read("count", "b")).toMatchObject({ error: { needsDeploy: true } });
   expect(node.apply(earlier)).toEqual({ kind: "returned", value: 5 });
   expect(node.apply(write("add", "a", 1))).toMatchObject({
     error: { message: "onMigrate(1) failed: Error: no such column", needsDeploy: true },
