@@ -55,6 +55,7 @@ export class ClassState {
   private pauseMs = firstPauseMs;
   /** The last migration that this node has prepared, until anything else changes the tables. */
   private prepared: MigrationRecord | null = null;
+  private preparedIndex = 0;
   /** The calls of bindings that its code has left. */
   private preparedCalls: readonly DeferredCall[] = [];
   private highestVersion: number;
@@ -158,7 +159,12 @@ export class ClassState {
     if (record === null) {
       record = yield* this.prepareOnce(to, isInDeploy, next);
       this.preparedCalls = deferred.splice(0);
-    } else this.repeat(record.changes);
+      this.preparedIndex = next.index;
+    } else {
+      // Its entry was lost. Each call would repeat it, and lose the next one too. What a timer has prepared is kept.
+      if (this.version === 0 && next.index > this.preparedIndex) this.nextMigrationMs = 0;
+      this.repeat(record.changes);
+    }
     if (record === null) return null;
     deferred.push(...this.preparedCalls);
     this.version = to;
