@@ -51,6 +51,9 @@ export abstract class RecordCache<Value> {
   /** About how much memory a record takes. */
   protected abstract bytesOf(value: Value): number;
 
+  /** For records that can be large. */
+  protected equal?(one: Value, other: Value): boolean;
+
   /** Undefined for an unknown id. Throws an `ApiError` if the record can't be read. */
   protected async get(id: string, context: LookupContext, maxAgeMs = maxRecordAgeMs): Promise<Value | undefined> {
     const known = this.known.get(id) ?? this.unknown.get(id);
@@ -83,10 +86,13 @@ export abstract class RecordCache<Value> {
     timeoutMs = lookupTimeoutMs,
   ): Promise<Known<Value>> {
     const readAtMs = Date.now();
-    const value = await this.readRecord(systemTarget(env, timeoutMs, keepAlive), id);
+    const read = await this.readRecord(systemTarget(env, timeoutMs, keepAlive), id);
+    const last = this.known.get(id) ?? this.unknown.get(id);
+    // Requests keep what they get, so they share one copy.
+    const value =
+      read !== undefined && last?.value !== undefined && this.equal?.(read, last.value) === true ? last.value : read;
     const bytes = entryBytes + (value === undefined ? 0 : this.bytesOf(value));
     const known: Known<Value> = { readAtMs, value, bytes, isRefreshed: false };
-    const last = this.known.get(id) ?? this.unknown.get(id);
     if (last !== undefined && last.readAtMs > readAtMs) return last;
     this.forget(id);
     (value === undefined ? this.unknown : this.known).set(id, known);

@@ -8,7 +8,7 @@ import { StoreClient } from "../store/store.ts";
 import type { Target } from "../target.ts";
 import { digestOf, equalDigests } from "../tokens/secret.ts";
 import { checkPassword, tagOf, type UserToken, writeUserToken } from "./password.ts";
-import { accessOfUser, type GroupUsers, scopeOfUser } from "./record.ts";
+import { accessOfUser, type GroupUsers, scopeOfUser, type User } from "./record.ts";
 import { findUsers } from "./user-store.ts";
 
 /** Before a user is refused, the isolate reads the record again unless it is younger. The user may be a new one. */
@@ -18,6 +18,9 @@ const refusalAgeMs = 1000;
 type FoundUsers = GroupUsers & { readonly epoch: number };
 
 export class UserDirectory extends RecordCache<FoundUsers> {
+  /** A user can have a thousand ranges, which its requests share. A changed record has other objects for its users. */
+  private readonly rights = new WeakMap<User, Access>();
+
   protected override async readRecord(system: Target, group: string): Promise<FoundUsers | undefined> {
     const { users, epoch } = await findUsers(new StoreClient(this.cluster, system), group);
     return users && { ...users, epoch };
@@ -25,6 +28,10 @@ export class UserDirectory extends RecordCache<FoundUsers> {
 
   protected override bytesOf(users: GroupUsers): number {
     return 4 * JSON.stringify(users).length;
+  }
+
+  protected override equal(one: FoundUsers, other: FoundUsers): boolean {
+    return JSON.stringify(one) === JSON.stringify(other);
   }
 
   /** The present users and roles of a group. Undefined if it never had any. */
@@ -55,7 +62,9 @@ export class UserDirectory extends RecordCache<FoundUsers> {
       const user = record.users.find((one) => one.name === name);
       const isRight = equalDigests(user?.password?.sha256 ?? "", digest);
       if (user === undefined || !isRight) return undefined;
-      return { ...accessOfUser(group, user, record), epochs: new Map(record.epoch > 0 ? [[group, record.epoch]] : []) };
+      const rights = this.rights.get(user) ?? accessOfUser(group, user, record);
+      this.rights.set(user, rights);
+      return { ...rights, epochs: new Map(record.epoch > 0 ? [[group, record.epoch]] : []) };
     };
     const renew = (): Promise<Access> => check({ ...context, urlOfNew: undefined });
     const check = async (lookup: LookupContext): Promise<Access> => {
