@@ -193,6 +193,18 @@ test.each([
   expect(columnsOf(node.sql).at(-1)).toBe("v3");
 });
 
+test("the first tables come with a timer if their entry was lost, because a call would take as long again", () => {
+  const node = new ClassNode(new Stock(), { isEmpty: true });
+  const { machine } = node;
+  const timerAfter = (index: number) => {
+    machine.prepare([write("add", "a", 1)], { index, timeMs: 0, most: 1, rules: machine.rules });
+    return machine.nextTimerMs();
+  };
+  expect([2, 2, 4].map(timerAfter)).toEqual([null, null, 0]);
+  node.apply(machine.timerCommand());
+  expect([columnsOf(node.sql), machine.nextTimerMs()]).toEqual([["id", "count", "at"], null]);
+});
+
 test("calls say why their tables can't be migrated", () => {
   class Wrong extends Stock {
     override migrate(): void {
