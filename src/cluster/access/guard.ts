@@ -31,7 +31,7 @@ type Ranges = readonly KeyRange[];
 /** Makes a linearizable read with all rights, for the keys and the owner of a lease. */
 export type LeaseLookup = (query: Uint8Array) => Promise<Uint8Array>;
 
-/** Of the memory that each line has taken, shared reads may keep so much. That suffices if each lease has two lines. */
+/** Of the memory that each line has taken, shared reads may keep so much. That suffices if each lease has a few lines. */
 const sharedBytesPerLine = 512;
 const sharedReadBytes = 256;
 
