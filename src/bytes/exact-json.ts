@@ -7,7 +7,7 @@ const parseWith = JSON.parse as (text: string, revive: Revive) => unknown;
 const { rawJSON } = JSON as unknown as { readonly rawJSON: (text: string) => unknown };
 
 /** Finds integers that may not fit a double. A match inside a string is harmless. */
-const longNumber = /\d{16}/;
+const longNumber = /(?:^|\D)\d{16}/;
 const wholeNumber = /^-?\d+$/;
 
 /** As `JSON.parse`, but returns integers beyond 2^53 as bigints. */

@@ -15,6 +15,8 @@ export const maxJsonDepth = 20_000;
 export const maxJsonMembers = 4096;
 /** The time that a bigint takes grows faster than its length. */
 export const maxJsonDigits = 4096;
+/** V8 gives much longer strings of one length the same hash, so the time for many such names grows quadratically. */
+export const maxJsonNameLength = 8192;
 
 const [quote, comma, colon] = [0x22, 0x2c, 0x3a];
 /** 1 for the characters that JSON can have outside its strings. */
@@ -30,16 +32,18 @@ export function jsonExcess(text: string): string | undefined {
   if (text.length <= maxJsonDigits) return undefined;
   /** The members so far of each enclosing value. */
   const outer: number[] = [];
-  let [values, members, digits, stringEndAt] = [1 + numberedValues(text), 0, 0, -1];
+  let [values, members, digits, stringAt, stringEndAt] = [1 + numberedValues(text), 0, 0, 0, -1];
   for (let at = 0; at < text.length; at += 1) {
     const code = text.charCodeAt(at);
     digits = code >= 0x30 && code <= 0x39 ? digits + 1 : 0;
     if (digits > maxJsonDigits) return `It has a number of more than ${maxJsonDigits} digits.`;
-    if (digits === longDigits) values += valuesPerLong - 1;
+    if (digits > 0 && digits % longDigits === 0) values += digits === longDigits ? valuesPerLong - 1 : 1;
     if (isToken[code] !== 1 || (code === quote && at === stringEndAt)) return undefined;
-    if (code === quote) at = (stringEndAt = stringEnd(text, at)) - 1;
+    if (code === quote) at = (stringEndAt = stringEnd(text, (stringAt = at))) - 1;
     else if (code === comma) values += 1;
     else if (code === colon) {
+      const nameLength = stringEndAt - stringAt - 2;
+      if (nameLength > maxJsonNameLength) return `A name has more than ${maxJsonNameLength} characters.`;
       members += 1;
       if (members > maxJsonMembers) return `An object has more than ${maxJsonMembers} members.`;
     } else if (code === 0x5b || code === 0x7b) {

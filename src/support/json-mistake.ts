@@ -3,7 +3,7 @@
 const space = /[ \t\r\n]*/y;
 /** A pattern with alternatives for a whole string would need a stack as long as the string. */
 const plainCharacters = /[ !#-[\]-\uffff]*/y;
-const escape = /\\(?:["\\/bfnrt]|u[\dA-Fa-f]{4})/y;
+const escapes = /(?:\\(?:["\\/bfnrt]|u[\dA-Fa-f]{4})[ !#-[\]-\uffff]{0,16}){1,256}/y;
 const scalar = /(?:-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?|true|false|null)(?![\w.+-])/y;
 const word = /[^\s,:[\]{}"]{1,24}/y;
 /** Such as the spaces of web pages, and byte order marks within a text. */
@@ -107,7 +107,7 @@ class JsonScanner {
   private string(then: Expected): string | undefined {
     this.at += 1;
     do this.take(plainCharacters);
-    while (this.take(escape));
+    while (this.take(escapes));
     if (this.text.charAt(this.at) === '"') return this.pass(then);
     if (this.at === this.text.length) return "the text ends within a string";
     return this.text.charAt(this.at) === "\\"

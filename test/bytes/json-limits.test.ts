@@ -1,7 +1,14 @@
 /** Tests the limits of the shape of JSON, at their edges. */
 
 import { expect, test } from "vitest";
-import { jsonExcess, maxJsonDepth, maxJsonDigits, maxJsonMembers, maxJsonValues } from "../../src/bytes/json-limits.ts";
+import {
+  jsonExcess,
+  maxJsonDepth,
+  maxJsonDigits,
+  maxJsonMembers,
+  maxJsonNameLength,
+  maxJsonValues,
+} from "../../src/bytes/json-limits.ts";
 
 const members = (count: number): string => `{${Array.from({ length: count }, (_, at) => `"k${at}":{"a":1}`).join()}}`;
 
@@ -9,6 +16,7 @@ test.each([
   ["levels", maxJsonDepth, (count: number) => "[".repeat(count) + "]".repeat(count)],
   ["values", maxJsonValues, (count: number) => `[${"0,".repeat(count - 2)}0]`],
   ["members", maxJsonMembers, members],
+  ["characters", maxJsonNameLength, (count: number) => `{"${"a".repeat(count)}" :1}`],
   ["digits", maxJsonDigits, (count: number) => `[${"9".repeat(count)}]`],
 ])("JSON may have as many %s as its limit, and no more", (name, limit, textOf) => {
   expect(jsonExcess(textOf(limit))).toBeUndefined();
