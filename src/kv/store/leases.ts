@@ -5,6 +5,7 @@ import { type KeyBounds, type LeaseId, noLease, type RenewedLease } from "../mod
 import { bytesPerKey, type KeyIndex } from "./key-index.ts";
 import {
   bytesFromLatin1,
+  endOfKeys,
   isWithin,
   type KeyRange,
   type KeyText,
@@ -189,7 +190,16 @@ export class Leases {
   }
 
   hasKeyInAny(lease: Lease, ranges: readonly KeyBounds[]): boolean {
-    return ranges.some(([from, to]) => this.hasKeyIn(lease, { from: latin1FromBytes(from), to: latin1FromBytes(to) }));
+    // Known to have no key of the lease. So a thousand ranges in order take few statements.
+    let empty: KeyRange = { from: endOfKeys, to: endOfKeys };
+    for (const bounds of ranges) {
+      const [from, to] = [latin1FromBytes(bounds[0]), latin1FromBytes(bounds[1])];
+      if (from >= empty.from && to <= empty.to) continue;
+      const [next = endOfKeys] = lease.ownKey === null ? this.keysIn(lease.id, { from, to: endOfKeys }, 1) : [from];
+      if (next < to && this.hasKeyIn(lease, { from, to })) return true;
+      empty = { from, to: next };
+    }
+    return false;
   }
 
   /** Leases whose time is over, the earliest first. */

@@ -327,7 +327,7 @@ const plainQuery: fc.Arbitrary<Query> = fc.oneof(
     arbitrary: fc.record({
       kind: fc.constant("leaseKeys" as const),
       id: leaseId,
-      ranges: fc.array(fc.tuple(key, key), { maxLength: 2 }),
+      ranges: fc.array(fc.tuple(key, key), { maxLength: 5 }),
     }),
   },
   { weight: 1, arbitrary: fc.record({ kind: fc.constant("lease" as const), id: leaseId, withKeys: fc.boolean() }) },
