@@ -7,6 +7,7 @@ import type { StoreClient } from "../cluster/store/store.ts";
 import { maxGetKeys } from "../kv/limits.ts";
 import { type Item, noLease } from "../kv/model.ts";
 import { RowHash } from "../sql/row-hash.ts";
+import { splitByCount } from "../support/split.ts";
 import { type Entry, entryOf } from "./entry.ts";
 import { ReadBack } from "./read-back.ts";
 
@@ -45,6 +46,9 @@ export function hasContent(item: Item, entry: Entry): boolean {
   return equalBytes(value, entry.value) && contentType === entry.contentType && metadata === entry.metadata;
 }
 
+/** So many values of any size fit into an answer. */
+const largeKeys = 7;
+
 /** Calls `visit` for each entry with the group's item for that key, or with null. */
 export async function visitItems<Kind extends Entry>(
   store: StoreClient,
@@ -59,13 +63,15 @@ export async function visitItems<Kind extends Entry>(
     } catch (error) {
       // The group has much larger values than the entries.
       if (!(error instanceof ApiError) || error.code !== "answer_too_large" || part.length === 1) throw error;
-      for (const entry of part) await readPart([entry]);
+      for (const few of splitByCount(part, part.length > largeKeys ? largeKeys : 1)) await readPart(few);
     }
   };
-  const parts = Array.from({ length: Math.ceil(entries.length / maxGetKeys) }, (_, at) =>
-    entries.slice(at * maxGetKeys, (at + 1) * maxGetKeys),
-  );
-  await Promise.all(parts.map(readPart));
+  await Promise.all(splitByCount(entries, maxGetKeys).map(readPart));
+}
+
+/** For an item that outlasts its visit. Its key and value are views of the whole answer. */
+export function withoutValue(item: Item): Item {
+  return { ...item, key: item.key.slice(), value: null };
 }
 
 /** The revision that wrote an item may be compacted. So may the present one, but only after another write. */
@@ -101,7 +107,7 @@ export class Comparison {
       if (content !== null && !hasExpired) this.differing += 1;
     } else if (content === contentOf(entryOf(item, null)) && (leftMs === null) === (item.lease === noLease)) {
       this.equal += 1;
-      if (leftMs !== null) this.leased.push({ item: { ...item, value: null }, leftMs, sharesLease });
+      if (leftMs !== null) this.leased.push({ item: withoutValue(item), leftMs, sharesLease });
     } else this.differing += 1;
   }
 
@@ -112,7 +118,7 @@ export class Comparison {
       const { equal } = this;
       this.add(expectedOf(entry), item);
       const lasts = entry.lifetime === null || (entry.lifetime.leftMs ?? 0) >= lastingMs;
-      if (item !== null && this.equal > equal && lasts) found.push(item);
+      if (item !== null && this.equal > equal && lasts) found.push(withoutValue(item));
     });
     if (isKept) {
       this.readBack.add(

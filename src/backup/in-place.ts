@@ -3,7 +3,8 @@
 import { foundIn, type StoreClient } from "../cluster/store/store.ts";
 import { type Item, type LeaseId, noLease } from "../kv/model.ts";
 import { isUnknownQuery } from "../kv/query-codec.ts";
-import { hasContent, readPresentLeases, visitItems } from "./comparison.ts";
+import { mapInLanes } from "../support/lanes.ts";
+import { hasContent, readPresentLeases, visitItems, withoutValue } from "./comparison.ts";
 import { type Entry, hasEnded } from "./entry.ts";
 import type { Chunk, ImportedEntry } from "./import-chunks.ts";
 
@@ -25,16 +26,16 @@ export async function withKeptParts(store: StoreClient, chunks: readonly Chunk[]
     const keeps = item === null ? undefined : keptPart(item, entry);
     mark(entry, keeps);
     if (item === null || keeps === undefined || item.lease === noLease) return;
-    leased.set(item, entry);
+    leased.set(withoutValue(item), entry);
     if (item.modRevision === entry.revision) return;
     rewritten.set(item.lease, [...(rewritten.get(item.lease) ?? []), entry]);
   });
   // An id can be chosen again after its lease has ended.
-  const checks = Array.from(rewritten, async ([id, entries]) => {
+  const checks = mapInLanes([...rewritten], async ([id, entries]) => {
     const granted = await readGrantRevision(store, id);
     for (const entry of entries) if (granted >= (entry.revision ?? Number.POSITIVE_INFINITY)) mark(entry);
   });
-  const [terms] = await Promise.all([readPresentLeases(store, [...leased.keys()]), ...checks]);
+  const [terms] = await Promise.all([readPresentLeases(store, [...leased.keys()]), checks]);
   // A group of this name in another deployment has the same revisions and ids. No lease has more left than its time to live.
   for (const [at, entry] of [...leased.values()].entries()) {
     if ((terms[at]?.ttlMs ?? Number.POSITIVE_INFINITY) < (entry.lifetime?.leftMs ?? 0)) mark(entry);
