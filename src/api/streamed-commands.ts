@@ -1,6 +1,6 @@
 /** Reads the commands of a stream from JSON lines, and writes their answers. */
 
-import { type Access, rateOf } from "../cluster/access/access.ts";
+import { type Access, quotaBytesOf, rateOf } from "../cluster/access/access.ts";
 import { decodeLimitedStream } from "../cluster/access/access-codec.ts";
 import { encodeLine, runReads, type TxnLine, txnLineOf, unorderedRead } from "../cluster/store/batch.ts";
 import { ApiError, errorJson, notUnderstood, rateExceeded, returning, storeRefusal } from "../cluster/errors.ts";
@@ -175,6 +175,11 @@ export class StreamReader implements MessageReader {
     this.name = this.session === "" ? "" : `${limited?.access.scope ?? ""}\n${this.session}`;
   }
 
+  get heldBytes(): number {
+    const { bytes = 0, callBytes = 0 } = this.access?.memory ?? {};
+    return bytes + callBytes;
+  }
+
   resumed(): void {
     this.order.readIds = null;
   }
@@ -184,10 +189,11 @@ export class StreamReader implements MessageReader {
     if (given === undefined) return null;
     const nowMs = Date.now();
     const lines: Line[] = [];
+    const quotaBytes = this.access === null ? 0 : quotaBytesOf(this.access.origin);
     let builtBytes = 0;
     for (const { line: json, number } of given) {
       const line = readCommand(json, `Line ${number}`, this.isRepeatable, nowMs);
-      builtBytes += lineBytes + (line.kind === "mistake" ? 0 : operationsIn(line.txn)) * operationBytes;
+      builtBytes += lineBytes + quotaBytes + (line.kind === "mistake" ? 0 : operationsIn(line.txn)) * operationBytes;
       if (!fits(builtBytes)) return null;
       lines.push(line);
     }

@@ -24,6 +24,7 @@ export async function holdingAnswers<Value>(
 ): Promise<Value> {
   const memory = new RequestMemory();
   memory.waitMs = target.timeoutMs;
+  memory.caller = target.access;
   memory.enter();
   try {
     return await work(new StoreClient(cluster, { ...target, memory }));

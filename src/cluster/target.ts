@@ -19,7 +19,7 @@ import { type Access, authorized, forbidden, rateOf, RequestRate, requireGroup }
 import { ApiError } from "./errors.ts";
 import type { AnswerHolder } from "../support/memory.ts";
 import { Deadline } from "../support/time.ts";
-import type { KeepAlive, MayBeObject } from "./routing/node-call.ts";
+import type { KeepAlive } from "./routing/node-call.ts";
 import type { SentWrites } from "./routing/sent-writes.ts";
 
 export interface Target {
@@ -30,8 +30,6 @@ export interface Target {
   readonly timeoutMs: number;
   /** Without it, each call to the leader travels alone. */
   readonly keepAlive?: KeepAlive | undefined;
-  /** For a caller that may be a Durable Object. */
-  readonly mayBeObject?: MayBeObject | undefined;
   /** Called before each attempt at the leader. Throws if none may follow, such as when the caller has lost rights since. */
   readonly checkAgain?: (() => Promise<void>) | undefined;
   /** The caller's rights. Missing: all. */
@@ -121,9 +119,9 @@ export function systemTarget(
  * @param permit throws unless the caller's present rights allow the work
  */
 export function systemTargetFor(caller: Omit<Target, "members">, permit: (access: Access | undefined) => void): Target {
-  const { env, timeoutMs, keepAlive, writes } = caller;
+  const { env, timeoutMs, keepAlive, writes, memory } = caller;
   const authorize = (): Promise<void> => authorized(caller, async (access) => permit(access));
-  return { ...systemTarget(env, timeoutMs, keepAlive, writes), authorize };
+  return { ...systemTarget(env, timeoutMs, keepAlive, writes), authorize, memory };
 }
 
 /** The parsed configuration. An isolate receives the same object with each request. */

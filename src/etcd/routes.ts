@@ -85,7 +85,7 @@ function isUpgrade(c: ApiContext): boolean {
 }
 
 function overSocket(called: StreamMethod, call: Call, request: Request): Response {
-  const leave = enterStream();
+  const leave = enterStream(call.target.access);
   const serve = (requests: AsyncIterable<unknown>, send: (text: string) => Promise<void>, signal: AbortSignal) =>
     called.serve({ ...call, signal }, requests, send).finally(leave);
   return socketStream(serve, subprotocolOf(request.headers));
@@ -93,7 +93,7 @@ function overSocket(called: StreamMethod, call: Call, request: Request): Respons
 
 async function overHttp(called: StreamMethod, call: Call, request: Request): Promise<Response> {
   const requests = called.kind === "oneToMany" ? await readOnlyDocument(request) : readDocuments(request);
-  const leave = called.kind === "oneToMany" ? undefined : enterStream();
+  const leave = called.kind === "oneToMany" ? undefined : enterStream(call.target.access);
   return await lineStream(
     (send, left) =>
       called
@@ -149,8 +149,8 @@ async function health(cluster: ClusterClient, authorizer: Authorizer, c: ApiCont
     const site = siteOf(c);
     const caller = await identify(authorizer, c.req.raw, site);
     if (caller === null) throw userNameEmpty();
-    memoryOf(c.req.raw).enter(c.req.url);
     call = callOf(cluster, authorizer, c, site, caller);
+    memoryOf(c.req.raw).enter(c.req.url);
   } catch (error) {
     return failure(error, false);
   }

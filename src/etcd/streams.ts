@@ -1,6 +1,7 @@
 /** Response streams: JSON lines over HTTP, or text frames over a WebSocket. */
 
 import { StreamBody } from "../api/body/stream-body.ts";
+import { type Access, enterAs } from "../cluster/access/access.ts";
 import { ApiError } from "../cluster/errors.ts";
 import { answerCopies, isolate } from "../support/memory.ts";
 import type { Send } from "./method.ts";
@@ -39,8 +40,8 @@ const streamBytes = 20 * 1024;
 const renewalMs = 5000;
 
 /** Counts a stream of requests among the open watches, and returns the function that ends that. Throws if too many are open. */
-export function enterStream(): () => void {
-  const slot = isolate.memory().watches.enter(3 * renewalMs, streamBytes);
+export function enterStream(access: Access | undefined): () => void {
+  const slot = enterAs(access, isolate.memory().watches, 3 * renewalMs, streamBytes);
   if (slot === null) throw new ApiError("overloaded", "Too many streams are open in this Worker. Try again later.");
   const timer = setInterval(() => slot.renew(3 * renewalMs), renewalMs);
   return () => {

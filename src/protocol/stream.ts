@@ -91,6 +91,8 @@ export interface MessageReader {
   readonly endsAtMs?: number;
   /** Whether the client may send commands again over its next stream. Missing: it does not. */
   readonly isRepeatable?: boolean;
+  /** The memory of the reader itself. Missing: little. */
+  readonly heldBytes?: number;
   /** Called if an earlier reader has answered messages of the same connection, before its node left memory. */
   resumed?(): void;
   /**

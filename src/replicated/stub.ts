@@ -7,7 +7,7 @@ import type { Env } from "../env.ts";
 import { isolate, type Share, smallBytes } from "../support/memory.ts";
 import { adminOf, type ObjectAdmin } from "./admin.ts";
 import { type CallResult, callIdBytes, encodeArguments } from "./call-codec.ts";
-import { callContext } from "./call-context.ts";
+import { fromAnyContext } from "../support/call-context.ts";
 import { type ConnectOptions, connectTo } from "./sockets/connect.ts";
 import { afterCall } from "./deferred-calls.ts";
 import { groupEnvironment } from "./deployment.ts";
@@ -58,7 +58,7 @@ const keptLongerMs = 5 * 60_000;
 const bindings = new WeakMap<object, Binding>();
 
 /** Calls of several requests travel together, so none may end before its answer. */
-const keepAlive = (work: Promise<unknown>): void => waitUntil(work);
+const keepAlive = Object.assign((work: Promise<unknown>): void => waitUntil(work), fromAnyContext);
 
 /** A plain stub has an `id` and a `name`. Ported code would store the source of a function in their place. */
 const noText = {
@@ -75,10 +75,7 @@ export function stubOf(
   { timeoutMs = defaultTimeoutMs, consistency = "linearizable" }: ReplicaOptions = {},
 ): ReplicaConnections {
   const { environment, writes: known } = bindingOf(namespace, env);
-  const targetOf = (name: string): Target => ({
-    ...groupTarget(environment, name, timeoutMs, keepAlive),
-    mayBeObject: () => callContext.mayBeObject(),
-  });
+  const targetOf = (name: string): Target => groupTarget(environment, name, timeoutMs, keepAlive);
   const found = typeof group === "string" ? targetOf(group) : group.then(targetOf);
   const using = <Result>(
     work: (target: Target, isLeft: boolean) => Promise<Result>,

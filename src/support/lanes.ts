@@ -9,6 +9,12 @@ const maxLoad = 0.25;
 /** The platform can end a request without running its `finally`. */
 const maxHeldMs = 60_000;
 
+interface LaneOptions {
+  readonly maxLanes?: number;
+  /** What an item takes beyond two short calls. */
+  readonly extraBytes?: number | undefined;
+}
+
 /**
  * Returns the results in the order of the items. The request's own slot covers one item at a time, so nothing waits for memory.
  * After an error no further item begins.
@@ -16,7 +22,7 @@ const maxHeldMs = 60_000;
 export async function mapInLanes<Item, Result>(
   items: readonly Item[],
   work: (item: Item, at: number) => Promise<Result>,
-  maxLanes = 128,
+  { maxLanes = 128, extraBytes = 0 }: LaneOptions = {},
 ): Promise<Result[]> {
   if (items.length <= 1) return await Promise.all(items.map(work));
   const budget = isolate.memory();
@@ -28,7 +34,7 @@ export async function mapInLanes<Item, Result>(
       const at = next++;
       const result = work(items[at] as Item, at);
       if (next < items.length && width < maxLanes && budget.load("reports") < maxLoad) {
-        share.hold(width++ * laneBytes, maxHeldMs);
+        share.hold(width++ * (laneBytes + extraBytes), maxHeldMs);
         begin();
       }
       results[at] = await result;

@@ -38,6 +38,10 @@ const maxParts = {
   exports: 0.3,
   /** The reports of all groups, until the client has the health or the metrics of the deployment. */
   surveys: 0.3,
+  /** The records of etcd's users that requests are changing. */
+  edits: 0.1,
+  /** The quota of a caller, which each command of its batch carries. */
+  quotas: 0.15,
   /** The calls by which a request asks all nodes of a group for a report, with their answers. */
   reports: 0.15,
   /** Open calls for a status or a quorum read, of which a request makes several at once. They never wait: no further search begins. */

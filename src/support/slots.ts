@@ -7,6 +7,17 @@ export interface Slot {
   release(): void;
 }
 
+/** Memory that several slots refer to. It counts once, until the last of them ends. */
+export interface Shared {
+  readonly bytes: number;
+}
+
+interface Entry {
+  readonly bytes: number;
+  readonly shared: Shared | undefined;
+  untilMs: number;
+}
+
 interface Budget {
   /** What no share and no slot has taken. */
   readonly spareBytes: number;
@@ -18,7 +29,8 @@ const reservedBytes = 8 * 1024 * 1024;
 
 export class Slots {
   bytes = 0;
-  private readonly open = new Set<{ readonly bytes: number; untilMs: number }>();
+  private readonly open = new Set<Entry>();
+  private readonly references = new Map<Shared, number>();
   private readonly budget: Budget;
   private readonly maxBytes: number;
   private readonly usualBytes: number;
@@ -34,24 +46,35 @@ export class Slots {
    *
    * @param forMs how long the slot counts at most, because the platform may end its request without notice
    */
-  enter(forMs: number, bytes = this.usualBytes): Slot | null {
-    if (!this.fits(bytes)) this.budget.sweep();
-    if (!this.fits(bytes)) return null;
-    const entry = { bytes, untilMs: 0 };
+  enter(forMs: number, bytes = this.usualBytes, shared?: Shared): Slot | null {
+    const addedBytes = bytes + (shared === undefined || this.references.has(shared) ? 0 : shared.bytes);
+    if (!this.fits(addedBytes)) this.budget.sweep();
+    if (!this.fits(addedBytes)) return null;
+    const entry = { bytes, shared, untilMs: 0 };
     const renew = (durationMs: number): void => {
       entry.untilMs = Date.now() + durationMs;
-      if (!this.open.has(entry)) this.bytes += bytes;
+      if (!this.open.has(entry)) this.count(entry, 1);
       this.open.add(entry);
     };
-    const release = (): void => {
-      if (this.open.delete(entry)) this.bytes -= bytes;
-    };
     renew(forMs);
-    return { renew, release };
+    return { renew, release: () => this.release(entry) };
   }
 
   lapseBy(nowMs: number): void {
-    for (const entry of this.open) if (entry.untilMs <= nowMs && this.open.delete(entry)) this.bytes -= entry.bytes;
+    for (const entry of this.open) if (entry.untilMs <= nowMs) this.release(entry);
+  }
+
+  private release(entry: Entry): void {
+    if (this.open.delete(entry)) this.count(entry, -1);
+  }
+
+  private count({ bytes, shared }: Entry, step: 1 | -1): void {
+    this.bytes += step * bytes;
+    if (shared === undefined) return;
+    const before = this.references.get(shared) ?? 0;
+    if (before === 0 || before + step === 0) this.bytes += step * shared.bytes;
+    if (before + step === 0) this.references.delete(shared);
+    else this.references.set(shared, before + step);
   }
 
   private fits(bytes: number): boolean {

@@ -22,8 +22,8 @@ test("a crowd shares the further lanes, and each request gets its results in the
 
 test("an error ends the work, and frees its memory", async () => {
   const begun: number[] = [];
-  await expect(mapInLanes(items, (item) => Promise.reject(new Error(`no ${begun.push(item)}`)), 3)).rejects.toThrow(
-    "no",
-  );
+  await expect(
+    mapInLanes(items, (item) => Promise.reject(new Error(`no ${begun.push(item)}`)), { maxLanes: 3 }),
+  ).rejects.toThrow("no");
   expect([begun, isolate.memory().load("reports")]).toEqual([[0, 1, 2], 0]);
 });

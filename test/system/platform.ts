@@ -2,7 +2,7 @@
 
 import { createHash, pbkdf2Sync } from "node:crypto";
 import { jsonBody } from "../../src/api/respond.ts";
-import { callContext } from "../../src/replicated/call-context.ts";
+import { callContext } from "../../src/support/call-context.ts";
 import { ObjectTimers } from "../../src/node/timers.ts";
 import { isolate, MemoryBudget } from "../../src/support/memory.ts";
 import type { Random } from "../sim/random.ts";

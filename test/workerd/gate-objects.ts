@@ -1,7 +1,8 @@
 /** Two objects that show the output gate: one writes and sends in a given order, the other records the messages. */
 
 import { DurableObject, env as workerEnv, WorkerEntrypoint } from "cloudflare:workers";
-import { callContext } from "../../src/replicated/call-context.ts";
+import { keepAliveOf } from "../../src/api/group-request.ts";
+import { callContext } from "../../src/support/call-context.ts";
 import { type Replica, replicas } from "../../src/replicated/replicas.ts";
 import type { Cart } from "./cart.ts";
 
@@ -14,6 +15,20 @@ export class Gateless extends WorkerEntrypoint {
   mayBeObject(): Promise<boolean> {
     return callContext.mayBeObject();
   }
+
+  appVerdicts(): Promise<string[]> {
+    return verdictsOn(this.ctx);
+  }
+}
+
+/** How the HTTP app sends the calls of a request with this context, and with a copy of it. */
+function verdictsOn(own: Pick<ExecutionContext, "waitUntil">): Promise<string[]> {
+  const verdicts = [own, { waitUntil: own.waitUntil.bind(own) }].map(async (executionCtx) => {
+    const keepAlive = keepAliveOf({ executionCtx } as never);
+    if (keepAlive?.mayBeObject === undefined) return keepAlive === undefined ? "alone" : "together";
+    return (await keepAlive.mayBeObject()) ? "tested, alone" : "tested, together";
+  });
+  return Promise.all(verdicts);
 }
 
 /** Records the names of received messages. */
@@ -66,6 +81,10 @@ export class Gate extends DurableObject<GateEnv> {
 
   mayBeObject(): Promise<boolean> {
     return callContext.mayBeObject();
+  }
+
+  appVerdicts(): Promise<string[]> {
+    return verdictsOn(this.ctx);
   }
 
   /** Only the input gate keeps two of these from reading the same number. */

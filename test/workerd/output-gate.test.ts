@@ -140,3 +140,9 @@ test("only a Worker is known not to be an object", async () => {
   const worker = Reflect.get(exports, "Gateless") as Service<Gateless>;
   expect([await worker.mayBeObject(), await GATE.getByName("known").mayBeObject()]).toEqual([false, true]);
 });
+
+test("the HTTP app knows an object whatever context it passes", async () => {
+  const worker = Reflect.get(exports, "Gateless") as Service<Gateless>;
+  expect(await worker.appVerdicts()).toEqual(["together", "tested, together"]);
+  expect(await GATE.getByName("app").appVerdicts()).toEqual(["alone", "tested, alone"]);
+});

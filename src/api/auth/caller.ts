@@ -5,12 +5,14 @@ import { authorOf, logAccess } from "../../cluster/access/log.ts";
 import { ApiError } from "../../cluster/errors.ts";
 import { SentWrites } from "../../cluster/routing/sent-writes.ts";
 import { systemGroup } from "../../env.ts";
+import { memoryOf } from "../body/request-memory.ts";
 
 /** Undefined for a caller that may do everything. */
 const callers = new WeakMap<Request, Access | undefined>();
 
 export function setCaller(request: Request, access: Access | undefined): void {
   callers.set(request, access);
+  if (access !== undefined) memoryOf(request).caller = access;
   // Other callers are refused the system group, and that is logged.
   if (access === undefined && request.url.includes(systemPath)) logSystemWrite(request);
 }

@@ -1,5 +1,6 @@
 /** Accounts for the memory of one request in the Worker, from its body to the end of its response. */
 
+import { type Access, enterAs } from "../../cluster/access/access.ts";
 import { ApiError } from "../../cluster/errors.ts";
 import { failureMessages } from "../../cluster/routing/refusals.ts";
 import { chunkReader } from "../../cluster/streams/chunk-reader.ts";
@@ -45,6 +46,8 @@ export function outOfMemory(): ApiError {
 export class RequestMemory implements AnswerHolder {
   /** How long the request may wait for memory. */
   waitMs = 10_000;
+  /** Set it before `enter`, which counts these rights. */
+  caller: Access | undefined;
   /** Set it before the body takes memory. The memory of `exports` and `surveys` is for the response, and counts until its end. */
   use: Extract<MemoryUse, "bodies" | "imports" | "waiters" | "exports" | "surveys"> = "bodies";
   private body: Share | null = null;
@@ -66,7 +69,7 @@ export class RequestMemory implements AnswerHolder {
 
   /** Counts this request among the open ones, once. Throws `overloaded` if there are too many. */
   enter(url = ""): void {
-    this.slot ??= isolate.memory().requests.enter(this.waitMs, requestBytesFor(url));
+    this.slot ??= enterAs(this.caller, isolate.memory().requests, this.waitMs, requestBytesFor(url));
     if (this.slot !== null) return;
     throw new ApiError("overloaded", "Too many requests are open in this Worker. Try again later.");
   }

@@ -70,7 +70,7 @@ function withStates(cluster: ClusterClient, target: Target, groups: readonly str
       isLate ||= at > 0 && deadline.remainingMs <= 0;
       return isLate ? [] : [{ group, ...stateJson(await readMemberStatus(cluster, { ...target, group }, silent)) }];
     };
-    return (await mapInLanes(groups, describe, concurrentGroups)).flat();
+    return (await mapInLanes(groups, describe, { maxLanes: concurrentGroups })).flat();
   });
 }
 
@@ -152,8 +152,9 @@ const unknownGroup = "No group of this name was in use, so no data was deleted. 
 
 /** Completes a deletion, which may take the group from the caller's own token. So it is the deployment's own work. */
 function removeFromTokens(cluster: ClusterClient, tokens: TokenDirectory, target: Target): Promise<Removal | null> {
-  const { env, group, timeoutMs, keepAlive, writes, access } = target;
-  return new TokenStore(cluster, systemTarget(env, timeoutMs, keepAlive, writes)).removeGroup(group, (id, { name }) => {
+  const { env, group, timeoutMs, keepAlive, writes, access, memory } = target;
+  const system = { ...systemTarget(env, timeoutMs, keepAlive, writes), memory };
+  return new TokenStore(cluster, system).removeGroup(group, (id, { name }) => {
     tokens.forget(id);
     logAccess({ event: "token_changed", name, token: id, deleted_group: group, ...authorOf(access) });
   });

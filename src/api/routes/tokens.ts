@@ -158,8 +158,8 @@ function administer(handle: (request: Administration) => Promise<Response>): (ca
     requireWholeDeployment(access);
     const parameters = new Parameters(c.req.raw, known);
     const [timeoutMs, writes] = [timeoutMsOf(parameters), writesOf(c.req.raw)];
-    const system = administeredSystem(groupTarget(c.env, defaultGroup, timeoutMs, keepAliveOf(c), access, writes));
-    enterRequest(c.req.raw, system.timeoutMs);
+    const target = groupTarget(c.env, defaultGroup, timeoutMs, keepAliveOf(c), access, writes);
+    const system = administeredSystem({ ...target, memory: enterRequest(c.req.raw, target.timeoutMs) });
     const disconnects = parameters.firmFlag("disconnect");
     const disconnect = async (groups: readonly string[]): Promise<object> =>
       disconnects ? { unreached: await disconnectToken(cluster, system, idOf(c), groups) } : {};

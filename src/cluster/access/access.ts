@@ -4,18 +4,13 @@ import { encodeBase64Url } from "../../bytes/base64.ts";
 import { systemGroup } from "../../env.ts";
 import type { KeySpan, Origin } from "../../kv/model.ts";
 import { keysWithPrefix } from "../../kv/operations.ts";
-import {
-  bytesFromLatin1,
-  endOfKeys,
-  firstKey,
-  type KeyRange,
-  keyRange,
-  latin1FromBytes,
-} from "../../kv/store/key-text.ts";
+import { bytesFromLatin1, keyRange, latin1FromBytes } from "../../kv/store/key-text.ts";
 import { internalPath } from "../../protocol/calls.ts";
 import { callerHeader } from "../../protocol/stream.ts";
+import type { Slot, Slots } from "../../support/slots.ts";
 import { ApiError, groupDeleted, type Sentence, spell } from "../errors.ts";
 import { logAccess } from "./log.ts";
+import { coversRange, memoryOfRights, type Ranges, type RightsMemory } from "./ranges.ts";
 import { isTokenId } from "../tokens/secret.ts";
 
 /** A `reader` changes nothing. An `admin` also changes members and deletes history. */
@@ -50,8 +45,10 @@ export interface Grant {
 /** A target without one may do everything. */
 export interface Access extends Grant {
   /** The keys that it may read and those that it may write. Null for all. */
-  readonly reads: readonly KeyRange[] | null;
-  readonly writes: readonly KeyRange[] | null;
+  readonly reads: Ranges | null;
+  readonly writes: Ranges | null;
+  /** Missing: little. */
+  readonly memory?: RightsMemory;
   /** Stored with its writes. */
   readonly origin: Origin;
   /** The groups that the caller could use until they were deleted. */
@@ -106,7 +103,7 @@ async function requireSameRights(access: Access, group: string): Promise<void> {
   const present = await presentAccess(access, group);
   const isKept = (kind: "reads" | "writes"): boolean => {
     const [before, now] = [access[kind], present[kind]];
-    return now === null || (before?.every((range) => coversRange(now, range)) ?? false);
+    return now === null || now === before || (before?.every((range) => coversRange(now, range)) ?? false);
   };
   if (roles.indexOf(present.role) >= roles.indexOf(access.role) && isKept("reads") && isKept("writes")) return;
   throw new ApiError("unavailable", "The rights of this token were narrowed during the request. Repeat it.");
@@ -144,37 +141,19 @@ export function forbidden({ name, scope }: Access, what: Sentence): ApiError {
 }
 
 /** Whether all keys of a span are in the ranges. */
-export function covers(ranges: readonly KeyRange[] | null, span: KeySpan): boolean {
+export function covers(ranges: Ranges | null, span: KeySpan): boolean {
   return ranges === null || coversRange(ranges, keyRange(span));
-}
-
-/** Ranges may overlap, and a wanted range may need several. */
-export function coversRange(ranges: readonly KeyRange[], { from, to }: KeyRange): boolean {
-  let reached = from;
-  for (const range of ranges.toSorted((one, other) => (one.from < other.from ? -1 : 1))) {
-    if (range.from <= reached && range.to > reached) reached = range.to;
-  }
-  return reached >= to;
-}
-
-/** The keys that none of the ranges has. */
-export function keysOutside(ranges: readonly KeyRange[]): readonly KeyRange[] {
-  const gaps: KeyRange[] = [];
-  let reached = firstKey;
-  for (const { from, to } of ranges.toSorted((one, other) => (one.from < other.from ? -1 : 1))) {
-    if (from > reached) gaps.push({ from: reached, to: from });
-    if (to > reached) reached = to;
-  }
-  return reached < endOfKeys ? [...gaps, { from: reached, to: endOfKeys }] : gaps;
 }
 
 export function accessTo(grant: Grant): Access {
   const { name, quotas } = grant;
   const all = spaceOf(grant);
-  const ranges = all.length === 0 ? null : all.map((prefix) => keyRange(keysWithPrefix(prefix)));
+  const given = all.map((prefix) => keyRange(keysWithPrefix(prefix)));
+  const ranges = all.length === 0 ? null : given;
+  const memory = memoryOfRights(given, 2 * [name, grant.scope, ...grant.groups].join().length);
   const hasQuota = quotas.keys > 0 || quotas.bytes > 0;
   const quota = hasQuota ? { prefixes: all, maxKeys: quotas.keys, maxBytes: quotas.bytes } : null;
-  return { ...grant, reads: ranges, writes: ranges, origin: { author: name, quota } };
+  return { ...grant, reads: ranges, writes: ranges, memory, origin: { author: name, quota } };
 }
 
 export const noRights = { role: "reader", groups: [], prefixes: [], quotas: noQuotas } as const;
@@ -229,4 +208,14 @@ export class RequestRate {
   giveBack(): void {
     this.isCounted = false;
   }
+}
+
+/** What the caller's quota adds to each command that is under way: alone, in its call, and as an entry. */
+export function quotaBytesOf({ quota }: Origin): number {
+  return 3 * (quota?.prefixes.reduce((sum, { length }) => sum + length + 4, 0) ?? 0);
+}
+
+/** Counts open work with the rights of its caller. Returns null if too much is open. */
+export function enterAs(access: Access | undefined, slots: Slots, forMs: number, bytes: number): Slot | null {
+  return slots.enter(forMs, bytes + (access?.memory?.callBytes ?? 0), access?.memory);
 }

@@ -15,18 +15,17 @@ import {
 import { keysWithPrefix, oneKey } from "../../kv/operations.ts";
 import { isOwnedBy } from "../../kv/session-id.ts";
 import { decodeAnswer, decodeQuery, encodeQuery, isUnknownQuery } from "../../kv/query-codec.ts";
-import { bytesFromLatin1, keyRange, type KeyRange, latin1FromBytes, prefixEnd } from "../../kv/store/key-text.ts";
+import { keyRange, type KeyRange, latin1FromBytes, prefixEnd } from "../../kv/store/key-text.ts";
 import { decodeWatchStart } from "../../kv/watch-codec.ts";
 import { mapInLanes } from "../../support/lanes.ts";
 import { ApiError, notUnderstood, returning, type Sentence, storeRefusal } from "../errors.ts";
 import { asFirstLine } from "../store/idempotency.ts";
-import { type Access, covers, coversRange, forbidden, keysOutside, requireRole } from "./access.ts";
+import { type Access, covers, forbidden, requireRole } from "./access.ts";
+import { boundsOf, coversRange, keysOutside, type Ranges } from "./ranges.ts";
 import { sessionOwnerOf } from "./session-owner.ts";
 
 /** The leases that a command uses, each with the keys that it attaches. */
 type UsedLeases = Map<LeaseId, Uint8Array[]>;
-
-type Ranges = readonly KeyRange[];
 
 /** Makes a linearizable read with all rights, for the keys and the owner of a lease. */
 export type LeaseLookup = (query: Uint8Array) => Promise<Uint8Array>;
@@ -57,8 +56,11 @@ export async function permitCommand(access: Access, bytes: Uint8Array, lookup: L
   if (access.writes !== null) {
     const { writes } = access;
     const permit = command.body.kind === "leaseKeepAlive" ? permitRenewal : permitLease;
-    await mapInLanes([...leases], ([lease, keys]) =>
-      Promise.all([permit(access, writes, lease, lookup), permitOwner(access, writes, lease, keys, lookup)]),
+    await mapInLanes(
+      [...leases],
+      ([lease, keys]) =>
+        Promise.all([permit(access, writes, lease, lookup), permitOwner(access, writes, lease, keys, lookup)]),
+      { extraBytes: access.memory?.callBytes },
     );
   }
   const { idempotency } = command;
@@ -107,7 +109,8 @@ export function checkEach<Item, Result>(
   lookup: LeaseLookup,
   check: (item: Item, lookup: LeaseLookup) => Promise<Result>,
 ): Promise<Result[]> {
-  if ((access?.writes ?? null) === null) return Promise.all(items.map((item) => check(item, lookup)));
+  const isShared = items.length > 1 && (access?.writes ?? null) !== null;
+  if (!isShared) return Promise.all(items.map((item) => check(item, lookup)));
   const answers = new Map<string, Promise<Uint8Array>>();
   let bytes = 0;
   const shared: LeaseLookup = (query) => {
@@ -119,7 +122,7 @@ export function checkEach<Item, Result>(
     if (bytes <= sharedBytesPerLine * items.length) answers.set(key, answer);
     return answer;
   };
-  return mapInLanes(items, (item) => check(item, shared));
+  return mapInLanes(items, (item) => check(item, shared), { extraBytes: access?.memory?.callBytes });
 }
 
 /** Throws `forbidden` if the caller may not send the query. */
@@ -333,10 +336,6 @@ async function hasKeys(lookup: LeaseLookup, id: LeaseId, ranges: Ranges): Promis
   const answer = decodeAnswer(await lookup(encodeQuery({ kind: "leaseKeys", id, ranges: boundsOf(ranges) })));
   if (answer?.status === "leaseKeys") return answer.found;
   throw notUnderstood();
-}
-
-function boundsOf(ranges: Ranges): KeyBounds[] {
-  return ranges.map(({ from, to }) => [bytesFromLatin1(from), bytesFromLatin1(to)]);
 }
 
 /** The author that has granted a lease. Empty if the store knows none. */

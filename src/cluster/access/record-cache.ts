@@ -91,7 +91,10 @@ export abstract class RecordCache<Value> {
     // Requests keep what they get, so they share one copy.
     const value =
       read !== undefined && last?.value !== undefined && this.equal?.(read, last.value) === true ? last.value : read;
-    const bytes = entryBytes + (value === undefined ? 0 : this.bytesOf(value));
+    const bytes =
+      last !== undefined && last.value === value
+        ? last.bytes
+        : entryBytes + (value === undefined ? 0 : this.bytesOf(value));
     const known: Known<Value> = { readAtMs, value, bytes, isRefreshed: false };
     if (last !== undefined && last.readAtMs > readAtMs) return last;
     this.forget(id);

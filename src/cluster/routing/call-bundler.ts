@@ -78,7 +78,7 @@ export class CallBundler {
   async call(
     member: MemberSpecification,
     call: NodeCall,
-    isFromWorker = call.mayBeObject === undefined,
+    isFromWorker = call.keepAlive?.mayBeObject === undefined,
   ): Promise<CallResult> {
     if (call.keepAlive === undefined || !isBundled(call) || Date.now() < (this.unsupported.get(member.id) ?? 0)) {
       return callNode(member, call, this.readers);
@@ -90,7 +90,7 @@ export class CallBundler {
       return await this.occupy(lane, () => callNode(member, call, this.readers));
     }
     if (!isFromWorker) {
-      const isAlone = (await call.mayBeObject?.()) === true;
+      const isAlone = (await call.keepAlive.mayBeObject?.()) === true;
       return await (isAlone ? callNode(member, call, this.readers) : this.call(member, call, true));
     }
     const deadline = new Deadline(call.timeoutMs);

@@ -19,10 +19,11 @@ import { type PlatformRefusal, platformRefusalOf } from "./platform-refusals.ts"
 import type { AnswerHolder, Share } from "../../support/memory.ts";
 
 /** Keeps work alive that the platform would end with the request which has begun it. */
-export type KeepAlive = (work: Promise<unknown>) => void;
-
-/** Whether the caller may run in a Durable Object. */
-export type MayBeObject = () => Promise<boolean>;
+export interface KeepAlive {
+  (work: Promise<unknown>): void;
+  /** Whether the caller may run in a Durable Object. Missing: it runs in a Worker. */
+  readonly mayBeObject?: () => Promise<boolean>;
+}
 
 /** The state of a node when it responded. The headers of the internal calls have the same names. */
 export interface Position {
@@ -124,7 +125,6 @@ export interface NodeCall {
   /** How long to wait for the response. */
   readonly timeoutMs: number;
   readonly keepAlive?: KeepAlive | undefined;
-  readonly mayBeObject?: MayBeObject | undefined;
   readonly memory?: AnswerHolder | undefined;
 }
 

@@ -7,8 +7,10 @@ import type { Origin } from "../../kv/model.ts";
 import { isMalformed } from "../../kv/result-codec.ts";
 import { decodeOutcomes, maxBatchBytes, maxBatchCommands } from "../../protocol/batch.ts";
 import { type CallOutcome, internalPath } from "../../protocol/calls.ts";
+import { isolate } from "../../support/memory.ts";
 import { Backoff, Deadline } from "../../support/time.ts";
 import { fitsSessionId } from "../../kv/session-id.ts";
+import { quotaBytesOf } from "../access/access.ts";
 import { sessionOwnerOf } from "../access/session-owner.ts";
 import { ApiError, notUnderstood } from "../errors.ts";
 import { withoutLine } from "../store/idempotency.ts";
@@ -144,6 +146,25 @@ export function sendBatch(
  * effect unchecked, and a new session belongs to its author. So these wait, and then fail as `unavailable`.
  */
 export async function sendWithOrigin(
+  origin: Origin,
+  commands: readonly Uint8Array[],
+  timeoutMs: number,
+  send: Send,
+): Promise<CommandAnswer[]> {
+  // The request itself counts the first one.
+  const bytes = (commands.length - 1) * quotaBytesOf(origin);
+  if (bytes <= 0) return await sendNamed(origin, commands, timeoutMs, send);
+  const [share, deadline] = [isolate.memory().share("quotas"), new Deadline(timeoutMs)];
+  const isTaken = await share.take(bytes, timeoutMs / 2);
+  if (!isTaken) {
+    const error = new ApiError("overloaded", failureMessages.overloaded);
+    return commands.map(() => error);
+  }
+  share.keep();
+  return await sendNamed(origin, commands, deadline.timeoutMs, send).finally(() => share.release());
+}
+
+async function sendNamed(
   origin: Origin,
   commands: readonly Uint8Array[],
   timeoutMs: number,

@@ -53,7 +53,9 @@ export async function readLeases(ask: Ask, items: readonly Item[], revision?: nu
   const open = new Set(leased.flatMap(({ lease }, at) => ((past[at] ?? null) === null ? [lease] : [])));
   const nowMs = open.size === 0 ? 0 : await readTimeMs(ask, 0);
   const present = new Map<LeaseId, FoundLease | null>();
-  await mapInLanes([...open], async (id) => present.set(id, await readPresentLease(ask, id, nowMs)), together);
+  await mapInLanes([...open], async (id) => present.set(id, await readPresentLease(ask, id, nowMs)), {
+    maxLanes: together,
+  });
   let at = 0;
   return items.map(({ lease }) => (lease === noLease ? null : (past[at++] ?? present.get(lease) ?? null)));
 }

@@ -1,6 +1,7 @@
 /** Ends the open connections of a token at the nodes that serve them. */
 
 import { internalPath } from "../../protocol/calls.ts";
+import { mapInLanes } from "../../support/lanes.ts";
 import { Deadline, pause } from "../../support/time.ts";
 import { hasGroup, openingAgeMs } from "../access/access.ts";
 import type { ClusterClient } from "../cluster-client.ts";
@@ -40,12 +41,24 @@ export async function disconnectToken(
     waiting.push(...page.groups.filter((group) => hasGroup({ groups }, group)));
     after = page.next;
   } while (after !== null);
+  const targetOf = (group: string): Target => ({ env, members, group, timeoutMs: maxNodeMs });
+  const isAlone = waiting.length === 1;
   const unreached: string[] = [];
   while (waiting.length > 0 && deadline.remainingMs > 0) {
-    const targets = waiting.splice(0, parallelGroups).map((group) => ({ env, members, group, timeoutMs: maxNodeMs }));
+    const targets = waiting.splice(0, parallelGroups).map(targetOf);
     unreached.push(...(await Promise.all(targets.map((target) => disconnectInGroup(cluster, target, id)))).flat());
   }
-  return [...unreached, ...waiting];
+  if (isAlone) return [...unreached, ...waiting];
+  // The platform queues all but six calls, so those to healthy nodes may have timed out behind others.
+  const silent = new Set<string>();
+  const repeat = async (name: string): Promise<readonly string[]> => {
+    const [group = "", node] = name.split("/");
+    if (node === undefined || silent.has(node) || deadline.remainingMs <= 0) return [name];
+    const missed = await tellNodes(cluster, targetOf(group), [node], internalPath.disconnect, id);
+    for (const one of missed) silent.add(one);
+    return missed.map(() => name);
+  };
+  return [...(await mapInLanes(unreached, repeat, { maxLanes: 6 })).flat(), ...waiting];
 }
 
 async function disconnectInGroup(cluster: ClusterClient, target: Target, id: string): Promise<readonly string[]> {

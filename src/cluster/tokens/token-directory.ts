@@ -19,9 +19,8 @@ export class TokenDirectory extends RecordCache<Known> {
     return found && { record: found.record, access: accessOf(id, found.record) };
   }
 
-  /** Measured: 1.9 kB with one short prefix, and 13.7 kB with 16 long ones. */
-  protected override bytesOf({ record }: Known): number {
-    return 1500 + 4 * JSON.stringify(record).length;
+  protected override bytesOf({ record, access }: Known): number {
+    return 1500 + 2 * JSON.stringify(record).length + (access.memory?.bytes ?? 0);
   }
 
   /**

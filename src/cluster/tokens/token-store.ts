@@ -12,6 +12,7 @@ import { defaultGroup, type Target } from "../target.ts";
 import { maxPageItems } from "../../kv/limits.ts";
 import type { Revisions } from "../../kv/model.ts";
 import { conditional, deleteOperation, keyHas, listQuery, oneKey, putOperation, single } from "../../kv/operations.ts";
+import { Deadline } from "../../support/time.ts";
 import { isTokenId } from "./secret.ts";
 
 export const tokenPrefix = "tokens/";
@@ -133,13 +134,14 @@ export class TokenStore {
     id: string,
     edit: (record: TokenRecord) => TokenRecord,
   ): Promise<StoredToken & Pick<Found, "reach"> & { position: Position }> {
-    for (;;) {
+    for (const deadline = new Deadline(this.store.target.timeoutMs); ;) {
       const found = await this.get(id);
       const record = await this.withEpochs(edit(found.record), found.record.groups);
       const unchanged = keyHas(keyOf(id), "mod", found.revision);
       const put = putOperation({ key: keyOf(id), value: encodeJson(record) });
       const { txn, position } = await this.store.txn(conditional(put, [unchanged], keyOf(id)));
       if (txn.succeeded) return { id, record, reach: found.reach, position };
+      if (deadline.remainingMs <= 0) throw new ApiError("overloaded", "Other requests keep changing this token.");
     }
   }
 

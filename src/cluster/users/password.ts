@@ -25,7 +25,7 @@ export interface UserToken {
 const presentIterations = 100_000;
 const saltBytes = 16;
 const secretBits = 256;
-const form = /^du_([\w-]*)_([0-9a-f]{64})(?:\.([0-9a-f]{64}))?$/;
+const form = /^du_([\w-]{0,1024})_([0-9a-f]{64})(?:\.([0-9a-f]{64}))?$/;
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: false, ignoreBOM: true });
 

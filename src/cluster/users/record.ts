@@ -1,6 +1,7 @@
 /** The users and roles that a group has for etcd's API, as the system group stores them. */
 
-import { type Access, coversRange, noQuotas } from "../access/access.ts";
+import { type Access, noQuotas } from "../access/access.ts";
+import { coversRange, memoryOfRights, type Ranges } from "../access/ranges.ts";
 import { endOfKeys, type KeyRange, type KeyText, successor } from "../../kv/store/key-text.ts";
 import { isObject, parseJson } from "../../protocol/json.ts";
 import type { StoredPassword } from "./password.ts";
@@ -43,6 +44,9 @@ export interface GroupUsers {
   readonly roles: readonly UserRole[];
 }
 
+/** The record is read for each isolate that a user of the group calls, and remembered there. */
+export const maxUsersBytes = 128 * 1024;
+
 export const noUsers: GroupUsers = { enabled: false, revision: 0, users: [], roles: [] };
 
 const encoder = new TextEncoder();
@@ -58,24 +62,29 @@ export function decodeUsers(bytes: Uint8Array): GroupUsers | undefined {
   return isKnown ? (users as unknown as GroupUsers) : undefined;
 }
 
-/** The rights of a user in its group: the union of its roles. */
-export function accessOfUser(group: string, { name, roles }: User, { roles: known }: GroupUsers): Access {
+export type KeyRights = Required<Pick<Access, "role" | "reads" | "writes" | "memory">>;
+
+/** The union of these roles. */
+export function rightsOfRoles(roles: readonly string[], { roles: known }: GroupUsers): KeyRights {
   const isRoot = roles.includes(rootRole);
   const permissions = known.filter((role) => roles.includes(role.name)).flatMap((role) => role.permissions);
-  const rangesFor = (other: Permission["type"]): readonly KeyRange[] | null => {
+  const rangesFor = (other: Permission["type"]): Ranges | null => {
     const ranges = permissions.filter(({ type }) => type !== other).map(rangeOf);
     return isRoot || coversRange(ranges, { from: "\0", to: endOfKeys }) ? null : ranges;
   };
+  const memory = memoryOfRights(isRoot ? [] : permissions.map(rangeOf));
+  return { role: isRoot ? "admin" : "writer", reads: rangesFor("WRITE"), writes: rangesFor("READ"), memory };
+}
+
+export function accessOfUser(group: string, { name }: User, rights: KeyRights): Access {
   return {
+    ...rights,
     name,
-    role: isRoot ? "admin" : "writer",
     groups: [group],
     prefixes: [],
     expiresAtMs: null,
     quotas: noQuotas,
     scope: scopeOfUser(group, name),
-    reads: rangesFor("WRITE"),
-    writes: rangesFor("READ"),
     origin: { author: name, quota: null },
   };
 }

@@ -8,18 +8,21 @@ import { StoreClient } from "../store/store.ts";
 import type { Target } from "../target.ts";
 import { digestOf, equalDigests } from "../tokens/secret.ts";
 import { checkPassword, tagOf, type UserToken, writeUserToken } from "./password.ts";
-import { accessOfUser, type GroupUsers, scopeOfUser, type User } from "./record.ts";
+import { accessOfUser, type GroupUsers, type KeyRights, rightsOfRoles, scopeOfUser, type User } from "./record.ts";
 import { findUsers } from "./user-store.ts";
 
 /** Before a user is refused, the isolate reads the record again unless it is younger. The user may be a new one. */
 const refusalAgeMs = 1000;
 
+/** For the rights of recent callers. Open requests count theirs. */
+const maxRightsBytes = 4 * 1024 * 1024;
+
 /** With the epoch of their group. */
 type FoundUsers = GroupUsers & { readonly epoch: number };
 
 export class UserDirectory extends RecordCache<FoundUsers> {
-  /** A user can have a thousand ranges, which its requests share. A changed record has other objects for its users. */
-  private readonly rights = new WeakMap<User, Access>();
+  /** Roles can have a thousand ranges, which the requests of all users with the same roles share. */
+  private rights = { bytes: 0, byRecord: new WeakMap<GroupUsers, Map<string, KeyRights>>() };
 
   protected override async readRecord(system: Target, group: string): Promise<FoundUsers | undefined> {
     const { users, epoch } = await findUsers(new StoreClient(this.cluster, system), group);
@@ -62,8 +65,7 @@ export class UserDirectory extends RecordCache<FoundUsers> {
       const user = record.users.find((one) => one.name === name);
       const isRight = equalDigests(user?.password?.sha256 ?? "", digest);
       if (user === undefined || !isRight) return undefined;
-      const rights = this.rights.get(user) ?? accessOfUser(group, user, record);
-      this.rights.set(user, rights);
+      const rights = accessOfUser(group, user, this.rightsOf(user, record));
       return { ...rights, epochs: new Map(record.epoch > 0 ? [[group, record.epoch]] : []) };
     };
     const renew = (): Promise<Access> => check({ ...context, urlOfNew: undefined });
@@ -76,5 +78,16 @@ export class UserDirectory extends RecordCache<FoundUsers> {
       throw new ApiError("unauthorized", "This token is invalid or has been revoked.");
     };
     return await check(context);
+  }
+
+  private rightsOf({ roles }: User, record: GroupUsers): KeyRights {
+    const key = JSON.stringify(roles);
+    const known = this.rights.byRecord.get(record)?.get(key);
+    if (known !== undefined) return known;
+    if (this.rights.bytes > maxRightsBytes) this.rights = { bytes: 0, byRecord: new WeakMap() };
+    const [{ byRecord }, built] = [this.rights, rightsOfRoles(roles, record)];
+    byRecord.set(record, (byRecord.get(record) ?? new Map<string, KeyRights>()).set(key, built));
+    this.rights.bytes += built.memory.bytes;
+    return built;
   }
 }

@@ -1,11 +1,13 @@
 /** Stores the users and roles of each group in the system group, which is the `store` of each function. */
 
 import { encodeJson } from "../../protocol/json.ts";
-import { groupDeleted, notUnderstood } from "../errors.ts";
+import { isolate } from "../../support/memory.ts";
+import { Deadline } from "../../support/time.ts";
+import { ApiError, groupDeleted, notUnderstood } from "../errors.ts";
 import { directoryKey, epochInEntry } from "../groups/known-groups.ts";
 import type { StoreClient } from "../store/store.ts";
 import { conditional, keyHas, listQuery, putOperation } from "../../kv/operations.ts";
-import { decodeUsers, type GroupUsers, noUsers, usersKey } from "./record.ts";
+import { decodeUsers, type GroupUsers, maxUsersBytes, noUsers, usersKey } from "./record.ts";
 
 const pageGroups = 100;
 
@@ -39,20 +41,39 @@ export async function pageOfUsers(
   return { groups, next };
 }
 
-/** Does nothing if `edit` returns what it was given. */
+/** A record is in memory this many times while it changes: as bytes and parsed, before and after, and as a command. */
+const editCopies = 8;
+/** Of the changes that compete for a record, one succeeds in each round. So even small ones must take turns. */
+const minEditBytes = 256 * 1024;
+const maxEditMs = 30_000;
+
+/** Does nothing if `edit` returns what it was given. Throws `overloaded` if other changes keep it from its turn. */
 export async function editUsers(
   store: StoreClient,
   group: string,
   edit: (before: GroupUsers) => GroupUsers,
 ): Promise<void> {
-  for (;;) {
-    const { users: before = noUsers, revision } = await findUsers(store, group);
-    const after = edit(before);
-    if (after === before) return;
-    const key = usersKey(group);
-    const put = putOperation({ key, value: encodeJson({ ...after, revision: before.revision + 1 }) });
-    const compares = [keyHas(key, "mod", revision), keyHas(directoryKey("deleted", group), "version", 0)];
-    const { txn } = await store.txn(conditional(put, compares, key));
-    if (txn.succeeded) return;
+  const [share, deadline, key] = [isolate.memory().share("edits"), new Deadline(maxEditMs), usersKey(group)];
+  share.keep();
+  try {
+    const isTaken = await share.take(editCopies * maxUsersBytes, store.target.timeoutMs);
+    if (!isTaken) throw tooManyChanges();
+    while (deadline.remainingMs > 0) {
+      const { users: before = noUsers, revision } = await findUsers(store, group);
+      const after = edit(before);
+      if (after === before) return;
+      const value = encodeJson({ ...after, revision: before.revision + 1 });
+      share.hold(Math.max(minEditBytes, editCopies * value.length));
+      const compares = [keyHas(key, "mod", revision), keyHas(directoryKey("deleted", group), "version", 0)];
+      const { txn } = await store.txn(conditional(putOperation({ key, value }), compares, key));
+      if (txn.succeeded) return;
+    }
+    throw tooManyChanges();
+  } finally {
+    share.release();
   }
+}
+
+function tooManyChanges(): ApiError {
+  return new ApiError("overloaded", "Too many requests change users and roles at the same time. Try again later.");
 }

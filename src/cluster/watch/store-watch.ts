@@ -8,6 +8,7 @@ import { answerCopies, isolate, type Share, watchBytesFor } from "../../support/
 import { pause } from "../../support/time.ts";
 import type { ClusterClient, MessageStream } from "../cluster-client.ts";
 import type { SubscribeOptions } from "../streams/subscription.ts";
+import { enterAs } from "../access/access.ts";
 import { ApiError, notUnderstood, storeRefusal } from "../errors.ts";
 import type { Position } from "../routing/node-call.ts";
 import type { ReadOptions } from "../store/store.ts";
@@ -54,7 +55,7 @@ export async function openWatch(cluster: ClusterClient, target: Target, options:
   };
   const keyBytes = options.key.length + (options.rangeEnd?.length ?? 0);
   const bytes = watchBytesFor(options.isPlain === true ? "plain" : "stateful", keyBytes);
-  const slot = isolate.memory().watches.enter(target.timeoutMs, bytes);
+  const slot = enterAs(target.access, isolate.memory().watches, target.timeoutMs, bytes);
   if (slot === null) throw new ApiError("overloaded", "Too many watches are open in this Worker. Try again later.");
   const subscription = { request: request(), resume, node, consistency, bounds, signal, slot, inTurn: options.inTurn };
   const stream = await cluster.subscribe(target, subscription).catch((error: unknown) => {

@@ -7,7 +7,7 @@ import { ApiError } from "../../cluster/errors.ts";
 import { StoreClient } from "../../cluster/store/store.ts";
 import { readToken } from "../../cluster/tokens/secret.ts";
 import { drawSalt } from "../../cluster/users/password.ts";
-import { accessOfUser, noUsers, rootRole } from "../../cluster/users/record.ts";
+import { accessOfUser, noUsers, rightsOfRoles, rootRole } from "../../cluster/users/record.ts";
 import { type Call, type HeaderResponse, onlyHeader } from "../call.ts";
 import type { authenticateRequest, authenticateResponse, authStatusResponse } from "../messages.ts";
 import type { Received, Sent } from "../schema.ts";
@@ -58,7 +58,8 @@ async function tokenOfUser({ authorizer, target }: Call, name: string, password:
   const token = await authorizer.users.authenticate(users, group, { name, password });
   const user = users.users.find((one) => one.name === name);
   if (token === undefined || user === undefined) throw wrongPassword();
-  return { token, access: accessOfUser(group, user, users) };
+  // The header of the response needs no right to a key.
+  return { token, access: accessOfUser(group, user, rightsOfRoles([], users)) };
 }
 
 function refuseWrong(error: unknown): never {
@@ -71,8 +72,9 @@ function wrongPassword(): StatusError {
 
 export async function authStatus(call: Call): Promise<Sent<typeof authStatusResponse>> {
   const { group, env } = call.target;
+  const response = await onlyHeader(call);
   const { enabled, revision } = (await call.authorizer.users.read(group, call.target)) ?? noUsers;
-  return { ...(await onlyHeader(call)), enabled: enabled || apiToken(env) !== undefined, authRevision: revision };
+  return { ...response, enabled: enabled || apiToken(env) !== undefined, authRevision: revision };
 }
 
 export function enable(call: Call): Promise<HeaderResponse> {

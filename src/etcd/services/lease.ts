@@ -56,8 +56,9 @@ export async function keepAlive(
   send: Send<Sent<typeof leaseKeepAliveResponse>>,
 ): Promise<void> {
   const isChecked = (call.target.access?.writes ?? null) !== null;
+  const checkBytes = requestBytes + (call.target.access?.memory?.callBytes ?? 0);
   const bytesOf = (count: number): number =>
-    renewalBytes * count + (isChecked ? requestBytes * Math.min(count, maxCheckedRenewals) : 0);
+    renewalBytes * count + (isChecked ? checkBytes * Math.min(count, maxCheckedRenewals) : 0);
   for await (const batch of batchesOf(requests, maxRenewals, bytesOf)) {
     const ids = batch.map(({ ID }) => toLease(ID));
     for await (const response of isChecked ? renewEach(call, ids) : await renew(call, ids)) await send(response);

@@ -6,6 +6,7 @@ import { systemTargetFor } from "../../cluster/target.ts";
 import { hashPassword } from "../../cluster/users/password.ts";
 import {
   type GroupUsers,
+  maxUsersBytes,
   noUsers,
   type Permission,
   rootRole,
@@ -27,8 +28,6 @@ type Name = Received<typeof messages.nameRequest>;
 type RoleName = Received<typeof messages.roleRequest>;
 
 export const rootUser = "root";
-/** The record is read for each isolate that a user of the group calls, and remembered there. */
-export const maxUsersBytes = 128 * 1024;
 
 /** Changes the record of the group's users. `edit` returns what it was given if there is nothing to change. */
 export async function changeUsers(
@@ -194,11 +193,9 @@ export async function listRoles(call: Call): Promise<Sent<typeof messages.roleLi
 
 async function read(call: Call): Promise<HeaderResponse & { readonly users: GroupUsers }> {
   const { authorizer, target } = call;
-  const [users = noUsers, response] = await Promise.all([
-    authorizer.users.read(target.group, target),
-    onlyHeader(call),
-  ]);
-  return { ...response, users };
+  // First, so that the request does not keep a record while it waits for its group.
+  const response = await onlyHeader(call);
+  return { ...response, users: (await authorizer.users.read(target.group, target)) ?? noUsers };
 }
 
 function findUser({ users }: GroupUsers, name: string): User {

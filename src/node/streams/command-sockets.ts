@@ -48,7 +48,9 @@ export class CommandSockets {
     // A linearizable read waits until the leader has committed an entry of its term.
     const refused = driver.raft.role === "leader" ? await node.requests.catchUpWith(freshness) : notLeader;
     if (refused !== null || driver.raft.role !== "leader") return refuse(refused ?? notLeader, node.answeredBy());
-    if (this.streams.size >= maxStreams) return refuse(tooManyStreams, node.answeredBy());
+    const { heldBytes = 0 } = reader;
+    const isFull = heldBytes > 0 && !this.host.subscribers.memory.fitsBytes(heldBytes);
+    if (isFull || this.streams.size >= maxStreams) return refuse(tooManyStreams, node.answeredBy());
     // The client has lost that connection, or given it up.
     const own = reader.name ?? name;
     if (own !== "") for (const stream of this.streams.values()) if (stream.name === own) stream.finish("replaced");
@@ -97,7 +99,11 @@ export class CommandSockets {
   }
 
   private serve(socket: WebSocket, kept: KeptStream, reader: MessageReader): CommandStream {
-    const onClosed = (): void => void this.streams.delete(socket);
+    const [{ memory }, { heldBytes = 0 }] = [this.host.subscribers, reader];
+    memory.addBytes(heldBytes);
+    const onClosed = (): void => {
+      if (this.streams.delete(socket)) memory.addBytes(-heldBytes);
+    };
     const connection = this.host.subscribers.connectionOf(socket, { onGone: () => stream.leave() });
     const stream = new CommandStream(kept, { reader, connection, running: () => this.host.running(), onClosed });
     this.streams.set(socket, stream);

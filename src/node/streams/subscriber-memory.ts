@@ -17,12 +17,21 @@ export class SubscriberMemory {
   }
 
   fits({ length }: Uint8Array): boolean {
-    return this.budget.usedBytes("sockets") + requestCopies * length <= this.budget.allowedBytes("sockets");
+    return this.fitsBytes(requestCopies * length);
+  }
+
+  fitsBytes(bytes: number): boolean {
+    return this.budget.usedBytes("sockets") + bytes <= this.budget.allowedBytes("sockets");
   }
 
   /** @param requestBytes negative for a socket that has closed */
   add(requestBytes: number): void {
-    this.share.hold(this.share.bytes + requestCopies * requestBytes, leaseMs);
+    this.addBytes(requestCopies * requestBytes);
+  }
+
+  /** A stream of commands can close after `clear`. */
+  addBytes(bytes: number): void {
+    this.share.hold(Math.max(0, this.share.bytes + bytes), leaseMs);
   }
 
   /** Called at each event of the object. */

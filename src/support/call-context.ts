@@ -16,6 +16,9 @@ export const callContext = {
   },
 };
 
+/** Marks the `KeepAlive` of a caller that may be either. */
+export const fromAnyContext = { mayBeObject: (): Promise<boolean> => callContext.mayBeObject() };
+
 async function queuesEmptyText(): Promise<boolean> {
   const stream = new IdentityTransformStream();
   const writer = writerOf(stream);

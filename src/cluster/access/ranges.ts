@@ -1,0 +1,71 @@
+/** Searches the ranges of keys that a caller may use, and weighs them. */
+
+import type { KeyBounds } from "../../kv/model.ts";
+import { bytesFromLatin1, endOfKeys, firstKey, type KeyRange } from "../../kv/store/key-text.ts";
+import type { Shared } from "../../support/slots.ts";
+
+/** They may overlap, and have any order. */
+export type Ranges = readonly KeyRange[];
+
+/** The requests of a caller share the result. */
+function oncePerRanges<Result>(derive: (ranges: Ranges) => Result): (ranges: Ranges) => Result {
+  const results = new WeakMap<Ranges, Result>();
+  return (ranges) => {
+    if (!results.has(ranges)) results.set(ranges, derive(ranges));
+    return results.get(ranges) as Result;
+  };
+}
+
+/** The same keys in order, with a gap after each range. */
+const unite = oncePerRanges((ranges): Ranges => {
+  const united: KeyRange[] = [];
+  for (const range of ranges.toSorted((one, other) => (one.from < other.from ? -1 : 1))) {
+    const last = united.at(-1);
+    if (last === undefined || range.from > last.to) united.push(range);
+    else if (range.to > last.to) united[united.length - 1] = { from: last.from, to: range.to };
+  }
+  return united;
+});
+
+/** A wanted range may need several. */
+export function coversRange(given: Ranges, { from, to }: KeyRange): boolean {
+  const ranges = unite(given);
+  let [low, high] = [0, ranges.length];
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if ((ranges[middle] as KeyRange).from <= from) low = middle + 1;
+    else high = middle;
+  }
+  return to <= from || to <= (ranges[low - 1]?.to ?? firstKey);
+}
+
+/** The keys that none of the ranges has. */
+export const keysOutside = oncePerRanges((given): Ranges => {
+  const ranges = unite(given);
+  const starts = [firstKey, ...ranges.map(({ to }) => to)];
+  return starts.map((from, at) => ({ from, to: ranges[at]?.from ?? endOfKeys })).filter(({ from, to }) => from < to);
+});
+
+export const boundsOf = oncePerRanges((ranges) =>
+  ranges.map(({ from, to }): KeyBounds => [bytesFromLatin1(from), bytesFromLatin1(to)]),
+);
+
+/** The memory of a caller's rights. Its requests share `bytes` as long as they have the same object. */
+export interface RightsMemory extends Shared {
+  /** What the ranges add to an open call, such as the check of a lease or a write with a quota. */
+  readonly callBytes: number;
+}
+
+/** The objects of a range and of the gap after it, also as bytes. */
+const rangeBytes = 768;
+/** The usual size of a request covers this much. */
+const freeCallBytes = 1024;
+
+/** @param otherBytes the rest of the rights */
+export function memoryOfRights(ranges: readonly KeyRange[], otherBytes = 0): RightsMemory {
+  const length = ranges.reduce((sum, { from, to }) => sum + from.length + to.length + 8, 0);
+  return {
+    bytes: otherBytes + rangeBytes * ranges.length + 3 * length,
+    callBytes: Math.max(0, 2 * length - freeCallBytes),
+  };
+}
