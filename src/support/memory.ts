@@ -40,6 +40,10 @@ const maxParts = {
   surveys: 0.3,
   /** The records of etcd's users that requests are changing. */
   edits: 0.1,
+  /** Single values that a request has read and will write again. */
+  values: 0.3,
+  /** The pages that etcd's snapshots are sending. */
+  dumps: 0.3,
   /** The quota of a caller, which each command of its batch carries. */
   quotas: 0.15,
   /** The calls by which a request asks all nodes of a group for a report, with their answers. */
@@ -102,6 +106,8 @@ export const commandCopies = 2;
 export interface AnswerHolder {
   /** Releases the share of the former answer, and takes over this one. */
   holdAnswer(share: Share | undefined): void;
+  /** A share of `values` that lasts until the response. */
+  valueShare?(): Share;
 }
 
 /** An answer is in the Worker's memory this many times: as bytes, as text, and as JSON. */

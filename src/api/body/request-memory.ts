@@ -56,6 +56,7 @@ export class RequestMemory implements AnswerHolder {
   private bufferBytes = 0;
   /** The last answer of a node, if it was large. */
   private answer: Share | null = null;
+  private value: Share | null = null;
   private phase: "serving" | "sending" | "ended" = "serving";
   /** By how much the client is behind the least rate, apart from the present wait. */
   private lagMs = 0;
@@ -134,6 +135,10 @@ export class RequestMemory implements AnswerHolder {
     if (this.phase === "sending") dropCopies(share);
   }
 
+  valueShare(): Share {
+    return (this.value ??= this.kept(isolate.memory().share("values")));
+  }
+
   /** Takes more memory, for what is built from the last answer. False if none becomes free in time: it counts all the same. */
   async growAnswer(bytes: number): Promise<boolean> {
     const share = (this.answer ??= this.kept(isolate.memory().share("responses")));
@@ -147,6 +152,7 @@ export class RequestMemory implements AnswerHolder {
   /** A response that was built from a large answer counts until its client has read it. */
   respond(response: Response, isHead: boolean): Response {
     this.slot?.release();
+    this.value?.release();
     const isForResponse = this.use === "exports" || this.use === "surveys";
     if (!isForResponse || !response.ok) this.releaseBody();
     if ((this.answer ?? this.body) === null || response.body === null || isHead) {
@@ -194,6 +200,7 @@ export class RequestMemory implements AnswerHolder {
 
   end(): void {
     this.slot?.release();
+    this.value?.release();
     this.phase = "ended";
     this.wait = null;
     this.releaseBody();

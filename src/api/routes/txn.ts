@@ -60,11 +60,16 @@ async function closeSession({ c, headers, store, rest }: GroupRequest): Promise<
   refuseIdempotency(headers, "a session can be closed only once");
   // An id has its owner's name percent-encoded, and a client may or may not encode it again.
   const spellings = [rest.slice("sessions/".length), c.req.param("id")];
-  const found = await visibleSessions(store);
-  const id = found.sessions.find((session) => spellings.includes(session.id))?.id;
-  if (id === undefined) throw new ApiError("not_found", "You have no such session.", { position: found.position });
+  const id = await findSession(store, spellings);
   const { position } = await store.command("timer", { kind: "trimSessions", ids: [id], upTo: 0 }, { harmless: true });
   return jsonResponse(200, { id, closed: true }, position);
+}
+
+async function findSession(store: StoreClient, spellings: readonly (string | undefined)[]): Promise<string> {
+  const { sessions, position } = await visibleSessions(store);
+  const found = sessions.find(({ id }) => spellings.includes(id));
+  if (found === undefined) throw new ApiError("not_found", "You have no such session.", { position });
+  return found.id;
 }
 
 /** An admin sees the sessions of all callers. */

@@ -165,11 +165,18 @@ export class WaitQueue {
     return this.read(rangeOperation({ ...oneKey(key), revision }));
   }
 
+  /** The present waiter of a key, without its value. */
+  named(key: Uint8Array): Promise<QueueRank> {
+    return this.read(rangeOperation({ ...oneKey(key), keysOnly: true }));
+  }
+
   /** The waiter with this token, or the first with this lease; without its value. */
   async find(by: WaiterId): Promise<Waiter | undefined> {
     const bounds = "token" in by ? { minCreateRevision: by.token, maxCreateRevision: by.token } : {};
     const { waiters } = await this.read(rangeOperation({ ...this.span, ...oldestFirst, ...bounds, keysOnly: true }));
-    return waiters.find(({ lease }) => "token" in by || lease === by.lease);
+    const found = waiters.find(({ lease }) => "token" in by || lease === by.lease);
+    // Its key is a view of the whole queue.
+    return found && { ...found, key: found.key.slice(), value: nothing };
   }
 
   /** Changes the value of a waiter. If the waiter is gone, the transaction has not `succeeded`. */

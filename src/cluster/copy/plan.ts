@@ -9,6 +9,7 @@ import { keysWithPrefix, listQuery, oneKey, putOperation, rangeOperation } from 
 import { splitByCount } from "../../support/split.ts";
 import { mapInLanes } from "../../support/lanes.ts";
 import { ApiError } from "../errors.ts";
+import { readKept } from "../store/kept-value.ts";
 import { type Ask, leftMsAt, mayJoin, readLeases, readTimeMs } from "../store/past-lifetimes.ts";
 import type { StoreClient } from "../store/store.ts";
 
@@ -89,7 +90,7 @@ async function readSources(
   limit: number,
 ): Promise<Omit<Plan, "steps"> & { readonly items: readonly Item[] }> {
   if (!isPrefix) {
-    const { range, position, revision: newest } = await store.range(rangeOperation({ ...oneKey(from), revision }));
+    const { range, position, revision: newest } = await readKept(store, rangeOperation({ ...oneKey(from), revision }));
     if (range.items.length > 0) return { items: range.items, revision: revision || newest, more: false };
     const sentence = revision === 0 ? "There is no such key." : `The key did not exist at revision ${revision}.`;
     throw new ApiError("key_not_found", sentence, { position });

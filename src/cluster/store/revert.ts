@@ -15,6 +15,7 @@ import { Deadline } from "../../support/time.ts";
 import { refuseFillingWrite } from "../copy/source-history.ts";
 import { ApiError, inDoubt, returning } from "../errors.ts";
 import { type IdempotencyKey, keyOfRead, nameOfWrite } from "./idempotency.ts";
+import { readKept } from "./kept-value.ts";
 import { leftMsAt, mayJoin, readLeases, readTimeMs } from "./past-lifetimes.ts";
 import {
   comparesOf,
@@ -46,7 +47,7 @@ export async function revertKeyTo(
     const earlier = conditional(restore(past, null), compares, key);
     return reverted(await timed().recall("txn", earlier, conditions, reason), conditions);
   };
-  const found = await store.range(read).catch(returning("compacted"));
+  const found = await readKept(store, read).catch(returning("compacted"));
   if (found instanceof ApiError) {
     const remembered = idempotencyKey === null ? undefined : await readOnce(timed(), read, idempotencyKey);
     if (remembered === undefined) throw found;

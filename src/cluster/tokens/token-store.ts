@@ -159,7 +159,7 @@ export class TokenStore {
     let last: { readonly id: string | null; readonly revision: number } = { id: null, revision: 0 };
     let after: Uint8Array | null = null;
     do {
-      const page: TokenPage = await this.list(after, maxPageItems);
+      const page: TokenPage = await this.listNaming(group, after);
       for (const { id, record, createRevision, modRevision } of page.tokens) {
         const hasLost = record.deletedGroups?.includes(group) === true;
         if (hasLost && modRevision > last.revision) last = { id, revision: modRevision };
@@ -177,7 +177,7 @@ export class TokenStore {
   async removeFormerGroup(group: string, epoch: number): Promise<void> {
     let after: Uint8Array | null = null;
     do {
-      const page: TokenPage = await this.list(after, maxPageItems);
+      const page: TokenPage = await this.listNaming(group, after);
       for (const { id, record } of page.tokens) {
         if (!record.groups.includes(group) || (new Map(record.epochs).get(group) ?? 0) > epoch) continue;
         await this.change(id, (present) => withoutGroup(present, group)).catch(ignoring("not_found"));
@@ -192,6 +192,15 @@ export class TokenStore {
     const [result] = txn.results;
     if (result?.kind === "delete" && result.deleted === 0) throw unknownToken();
     return position;
+  }
+
+  /** The tokens of a page that name a group, or did until its deletion. The others must not stay in memory while these change. */
+  private async listNaming(group: string, after: Uint8Array | null): Promise<TokenPage> {
+    const { tokens, next, position } = await this.list(after, maxPageItems);
+    const naming = tokens.filter(
+      ({ record }) => record.groups.includes(group) || record.deletedGroups?.includes(group),
+    );
+    return { tokens: naming, next: next?.slice() ?? null, position };
   }
 
   /** Notes the epochs of the groups that the token gets now. */

@@ -97,7 +97,7 @@ async function findWaiter(
   { name, key, rev }: LeaderKey,
 ): Promise<{ readonly queue: WaitQueue; readonly waiter: Waiter | undefined; readonly standing: QueueRank }> {
   const queue = new WaitQueue(call.store, name);
-  const standing = await queue.at(key);
+  const standing = await queue.named(key);
   return { queue, standing, waiter: standing.waiters.find(({ token }) => BigInt(token) === rev) };
 }
 

@@ -22,6 +22,11 @@ import { findMember, newestStatus } from "./cluster.ts";
 import type { Item } from "../../kv/model.ts";
 import { allKeys, rangeOperation } from "../../kv/operations.ts";
 import { ApiError } from "../../cluster/errors.ts";
+import { outOfMemory } from "../../api/body/request-memory.ts";
+import { maxResponseBytes } from "../../kv/limits.ts";
+import { isolate } from "../../support/memory.ts";
+import { splitBySize } from "../../support/split.ts";
+import { Deadline } from "../../support/time.ts";
 import { writeMessage } from "../message-json.ts";
 import type { Send } from "../method.ts";
 
@@ -98,10 +103,27 @@ async function storeStatus({ cluster, target }: Call): Promise<Found<"status">> 
 /** After a larger page the next one has half as many keys, after a much smaller one twice as many. */
 const goodPageBytes = 1024 * 1024;
 const maxPageKeys = 1000;
+/** How long a client may take for one message while other snapshots wait. */
+const maxMessageMs = 30_000;
 const encoder = new TextEncoder();
 
 /** A compaction beyond its revision ends the snapshot with an error, so it is incomplete. */
 export async function snapshot(call: Call, _: unknown, send: Send<Sent<typeof snapshotResponse>>): Promise<void> {
+  const share = isolate.memory().share("dumps");
+  if (!(await share.take(maxResponseBytes, call.target.timeoutMs))) throw outOfMemory();
+  let wait: { readonly deadline: Deadline; readonly reject: (error: Error) => void } | undefined;
+  share.keep(() => {
+    if (share.isWanted && wait !== undefined && wait.deadline.remainingMs <= 0) wait.reject(outOfMemory());
+  });
+  const sendInTime: typeof send = (message) =>
+    new Promise((resolve, reject) => {
+      wait = { deadline: new Deadline(maxMessageMs), reject };
+      send(message).then(resolve, reject);
+    });
+  await sendPages(call, sendInTime).finally(() => share.release());
+}
+
+async function sendPages(call: Call, send: Send<Sent<typeof snapshotResponse>>): Promise<void> {
   let from = allKeys.key;
   let limit = 16;
   let revision = 0;
@@ -109,14 +131,19 @@ export async function snapshot(call: Call, _: unknown, send: Send<Sent<typeof sn
     const page = await readPage(call, from, revision, limit);
     const { items, count, more } = page.range;
     revision ||= page.revision;
-    const blob = linesOf(items);
-    // An estimate, except for 0 at the end.
-    const remaining = Math.ceil((blob.length / Math.max(1, items.length)) * (count - items.length));
-    await send({ header: header(call, { ...page, revision }), remaining_bytes: more ? remaining : 0, blob });
+    const parts = splitBySize(items, goodPageBytes, ({ key, valueBytes }) => key.length + valueBytes);
+    let [bytes, left] = [0, count];
+    for (const part of items.length === 0 ? [items] : parts) {
+      const blob = linesOf(part);
+      [bytes, left] = [bytes + blob.length, left - part.length];
+      // An estimate, except for 0 at the end.
+      const remaining = Math.ceil((blob.length / Math.max(1, part.length)) * left);
+      await send({ header: header(call, { ...page, revision }), remaining_bytes: remaining, blob });
+    }
     const last = items.at(-1);
-    if (!more || last === undefined) return;
+    if (!more || last === undefined || call.signal.aborted) return;
     from = keyAfter(last.key);
-    limit = nextLimit(items.length, blob.length);
+    limit = nextLimit(items.length, bytes);
   }
 }
 

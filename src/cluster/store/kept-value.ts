@@ -1,0 +1,29 @@
+/** Reads a value that its request keeps beyond the next call to a node, where an answer stops counting. */
+
+import type { RangeOperation } from "../../kv/model.ts";
+import { Deadline } from "../../support/time.ts";
+import { ApiError } from "../errors.ts";
+import { failureMessages } from "../routing/refusals.ts";
+import type { Found, StoreClient } from "./store.ts";
+
+/** As it was read, and in a command with its fingerprint. */
+const valueCopies = 4;
+const freeBytes = 4096;
+
+/** A value that does not fit is dropped, and read again when it does. Throws `overloaded` if that takes half the timeout. */
+export async function readKept(store: StoreClient, oneKey: RangeOperation): Promise<Found<"range">> {
+  const { memory, timeoutMs } = store.target;
+  const deadline = new Deadline(timeoutMs);
+  const readOrWeigh = async (): Promise<Found<"range"> | number> => {
+    const found = await store.withTimeout(deadline.timeoutMs).range(oneKey);
+    const bytes = valueCopies * (found.range.items[0]?.valueBytes ?? 0);
+    return bytes <= freeBytes || (await memory?.valueShare?.().take(bytes, 0)) !== false ? found : bytes;
+  };
+  for (;;) {
+    const outcome = await readOrWeigh();
+    if (typeof outcome !== "number") return outcome;
+    memory?.holdAnswer(undefined);
+    const isTaken = await memory?.valueShare?.().take(outcome, deadline.remainingMs - timeoutMs / 2);
+    if (isTaken !== true) throw new ApiError("overloaded", failureMessages.overloaded);
+  }
+}
