@@ -56,7 +56,7 @@ const maxParts = {
   observers: 0.5,
   /** The largest request of each open stream of etcd's API, and what it has not parsed yet. They never wait. */
   streamRequests: 0.3,
-  /** The unanswered renewals of such streams. They never wait: each stream reads ahead less. */
+  /** The unanswered renewals of such streams and of waiters. They never wait: each sends fewer at a time. */
   renewals: 0.15,
   /** The open watches of etcd's streams that have many. They never wait. */
   watches: 0.5,

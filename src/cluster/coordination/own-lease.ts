@@ -1,6 +1,7 @@
 /** Renews the lease that a request has created for its waiter. */
 
 import { waiterMarginMs } from "../../kv/limits.ts";
+import { isolate } from "../../support/memory.ts";
 import { Deadline } from "../../support/time.ts";
 import { authorized } from "../access/access.ts";
 import { hasCode } from "../errors.ts";
@@ -8,6 +9,9 @@ import type { Waiter, WaitQueue } from "./wait-queue.ts";
 
 /** How often a lease is renewed within its TTL. */
 const renewals = 3;
+const renewalBytes = 6 * 1024;
+/** The waiters of a group that hangs leave room for those of others, and for the streams of etcd's API. */
+const maxLoads = { second: 0.75, further: 0.25 } as const;
 
 /** Near the front of the queue the lease gets a margin. While that lasts, a new holder has its whole TTL without a write. */
 export class OwnLease {
@@ -19,6 +23,7 @@ export class OwnLease {
   private adding: Promise<unknown> | undefined;
   /** Counts from before the command was sent, so no delay of a message makes it end later than in the store. */
   private margin: Deadline | undefined;
+  private openRenewals = 0;
 
   /** @param onEnd called if the lease has ended, or with the error if the caller may no longer renew it */
   constructor(queue: WaitQueue, waiter: Waiter, ttlMs: number, onEnd: (denial?: unknown) => void) {
@@ -31,7 +36,7 @@ export class OwnLease {
     };
     // After other errors there is time to try again, because leases do not expire without a leader.
     const endIfDenied = (error: unknown): unknown => hasCode(error, "unauthorized", "forbidden") && onEnd(error);
-    this.timer = setInterval(() => void renewOnce().catch(endIfDenied), ttlMs / renewals);
+    this.timer = setInterval(() => void this.ifMemoryAllows(renewOnce).catch(endIfDenied), ttlMs / renewals);
   }
 
   /** False if the lease has ended. */
@@ -66,6 +71,23 @@ export class OwnLease {
 
   private get hasMargin(): boolean {
     return this.margin !== undefined && this.margin.remainingMs > 0;
+  }
+
+  /** A renewal must not wait for a lost one. But the waiter counts only one, and in an outage all stay open until their timeout. */
+  private async ifMemoryAllows(renew: () => Promise<void>): Promise<void> {
+    const [budget, { access, timeoutMs }] = [isolate.memory(), this.queue.store.target];
+    const share = budget.share("renewals");
+    if (this.openRenewals > 0) {
+      if (budget.load("renewals") >= (this.openRenewals === 1 ? maxLoads.second : maxLoads.further)) return;
+      share.hold(renewalBytes + (access?.memory?.callBytes ?? 0), 2 * timeoutMs);
+    }
+    this.openRenewals += 1;
+    try {
+      await renew();
+    } finally {
+      this.openRenewals -= 1;
+      share.release();
+    }
   }
 
   private renewWithMargin(): Promise<boolean> {

@@ -1,0 +1,23 @@
+/** Tests the renewals of waiters whose group does not respond. */
+
+import { expect, onTestFinished, test, vi } from "vitest";
+import { OwnLease } from "../../src/cluster/coordination/own-lease.ts";
+
+function begin(waiters: number) {
+  const keepAlive = vi.fn<() => Promise<never>>(() => new Promise(() => {}));
+  const queue = { store: { keepAlive, target: { timeoutMs: 60_000 } } };
+  const leases = Array.from({ length: waiters }, () => new OwnLease(queue as never, {} as never, 3000, () => {}));
+  onTestFinished(() => leases.forEach((lease) => lease.stop()));
+  return keepAlive;
+}
+
+test("unanswered renewals do not pile up, and a waiter beside them still replaces a lost one", async () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const crowd = begin(1000);
+  await vi.advanceTimersByTimeAsync(50_000);
+  expect(crowd).toHaveBeenCalledTimes(2000);
+  const other = begin(1);
+  await vi.advanceTimersByTimeAsync(2000);
+  expect(other).toHaveBeenCalledTimes(2);
+});
