@@ -7,7 +7,9 @@ function begin(waiters: number) {
   const keepAlive = vi.fn<() => Promise<never>>(() => new Promise(() => {}));
   const queue = { store: { keepAlive, target: { timeoutMs: 60_000 } } };
   const leases = Array.from({ length: waiters }, () => new OwnLease(queue as never, {} as never, 3000, () => {}));
-  onTestFinished(() => leases.forEach((lease) => lease.stop()));
+  onTestFinished(() => {
+    for (const lease of leases) lease.stop();
+  });
   return keepAlive;
 }
 

@@ -1,5 +1,6 @@
 /** Answers a range that is too large for one response of a node: page by page at one revision, as one JSON document. */
 
+import { decodeParts, encodeParts } from "../../bytes/parts.ts";
 import { type Found, outcomeIn, type ReadOptions } from "../../cluster/store/store.ts";
 import { notUnderstood } from "../../cluster/errors.ts";
 import { maxKeyBytes, maxPageItems, maxPageValueBytes, maxResponseBytes } from "../../kv/limits.ts";
@@ -35,7 +36,7 @@ export async function largeRange(
   const pinned = { ...operation, revision: operation.revision || outline.revision };
   // Another node may not have this revision yet.
   const options: ReadOptions = isSerializable ? { consistency: "stale", node: outline.position.node } : {};
-  const pages = isByKey ? listedPages(call, pinned, options) : sortedPages(call, pinned, outline, options);
+  const pages = isByKey ? listedPages(call, pinned, options) : sortedPages(call, pinned, packed(outline), options);
   const start = writeMessage(rangeResponse, { header: header(call, outline) }).slice(0, -1);
   const parts = documentOf(start, pages, outline.range.count);
   // The memory of later pages counts only if the request has one when it responds.
@@ -105,18 +106,28 @@ function listOf({ key, rangeEnd, sortOrder, keysOnly, revision }: RangeOperation
   return { kind: "list", ...span, reverse: sortOrder === "descend", limit: maxPageItems, keysOnly, revision };
 }
 
-/** In another order. The outline has the sorted keys, with the sizes of their values. */
+/** The sorted keys of each page. As items they would take many times as much, until the client has the last page. */
+interface Outline {
+  readonly pages: readonly Uint8Array[];
+  readonly more: boolean;
+}
+
+function packed({ range: { items, more } }: Found<"range">): Outline {
+  return { pages: Array.from(pagesOf(items), (page) => encodeParts(page.map(({ key }) => key))), more };
+}
+
+/** In another order. */
 async function* sortedPages(
   call: Call,
   { revision }: RangeOperation,
-  { range: { items, more } }: Found<"range">,
+  { pages, more }: Outline,
   options: ReadOptions,
 ): Pages {
   const share = isolate.memory().share("responses");
-  const outlineBytes = items.reduce((sum, { key }) => sum + key.length + outlineItemBytes, 0);
-  for (const page of pagesOf(items)) {
+  const outlineBytes = pages.reduce((sum, { length }) => sum + length, 0);
+  for (const page of pages) {
     share.hold(outlineBytes);
-    const reads = page.map(({ key }) => ({ txn: single(rangeOperation({ key, rangeEnd: null })), revision }));
+    const reads = decodeParts(page).map((key) => ({ txn: single(rangeOperation({ key, rangeEnd: null })), revision }));
     const query = { kind: "reads", reads, maxAnswerBytes: maxResponseBytes } as const;
     const { results, position } = await call.store.query("reads", query, options);
     yield results.flatMap((result) => {
@@ -128,9 +139,6 @@ async function* sortedPages(
   share.release();
   return more;
 }
-
-/** About the memory of an item without its key and value. */
-const outlineItemBytes = 200;
 
 function* pagesOf(items: readonly Item[]): Generator<Item[]> {
   let page: Item[] = [];
