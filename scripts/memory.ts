@@ -1,4 +1,4 @@
-/** `npm run memory`: measures what an isolate holds after a collection, with many groups or with unread watches. */
+/** `npm run memory`: measures what an isolate holds after a collection, with many groups, unread watches or large reads. */
 
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -10,10 +10,11 @@ import { parseArgs } from "node:util";
 import { heapMeter } from "./lib/heap.ts";
 import { startLocalCluster } from "./lib/local-cluster.ts";
 
-const usage = `npm run memory -- groups|watches [--count N] [--keys N] [--value-bytes N]
+const usage = `npm run memory -- groups|watches|reads [--count N] [--keys N] [--value-bytes N]
   groups   each group imports --keys keys (1000) with values of --value-bytes (300), and its nodes stay in memory
   watches  server-sent watches of one key are never read, while it gets ten values of --value-bytes (1000000)
-  --count  the number of groups or watches (100)`;
+  reads    transactions at the same time each read seven such values
+  --count  the number of groups, watches or reads (100)`;
 
 /** An object without events leaves memory after 10 s. */
 const visitMs = 6000;
@@ -25,7 +26,8 @@ const { values, positionals } = parseArgs({ options, allowPositionals: true });
 const [kind] = positionals;
 const [count, keys] = [Number(values.count ?? 100), Number(values.keys ?? 1000)];
 const valueBytes = Number(values["value-bytes"] ?? (kind === "groups" ? 300 : 1e6));
-const isValid = (kind === "groups" || kind === "watches") && [count, keys, valueBytes].every(Number.isInteger);
+const isValid =
+  (kind === "groups" || kind === "watches" || kind === "reads") && [count, keys, valueBytes].every(Number.isInteger);
 if (values.help === true || !isValid) {
   console.log(usage);
   process.exit(values.help === true ? 0 : 2);
@@ -40,7 +42,7 @@ await cluster.untilReady(30_000);
 const liveBytes = await heapMeter(await cluster.inspectorUrl());
 const value = "v".repeat(valueBytes);
 await measure("at the start");
-const heldBytes = await (kind === "groups" ? fillGroups() : fillWatches());
+const heldBytes = await { groups: fillGroups, watches: fillWatches, reads: readAtOnce }[kind]();
 await cluster.stop();
 process.exit(heldBytes <= (kind === "groups" ? 100e6 : 128e6) ? 0 : 1);
 
@@ -80,6 +82,25 @@ async function fillWatches(): Promise<number> {
     await sleep(4000);
     mostBytes = Math.max(mostBytes, await measure(`with ${count} unread watches, round ${round}`));
   }
+  return mostBytes;
+}
+
+async function readAtOnce(): Promise<number> {
+  for (let key = 0; key < 7; key += 1) await call(`default/kv/k${key}`, { method: "PUT", body: value });
+  const reads = { open: count, answered: 0 };
+  const read = async (): Promise<void> => {
+    const body = '{"then":[{"get":{"prefix":"k"}}]}';
+    const answer = await call("default/txn?timeout=60s", { method: "POST", body }).catch(() => undefined);
+    reads.answered += Number(answer !== undefined);
+    reads.open -= 1;
+  };
+  for (let at = 0; at < count; at += 1) void read();
+  let mostBytes = 0;
+  while (reads.open > 0) {
+    await sleep(500);
+    mostBytes = Math.max(mostBytes, await measure(`with ${reads.open} open reads`));
+  }
+  console.log(`${reads.answered} of ${count} reads have their result`);
   return mostBytes;
 }
 
