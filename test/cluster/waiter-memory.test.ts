@@ -1,7 +1,9 @@
-/** Tests the renewals of waiters whose group does not respond. */
+/** Tests the memory of waiters whose group does not respond. */
 
 import { expect, onTestFinished, test, vi } from "vitest";
 import { OwnLease } from "../../src/cluster/coordination/own-lease.ts";
+import { openWatch } from "../../src/cluster/watch/store-watch.ts";
+import { isolate, watchBytes } from "../../src/support/memory.ts";
 
 function begin(waiters: number) {
   const keepAlive = vi.fn<() => Promise<never>>(() => new Promise(() => {}));
@@ -22,4 +24,17 @@ test("unanswered renewals do not pile up, and a waiter beside them still replace
   const other = begin(1);
   await vi.advanceTimersByTimeAsync(2000);
   expect(other).toHaveBeenCalledTimes(2);
+});
+
+test("a watch that may take days to open counts only while its request lives", async () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const [cluster, { watches }] = [{ subscribe: () => new Promise(() => {}) }, isolate.memory()];
+  void openWatch(cluster as never, { timeoutMs: 2 ** 31 - 1 } as never, { key: Uint8Array.of(1), rangeEnd: null });
+  await vi.advanceTimersByTimeAsync(100_000);
+  watches.lapseBy(Date.now());
+  expect(watches.bytes).toBe(watchBytes.stateful);
+  // No timer fires any more.
+  watches.lapseBy(Date.now() + 30_000);
+  expect(watches.bytes).toBe(0);
 });

@@ -7,7 +7,7 @@ import { promptProgressMs } from "../../kv/watch/watch-limits.ts";
 import { answerCopies, isolate, type Share, watchBytesFor } from "../../support/memory.ts";
 import { pause } from "../../support/time.ts";
 import type { ClusterClient, MessageStream } from "../cluster-client.ts";
-import type { SubscribeOptions } from "../streams/subscription.ts";
+import { maxBreakMs, type SubscribeOptions } from "../streams/subscription.ts";
 import { enterAs } from "../access/access.ts";
 import { ApiError, notUnderstood, storeRefusal } from "../errors.ts";
 import type { Position } from "../routing/node-call.ts";
@@ -55,10 +55,13 @@ export async function openWatch(cluster: ClusterClient, target: Target, options:
   };
   const keyBytes = options.key.length + (options.rangeEnd?.length ?? 0);
   const bytes = watchBytesFor(options.isPlain === true ? "plain" : "stateful", keyBytes);
-  const slot = enterAs(target.access, isolate.memory().watches, target.timeoutMs, bytes);
+  const slot = enterAs(target.access, isolate.memory().watches, Math.min(target.timeoutMs, maxBreakMs), bytes);
   if (slot === null) throw new ApiError("overloaded", "Too many watches are open in this Worker. Try again later.");
   const subscription = { request: request(), resume, node, consistency, bounds, signal, slot, inTurn: options.inTurn };
-  const stream = await cluster.subscribe(target, subscription).catch((error: unknown) => {
+  // A waiter's timeout can be days, and the platform may end its request without notice.
+  const timer = target.timeoutMs > maxBreakMs ? setInterval(() => slot.renew(maxBreakMs), maxBreakMs / 3) : null;
+  const opened = cluster.subscribe(target, subscription).finally(() => timer !== null && clearInterval(timer));
+  const stream = await opened.catch((error: unknown) => {
     slot.release();
     throw error;
   });
