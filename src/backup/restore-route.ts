@@ -3,6 +3,7 @@
 import { refuseFields } from "../api/body/body.ts";
 import { writesOf } from "../api/auth/caller.ts";
 import { acceptsEvents, eventStreamResponse, outcomeEvents } from "../api/event-stream.ts";
+import { memoryOf } from "../api/body/request-memory.ts";
 import { type GroupRequest, keepAliveOf, rawPath, tieRepetition } from "../api/group-request.ts";
 import { idempotencyOf } from "../api/headers.ts";
 import type { Parameters } from "../api/parameters.ts";
@@ -151,8 +152,7 @@ export async function restoreGroup(call: GroupRequest, registrar: GroupRegistrar
     if (!dryRun && cluster.lastPosition(into) !== undefined) registrar.used(into, c.env, keepAliveOf(c));
   });
   if (!acceptsEvents(headers)) return jsonResponse(200, await result, restore.position);
-  // A client that leaves before the stream is read leaves the result without a reader.
-  result.catch(() => undefined);
+  memoryOf(request).keepUntil(result);
   return eventStreamResponse(
     outcomeEvents("restored", () => result, writesOf(request)),
     end,

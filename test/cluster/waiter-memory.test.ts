@@ -1,9 +1,11 @@
 /** Tests the memory of waiters whose group does not respond. */
 
 import { expect, onTestFinished, test, vi } from "vitest";
+import { RequestMemory } from "../../src/api/body/request-memory.ts";
+import { observe } from "../../src/cluster/coordination/observe.ts";
 import { OwnLease } from "../../src/cluster/coordination/own-lease.ts";
 import { openWatch } from "../../src/cluster/watch/store-watch.ts";
-import { isolate, watchBytes } from "../../src/support/memory.ts";
+import { isolate, requestBytes, watchBytes } from "../../src/support/memory.ts";
 
 function begin(waiters: number) {
   const keepAlive = vi.fn<() => Promise<never>>(() => new Promise(() => {}));
@@ -37,4 +39,18 @@ test("a watch that may take days to open counts only while its request lives", a
   // No timer fires any more.
   watches.lapseBy(Date.now() + 30_000);
   expect(watches.bytes).toBe(0);
+});
+
+test("streamed requests and observers count until their call has ended, even without a client", async () => {
+  const [call, memory, end] = [Promise.withResolvers<never>(), new RequestMemory(), new AbortController()];
+  memory.enter();
+  memory.keepUntil(call.promise);
+  memory.respond(new Response(), false);
+  const queue = { store: { target: { timeoutMs: 60_000 } }, first: () => call.promise };
+  const observed = observe(queue as never, end.signal).next();
+  end.abort();
+  expect(isolate.memory().requests.bytes).toBe(2 * requestBytes);
+  call.reject(new Error("no leader"));
+  await expect(observed).rejects.toThrow("no leader");
+  expect(isolate.memory().requests.bytes).toBe(0);
 });

@@ -106,11 +106,14 @@ export class RequestMemory implements AnswerHolder {
     this.bodyBytes = 0;
   }
 
-  /** Counts the request and its body until the signal, for work that goes on after the response has begun. */
-  keepUntil(signal: AbortSignal): void {
+  /** Counts the request and its body until work has ended that outlasts the start of the response, and even its client. */
+  keepUntil(work: Promise<unknown>): void {
     const held = [this.slot, this.body, this.shortBody];
     [this.slot, this.body, this.shortBody] = [null, null, null];
-    for (const part of held) signal.addEventListener("abort", () => part?.release(), { once: true });
+    const release = (): void => {
+      for (const part of held) part?.release();
+    };
+    void work.then(release, release);
   }
 
   /** Waits for the next part of the body. Throws `overloaded` if a slow client holds memory that others wait for. */

@@ -175,8 +175,9 @@ async function joinQueue({ c, headers, kind, name, queue, parameters }: QueueReq
     const { body, position } = await acquiring();
     return jsonResponse(201, body, position);
   }
-  memoryOf(c.req.raw).keepUntil(end.signal);
-  const events = outcomeEvents("held", async () => (await acquiring()).body, writesOf(c.req.raw));
+  const outcome = acquiring();
+  memoryOf(c.req.raw).keepUntil(outcome);
+  const events = outcomeEvents("held", async () => (await outcome).body, writesOf(c.req.raw));
   return eventStreamResponse(events, end, undefined, keepAliveMs);
 }
 

@@ -1,4 +1,4 @@
-/** Counts a request among the open ones while it waits for its authorization, before any route does. */
+/** Counts a request among the open ones while no route does, such as during its authorization. */
 
 import { isolate, requestBytesFor } from "../../support/memory.ts";
 import { ApiError } from "../errors.ts";

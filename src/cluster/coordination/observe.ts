@@ -4,6 +4,7 @@ import { equalBytes } from "../../bytes/compare.ts";
 import type { KeySpan, WatchEvent } from "../../kv/model.ts";
 import { answerCopies, isolate } from "../../support/memory.ts";
 import { pause } from "../../support/time.ts";
+import { asOpenRequest } from "../access/open-request.ts";
 import { ApiError, hasCode } from "../errors.ts";
 import type { StoreClient } from "../store/store.ts";
 import { openWatch } from "../watch/store-watch.ts";
@@ -48,7 +49,11 @@ const tooManyObservers = "Other observers of large values are using the memory o
 async function* changesOf(queue: WaitQueue, signal: AbortSignal): AsyncGenerator<Observed, void> {
   let told: Waiter | undefined | null = null;
   while (!signal.aborted) {
-    const { waiters: found, revision, position } = await queue.first();
+    const {
+      waiters: found,
+      revision,
+      position,
+    } = await asOpenRequest("", queue.store.target.timeoutMs, () => queue.first());
     const [first] = found;
     if (told === null || told?.modRevision !== first?.modRevision) yield { first, revision, position };
     told = first;
