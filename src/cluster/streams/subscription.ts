@@ -67,6 +67,7 @@ export class ResumingStream implements MessageStream {
   private readonly options: SubscribeOptions;
   private readonly reopen: OpenStream;
   private readonly stopped = Promise.withResolvers<void>();
+  private readonly onAbort = (): void => this.stop();
   private over = false;
   private openedMs = Date.now();
   /** Since when no node has served the stream for at least `minLifeMs` or with a message. Null while one does. */
@@ -81,7 +82,7 @@ export class ResumingStream implements MessageStream {
     this.keepSlot();
     const { signal } = options;
     if (signal?.aborted === true) this.stop();
-    signal?.addEventListener("abort", () => this.stop(), { once: true });
+    else signal?.addEventListener("abort", this.onAbort);
   }
 
   async next(admit?: Admit): Promise<IteratorResult<Uint8Array, undefined>> {
@@ -126,6 +127,8 @@ export class ResumingStream implements MessageStream {
 
   private stop(): void {
     this.over = true;
+    // The signal of an observer outlasts thousands of streams.
+    this.options.signal?.removeEventListener("abort", this.onAbort);
     this.stream.cancel();
     this.options.slot?.release();
     this.stopped.resolve();

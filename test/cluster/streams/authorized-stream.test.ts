@@ -1,5 +1,6 @@
 /** Tests how long a stream without messages stays open for a reader who may no longer read it. */
 
+import { getEventListeners } from "node:events";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { accessTo } from "../../../src/cluster/access/access.ts";
 import { ApiError } from "../../../src/cluster/errors.ts";
@@ -32,7 +33,13 @@ test("an hour, and a valid reader goes on", async () => {
   const flags = { format: "binary", startRevision: 0, withPrevious: false, noPut: false, noDelete: false } as const;
   const request = encodeWatchRequest({ ...allKeys, ...flags, progressMs: 0, fragment: true });
   const first = { kind: "open", opened: silent, position } as const;
-  const stream = new AuthorizedStream(first, { request, resume: () => request }, () => Promise.resolve(first), target);
+  const { signal } = new AbortController();
+  const stream = new AuthorizedStream(
+    first,
+    { request, signal, resume: () => request },
+    () => Promise.resolve(first),
+    target,
+  );
   const next = stream.next().catch((error: unknown) => error);
   await vi.advanceTimersByTimeAsync(3_599_999);
   expect(renew).not.toHaveBeenCalled();
@@ -42,4 +49,5 @@ test("an hour, and a valid reader goes on", async () => {
   await vi.advanceTimersByTimeAsync(3_600_000);
   expect(await next).toMatchObject({ code: "unauthorized" });
   expect(ended).toHaveBeenCalledOnce();
+  expect(getEventListeners(signal, "abort")).toEqual([]);
 });
