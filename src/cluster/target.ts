@@ -28,6 +28,8 @@ export interface Target {
   readonly members: readonly MemberSpecification[];
   /** How long the client waits for the cluster. */
   readonly timeoutMs: number;
+  /** The longest attempt of a call that may be repeated. Missing: a minute. */
+  readonly maxPatienceMs?: number;
   /** Without it, each call to the leader travels alone. */
   readonly keepAlive?: KeepAlive | undefined;
   /** Called before each attempt at the leader. Throws if none may follow, such as when the caller has lost rights since. */

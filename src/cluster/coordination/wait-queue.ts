@@ -8,6 +8,7 @@ import type { Item, KeySpan, LeaseId, Operation, RangeOperation, TxnOperation, W
 import { deleteOperation, keyHas, oneKey, putOperation, rangeOperation, single } from "../../kv/operations.ts";
 import type { Position } from "../routing/node-call.ts";
 import { exactlyOnce, foundIn, type Repetition, StoreClient, type StoreOutcome } from "../store/store.ts";
+import { defaultTimeoutMs } from "../target.ts";
 
 /** A waiter in the queue. The waiter with the lowest token is first: it holds the lock, or leads. */
 export interface Waiter {
@@ -102,9 +103,13 @@ export class WaitQueue {
     this.span = { key: this.prefix, rangeEnd: joined(name, "0") };
   }
 
-  /** The same queue with another timeout. */
+  /** The same queue with a longer timeout. Its calls are short, so their attempts need no longer one. */
   withTimeout(timeoutMs: number): WaitQueue {
-    return new WaitQueue(this.store.withTimeout(timeoutMs), this.name);
+    const { cluster, target } = this.store;
+    return new WaitQueue(
+      new StoreClient(cluster, { ...target, timeoutMs, maxPatienceMs: defaultTimeoutMs }),
+      this.name,
+    );
   }
 
   /** The key of a waiter. */

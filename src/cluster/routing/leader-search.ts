@@ -88,6 +88,8 @@ const patienceFactor = 4;
 const longWriteBytes = 64 * 1024;
 /** No attempt is shorter than a slow commit around the world. */
 const minAttemptMs = 1000;
+/** Otherwise a call that is lost at the end of a long outage would block its request for as long again. */
+const maxPatienceMs = 60_000;
 
 export class LeaderSearch {
   readonly target: Target;
@@ -156,7 +158,8 @@ export class LeaderSearch {
 
   /** How long the next attempt may take; zero or less after the deadline. */
   get attemptMs(): number {
-    const { remainingMs, attemptLimitMs } = this;
+    const { remainingMs } = this;
+    const attemptLimitMs = Math.min(this.attemptLimitMs, this.target.maxPatienceMs ?? maxPatienceMs);
     // No node keeps a long result of a command without a key, so a slow attempt is not given up.
     if (!this.call.repeatable) return remainingMs;
     // Timers take whole milliseconds.
@@ -414,7 +417,11 @@ export class LeaderSearch {
    * hanging node after another. The patience grows, in case they are only slow.
    */
   async withoutSilent(members: MemberSpecification[], failures: readonly Unserved[]): Promise<MemberSpecification[]> {
-    const timeoutMs = Math.min(this.remainingMs, Math.max(firstDiscoveryMs, Math.ceil(this.passedMs / 4)));
+    const timeoutMs = Math.min(
+      this.remainingMs,
+      maxDiscoveryMs,
+      Math.max(firstDiscoveryMs, Math.ceil(this.passedMs / 4)),
+    );
     if (timeoutMs <= 0 || !maySearch()) return members;
     // The calls of a crowd would keep slow nodes from their heartbeats.
     const isAsking = this.view.may("findSilent");
