@@ -1,5 +1,6 @@
 /** Reads the body of an import, and after a refusal its rest. */
 
+import { whileArriving } from "../api/body/arrival.ts";
 import { declaresDeflate, decodedChunks } from "../api/body/body-text.ts";
 import { memoryOf } from "../api/body/request-memory.ts";
 import { type ChunkReader, chunkReader } from "../cluster/streams/chunk-reader.ts";
@@ -26,11 +27,11 @@ export class Upload {
   /** For a body that `text` has begun to read, this does what `discardBody` does. */
   async discardRest(): Promise<void> {
     memoryOf(this.request).releaseBody();
-    try {
+    const readAll = async (): Promise<void> => {
       while ((await this.lastRead) !== undefined) this.lastRead = this.reader?.read();
-    } catch {
-      // The client has left.
-    }
+    };
+    // The client may leave, or stall.
+    await whileArriving(this.request, 0, readAll).catch(() => undefined);
   }
 
   private keptOpen(body: ReadableStream<Uint8Array>): ReadableStream<Uint8Array> {

@@ -30,7 +30,9 @@ const maxParts = {
   bodies: 0.5,
   /** The same for short bodies, which must not wait behind long ones. */
   shortBodies: 0.2,
-  /** The same for imports, restores and backups, which take too long to wait behind. */
+  /** Requests whose body has not arrived within their timeout. They never wait. */
+  lateBodies: 0.2,
+  /** As `bodies`, for imports, restores and backups, which take too long to wait behind. */
   imports: 0.3,
   /** The same for requests that wait for a lock or an election, which can take any time. */
   waiters: 0.3,

@@ -4,6 +4,7 @@ import { maxValueBytes } from "../../kv/limits.ts";
 import { ApiError } from "../../cluster/errors.ts";
 import { type ChunkReader, chunkReader } from "../../cluster/streams/chunk-reader.ts";
 import { smallBytes } from "../../support/memory.ts";
+import { whileArriving } from "./arrival.ts";
 import { bodyCopies, freeBodyBytes, memoryOf, type RequestMemory } from "./request-memory.ts";
 
 /** The limit, and the message of the error beyond it. */
@@ -17,6 +18,9 @@ const valueLimit: BodyLimit = {
   message: `A value must be at most ${maxValueBytes} bytes long.`,
 };
 
+/** The buffers of a streamed body before it counts as a long one. */
+const startBytes = 1.5 * smallBytes;
+
 export const endedEarly = "The body ended early or could not be read.";
 
 /**
@@ -28,16 +32,19 @@ export async function readBody(request: Request, limit = valueLimit): Promise<Ui
   if (length > limit.maxBytes) throw tooLarge(limit);
   if (length <= smallBytes) {
     // HTTP ends the body at its Content-Length, so it is safe to read all of it at once.
-    const bytes = new Uint8Array(await request.arrayBuffer().catch(() => unreadable(endedEarly)));
+    const read = (): Promise<ArrayBuffer> => request.arrayBuffer().catch(() => unreadable(endedEarly));
+    const bytes = new Uint8Array(await whileArriving(request, length, read));
     if (bytes.length > limit.maxBytes) throw tooLarge(limit);
     return isCountedAsShort(bytes) ? await counted(request, bytes) : bytes;
   }
   if (request.body === null) return new Uint8Array(0);
   const memory = memoryOf(request);
   const body = request.body as ReadableStream<Uint8Array>;
-  // Most bodies without a length are short, and need no buffer of their own.
-  const chunks = chunksOf(body, endedEarly, memory, Number.isNaN(length) ? plainReader(body) : chunkReader(body));
-  const bytes = await gather(chunks, limit, memory, Number.isNaN(length) ? undefined : length);
+  const bytes = await whileArriving(request, startBytes, () => {
+    // Most bodies without a length are short, and need no buffer of their own.
+    const chunks = chunksOf(body, endedEarly, memory, Number.isNaN(length) ? plainReader(body) : chunkReader(body));
+    return gather(chunks, limit, memory, Number.isNaN(length) ? undefined : length);
+  });
   return isCountedAsShort(bytes) ? await counted(request, bytes) : bytes;
 }
 
@@ -63,7 +70,10 @@ export async function discardBody(request: Request): Promise<void> {
   const length = Number(headers.get("content-length") ?? 0);
   if (body === null || bodyUsed || length < 1 || length > maxDiscardedBytes || headers.has("expect")) return;
   const reader = (body as ReadableStream<Uint8Array>).getReader();
-  while (!(await reader.read().catch(() => ({ done: true }))).done);
+  const readAll = async (): Promise<void> => {
+    while (!(await reader.read()).done);
+  };
+  await whileArriving(request, 0, readAll).catch(() => undefined);
 }
 
 /** Refuses a compressed value, because values are stored as they are sent. */

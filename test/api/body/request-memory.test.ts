@@ -60,7 +60,7 @@ test.each([
 
 test.each([
   ["GET", "/v1/kv", {}],
-  ["POST", "/v3/kv/range", { body: '{"key":"YQ=="}' }],
+  ["POST", "/v3/kv/range", { body: '{"key":"YQ=="}', headers: { "content-length": "14" } }],
 ])("%s %s gets 429 while too many requests are open, until these lapse", async (method, path, sent) => {
   const [{ requests }, client] = [useBudget(), new TestClient()];
   const status = async (): Promise<number> => (await client.send(method, path, sent)).status;

@@ -1,0 +1,26 @@
+/** Tests the memory of bodies that stall. */
+
+import { expect, onTestFinished, test, vi } from "vitest";
+import { readBody } from "../../../src/api/body/body.ts";
+import { useBudget } from "../../support/use-budget.ts";
+
+test.each([{}, { "content-length": "16000" }])(
+  "with %o, only as many outlast their timeout as fit",
+  async (headers) => {
+    vi.useFakeTimers();
+    onTestFinished(() => void vi.useRealTimers());
+    const [budget, resumed] = [useBudget(400_000), Promise.withResolvers<void>()];
+    const outcomes = [1, 2, 3].map(() => {
+      const body = new ReadableStream({ start: (controller) => resumed.promise.then(() => controller.close()) });
+      const request = new Request("http://localhost/", { method: "PUT", headers, body, duplex: "half" } as never);
+      return readBody(request).then(() => "read", String);
+    });
+    expect(budget.requests.bytes).toBeGreaterThanOrEqual(3 * 16_000);
+    await vi.advanceTimersByTimeAsync(600_000);
+    expect(await outcomes[2]).toContain("too slowly");
+    expect(budget.usedBytes("lateBodies")).toBeGreaterThan(2 * 16_000);
+    resumed.resolve();
+    expect(await Promise.all(outcomes.slice(0, 2))).toEqual(["read", "read"]);
+    expect([budget.requests.bytes, budget.usedBytes("lateBodies")]).toEqual([0, 0]);
+  },
+);
