@@ -28,7 +28,7 @@ export class Upload {
   async discardRest(): Promise<void> {
     memoryOf(this.request).releaseBody();
     const readAll = async (): Promise<void> => {
-      while ((await this.lastRead) !== undefined) this.lastRead = this.reader?.read();
+      while ((await this.lastRead) !== undefined) this.lastRead = this.reader?.read(0);
     };
     // The client may leave, or stall.
     await whileArriving(this.request, 0, readAll).catch(() => undefined);

@@ -19,7 +19,7 @@ const valueLimit: BodyLimit = {
 };
 
 /** The buffers of a streamed body before it counts as a long one. */
-const startBytes = 1.5 * smallBytes;
+const startBytes = { withLength: 3 * smallBytes, withoutLength: 1.5 * smallBytes } as const;
 
 export const endedEarly = "The body ended early or could not be read.";
 
@@ -40,11 +40,15 @@ export async function readBody(request: Request, limit = valueLimit): Promise<Ui
   if (request.body === null) return new Uint8Array(0);
   const memory = memoryOf(request);
   const body = request.body as ReadableStream<Uint8Array>;
-  const bytes = await whileArriving(request, startBytes, () => {
-    // Most bodies without a length are short, and need no buffer of their own.
-    const chunks = chunksOf(body, endedEarly, memory, Number.isNaN(length) ? plainReader(body) : chunkReader(body));
-    return gather(chunks, limit, memory, Number.isNaN(length) ? undefined : length);
-  });
+  const bytes = await whileArriving(
+    request,
+    Number.isNaN(length) ? startBytes.withoutLength : startBytes.withLength,
+    () => {
+      // Most bodies without a length are short, and need no buffer of their own.
+      const chunks = chunksOf(body, endedEarly, memory, Number.isNaN(length) ? plainReader(body) : chunkReader(body));
+      return gather(chunks, limit, memory, Number.isNaN(length) ? undefined : length);
+    },
+  );
   return isCountedAsShort(bytes) ? await counted(request, bytes) : bytes;
 }
 
@@ -153,7 +157,8 @@ export async function* chunksOf(
 ): AsyncGenerator<Uint8Array, void> {
   try {
     for (;;) {
-      const next = reader.read().catch(() => unreadable(cause));
+      // The buffer grows only for a body that counts, and not for one that waits or was refused.
+      const next = reader.read(memory?.holdsBody === false ? 0 : undefined).catch(() => unreadable(cause));
       const chunk = await (memory?.receive(next) ?? next);
       if (chunk === undefined) return;
       yield chunk.slice();

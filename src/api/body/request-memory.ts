@@ -99,6 +99,10 @@ export class RequestMemory implements AnswerHolder {
     if (bytes > 0) await this.reserve(this.bodyBytes);
   }
 
+  get holdsBody(): boolean {
+    return (this.body?.bytes ?? 0) > 0;
+  }
+
   releaseBody(): void {
     this.body?.release();
     this.shortBody?.release();

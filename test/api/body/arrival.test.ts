@@ -2,6 +2,7 @@
 
 import { expect, onTestFinished, test, vi } from "vitest";
 import { readBody } from "../../../src/api/body/body.ts";
+import { memoryOf } from "../../../src/api/body/request-memory.ts";
 import { useBudget } from "../../support/use-budget.ts";
 
 test.each([{}, { "content-length": "16000" }])(
@@ -24,3 +25,18 @@ test.each([{}, { "content-length": "16000" }])(
     expect([budget.requests.bytes, budget.usedBytes("lateBodies")]).toEqual([0, 0]);
   },
 );
+
+test("the rest of a refused body is read with a small buffer", async () => {
+  useBudget(400_000).share("bodies").hold(200_000, Number.POSITIVE_INFINITY);
+  const sizes: number[] = [];
+  const pull = (controller: ReadableByteStreamController) => {
+    const { byteLength } = controller.byobRequest!.view!;
+    if (sizes.push(byteLength) === 10) controller.close();
+    controller.byobRequest!.respond(sizes.length === 10 ? 0 : byteLength);
+  };
+  const [body, headers] = [new ReadableStream({ type: "bytes", pull }), { "content-length": "1000000" }];
+  const request = new Request("http://localhost/", { method: "PUT", headers, body, duplex: "half" } as never);
+  memoryOf(request).waitMs = 1;
+  await expect(readBody(request)).rejects.toMatchObject({ code: "overloaded" });
+  expect([sizes.length, Math.max(...sizes)]).toEqual([10, 16_384]);
+});
