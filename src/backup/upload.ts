@@ -1,6 +1,6 @@
 /** Reads the body of an import, and after a refusal its rest. */
 
-import { whileArriving } from "../api/body/arrival.ts";
+import { whileArriving, whileDiscarding } from "../api/body/arrival.ts";
 import { declaresDeflate, decodedChunks } from "../api/body/body-text.ts";
 import { memoryOf } from "../api/body/request-memory.ts";
 import { type ChunkReader, chunkReader } from "../cluster/streams/chunk-reader.ts";
@@ -30,16 +30,16 @@ export class Upload {
     const readAll = async (): Promise<void> => {
       while ((await this.lastRead) !== undefined) this.lastRead = this.reader?.read(0);
     };
-    // The client may leave, or stall.
-    await whileArriving(this.request, 0, readAll).catch(() => undefined);
+    await whileDiscarding(this.request, readAll);
   }
 
   private keptOpen(body: ReadableStream<Uint8Array>): ReadableStream<Uint8Array> {
     const reader = chunkReader(body);
     this.reader = reader;
     const pull = async (controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> => {
-      this.lastRead = reader.read();
-      const chunk = await this.lastRead;
+      const read = (): Promise<Uint8Array | undefined> => (this.lastRead = reader.read());
+      // The shortest imports have no share by which a stalled client would be noticed.
+      const chunk = await (memoryOf(this.request).holdsBody ? read() : whileArriving(this.request, 0, read));
       if (chunk === undefined) controller.close();
       else controller.enqueue(chunk);
     };

@@ -16,9 +16,9 @@ export function whileArriving<Value>(
   request: Request,
   bufferBytes: number,
   read: () => Promise<Value>,
+  patienceMs = Math.max(memoryOf(request).waitMs, maxLagMs),
 ): Promise<Value> {
   const [budget, memory] = [isolate.memory(), memoryOf(request)];
-  const patienceMs = Math.max(memory.waitMs, maxLagMs);
   const slot = bufferBytes > freeBytes ? budget.requests.enter(patienceMs, bufferBytes) : undefined;
   if (slot === null) return Promise.reject(outOfMemory());
   const { promise, resolve, reject } = Promise.withResolvers<Value>();
@@ -39,4 +39,12 @@ export function whileArriving<Value>(
   };
   read().finally(end).then(resolve, reject);
   return promise;
+}
+
+/** A refused request has no slot, so its body is late after this time. */
+const maxUncountedMs = 500;
+
+/** The same for the rest of a refused body. Ends without an error if its client leaves, or if there is no memory to wait for it. */
+export async function whileDiscarding(request: Request, readAll: () => Promise<void>): Promise<void> {
+  await whileArriving(request, 0, readAll, maxUncountedMs).catch(() => undefined);
 }

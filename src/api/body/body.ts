@@ -4,7 +4,7 @@ import { maxValueBytes } from "../../kv/limits.ts";
 import { ApiError } from "../../cluster/errors.ts";
 import { type ChunkReader, chunkReader } from "../../cluster/streams/chunk-reader.ts";
 import { smallBytes } from "../../support/memory.ts";
-import { whileArriving } from "./arrival.ts";
+import { whileArriving, whileDiscarding } from "./arrival.ts";
 import { bodyCopies, freeBodyBytes, memoryOf, type RequestMemory } from "./request-memory.ts";
 
 /** The limit, and the message of the error beyond it. */
@@ -77,7 +77,7 @@ export async function discardBody(request: Request): Promise<void> {
   const readAll = async (): Promise<void> => {
     while (!(await reader.read()).done);
   };
-  await whileArriving(request, 0, readAll).catch(() => undefined);
+  await whileDiscarding(request, readAll);
 }
 
 /** Refuses a compressed value, because values are stored as they are sent. */
@@ -158,7 +158,10 @@ export async function* chunksOf(
   try {
     for (;;) {
       // The buffer grows only for a body that counts, and not for one that waits or was refused.
-      const next = reader.read(memory?.holdsBody === false ? 0 : undefined).catch(() => unreadable(cause));
+      const next = reader.read(memory?.holdsBody === false ? 0 : undefined).catch((error: unknown) => {
+        if (error instanceof ApiError) throw error;
+        return unreadable(cause);
+      });
       const chunk = await (memory?.receive(next) ?? next);
       if (chunk === undefined) return;
       yield chunk.slice();

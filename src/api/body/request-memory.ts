@@ -26,6 +26,8 @@ export const freeBodyBytes = 4096;
 /** A short body has arrived when it waits. */
 const maxWaitingBodies = 1000;
 
+const slotRenewalMs = 5000;
+
 const memories = new WeakMap<Request, RequestMemory>();
 
 export function memoryOf(request: Request): RequestMemory {
@@ -73,6 +75,19 @@ export class RequestMemory implements AnswerHolder {
     this.slot ??= enterAs(this.caller, isolate.memory().requests, this.waitMs, requestBytesFor(url));
     if (this.slot !== null) return;
     throw new ApiError("overloaded", "Too many requests are open in this Worker. Try again later.");
+  }
+
+  /** Renews the slot until the response, for a request of several steps that each have a timeout. */
+  outlastTimeout(): void {
+    const { slot } = this;
+    if (slot === null) return;
+    slot.renew(2 * slotRenewalMs);
+    const timer = setInterval(() => slot.renew(2 * slotRenewalMs), slotRenewalMs);
+    const release = (): void => {
+      clearInterval(timer);
+      slot.release();
+    };
+    this.slot = { ...slot, release };
   }
 
   /** Takes memory for the body, in place of the former amount. Throws `overloaded` if none becomes free in time. */

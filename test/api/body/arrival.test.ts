@@ -1,8 +1,9 @@
 /** Tests the memory of bodies that stall. */
 
 import { expect, onTestFinished, test, vi } from "vitest";
-import { readBody } from "../../../src/api/body/body.ts";
+import { discardBody, readBody } from "../../../src/api/body/body.ts";
 import { memoryOf } from "../../../src/api/body/request-memory.ts";
+import { Upload } from "../../../src/backup/upload.ts";
 import { useBudget } from "../../support/use-budget.ts";
 
 test.each([{}, { "content-length": "16000" }])(
@@ -39,4 +40,35 @@ test("the rest of a refused body is read with a small buffer", async () => {
   memoryOf(request).waitMs = 1;
   await expect(readBody(request)).rejects.toMatchObject({ code: "overloaded" });
   expect([sizes.length, Math.max(...sizes)]).toEqual([10, 16_384]);
+});
+
+function stalledWithoutRoom() {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const budget = useBudget(400_000);
+  budget.share("lateBodies").hold(80_000, Number.POSITIVE_INFINITY);
+  const init = { method: "POST", headers: { "content-length": "100" }, body: new ReadableStream(), duplex: "half" };
+  const request = new Request("http://localhost/", init as never);
+  memoryOf(request).waitMs = 60_000;
+  return { budget, request };
+}
+
+test("a refusal does not wait for its body without memory", async () => {
+  const ended = vi.fn<() => void>();
+  void discardBody(stalledWithoutRoom().request).then(ended);
+  await vi.advanceTimersByTimeAsync(500);
+  expect(ended).toHaveBeenCalledOnce();
+});
+
+test("a short import that stalls is refused, and counts until its response", async () => {
+  const { budget, request } = stalledWithoutRoom();
+  memoryOf(request).enter();
+  memoryOf(request).outlastTimeout();
+  const outcome = new Upload(request).text("no text").next().catch(String);
+  await vi.advanceTimersByTimeAsync(120_000);
+  expect(await outcome).toContain("too slowly");
+  budget.requests.lapseBy(Date.now());
+  expect(budget.requests.bytes).toBeGreaterThan(0);
+  memoryOf(request).respond(new Response(), false);
+  expect([budget.requests.bytes, vi.getTimerCount()]).toEqual([0, 0]);
 });
