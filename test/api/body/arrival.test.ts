@@ -48,7 +48,7 @@ function stalledWithoutRoom() {
   const budget = useBudget(400_000);
   budget.share("lateBodies").hold(80_000, Number.POSITIVE_INFINITY);
   const init = { method: "POST", headers: { "content-length": "100" }, body: new ReadableStream(), duplex: "half" };
-  const request = new Request("http://localhost/", init as never);
+  const request = new Request("http://localhost/", init);
   memoryOf(request).waitMs = 60_000;
   return { budget, request };
 }
