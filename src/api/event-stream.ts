@@ -60,7 +60,11 @@ export function eventStreamResponse(
   const sendAll = async (): Promise<void> => {
     // Sends the first bytes at once, because the first event may take long.
     await body.send(`retry: ${retryMs}\n\n`);
-    while (!end.signal.aborted) await events.next().catch(failure).then(send);
+    try {
+      while (!end.signal.aborted) await events.next().then(send);
+    } catch (error) {
+      await send(failure(error));
+    }
   };
   void sendAll().finally(() => void body.close());
   return new Response(body.readable, { headers });
