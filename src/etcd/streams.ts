@@ -37,17 +37,12 @@ export async function lineStream(serve: Serve, headers: HeadersInit): Promise<Re
 
 /** What a stream takes with its free messages and one call under way. */
 const streamBytes = 20 * 1024;
-const renewalMs = 5000;
 
 /** Counts a stream of requests among the open watches, and returns the function that ends that. Throws if too many are open. */
 export function enterStream(access: Access | undefined): () => void {
-  const slot = enterAs(access, isolate.memory().watches, 3 * renewalMs, streamBytes);
+  const slot = enterAs(access, isolate.memory().watches, streamBytes);
   if (slot === null) throw new ApiError("overloaded", "Too many streams are open in this Worker. Try again later.");
-  const timer = setInterval(() => slot.renew(3 * renewalMs), renewalMs);
-  return () => {
-    clearInterval(timer);
-    slot.release();
-  };
+  return () => slot.release();
 }
 
 export type ServeSocket = (requests: AsyncIterable<unknown>, send: Send<string>, signal: AbortSignal) => Promise<void>;

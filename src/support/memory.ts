@@ -110,6 +110,8 @@ export interface AnswerHolder {
   holdAnswer(share: Share | undefined): void;
   /** A share of `values` that lasts until the response. */
   valueShare?(): Share;
+  /** Takes the request out of the open ones, because it now counts among the watches. */
+  leaveRequests?(): void;
 }
 
 /** An answer is in the Worker's memory this many times: as bytes, as text, and as JSON. */
@@ -160,14 +162,17 @@ export function watchBytesFor(kind: keyof typeof watchBytes, keyBytes: number): 
   return watchBytes[kind] + 6 * Math.max(0, keyBytes - 64);
 }
 
+/** Watches stay for hours, so they are renewed less often. */
+const slotLeaseMs = { requests: 10_000, watches: 30_000 } as const;
+
 /** A body of any size fits beside slots of this size, and a body of this size beside any slots. */
 const modestBytes = 16 * mebibyte;
 
 export class MemoryBudget {
   /** The requests without a response. */
-  readonly requests: Slots = new Slots(this, maxOpenRequests * requestBytes, requestBytes);
+  readonly requests: Slots = new Slots(this, maxOpenRequests * requestBytes, requestBytes, slotLeaseMs.requests);
   /** The watches that pass through the Worker, by their `watchBytes`. */
-  readonly watches: Slots = new Slots(this, maxWatchesBytes, watchBytes.plain);
+  readonly watches: Slots = new Slots(this, maxWatchesBytes, watchBytes.plain, slotLeaseMs.watches);
   readonly limitBytes: number;
   private readonly pools = new Map<MemoryUse, Pool>();
   private totalBytes = 0;

@@ -1,9 +1,8 @@
-/** Counts the memory of work that is open by the thousand, without the timers of shares, which would slow down each request. */
+/** Counts the memory of work that is open by the thousand, such as requests and watches. */
 
-/** The place of a request or a watch among the open ones. */
+/** A request or a watch among the open ones. It counts until it is released, or the platform has ended its request. */
 export interface Slot {
-  /** Counts it for this long from now, even if it has lapsed. */
-  renew(forMs: number): void;
+  /** Call it in the request that has entered. */
   release(): void;
 }
 
@@ -34,30 +33,35 @@ export class Slots {
   private readonly budget: Budget;
   private readonly maxBytes: number;
   private readonly usualBytes: number;
+  private readonly leaseMs: number;
 
-  constructor(budget: Budget, maxBytes: number, usualBytes: number) {
+  /** @param leaseMs how long a slot counts at most after the platform has ended its request without notice */
+  constructor(budget: Budget, maxBytes: number, usualBytes: number, leaseMs: number) {
+    this.leaseMs = leaseMs;
     this.budget = budget;
     this.maxBytes = maxBytes;
     this.usualBytes = usualBytes;
   }
 
-  /**
-   * Returns null if too much is open.
-   *
-   * @param forMs how long the slot counts at most, because the platform may end its request without notice
-   */
-  enter(forMs: number, bytes = this.usualBytes, shared?: Shared): Slot | null {
+  /** Returns null if too much is open. */
+  enter(bytes = this.usualBytes, shared?: Shared): Slot | null {
     const addedBytes = bytes + (shared === undefined || this.references.has(shared) ? 0 : shared.bytes);
     if (!this.fits(addedBytes)) this.budget.sweep();
     if (!this.fits(addedBytes)) return null;
     const entry = { bytes, shared, untilMs: 0 };
-    const renew = (durationMs: number): void => {
-      entry.untilMs = Date.now() + durationMs;
+    const renew = (): void => {
+      entry.untilMs = Date.now() + this.leaseMs;
       if (!this.open.has(entry)) this.count(entry, 1);
       this.open.add(entry);
     };
-    renew(forMs);
-    return { renew, release: () => this.release(entry) };
+    renew();
+    // The timer ends with its request.
+    const timer = setInterval(renew, this.leaseMs / 3);
+    const release = (): void => {
+      clearInterval(timer);
+      this.release(entry);
+    };
+    return { release };
   }
 
   lapseBy(nowMs: number): void {

@@ -1,7 +1,10 @@
 /** Tests the memory of requests that go on after their response has begun. */
 
 import { afterEach, expect, test, vi } from "vitest";
-import { maxOpenRequests, maxWatchesBytes, watchBytes } from "../../src/support/memory.ts";
+import { eventStreamResponse } from "../../src/api/event-stream.ts";
+import { WaitQueue } from "../../src/cluster/coordination/wait-queue.ts";
+import { ApiError } from "../../src/cluster/errors.ts";
+import { maxOpenRequests, maxWatchesBytes, requestBytes, watchBytes } from "../../src/support/memory.ts";
 import { patience } from "../support/patience.ts";
 import { useBudget } from "../support/use-budget.ts";
 import { StoreApp } from "./store-client.ts";
@@ -23,7 +26,7 @@ test("the value of a waiter counts until its stream ends", async () => {
 
 test("an isolate that is full of watches refuses further ones until one ends, and serves other requests", async () => {
   const [{ watches }, app] = [useBudget(), new StoreApp()];
-  watches.enter(60_000, maxWatchesBytes - watchBytes.plain);
+  watches.enter(maxWatchesBytes - watchBytes.plain);
   const last = await app.fetch("GET", "watch");
   expect([last.status, (await app.fetch("GET", "watch")).status]).toEqual([200, 429]);
   expect((await app.call("POST", "locks/a")).status).toBe(201);
@@ -31,7 +34,7 @@ test("an isolate that is full of watches refuses further ones until one ends, an
   await vi.waitFor(async () => expect((await app.call("GET", "locks/a")).body["waiting"]).toBe(0), patience);
   await last.body?.cancel();
   expect((await app.fetch("GET", "watch?node=unknown&timeout=20ms")).ok).toBe(false);
-  expect(watches.enter(1, watchBytes.plain)).not.toBeNull();
+  expect(watches.enter(watchBytes.plain)).not.toBeNull();
 });
 
 test("a watch counts as long as its request runs", async () => {
@@ -39,22 +42,22 @@ test("a watch counts as long as its request runs", async () => {
   const [{ watches }, app] = [useBudget(), new StoreApp()];
   await app.fetch("GET", "watch");
   await vi.advanceTimersByTimeAsync(120_000);
-  expect(watches.enter(1, maxWatchesBytes)).toBeNull();
+  expect(watches.enter(maxWatchesBytes)).toBeNull();
   vi.clearAllTimers();
   vi.setSystemTime(Date.now() + 600_000);
-  expect(watches.enter(1, maxWatchesBytes)).not.toBeNull();
+  expect(watches.enter(maxWatchesBytes)).not.toBeNull();
 });
 
 test("watches, requests and shares have one budget", () => {
   const budget = useBudget();
   const mebibyte = 1024 * 1024;
-  const watches = budget.watches.enter(60_000, maxWatchesBytes);
+  const watches = budget.watches.enter(maxWatchesBytes);
   expect(budget.allowedBytes("bodies")).toBe(16 * mebibyte);
   budget.share("bodies").hold(16 * mebibyte);
-  expect(budget.requests.enter(60_000, 8 * mebibyte)).not.toBeNull();
-  expect(budget.requests.enter(60_000)).toBeNull();
+  expect(budget.requests.enter(8 * mebibyte)).not.toBeNull();
+  expect(budget.requests.enter()).toBeNull();
   watches?.release();
-  expect(budget.requests.enter(60_000)).not.toBeNull();
+  expect(budget.requests.enter()).not.toBeNull();
 });
 
 test("an observer of a medium value counts", async () => {
@@ -74,7 +77,7 @@ test("a watch counts with its keys", async () => {
 
 test("a request counts with its URL", async () => {
   const [{ requests }, app] = [useBudget(), new StoreApp()];
-  for (let count = 1; count < maxOpenRequests; count += 1) requests.enter(60_000);
+  for (let count = 1; count < maxOpenRequests; count += 1) requests.enter();
   expect((await app.fetch("GET", `kv?prefix=${"k".repeat(2000)}`)).status).toBe(429);
   expect((await app.fetch("GET", "kv?prefix=k")).status).toBe(200);
 });
@@ -82,19 +85,67 @@ test("a request counts with its URL", async () => {
 test.each(["bodies", "imports"] as const)("a single share of %s can't have the memory of open watches", async (use) => {
   const budget = useBudget();
   const [share, sleep] = [budget.share(use), vi.fn<() => Promise<void>>()];
-  const watches = budget.watches.enter(60_000, maxWatchesBytes);
+  const watches = budget.watches.enter(maxWatchesBytes);
   expect([share.fits(16e6), share.fits(30e6), await share.take(30e6, 100, sleep)]).toEqual([true, false, false]);
   expect(sleep).not.toHaveBeenCalled();
   watches?.release();
-  budget.watches.enter(60_000, 1000 * watchBytes.plain);
+  budget.watches.enter(1000 * watchBytes.plain);
   expect(share.fits(100e6)).toBe(true);
 });
 
 test("a stream of renewals counts among the watches until it ends", async () => {
   const [{ watches }, app] = [useBudget(), new StoreApp()];
   const renew = () => app.fetch("POST", "groups/default/v3/lease/keepalive", { body: '{"ID":1}' });
-  const others = watches.enter(60_000, maxWatchesBytes);
+  const others = watches.enter(maxWatchesBytes);
   expect((await renew()).status).toBe(429);
   others?.release();
   expect([await (await renew()).text(), watches.bytes]).toEqual([expect.stringContaining('"ID":"1"'), 0]);
+});
+
+test.each([{}, headers])("with %o, a waiter counts as one watch, and no longer as a request", async (sent) => {
+  const [{ requests, watches }, app] = [useBudget(), new StoreApp()];
+  const { token } = (await app.call("POST", "locks/a")).body;
+  const waiting = app.fetch("POST", "locks/a?wait=1m", { headers: sent });
+  await vi.waitFor(() => expect([requests.bytes, watches.bytes]).toEqual([0, watchBytes.stateful]), patience);
+  await app.call("DELETE", `locks/a?token=${String(token)}`);
+  expect(await (await waiting).text()).toContain('"token"');
+  await vi.waitFor(() => expect([requests.bytes, watches.bytes]).toEqual([0, 0]), patience);
+});
+
+test("a streamed request for a lock counts after its response has begun", async () => {
+  const [{ requests }, app, entered] = [useBudget(), new StoreApp(), Promise.withResolvers<never>()];
+  const enter = vi.spyOn(WaitQueue.prototype, "enter").mockReturnValue(entered.promise);
+  const response = await app.fetch("POST", "locks/a?wait=1m", { headers });
+  enter.mockRestore();
+  expect(requests.bytes).toBe(requestBytes);
+  entered.reject(new ApiError("unavailable", "No leader."));
+  expect([await response.text(), requests.bytes]).toEqual([expect.stringContaining("event: failure"), 0]);
+});
+
+test("an observer reports the next leader although the isolate is full", async () => {
+  const [{ requests, watches }, app] = [useBudget(), new StoreApp()];
+  const { token } = (await app.call("POST", "elections/e/campaign")).body;
+  const reader = (await app.fetch("GET", "elections/e/observe")).body!.pipeThrough(new TextDecoderStream()).getReader();
+  vi.spyOn(watches, "enter").mockReturnValue(null);
+  vi.spyOn(requests, "enter")
+    .mockReturnValue(null)
+    .mockReturnValueOnce({ release() {} });
+  expect((await app.call("POST", `elections/e/resign?token=${String(token)}`)).status).toBe(200);
+  let text = "";
+  while (text.split("event: ").length < 3) text += (await reader.read()).value;
+  expect(text).not.toContain("failure");
+  await reader.cancel();
+  await vi.waitFor(() => expect(watches.bytes).toBe(0), patience);
+});
+
+test("a deletion counts while its body arrives", async () => {
+  const [{ requests }, app] = [useBudget(), new StoreApp()];
+  requests.enter(maxOpenRequests * requestBytes);
+  expect((await app.fetch("DELETE", "kv/a", { body: "x", headers: { "content-length": "1" } })).status).toBe(429);
+});
+
+test("a stream ends after its failure, and stops its source", async () => {
+  const [end, next] = [new AbortController(), () => Promise.reject(new ApiError("unavailable", "No node."))];
+  const text = await eventStreamResponse({ next }, end, undefined).text();
+  expect([text.match(/event: failure/g)?.length, end.signal.aborted]).toEqual([1, true]);
 });

@@ -63,7 +63,7 @@ test.each<[string, "bodies" | "shortBodies", (store: StoreClient) => Promise<unk
 
 test("a call is refused while too many are open", async () => {
   const [{ requests }, store] = [useBudget(), storeOf(new FakeNamespace(), 60_000)];
-  for (let count = 1; count < maxOpenRequests; count += 1) requests.enter(60_000);
+  for (let count = 1; count < maxOpenRequests; count += 1) requests.enter();
   const call = () => holdingAnswers(store, (held) => list(held, {}));
   const last = call();
   await expect(call()).rejects.toMatchObject({ code: "overloaded", ambiguous: false });

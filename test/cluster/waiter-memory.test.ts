@@ -46,11 +46,16 @@ test("streamed requests and observers count until their call has ended, even wit
   memory.enter();
   memory.keepUntil(call.promise);
   memory.respond(new Response(), false);
-  const queue = { store: { target: { timeoutMs: 60_000 } }, first: () => call.promise };
+  const queue = {
+    store: { target: { timeoutMs: 60_000 } },
+    span: { key: Uint8Array.of(1) },
+    first: () => call.promise,
+  };
   const observed = observe(queue as never, end.signal).next();
   end.abort();
-  expect(isolate.memory().requests.bytes).toBe(2 * requestBytes);
+  const { requests, watches } = isolate.memory();
+  expect([requests.bytes, watches.bytes]).toEqual([requestBytes, watchBytes.stateful]);
   call.reject(new Error("no leader"));
   await expect(observed).rejects.toThrow("no leader");
-  expect(isolate.memory().requests.bytes).toBe(0);
+  expect([requests.bytes, watches.bytes]).toEqual([0, 0]);
 });

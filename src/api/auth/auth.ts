@@ -57,7 +57,7 @@ export class Authorizer {
         const advice = "Send a token in the header Authorization, or list the origin in RAFT_ACCESS.origins.";
         throw new ApiError("forbidden", `A page of another origin may not use your sign-in. ${advice}`);
       }
-      return await asOpenRequest(request.url + jwt, defaultTimeoutMs, () => authorizeJwt(jwt, settings));
+      return await asOpenRequest(request.url + jwt, () => authorizeJwt(jwt, settings));
     }
     // An open server ignores the tokens of other deployments. But it must not allow everything for a mistyped one.
     if (given !== undefined && (first !== undefined || resemblesToken(given))) {

@@ -19,7 +19,7 @@ export function whileArriving<Value>(
   patienceMs = Math.max(memoryOf(request).waitMs, maxLagMs),
 ): Promise<Value> {
   const [budget, memory] = [isolate.memory(), memoryOf(request)];
-  const slot = bufferBytes > freeBytes ? budget.requests.enter(patienceMs, bufferBytes) : undefined;
+  const slot = bufferBytes > freeBytes ? budget.requests.enter(bufferBytes) : undefined;
   if (slot === null) return Promise.reject(outOfMemory());
   const { promise, resolve, reject } = Promise.withResolvers<Value>();
   let late: Share | undefined;

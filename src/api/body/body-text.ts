@@ -29,7 +29,6 @@ type Unicode = "utf-8" | "utf-16le" | "utf-16be";
 export async function readText(request: Request, limit: BodyLimit, builtBytesOf = objectBytes): Promise<string> {
   const isDeflate = declaresDeflate(request.headers);
   const memory = memoryOf(request);
-  memory.enter(request.url);
   const bytes = await readBody(request, limit);
   const compression = compressionOf(bytes, isDeflate);
   const plain =

@@ -30,6 +30,8 @@ export const endedEarly = "The body ended early or could not be read.";
 export async function readBody(request: Request, limit = valueLimit): Promise<Uint8Array> {
   const length = Number(request.headers.get("content-length") ?? Number.NaN);
   if (length > limit.maxBytes) throw tooLarge(limit);
+  const memory = memoryOf(request);
+  memory.enter(request.url);
   if (length <= smallBytes) {
     // HTTP ends the body at its Content-Length, so it is safe to read all of it at once.
     const read = (): Promise<ArrayBuffer> => request.arrayBuffer().catch(() => unreadable(endedEarly));
@@ -38,7 +40,6 @@ export async function readBody(request: Request, limit = valueLimit): Promise<Ui
     return isCountedAsShort(bytes) ? await counted(request, bytes) : bytes;
   }
   if (request.body === null) return new Uint8Array(0);
-  const memory = memoryOf(request);
   const body = request.body as ReadableStream<Uint8Array>;
   const bytes = await whileArriving(
     request,

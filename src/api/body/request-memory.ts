@@ -26,8 +26,6 @@ export const freeBodyBytes = 4096;
 /** A short body has arrived when it waits. */
 const maxWaitingBodies = 1000;
 
-const slotRenewalMs = 5000;
-
 const memories = new WeakMap<Request, RequestMemory>();
 
 export function memoryOf(request: Request): RequestMemory {
@@ -69,25 +67,17 @@ export class RequestMemory implements AnswerHolder {
   /** How long the response has had nothing to send since the last answer, apart from the present pause. */
   private idleMs = 0;
   private slot: Slot | null = null;
+  private outlastsResponse = false;
 
-  /** Counts this request among the open ones, once. Throws `overloaded` if there are too many. */
+  /** Counts this request among the open ones until its response, once. Throws `overloaded` if there are too many. */
   enter(url = ""): void {
-    this.slot ??= enterAs(this.caller, isolate.memory().requests, this.waitMs, requestBytesFor(url));
+    this.slot ??= enterAs(this.caller, isolate.memory().requests, requestBytesFor(url));
     if (this.slot !== null) return;
     throw new ApiError("overloaded", "Too many requests are open in this Worker. Try again later.");
   }
 
-  /** Renews the slot until the response, for a request of several steps that each have a timeout. */
-  outlastTimeout(): void {
-    const { slot } = this;
-    if (slot === null) return;
-    slot.renew(2 * slotRenewalMs);
-    const timer = setInterval(() => slot.renew(2 * slotRenewalMs), slotRenewalMs);
-    const release = (): void => {
-      clearInterval(timer);
-      slot.release();
-    };
-    this.slot = { ...slot, release };
+  leaveRequests(): void {
+    this.slot?.release();
   }
 
   /** Takes memory for the body, in place of the former amount. Throws `overloaded` if none becomes free in time. */
@@ -128,7 +118,8 @@ export class RequestMemory implements AnswerHolder {
   /** Counts the request and its body until work has ended that outlasts the start of the response, and even its client. */
   keepUntil(work: Promise<unknown>): void {
     const held = [this.slot, this.body, this.shortBody];
-    [this.slot, this.body, this.shortBody] = [null, null, null];
+    [this.body, this.shortBody] = [null, null];
+    this.outlastsResponse = true;
     const release = (): void => {
       for (const part of held) part?.release();
     };
@@ -173,7 +164,7 @@ export class RequestMemory implements AnswerHolder {
 
   /** A response that was built from a large answer counts until its client has read it. */
   respond(response: Response, isHead: boolean): Response {
-    this.slot?.release();
+    if (!this.outlastsResponse) this.leaveRequests();
     this.value?.release();
     const isForResponse = this.use === "exports" || this.use === "surveys";
     if (!isForResponse || !response.ok) this.releaseBody();
@@ -221,7 +212,7 @@ export class RequestMemory implements AnswerHolder {
   }
 
   end(): void {
-    this.slot?.release();
+    if (!this.outlastsResponse) this.leaveRequests();
     this.value?.release();
     this.phase = "ended";
     this.wait = null;

@@ -216,6 +216,6 @@ export function quotaBytesOf({ quota }: Origin): number {
 }
 
 /** Counts open work with the rights of its caller. Returns null if too much is open. */
-export function enterAs(access: Access | undefined, slots: Slots, forMs: number, bytes: number): Slot | null {
-  return slots.enter(forMs, bytes + (access?.memory?.callBytes ?? 0), access?.memory);
+export function enterAs(access: Access | undefined, slots: Slots, bytes: number): Slot | null {
+  return slots.enter(bytes + (access?.memory?.callBytes ?? 0), access?.memory);
 }

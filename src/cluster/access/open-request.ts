@@ -8,12 +8,8 @@ import { ApiError } from "../errors.ts";
  *
  * @param text what the request holds meanwhile, such as its URL
  */
-export async function asOpenRequest<Value>(
-  text: string,
-  timeoutMs: number,
-  work: () => Promise<Value>,
-): Promise<Value> {
-  const slot = isolate.memory().requests.enter(timeoutMs, requestBytesFor(text));
+export async function asOpenRequest<Value>(text: string, work: () => Promise<Value>): Promise<Value> {
+  const slot = isolate.memory().requests.enter(requestBytesFor(text));
   if (slot === null) throw new ApiError("overloaded", "Too many requests are open in this Worker. Try again later.");
   return await work().finally(() => slot.release());
 }

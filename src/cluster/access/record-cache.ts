@@ -77,7 +77,7 @@ export abstract class RecordCache<Value> {
   private async loadFor(id: string, context: LookupContext): Promise<Known<Value>> {
     const timeoutMs = Math.max(lookupTimeoutMs, context.timeoutMs ?? 0);
     if (context.urlOfNew === undefined) return await this.load(id, context, timeoutMs);
-    return await asOpenRequest(context.urlOfNew, timeoutMs, () => this.load(id, context, timeoutMs));
+    return await asOpenRequest(context.urlOfNew, () => this.load(id, context, timeoutMs));
   }
 
   private async load(

@@ -3,11 +3,12 @@
 import { equalBytes } from "../../bytes/compare.ts";
 import type { LeaseId } from "../../kv/model.ts";
 import { oneKey } from "../../kv/operations.ts";
+import type { Slot } from "../../support/slots.ts";
 import { pause } from "../../support/time.ts";
 import { ApiError, hasCode, ignoring, storeRefusal } from "../errors.ts";
 import type { Position } from "../routing/node-call.ts";
 import type { StoreClient } from "../store/store.ts";
-import { openWatch, type StoreWatch } from "../watch/store-watch.ts";
+import { enterWatch, openWatch, type StoreWatch } from "../watch/store-watch.ts";
 import { OwnLease } from "./own-lease.ts";
 import type { Contender, EnterResult, QueueMoment, Rank, Waiter, WaitQueue } from "./wait-queue.ts";
 
@@ -104,6 +105,8 @@ async function settle(
 /** The pause after a watch has ended without an event. */
 const pauseMs = 100;
 
+const deletions = { noPut: true, isCounted: true } as const;
+
 /** The leader has just responded. If it takes longer to open a watch, another node does. */
 const leaderOpeningMs = 1000;
 
@@ -141,7 +144,7 @@ async function untilFirst(
 /** Watches one waiter at any node, so a waiter that leaves a long queue wakes few clients. False if the watch ends first. */
 async function awaitDeletion({ store }: WaitQueue, { key }: Waiter, rank: Rank, signal: AbortSignal): Promise<boolean> {
   const from = { revision: rank.revision + 1, events: 0 };
-  const opened = openWatch(store.cluster, store.target, { ...oneKey(key), from, noPut: true, signal });
+  const opened = openWatch(store.cluster, store.target, { ...oneKey(key), ...deletions, from, signal });
   // If the events were compacted, the current state can still be read.
   const watch = await unlessAborted(opened, signal).catch(ignoring("compacted"));
   if (watch === undefined) return false;
@@ -169,7 +172,7 @@ async function watchAtLeader(
   const target = { ...store.target, timeoutMs: leaderOpeningMs };
   let watch: StoreWatch | undefined;
   try {
-    watch = await openWatch(store.cluster, target, { ...span, ...atLeader, from, noPut: true, signal });
+    watch = await openWatch(store.cluster, target, { ...span, ...atLeader, ...deletions, from, signal });
     for (let { before } = rank; ;) {
       const message = await watch.next();
       if (message?.type === "events") {
@@ -231,7 +234,10 @@ async function awaitTurn(
     if (isOwn && hasCode(error, "overloaded")) return entered;
     throw error;
   };
+  let slot: Slot | undefined;
   try {
+    slot = enterWatch(store.target, queue.span);
+    store.target.memory?.leaveRequests?.();
     const patient = queue.withTimeout(Math.max(store.target.timeoutMs, request.waitMs));
     const lease = { isFresh: false };
     const acquired = await untilFirst(patient, waiter, own, AbortSignal.any(signals)).then(
@@ -252,8 +258,9 @@ async function awaitTurn(
   } finally {
     clearTimeout(timer);
     own?.stop();
-    if (!isKept) request.background(queue.abandon(waiter));
-    else if (own !== undefined) request.background(own.dropMargin());
+    const lastStep = isKept ? own?.dropMargin() : queue.abandon(waiter);
+    if (lastStep === undefined) slot?.release();
+    else request.background(lastStep.finally(() => slot?.release()));
   }
 }
 

@@ -4,10 +4,9 @@ import { equalBytes } from "../../bytes/compare.ts";
 import type { KeySpan, WatchEvent } from "../../kv/model.ts";
 import { answerCopies, isolate } from "../../support/memory.ts";
 import { pause } from "../../support/time.ts";
-import { asOpenRequest } from "../access/open-request.ts";
 import { ApiError, hasCode } from "../errors.ts";
 import type { StoreClient } from "../store/store.ts";
-import { openWatch } from "../watch/store-watch.ts";
+import { enterWatch, openWatch } from "../watch/store-watch.ts";
 import { waiterOf, type QueueMoment, type Waiter, type WaitQueue } from "./wait-queue.ts";
 
 export interface Observed extends QueueMoment {
@@ -25,22 +24,29 @@ const freeBytes = 1024;
  * skipped. Ends with the signal. Throws `overloaded` if the isolate has no memory for a value, which stays until the next one.
  */
 export async function* observe(queue: WaitQueue, signal: AbortSignal): AsyncGenerator<Observed, void> {
+  const slot = enterWatch(queue.store.target, queue.span);
   const share = isolate.memory().share("observers");
-  // A reader that has left may never ask for the next value.
-  signal.addEventListener("abort", () => share.release(), { once: true });
+  const release = (): void => {
+    share.release();
+    slot.release();
+  };
   try {
     for await (const observed of changesOf(queue, signal)) {
+      if (signal.aborted) return;
       const length = observed.first?.value.length ?? 0;
       share.release();
-      if (length > freeBytes && !signal.aborted) {
+      if (length > freeBytes) {
         if (!share.fits(answerCopies * length)) throw new ApiError("overloaded", tooManyObservers);
         share.hold(answerCopies * length);
         share.keep();
       }
+      // A reader that has left may never ask for the next value.
+      signal.addEventListener("abort", release);
       yield observed;
+      signal.removeEventListener("abort", release);
     }
   } finally {
-    share.release();
+    release();
   }
 }
 
@@ -49,11 +55,7 @@ const tooManyObservers = "Other observers of large values are using the memory o
 async function* changesOf(queue: WaitQueue, signal: AbortSignal): AsyncGenerator<Observed, void> {
   let told: Waiter | undefined | null = null;
   while (!signal.aborted) {
-    const {
-      waiters: found,
-      revision,
-      position,
-    } = await asOpenRequest("", queue.store.target.timeoutMs, () => queue.first());
+    const { waiters: found, revision, position } = await queue.first();
     const [first] = found;
     if (told === null || told?.modRevision !== first?.modRevision) yield { first, revision, position };
     told = first;
@@ -75,8 +77,8 @@ async function* eventsFrom(
   revision: number,
   signal: AbortSignal,
 ): AsyncGenerator<WatchEvent, void> {
-  const from = { revision, events: 0 };
-  const watch = await openWatch(store.cluster, store.target, { ...span, from, signal }).catch((error: unknown) => {
+  const options = { ...span, from: { revision, events: 0 }, isCounted: true, signal };
+  const watch = await openWatch(store.cluster, store.target, options).catch((error: unknown) => {
     // The events were compacted, but the current state can still be read.
     if (signal.aborted || hasCode(error, "compacted")) return undefined;
     throw error;

@@ -85,8 +85,6 @@ async function open<Stream>(
 export type Admit = (bytes: number, signal: AbortSignal) => Promise<void>;
 
 export class NodeStream {
-  /** Called at each check for silence, until the stream is closed. */
-  onCheck: (() => void) | undefined;
   private readonly reader: ChunkReader;
   private readonly controller: AbortController;
   private readonly parts = new PartsReader(maxMessageBytes);
@@ -148,7 +146,6 @@ export class NodeStream {
   }
 
   private checkSilence(): void {
-    this.onCheck?.();
     if (this.silentChecks !== null) this.silentChecks += 1;
     if ((this.silentChecks ?? 0) > maxSilentChecks) this.cancel();
     else this.timer = this.scheduleCheck();

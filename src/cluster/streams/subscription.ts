@@ -29,8 +29,8 @@ export interface SubscribeOptions extends SubscribeRequest {
   resume(): Uint8Array;
   /** Ends the stream as `return` does. */
   readonly signal?: AbortSignal | undefined;
-  /** The stream renews it, and releases it at its end. */
-  readonly slot?: Slot;
+  /** The stream releases it at its end. */
+  readonly slot?: Slot | undefined;
   /** Runs each opening after the first, for a request with many streams. They tend to fail together. */
   readonly inTurn?: (<Result>(open: () => Promise<Result>) => Promise<Result>) | undefined;
 }
@@ -79,7 +79,6 @@ export class ResumingStream implements MessageStream {
     this.stream = first.opened;
     this.options = options;
     this.reopen = reopen;
-    this.keepSlot();
     const { signal } = options;
     if (signal?.aborted === true) this.stop();
     else signal?.addEventListener("abort", this.onAbort);
@@ -117,12 +116,6 @@ export class ResumingStream implements MessageStream {
     this.openedMs = Date.now();
     // The caller may have stopped while this stream opened.
     if (this.over) opened.cancel();
-    else this.keepSlot();
-  }
-
-  private keepSlot(): void {
-    this.stream.onCheck = () => this.options.slot?.renew(maxBreakMs);
-    this.stream.onCheck();
   }
 
   private stop(): void {

@@ -5,9 +5,10 @@ import type { KeySpan, WatchMessage, WatchRequest } from "../../kv/model.ts";
 import { decodeWatchMessage, encodeWatchRequest } from "../../kv/watch-codec.ts";
 import { promptProgressMs } from "../../kv/watch/watch-limits.ts";
 import { answerCopies, isolate, type Share, watchBytesFor } from "../../support/memory.ts";
+import type { Slot } from "../../support/slots.ts";
 import { pause } from "../../support/time.ts";
 import type { ClusterClient, MessageStream } from "../cluster-client.ts";
-import { maxBreakMs, type SubscribeOptions } from "../streams/subscription.ts";
+import type { SubscribeOptions } from "../streams/subscription.ts";
 import { enterAs } from "../access/access.ts";
 import { ApiError, notUnderstood, storeRefusal } from "../errors.ts";
 import type { Position } from "../routing/node-call.ts";
@@ -35,11 +36,21 @@ export interface WatchOptions extends KeySpan, ReadOptions, Pick<SubscribeOption
   readonly endsWithNode?: boolean;
   /** Whether the caller only passes the events on, which takes less memory. */
   readonly isPlain?: boolean;
+  /** Whether the caller has a slot of `enterWatch`, for this watch and the steps around it. */
+  readonly isCounted?: boolean;
   /** Ends the watch. */
   readonly signal?: AbortSignal;
 }
 
 const present: WatchPoint = { revision: 0, events: 0 };
+
+/** Counts one watch at a time on these keys. Throws `overloaded` if too many are open. */
+export function enterWatch({ access }: Target, { key, rangeEnd, isPlain }: WatchOptions): Slot {
+  const bytes = watchBytesFor(isPlain === true ? "plain" : "stateful", key.length + (rangeEnd?.length ?? 0));
+  const slot = enterAs(access, isolate.memory().watches, bytes);
+  if (slot === null) throw new ApiError("overloaded", "Too many watches are open in this Worker. Try again later.");
+  return slot;
+}
 
 /**
  * Opens a watch within the target's time. It reports all writes after this function returns. Throws an `ApiError` if no node
@@ -53,20 +64,17 @@ export async function openWatch(cluster: ClusterClient, target: Target, options:
     if (options.endsWithNode === true) throw new ApiError("unavailable", "The node closed the watch.");
     return request();
   };
-  const keyBytes = options.key.length + (options.rangeEnd?.length ?? 0);
-  const bytes = watchBytesFor(options.isPlain === true ? "plain" : "stateful", keyBytes);
-  const slot = enterAs(target.access, isolate.memory().watches, Math.min(target.timeoutMs, maxBreakMs), bytes);
-  if (slot === null) throw new ApiError("overloaded", "Too many watches are open in this Worker. Try again later.");
-  const subscription = { request: request(), resume, node, consistency, bounds, signal, slot, inTurn: options.inTurn };
-  // A waiter's timeout can be days, and the platform may end its request without notice.
-  const timer = target.timeoutMs > maxBreakMs ? setInterval(() => slot.renew(maxBreakMs), maxBreakMs / 3) : null;
-  const opened = cluster.subscribe(target, subscription).finally(() => timer !== null && clearInterval(timer));
-  const stream = await opened.catch((error: unknown) => {
-    slot.release();
+  const opening = { request: request(), resume, node, consistency, bounds, signal, inTurn: options.inTurn };
+  const slot = options.isCounted === true ? undefined : enterWatch(target, options);
+  const stream = await cluster.subscribe(target, { ...opening, slot }).catch((error: unknown) => {
+    slot?.release();
     throw error;
   });
   const watch = new StoreWatch(stream, cursor);
-  const first = await watch.next();
+  const first = await watch.next().catch(async (error: unknown) => {
+    await watch.close();
+    throw error;
+  });
   if (first?.type === "created" && first.revision >= (options.seenRevision ?? 0)) return watch;
   const { position } = stream;
   const reportsCompaction = options.reportsCompaction === true;

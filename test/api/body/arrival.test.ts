@@ -15,7 +15,9 @@ test.each([{}, { "content-length": "16000" }])(
     const outcomes = [1, 2, 3].map(() => {
       const body = new ReadableStream({ start: (controller) => resumed.promise.then(() => controller.close()) });
       const request = new Request("http://localhost/", { method: "PUT", headers, body, duplex: "half" } as never);
-      return readBody(request).then(() => "read", String);
+      return readBody(request)
+        .then(() => "read", String)
+        .finally(() => memoryOf(request).end());
     });
     expect(budget.requests.bytes).toBeGreaterThanOrEqual(3 * 16_000);
     await vi.advanceTimersByTimeAsync(600_000);
@@ -63,7 +65,6 @@ test("a refusal does not wait for its body without memory", async () => {
 test("a short import that stalls is refused, and counts until its response", async () => {
   const { budget, request } = stalledWithoutRoom();
   memoryOf(request).enter();
-  memoryOf(request).outlastTimeout();
   const outcome = new Upload(request).text("no text").next().catch(String);
   await vi.advanceTimersByTimeAsync(120_000);
   expect(await outcome).toContain("too slowly");

@@ -64,12 +64,12 @@ test.each([
 ])("%s %s gets 429 while too many requests are open, until these lapse", async (method, path, sent) => {
   const [{ requests }, client] = [useBudget(), new TestClient()];
   const status = async (): Promise<number> => (await client.send(method, path, sent)).status;
-  for (let count = 1; count < maxOpenRequests; count += 1) requests.enter(60_000);
+  for (let count = 1; count < maxOpenRequests; count += 1) requests.enter();
   expect([await status(), await status()]).toEqual([200, 200]);
-  requests.enter(60_000);
+  requests.enter();
   expect(await status()).toBe(429);
   vi.setSystemTime(Date.now() + 60_000);
-  expect(requests.enter(1)).not.toBeNull();
+  expect(requests.enter()).not.toBeNull();
 });
 
 test.each(["copy", "move"])("a %s of a prefix takes the memory of a page before it reads", async (path) => {

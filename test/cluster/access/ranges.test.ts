@@ -1,7 +1,7 @@
 /** Tests the search in the ranges of a caller, and how their memory counts. */
 
 import * as fc from "fast-check";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { accessTo, enterAs, noAccess } from "../../../src/cluster/access/access.ts";
 import { coversRange, keysOutside } from "../../../src/cluster/access/ranges.ts";
 import { isWithin, type KeyRange } from "../../../src/kv/store/key-text.ts";
@@ -29,10 +29,12 @@ test("ranges cover exactly their keys, and their gaps have the others", () => {
 });
 
 test("rights count once for the requests that share them, until the last has ended or lapsed", () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
   const grant = { ...noAccess, prefixes: [new Uint8Array(256).fill(97)] };
   const [one, other, { requests }] = [accessTo(grant), accessTo(grant), new MemoryBudget()];
   const { bytes, callBytes } = one.memory!;
-  const [first] = [one, { ...one }, other].map((access) => enterAs(access, requests, 1000, 0));
+  const [first] = [one, { ...one }, other].map((access) => enterAs(access, requests, 0));
   expect(callBytes).toBeGreaterThan(6 * 256);
   expect(requests.bytes).toBe(2 * bytes + 3 * callBytes);
   first!.release();
@@ -40,6 +42,6 @@ test("rights count once for the requests that share them, until the last has end
   expect(requests.bytes).toBe(2 * bytes + 2 * callBytes);
   requests.lapseBy(Number.POSITIVE_INFINITY);
   expect(requests.bytes).toBe(0);
-  first!.renew(1000);
-  expect(requests.bytes).toBe(bytes + callBytes);
+  vi.advanceTimersToNextTimer();
+  expect(requests.bytes).toBe(2 * bytes + 2 * callBytes);
 });
