@@ -1,6 +1,7 @@
 /** Ranges that are too large for one response of a node. */
 
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { useBudget } from "../support/use-budget.ts";
 import { base64, EtcdApp, type Json } from "./etcd-app.ts";
 
 const all = { key: base64("k/"), range_end: base64("k0") };
@@ -59,4 +60,17 @@ test("a compaction beyond its revision breaks it off", async () => {
   await app.call("kv/deleterange", all);
   await app.call("kv/compaction", { revision: await app.revision() });
   await expect(response.json()).rejects.toMatchObject({ code: "compacted" });
+});
+
+test("its sorted keys count until a slow client has left", async () => {
+  const [budget, app] = [useBudget(), await filled()];
+  vi.useFakeTimers({ shouldAdvanceTime: true });
+  onTestFinished(() => void vi.useRealTimers());
+  const { body } = await app.fetch("/v3/kv/range", { ...all, sort_target: "MOD" });
+  const bytes = budget.usedBytes("responses");
+  await vi.advanceTimersByTimeAsync(20_000);
+  expect(budget.usedBytes("responses")).toBe(bytes);
+  await body?.cancel();
+  await vi.advanceTimersByTimeAsync(100);
+  expect(budget.usedBytes("responses")).toBe(0);
 });

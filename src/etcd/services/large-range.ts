@@ -48,6 +48,7 @@ export async function largeRange(
       if (done === true) controller.close();
       else controller.enqueue(encoder.encode(value));
     },
+    cancel: async () => void (await pages.return(false)),
   });
 }
 
@@ -125,19 +126,25 @@ async function* sortedPages(
 ): Pages {
   const share = isolate.memory().share("responses");
   const outlineBytes = pages.reduce((sum, { length }) => sum + length, 0);
-  for (const page of pages) {
-    share.hold(outlineBytes);
-    const reads = decodeParts(page).map((key) => ({ txn: single(rangeOperation({ key, rangeEnd: null })), revision }));
-    const query = { kind: "reads", reads, maxAnswerBytes: maxResponseBytes } as const;
-    const { results, position } = await call.store.query("reads", query, options);
-    yield results.flatMap((result) => {
-      const [found] = outcomeIn("txn", result, { position, ambiguous: false }).txn.results;
-      if (found?.kind !== "range") throw notUnderstood({ position });
-      return found.items;
-    });
+  share.holdBeyond(0, outlineBytes);
+  try {
+    for (const page of pages) {
+      const reads = decodeParts(page).map((key) => ({
+        txn: single(rangeOperation({ key, rangeEnd: null })),
+        revision,
+      }));
+      const query = { kind: "reads", reads, maxAnswerBytes: maxResponseBytes } as const;
+      const { results, position } = await call.store.query("reads", query, options);
+      yield results.flatMap((result) => {
+        const [found] = outcomeIn("txn", result, { position, ambiguous: false }).txn.results;
+        if (found?.kind !== "range") throw notUnderstood({ position });
+        return found.items;
+      });
+    }
+    return more;
+  } finally {
+    share.release();
   }
-  share.release();
-  return more;
 }
 
 function* pagesOf(items: readonly Item[]): Generator<Item[]> {
