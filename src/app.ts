@@ -5,7 +5,7 @@ import { TrieRouter } from "hono/router/trie-router";
 import { type ApiContext, type ApiEnvironment, keepAliveOf, rawPath, splitPath } from "./api/group-request.ts";
 import { Authorizer, bearerOf } from "./api/auth/auth.ts";
 import { isAdministration, logAdministration, mayUseGroup, setCaller, writesOf } from "./api/auth/caller.ts";
-import { discardBody } from "./api/body/body.ts";
+import { discardBody } from "./api/body/discard.ts";
 import { withMemory } from "./api/body/request-memory.ts";
 import { keepBookmark, refuseConditions } from "./api/headers.ts";
 import { copyRoutes } from "./api/routes/copy.ts";

@@ -34,6 +34,7 @@ const comment = ":\n\n";
  * disconnects, and should stop the source of the events.
  */
 export function eventStreamResponse(
+  request: Request,
   events: EventBatches,
   end: AbortController,
   position: Position | undefined,
@@ -52,6 +53,7 @@ export function eventStreamResponse(
   const timer = setInterval(() => {
     if (body.isIdle) void body.send(comment);
   }, keepAliveMs);
+  body.endWith(request.signal);
   // Not in the loop, which would keep the events in memory while it waits for the client.
   const send = (step: IteratorResult<readonly ServerSentEvent[], void>): Promise<void> => {
     if (step.done === true) return body.close();
@@ -111,7 +113,7 @@ export async function streamFailures(
   } catch (error) {
     const mayPass = error instanceof ApiError && passingStatuses.has(statusOfCode(error.code));
     if (!mayPass || !isEventSource(call.c.req.raw.headers)) throw error;
-    return eventStreamResponse(failing(error), new AbortController(), error.position);
+    return eventStreamResponse(call.c.req.raw, failing(error), new AbortController(), error.position);
   }
 }
 

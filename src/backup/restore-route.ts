@@ -154,6 +154,7 @@ export async function restoreGroup(call: GroupRequest, registrar: GroupRegistrar
   if (!acceptsEvents(headers)) return jsonResponse(200, await result, restore.position);
   memoryOf(request).keepUntil(result);
   return eventStreamResponse(
+    request,
     outcomeEvents("restored", () => result, writesOf(request)),
     end,
     undefined,

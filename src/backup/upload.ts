@@ -1,6 +1,5 @@
 /** Reads the body of an import, and after a refusal its rest. */
 
-import { whileArriving, whileDiscarding } from "../api/body/arrival.ts";
 import { declaresDeflate, decodedChunks } from "../api/body/body-text.ts";
 import { memoryOf } from "../api/body/request-memory.ts";
 import { type ChunkReader, chunkReader } from "../cluster/streams/chunk-reader.ts";
@@ -24,22 +23,20 @@ export class Upload {
     yield* decodedChunks(source, isDeflate, refusal, memoryOf(request));
   }
 
-  /** For a body that `text` has begun to read, this does what `discardBody` does. */
+  /** For a body that `text` has begun to read, this does what `discardBody` does. The import keeps its memory meanwhile. */
   async discardRest(): Promise<void> {
-    memoryOf(this.request).releaseBody();
+    const memory = memoryOf(this.request);
     const readAll = async (): Promise<void> => {
-      while ((await this.lastRead) !== undefined) this.lastRead = this.reader?.read(0);
+      while (this.lastRead && (await memory.receive(this.lastRead)) !== undefined) this.lastRead = this.reader?.read(0);
     };
-    await whileDiscarding(this.request, readAll);
+    await readAll().catch(() => undefined);
   }
 
   private keptOpen(body: ReadableStream<Uint8Array>): ReadableStream<Uint8Array> {
     const reader = chunkReader(body);
     this.reader = reader;
     const pull = async (controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> => {
-      const read = (): Promise<Uint8Array | undefined> => (this.lastRead = reader.read());
-      // The shortest imports have no share by which a stalled client would be noticed.
-      const chunk = await (memoryOf(this.request).holdsBody ? read() : whileArriving(this.request, 0, read));
+      const chunk = await (this.lastRead = reader.read());
       if (chunk === undefined) controller.close();
       else controller.enqueue(chunk);
     };

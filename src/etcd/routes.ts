@@ -88,19 +88,17 @@ function overSocket(called: StreamMethod, call: Call, request: Request): Respons
   const leave = enterStream(call.target.access);
   const serve = (requests: AsyncIterable<unknown>, send: (text: string) => Promise<void>, signal: AbortSignal) =>
     called.serve({ ...call, signal }, requests, send).finally(leave);
-  return socketStream(serve, subprotocolOf(request.headers));
+  return socketStream(serve, subprotocolOf(request.headers), request.signal.aborted);
 }
 
 async function overHttp(called: StreamMethod, call: Call, request: Request): Promise<Response> {
   const requests = called.kind === "oneToMany" ? await readOnlyDocument(request) : readDocuments(request);
   const leave = called.kind === "oneToMany" ? undefined : enterStream(call.target.access);
   return await lineStream(
-    (send, left) =>
-      called
-        .serve({ ...call, maxSilenceMs, signal: AbortSignal.any([call.signal, left]) }, requests, send)
-        .finally(leave),
+    (send, signal) => called.serve({ ...call, maxSilenceMs, signal }, requests, send).finally(leave),
     // Without this header, `wrangler dev` compresses JSON and holds lines back.
     { ...answerHeaders, "content-encoding": "identity" },
+    request.signal,
   );
 }
 

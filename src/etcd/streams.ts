@@ -16,9 +16,10 @@ export type Serve = (send: Send<string>, signal: AbortSignal) => Promise<void>;
  * Resolves with the first message, so that a client that receives the headers can rely on it. Rejects if `serve` fails
  * before that; a later failure is the last line. The signal is aborted when the client disconnects.
  */
-export async function lineStream(serve: Serve, headers: HeadersInit): Promise<Response> {
+export async function lineStream(serve: Serve, headers: HeadersInit, gone: AbortSignal): Promise<Response> {
   const controller = new AbortController();
   const body = new StreamBody(() => controller.abort(), answerCopies, Number.POSITIVE_INFINITY);
+  body.endWith(gone);
   const { promise: begun, resolve: begin, reject: refuse } = Promise.withResolvers<void>();
   let isBegun = false;
   const send = async (line: string): Promise<void> => {
@@ -51,7 +52,7 @@ const normalClosure = 1000;
 const policyViolation = 1008;
 
 /** `protocol` is the subprotocol to confirm, if the client offered one. */
-export function socketStream(serve: ServeSocket, protocol: string | undefined): Response {
+export function socketStream(serve: ServeSocket, protocol: string | undefined, hasLeft: boolean): Response {
   const { 0: client, 1: server } = new WebSocketPair();
   const controller = new AbortController();
   const inbox = new SocketInbox();
@@ -67,6 +68,8 @@ export function socketStream(serve: ServeSocket, protocol: string | undefined): 
   };
   server.addEventListener("close", gone);
   server.addEventListener("error", gone);
+  // No event reports a client that has left before the response.
+  if (hasLeft) gone();
   const pace = new SocketPace();
   const send = (text: string): Promise<void> => {
     if (!controller.signal.aborted) server.send(text);

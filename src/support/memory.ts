@@ -30,8 +30,8 @@ const maxParts = {
   bodies: 0.5,
   /** The same for short bodies, which must not wait behind long ones. */
   shortBodies: 0.2,
-  /** Requests whose body has not arrived within their timeout. They never wait. */
-  lateBodies: 0.2,
+  /** Refused requests whose body is still arriving. They never wait. */
+  refusedBodies: 0.2,
   /** As `bodies`, for imports, restores and backups, which take too long to wait behind. */
   imports: 0.3,
   /** The same for requests that wait for a lock or an election, which can take any time. */

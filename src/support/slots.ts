@@ -43,8 +43,13 @@ export class Slots {
     this.usualBytes = usualBytes;
   }
 
-  /** Returns null if too much is open. */
-  enter(bytes = this.usualBytes, shared?: Shared): Slot | null {
+  /** Whether the open slots have more than half of what they may have at present. */
+  get isCrowded(): boolean {
+    return !this.fits(this.bytes);
+  }
+
+  /** Returns null if too much is open. @param onRenewal runs every few seconds, in the present request */
+  enter(bytes = this.usualBytes, shared?: Shared, onRenewal?: () => void): Slot | null {
     const addedBytes = bytes + (shared === undefined || this.references.has(shared) ? 0 : shared.bytes);
     if (!this.fits(addedBytes)) this.budget.sweep();
     if (!this.fits(addedBytes)) return null;
@@ -56,7 +61,10 @@ export class Slots {
     };
     renew();
     // The timer ends with its request.
-    const timer = setInterval(renew, this.leaseMs / 3);
+    const timer = setInterval(() => {
+      renew();
+      onRenewal?.();
+    }, this.leaseMs / 3);
     const release = (): void => {
       clearInterval(timer);
       this.release(entry);

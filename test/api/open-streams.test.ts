@@ -146,6 +146,18 @@ test("a deletion counts while its body arrives", async () => {
 
 test("a stream ends after its failure, and stops its source", async () => {
   const [end, next] = [new AbortController(), () => Promise.reject(new ApiError("unavailable", "No node."))];
-  const text = await eventStreamResponse({ next }, end, undefined).text();
+  const text = await eventStreamResponse(new Request("http://localhost/"), { next }, end, undefined).text();
   expect([text.match(/event: failure/g)?.length, end.signal.aborted]).toEqual([1, true]);
+});
+
+test.each([
+  ["GET", "watch", null],
+  ["GET", "elections/e/observe", null],
+  ["POST", "groups/default/v3/lease/keepalive", '{"ID":1}{"ID":2}'],
+  ["POST", "groups/default/v3/maintenance/snapshot", "{}"],
+])("%s %s ends when its client has left, although nothing cancels its response", async (method, path, body) => {
+  const [budget, app] = [useBudget(), new StoreApp()];
+  const { spareBytes } = budget;
+  await app.fetch(method, path, { body, signal: AbortSignal.abort() });
+  await vi.waitFor(() => expect(budget.spareBytes).toBe(spareBytes), patience);
 });

@@ -4,7 +4,6 @@ import { maxValueBytes } from "../../kv/limits.ts";
 import { ApiError } from "../../cluster/errors.ts";
 import { type ChunkReader, chunkReader } from "../../cluster/streams/chunk-reader.ts";
 import { smallBytes } from "../../support/memory.ts";
-import { whileArriving, whileDiscarding } from "./arrival.ts";
 import { bodyCopies, freeBodyBytes, memoryOf, type RequestMemory } from "./request-memory.ts";
 
 /** The limit, and the message of the error beyond it. */
@@ -34,15 +33,14 @@ export async function readBody(request: Request, limit = valueLimit): Promise<Ui
   memory.enter(request.url);
   if (length <= smallBytes) {
     // HTTP ends the body at its Content-Length, so it is safe to read all of it at once.
-    const read = (): Promise<ArrayBuffer> => request.arrayBuffer().catch(() => unreadable(endedEarly));
-    const bytes = new Uint8Array(await whileArriving(request, length, read));
+    const read = (): Promise<Uint8Array> => memory.receive(request.bytes().catch(() => unreadable(endedEarly)));
+    const bytes = await memory.whileArriving(length, read);
     if (bytes.length > limit.maxBytes) throw tooLarge(limit);
     return isCountedAsShort(bytes) ? await counted(request, bytes) : bytes;
   }
   if (request.body === null) return new Uint8Array(0);
   const body = request.body as ReadableStream<Uint8Array>;
-  const bytes = await whileArriving(
-    request,
+  const bytes = await memory.whileArriving(
     Number.isNaN(length) ? startBytes.withoutLength : startBytes.withLength,
     () => {
       // Most bodies without a length are short, and need no buffer of their own.
@@ -60,25 +58,6 @@ function isCountedAsShort({ length }: Uint8Array): boolean {
 async function counted(request: Request, bytes: Uint8Array): Promise<Uint8Array> {
   await memoryOf(request).reserveShort(bodyCopies * bytes.length);
   return bytes;
-}
-
-/** Cloudflare accepts no larger body, on any plan. */
-const maxDiscardedBytes = 500_000_000;
-
-/**
- * Reads a body that was refused. Otherwise the connection closes while the client still sends, and Node's `fetch` reports
- * that instead of the response. Without a Content-Length the client may wait for the response before it sends more, and
- * with `Expect` before it sends anything.
- */
-export async function discardBody(request: Request): Promise<void> {
-  const { headers, body, bodyUsed } = request;
-  const length = Number(headers.get("content-length") ?? 0);
-  if (body === null || bodyUsed || length < 1 || length > maxDiscardedBytes || headers.has("expect")) return;
-  const reader = (body as ReadableStream<Uint8Array>).getReader();
-  const readAll = async (): Promise<void> => {
-    while (!(await reader.read()).done);
-  };
-  await whileDiscarding(request, readAll);
 }
 
 /** Refuses a compressed value, because values are stored as they are sent. */
@@ -109,7 +88,9 @@ export function readStream(
   cause: string,
   memory: RequestMemory,
 ): Promise<Uint8Array> {
-  return gather(chunksOf(stream, cause, memory), valueLimit, memory);
+  return memory.whileArriving(startBytes.withoutLength, () =>
+    gather(chunksOf(stream, cause, memory), valueLimit, memory),
+  );
 }
 
 /**

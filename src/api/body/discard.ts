@@ -1,50 +1,36 @@
-/** Counts a request while its body arrives, which can take longer than its timeout. */
+/** Reads the rest of a refused body, while the isolate has memory to wait for it. */
 
-import { ApiError } from "../../cluster/errors.ts";
-import { isolate, requestBytesFor, type Share } from "../../support/memory.ts";
-import { maxLagMs, memoryOf, outOfMemory } from "./request-memory.ts";
+import { isolate, requestBytesFor } from "../../support/memory.ts";
 
-/** The usual size of a request covers such a buffer. */
-const freeBytes = 1024;
+/** Cloudflare accepts no larger body, on any plan. */
+const maxDiscardedBytes = 500_000_000;
 
 /**
- * Throws `overloaded` if too many bodies are arriving, or if this one is late and too many others are.
- *
- * @param bufferBytes what `read` holds before it takes memory itself
+ * Reads a body that was refused. Otherwise the connection closes while the client still sends, and Node's `fetch` reports
+ * that instead of the response. Without a Content-Length the client may wait for the response before it sends more, and
+ * with `Expect` before it sends anything.
  */
-export function whileArriving<Value>(
-  request: Request,
-  bufferBytes: number,
-  read: () => Promise<Value>,
-  patienceMs = Math.max(memoryOf(request).waitMs, maxLagMs),
-): Promise<Value> {
-  const [budget, memory] = [isolate.memory(), memoryOf(request)];
-  const slot = bufferBytes > freeBytes ? budget.requests.enter(bufferBytes) : undefined;
-  if (slot === null) return Promise.reject(outOfMemory());
-  const { promise, resolve, reject } = Promise.withResolvers<Value>();
-  let late: Share | undefined;
-  const timer = setTimeout(() => {
-    const bytes = requestBytesFor(request.url) + bufferBytes;
-    slot?.release();
-    late = budget.share("lateBodies");
-    if (late.fits(bytes)) late.holdBeyond(0, bytes);
-    else reject(new ApiError("overloaded", "The body is arriving too slowly, and so are many others."));
-  }, patienceMs);
-  const end = (): void => {
-    clearTimeout(timer);
-    slot?.release();
-    // The rest of a refused body may have taken memory after the response.
-    if (late?.bytes === 0) memory.releaseBody();
-    late?.release();
+export async function discardBody(request: Request): Promise<void> {
+  const { headers, body, bodyUsed } = request;
+  const length = Number(headers.get("content-length") ?? 0);
+  if (body === null || bodyUsed || length < 1 || length > maxDiscardedBytes || headers.has("expect")) return;
+  const reader = (body as ReadableStream<Uint8Array>).getReader();
+  const readAll = async (): Promise<void> => {
+    while (!(await reader.read()).done);
   };
-  read().finally(end).then(resolve, reject);
-  return promise;
+  await whileDiscarding(request, readAll);
 }
 
-/** A refused request has no slot, so its body is late after this time. */
+/** Most bodies arrive within this time, and take no share. */
 const maxUncountedMs = 500;
 
-/** The same for the rest of a refused body. Ends without an error if its client leaves, or if there is no memory to wait for it. */
-export async function whileDiscarding(request: Request, readAll: () => Promise<void>): Promise<void> {
-  await whileArriving(request, 0, readAll, maxUncountedMs).catch(() => undefined);
+/** Ends without an error if the client leaves, or if there is no memory to wait for it. */
+async function whileDiscarding({ url }: Request, readAll: () => Promise<void>): Promise<void> {
+  const [share, bytes] = [isolate.memory().share("refusedBodies"), requestBytesFor(url)];
+  const { promise: ended, resolve: end } = Promise.withResolvers<void>();
+  const timer = setTimeout(() => (share.fits(bytes) ? share.holdBeyond(0, bytes) : end()), maxUncountedMs);
+  readAll().then(end, () => end());
+  await ended;
+  clearTimeout(timer);
+  share.release();
 }

@@ -67,17 +67,26 @@ export class RequestMemory implements AnswerHolder {
   /** How long the response has had nothing to send since the last answer, apart from the present pause. */
   private idleMs = 0;
   private slot: Slot | null = null;
+  private bufferSlot: Slot | null = null;
   private outlastsResponse = false;
 
   /** Counts this request among the open ones until its response, once. Throws `overloaded` if there are too many. */
   enter(url = ""): void {
-    this.slot ??= enterAs(this.caller, isolate.memory().requests, requestBytesFor(url));
+    this.slot ??= enterAs(this.caller, isolate.memory().requests, requestBytesFor(url), () => this.checkUpload());
     if (this.slot !== null) return;
     throw new ApiError("overloaded", "Too many requests are open in this Worker. Try again later.");
   }
 
   leaveRequests(): void {
     this.slot?.release();
+  }
+
+  /** Counts the buffers that `read` has before it takes memory itself. Throws `overloaded` if too many requests are open. */
+  async whileArriving<Value>(bufferBytes: number, read: () => Promise<Value>): Promise<Value> {
+    if (bodyCopies * bufferBytes <= freeBodyBytes) return await read();
+    this.bufferSlot = isolate.memory().requests.enter(bufferBytes, undefined, () => this.checkUpload());
+    if (this.bufferSlot === null) throw outOfMemory();
+    return await read().finally(() => this.bufferSlot?.release());
   }
 
   /** Takes memory for the body, in place of the former amount. Throws `overloaded` if none becomes free in time. */
@@ -127,9 +136,9 @@ export class RequestMemory implements AnswerHolder {
   }
 
   /** Waits for the next part of the body. Throws `overloaded` if a slow client holds memory that others wait for. */
-  async receive(chunk: Promise<Uint8Array | undefined>): Promise<Uint8Array | undefined> {
-    if (this.body === null) return await chunk;
-    const received = await new Promise<Uint8Array | undefined>((resolve, reject) => {
+  async receive<Chunk extends Uint8Array | undefined>(chunk: Promise<Chunk>): Promise<Chunk> {
+    if ((this.body ?? this.slot ?? this.bufferSlot) === null) return await chunk;
+    const received = await new Promise<Chunk>((resolve, reject) => {
       const message = "The body is arriving too slowly, and other requests are waiting for its memory.";
       this.wait = { sinceMs: Date.now(), giveUp: () => reject(new ApiError("overloaded", message)) };
       chunk.then(resolve, reject);
@@ -226,14 +235,22 @@ export class RequestMemory implements AnswerHolder {
     this.wait = null;
   }
 
+  private checkUpload(): void {
+    if (this.phase === "serving" && isolate.memory().requests.isCrowded) this.giveUpIfSlow();
+  }
+
+  private giveUpIfSlow(): void {
+    const { wait } = this;
+    if (wait !== null && this.lagMs + Date.now() - wait.sinceMs > maxLagMs) wait.giveUp();
+  }
+
   private kept(share: Share): Share {
     share.keep(() => {
-      const { wait } = this;
-      if (wait === null) {
+      if (this.wait === null) {
         // A stream that waits for events has sent that answer.
         const isSent = this.phase === "sending" && this.idleMs + Date.now() - this.askedAtMs > maxLagMs;
         if (isSent) this.holdAnswer(undefined);
-      } else if (share.isWanted && this.lagMs + Date.now() - wait.sinceMs > maxLagMs) wait.giveUp();
+      } else if (share.isWanted) this.giveUpIfSlow();
     });
     return share;
   }

@@ -45,6 +45,16 @@ export class StreamBody {
     });
   }
 
+  /** In a Durable Object, nothing cancels a response whose client has left before it began. */
+  endWith(gone: AbortSignal): void {
+    const end = (): void => {
+      this.controller?.close();
+      this.drop();
+    };
+    if (gone.aborted) end();
+    else gone.addEventListener("abort", end, { once: true });
+  }
+
   /** Whether the client has taken everything. */
   get isIdle(): boolean {
     return this.messages.length === 0;

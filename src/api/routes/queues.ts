@@ -178,7 +178,7 @@ async function joinQueue({ c, headers, kind, name, queue, parameters }: QueueReq
   const outcome = acquiring();
   memoryOf(c.req.raw).keepUntil(outcome);
   const events = outcomeEvents("held", async () => (await outcome).body, writesOf(c.req.raw));
-  return eventStreamResponse(events, end, undefined, keepAliveMs);
+  return eventStreamResponse(c.req.raw, events, end, undefined, keepAliveMs);
 }
 
 /** The maximum number of waiters that are shown. */
@@ -264,12 +264,19 @@ async function showElection({ name, queue }: QueueRequest): Promise<Response> {
 }
 
 /** Sends `leader` at once and after each change, or `vacant` if there is no leader. */
-async function observeElection({ cluster, headers, store, queue, parameters }: QueueRequest): Promise<Response> {
+async function observeElection({
+  cluster,
+  request,
+  headers,
+  store,
+  queue,
+  parameters,
+}: QueueRequest): Promise<Response> {
   const ended = new AbortController();
   const lastId = lastEventIdOf(headers, parameters);
   // An error before the first event becomes an error response.
   const [, events] = await peek(eventsOf(observe(queue, ended.signal), lastId));
-  return eventStreamResponse(events, ended, cluster.lastPosition(store.target.group));
+  return eventStreamResponse(request, events, ended, cluster.lastPosition(store.target.group));
 }
 
 /** A client that reconnects does not get its last event again. */

@@ -97,7 +97,7 @@ function startOf(from: number, lastEventId = ""): WatchPoint | undefined {
 export const watchRoutes = [streamResource("/watch", (call) => streamFailures(call, watch))];
 
 /** Responds when the watch has started: it reports every later change. */
-async function watch({ cluster, headers, target, parameters }: GroupRequest): Promise<Response> {
+async function watch({ cluster, request, headers, target, parameters }: GroupRequest): Promise<Response> {
   const options = watchOptionsOf(parameters, headers);
   const bookmark = bookmarkOf(headers);
   const check = (position: Position, close: () => void): void => {
@@ -117,7 +117,7 @@ async function watch({ cluster, headers, target, parameters }: GroupRequest): Pr
   const reportsCompaction = isEventSource(headers);
   const opened = await openWatch(cluster, target, { ...options, reportsCompaction, isPlain: true, signal: end.signal });
   check(opened.position, () => end.abort());
-  return eventStreamResponse(eventsOf(opened), end, opened.position);
+  return eventStreamResponse(request, eventsOf(opened), end, opened.position);
 }
 
 /** Not a generator, which would keep its last message in memory until the client has read it. */

@@ -216,6 +216,6 @@ export function quotaBytesOf({ quota }: Origin): number {
 }
 
 /** Counts open work with the rights of its caller. Returns null if too much is open. */
-export function enterAs(access: Access | undefined, slots: Slots, bytes: number): Slot | null {
-  return slots.enter(bytes + (access?.memory?.callBytes ?? 0), access?.memory);
+export function enterAs(access: Access | undefined, slots: Slots, bytes: number, onRenewal?: () => void): Slot | null {
+  return slots.enter(bytes + (access?.memory?.callBytes ?? 0), access?.memory, onRenewal);
 }
