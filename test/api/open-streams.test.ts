@@ -161,3 +161,16 @@ test.each([
   await app.fetch(method, path, { body, signal: AbortSignal.abort() });
   await vi.waitFor(() => expect(budget.spareBytes).toBe(spareBytes), patience);
 });
+
+test.each([
+  ["POST", "import", '{"key":"a","value":"v"}'],
+  ["DELETE", "sessions/1", null],
+  ["GET", "tokens", null],
+])("%s %s counts as four requests, however short it is", async (method, path, body) => {
+  const [{ requests }, app] = [useBudget(), new StoreApp()];
+  const send = () => app.fetch(method, path, { body, headers: { "content-length": `${body?.length ?? 0}` } });
+  requests.enter((maxOpenRequests - 4) * requestBytes);
+  expect((await send()).status).not.toBe(429);
+  requests.enter();
+  expect((await send()).status).toBe(429);
+});

@@ -70,9 +70,16 @@ export class RequestMemory implements AnswerHolder {
   private bufferSlot: Slot | null = null;
   private outlastsResponse = false;
 
-  /** Counts this request among the open ones until its response, once. Throws `overloaded` if there are too many. */
-  enter(url = ""): void {
-    this.slot ??= enterAs(this.caller, isolate.memory().requests, requestBytesFor(url), () => this.checkUpload());
+  /**
+   * Counts this request among the open ones until its response, once. Throws `overloaded` if there are too many.
+   *
+   * @param workBytes what it takes beyond a request for one key
+   */
+  enter(url = "", workBytes = 0): void {
+    if (this.slot !== null && workBytes === 0) return;
+    this.slot?.release();
+    const bytes = requestBytesFor(url) + workBytes;
+    this.slot = enterAs(this.caller, isolate.memory().requests, bytes, () => this.checkUpload());
     if (this.slot !== null) return;
     throw new ApiError("overloaded", "Too many requests are open in this Worker. Try again later.");
   }
