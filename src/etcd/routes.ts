@@ -85,10 +85,9 @@ function isUpgrade(c: ApiContext): boolean {
 }
 
 function overSocket(called: StreamMethod, call: Call, request: Request): Response {
-  const leave = enterStream(call.target.access);
   const serve = (requests: AsyncIterable<unknown>, send: (text: string) => Promise<void>, signal: AbortSignal) =>
-    called.serve({ ...call, signal }, requests, send).finally(leave);
-  return socketStream(serve, subprotocolOf(request.headers), request.signal.aborted);
+    called.serve({ ...call, signal }, requests, send);
+  return socketStream(serve, subprotocolOf(request.headers), call.target.access);
 }
 
 async function overHttp(called: StreamMethod, call: Call, request: Request): Promise<Response> {

@@ -64,7 +64,9 @@ export class SocketInbox {
 
   /** Waits for a frame. The rest of a long document counts as a body that is arriving. */
   private async next(memory: RequestMemory): Promise<void> {
-    await memory.receive(new Promise((resolve) => (this.wake = () => resolve(this.waiting[0]))));
+    await memory.receive(
+      new Promise<Uint8Array | undefined>((resolve) => (this.wake = () => resolve(this.waiting[0]))),
+    );
   }
 
   private count(bytes: number): void {

@@ -40,8 +40,8 @@ export async function lineStream(serve: Serve, headers: HeadersInit, gone: Abort
 const streamBytes = 20 * 1024;
 
 /** Counts a stream of requests among the open watches, and returns the function that ends that. Throws if too many are open. */
-export function enterStream(access: Access | undefined): () => void {
-  const slot = enterAs(access, isolate.memory().watches, streamBytes);
+export function enterStream(access: Access | undefined, onRenewal?: () => void): () => void {
+  const slot = enterAs(access, isolate.memory().watches, streamBytes, onRenewal);
   if (slot === null) throw new ApiError("overloaded", "Too many streams are open in this Worker. Try again later.");
   return () => slot.release();
 }
@@ -52,7 +52,12 @@ const normalClosure = 1000;
 const policyViolation = 1008;
 
 /** `protocol` is the subprotocol to confirm, if the client offered one. */
-export function socketStream(serve: ServeSocket, protocol: string | undefined, hasLeft: boolean): Response {
+export function socketStream(serve: ServeSocket, protocol: string | undefined, access: Access | undefined): Response {
+  let isUnused = true;
+  // In a Durable Object, no event reports a client that has left before the response.
+  const leave = enterStream(access, () => {
+    if (isUnused && isolate.memory().watches.isCrowded) gone();
+  });
   const { 0: client, 1: server } = new WebSocketPair();
   const controller = new AbortController();
   const inbox = new SocketInbox();
@@ -60,6 +65,7 @@ export function socketStream(serve: ServeSocket, protocol: string | undefined, h
   server.binaryType = "arraybuffer";
   server.accept();
   server.addEventListener("message", ({ data }) => {
+    isUnused = false;
     if (!inbox.put(data as string | ArrayBuffer)) server.close(policyViolation, "too many unanswered messages");
   });
   const gone = (): void => {
@@ -68,14 +74,13 @@ export function socketStream(serve: ServeSocket, protocol: string | undefined, h
   };
   server.addEventListener("close", gone);
   server.addEventListener("error", gone);
-  // No event reports a client that has left before the response.
-  if (hasLeft) gone();
   const pace = new SocketPace();
   const send = (text: string): Promise<void> => {
     if (!controller.signal.aborted) server.send(text);
     return pace.sent(text.length, controller.signal);
   };
   void serve(inbox.requests(), send, controller.signal)
+    .finally(leave)
     .catch((error: unknown) => send(JSON.stringify(statusOf(error).streamBody())))
     .then(() => server.close(normalClosure))
     // The socket is already closed.
