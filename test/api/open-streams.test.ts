@@ -174,3 +174,11 @@ test.each([
   requests.enter();
   expect((await send()).status).toBe(429);
 });
+
+test("a short body counts with the number of its keys", async () => {
+  const [budget, app] = [useBudget(100_000), new StoreApp()];
+  budget.share("shortBodies").hold(1000, Number.POSITIVE_INFINITY);
+  const get = async (keys: string[]) => (await app.call("POST", "get?timeout=1s", JSON.stringify({ keys }))).status;
+  expect(await get(Array.from({ length: 100 }, () => "k"))).toBe(429);
+  expect((await app.call("POST", "get", JSON.stringify({ keys: ["k".repeat(400)] }))).status).toBe(200);
+});

@@ -5,7 +5,7 @@ import { type BodyLimit, chunksOf, endedEarly, gather, peek, readBody, unreadabl
 import { type Compression, decompress } from "./decompress.ts";
 import { bodyCopies, freeBodyBytes, memoryOf, type RequestMemory } from "./request-memory.ts";
 import { ApiError } from "../../cluster/errors.ts";
-import { objectBytes } from "../../bytes/json-limits.ts";
+import { countMarks, objectBytes } from "../../bytes/json-limits.ts";
 import { smallBytes } from "../../support/memory.ts";
 import { lineAt } from "../../support/json-mistake.ts";
 
@@ -18,6 +18,9 @@ const habitual = /^(?:utf-?8|iso-8859-1|latin-?1|(?:us-)?ascii)$/i;
 const notCompressions = /^(?:identity|utf-?8|(?:us-)?ascii|iso-8859-1|)$/;
 /** The first bytes of JSON, with byte order marks. Compressed JSON never begins with these. */
 const startOfText = /^[{["\s\0\xef\xfe\xff]/;
+
+/** Each key and value becomes an array of bytes, which takes this much when empty. That matters only for short bodies. */
+const [entryBytes, maxCountedEntries] = [200, 256];
 
 type Unicode = "utf-8" | "utf-16le" | "utf-16be";
 
@@ -34,7 +37,8 @@ export async function readText(request: Request, limit: BodyLimit, builtBytesOf 
   const plain =
     compression === undefined ? bytes : await gather(decompress([bytes], compression, memory), limit, memory);
   const text = decodeText(plain, request.headers.get("content-type") ?? "");
-  const heldBytes = bodyCopies * plain.length + builtBytesOf(text);
+  const heldBytes =
+    bodyCopies * plain.length + builtBytesOf(text) + entryBytes * countMarks(text, ",", maxCountedEntries);
   if (heldBytes > bodyCopies * smallBytes) await memory.reserve(heldBytes);
   else if (heldBytes > freeBodyBytes) await memory.reserveShort(heldBytes);
   else memory.releaseBody();
