@@ -33,8 +33,8 @@ export async function readBody(request: Request, limit = valueLimit): Promise<Ui
   memory.enter(request.url);
   if (length <= smallBytes) {
     // HTTP ends the body at its Content-Length, so it is safe to read all of it at once.
-    const read = (): Promise<Uint8Array> => memory.receive(request.bytes().catch(() => unreadable(endedEarly)));
-    const bytes = await memory.whileArriving(length, read);
+    const read = (): Promise<ArrayBuffer> => memory.receive(request.arrayBuffer().catch(() => unreadable(endedEarly)));
+    const bytes = new Uint8Array(await memory.whileArriving(length, read));
     if (bytes.length > limit.maxBytes) throw tooLarge(limit);
     return isCountedAsShort(bytes) ? await counted(request, bytes) : bytes;
   }

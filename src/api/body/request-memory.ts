@@ -143,14 +143,14 @@ export class RequestMemory implements AnswerHolder {
   }
 
   /** Waits for the next part of the body. Throws `overloaded` if a slow client holds memory that others wait for. */
-  async receive<Chunk extends Uint8Array | undefined>(chunk: Promise<Chunk>): Promise<Chunk> {
+  async receive<Chunk extends Uint8Array | ArrayBuffer | undefined>(chunk: Promise<Chunk>): Promise<Chunk> {
     if ((this.body ?? this.slot ?? this.bufferSlot) === null) return await chunk;
     const received = await new Promise<Chunk>((resolve, reject) => {
       const message = "The body is arriving too slowly, and other requests are waiting for its memory.";
       this.wait = { sinceMs: Date.now(), giveUp: () => reject(new ApiError("overloaded", message)) };
       chunk.then(resolve, reject);
     });
-    this.moved(received?.length ?? 0);
+    this.moved(received?.byteLength ?? 0);
     return received;
   }
 
