@@ -1,0 +1,37 @@
+/** Tests that each route counts in the isolate's memory for as long as it runs. */
+
+import { expect, onTestFinished, test, vi } from "vitest";
+import { operations } from "../../src/api/openapi/document.ts";
+import { systemGroup } from "../../src/env.ts";
+import { faults } from "../cluster/faults.ts";
+import { TestWorker } from "../cluster/test-worker.ts";
+import { useBudget } from "../support/use-budget.ts";
+
+const stalled = () => ({ body: new ReadableStream(), headers: { "content-length": "10" }, duplex: "half" });
+
+test.each([
+  ["its nodes hang", () => ({})],
+  ["its body stalls", (method: string) => (method === "GET" ? {} : stalled())],
+])("each request counts exactly until its response while %s", async (_, initOf) => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const [wrong, waited] = [new Set<string>(), new Set<string>()];
+  for (const { method, path } of operations) {
+    const [budget, worker, route] = [useBudget(), new TestWorker(), `${method} ${path}`];
+    for (const group of [worker.group, worker.nodes.group(systemGroup)]) group.fail(faults.hanging);
+    const url = path.replace(/^(?:\/v1)?/, "/v1").replaceAll(/\{\w+\}/g, "1");
+    const ended = vi.fn<() => void>();
+    void worker.send(method, `${url}?timeout=20s`, initOf(method)).then(ended);
+    for (let step = 0; step < 4; step += 1) {
+      await vi.advanceTimersByTimeAsync(11_000);
+      budget.sweep();
+      const isOpen = ended.mock.calls.length === 0;
+      const isCounted = budget.requests.bytes + budget.watches.bytes + budget.usedBytes("refusedBodies") > 0;
+      if (isOpen) waited.add(route);
+      if (isOpen !== isCounted) wrong.add(route);
+    }
+    vi.clearAllTimers();
+  }
+  expect([...wrong]).toEqual([]);
+  expect(waited.size).toBeGreaterThan(20);
+});
