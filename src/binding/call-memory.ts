@@ -7,25 +7,40 @@ import { StoreClient } from "../cluster/store/store.ts";
 import { shownBytes } from "../kv/item-json.ts";
 import type { Item, OperationResult, WatchEvent } from "../kv/model.ts";
 import { isolate, memoryLimitBytes, type Share, smallBytes } from "../support/memory.ts";
-import { sizeOf } from "../support/size.ts";
+import { measure, numberedListBytes, objectBytes } from "../support/size.ts";
 import { pause } from "../support/time.ts";
 
 /** An item as an object with its own arrays, without their content. */
 const entryBytes = 600;
-/** A parsed object or list, with the reference to it. */
-const objectBytes = 64;
 /** A result takes no share up to this size, which is more than 100 keys have. */
 const freeBytes = 4 * smallBytes;
 
-/** Runs a call with a store whose large answers count until the call returns. Throws `overloaded` if too many are open. */
+/** Two keys and some options. Longer content is a value, for which a call waits (`withMemoryFor`). */
+const maxShortContentBytes = 6000;
+/** So that any call fits into an isolate that is otherwise idle. */
+const maxShapeBytes = memoryLimitBytes / 2;
+
+/** What arguments add to an open call. Their objects exist twice: as they arrived, and with the names of the REST API. */
+function argumentsBytes(given: readonly unknown[]): number {
+  const { bytes, shapeBytes } = measure(given);
+  const heldBytes = bodyCopies * Math.min(bytes, maxShortContentBytes) + Math.min(2 * shapeBytes, maxShapeBytes);
+  return Math.max(0, heldBytes - freeBodyBytes);
+}
+
+/**
+ * Runs a call with a store whose large answers count until the call returns. Throws `overloaded` if too many are open.
+ *
+ * @param given all arguments of the call. They have arrived, so they cannot wait for memory
+ */
 export async function holdingAnswers<Value>(
   { cluster, target }: StoreClient,
+  given: readonly unknown[],
   work: (store: StoreClient) => Promise<Value>,
 ): Promise<Value> {
   const memory = new RequestMemory();
   memory.waitMs = target.timeoutMs;
   memory.caller = target.access;
-  memory.enter();
+  memory.enter("", argumentsBytes(given));
   try {
     return await work(new StoreClient(cluster, { ...target, memory }));
   } finally {
@@ -83,8 +98,6 @@ export function parsedBytes(json: string | Uint8Array): number {
 }
 
 const decoder = new TextDecoder();
-/** V8 gives an object with a field such as "1000" a list of that length, if RPC builds it. With larger numbers it uses a table. */
-const numbered = { bytesEach: 12, maxFirst: 1024, maxLast: 5000 } as const;
 
 function numberedBytes(json: string): number {
   const open: { readonly first: number; readonly last: number }[] = [];
@@ -99,7 +112,7 @@ function numberedBytes(json: string): number {
     const { first = Number.POSITIVE_INFINITY, last = 0 } = open.pop() ?? {};
     const name = Number(digits);
     if (digits !== undefined) open.push({ first: Math.min(first, name), last: Math.max(last, name) });
-    else if (first <= numbered.maxFirst) bytes += numbered.bytesEach * Math.min(last, numbered.maxLast);
+    else bytes += numberedListBytes(first, last);
   }
   return bytes;
 }
@@ -140,7 +153,9 @@ export async function withMemoryFor<Value>(
 ): Promise<Value> {
   const memory = Object.assign(new RequestMemory(), { use, waitMs: target.timeoutMs });
   try {
-    const bytes = sizeOf(argument);
+    const size = measure(argument);
+    // A waiter gives up the slot that counts the shape.
+    const bytes = size.bytes + (use === "waiters" ? size.shapeBytes : 0);
     if (bytes > smallBytes) await admit(memory, bytes);
     else if (bodyCopies * bytes > freeBodyBytes) await memory.reserveShort(bodyCopies * bytes);
     return await work(memory);

@@ -20,32 +20,32 @@ import * as writing from "./writing.ts";
 export class Raft extends WorkerEntrypoint<Env, BindingProps> {
   /** Null if the key does not exist. */
   get(key: types.Bytes, options: types.ReadOptions = {}): Promise<types.Entry | null> {
-    return this.#call(async (store) => (await reading.getMany(store, [key], options))[0] ?? null);
+    return this.#call([key, options], async (store) => (await reading.getMany(store, [key], options))[0] ?? null);
   }
 
   /** The value as UTF-8 text. Null if the key does not exist. */
   async getText(key: types.Bytes, options: types.ReadOptions = {}): Promise<string | null> {
-    return await this.#call((store) => reading.getText(store, key, options));
+    return await this.#call([key, options], (store) => reading.getText(store, key, options));
   }
 
   /** The parsed JSON value. Null if the key does not exist. */
   getJson(key: types.Bytes, options: types.ReadOptions = {}): Promise<types.Json> {
-    return this.#call((store) => reading.getJson(store, key, options));
+    return this.#call([key, options], (store) => reading.getJson(store, key, options));
   }
 
   /** Reads up to 100 keys at one revision. The entries have the order of the keys. */
   getMany(keys: readonly types.Bytes[], options: types.ReadOptions = {}): Promise<(types.Entry | null)[]> {
-    return this.#call((store) => reading.getMany(store, keys, options));
+    return this.#call([keys, options], (store) => reading.getMany(store, keys, options));
   }
 
   /** A page of keys in the order of their bytes. */
   list(options: types.ListOptions = {}): Promise<types.ListResult> {
-    return this.#call((store) => reading.list(store, options));
+    return this.#call([options], (store) => reading.list(store, options));
   }
 
   /** The revisions of a key, the newest first, back to the compacted revision. */
   history(key: types.Bytes, options: types.HistoryOptions = {}): Promise<types.HistoryResult> {
-    return this.#call((store) => reading.history(store, key, options));
+    return this.#call([key, options], (store) => reading.history(store, key, options));
   }
 
   put(
@@ -53,24 +53,24 @@ export class Raft extends WorkerEntrypoint<Env, BindingProps> {
     value: types.Bytes | ReadableStream<Uint8Array>,
     options: types.PutOptions = {},
   ): Promise<types.PutResult> {
-    return this.#call((store) => writing.put(store, key, value, options));
+    return this.#call([key, value, options], (store) => writing.put(store, key, value, options));
   }
 
   /** `deleted` is 0 if the key did not exist. */
   delete(key: types.Bytes, options: types.DeleteOptions = {}): Promise<types.DeleteResult> {
-    return this.#call((store) => writing.remove(store, key, options));
+    return this.#call([key, options], (store) => writing.remove(store, key, options));
   }
 
   /** Deletes a key and returns it. Of several callers only one gets it. Null if it did not exist. */
   take(key: types.Bytes, options: types.WriteOptions & types.Conditions = {}): Promise<types.Entry | null> {
-    return this.#call(async (store) => {
+    return this.#call([key, options], async (store) => {
       return (await writing.remove(store, key, { ...options, previous: true })).previous[0] ?? null;
     });
   }
 
   /** Deletes all keys of a span at one revision. */
   deleteMany(span: types.Span, options: types.WriteOptions = {}): Promise<types.DeleteResult> {
-    return this.#call((store) => writing.removeMany(store, span, options));
+    return this.#call([span, options], (store) => writing.removeMany(store, span, options));
   }
 
   /** Puts back the value that the key had at a revision, with its content type and metadata. */
@@ -79,7 +79,7 @@ export class Raft extends WorkerEntrypoint<Env, BindingProps> {
     revision: number,
     options: types.WriteOptions & types.Conditions = {},
   ): Promise<types.PutResult> {
-    return this.#call((store) => writing.revert(store, key, revision, options));
+    return this.#call([key, revision, options], (store) => writing.revert(store, key, revision, options));
   }
 
   /**
@@ -87,12 +87,12 @@ export class Raft extends WorkerEntrypoint<Env, BindingProps> {
    * error the same call continues with the rest.
    */
   copy(from: types.CopySource, to: types.Bytes, options: types.CopyOptions = {}): Promise<types.CopyResult> {
-    return this.#call((store) => writing.copy(store, false, from, to, options));
+    return this.#call([from, to, options], (store) => writing.copy(store, false, from, to, options));
   }
 
   /** As `copy`, and deletes each key with the put of its copy. */
   move(from: types.CopySource, to: types.Bytes, options: types.MoveOptions = {}): Promise<types.CopyResult> {
-    return this.#call((store) => writing.copy(store, true, from, to, options));
+    return this.#call([from, to, options], (store) => writing.copy(store, true, from, to, options));
   }
 
   /** Adds `by` to a number. A missing key counts as 0. */
@@ -101,31 +101,31 @@ export class Raft extends WorkerEntrypoint<Env, BindingProps> {
     by: number | bigint = 1,
     options: types.IncrementOptions = {},
   ): Promise<types.IncrementResult> {
-    return this.#call((store) => writing.increment(store, key, by, options));
+    return this.#call([key, by, options], (store) => writing.increment(store, key, by, options));
   }
 
   /** Runs `success` if all compares hold, otherwise `failure`, atomically at one revision. */
   txn(txn: types.Txn, options: types.WriteOptions = {}): Promise<types.TxnResult> {
-    return this.#call((store) => writing.transact(store, txn, options));
+    return this.#call([txn, options], (store) => writing.transact(store, txn, options));
   }
 
   /** Reports changes from the moment this call returns, or from an earlier revision. */
   watch(options: types.WatchOptions): Promise<RaftWatch> {
-    return this.#call((store) => openRaftWatch(store, options));
+    return this.#call([options], (store) => openRaftWatch(store, options));
   }
 
   grantLease(ttlMs: number, options: { readonly id?: string } = {}): Promise<{ id: string; ttlMs: number }> {
-    return this.#call((store) => coordination.grantLease(store, ttlMs, options));
+    return this.#call([ttlMs, options], (store) => coordination.grantLease(store, ttlMs, options));
   }
 
   /** Renews a lease. Returns its new time to live in milliseconds. */
   keepAlive(lease: string): Promise<number> {
-    return this.#call((store) => coordination.keepAlive(store, lease));
+    return this.#call([lease], (store) => coordination.keepAlive(store, lease));
   }
 
   /** Revokes a lease, and deletes its keys. */
   revokeLease(lease: string): Promise<void> {
-    return this.#call((store) => coordination.revokeLease(store, lease));
+    return this.#call([lease], (store) => coordination.revokeLease(store, lease));
   }
 
   /** Acquires a lock, and waits for it up to `waitMs`. */
@@ -135,17 +135,17 @@ export class Raft extends WorkerEntrypoint<Env, BindingProps> {
 
   /** Returns the new time to live in milliseconds. Throws `lock_not_held` if the lock is not held. */
   renewLock(name: string, waiter: types.PlaceName): Promise<number> {
-    return this.#call((store) => coordination.renewWaiter(store, "locks", name, waiter));
+    return this.#call([name, waiter], (store) => coordination.renewWaiter(store, "locks", name, waiter));
   }
 
   /** Returns false if the lock was no longer held. */
   unlock(name: string, waiter: types.PlaceName): Promise<boolean> {
-    return this.#call((store) => coordination.leaveQueue(store, "locks", name, waiter));
+    return this.#call([name, waiter], (store) => coordination.leaveQueue(store, "locks", name, waiter));
   }
 
   /** Null if the lock is free. */
   lockHolder(name: string): Promise<types.Holder | null> {
-    return this.#call((store) => coordination.holder(store, "locks", name));
+    return this.#call([name], (store) => coordination.holder(store, "locks", name));
   }
 
   /** Enters an election, and waits up to `waitMs` to become its leader. */
@@ -155,38 +155,42 @@ export class Raft extends WorkerEntrypoint<Env, BindingProps> {
 
   /** Changes the leader's value. Throws `not_elected` if this candidate does not lead. */
   proclaim(name: string, waiter: types.PlaceName, value: types.Bytes): Promise<void> {
-    return this.#call((store) => withMemoryFor(value, store, () => coordination.proclaim(store, name, waiter, value)));
+    return this.#call([name, waiter, value], (store) =>
+      withMemoryFor(value, store, () => coordination.proclaim(store, name, waiter, value)),
+    );
   }
 
   /** Returns the new time to live in milliseconds. Throws `not_elected` if the candidacy has ended. */
   renewCandidacy(name: string, waiter: types.PlaceName): Promise<number> {
-    return this.#call((store) => coordination.renewWaiter(store, "elections", name, waiter));
+    return this.#call([name, waiter], (store) => coordination.renewWaiter(store, "elections", name, waiter));
   }
 
   /** Returns false if the candidacy had already ended. */
   resign(name: string, waiter: types.PlaceName): Promise<boolean> {
-    return this.#call((store) => coordination.leaveQueue(store, "elections", name, waiter));
+    return this.#call([name, waiter], (store) => coordination.leaveQueue(store, "elections", name, waiter));
   }
 
   /** Null if there is no leader. */
   leader(name: string): Promise<types.Holder | null> {
-    return this.#call((store) => coordination.holder(store, "elections", name));
+    return this.#call([name], (store) => coordination.holder(store, "elections", name));
   }
 
   /** Reports the leader of an election, and each change. */
   observe(name: string): Promise<RaftObserver> {
-    return this.#call((store) => Promise.resolve(new RaftObserver(coordination.queueOf(store, "elections", name))));
+    return this.#call([name], (store) =>
+      Promise.resolve(new RaftObserver(coordination.queueOf(store, "elections", name))),
+    );
   }
 
   // RPC reaches every method that only TypeScript calls private.
   #hold(kind: "locks" | "elections", name: string, options: types.HoldOptions): Promise<types.Held> {
     const background = (work: Promise<unknown>): void => this.ctx.waitUntil(work);
-    return this.#call((store) =>
+    return this.#call([name, options], (store) =>
       withMemoryFor(options, store, () => coordination.hold(store, kind, name, options, background), "waiters"),
     );
   }
 
-  #call<Value>(work: (store: StoreClient) => Promise<Value>): Promise<Value> {
-    return withPublicErrors((writes) => holdingAnswers(openStore(this.env, this.ctx, writes), work));
+  #call<Value>(given: readonly unknown[], work: (store: StoreClient) => Promise<Value>): Promise<Value> {
+    return withPublicErrors((writes) => holdingAnswers(openStore(this.env, this.ctx, writes), given, work));
   }
 }

@@ -82,7 +82,7 @@ export class KvNamespace extends WorkerEntrypoint<Env, KvNamespaceProps> {
       const metadata = metadataText(options ?? {});
       const contentType = expiringType(expiration);
       const ttlMs = expiration === undefined ? 0 : expiration * 1000 - nowMs;
-      await holdingAnswers(this.#store(writes), (store) =>
+      await holdingAnswers(this.#store(writes), [name, value, options], (store) =>
         withMemoryFor(value, store, async (memory) => {
           const bytes = await valueBytes(value, memory);
           await store.txn(single(putOperation({ key, metadata, contentType, ttlMs, value: bytes })));
@@ -94,7 +94,7 @@ export class KvNamespace extends WorkerEntrypoint<Env, KvNamespaceProps> {
   delete(name: string): Promise<void> {
     return call("DELETE", async (writes) => {
       const key = this.#keyOf(nameBytes("DELETE", textIn(given("delete", 1, name))));
-      await holdingAnswers(this.#store(writes), (store) => store.txn(single(deleteOperation(oneKey(key)))));
+      await holdingAnswers(this.#store(writes), [name], (store) => store.txn(single(deleteOperation(oneKey(key)))));
     });
   }
 
@@ -119,14 +119,14 @@ export class KvNamespace extends WorkerEntrypoint<Env, KvNamespaceProps> {
         ? { keys, list_complete: true, cacheStatus: null }
         : { keys, list_complete: false, cursor: encodeCursor(next), cacheStatus: null };
     };
-    return call("GET", () => holdingAnswers(this.#store(), list));
+    return call("GET", () => holdingAnswers(this.#store(), [options], list));
   }
 
   // RPC reaches every method that only TypeScript calls private.
   async #getOne(name: string, options: GetOptions): Promise<Single> {
     const key = this.#keyOf(nameBytes("GET", textIn(given("get", 1, name))));
     const type = typeIn(options);
-    const [found] = await this.#read([key], type, (item) => ({
+    const [found] = await this.#read([key], options, (item) => ({
       value: valueAs(item, type),
       metadata: metadataIn(item),
     }));
@@ -141,16 +141,20 @@ export class KvNamespace extends WorkerEntrypoint<Env, KvNamespaceProps> {
     const wanted = [...new Set(manyNames(names.map(textIn)))];
     const type = bulkType(typeIn(options));
     const keys = wanted.map((name) => this.#keyOf(shortBytes("GET_BULK", name)));
-    const found = await this.#read(keys, type, (item) => show(item, type));
+    const found = await this.#read(keys, options, (item) => show(item, type));
     return new Map(wanted.map((name, at) => [name, found[at] ?? null]));
   }
 
-  #read<Shown>(keys: readonly Uint8Array[], type: string, show: (item: Item) => Shown): Promise<(Shown | null)[]> {
-    return holdingAnswers(this.#store(), async (store) => {
+  #read<Shown>(
+    keys: readonly Uint8Array[],
+    options: GetOptions,
+    show: (item: Item) => Shown,
+  ): Promise<(Shown | null)[]> {
+    return holdingAnswers(this.#store(), [keys, options], async (store) => {
       const { items } = await withMemoryFor(keys, store, () =>
         store.query("many", { kind: "getMany", keys, withValues: true }),
       );
-      const parsed = type === "json" ? items.map((item) => parsedBytes(item?.value ?? nothing)) : [];
+      const parsed = typeIn(options) === "json" ? items.map((item) => parsedBytes(item?.value ?? nothing)) : [];
       await reserveResult(
         store,
         parsed.reduce((sum, bytes) => sum + bytes, entriesBytes(items)),

@@ -43,8 +43,9 @@ export async function getMany(
     throw new ApiError("invalid_body", `keys must be an array with up to ${maxGetKeys} keys.`);
   }
   const read = readOptionsIn(argumentFields(options, readFields));
-  const query = { kind: "getMany", keys: keys.map(keyOf), withValues: true } as const;
-  const { items } = await withMemoryFor([keys, query.keys], store, () => store.query("many", query, read));
+  const { items } = await withMemoryFor(keys, store, () =>
+    store.query("many", { kind: "getMany", keys: keys.map(keyOf), withValues: true }, read),
+  );
   await reserveResult(store, entriesBytes(items));
   return items.map(optionalEntry);
 }

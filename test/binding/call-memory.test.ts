@@ -64,7 +64,7 @@ test.each<[string, "bodies" | "shortBodies", (store: StoreClient) => Promise<unk
 test("a call is refused while too many are open", async () => {
   const [{ requests }, store] = [useBudget(), storeOf(new FakeNamespace(), 60_000)];
   for (let count = 1; count < maxOpenRequests; count += 1) requests.enter();
-  const call = () => holdingAnswers(store, (held) => list(held, {}));
+  const call = () => holdingAnswers(store, [], (held) => list(held, {}));
   const last = call();
   await expect(call()).rejects.toMatchObject({ code: "overloaded", ambiguous: false });
   await last;
@@ -87,8 +87,8 @@ test("a wide result waits for memory: a read in vain, and a write gets it all th
   const taken = budget.share("responses");
   taken.hold(budget.limitBytes, Number.POSITIVE_INFINITY);
   const hasty = <Value>(work: (held: StoreClient) => Promise<Value>) =>
-    holdingAnswers(store.withTimeout(20), (held) => work(held.withTimeout(60_000)));
-  const waiting = holdingAnswers(store, async (held) => [await list(held, {}), budget.usedBytes("responses")]);
+    holdingAnswers(store.withTimeout(20), [], (held) => work(held.withTimeout(60_000)));
+  const waiting = holdingAnswers(store, [], async (held) => [await list(held, {}), budget.usedBytes("responses")]);
   await expect(hasty((held) => list(held, {}))).rejects.toMatchObject({ code: "overloaded" });
   await expect(hasty((held) => transact(held, { success: [all] }, {}))).rejects.toMatchObject({ code: "overloaded" });
   expect((await hasty((held) => list(held, { limit: 3 }))).entries).toHaveLength(3);
@@ -122,7 +122,7 @@ test("wide changes of a watch wait for memory, and count until its next call", a
 
 test.for([false, true])("a result that no isolate could hold is refused (written: %s)", async (ambiguous) => {
   const bytes = useBudget().limitBytes + 1;
-  const reserved = holdingAnswers(storeOf(new FakeNamespace(), 1), (held) => reserveResult(held, bytes, ambiguous));
+  const reserved = holdingAnswers(storeOf(new FakeNamespace(), 1), [], (held) => reserveResult(held, bytes, ambiguous));
   await expect(reserved).rejects.toMatchObject({ code: "answer_too_large", ambiguous });
 });
 
@@ -136,4 +136,16 @@ test.each([
   [String.raw`{"a":"\"}","\u0031000":1}`, 12_064],
 ])("%s counts as the %i bytes that RPC builds for it", (json, bytes) => {
   expect([parsedBytes(json), parsedBytes(new TextEncoder().encode(json))]).toEqual([bytes, bytes]);
+});
+
+test.each([
+  ["numbers as names", Array.from({ length: 90 }, () => ({ 1000: 1 })), 1_000_000],
+  ["empty objects", Array.from({ length: 330 }, () => ({})), 20_000],
+  ["short keys", keys(100, 1), 20_000],
+  ["long keys", keys(2, 2000), 12_000],
+  ["a view of a large buffer", new Uint8Array(1_000_000).subarray(0, 1), 1_000_000],
+])("an argument with %s counts with its call", async (_, argument, heapBytes) => {
+  const [{ requests }, store] = [useBudget(), storeOf(new FakeNamespace(), 60_000)];
+  const counted = (given: unknown) => holdingAnswers(store, [given], async () => requests.bytes);
+  expect((await counted(argument)) - (await counted("a"))).toBeGreaterThan(heapBytes);
 });
