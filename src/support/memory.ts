@@ -46,6 +46,8 @@ const maxParts = {
   values: 0.3,
   /** The pages that etcd's snapshots are sending. */
   dumps: 0.3,
+  /** The keys of large sorted ranges of etcd's API, until their last page. They never wait. */
+  outlines: 0.2,
   /** The quota of a caller, which each command of its batch carries. */
   quotas: 0.15,
   /** The calls by which a request asks all nodes of a group for a report, with their answers. */

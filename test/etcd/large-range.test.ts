@@ -67,10 +67,16 @@ test("its sorted keys count until a slow client has left", async () => {
   vi.useFakeTimers({ shouldAdvanceTime: true });
   onTestFinished(() => void vi.useRealTimers());
   const { body } = await app.fetch("/v3/kv/range", { ...all, sort_target: "MOD" });
-  const bytes = budget.usedBytes("responses");
   await vi.advanceTimersByTimeAsync(20_000);
-  expect(budget.usedBytes("responses")).toBe(bytes);
+  expect(budget.usedBytes("outlines")).toBeGreaterThan(0);
   await body?.cancel();
   await vi.advanceTimersByTimeAsync(100);
-  expect(budget.usedBytes("responses")).toBe(0);
+  expect(budget.usedBytes("outlines")).toBe(0);
+});
+
+test("its pages do not wait for the memory of its own sorted keys", async () => {
+  const app = await filled();
+  useBudget(1_000_000);
+  const { body } = await app.call("kv/range", { ...all, sort_target: "MOD" });
+  expect(outline(body)).toEqual({ keys, count: "12" });
 });

@@ -1,5 +1,6 @@
 /** Answers a range that is too large for one response of a node: page by page at one revision, as one JSON document. */
 
+import { outOfMemory } from "../../api/body/request-memory.ts";
 import { decodeParts, encodeParts } from "../../bytes/parts.ts";
 import { type Found, outcomeIn, type ReadOptions } from "../../cluster/store/store.ts";
 import { notUnderstood } from "../../cluster/errors.ts";
@@ -124,8 +125,9 @@ async function* sortedPages(
   { pages, more }: Outline,
   options: ReadOptions,
 ): Pages {
-  const share = isolate.memory().share("responses");
+  const share = isolate.memory().share("outlines");
   const outlineBytes = pages.reduce((sum, { length }) => sum + length, 0);
+  if (!share.fits(outlineBytes)) throw outOfMemory();
   share.holdBeyond(0, outlineBytes);
   try {
     for (const page of pages) {
