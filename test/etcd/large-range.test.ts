@@ -80,3 +80,17 @@ test("its pages do not wait for the memory of its own sorted keys", async () => 
   const { body } = await app.call("kv/range", { ...all, sort_target: "MOD" });
   expect(outline(body)).toEqual({ keys, count: "12" });
 });
+
+test("a client that does not read gives way to another sorted range", async () => {
+  const app = await filled();
+  const outlines = useBudget().share("outlines");
+  vi.useFakeTimers({ shouldAdvanceTime: true });
+  onTestFinished(() => void vi.useRealTimers());
+  const range = () => app.fetch("/v3/kv/range", { ...all, sort_target: "MOD" });
+  const stalled = await range();
+  outlines.hold(17_000_000, Number.POSITIVE_INFINITY);
+  await vi.advanceTimersByTimeAsync(10_000);
+  expect((await range()).status).toBe(429);
+  await vi.advanceTimersByTimeAsync(1000);
+  await expect(stalled.text()).rejects.toMatchObject({ code: "overloaded" });
+});

@@ -56,6 +56,7 @@ export class RequestMemory implements AnswerHolder {
   private bufferBytes = 0;
   /** The last answer of a node, if it was large. */
   private answer: Share | null = null;
+  private source: Share | null = null;
   private value: Share | null = null;
   private phase: "serving" | "sending" | "ended" = "serving";
   /** By how much the client is behind the least rate, apart from the present wait. */
@@ -164,6 +165,11 @@ export class RequestMemory implements AnswerHolder {
     if (this.phase === "sending") dropCopies(share);
   }
 
+  /** Takes over the share of what the response is built from, until its end. */
+  holdSource(share: Share): void {
+    this.source = this.kept(share);
+  }
+
   valueShare(): Share {
     return (this.value ??= this.kept(isolate.memory().share("values")));
   }
@@ -184,7 +190,7 @@ export class RequestMemory implements AnswerHolder {
     this.value?.release();
     const isForResponse = this.use === "exports" || this.use === "surveys";
     if (!isForResponse || !response.ok) this.releaseBody();
-    if ((this.answer ?? this.body) === null || response.body === null || isHead) {
+    if ((this.answer ?? this.body ?? this.source) === null || response.body === null || isHead) {
       this.end();
       return response;
     }
@@ -230,6 +236,7 @@ export class RequestMemory implements AnswerHolder {
   end(): void {
     if (!this.outlastsResponse) this.leaveRequests();
     this.value?.release();
+    this.source?.release();
     this.phase = "ended";
     this.wait = null;
     this.releaseBody();
@@ -251,6 +258,7 @@ export class RequestMemory implements AnswerHolder {
     if (wait !== null && this.lagMs + Date.now() - wait.sinceMs > maxLagMs) wait.giveUp();
   }
 
+  /** Renews a share until it is released. A slow client is broken off while others want that memory. */
   private kept(share: Share): Share {
     share.keep(() => {
       if (this.wait === null) {

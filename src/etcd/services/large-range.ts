@@ -1,6 +1,6 @@
 /** Answers a range that is too large for one response of a node: page by page at one revision, as one JSON document. */
 
-import { outOfMemory } from "../../api/body/request-memory.ts";
+import { outOfMemory, RequestMemory } from "../../api/body/request-memory.ts";
 import { decodeParts, encodeParts } from "../../bytes/parts.ts";
 import { type Found, outcomeIn, type ReadOptions } from "../../cluster/store/store.ts";
 import { notUnderstood } from "../../cluster/errors.ts";
@@ -49,7 +49,6 @@ export async function largeRange(
       if (done === true) controller.close();
       else controller.enqueue(encoder.encode(value));
     },
-    cancel: async () => void (await pages.return(false)),
   });
 }
 
@@ -118,6 +117,9 @@ function packed({ range: { items, more } }: Found<"range">): Outline {
   return { pages: Array.from(pagesOf(items), (page) => encodeParts(page.map(({ key }) => key))), more };
 }
 
+/** Longer than the time between two checks for slow clients. */
+const wantedMs = 1000;
+
 /** In another order. */
 async function* sortedPages(
   call: Call,
@@ -127,26 +129,24 @@ async function* sortedPages(
 ): Pages {
   const share = isolate.memory().share("outlines");
   const outlineBytes = pages.reduce((sum, { length }) => sum + length, 0);
-  if (!share.fits(outlineBytes)) throw outOfMemory();
-  share.holdBeyond(0, outlineBytes);
-  try {
-    for (const page of pages) {
-      const reads = decodeParts(page).map((key) => ({
-        txn: single(rangeOperation({ key, rangeEnd: null })),
-        revision,
-      }));
-      const query = { kind: "reads", reads, maxAnswerBytes: maxResponseBytes } as const;
-      const { results, position } = await call.store.query("reads", query, options);
-      yield results.flatMap((result) => {
-        const [found] = outcomeIn("txn", result, { position, ambiguous: false }).txn.results;
-        if (found?.kind !== "range") throw notUnderstood({ position });
-        return found.items;
-      });
-    }
-    return more;
-  } finally {
-    share.release();
+  // A wait would hold an answer that the pages of others need. After the refusal, slow clients make room for the next attempt.
+  if (!share.fits(outlineBytes) && !share.tryTake(outlineBytes, wantedMs)) throw outOfMemory();
+  share.hold(outlineBytes);
+  if (call.target.memory instanceof RequestMemory) call.target.memory.holdSource(share);
+  for (const page of pages) {
+    const reads = decodeParts(page).map((key) => ({
+      txn: single(rangeOperation({ key, rangeEnd: null })),
+      revision,
+    }));
+    const query = { kind: "reads", reads, maxAnswerBytes: maxResponseBytes } as const;
+    const { results, position } = await call.store.query("reads", query, options);
+    yield results.flatMap((result) => {
+      const [found] = outcomeIn("txn", result, { position, ambiguous: false }).txn.results;
+      if (found?.kind !== "range") throw notUnderstood({ position });
+      return found.items;
+    });
   }
+  return more;
 }
 
 function* pagesOf(items: readonly Item[]): Generator<Item[]> {
