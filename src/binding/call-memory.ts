@@ -7,7 +7,7 @@ import { StoreClient } from "../cluster/store/store.ts";
 import { shownBytes } from "../kv/item-json.ts";
 import type { Item, OperationResult, WatchEvent } from "../kv/model.ts";
 import { isolate, memoryLimitBytes, type Share, smallBytes } from "../support/memory.ts";
-import { measure, numberedListBytes, objectBytes } from "../support/size.ts";
+import { maxArgument, measure, numberedListBytes, objectBytes } from "../support/size.ts";
 import { pause } from "../support/time.ts";
 
 /** An item as an object with its own arrays, without their content. */
@@ -22,7 +22,11 @@ const maxShapeBytes = memoryLimitBytes / 2;
 
 /** What arguments add to an open call. Their objects exist twice: as they arrived, and with the names of the REST API. */
 function argumentsBytes(given: readonly unknown[]): number {
-  const { bytes, shapeBytes } = measure(given);
+  const { bytes, shapeBytes, isExcessive } = measure(given);
+  if (isExcessive) {
+    const limits = `${maxArgument.bytes} bytes, ${maxArgument.values} values and ${maxArgument.levels} levels`;
+    throw new ApiError("too_large", `Arguments can have ${limits}. An object counts each time that it occurs.`);
+  }
   const heldBytes = bodyCopies * Math.min(bytes, maxShortContentBytes) + Math.min(2 * shapeBytes, maxShapeBytes);
   return Math.max(0, heldBytes - freeBodyBytes);
 }

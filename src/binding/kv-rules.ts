@@ -2,6 +2,7 @@
 
 import type { RequestMemory } from "../api/body/request-memory.ts";
 import { maxMetadataBytes, maxTtlMs, maxValueBytes } from "../kv/limits.ts";
+import { isHugeMetadata } from "../support/size.ts";
 import { gatheredBytes } from "./bytes.ts";
 import { KvError } from "./failure.ts";
 
@@ -127,6 +128,7 @@ function ttlOf(expirationTtl: unknown): number {
 /** The metadata as JSON text. Empty if there is none. */
 export function metadataText({ metadata }: PutOptions): string {
   if (metadata === undefined || metadata === null) return "";
+  if (isHugeMetadata(metadata)) throw complain("PUT", 413, `Metadata length exceeds limit of ${maxMetadataBytes}.`);
   const text = jsonOf(metadata);
   const { length } = encoder.encode(text);
   if (length <= maxMetadataBytes) return text;

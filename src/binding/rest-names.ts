@@ -1,12 +1,15 @@
 /** Translates between the names of the binding and those of the REST API, so that one reader checks the input of both. */
 
 import { Fields, type Wording } from "../api/body/json-fields.ts";
+import { maxJsonValues } from "../bytes/json-limits.ts";
 import { ApiError } from "../cluster/errors.ts";
 import { maxTtlMs } from "../kv/limits.ts";
 import { bytesFrom } from "./bytes.ts";
 
 /** No field has a longer name, and to translate one takes memory for each of its letters. */
 const maxNameLength = 100;
+/** More than the deepest transaction has. */
+const maxLevels = 500;
 /** Fields whose values are names of fields. */
 const fieldsWithNames: readonly string[] = ["target", "sort"];
 
@@ -18,14 +21,39 @@ const restNames: ReadonlyMap<string, string> = new Map([
 ]);
 const callerNames: ReadonlyMap<string, string> = new Map(Array.from(restNames, ([name, rest]) => [rest, name]));
 
-/** Renames all fields, nested ones too, except in `metadata`: that is the caller's own JSON. */
-export function toRestNames(value: unknown): unknown {
-  if (Array.isArray(value)) return value.map(toRestNames);
+/**
+ * Renames all fields, nested ones too, except in `metadata`: that is the caller's own JSON.
+ *
+ * @param excess the error for more values than a body can have
+ */
+export function toRestNames(
+  argument: unknown,
+  excess: "invalid_body" | "too_many_operations" = "invalid_body",
+): unknown {
+  let [values, levels] = [0, 0];
+  const copy: Copy = (value) => {
+    values += 1;
+    levels += 1;
+    if (values > maxJsonValues) throw new ApiError(excess, `The argument has more than ${maxJsonValues} values.`);
+    if (levels > maxLevels) {
+      throw new ApiError(excess, `The argument has more than ${maxLevels} levels, or contains itself.`);
+    }
+    const copied = renamed(value, copy);
+    levels -= 1;
+    return copied;
+  };
+  return copy(argument);
+}
+
+type Copy = (value: unknown) => unknown;
+
+function renamed(value: unknown, copy: Copy): unknown {
+  if (Array.isArray(value)) return value.map(copy);
   if (typeof value === "bigint") return value.toString();
   if (value instanceof Date) return timeText(value);
   const isPlain = typeof value === "object" && value !== null && bytesFrom(value) === undefined;
   if (!isPlain) return typeof value === "string" ? value : (bytesFrom(value) ?? value);
-  return Object.fromEntries(Object.entries(value).map(([name, field]) => toRestField(name, field)));
+  return Object.fromEntries(Object.entries(value).map(([name, field]) => toRestField(name, field, copy)));
 }
 
 /** Errors use the caller's names: `then[0].put.key_encoding` is `success[0].put.keyEncoding`. */
@@ -40,12 +68,12 @@ export function argumentFields(argument: unknown, known: readonly string[]): Fie
   return new Fields(toRestNames(argument), "", known, callerWording);
 }
 
-function toRestField(name: string, field: unknown): readonly [string, unknown] {
+function toRestField(name: string, field: unknown, copy: Copy): readonly [string, unknown] {
   if (name === "metadata") return [name, field];
   if (name === "ttlMs" || name === "ttl_ms") return ["ttl", isNumeric(field) ? durationText(Number(field)) : field];
   const restName = restNames.get(name) ?? snakeCase(name);
   const isName = fieldsWithNames.includes(name) && typeof field === "string";
-  return [restName, isName ? snakeCase(field) : toRestNames(field)];
+  return [restName, isName ? snakeCase(field) : copy(field)];
 }
 
 function snakeCase(name: string): string {

@@ -136,7 +136,7 @@ export async function transact(
 ): Promise<types.TxnResult> {
   const idempotencyKey = idempotencyIn(argumentFields(options, ["idempotency_key"]));
   return await withMemoryFor(txn, store, async () => {
-    const restNames = toRestNames(txn);
+    const restNames = toRestNames(txn, "too_many_operations");
     const build = (nowMs: number) => new OperationReader(nowMs, callerWording).txn(restNames, "");
     const written = await store.command("txn", build, { idempotencyKey });
     await reserveResult(store, resultBytes(written.txn), hasWritten(written.txn));

@@ -15,33 +15,57 @@ export function numberedListBytes(first: number, last: number): number {
   return first <= numbered.maxFirst ? numbered.bytesEach * Math.min(last, numbered.maxLast) : 0;
 }
 
-/** About its length when it is encoded. */
-export function sizeOf(argument: unknown): number {
-  return measure(argument).bytes;
+/** More than any command has. RPC sends at most 32 MiB. */
+export const maxArgument = { bytes: 40 * 1024 * 1024, values: 1_000_000, levels: 1000 } as const;
+
+export interface Size {
+  /** About its length when it is encoded. */
+  bytes: number;
+  /** What its objects take beside their content, which can be a thousand times that. */
+  shapeBytes: number;
+  /** Whether the count has ended at a limit. */
+  isExcessive: boolean;
 }
 
-/** `shapeBytes` is what its objects take beside their content, which can be a thousand times that. Arguments can have cycles. */
-export function measure(argument: unknown): { readonly bytes: number; readonly shapeBytes: number } {
-  let [bytes, shapeBytes] = [0, 0];
-  const objects = new Set<object>();
+/** An object counts each time that it occurs, as in a copy or in JSON, except within itself. The holes of a list count, too. */
+export function measure(argument: unknown, maxBytes: number = maxArgument.bytes): Readonly<Size> {
+  const size: Size = { bytes: 0, shapeBytes: 0, isExcessive: false };
+  const [outer, buffers] = [new Set<object>(), new Set<ArrayBufferLike>()];
+  let values = 0;
   const add = (value: unknown): void => {
-    bytes += valueBytes;
-    shapeBytes += valueBytes;
-    if (typeof value === "string" || value instanceof ArrayBuffer || ArrayBuffer.isView(value)) {
-      bytes += typeof value === "string" ? value.length : value.byteLength;
-      shapeBytes += arrayBytes;
-      // RPC sends the whole buffer of a view.
-      if (ArrayBuffer.isView(value) && value.buffer.byteLength > value.byteLength) objects.add(value.buffer);
-    } else if (typeof value === "object" && value !== null) objects.add(value);
+    const length = contentLength(value);
+    values += 1;
+    size.bytes += valueBytes + (length ?? 0);
+    size.shapeBytes += valueBytes + (length === undefined ? 0 : arrayBytes);
+    size.isExcessive = size.bytes > maxBytes || values > maxArgument.values || outer.size > maxArgument.levels;
+    // RPC sends the whole buffer of a view.
+    if (ArrayBuffer.isView(value) && value.buffer.byteLength > value.byteLength) buffers.add(value.buffer);
+    if (length !== undefined || typeof value !== "object" || value === null || outer.has(value)) return;
+    const isCollection = Array.isArray(value) || value instanceof Map || value instanceof Set;
+    const names = isCollection ? [] : Object.keys(value);
+    for (const name of names) size.bytes += name.length;
+    size.shapeBytes += objectBytes + namesBytes(names);
+    outer.add(value);
+    for (const member of isCollection ? value : Object.values(value)) {
+      if (size.isExcessive) return;
+      add(member);
+    }
+    outer.delete(value);
   };
   add(argument);
-  for (const object of objects) {
-    const names = Array.isArray(object) ? [] : Object.keys(object);
-    for (const name of names) bytes += name.length;
-    shapeBytes += object instanceof ArrayBuffer ? object.byteLength : objectBytes + namesBytes(names);
-    for (const value of object instanceof Map || object instanceof Set ? object : Object.values(object)) add(value);
-  }
-  return { bytes, shapeBytes };
+  for (const { byteLength } of buffers) size.shapeBytes += byteLength;
+  return size;
+}
+
+/** Undefined for a value that is neither text nor bytes. */
+function contentLength(value: unknown): number | undefined {
+  if (typeof value === "string") return value.length;
+  return value instanceof ArrayBuffer || ArrayBuffer.isView(value) ? value.byteLength : undefined;
+}
+
+/** Whether a value is far too large for metadata. Its JSON could fill the heap, so check this first. */
+export function isHugeMetadata(value: unknown): boolean {
+  return measure(value, 256 * 1024).isExcessive;
 }
 
 /** Each name can add a hidden class. Numbers come first, in their order. */

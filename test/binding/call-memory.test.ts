@@ -40,6 +40,7 @@ test.each<[string, (store: StoreClient) => Promise<unknown>]>([
 });
 
 const keys = (count: number, length: number): string[] => Array.from({ length: count }, () => "k".repeat(length));
+const repeated = (length: number, value: object) => Array.from({ length }, () => value);
 const puts = (count: number) => ({ success: keys(count, 1).map((key, at) => ({ put: { key: key + at, value: "" } })) });
 
 test.each<[string, "bodies" | "shortBodies", (store: StoreClient) => Promise<unknown>]>([
@@ -141,6 +142,7 @@ test.each([
 test.each([
   ["numbers as names", Array.from({ length: 90 }, () => ({ 1000: 1 })), 1_000_000],
   ["empty objects", Array.from({ length: 330 }, () => ({})), 20_000],
+  ["one object many times", repeated(100, puts(100)), 5_000_000],
   ["short keys", keys(100, 1), 20_000],
   ["long keys", keys(2, 2000), 12_000],
   ["a view of a large buffer", new Uint8Array(1_000_000).subarray(0, 1), 1_000_000],
@@ -148,4 +150,25 @@ test.each([
   const [{ requests }, store] = [useBudget(), storeOf(new FakeNamespace(), 60_000)];
   const counted = (given: unknown) => holdingAnswers(store, [given], async () => requests.bytes);
   expect((await counted(argument)) - (await counted("a"))).toBeGreaterThan(heapBytes);
+});
+
+const nested = (levels: number, width: number): object =>
+  levels === 0 ? {} : { success: repeated(width, { txn: nested(levels - 1, width) }) };
+const withMetadata = (metadata: unknown) => ({ success: [{ put: { key: "a", value: "", metadata } }] });
+const circle = { success: [] as object[] };
+circle.success.push({ txn: circle });
+
+test.each([
+  ["a trillion operations", nested(6, 100), "too_large"],
+  ["200,000 operations", nested(3, 60), "too_many_operations"],
+  ["itself", circle, "too_many_operations"],
+  ["one value many times", { success: repeated(1000, { put: { key: "a", value: large } }) }, "too_large"],
+  ["a list of holes as metadata", withMetadata(Array(1e9)), "too_large"],
+  ["an array of bytes as metadata", withMetadata(new Uint8Array(30e6)), "invalid_body"],
+])("a transaction with %s is refused before it is expanded", async (_, txn, code) => {
+  const [{ requests }, store] = [useBudget(), storeOf(new FakeNamespace(), 60_000)];
+  await expect(holdingAnswers(store, [txn], (held) => transact(held, txn as never, {}))).rejects.toMatchObject({
+    code,
+  });
+  expect(requests.bytes).toBe(0);
 });

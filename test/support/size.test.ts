@@ -1,7 +1,7 @@
 /** Tests the estimate of the memory of arguments. */
 
 import { expect, test } from "vitest";
-import { sizeOf } from "../../src/support/size.ts";
+import { measure } from "../../src/support/size.ts";
 
 const long = "x".repeat(100_000);
 
@@ -11,5 +11,5 @@ test.each([
   ["a key of a map", new Map([[long, 1]])],
   ["an item of a set", new Set([long])],
 ])("a text counts once as %s", (_, argument) => {
-  expect(sizeOf(argument)).toBeCloseTo(long.length, -3);
+  expect(measure(argument).bytes).toBeCloseTo(long.length, -3);
 });

@@ -2,7 +2,7 @@
 
 import { utf8Bytes } from "../../bytes/records.ts";
 import { commandCopies, isolate, type Share, smallBytes } from "../../support/memory.ts";
-import { sizeOf } from "../../support/size.ts";
+import { measure } from "../../support/size.ts";
 import type { Attempt, DueEffect, EffectQueue } from "./effects.ts";
 
 /** What the runner needs from its node. */
@@ -24,6 +24,8 @@ const maxReportedBytes = 1_200_000;
 /** While so many results wait for the log, no further effects begin. */
 const maxUnreported = 100;
 const maxUnreportedBytes = 8_000_000;
+/** An effect that counts as more repeats its objects, which exist only once. */
+const maxCountedBytes = 16_000_000;
 /** An effect is in memory as text of up to two bytes a character, and as the bytes of its request. */
 const effectCopies = 3;
 /** Twice the longest try. The platform can end an object without running its callbacks. */
@@ -67,7 +69,7 @@ export class EffectRunner {
     }
     const { losses } = this;
     this.busy.add(target);
-    const size = sizeOf(next.effect);
+    const size = measure(next.effect, maxCountedBytes).bytes;
     const bytes = size > smallBytes ? effectCopies * size : 0;
     if (bytes > share.bytes && (share.isWanted || !share.fits(bytes))) {
       return void this.awaitMemory(target, share, bytes);
