@@ -8,7 +8,7 @@ import type { IdempotencyKey } from "../cluster/store/idempotency.ts";
 import type { ExpectedKey } from "../cluster/store/store.ts";
 import { parseMetadata } from "../kv/item-json.ts";
 import { isHeaderText, maxIdempotencyKeyLength, maxMetadataBytes } from "../kv/limits.ts";
-import { isHugeMetadata } from "../support/size.ts";
+import { isHuge } from "../support/size.ts";
 import { ApiError } from "../cluster/errors.ts";
 import type { Refuse } from "./parse.ts";
 
@@ -115,7 +115,7 @@ export function metadataOfJson(value: unknown, refuse: Refuse): string {
   if (value === undefined || value === null) return "";
   // RPC passes these on, and their JSON is `{}`.
   if (value instanceof Map || value instanceof Set) refuse("metadata", "must be JSON, not a Map or a Set");
-  if (isHugeMetadata(value)) refuse("metadata", tooLong);
+  if (isHuge(value)) refuse("metadata", tooLong);
   const json = writeExactJson(value) ?? refuse("metadata", "must be JSON");
   const text = json.length > maxMetadataBytes ? json : json.replaceAll(beyondAscii, escaped);
   return text.length <= maxMetadataBytes ? text : refuse("metadata", tooLong);

@@ -18,7 +18,7 @@ import { maxTtlMs } from "../kv/limits.ts";
 import { textFromUtf8 } from "./entries.ts";
 import type { Bytes, Held, Holder, HoldOptions, PlaceName } from "./types.ts";
 import { valueFrom } from "./bytes.ts";
-import { argumentFields, callerWording } from "./rest-names.ts";
+import { argumentFields, callerWording, withOptions } from "./rest-names.ts";
 
 export type QueueKind = "locks" | "elections";
 
@@ -33,7 +33,7 @@ export async function grantLease(
   ttlMs: number,
   options: { readonly id?: string },
 ): Promise<{ id: string; ttlMs: number }> {
-  const fields = argumentFields({ ...options, ttlMs }, ["id", "ttl"]);
+  const fields = argumentFields(withOptions(options, { ttlMs }), ["id", "ttl"]);
   const chosen = leaseIn(fields, "id");
   const lifeMs = ttlIn(fields) ?? fields.refuse("ttl", "is required");
   const granted = await (chosen === undefined ? store.grantNewLease(lifeMs) : store.grantLease(chosen, lifeMs));

@@ -8,6 +8,7 @@ import * as coordination from "./coordination.ts";
 import { withPublicErrors } from "./failure.ts";
 import { RaftObserver } from "./observer.ts";
 import * as reading from "./reading.ts";
+import { withOptions } from "./rest-names.ts";
 import { type BindingProps, openStore } from "./session.ts";
 import type * as types from "./types.ts";
 import { openRaftWatch, type RaftWatch } from "./watch.ts";
@@ -64,7 +65,7 @@ export class Raft extends WorkerEntrypoint<Env, BindingProps> {
   /** Deletes a key and returns it. Of several callers only one gets it. Null if it did not exist. */
   take(key: types.Bytes, options: types.WriteOptions & types.Conditions = {}): Promise<types.Entry | null> {
     return this.#call([key, options], async (store) => {
-      return (await writing.remove(store, key, { ...options, previous: true })).previous[0] ?? null;
+      return (await writing.remove(store, key, withOptions(options, { previous: true }))).previous[0] ?? null;
     });
   }
 

@@ -138,7 +138,7 @@ export class KvNamespace extends WorkerEntrypoint<Env, KvNamespaceProps> {
     options: GetOptions,
     show: (item: Item, type: "text" | "json") => unknown,
   ): Promise<Map<string, unknown>> {
-    const wanted = [...new Set(manyNames(names.map(textIn)))];
+    const wanted = [...new Set(manyNames(names))];
     const type = bulkType(typeIn(options));
     const keys = wanted.map((name) => this.#keyOf(shortBytes("GET_BULK", name)));
     const found = await this.#read(keys, options, (item) => show(item, type));

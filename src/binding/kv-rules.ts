@@ -2,7 +2,7 @@
 
 import type { RequestMemory } from "../api/body/request-memory.ts";
 import { maxMetadataBytes, maxTtlMs, maxValueBytes } from "../kv/limits.ts";
-import { isHugeMetadata } from "../support/size.ts";
+import { isHuge } from "../support/size.ts";
 import { gatheredBytes } from "./bytes.ts";
 import { KvError } from "./failure.ts";
 
@@ -29,11 +29,17 @@ const encoder = new TextEncoder();
 
 /** Converts any value to text as JavaScript does. Callers in other Workers can send any type. */
 export function textIn(value: unknown): string {
-  return typeof value === "string" ? value : String(value);
+  return typeof value === "string" ? value : String(modest(value));
+}
+
+/** Call it before a conversion to a text or a number, which writes out each item of a list. */
+function modest<Value>(value: Value): Value {
+  if (!isHuge(value)) return value;
+  throw new KvError(new TypeError("A name or an option is far too large."));
 }
 
 function wholeIn(value: unknown): number {
-  const whole = Math.trunc(Number(value));
+  const whole = Math.trunc(Number(modest(value)));
   return Number.isFinite(whole) ? whole : 0;
 }
 
@@ -63,10 +69,11 @@ export function shortBytes(method: string, name: string): Uint8Array {
   throw complain(method, 414, `UTF-8 encoded length of ${bytes.length} exceeds key length limit of ${maxNameBytes}.`);
 }
 
-export function manyNames(names: readonly string[]): readonly string[] {
+export function manyNames(wanted: readonly unknown[]): readonly string[] {
   const method = "GET_BULK";
-  if (names.length === 0) throw complain(method, 400, "You must request a minimum of 1 key");
-  if (names.length > maxNames) throw complain(method, 400, `You can request a maximum of ${maxNames} keys`);
+  if (wanted.length === 0) throw complain(method, 400, "You must request a minimum of 1 key");
+  if (wanted.length > maxNames) throw complain(method, 400, `You can request a maximum of ${maxNames} keys`);
+  const names = wanted.map(textIn);
   for (const name of names) {
     if (name === "") throw complain(method, 400, "Key names must not be empty");
     if (name === "." || name === "..") {
@@ -79,13 +86,13 @@ export function manyNames(names: readonly string[]): readonly string[] {
 
 /** Returns the type. `cacheTtl` is checked but has no effect, because each read returns the latest write. */
 export function typeIn(options: GetOptions): string {
-  if (typeof options === "string") return options;
+  if (typeof options === "string") return modest(options);
   const { type, cacheTtl } = options ?? {};
-  if (cacheTtl !== undefined && !(cacheTtl >= minCacheTtl)) {
+  if (cacheTtl !== undefined && !(modest(cacheTtl) >= minCacheTtl)) {
     const message = `Invalid cache_ttl of ${cacheTtl}. Cache TTL must be at least ${minCacheTtl}.`;
     throw complain("GET", 400, message);
   }
-  return type ?? "text";
+  return modest(type) ?? "text";
 }
 
 export function bulkType(type: string): "text" | "json" {
@@ -128,7 +135,7 @@ function ttlOf(expirationTtl: unknown): number {
 /** The metadata as JSON text. Empty if there is none. */
 export function metadataText({ metadata }: PutOptions): string {
   if (metadata === undefined || metadata === null) return "";
-  if (isHugeMetadata(metadata)) throw complain("PUT", 413, `Metadata length exceeds limit of ${maxMetadataBytes}.`);
+  if (isHuge(metadata)) throw complain("PUT", 413, `Metadata length exceeds limit of ${maxMetadataBytes}.`);
   const text = jsonOf(metadata);
   const { length } = encoder.encode(text);
   if (length <= maxMetadataBytes) return text;

@@ -53,7 +53,7 @@ function renamed(value: unknown, copy: Copy): unknown {
   if (value instanceof Date) return timeText(value);
   const isPlain = typeof value === "object" && value !== null && bytesFrom(value) === undefined;
   if (!isPlain) return typeof value === "string" ? value : (bytesFrom(value) ?? value);
-  return Object.fromEntries(Object.entries(value).map(([name, field]) => toRestField(name, field, copy)));
+  return Object.fromEntries(Object.keys(value).map((name) => toRestField(name, Reflect.get(value, name), copy)));
 }
 
 /** Errors use the caller's names: `then[0].put.key_encoding` is `success[0].put.keyEncoding`. */
@@ -66,6 +66,11 @@ export const callerWording: Wording = {
 /** The fields of an argument, by their names in the REST API. */
 export function argumentFields(argument: unknown, known: readonly string[]): Fields {
   return new Fields(toRestNames(argument), "", known, callerWording);
+}
+
+/** Adds to the caller's options. Text or bytes in their place would get a field for each byte, so they are left to be refused. */
+export function withOptions<Options extends object>(options: Options, more: object): Options {
+  return (bytesFrom(options)?.length ?? 0) > 0 ? options : { ...options, ...more };
 }
 
 function toRestField(name: string, field: unknown, copy: Copy): readonly [string, unknown] {

@@ -20,26 +20,27 @@ export const maxArgument = { bytes: 40 * 1024 * 1024, values: 1_000_000, levels:
 
 export interface Size {
   /** About its length when it is encoded. */
-  bytes: number;
+  readonly bytes: number;
   /** What its objects take beside their content, which can be a thousand times that. */
-  shapeBytes: number;
+  readonly shapeBytes: number;
   /** Whether the count has ended at a limit. */
-  isExcessive: boolean;
+  readonly isExcessive: boolean;
 }
 
 /** An object counts each time that it occurs, as in a copy or in JSON, except within itself. The holes of a list count, too. */
-export function measure(argument: unknown, maxBytes: number = maxArgument.bytes): Readonly<Size> {
-  const size: Size = { bytes: 0, shapeBytes: 0, isExcessive: false };
+export function measure(argument: unknown, maxBytes: number = maxArgument.bytes): Size {
+  const size = { bytes: 0, shapeBytes: 0 };
   const [outer, buffers] = [new Set<object>(), new Set<ArrayBufferLike>()];
   let values = 0;
+  const isOver = (): boolean => size.bytes > maxBytes || values > maxArgument.values || outer.size > maxArgument.levels;
   const add = (value: unknown): void => {
     const length = contentLength(value);
-    values += 1;
+    values += valuesIn(value);
     size.bytes += valueBytes + (length ?? 0);
     size.shapeBytes += valueBytes + (length === undefined ? 0 : arrayBytes);
-    size.isExcessive = size.bytes > maxBytes || values > maxArgument.values || outer.size > maxArgument.levels;
     // RPC sends the whole buffer of a view.
     if (ArrayBuffer.isView(value) && value.buffer.byteLength > value.byteLength) buffers.add(value.buffer);
+    if (isOver()) return;
     if (length !== undefined || typeof value !== "object" || value === null || outer.has(value)) return;
     const isCollection = Array.isArray(value) || value instanceof Map || value instanceof Set;
     const names = isCollection ? [] : Object.keys(value);
@@ -47,14 +48,21 @@ export function measure(argument: unknown, maxBytes: number = maxArgument.bytes)
     size.shapeBytes += objectBytes + namesBytes(names);
     outer.add(value);
     for (const member of isCollection ? value : Object.values(value)) {
-      if (size.isExcessive) return;
       add(member);
+      if (isOver()) return;
     }
     outer.delete(value);
   };
   add(argument);
   for (const { byteLength } of buffers) size.shapeBytes += byteLength;
-  return size;
+  return { ...size, isExcessive: isOver() };
+}
+
+/** Each character of a `String` is a member, and the time for the digits of a bigint grows faster than their number. */
+function valuesIn(value: unknown): number {
+  if (typeof value === "bigint") return Math.ceil((value.toString(16).length / 32) ** 2);
+  // oxlint-disable-next-line unicorn/no-instanceof-builtins -- RPC passes such objects on
+  return value instanceof String ? value.length + 1 : 1;
 }
 
 /** Undefined for a value that is neither text nor bytes. */
@@ -63,8 +71,8 @@ function contentLength(value: unknown): number | undefined {
   return value instanceof ArrayBuffer || ArrayBuffer.isView(value) ? value.byteLength : undefined;
 }
 
-/** Whether a value is far too large for metadata. Its JSON could fill the heap, so check this first. */
-export function isHugeMetadata(value: unknown): boolean {
+/** Whether a value is far too large for metadata or a name. Its text could fill the heap, so check this first. */
+export function isHuge(value: unknown): boolean {
   return measure(value, 256 * 1024).isExcessive;
 }
 

@@ -161,6 +161,8 @@ circle.success.push({ txn: circle });
 test.each([
   ["a trillion operations", nested(6, 100), "too_large"],
   ["200,000 operations", nested(3, 60), "too_many_operations"],
+  ["bytes as an operation", { success: [new Uint8Array(30e6)] }, "invalid_body"],
+  ["a number of a million digits", withMetadata(1n << 4_000_000n), "too_large"],
   ["itself", circle, "too_many_operations"],
   ["one value many times", { success: repeated(1000, { put: { key: "a", value: large } }) }, "too_large"],
   ["a list of holes as metadata", withMetadata(Array(1e9)), "too_large"],

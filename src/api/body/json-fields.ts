@@ -46,7 +46,8 @@ export class Fields {
     this.wording = wording;
     this.path = path;
     this.known = known;
-    if (!isObject(value)) this.refuseAll(`must be ${wording.object}`);
+    // Each byte of an array would count as a field.
+    if (!isObject(value) || ArrayBuffer.isView(value)) this.refuseAll(`must be ${wording.object}`);
     this.given = value;
     const unknown = Object.keys(value).find((name) => !known.includes(name));
     if (unknown === undefined) return;
