@@ -37,6 +37,10 @@ export class ByteWriter {
     this.buffer.free = this.end;
   }
 
+  get length(): number {
+    return this.at - this.start;
+  }
+
   u8(value: number): this {
     this.reserve(1);
     this.buffer.view.setUint8(this.at, value);

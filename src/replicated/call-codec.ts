@@ -1,7 +1,8 @@
 /** The calls of replicated objects as commands and queries, and their results. */
 
 import { ByteReader, ByteWriter, MalformedError } from "../bytes/records.ts";
-import { decodeValue, encodeValue } from "./values.ts";
+import { ApiError } from "../cluster/errors.ts";
+import { decodeValue, encodeUpTo, encodeValue } from "./values.ts";
 
 /** The first byte of each record. */
 const formatVersion = 1;
@@ -55,9 +56,15 @@ export type CallResult =
 
 const kinds = ["returned", "threw", "notARead"] as const;
 
-/** Throws a `TypeError` for arguments that can't be copied. */
+/** Well above the limit of a node, which checks the exact size. */
+const maxEncodedBytes = 8_000_000;
+
+/** Throws a `TypeError` for arguments that can't be copied, and `too_large` for those that no node would accept. */
 export function encodeArguments({ method, args }: Call): Uint8Array {
-  return encodeValue(args, `The arguments of ${method}() contain`);
+  const what = `The arguments of ${method}()`;
+  const excess = (): Error =>
+    new ApiError("too_large", `${what} are too large. Send them in parts of about a megabyte.`);
+  return encodeUpTo(args, `${what} contain`, maxEncodedBytes, excess);
 }
 
 /** A call whose arguments may be those of `encodeArguments`. */

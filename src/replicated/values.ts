@@ -1,6 +1,7 @@
 /** Encodes arguments and results: the values that the platform's RPC copies between Workers, except streams and stubs. */
 
 import { ByteReader, ByteWriter, MalformedError } from "../bytes/records.ts";
+import { contentLength } from "../support/size.ts";
 
 // Tags never change: they are stored in logs.
 const tag = {
@@ -45,6 +46,16 @@ export function encodeValue(value: unknown, what: string, depth = 0): Uint8Array
   return encoder.writer.finish();
 }
 
+/** The same, but it stops with the error of `excess` at about `maxBytes`. A list can repeat a text without taking its memory. */
+export function encodeUpTo(value: unknown, what: string, maxBytes: number, excess: () => Error): Uint8Array {
+  const encoder = new ValueEncoder(what);
+  encoder.checkSize = (next) => {
+    if (encoder.writer.length + (contentLength(next) ?? 0) > maxBytes) throw excess();
+  };
+  encoder.write(value, 0);
+  return encoder.writer.finish();
+}
+
 /** The same for a value that is stored. It refuses what the platform would store in another way. */
 export function encodeStored(value: unknown, what: string): Uint8Array<ArrayBuffer> {
   const encoder = new ValueEncoder(what);
@@ -83,6 +94,7 @@ export function decodeValue(bytes: Uint8Array): unknown {
 
 class ValueEncoder {
   readonly writer = new ByteWriter();
+  checkSize: ((next: unknown) => void) | undefined;
   private readonly what: string;
   /** Objects by the order in which they were first written, for those that appear several times or contain themselves. */
   readonly seen = new Map<object, number>();
@@ -93,6 +105,7 @@ class ValueEncoder {
 
   write(value: unknown, depth: number): void {
     const { writer } = this;
+    this.checkSize?.(value);
     switch (typeof value) {
       case "undefined":
         writer.u8(tag.undefined);

@@ -66,7 +66,7 @@ function valuesIn(value: unknown): number {
 }
 
 /** Undefined for a value that is neither text nor bytes. */
-function contentLength(value: unknown): number | undefined {
+export function contentLength(value: unknown): number | undefined {
   if (typeof value === "string") return value.length;
   return value instanceof ArrayBuffer || ArrayBuffer.isView(value) ? value.byteLength : undefined;
 }
