@@ -129,7 +129,7 @@ async function* sortedPages(
 ): Pages {
   const share = isolate.memory().share("outlines");
   const outlineBytes = pages.reduce((sum, { length }) => sum + length, 0);
-  // A wait would hold an answer that the pages of others need. After the refusal, slow clients make room for the next attempt.
+  // A wait would hold an answer that the pages of others need. After the refusal, slow clients are broken off.
   if (!share.fits(outlineBytes) && !share.tryTake(outlineBytes, wantedMs)) throw outOfMemory();
   share.hold(outlineBytes);
   if (call.target.memory instanceof RequestMemory) call.target.memory.holdSource(share);
