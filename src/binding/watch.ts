@@ -73,8 +73,11 @@ export async function openRaftWatch(store: StoreClient, options: WatchOptions): 
   const from = startIn(fields);
   const read = readOptionsIn(fields);
   const isSeen = from !== undefined && fields.has("after") && read.consistency !== "stale";
+  const { key, rangeEnd } = readSpan(fields);
   const watch = await openWatch(store.cluster, store.target, {
-    ...readSpan(fields),
+    // They can be views of large buffers.
+    key: key.slice(),
+    rangeEnd: rangeEnd?.slice() ?? null,
     ...read,
     ...(from !== undefined && { from }),
     ...(isSeen && { seenRevision: seenBefore(from) }),
