@@ -51,8 +51,7 @@ export class Slots {
   /** Returns null if too much is open. @param onRenewal runs every few seconds, in the present request */
   enter(bytes = this.usualBytes, shared?: Shared, onRenewal?: () => void): Slot | null {
     const addedBytes = bytes + (shared === undefined || this.references.has(shared) ? 0 : shared.bytes);
-    if (!this.fits(addedBytes)) this.budget.sweep();
-    if (!this.fits(addedBytes)) return null;
+    if (!this.wouldAdmit(addedBytes)) return null;
     const entry = { bytes, shared, untilMs: 0 };
     const renew = (): void => {
       entry.untilMs = Date.now() + this.leaseMs;
@@ -70,6 +69,11 @@ export class Slots {
       this.release(entry);
     };
     return { release };
+  }
+
+  wouldAdmit(bytes: number): boolean {
+    if (!this.fits(bytes)) this.budget.sweep();
+    return this.fits(bytes);
   }
 
   lapseBy(nowMs: number): void {

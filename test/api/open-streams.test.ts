@@ -166,10 +166,10 @@ test.each([
   ["POST", "import", '{"key":"a","value":"v"}'],
   ["DELETE", "sessions/1", null],
   ["GET", "tokens", null],
-])("%s %s counts as four requests, however short it is", async (method, path, body) => {
+])("%s %s counts as four requests, and leaves 200 slots", async (method, path, body) => {
   const [{ requests }, app] = [useBudget(), new StoreApp()];
   const send = () => app.fetch(method, path, { body, headers: { "content-length": `${body?.length ?? 0}` } });
-  requests.enter((maxOpenRequests - 4) * requestBytes);
+  requests.enter((maxOpenRequests - 204) * requestBytes);
   expect((await send()).status).not.toBe(429);
   requests.enter();
   expect((await send()).status).toBe(429);

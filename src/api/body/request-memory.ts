@@ -9,6 +9,7 @@ import {
   answerCopies,
   isolate,
   type MemoryUse,
+  requestBytes,
   requestBytesFor,
   type Share,
 } from "../../support/memory.ts";
@@ -25,6 +26,9 @@ export const maxLagMs = 4000;
 export const freeBodyBytes = 4096;
 /** A short body has arrived when it waits. */
 const maxWaitingBodies = 1000;
+
+/** Larger requests leave this much of the slots, so that a crowd of them does not stop reads and writes of single keys. */
+const leftForLightBytes = 200 * requestBytes;
 
 const memories = new WeakMap<Request, RequestMemory>();
 
@@ -80,9 +84,12 @@ export class RequestMemory implements AnswerHolder {
     if (this.slot !== null && workBytes === 0) return;
     this.slot?.release();
     const bytes = requestBytesFor(url) + workBytes;
-    this.slot = enterAs(this.caller, isolate.memory().requests, bytes, () => this.checkUpload());
+    const { requests } = isolate.memory();
+    const mayEnter = workBytes === 0 || requests.wouldAdmit(bytes + leftForLightBytes);
+    this.slot = mayEnter ? enterAs(this.caller, requests, bytes, () => this.checkUpload()) : null;
     if (this.slot !== null) return;
-    throw new ApiError("overloaded", "Too many requests are open in this Worker. Try again later.");
+    const advice = workBytes > leftForLightBytes ? ", or send smaller parts" : "";
+    throw new ApiError("overloaded", `Too many requests are open in this Worker. Try again later${advice}.`);
   }
 
   leaveRequests(): void {
