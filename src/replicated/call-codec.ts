@@ -73,7 +73,7 @@ export type Sent<Of extends Call> = Omit<Of, "args"> & { readonly args: Call["ar
 /** Throws a `TypeError` for arguments that can't be copied. */
 export function encodeCall({ method, args }: Sent<Call>): Uint8Array<ArrayBuffer> {
   if (typeof method !== "string") throw new TypeError("The name of a method is a string.");
-  const values = args instanceof Uint8Array ? args : encodeArguments({ method, args });
+  const values = args instanceof Uint8Array ? args : encodeValue(args, `The arguments of ${method}() contain`);
   return new ByteWriter(values.length + 32).u8(formatVersion).text(method).raw(values).finish();
 }
 
