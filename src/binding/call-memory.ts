@@ -15,10 +15,12 @@ const entryBytes = 600;
 /** A result takes no share up to this size, which is more than 100 keys have. */
 const freeBytes = 4 * smallBytes;
 
-/** Two keys and some options. Longer content is a value, for which a call waits (`withMemoryFor`). */
+/** Two keys and some options. A call waits for the copies of longer content (`withMemoryFor`). */
 const maxShortContentBytes = 6000;
+/** As it has arrived, a character takes one byte or two. */
+const arrivedCopies = 1.5;
 /** So that any call fits into an isolate that is otherwise idle. */
-const maxShapeBytes = memoryLimitBytes / 2;
+const maxArgumentsBytes = memoryLimitBytes / 2;
 
 /** What arguments add to an open call. Their objects exist twice: as they arrived, and with the names of the REST API. */
 function argumentsBytes(given: readonly unknown[]): number {
@@ -27,8 +29,8 @@ function argumentsBytes(given: readonly unknown[]): number {
     const limits = `${maxArgument.bytes} bytes, ${maxArgument.values} values and ${maxArgument.levels} levels`;
     throw new ApiError("too_large", `Arguments can have ${limits}. An object counts each time that it occurs.`);
   }
-  const heldBytes = bodyCopies * Math.min(bytes, maxShortContentBytes) + Math.min(2 * shapeBytes, maxShapeBytes);
-  return Math.max(0, heldBytes - freeBodyBytes);
+  const contentBytes = Math.max(bodyCopies * Math.min(bytes, maxShortContentBytes), arrivedCopies * bytes);
+  return Math.max(0, Math.min(contentBytes + 2 * shapeBytes, maxArgumentsBytes) - freeBodyBytes);
 }
 
 /**

@@ -33,10 +33,10 @@ export function measure(argument: unknown, maxBytes: number = maxArgument.bytes)
   const [outer, buffers] = [new Set<object>(), new Set<ArrayBufferLike>()];
   let values = 0;
   const isOver = (): boolean => size.bytes > maxBytes || values > maxArgument.values || outer.size > maxArgument.levels;
-  const add = (value: unknown): void => {
+  const add = (value: unknown, part: keyof typeof size): void => {
     const length = contentLength(value);
     values += valuesIn(value);
-    size.bytes += valueBytes + (length ?? 0);
+    size[part] += valueBytes + (length ?? 0);
     size.shapeBytes += valueBytes + (length === undefined ? 0 : arrayBytes);
     // RPC sends the whole buffer of a view.
     if (ArrayBuffer.isView(value) && value.buffer.byteLength > value.byteLength) buffers.add(value.buffer);
@@ -44,18 +44,28 @@ export function measure(argument: unknown, maxBytes: number = maxArgument.bytes)
     if (length !== undefined || typeof value !== "object" || value === null || outer.has(value)) return;
     const isCollection = Array.isArray(value) || value instanceof Map || value instanceof Set;
     const names = isCollection ? [] : Object.keys(value);
-    for (const name of names) size.bytes += name.length;
+    for (const name of names) size[part] += name.length;
     size.shapeBytes += objectBytes + namesBytes(names);
     outer.add(value);
     for (const member of isCollection ? value : Object.values(value)) {
-      add(member);
+      add(member, part);
       if (isOver()) return;
     }
+    for (const member of hiddenIn(value)) if (!isOver()) add(member, "shapeBytes");
+    if (isOver()) return;
     outer.delete(value);
   };
-  add(argument);
+  add(argument, "bytes");
   for (const { byteLength } of buffers) size.shapeBytes += byteLength;
   return { ...size, isExcessive: isOver() };
+}
+
+/** What RPC copies although no JSON shows it, such as the `input` of a match or the `cause` of an error. */
+function hiddenIn(value: object): readonly unknown[] {
+  if (value instanceof Error) return [value.message, value.stack, value.cause];
+  if (value instanceof RegExp) return [value.source];
+  // Named members follow the items, and `reduce` skips holes.
+  return Array.isArray(value) ? Object.values(value).slice(value.reduce<number>((items) => items + 1, 0)) : [];
 }
 
 /** Each character of a `String` is a member, and the time for the digits of a bigint grows faster than their number. */

@@ -143,6 +143,9 @@ test.each([
   ["numbers as names", Array.from({ length: 90 }, () => ({ 1000: 1 })), 1_000_000],
   ["empty objects", Array.from({ length: 330 }, () => ({})), 20_000],
   ["one object many times", repeated(100, puts(100)), 5_000_000],
+  ["a field that nothing reads", { body: large }, large.length],
+  ["a match", /x/.exec(large), large.length],
+  ["an error", new Error("failed", { cause: large }), large.length],
   ["short keys", keys(100, 1), 20_000],
   ["long keys", keys(2, 2000), 12_000],
   ["a view of a large buffer", new Uint8Array(1_000_000).subarray(0, 1), 1_000_000],
@@ -173,4 +176,10 @@ test.each([
     code,
   });
   expect(requests.bytes).toBe(0);
+});
+
+test("metadata with a short JSON is stored, whatever else it refers to", async () => {
+  const store = storeOf(new FakeNamespace(), 60_000);
+  await put(store, "a", "1", { metadata: /x/.exec(large.repeat(10)) });
+  expect(await getMany(store, ["a"], {})).toMatchObject([{ metadata: ["x"] }]);
 });
