@@ -2,6 +2,7 @@
 
 import { equalBytes } from "../bytes/compare.ts";
 import type { NextEntry } from "../state-machine.ts";
+import { isolate, memoryLimitBytes } from "../support/memory.ts";
 import { asNeedingDeploy, decodeCommand, encodeResult, encodeTimer, isCall } from "./call-codec.ts";
 import type { ClassState } from "./class-state.ts";
 import type { CommandRunner } from "./command-runner.ts";
@@ -47,10 +48,14 @@ interface PreparerHost {
   finish(record: CommandRecord, index: number): void;
 }
 
+/** Small objects take up to 40 times their encoded length. A call that counts as `maxBytes` runs without other large ones. */
+const decoded = { copies: 40, freeLength: 4096, maxBytes: memoryLimitBytes / 4, maxHeldMs: 10_000 } as const;
+
 export class CommandPreparer {
   /** Whether the next batch waits until the earlier writes are durable. */
   awaitsCommit = false;
   private readonly host: PreparerHost;
+  private share = isolate.memory().share("decoded");
   private awaited: Awaited | null = null;
   /**
    * The last timer or report that this node has prepared, until anything changes the tables. Its method can take longer than an
@@ -72,6 +77,7 @@ export class CommandPreparer {
   prepare(commands: readonly Uint8Array[], next: NextEntry): readonly Prepared[] {
     const prepared =
       this.takeAwaited(commands, next) ?? this.preparedBefore(commands, next) ?? this.prepareNow(commands, next);
+    if (!this.isWaiting) this.share.release();
     if (prepared.length > 0) this.host.fatalTimers.end();
     this.keep(commands, next, prepared);
     return prepared;
@@ -95,18 +101,22 @@ export class CommandPreparer {
   private prepareNow(commands: readonly Uint8Array[], next: NextEntry): readonly Prepared[] {
     const { runs } = this.host.methods.counts;
     let first: readonly Prepared[] | null = null;
-    if (this.awaitStorage(commands, next)) return [];
+    if (this.awaitMemory(commands, next) || this.awaitStorage(commands, next)) return [];
     try {
       first = this.host.runner.now(undone(this.prepareAll(commands, next)));
       if (this.host.object.hasGoneOn === undefined || this.host.methods.counts.runs === runs) return first;
     } catch (error) {
-      if (!(error instanceof MustAwait)) throw error;
+      if (!(error instanceof MustAwait)) {
+        this.share.release();
+        throw error;
+      }
     }
     const awaited: Awaited = { commands, next, outcome: null };
     const appliedIndex = this.host.appliedIndex();
     this.awaited = awaited;
     const resume = next.postpone?.();
     void this.prepareLater(awaited, first).then(() => {
+      this.share.release();
       // This node may lead no more by its next turn.
       const outcome = this.host.appliedIndex() === appliedIndex ? awaited.outcome : null;
       if (outcome !== null && "prepared" in outcome) this.keep(commands, next, outcome.prepared);
@@ -120,14 +130,31 @@ export class CommandPreparer {
     const { sync } = this.host.object;
     if (sync === undefined || !(this.awaitsCommit || this.needsWatch(commands, next.timeMs))) return false;
     this.awaitsCommit = false;
+    // The transaction of this turn ends first.
+    this.postponeUntil(Promise.resolve().then(sync), commands, next);
+    return true;
+  }
+
+  /** Returns whether the batch waits. While a method awaits, other objects of the isolate decode their arguments, too. */
+  private awaitMemory(commands: readonly Uint8Array[], next: NextEntry): boolean {
+    const longest = commands.reduce((most, { length }) => Math.max(most, length), 0);
+    if (longest <= decoded.freeLength) return false;
+    // Shares wait in the order of their creation.
+    if (this.share.bytes === 0) this.share = isolate.memory().share("decoded");
+    const [{ share }, bytes] = [this, Math.min(decoded.copies * longest, decoded.maxBytes)];
+    const mustWait = bytes > share.bytes && (share.isWanted || !share.fits(bytes));
+    if (mustWait) this.postponeUntil(share.take(bytes, decoded.maxHeldMs), commands, next);
+    else share.hold(bytes, decoded.maxHeldMs);
+    return mustWait;
+  }
+
+  private postponeUntil(event: Promise<unknown>, commands: readonly Uint8Array[], next: NextEntry): void {
     this.awaited = { commands, next, outcome: null };
     const resume = next.postpone?.();
-    // The transaction of this turn ends first.
-    void Promise.allSettled([Promise.resolve().then(sync)]).then(() => {
+    void Promise.allSettled([event]).then(() => {
       this.awaited = null;
       resume?.();
     });
-    return true;
   }
 
   private needsWatch(commands: readonly Uint8Array[], clusterMs: number): boolean {
@@ -174,6 +201,7 @@ export class CommandPreparer {
       }
       awaited.outcome = { prepared };
     } catch (error) {
+      this.share.release();
       // The node has not failed, so this must not count towards a pause.
       if (error instanceof NeedsNewInstance) {
         await this.host.object.instance?.restart(error.message).catch(() => undefined);
@@ -218,7 +246,7 @@ export class CommandPreparer {
   /** A command first creates or migrates the tables, so that it meets those that its code expects. */
   private *prepareNext(command: Uint8Array, next: NextEntry, isLast: boolean): Steps<readonly Uint8Array[]> {
     const { state } = this.host;
-    const isTimer = decodeCommand(command)?.kind === "timer";
+    const isTimer = !isCall(command) && decodeCommand(command)?.kind === "timer";
     const mistake = this.host.object.mistake();
     const migration = mistake === null ? yield* state.advance(next) : null;
     const error = mistake ?? state.refusal;

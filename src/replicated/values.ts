@@ -46,14 +46,22 @@ export function encodeValue(value: unknown, what: string, depth = 0): Uint8Array
   return encoder.writer.finish();
 }
 
+const unused = new ByteWriter(0);
+
 /** The same, but it stops with the error of `excess` at about `maxBytes`. A list can repeat a text without taking its memory. */
 export function encodeUpTo(value: unknown, what: string, maxBytes: number, excess: () => Error): Uint8Array {
   const encoder = new ValueEncoder(what);
   encoder.checkSize = (next) => {
     if (encoder.writer.length + (contentLength(next) ?? 0) > maxBytes) throw excess();
   };
-  encoder.write(value, 0);
-  return encoder.writer.finish();
+  try {
+    encoder.write(value, 0);
+    return encoder.writer.finish();
+  } finally {
+    // The stack of an error refers to the encoder.
+    encoder.seen.clear();
+    encoder.writer = unused;
+  }
 }
 
 /** The same for a value that is stored. It refuses what the platform would store in another way. */
@@ -93,7 +101,7 @@ export function decodeValue(bytes: Uint8Array): unknown {
 }
 
 class ValueEncoder {
-  readonly writer = new ByteWriter();
+  writer = new ByteWriter();
   checkSize: ((next: unknown) => void) | undefined;
   private readonly what: string;
   /** Objects by the order in which they were first written, for those that appear several times or contain themselves. */
@@ -309,8 +317,9 @@ class ValueDecoder {
     const { reader } = this;
     const length = reader.u32();
     if (length > reader.remaining) throw new MalformedError("more items than bytes");
-    const items: unknown[] = this.keep([]);
-    for (let at = 0; at < length; at += 1) items.push(this.read(depth + 1));
+    // A list that grows has space for 17 items at least.
+    const items = this.keep(Array<unknown>(Math.min(length, 16)));
+    for (let at = 0; at < length; at += 1) items[at] = this.read(depth + 1);
     return items;
   }
 

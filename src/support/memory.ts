@@ -72,6 +72,8 @@ const maxParts = {
   commands: 0.3,
   /** The same for streams that have only a few. They never wait. */
   fewCommands: 0.25,
+  /** The arguments of replicated methods that are running, as objects. */
+  decoded: 0.25,
   /** Answers that a node is reading, or has not sent yet. */
   answers: 0.2,
   /** Answers in the Worker, until their client has them. */
