@@ -1,7 +1,9 @@
-/** Tests arguments that would fill the memory when they are encoded. */
+/** Tests arguments that would fill the memory when they are encoded or decoded. */
 
 import { expect, test } from "vitest";
 import { encodeArguments } from "../../src/replicated/call-codec.ts";
+import { useBudget } from "../support/use-budget.ts";
+import { ClassNode, TestClass, write } from "./class-node.ts";
 
 const text = "x".repeat(100_000);
 
@@ -11,4 +13,33 @@ test.each([
   ["one large buffer", new ArrayBuffer(50e6)],
 ])("%s is refused early", (_, argument) => {
   expect(() => encodeArguments({ method: "add", args: [argument] })).toThrow("The arguments of add() are too large");
+});
+
+class Lengths extends TestClass {
+  readonly seen: number[] = [];
+
+  create() {}
+
+  add(given: string) {
+    this.seen.push(given.length);
+  }
+}
+
+test("a large call waits while other objects run theirs, and a short one does not", async () => {
+  const [budget, instance, resumed] = [useBudget(), new Lengths(), Promise.withResolvers<void>()];
+  const [node, others, large] = [new ClassNode(instance), budget.share("decoded"), write("add", text)];
+  others.hold(budget.allowedBytes("decoded"), Number.POSITIVE_INFINITY);
+  node.apply(write("add", "short"));
+  const next = {
+    index: node.index + 1,
+    timeMs: 0,
+    most: 1,
+    rules: node.machine.rules,
+    postpone: () => resumed.resolve,
+  };
+  expect([node.machine.prepare([large], next), instance.seen]).toEqual([[], [5]]);
+  others.release();
+  await resumed.promise;
+  node.apply(large);
+  expect([instance.seen, budget.usedBytes("decoded")]).toEqual([[5, text.length], 0]);
 });
