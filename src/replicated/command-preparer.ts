@@ -2,8 +2,8 @@
 
 import { equalBytes } from "../bytes/compare.ts";
 import type { NextEntry } from "../state-machine.ts";
-import { isolate, memoryLimitBytes } from "../support/memory.ts";
 import { asNeedingDeploy, decodeCommand, encodeResult, encodeTimer, isCall } from "./call-codec.ts";
+import { DecodedMemory } from "./decoded-memory.ts";
 import type { ClassState } from "./class-state.ts";
 import type { CommandRunner } from "./command-runner.ts";
 import type { DeferredCall } from "./deferred-calls.ts";
@@ -48,14 +48,11 @@ interface PreparerHost {
   finish(record: CommandRecord, index: number): void;
 }
 
-/** Small objects take up to 40 times their encoded length. A call that counts as `maxBytes` runs without other large ones. */
-const decoded = { copies: 40, freeLength: 4096, maxBytes: memoryLimitBytes / 4, maxHeldMs: 10_000 } as const;
-
 export class CommandPreparer {
   /** Whether the next batch waits until the earlier writes are durable. */
   awaitsCommit = false;
   private readonly host: PreparerHost;
-  private share = isolate.memory().share("decoded");
+  private readonly memory = new DecodedMemory();
   private awaited: Awaited | null = null;
   /**
    * The last timer or report that this node has prepared, until anything changes the tables. Its method can take longer than an
@@ -77,7 +74,7 @@ export class CommandPreparer {
   prepare(commands: readonly Uint8Array[], next: NextEntry): readonly Prepared[] {
     const prepared =
       this.takeAwaited(commands, next) ?? this.preparedBefore(commands, next) ?? this.prepareNow(commands, next);
-    if (!this.isWaiting) this.share.release();
+    if (!this.isWaiting) this.memory.release();
     if (prepared.length > 0) this.host.fatalTimers.end();
     this.keep(commands, next, prepared);
     return prepared;
@@ -101,13 +98,17 @@ export class CommandPreparer {
   private prepareNow(commands: readonly Uint8Array[], next: NextEntry): readonly Prepared[] {
     const { runs } = this.host.methods.counts;
     let first: readonly Prepared[] | null = null;
-    if (this.awaitMemory(commands, next) || this.awaitStorage(commands, next)) return [];
+    const length = this.decodedLength(commands, next);
+    const waiting = this.memory.waitFor(length);
+    if (waiting !== null) this.postponeUntil(waiting, commands, next);
+    if (waiting !== null || this.awaitStorage(commands, next)) return [];
+    this.memory.hold(length);
     try {
       first = this.host.runner.now(undone(this.prepareAll(commands, next)));
       if (this.host.object.hasGoneOn === undefined || this.host.methods.counts.runs === runs) return first;
     } catch (error) {
       if (!(error instanceof MustAwait)) {
-        this.share.release();
+        this.memory.release();
         throw error;
       }
     }
@@ -116,7 +117,7 @@ export class CommandPreparer {
     this.awaited = awaited;
     const resume = next.postpone?.();
     void this.prepareLater(awaited, first).then(() => {
-      this.share.release();
+      this.memory.release();
       // This node may lead no more by its next turn.
       const outcome = this.host.appliedIndex() === appliedIndex ? awaited.outcome : null;
       if (outcome !== null && "prepared" in outcome) this.keep(commands, next, outcome.prepared);
@@ -135,17 +136,11 @@ export class CommandPreparer {
     return true;
   }
 
-  /** Returns whether the batch waits. While a method awaits, other objects of the isolate decode their arguments, too. */
-  private awaitMemory(commands: readonly Uint8Array[], next: NextEntry): boolean {
-    const longest = commands.reduce((most, { length }) => Math.max(most, length), 0);
-    if (longest <= decoded.freeLength) return false;
-    // Shares wait in the order of their creation.
-    if (this.share.bytes === 0) this.share = isolate.memory().share("decoded");
-    const [{ share }, bytes] = [this, Math.min(decoded.copies * longest, decoded.maxBytes)];
-    const mustWait = bytes > share.bytes && (share.isWanted || !share.fits(bytes));
-    if (mustWait) this.postponeUntil(share.take(bytes, decoded.maxHeldMs), commands, next);
-    else share.hold(bytes, decoded.maxHeldMs);
-    return mustWait;
+  /** The encoded length of the arguments that one command of the batch decodes at most. */
+  private decodedLength(commands: readonly Uint8Array[], { timeMs }: NextEntry): number {
+    const hasTimer = commands.some((command) => equalBytes(command, timer));
+    const dueLength = hasTimer ? this.host.parts.schedules.dueLength(timeMs) : 0;
+    return commands.reduce((most, { length }) => Math.max(most, length), dueLength);
   }
 
   private postponeUntil(event: Promise<unknown>, commands: readonly Uint8Array[], next: NextEntry): void {
@@ -201,7 +196,7 @@ export class CommandPreparer {
       }
       awaited.outcome = { prepared };
     } catch (error) {
-      this.share.release();
+      this.memory.release();
       // The node has not failed, so this must not count towards a pause.
       if (error instanceof NeedsNewInstance) {
         await this.host.object.instance?.restart(error.message).catch(() => undefined);

@@ -123,6 +123,14 @@ export class Schedules implements Part {
     return timeMs - (this.sql.exec<{ time_ms: number }>(select, clusterMs).toArray()[0]?.time_ms ?? timeMs);
   }
 
+  /** The encoded length of the arguments of the methods that a timer would run. */
+  dueLength(clusterMs: number): number {
+    const select =
+      "SELECT length(args) AS length FROM replicated_schedules WHERE due_ms <= ? ORDER BY due_ms, id LIMIT ?";
+    const rows = this.sql.exec<{ length: number }>(select, clusterMs, methodsPerCommand).toArray();
+    return rows.reduce((sum, { length }) => sum + length, 0);
+  }
+
   timeHasCome(command: CommandContext): void {
     if (isHalfRestored(this.sql) || this.isHeld(command)) return;
     const due = this.sql

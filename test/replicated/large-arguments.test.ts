@@ -20,26 +20,37 @@ class Lengths extends TestClass {
 
   create() {}
 
+  later() {
+    this.scope.parts.schedules.add(0, "add", [text], this.scope.command!);
+  }
+
   add(given: string) {
     this.seen.push(given.length);
   }
 }
 
-test("a large call waits while other objects run theirs, and a short one does not", async () => {
-  const [budget, instance, resumed] = [useBudget(), new Lengths(), Promise.withResolvers<void>()];
-  const [node, others, large] = [new ClassNode(instance), budget.share("decoded"), write("add", text)];
-  others.hold(budget.allowedBytes("decoded"), Number.POSITIVE_INFINITY);
-  node.apply(write("add", "short"));
-  const next = {
-    index: node.index + 1,
-    timeMs: 0,
-    most: 1,
-    rules: node.machine.rules,
-    postpone: () => resumed.resolve,
-  };
-  expect([node.machine.prepare([large], next), instance.seen]).toEqual([[], [5]]);
-  others.release();
-  await resumed.promise;
-  node.apply(large);
-  expect([instance.seen, budget.usedBytes("decoded")]).toEqual([[5, text.length], 0]);
-});
+test.each(["call", "schedule"])(
+  "a large %s waits while other objects run theirs, and a short call does not",
+  async (kind) => {
+    const [budget, instance, resumed] = [useBudget(), new Lengths(), Promise.withResolvers<void>()];
+    const [node, others] = [new ClassNode(instance), budget.share("decoded")];
+    const large = kind === "call" ? write("add", text) : node.machine.timerCommand();
+    node.apply(write("later"));
+    others.hold(budget.allowedBytes("decoded"), Number.POSITIVE_INFINITY);
+    node.apply(write("add", "short"));
+    const next = {
+      index: node.index + 1,
+      timeMs: 1000,
+      most: 1,
+      rules: node.machine.rules,
+      postpone: () => resumed.resolve,
+    };
+    expect([node.machine.prepare([large], next), instance.seen]).toEqual([[], [5]]);
+    others.release();
+    await resumed.promise;
+    // Its caller may have given up.
+    expect(budget.usedBytes("decoded")).toBe(0);
+    node.apply(large, { timeMs: 1000 });
+    expect([instance.seen, budget.usedBytes("decoded")]).toEqual([[5, text.length], 0]);
+  },
+);

@@ -69,7 +69,8 @@ export class EffectRunner {
     }
     const { losses } = this;
     this.busy.add(target);
-    const size = measure(next.effect, maxCountedBytes).bytes;
+    const measured = measure(next.effect, maxCountedBytes);
+    const size = Math.min(maxCountedBytes, measured.bytes + measured.shapeBytes);
     const bytes = size > smallBytes ? effectCopies * size : 0;
     if (bytes > share.bytes && (share.isWanted || !share.fits(bytes))) {
       return void this.awaitMemory(target, share, bytes);
