@@ -130,11 +130,19 @@ export function decodeCommand(bytes: Uint8Array): Command | undefined {
   });
 }
 
-/** Throws a `TypeError` for a value that can't be copied. */
-export function encodeResult(result: CallResult, method: string): Uint8Array<ArrayBuffer> {
+/** Throws a `TypeError` for a value that can't be copied, and a `RangeError` for a returned one beyond `maxBytes`. */
+export function encodeResult(
+  result: CallResult,
+  method: string,
+  maxBytes = Number.POSITIVE_INFINITY,
+): Uint8Array<ArrayBuffer> {
   const writer = new ByteWriter().u8(formatVersion).u8(kinds.indexOf(result.kind));
   if (result.kind === "notARead" && result.needsLog === true) writer.flag(true);
-  if (result.kind === "returned") writer.raw(encodeValue(result.value, `${method}() returned`));
+  if (result.kind === "returned") {
+    const excess = (): Error => new RangeError(`${method}() returned more than ${maxBytes} bytes.`);
+    writer.raw(encodeUpTo(result.value, `${method}() returned`, maxBytes, excess));
+    if (writer.length > maxBytes) throw excess();
+  }
   if (result.kind === "threw") writer.raw(encodeValue(result.error, `${method}() threw`));
   return writer.finish();
 }

@@ -274,12 +274,8 @@ export class Methods {
         command,
       );
     }
-    const result = encodeResult(
-      { kind: "returned", value: invocation.hasCaller === false ? undefined : value },
-      method,
-    );
-    if (result.length <= maxResultBytes) return result;
-    throw new RangeError(`${method}() returned more than ${maxResultBytes} bytes.`);
+    const returned = invocation.hasCaller === false ? undefined : value;
+    return encodeResult({ kind: "returned", value: returned }, method, maxResultBytes);
   }
 
   private importing(command: CommandContext): Code {

@@ -52,7 +52,8 @@ const unused = new ByteWriter(0);
 export function encodeUpTo(value: unknown, what: string, maxBytes: number, excess: () => Error): Uint8Array {
   const encoder = new ValueEncoder(what);
   encoder.checkSize = (next) => {
-    if (encoder.writer.length + (contentLength(next) ?? 0) > maxBytes) throw excess();
+    const length = typeof next === "object" && next !== null && encoder.seen.has(next) ? 0 : contentLength(next);
+    if (encoder.writer.length + (length ?? 0) > maxBytes) throw excess();
   };
   try {
     encoder.write(value, 0);

@@ -1,7 +1,7 @@
 /** Tests arguments that would fill the memory when they are encoded or decoded. */
 
 import { expect, test } from "vitest";
-import { encodeArguments } from "../../src/replicated/call-codec.ts";
+import { encodeArguments, encodeResult } from "../../src/replicated/call-codec.ts";
 import { useBudget } from "../support/use-budget.ts";
 import { ClassNode, TestClass, write } from "./class-node.ts";
 
@@ -13,6 +13,12 @@ test.each([
   ["one large buffer", new ArrayBuffer(50e6)],
 ])("%s is refused early", (_, argument) => {
   expect(() => encodeArguments({ method: "add", args: [argument] })).toThrow("The arguments of add() are too large");
+  expect(() => encodeResult({ kind: "returned", value: argument }, "add", 1e6)).toThrow("add() returned more than");
+});
+
+test("a buffer that a result has twice counts once", () => {
+  const buffer = new Uint8Array(900);
+  expect(encodeResult({ kind: "returned", value: [buffer, buffer] }, "add", 1000).length).toBeLessThan(1000);
 });
 
 class Lengths extends TestClass {
