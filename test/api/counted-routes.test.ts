@@ -1,5 +1,6 @@
 /** Tests that each route counts in the isolate's memory for as long as it runs. */
 
+import { hash } from "node:crypto";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { operations } from "../../src/api/openapi/document.ts";
 import { systemGroup } from "../../src/env.ts";
@@ -15,6 +16,17 @@ test.each([
 ])("each request counts exactly until its response while %s", async (_, initOf) => {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
+  // Digests and these signals take real time, so their request would go on in the budget of a later one.
+  const digest = vi
+    .spyOn(crypto.subtle, "digest")
+    .mockImplementation(async (_name, data) => new Uint8Array(hash("sha256", data as Uint8Array, "buffer")).buffer);
+  const timeout = vi.spyOn(AbortSignal, "timeout").mockImplementation((delayMs) => {
+    const controller = new AbortController();
+    setTimeout(() => controller.abort(new DOMException("The time is over.", "TimeoutError")), delayMs);
+    return controller.signal;
+  });
+  onTestFinished(() => digest.mockRestore());
+  onTestFinished(() => timeout.mockRestore());
   const [wrong, waited] = [new Set<string>(), new Set<string>()];
   for (const { method, path } of operations) {
     const [budget, worker, route] = [useBudget(), new TestWorker(), `${method} ${path}`];
