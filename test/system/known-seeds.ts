@@ -53,4 +53,9 @@ export const knownSeeds: readonly KnownSeed[] = [
     plot: "on-network.0 watch.3648 watch.4705 recover.1702 put-if-unchanged.9919 pause.438 put.4432 recover.5420 delete.5904 large-numbers.0",
     says: "a second recovery, seconds after the first, loses a write that a watch has received: the check must allow that",
   },
+  {
+    seed: 7261,
+    plot: "repairing.4741 first-put.7433 strike-step.2099 return.7006 wait.946 lose-region.8756 strike-step.3774 lose-node.940 ambush.3614 wait.6545",
+    says: "a leader that has lost its storage to another instance takes a step of a repair, and ends: the check must allow that",
+  },
 ];

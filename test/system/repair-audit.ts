@@ -75,7 +75,8 @@ export class RepairAudit {
       try {
         if (byRepair) this.check(self as unknown as Leader, core, changes);
       } catch (error) {
-        this.runtime.timeline.fail(error);
+        // The check reads the log. That ends an instance that was replaced, whose proposal is never stored.
+        this.runtime.timeline.caught(error);
       }
       const wasDamaged = !isWhole(repairStateOf(core.configuration));
       this.proposed.push({ ...proposal, atMs: this.runtime.timeline.nowMs, byRepair, wasDamaged });
