@@ -56,10 +56,10 @@ export type CallResult =
 
 const kinds = ["returned", "threw", "notARead"] as const;
 
-/** Well above the limit of a node, which checks the exact size. */
+/** The limit of reads. A node has a lower one for writes. */
 const maxEncodedBytes = 8_000_000;
 
-/** Throws a `TypeError` for arguments that can't be copied, and `too_large` for those that no node would accept. */
+/** Throws a `TypeError` for arguments that can't be copied, and `too_large` beyond `maxEncodedBytes`. */
 export function encodeArguments({ method, args }: Call): Uint8Array {
   const what = `The arguments of ${method}()`;
   const excess = (): Error =>
@@ -130,21 +130,18 @@ export function decodeCommand(bytes: Uint8Array): Command | undefined {
   });
 }
 
-/** Throws a `TypeError` for a value that can't be copied, and a `RangeError` for a returned one beyond `maxBytes`. */
+/** Throws a `TypeError` for a value that can't be copied, and a `RangeError` for one beyond `maxBytes`. */
 export function encodeResult(
   result: CallResult,
   method: string,
   maxBytes = Number.POSITIVE_INFINITY,
 ): Uint8Array<ArrayBuffer> {
   const writer = new ByteWriter().u8(formatVersion).u8(kinds.indexOf(result.kind));
-  if (result.kind === "notARead" && result.needsLog === true) writer.flag(true);
-  if (result.kind === "returned") {
-    const excess = (): Error => new RangeError(`${method}() returned more than ${maxBytes} bytes.`);
-    writer.raw(encodeUpTo(result.value, `${method}() returned`, maxBytes, excess));
-    if (writer.length > maxBytes) throw excess();
-  }
-  if (result.kind === "threw") writer.raw(encodeValue(result.error, `${method}() threw`));
-  return writer.finish();
+  if (result.kind === "notARead") return (result.needsLog === true ? writer.flag(true) : writer).finish();
+  const what = `${method}() ${result.kind}`;
+  const excess = (): Error => new RangeError(`${what} more than ${maxBytes} bytes.`);
+  const value = result.kind === "returned" ? result.value : result.error;
+  return writer.raw(encodeUpTo(value, what, maxBytes - writer.length, excess)).finish();
 }
 
 /** Marks the error of an object that runs no method until its code is corrected. Earlier releases pass the field on. */

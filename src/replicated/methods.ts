@@ -1,7 +1,7 @@
 /** Runs the code of a class, completely or not at all. */
 
 import type { Sql } from "../state-machine.ts";
-import { type CallResult, decodeResult, encodeResult } from "./call-codec.ts";
+import { decodeResult, encodeResult } from "./call-codec.ts";
 import { isHalfRestored, latestCopy } from "./marks.ts";
 import { ClassSql, stemsFromWriteInRead } from "./tables/class-sql.ts";
 import { type DeferredCall, dropCalls } from "./deferred-calls.ts";
@@ -470,11 +470,8 @@ function isPromise(value: unknown): value is PromiseLike<unknown> {
 
 function encodeError(error: unknown, method: string): Uint8Array {
   try {
-    const result: CallResult = { kind: "threw", error };
-    const encoded = encodeResult(result, method);
-    if (encoded.length <= maxResultBytes) return encoded;
+    return encodeResult({ kind: "threw", error }, method, maxResultBytes);
   } catch {
-    // Then its text has to do.
+    return encodeResult({ kind: "threw", error: new Error(thrownText(error).slice(0, 1000)) }, method);
   }
-  return encodeResult({ kind: "threw", error: new Error(thrownText(error).slice(0, 1000)) }, method);
 }

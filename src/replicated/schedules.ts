@@ -3,7 +3,7 @@
 import type { Sql } from "../state-machine.ts";
 import { deleteMarks, isHalfRestored, readMark, writeMark } from "./marks.ts";
 import type { Clock, CommandContext, Part } from "./parts.ts";
-import { decodeValue, encodeValue } from "./values.ts";
+import { decodeValue, encodeUpTo, encodeValue } from "./values.ts";
 
 /** So many methods run in one command of the timer, so that other calls come in between. */
 const methodsPerCommand = 20;
@@ -52,10 +52,9 @@ export class Schedules implements Part {
         "schedule() takes milliseconds from now, and this number looks like a time. Pass new Date(time).",
       );
     }
-    const encoded = encodeValue(args, `The arguments of ${method}() contain`);
-    if (encoded.length > maxArgumentBytes) {
-      throw new RangeError(`The arguments of ${method}() have more than ${maxArgumentBytes} bytes.`);
-    }
+    const what = `The arguments of ${method}()`;
+    const excess = (): Error => new RangeError(`${what} have more than ${maxArgumentBytes} bytes.`);
+    const encoded = encodeUpTo(args, `${what} contain`, maxArgumentBytes, excess);
     let id = command.nextNumber();
     // A restored schedule keeps the id that another log has given it.
     while (this.sql.exec("SELECT 1 FROM replicated_schedules WHERE id = ?", id).toArray().length > 0) {

@@ -35,28 +35,29 @@ const errorFields = ["message", "name", "cause", "stack"];
 /** Values that are deeper than this are refused: a node must not run out of stack. */
 const maxDepth = 200;
 
-/**
- * Throws a `TypeError` for a value that can't be copied. Its message begins with `what`.
- *
- * @param depth the levels that will be around it later
- */
-export function encodeValue(value: unknown, what: string, depth = 0): Uint8Array<ArrayBuffer> {
+/** Throws a `TypeError` for a value that can't be copied. Its message begins with `what`. */
+export function encodeValue(value: unknown, what: string): Uint8Array<ArrayBuffer> {
   const encoder = new ValueEncoder(what);
-  encoder.write(value, depth);
+  encoder.write(value, 0);
   return encoder.writer.finish();
 }
 
 const unused = new ByteWriter(0);
 
-/** The same, but it stops with the error of `excess` at about `maxBytes`. A list can repeat a text without taking its memory. */
-export function encodeUpTo(value: unknown, what: string, maxBytes: number, excess: () => Error): Uint8Array {
+/**
+ * The same, but it stops with the error of `excess` beyond `maxBytes`. A list can repeat a text without taking its memory.
+ *
+ * @param depth the levels that will be around it later
+ */
+export function encodeUpTo(value: unknown, what: string, maxBytes: number, excess: () => Error, depth = 0): Uint8Array {
   const encoder = new ValueEncoder(what);
   encoder.checkSize = (next) => {
     const length = typeof next === "object" && next !== null && encoder.seen.has(next) ? 0 : contentLength(next);
     if (encoder.writer.length + (length ?? 0) > maxBytes) throw excess();
   };
   try {
-    encoder.write(value, 0);
+    encoder.write(value, depth);
+    if (encoder.writer.length > maxBytes) throw excess();
     return encoder.writer.finish();
   } finally {
     // The stack of an error refers to the encoder.

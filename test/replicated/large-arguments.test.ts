@@ -2,6 +2,8 @@
 
 import { expect, test } from "vitest";
 import { encodeArguments, encodeResult } from "../../src/replicated/call-codec.ts";
+import { tryEffect } from "../../src/replicated/effects/effect-maker.ts";
+import { decodeValue } from "../../src/replicated/values.ts";
 import { useBudget } from "../support/use-budget.ts";
 import { ClassNode, TestClass, write } from "./class-node.ts";
 
@@ -11,9 +13,35 @@ test.each([
   ["one text many times", Array.from({ length: 100_000 }, () => text)],
   ["a list of holes", Array(4e9)],
   ["one large buffer", new ArrayBuffer(50e6)],
-])("%s is refused early", (_, argument) => {
+])("%s is refused early", async (_, argument) => {
   expect(() => encodeArguments({ method: "add", args: [argument] })).toThrow("The arguments of add() are too large");
   expect(() => encodeResult({ kind: "returned", value: argument }, "add", 1e6)).toThrow("add() returned more than");
+  expect(() => encodeResult({ kind: "threw", error: argument }, "add", 1e6)).toThrow("add() threw more than");
+  const effect = { service: "OTHER", call: "get" };
+  const due = { target: "", number: 1, id: "", effect, endsMs: 0, tries: 1 };
+  const { value } = await tryEffect(due, { OTHER: { get: () => argument } });
+  expect(decodeValue(value)).toEqual(new RangeError("The response has more than 1000000 bytes."));
+  class Keeper extends TestClass {
+    create() {}
+
+    later() {
+      this.scope.parts.schedules.add(0, "later", [argument], this.scope.command!);
+    }
+
+    fail() {
+      throw [argument] as unknown;
+    }
+
+    after() {
+      this.scope.parts.effects.add({ ...effect, args: [argument] }, this.scope.command!);
+    }
+  }
+  const node = new ClassNode(new Keeper());
+  expect(node.apply(write("later"))).toMatchObject({
+    error: { message: "The arguments of later() have more than 1500000 bytes." },
+  });
+  expect(node.apply(write("after"))).toMatchObject({ error: { message: "The effect has more than 1000000 bytes." } });
+  expect(node.apply(write("fail"))).toMatchObject({ error: { message: "A list of 1 values." } });
 });
 
 test("a buffer that a result has twice counts once", () => {
@@ -36,7 +64,7 @@ class Lengths extends TestClass {
 }
 
 test.each(["call", "schedule"])(
-  "a large %s waits while other objects run theirs, and a short call does not",
+  "a large %s waits while other objects run theirs, unlike a short call before it",
   async (kind) => {
     const [budget, instance, resumed] = [useBudget(), new Lengths(), Promise.withResolvers<void>()];
     const [node, others] = [new ClassNode(instance), budget.share("decoded")];

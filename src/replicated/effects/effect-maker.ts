@@ -10,7 +10,7 @@ import { hostRefusal } from "./allowed-hosts.ts";
 import type { Attempt, DueEffect } from "./effects.ts";
 import { write } from "../object-calls.ts";
 import { groupOf } from "../object-names.ts";
-import { encodeValue } from "../values.ts";
+import { encodeUpTo, encodeValue } from "../values.ts";
 import { thrownText } from "../thrown-text.ts";
 
 type Outcome = { readonly kind: Attempt["kind"]; readonly value: unknown };
@@ -38,9 +38,7 @@ export async function tryEffect(due: DueEffect, env: object): Promise<Attempt> {
 function encoded(kind: Attempt["kind"], value: unknown): Pick<Attempt, "kind" | "value"> {
   try {
     // A list of arguments and a result will be around it, and perhaps an error.
-    const bytes = encodeValue(value, "The answer contains", kind === "threw" ? 3 : 2);
-    if (bytes.length > maxAnswerBytes) throw tooLong();
-    return { kind, value: bytes };
+    return { kind, value: encodeUpTo(value, "The answer contains", maxAnswerBytes, tooLong, kind === "threw" ? 3 : 2) };
   } catch (error) {
     return { kind: "threw", value: encodeValue(error, "") };
   }

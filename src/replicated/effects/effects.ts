@@ -6,7 +6,7 @@ import { type Effect, type EffectResult, targetOf } from "./effect.ts";
 import { isHalfRestored } from "../marks.ts";
 import type { CommandContext, Part } from "../parts.ts";
 import type { Schedules } from "../schedules.ts";
-import { decodeValue, encodeValue } from "../values.ts";
+import { decodeValue, encodeUpTo } from "../values.ts";
 import { thrownText } from "../thrown-text.ts";
 
 /** An effect that is to happen now. */
@@ -99,8 +99,7 @@ export class Effects implements Part, EffectQueue {
     if (!(withinMs >= 0 && withinMs <= maxWithinMs)) {
       throw new RangeError(`withinMs must be from 0 to ${maxWithinMs}.`);
     }
-    const encoded = encodeValue(effect, "The effect contains");
-    if (encoded.length > maxEffectBytes) throw new RangeError(`The effect has more than ${maxEffectBytes} bytes.`);
+    const encoded = encodeUpTo(effect, "The effect contains", maxEffectBytes, tooLarge);
     // Within a call this is the same on every node.
     const id = crypto.randomUUID();
     const number = command.nextNumber();
@@ -287,6 +286,10 @@ function decodeAttempts(reader: ByteReader): readonly Attempt[] {
   });
   reader.end();
   return attempts;
+}
+
+function tooLarge(): RangeError {
+  return new RangeError(`The effect has more than ${maxEffectBytes} bytes.`);
 }
 
 function errorOf(thrown: unknown): Error {
