@@ -284,14 +284,17 @@ export class RaftLog {
     return this.heapBytes;
   }
 
-  /** Removes applied entries from memory until the rest takes at most this much. Call it when all returned entries are stored. */
+  /**
+   * Removes committed entries from memory until the rest takes at most this much. That includes unapplied ones, because a follower
+   * can store entries faster than it applies them. Call it when all returned entries are stored.
+   */
   trimCache(maxBytes: number): void {
     let kept = this.tail.length;
     for (let bytes = 0; kept > 0; kept -= 1) {
       bytes += heapBytesOf(this.tail[kept - 1] as Entry, this.tail[kept]);
       if (bytes > maxBytes) break;
     }
-    this.dropOldest(Math.min(kept, this.evictable));
+    this.dropOldest(Math.min(kept, Math.min(this.savedUpTo, this.commit) - this.tailFirst + 1));
   }
 
   private truncateFrom(index: number): void {

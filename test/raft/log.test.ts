@@ -306,3 +306,18 @@ test("any sequence of merges, commits and saves matches a plain list", () => {
     { numRuns: 150 },
   );
 });
+
+test("committed entries that wait to be applied leave a full cache, and are applied from the storage", () => {
+  const { log, disk } = new Stored();
+  const entries = Array.from({ length: 10 }, (_, at) => entry(at + 1, 1));
+  log.append(entries);
+  disk.save({ ...nothing, entries: log.takeUnsaved() });
+  const before = log.cachedBytes;
+  log.trimCache(0);
+  expect(log.cachedBytes).toBe(before);
+  log.commitTo(8);
+  log.trimCache(0);
+  expect(log.cachedBytes).toBeLessThan(before / 4);
+  log.commitTo(10);
+  expect([...log.takeCommitted(unlimited), ...log.takeCommitted(unlimited)]).toEqual(entries);
+});
