@@ -142,9 +142,15 @@ export class CallBundler {
 }
 
 function awaitAnswer({ timeoutMs }: NodeCall): Pick<WaitingCall, "settle"> & { answer: Promise<CallResult> } {
-  const { promise, resolve } = Promise.withResolvers<CallResult>();
-  const timer = setTimeout(() => resolve({ kind: "unreachable", reason: "timeout" }), timeoutMs);
-  return { answer: promise.finally(() => clearTimeout(timer)), settle: resolve };
+  // The bundle keeps `settle` until its last call has ended, and a resolver would keep the result.
+  let waiting: ((result: CallResult) => void) | null = null;
+  const settle = (result: CallResult): void => {
+    waiting?.(result);
+    waiting = null;
+  };
+  const timer = setTimeout(() => settle({ kind: "unreachable", reason: "timeout" }), timeoutMs);
+  const answer = new Promise<CallResult>((resolve) => void (waiting = resolve));
+  return { answer: answer.finally(() => clearTimeout(timer)), settle };
 }
 
 function isBundled({ path, consistency, body, timeoutMs, sinceIndex }: NodeCall): boolean {

@@ -1,5 +1,7 @@
 /** Tests calls of one isolate that travel together: each caller gets its own outcome, as for a single call. */
 
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
 import { beforeEach, describe, expect, test } from "vitest";
 import { endOfParts, encodeLengthPrefixed } from "../../../src/bytes/parts.ts";
 import { ClusterClient } from "../../../src/cluster/cluster-client.ts";
@@ -92,6 +94,28 @@ describe("calls to the same leader", () => {
     const { value } = await elapse(Promise.all(["a", "bb", "ccc", "dddd"].map((command) => write(command))));
     expect(value).toEqual(["a! 7", "bb! 102", "ccc! 103", "dddd! 104"]);
     expect(requests).toEqual(["a", "bb ccc dddd"]);
+  });
+
+  test("keep no result in memory while others of their bundle are open", async () => {
+    const first = answer;
+    const outcome = { done: true, result: bytes("b!"), index: 8 } as const;
+    const part = (callIndex: number) =>
+      encodeBundledAnswer({ callIndex, term: 3, index: 8, generation: 0, leader: group.leader, outcome });
+    const open = new ReadableStream({
+      start: (stream) => {
+        for (const at of [0, 2]) stream.enqueue(encodeLengthPrefixed(part(at)));
+      },
+    });
+    answer = (call) => (call.path === internalPath.bundle ? group.respond(call.node, open) : first(call));
+    const target = { ...nodes.target(), keepAlive: () => {} };
+    const weakly = () => client.propose(target, bytes("b"), false).then(({ body }) => new WeakRef(body));
+    const [, answered, unanswered] = [write("a"), weakly(), write("c"), write("d")];
+    const { value } = await elapse(answered);
+    await elapse(pause(100));
+    setFlagsFromString("--expose-gc");
+    (runInNewContext("gc") as () => void)();
+    expect(value.deref()).toBeUndefined();
+    expect((await elapse(unanswered)).value).toBe("timeout?");
   });
 
   test("do not mix reads with writes, which the platform repeats", async () => {
