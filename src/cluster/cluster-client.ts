@@ -72,8 +72,8 @@ export interface NodeQuery {
   readonly once?: boolean;
 }
 
-/** How commands travel: `alone` is one command in a call of its own kind, and `lines` is a batch that is a sequence. */
-type Travel = "alone" | "batch" | "lines";
+/** `alone` is one command in a call of its own kind, `lines` a batch that is a sequence, and `messages` one without results. */
+type Travel = "alone" | "batch" | "lines" | "messages";
 
 /** Paths of the leader for changes of its group. */
 export type AdministrationPath = typeof internalPath.members | typeof internalPath.transfer;
@@ -197,6 +197,12 @@ export class ClusterClient {
    */
   proposeLines(target: Target, commands: readonly Uint8Array[], name: string): Promise<BatchAnswer> {
     return this.replicate(target, commands, "lines", true, name);
+  }
+
+  /** The same order for repeatable commands of any state machine, without their results. Returns whether each has taken effect for certain. */
+  async proposeInOrder(target: Target, commands: readonly Uint8Array[]): Promise<readonly boolean[]> {
+    const { answers } = await this.replicate(target, commands, "messages", true, undefined);
+    return answers.map((answer) => !(answer instanceof ApiError));
   }
 
   /** A linearizable read at the leader. */
@@ -362,7 +368,13 @@ export class ClusterClient {
     const ask = (call: LeaderCall, timeoutMs: number): Promise<NodeAnswer> =>
       this.askLeader({ ...target, timeoutMs }, call);
     const send: Send = async (commands, timeoutMs) => {
-      const repetition = { repeatable, areLines: travel === "lines", attempts: new Attempts(name) };
+      const omitsResults = travel === "messages";
+      const repetition = {
+        repeatable,
+        areLines: omitsResults || travel === "lines",
+        omitsResults,
+        attempts: new Attempts(name),
+      };
       const [body = null] = commands;
       if (travel === "alone") return [await ask({ path: internalPath.propose, body, ...repetition }, timeoutMs)];
       return await sendBatch(commands, timeoutMs, repetition, ask, this.nodes.view(target));

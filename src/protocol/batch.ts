@@ -20,6 +20,9 @@ export const maxBatchAnswerBytes = 16 * 1024 * 1024;
  */
 export const linesHeader = "x-raft-lines";
 
+/** Request: the caller needs no results, so the leader keeps none. Nodes of an earlier release ignore it. */
+export const noResultsHeader = "x-raft-no-results";
+
 const [doneMark, refusedMark] = [1, 0];
 
 /** In the order of the commands. */

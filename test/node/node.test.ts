@@ -180,6 +180,16 @@ test("a full store judges a command by the state after all answered ones", async
   expect(await again).toMatchObject({ done: true });
 });
 
+test("a sequence that needs no results keeps none", async () => {
+  await pass(300);
+  const sent = [false, true].map((omitsResults) =>
+    node.requests.proposeAll([encode("a")], 1000, { refusal: null, omitsResults }),
+  );
+  await pass(20);
+  const outcomes = (await Promise.all(sent)).flat();
+  expect(outcomes.map((one) => (one.done ? one.result.length > 0 : one.code))).toEqual([true, false]);
+});
+
 describe("the metrics", () => {
   test("count calls by peer and result, and the heartbeats that a peer missed", async () => {
     await pass(300);

@@ -40,6 +40,8 @@ export interface LeaderCall {
   readonly repeatable: boolean;
   /** See `linesHeader`. */
   readonly areLines?: boolean;
+  /** See `noResultsHeader`. */
+  readonly omitsResults?: boolean;
   readonly bounds?: ReadBounds;
   /** Numbers the attempts, if earlier calls belong to the same request. */
   readonly attempts?: Attempts;
@@ -348,12 +350,13 @@ export class LeaderSearch {
 
   /** The call of the next attempt. Throws after the deadline. */
   nextCall(consistency: Consistency): NodeCall {
-    const { path, body, areLines = false, bounds = {} } = this.call;
+    const { path, body, areLines = false, omitsResults = false, bounds = {} } = this.call;
     const timeoutMs = this.attemptMs;
     if (timeoutMs <= 0) throw this.exhausted();
     const from = this.nodes.location;
     const minEpoch = this.target.access?.epochs?.get(this.target.group);
-    const call = { ...nodeCall(this.target, path, body, timeoutMs, consistency), areLines, bounds, from, minEpoch };
+    const plain = nodeCall(this.target, path, body, timeoutMs, consistency);
+    const call = { ...plain, areLines, omitsResults, bounds, from, minEpoch };
     // An attempt needs no number if late ones are harmless, or if it is the only one and continues no earlier step.
     const isOnly = !this.mayRepeat && this.target.writes?.generations.has(this.target.group) !== true;
     if (isOnly || !isProposal(path)) return call;

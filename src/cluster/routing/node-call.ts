@@ -115,6 +115,8 @@ export interface NodeCall {
   readonly sinceIndex?: number | undefined;
   /** Only for `proposeAll`, see `linesHeader`. */
   readonly areLines?: boolean;
+  /** See `noResultsHeader`. */
+  readonly omitsResults?: boolean;
   /** Only for `query` and `subscribe`, as the bounds are. */
   readonly consistency: Consistency;
   readonly bounds?: ReadBounds;

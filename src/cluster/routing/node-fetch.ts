@@ -1,7 +1,7 @@
 /** Sends one call to a node's object, and reads the answer within the budget of memory. */
 
 import { inJurisdiction } from "../../env.ts";
-import { linesHeader } from "../../protocol/batch.ts";
+import { linesHeader, noResultsHeader } from "../../protocol/batch.ts";
 import {
   encodeAttempt,
   internalHeader,
@@ -87,6 +87,7 @@ export function fetchNode(member: MemberSpecification, call: NodeCall, request: 
   if (call.which !== undefined) all[internalHeader.attempt] = encodeAttempt(call.which);
   if (call.sinceIndex !== undefined) all[internalHeader.sinceIndex] = String(call.sinceIndex);
   if (call.areLines === true) all[linesHeader] = "1";
+  if (call.omitsResults === true) all[noResultsHeader] = "1";
   if (call.from) all[internalHeader.from] = encodeLocation(call.from);
   if (call.minEpoch !== undefined) all[internalHeader.minEpoch] = String(call.minEpoch);
   if (call.rate !== undefined) all[internalHeader.rate] = call.rate;

@@ -73,7 +73,7 @@ type AskLeader = (call: LeaderCall, timeoutMs: number) => Promise<NodeAnswer>;
 export function sendBatch(
   commands: readonly Uint8Array[],
   timeoutMs: number,
-  repetition: Pick<LeaderCall, "repeatable" | "areLines" | "attempts">,
+  repetition: Pick<LeaderCall, "repeatable" | "areLines" | "omitsResults" | "attempts">,
   ask: AskLeader,
   view: GroupView,
 ): Promise<CommandAnswer[]> {

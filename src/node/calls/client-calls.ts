@@ -2,7 +2,7 @@
 
 import { decodeParts } from "../../bytes/parts.ts";
 import { unlessMalformed } from "../../bytes/records.ts";
-import { encodeOutcomes, linesHeader, maxBatchBytes, maxBatchCommands } from "../../protocol/batch.ts";
+import { encodeOutcomes, linesHeader, maxBatchBytes, maxBatchCommands, noResultsHeader } from "../../protocol/batch.ts";
 import { type BundledCall, decodeBundle } from "../../protocol/bundle.ts";
 import {
   type Attempt,
@@ -227,7 +227,12 @@ async function takeBatch(
   if (node.driver.raft.role !== "leader") node.driver.wakeGroup(null, node.nowMs());
   if (node.driver.raft.role !== "leader") return refuse(notLeader, node.answeredBy());
   node.leaderPlacement.requested(headers.get(internalHeader.from), commands.length);
-  const sequence = { refusal: null, stopsAtRefusal: headers.has(linesHeader), write };
+  const sequence = {
+    refusal: null,
+    stopsAtRefusal: headers.has(linesHeader),
+    omitsResults: headers.has(noResultsHeader),
+    write,
+  };
   const outcomes = await node.requests.proposeAll(commands, timeoutMs, sequence);
   const result = resultParts(encodeOutcomes(outcomes), node.object);
   return new Response(result.body, { headers: { ...headersOf(node.answeredBy()), ...result.headers } });

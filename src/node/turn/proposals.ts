@@ -23,6 +23,8 @@ export interface CommandSequence {
    * repetition of the sequence it would take effect after the later ones.
    */
   readonly stopsAtRefusal?: boolean;
+  /** Whether each result is dropped at once, instead of waiting for those of the other commands. */
+  readonly omitsResults?: boolean;
   /** Refuses the commands that are offered from now on. Those that already wait come before the refused one, and go on. */
   stoppedBy?: Refused;
   /** `Attempt.write` if the call is an attempt of a write, or the name that a stream shares with those that it replaces. */
@@ -128,7 +130,8 @@ export class Proposals {
     if (this.leads && gate.refusesWrite(commands)) {
       return Promise.resolve(commands.map(() => refuseRest(sequence, tooManyRequests)));
     }
-    const outcomes = Promise.all(commands.map((command) => this.enqueue(command, sequence, expiresAtMs, nowMs)));
+    const each = commands.map((command) => this.enqueue(command, sequence, expiresAtMs, nowMs));
+    const outcomes = Promise.all(sequence.omitsResults === true ? each.map((one) => one.then(withoutResult)) : each);
     gate.writes.accept(outcomes, nowMs);
     if (this.queue.length > 0) this.callers += 1;
     if (this.isDue) this.flush(nowMs);
@@ -174,9 +177,9 @@ export class Proposals {
     scheduler.after(preparation.wasHeld ? heldPollMs : this.batchUnderWay ? maxWaitMs : 0, this.flush);
   }
 
-  /** Refuses the queued commands. */
+  /** Refuses the queued commands. One that follows a refused command must not go to the next leader alone. */
   stop(): void {
-    for (const { settle } of this.take(() => true)) settle(notLeader);
+    for (const { settle, sequence } of this.take(() => true)) settle(sequence.refusal ?? notLeader);
   }
 
   private replicate(propose: () => Proposal, expiresAtMs: number, nowMs: number): Promise<CallOutcome> {
@@ -395,6 +398,10 @@ export class Proposals {
     const { commitIndex, lastIndex } = this.driver.raft.log;
     return this.leads && (this.pace.isBusy || this.isHeldUp || commitIndex < lastIndex);
   }
+}
+
+function withoutResult(outcome: CallOutcome): CallOutcome {
+  return outcome.done ? { ...outcome, result: new Uint8Array(0) } : outcome;
 }
 
 /** Whether it is a first attempt of full length, of which the node gets most. A longer one follows if it waits in vain. */

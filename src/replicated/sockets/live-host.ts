@@ -1,6 +1,5 @@
 /** Connects the clients of a node with the group of its object. */
 
-import { ApiError } from "../../cluster/errors.ts";
 import { groupTarget, type Target } from "../../cluster/target.ts";
 import type { Env } from "../../env.ts";
 import { PresenceReporter } from "./presence-reporter.ts";
@@ -38,9 +37,7 @@ export function liveClients(env: Env, object: string): Clients {
 
 async function callAll(target: Target, calls: readonly WriteCall[]): Promise<readonly boolean[]> {
   try {
-    const commands = calls.map(encodeWrite);
-    const { answers } = await clientOf(target).proposeAll(target, commands, true);
-    return answers.map((answer) => !(answer instanceof ApiError));
+    return await clientOf(target).proposeInOrder(target, calls.map(encodeWrite));
   } catch {
     return calls.map(() => false);
   }
