@@ -42,9 +42,11 @@ export class LiveError extends Error {
 
 /** A message waits this long for its response, across reconnections. */
 const responseTimeoutMs = 60_000;
-/** If the handshake or a message has no response for this long, the connection is replaced. */
+/** If the handshake has no response for this long, or none of the waiting messages has, the connection is replaced. */
 const checkIntervalMs = 15_000;
 const maxMessageLength = 65_536;
+/** Further messages wait in the client. A node ends a connection with twice as many, which an outage can pile up. */
+const maxUnanswered = 500;
 const firstPauseMs = 200;
 const maxPauseMs = 10_000;
 const handlers = ["onState", "onMessage", "onConnections", "onStatus", "onError"];
@@ -85,12 +87,14 @@ export class LiveConnection {
   /** The last message seen. Null before the first connection. */
   private seen: number | null = null;
   private sent = 0;
+  /** The id of the last message that the present socket has taken. */
+  private written = 0;
   private readonly pending = new Map<number, PendingMessage>();
   private readonly topics = new Map<string, Map<string, Connection>>();
   private pauseMs = firstPauseMs;
   private pinger: Pinger | undefined;
-  /** When the handshake began, and then when it ended. */
-  private openedMs = 0;
+  /** When the handshake began or ended, or when the last response came. */
+  private progressMs = 0;
   private isClosed = false;
   private readonly timer: ReturnType<typeof setInterval>;
 
@@ -116,7 +120,7 @@ export class LiveConnection {
       if (text.length > maxMessageLength) return reject(new RangeError("The message is too long."));
       if (this.isClosed) return reject(new LiveError("This connection was closed."));
       this.pending.set(id, { text, sinceMs: Date.now(), resolve: (value) => resolve(value as Result), reject });
-      if (this.socket?.readyState === 1) this.socket.send(text);
+      this.write();
     });
   }
 
@@ -128,16 +132,17 @@ export class LiveConnection {
     if (this.seen !== null) this.address.searchParams.set("after", String(this.seen));
     const socket = new WebSocket(this.address.href);
     this.socket = socket;
-    this.openedMs = Date.now();
+    this.written = 0;
+    this.progressMs = Date.now();
     const isCurrent = (): boolean => this.socket === socket;
     socket.addEventListener("open", () => {
       if (!isCurrent()) return;
-      this.openedMs = Date.now();
+      this.progressMs = Date.now();
       this.pinger = new Pinger(
         (text) => socket.send(text),
         () => this.reopen(),
       );
-      for (const { text } of this.pending.values()) socket.send(text);
+      this.write();
       this.options.onStatus?.(true);
     });
     socket.addEventListener("message", ({ data }) => {
@@ -156,6 +161,23 @@ export class LiveConnection {
         if (isCurrent()) this.reopen();
       });
     }
+  }
+
+  private write(): void {
+    const [oldest] = this.pending.keys();
+    if (oldest === undefined || this.socket?.readyState !== 1) return;
+    const last = Math.min(this.sent, oldest + maxUnanswered - 1);
+    for (let id = Math.max(oldest, this.written + 1); id <= last; id += 1) {
+      this.written = id;
+      const message = this.pending.get(id);
+      if (message !== undefined) this.socket.send(message.text);
+    }
+  }
+
+  private answered(id: number): void {
+    this.pending.delete(id);
+    this.progressMs = Date.now();
+    this.write();
   }
 
   private reopen(): void {
@@ -181,7 +203,7 @@ export class LiveConnection {
       this.pending.delete(id);
       reject(new LiveError("There was no response in time. The message may have taken effect."));
     }
-    if (this.socket === null || nowMs - this.openedMs < checkIntervalMs) return;
+    if (this.socket === null || nowMs - this.progressMs < checkIntervalMs) return;
     const [oldest] = this.pending.values();
     const isStuck = oldest !== undefined && nowMs - oldest.sinceMs >= checkIntervalMs;
     if (isStuck || this.socket.readyState !== 1) this.reopen();
@@ -214,11 +236,11 @@ export class LiveConnection {
         return;
       case "result":
         pending.get(frame.id)?.resolve(frame.value);
-        pending.delete(frame.id);
+        this.answered(frame.id);
         return;
       case "error":
         pending.get(frame.id)?.reject(new LiveError(frame.message, frame.name));
-        pending.delete(frame.id);
+        this.answered(frame.id);
         return;
       case "failed":
         this.fail(new LiveError(frame.reason));

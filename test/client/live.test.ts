@@ -6,14 +6,22 @@ import { live } from "../../src/live/index.ts";
 const sockets: Socket[] = [];
 
 class Socket extends EventTarget {
-  readonly readyState = 0;
+  readyState = 0;
+  readonly ids: number[] = [];
 
   constructor() {
     super();
     sockets.push(this);
   }
 
-  send(): void {}
+  send(text: string): void {
+    if (text !== "ping") this.ids.push((JSON.parse(text) as { id: number }).id);
+  }
+
+  open(): void {
+    this.readyState = 1;
+    this.dispatchEvent(new Event("open"));
+  }
 
   close(): void {}
 }
@@ -59,4 +67,23 @@ test("the error of a handler is reported, and stops neither the state nor the ne
   vi.advanceTimersByTime(1000);
   vi.unstubAllGlobals();
   expect([states, sockets.length, reported.mock.calls.length]).toEqual([[5], 2, 2]);
+});
+
+const range = (first: number, last: number) => Array.from({ length: last - first + 1 }, (_, at) => first + at);
+
+test("a backlog leaves as fast as it is answered, over one connection while that gets responses", () => {
+  const room = live("http://localhost");
+  for (const id of range(1, 2000)) void room.send(id);
+  sockets[0]?.open();
+  expect(sockets[0]?.ids).toEqual(range(1, 500));
+  for (const id of range(1, 8)) {
+    vi.advanceTimersByTime(5000);
+    const data = JSON.stringify({ type: "result", id });
+    sockets[0]?.dispatchEvent(new MessageEvent("message", { data }));
+  }
+  expect(sockets.map(({ ids }) => ids)).toEqual([range(1, 508)]);
+  sockets[0]?.dispatchEvent(new Event("close"));
+  vi.advanceTimersByTime(1000);
+  sockets[1]?.open();
+  expect(sockets[1]?.ids).toEqual(range(9, 508));
 });

@@ -45,10 +45,13 @@ interface Inbox {
   done: Promise<void> | null;
   /** Whether a call has failed, or a message has found no memory. What comes later must not pass it: the client sends everything again. */
   hasFailed: boolean;
+  /** What the client is told after the answers to the accepted messages. Without these it would send as many again. */
+  refusal?: string;
 }
 
 interface WaitingCalls {
-  readonly calls: readonly WriteCall[];
+  /** By name. One that an earlier connection has sent, too, can get its answer while it waits. It is then removed. */
+  readonly calls: ReadonlyMap<string, WriteCall>;
   readonly length: number;
   readonly settle: (areMade: boolean) => void;
 }
@@ -75,7 +78,7 @@ export class ClientCalls {
       live.refuse(viewer, `A message must be JSON of at most ${maxMessageLength} characters.`);
       return Promise.resolve();
     }
-    const inbox = this.inboxes.get(viewer) ?? { waiting: [], length: 0, done: null, hasFailed: false };
+    const inbox: Inbox = this.inboxes.get(viewer) ?? { waiting: [], length: 0, done: null, hasFailed: false };
     this.inboxes.set(viewer, inbox);
     if (inbox.hasFailed) return Promise.resolve();
     // A snapshot has replaced the state, and the answers to earlier messages are lost. The client sends all of them again.
@@ -92,7 +95,7 @@ export class ClientCalls {
     }
     if (inbox.waiting.length >= maxOpenMessages) {
       inbox.hasFailed = true;
-      live.refuse(viewer, `More than ${maxOpenMessages} messages are waiting for a response.`);
+      inbox.refusal = `More than ${maxOpenMessages} messages are waiting for a response.`;
       return Promise.resolve();
     }
     inbox.waiting.push(read);
@@ -103,7 +106,8 @@ export class ClientCalls {
       inbox.done = null;
       this.busy.delete(key);
       this.count(inbox, -inbox.length);
-      if (inbox.hasFailed) live.end(viewer);
+      if (inbox.refusal !== undefined) live.refuse(viewer, inbox.refusal);
+      else if (inbox.hasFailed) live.end(viewer);
     });
     return inbox.done;
   }
@@ -114,15 +118,21 @@ export class ClientCalls {
     while (waiting.length > 0) {
       const batch = waiting.splice(0, sizeOfBatch(waiting));
       const calls = await Promise.all(batch.map((message) => callOf(viewer, message)));
+      const open = new Map<string, WriteCall>();
       for (const [position, call] of calls.entries()) {
-        const id = batch[position]?.id ?? 0;
-        live.await(viewer, nameOfCall(call.id), (result) => answerText(id, decodeResult(result)));
+        const [id, name] = [batch[position]?.id ?? 0, nameOfCall(call.id)];
+        open.set(name, call);
+        live.await(viewer, name, (result) => {
+          open.delete(name);
+          return answerText(id, decodeResult(result));
+        });
       }
       const length = batch.reduce((sum, { text }) => sum + text.length, 0);
-      if (!(await this.call(calls, length))) {
+      if (open.size > 0 && !(await this.call(open, length))) {
         inbox.hasFailed = true;
         waiting.length = 0;
       }
+      open.clear();
       this.count(inbox, -length - batch.length * overheadLength);
     }
   }
@@ -135,7 +145,7 @@ export class ClientCalls {
     this.share.hold(messageCopies * this.length);
   }
 
-  private call(calls: readonly WriteCall[], length: number): Promise<boolean> {
+  private call(calls: WaitingCalls["calls"], length: number): Promise<boolean> {
     return new Promise((settle) => {
       this.waiting.push({ calls, length, settle });
       if (this.requests < maxRequests) void this.sendWaiting();
@@ -148,11 +158,13 @@ export class ClientCalls {
     while (this.waiting.length > 0) {
       let [count, length] = [0, 0];
       const end = this.waiting.findIndex((next, position) => {
-        count += next.calls.length;
+        count += next.calls.size;
         length += next.length;
         return position > 0 && (count > batchMessages || length > batchLength);
       });
-      const sent = this.waiting.splice(0, end < 0 ? this.waiting.length : end);
+      const sent = this.waiting
+        .splice(0, end < 0 ? this.waiting.length : end)
+        .map(({ calls, settle }) => ({ calls: [...calls.values()], settle }));
       const areMade = await this.host.callAll(sent.flatMap(({ calls }) => calls));
       let from = 0;
       for (const { calls, settle } of sent) settle(areMade.slice(from, (from += calls.length)).every(Boolean));

@@ -1,7 +1,7 @@
 /** Tests the order in which the messages of a client become calls. */
 
 import { expect, test } from "vitest";
-import type { WriteCall } from "../../../src/replicated/call-codec.ts";
+import { encodeResult, type WriteCall } from "../../../src/replicated/call-codec.ts";
 import { ClientCalls } from "../../../src/replicated/sockets/client-messages.ts";
 import { type Live, Viewer } from "../../../src/replicated/sockets/live.ts";
 import { useBudget } from "../../support/use-budget.ts";
@@ -120,4 +120,24 @@ test("the short messages of a crowd are accepted only as far as they find memory
   await Promise.all(sent.flat());
   expect(called).toBeGreaterThan(200);
   expect(called).toBeLessThan(300);
+});
+
+test("a client that sends too many again is refused after the others have run, except those with a result", async () => {
+  const events: unknown[] = [];
+  const calls = new ClientCalls({
+    callAll: (made) => {
+      events.push(...made.map(({ args }) => args[1]));
+      return Promise.resolve(made.map(() => true));
+    },
+  });
+  let known = 150;
+  const result = encodeResult({ kind: "returned", value: null }, "");
+  const live = {
+    await: (...[, , answer]: Parameters<Live["await"]>) => (known -= 1) >= 0 && answer(result),
+    refuse: (_: Viewer, reason: string) => events.push(reason),
+  } as unknown as Live;
+  const viewer = new Viewer(request, { pendingBytes: 0, write: () => {}, end: () => {} });
+  const ids = Array.from({ length: 1500 }, (_, id) => id);
+  await Promise.all(ids.map((id) => calls.receive(live, viewer, JSON.stringify({ id, message: id }))));
+  expect(events).toEqual([...ids.slice(150, 1001), "More than 1000 messages are waiting for a response."]);
 });
