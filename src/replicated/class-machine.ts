@@ -13,6 +13,7 @@ import type {
   Subscription,
 } from "../state-machine.ts";
 import { decodeCall, decodeCommand, decodeResult, encodeResult, encodeTimer } from "./call-codec.ts";
+import { jsonUpTo, maxJsonLength } from "./bounded-json.ts";
 import { ClassDigests } from "./class-digests.ts";
 import { ClassState, hasEarlierRelease } from "./class-state.ts";
 import { CommandPreparer, type Prepared } from "./command-preparer.ts";
@@ -347,7 +348,7 @@ export class ClassMachine implements StateMachine {
     if (encoded === null) throw new TypeError(`${method}() is async, so it can't be the state of a connection.`);
     const result = decodeResult(encoded);
     if (result.kind !== "returned") throw result.kind === "threw" ? result.error : unknownCall();
-    return JSON.stringify(result.value ?? null);
+    return jsonUpTo(result.value, maxJsonLength, `The state from ${method}()`) ?? "null";
   }
 
   /** Returns null for a method that awaits, which only a command can run. */

@@ -1,8 +1,10 @@
 /** Finds methods that remember something outside of their tables, by what they do in two runs from the same state. */
 
 import { equalBytes } from "../bytes/compare.ts";
+import { jsonUpTo, maxJsonLength } from "./bounded-json.ts";
 import { decodeResult } from "./call-codec.ts";
 import { type Change, isSameChange } from "./tables/recorder.ts";
+import { thrownText } from "./thrown-text.ts";
 import { decodeValue } from "./values.ts";
 
 /** What one run has done. */
@@ -32,13 +34,15 @@ function differs(method: string, first: string, second: string): Error {
 
 function endOf({ result }: Run): string {
   const decoded = decodeResult(result);
-  if (decoded.kind !== "returned") return `throw ${String(decoded.kind === "threw" ? decoded.error : decoded.kind)}`;
-  const plain = (_: string, item: unknown): unknown => {
+  if (decoded.kind !== "returned") {
+    return `throw ${thrownText(decoded.kind === "threw" ? decoded.error : decoded.kind)}`;
+  }
+  const plain = (item: unknown): unknown => {
     if (item instanceof Map || item instanceof Set) return [...item];
     return typeof item === "bigint" ? String(item) : item;
   };
   try {
-    return `return ${JSON.stringify(decoded.value, plain)}`;
+    return `return ${jsonUpTo(decoded.value, maxJsonLength, "", plain)}`;
   } catch {
     return "return a value";
   }
@@ -51,7 +55,9 @@ function textOfChange(change: Change | undefined): string {
 
 function textOf(value: unknown): string {
   if (value === null || typeof value !== "object") return JSON.stringify(value);
-  return Array.from(new Uint8Array(value as ArrayBuffer), (byte) => byte.toString(16).padStart(2, "0")).join("");
+  return Array.from(new Uint8Array(value as ArrayBuffer).subarray(0, maxCharacters), (byte) =>
+    byte.toString(16).padStart(2, "0"),
+  ).join("");
 }
 
 function short(text: string): string {

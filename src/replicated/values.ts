@@ -50,11 +50,7 @@ const unused = new ByteWriter(0);
  * @param depth the levels that will be around it later
  */
 export function encodeUpTo(value: unknown, what: string, maxBytes: number, excess: () => Error, depth = 0): Uint8Array {
-  const encoder = new ValueEncoder(what);
-  encoder.checkSize = (next) => {
-    const length = typeof next === "object" && next !== null && encoder.seen.has(next) ? 0 : contentLength(next);
-    if (encoder.writer.length + (length ?? 0) > maxBytes) throw excess();
-  };
+  const encoder = new ValueEncoder(what, { maxBytes, excess });
   try {
     encoder.write(value, depth);
     if (encoder.writer.length > maxBytes) throw excess();
@@ -66,9 +62,20 @@ export function encodeUpTo(value: unknown, what: string, maxBytes: number, exces
   }
 }
 
+/** Well above what a row takes, which SQLite checks. */
+const maxStoredBytes = 8_000_000;
+const minObjectBytes = 5;
+
+class TooLargeToStore extends RangeError {
+  constructor(what: string) {
+    super(`${what} more bytes than a row can have: SQLITE_TOOBIG`);
+  }
+}
+
 /** The same for a value that is stored. It refuses what the platform would store in another way. */
 export function encodeStored(value: unknown, what: string): Uint8Array<ArrayBuffer> {
-  const encoder = new ValueEncoder(what);
+  const excess = (): Error => new TooLargeToStore(what);
+  const encoder = new ValueEncoder(what, { maxBytes: maxStoredBytes, excess });
   encoder.write(value, 0);
   for (const one of encoder.seen.keys()) {
     if (hasNames(one)) throw encoder.refusal("an array with named properties");
@@ -89,9 +96,27 @@ function hasNames(value: object): boolean {
 export function encodeForPut(value: unknown): Uint8Array {
   try {
     return encodeStored(value, "The value contains");
-  } catch {
+  } catch (error) {
+    if (error instanceof TooLargeToStore || hasLargeClone(value)) {
+      throw new TooLargeToStore("The value contains");
+    }
     return encodeStored(structuredClone(value), "The value contains");
   }
+}
+
+/** A clone has each object once, but each text as often as it occurs. */
+function hasLargeClone(value: unknown): boolean {
+  const objects = new Set<object>([[value]]);
+  let length = 0;
+  for (const one of objects) {
+    const items: Iterable<unknown> = one instanceof Map || one instanceof Set ? one : Object.values(one);
+    for (const item of items) {
+      if (typeof item === "string") length += item.length;
+      else if (typeof item === "object" && item !== null && !ArrayBuffer.isView(item)) objects.add(item);
+    }
+    if (length + minObjectBytes * objects.size > maxStoredBytes) return true;
+  }
+  return false;
 }
 
 /** Throws a `MalformedError` for other bytes. */
@@ -102,20 +127,28 @@ export function decodeValue(bytes: Uint8Array): unknown {
   return value;
 }
 
+interface Limit {
+  readonly maxBytes: number;
+  excess(): Error;
+}
+
 class ValueEncoder {
   writer = new ByteWriter();
-  checkSize: ((next: unknown) => void) | undefined;
+  private readonly limit: Limit | undefined;
   private readonly what: string;
   /** Objects by the order in which they were first written, for those that appear several times or contain themselves. */
   readonly seen = new Map<object, number>();
 
-  constructor(what: string) {
+  constructor(what: string, limit?: Limit) {
+    this.limit = limit;
     this.what = what;
   }
 
   write(value: unknown, depth: number): void {
-    const { writer } = this;
-    this.checkSize?.(value);
+    const { writer, limit } = this;
+    const isSeen = typeof value === "object" && value !== null && this.seen.has(value);
+    const length = isSeen ? 0 : (contentLength(value) ?? 0);
+    if (limit !== undefined && writer.length + length > limit.maxBytes) throw limit.excess();
     switch (typeof value) {
       case "undefined":
         writer.u8(tag.undefined);

@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { encodeArguments, encodeResult } from "../../src/replicated/call-codec.ts";
 import { tryEffect } from "../../src/replicated/effects/effect-maker.ts";
-import { decodeValue } from "../../src/replicated/values.ts";
+import { decodeValue, encodeForPut } from "../../src/replicated/values.ts";
 import { useBudget } from "../support/use-budget.ts";
 import { ClassNode, TestClass, write } from "./class-node.ts";
 
@@ -17,6 +17,7 @@ test.each([
   expect(() => encodeArguments({ method: "add", args: [argument] })).toThrow("The arguments of add() are too large");
   expect(() => encodeResult({ kind: "returned", value: argument }, "add", 1e6)).toThrow("add() returned more than");
   expect(() => encodeResult({ kind: "threw", error: argument }, "add", 1e6)).toThrow("add() threw more than");
+  expect(() => encodeForPut(argument)).toThrow("more bytes than a row can have");
   const effect = { service: "OTHER", call: "get" };
   const due = { target: "", number: 1, id: "", effect, endsMs: 0, tries: 1 };
   const { value } = await tryEffect(due, { OTHER: { get: () => argument } });
@@ -42,6 +43,16 @@ test.each([
   });
   expect(node.apply(write("after"))).toMatchObject({ error: { message: "The effect has more than 1000000 bytes." } });
   expect(node.apply(write("fail"))).toMatchObject({ error: { message: "A list of 1 values." } });
+});
+
+test("a value that repeats a text is neither cloned nor given to a queue", async () => {
+  class Texts {
+    readonly all = new Map([[1, Array.from({ length: 100_000 }, () => text)]]);
+  }
+  expect(() => encodeForPut(new Texts())).toThrow("more bytes than a row can have");
+  const effect = { queue: "JOBS", message: new Texts().all };
+  const due = { target: "", number: 1, id: "", effect, endsMs: 0, tries: 1 };
+  expect(await tryEffect(due, { JOBS: { send: () => Promise.resolve() } })).toMatchObject({ kind: "impossible" });
 });
 
 test("a buffer that a result has twice counts once", () => {

@@ -3,6 +3,8 @@
 import { ApiError } from "../../cluster/errors.ts";
 import { groupTarget } from "../../cluster/target.ts";
 import { answerCopies, isolate, type Share } from "../../support/memory.ts";
+import { measure } from "../../support/size.ts";
+import { maxJsonLength } from "../bounded-json.ts";
 import { needsDeploy } from "../call-codec.ts";
 import { effectHosts, groupEnvironment } from "../deployment.ts";
 import type { FetchAnswer, FetchEffect, ObjectEffect, QueueEffect, ServiceEffect } from "./effect.ts";
@@ -127,6 +129,8 @@ async function readText({ body }: Response, share: Share): Promise<string | null
 async function send({ queue, message }: QueueEffect, env: object): Promise<Outcome> {
   const binding = bindingOf(env, queue) as Queue | undefined;
   if (binding === undefined) return missing(queue);
+  // The queue would build its JSON before it refuses it.
+  if (measure(message, maxJsonLength).isExcessive) return impossible("the message is too large for a queue");
   await inTime(binding.send(message));
   return { kind: "returned", value: undefined };
 }

@@ -2,6 +2,7 @@
 
 import { sha256 } from "../../bytes/digest.ts";
 import { isolate, smallBytes } from "../../support/memory.ts";
+import { jsonUpTo, maxJsonLength } from "../bounded-json.ts";
 import { callIdBytes, type CallResult, decodeResult, nameOfCall, type WriteCall } from "../call-codec.ts";
 import type { Live, Viewer } from "./live.ts";
 import type { Connection } from "./presence.ts";
@@ -210,7 +211,10 @@ async function callOf({ request }: Viewer, { id, text }: ClientMessage): Promise
 
 function answerText(id: number, result: CallResult): string {
   try {
-    if (result.kind === "returned") return JSON.stringify({ type: "result", id, value: result.value });
+    const what = "The message has taken effect, but a result";
+    if (result.kind === "returned") {
+      return jsonUpTo({ type: "result", id, value: result.value }, maxJsonLength, what) ?? "";
+    }
   } catch (error) {
     return answerText(id, { kind: "threw", error });
   }

@@ -2,6 +2,7 @@
 
 import { numbersPerMs } from "../../protocol/membership.ts";
 import type { Sql } from "../../state-machine.ts";
+import { jsonUpTo } from "../bounded-json.ts";
 
 /** `message` was sent by a method, the others tell who is connected. */
 export type MessageEvent = "message" | "joined" | "left";
@@ -48,11 +49,8 @@ export class Messages {
   /** Sends any value that JSON can have. */
   send(topic: string, message: unknown, time: SendingTime): void {
     checkTopic(topic);
-    const body = JSON.stringify(message) as string | undefined;
+    const body = jsonUpTo(message, maxMessageLength, "A message");
     if (body === undefined) throw new TypeError("send() takes a topic, and a message that can be serialized as JSON.");
-    if (body.length > maxMessageLength) {
-      throw new RangeError(`A message can have at most ${maxMessageLength} characters of JSON.`);
-    }
     this.add(topic, "message", body, time);
   }
 

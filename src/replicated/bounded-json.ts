@@ -1,0 +1,37 @@
+/** Writes the values of a class as JSON, which repeats a shared object and so can be far longer than the value. */
+
+/** The most characters of a state or a result that a client receives. */
+export const maxJsonLength = 8_000_000;
+
+/**
+ * Like `JSON.stringify`, but it stops with a `RangeError` beyond `maxLength`.
+ *
+ * @param what begins the message of that error
+ * @param convert returns what is written in place of a value
+ */
+export function jsonUpTo(
+  value: unknown,
+  maxLength: number,
+  what: string,
+  convert = (item: unknown) => item,
+): string | undefined {
+  const check = (length: number): void => {
+    if (length > maxLength) throw new RangeError(`${what} can have at most ${maxLength} characters of JSON.`);
+  };
+  // Never more than the text has. The value itself is visited as a member with an empty name.
+  let counted = -'"":'.length;
+  function count(this: unknown, name: string, given: unknown): unknown {
+    const item = convert(given);
+    // Each element of a typed array becomes a member, and all their names are built first.
+    if (ArrayBuffer.isView(item) && "length" in item) check(counted + '"0":0,'.length * Number(item.length));
+    if (typeof item === "string") check(counted + item.length);
+    const text = typeof item === "object" && item !== null ? "{" : (JSON.stringify(item) as string | undefined);
+    if (Array.isArray(this)) counted += (text ?? "null").length + 1;
+    else if (text !== undefined) counted += JSON.stringify(name).length + 1 + text.length;
+    check(counted);
+    return item;
+  }
+  const json = JSON.stringify(value, count) as string | undefined;
+  check(json?.length ?? 0);
+  return json;
+}
