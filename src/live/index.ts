@@ -164,6 +164,8 @@ export class LiveConnection {
   }
 
   private write(): void {
+    // Timers stand while a machine sleeps, and the object recognizes a repetition only for minutes.
+    this.expire();
     const [oldest] = this.pending.keys();
     if (oldest === undefined || this.socket?.readyState !== 1) return;
     const last = Math.min(this.sent, oldest + maxUnanswered - 1);
@@ -196,13 +198,18 @@ export class LiveConnection {
     this.pauseMs = Math.min(this.pauseMs * 2, maxPauseMs);
   }
 
-  private checkPending(): void {
+  private expire(): void {
     const nowMs = Date.now();
     for (const [id, { sinceMs, reject }] of this.pending) {
       if (nowMs - sinceMs < responseTimeoutMs) break;
       this.pending.delete(id);
       reject(new LiveError("There was no response in time. The message may have taken effect."));
     }
+  }
+
+  private checkPending(): void {
+    this.expire();
+    const nowMs = Date.now();
     if (this.socket === null || nowMs - this.progressMs < checkIntervalMs) return;
     const [oldest] = this.pending.values();
     const isStuck = oldest !== undefined && nowMs - oldest.sinceMs >= checkIntervalMs;

@@ -87,3 +87,14 @@ test("a backlog leaves as fast as it is answered, over one connection while that
   sockets[1]?.open();
   expect(sockets[1]?.ids).toEqual(range(9, 508));
 });
+
+test("after a long sleep of its machine it repeats no message", async () => {
+  const sent = live("http://localhost").send("pay");
+  sockets[0]?.open();
+  vi.setSystemTime(Date.now() + 600_000);
+  sockets[0]?.dispatchEvent(new Event("close"));
+  vi.advanceTimersByTime(1000);
+  sockets[1]?.open();
+  expect(sockets.map(({ ids }) => ids)).toEqual([[1], []]);
+  await expect(sent).rejects.toThrow("may have taken effect");
+});

@@ -15,6 +15,8 @@ export interface ClientCallsHost {
 
 /** The browser side repeats a message for a minute at most. */
 const keptMs = 5 * 60_000;
+/** A message that has waited here for longer is dropped. Another node may have passed it on, and the object may soon forget that. */
+const maxWaitMs = 2 * 60_000;
 const maxMessageLength = 65_536;
 /** So many messages of a client may wait for an answer. */
 const maxOpenMessages = 1000;
@@ -36,6 +38,7 @@ interface ClientMessage {
   readonly id: number;
   /** JSON. Parsed, it can take twenty times the memory. */
   readonly text: string;
+  readonly sinceMs: number;
 }
 
 interface Inbox {
@@ -54,6 +57,7 @@ interface WaitingCalls {
   /** By name. One that an earlier connection has sent, too, can get its answer while it waits. It is then removed. */
   readonly calls: ReadonlyMap<string, WriteCall>;
   readonly length: number;
+  readonly sinceMs: number;
   readonly settle: (areMade: boolean) => void;
 }
 
@@ -129,7 +133,7 @@ export class ClientCalls {
         });
       }
       const length = batch.reduce((sum, { text }) => sum + text.length, 0);
-      if (open.size > 0 && !(await this.call(open, length))) {
+      if (open.size > 0 && !(await this.call({ calls: open, length, sinceMs: batch[0]?.sinceMs ?? 0 }))) {
         inbox.hasFailed = true;
         waiting.length = 0;
       }
@@ -146,9 +150,9 @@ export class ClientCalls {
     this.share.hold(messageCopies * this.length);
   }
 
-  private call(calls: WaitingCalls["calls"], length: number): Promise<boolean> {
+  private call(calls: Omit<WaitingCalls, "settle">): Promise<boolean> {
     return new Promise((settle) => {
-      this.waiting.push({ calls, length, settle });
+      this.waiting.push({ ...calls, settle });
       if (this.requests < maxRequests) void this.sendWaiting();
     });
   }
@@ -163,9 +167,11 @@ export class ClientCalls {
         length += next.length;
         return position > 0 && (count > batchMessages || length > batchLength);
       });
-      const sent = this.waiting
-        .splice(0, end < 0 ? this.waiting.length : end)
-        .map(({ calls, settle }) => ({ calls: [...calls.values()], settle }));
+      const sent = this.waiting.splice(0, end < 0 ? this.waiting.length : end).flatMap(({ calls, sinceMs, settle }) => {
+        if (Date.now() - sinceMs < maxWaitMs) return [{ calls: [...calls.values()], settle }];
+        settle(false);
+        return [];
+      });
       const areMade = await this.host.callAll(sent.flatMap(({ calls }) => calls));
       let from = 0;
       for (const { calls, settle } of sent) settle(areMade.slice(from, (from += calls.length)).every(Boolean));
@@ -188,7 +194,7 @@ function sizeOfBatch(waiting: readonly ClientMessage[]): number {
 function readMessage(text: string): ClientMessage | undefined {
   try {
     const { id } = JSON.parse(text) as { readonly id?: unknown };
-    return typeof id === "number" ? { id, text } : undefined;
+    return typeof id === "number" ? { id, text, sinceMs: Date.now() } : undefined;
   } catch {
     return undefined;
   }

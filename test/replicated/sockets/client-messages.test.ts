@@ -1,6 +1,6 @@
 /** Tests the order in which the messages of a client become calls. */
 
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { encodeResult, type WriteCall } from "../../../src/replicated/call-codec.ts";
 import { ClientCalls } from "../../../src/replicated/sockets/client-messages.ts";
 import { type Live, Viewer } from "../../../src/replicated/sockets/live.ts";
@@ -140,4 +140,21 @@ test("a client that sends too many again is refused after the others have run, e
   const ids = Array.from({ length: 1500 }, (_, id) => id);
   await Promise.all(ids.map((id) => calls.receive(live, viewer, JSON.stringify({ id, message: id }))));
   expect(events).toEqual([...ids.slice(150, 1001), "More than 1000 messages are waiting for a response."]);
+});
+
+test("a message that has waited for minutes is not called", async () => {
+  vi.useFakeTimers({ toFake: ["Date"] });
+  onTestFinished(() => void vi.useRealTimers());
+  const events: unknown[] = [];
+  const calls = new ClientCalls({
+    callAll: (made) => {
+      events.push(...made.map(({ args }) => args[1]));
+      vi.setSystemTime(Date.now() + 300_000);
+      return Promise.resolve(made.map(() => true));
+    },
+  });
+  const live = { await: () => {}, end: () => events.push("end") } as unknown as Live;
+  const viewer = new Viewer(request, { pendingBytes: 0, write: () => {}, end: () => {} });
+  await Promise.all([1, 2].map((id) => calls.receive(live, viewer, JSON.stringify({ id, message: id }))));
+  expect(events).toEqual([1, "end"]);
 });
