@@ -4,6 +4,22 @@ import type { SqlRow, SqlValue } from "../../state-machine.ts";
 
 /** What a value takes beside its text or bytes. */
 const slotBytes = 48;
+/** What is kept of the rows of a statement that must end at once, such as one with `RETURNING`. */
+const maxReturnedBytes = 32_000_000;
+
+const tooManyReturned = {
+  next(): never {
+    throw new RangeError(
+      `A statement that writes can return at most ${maxReturnedBytes} bytes. Return fewer columns, or SELECT the rows.`,
+    );
+  },
+};
+
+/** Ends a statement without keeping its rows. */
+export function skipRows(cursor: Iterable<unknown>): void {
+  const rows = cursor[Symbol.iterator]();
+  while (rows.next().done !== true);
+}
 
 export class ReadCursor<Row extends SqlRow> implements SqlStorageCursor<Row> {
   readonly columnNames: string[];
@@ -14,10 +30,11 @@ export class ReadCursor<Row extends SqlRow> implements SqlStorageCursor<Row> {
   private readonly rows: SqlValue[][] = [];
   private position = 0;
 
-  constructor(cursor: SqlStorageCursor<Row>, maxBytes = Number.POSITIVE_INFINITY) {
+  /** @param maxBytes missing if the statement must end now */
+  constructor(cursor: SqlStorageCursor<Row>, maxBytes?: number) {
     this.columnNames = cursor.columnNames;
     this.rest = cursor.raw()[Symbol.iterator]();
-    for (let bytes = 0; bytes < maxBytes;) {
+    for (let bytes = 0; bytes < (maxBytes ?? maxReturnedBytes);) {
       const row = this.readOn();
       if (row === undefined) break;
       this.rows.push(row);
@@ -25,6 +42,10 @@ export class ReadCursor<Row extends SqlRow> implements SqlStorageCursor<Row> {
         bytes +=
           slotBytes + (typeof value === "string" ? value.length : value instanceof ArrayBuffer ? value.byteLength : 0);
       }
+    }
+    if (maxBytes === undefined && this.readOn() !== undefined) {
+      skipRows(cursor.raw());
+      this.rest = tooManyReturned;
     }
     this.rowsRead = cursor.rowsRead;
     this.rowsWritten = cursor.rowsWritten;

@@ -6,6 +6,7 @@ import type { Value } from "../../sql/insert-rows.ts";
 import type { Sql, SqlCursor, SqlRow } from "../../state-machine.ts";
 import { failureOf } from "../replicated-class.ts";
 import { clockMark, readStatements } from "./statement.ts";
+import { skipRows } from "./read-cursor.ts";
 import { decodeValue, encodeValue } from "../values.ts";
 
 export interface Change {
@@ -136,7 +137,7 @@ export function repeat(changes: readonly Change[], sql: Sql): void {
     let cause: unknown = null;
     try {
       // A statement with `RETURNING` ends when its rows are read, and until then no transaction can begin.
-      sql.exec(statement, ...(decodeValue(bindings) as Value[])).toArray();
+      skipRows(sql.exec(statement, ...(decodeValue(bindings) as Value[])));
     } catch (error) {
       cause = error;
     }

@@ -1,0 +1,25 @@
+/** Tests statements that write, and return more than fits into memory. */
+
+import { expect, test } from "vitest";
+import { ClassNode, TestClass, write } from "../class-node.ts";
+
+class Files extends TestClass {
+  create() {
+    this.sql.exec("CREATE TABLE files (id INTEGER PRIMARY KEY)");
+    for (let id = 1; id <= 40; id += 1) this.sql.exec("INSERT INTO files VALUES (?)", id);
+  }
+
+  drain(most: number) {
+    const rows = this.sql.exec("DELETE FROM files RETURNING zeroblob(1000000)")[Symbol.iterator]();
+    let read = 0;
+    while (read < most && rows.next().done !== true) read += 1;
+    return [read, this.sql.exec("SELECT 1 FROM files").toArray().length];
+  }
+}
+
+test("a row beyond the limit throws, and a method that reads fewer has its whole effect", () => {
+  const node = new ClassNode(new Files());
+  const refused = node.apply(write("drain", 33));
+  expect(refused.kind === "threw" && String(refused.error)).toContain("can return at most 32000000 bytes");
+  expect(node.apply(write("drain", 32))).toEqual({ kind: "returned", value: [32, 0] });
+});
