@@ -99,3 +99,19 @@ test.each(["call", "schedule"])(
     expect([instance.seen, budget.usedBytes("decoded")]).toEqual([[5, text.length], 0]);
   },
 );
+
+test("a long script is refused before it is read, and a loop that writes too much is stopped", () => {
+  class Writer extends Lengths {
+    script() {
+      this.sql.exec("SELECT 1;".repeat(5_000_000));
+    }
+
+    loop() {
+      for (;;) this.later();
+    }
+  }
+  const node = new ClassNode(new Writer());
+  const [script, loop] = ["script", "loop"].map((method) => node.apply(write(method)));
+  expect(script?.kind === "threw" && String(script.error)).toContain("250000 characters: SQLITE_TOOBIG");
+  expect(loop?.kind === "threw" && String(loop.error)).toContain("loop() wrote more than 8000000 bytes");
+});

@@ -27,6 +27,8 @@ interface Recorded extends Change {
 
 /** What a method writes is in the log at once, and in the memory of the nodes. */
 export const maxChangeBytes = 8_000_000;
+/** A record can have several methods. Beyond this size the present one has written too much for certain, and is stopped. */
+const maxRecordBytes = 3 * maxChangeBytes;
 
 /** The changed rows are in memory at once, each with about 500 bytes beside its values. */
 export const maxChangedRows = 100_000;
@@ -65,6 +67,7 @@ export class Recorder {
       exec: <Row extends SqlRow>(statement: string, ...values: Value[]): SqlCursor<Row> => {
         const isChange = this.changes !== null && readStatements(statement)[0]?.kind !== "read";
         if (!isChange) return sql.exec<Row>(statement, ...values);
+        if (this.bytes > maxRecordBytes) throw new WroteTooMuch();
         try {
           this.beforeWrite();
           const cursor = sql.exec<Row>(statement, ...values);

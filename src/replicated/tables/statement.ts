@@ -26,9 +26,14 @@ let knownLength = 0;
 /** The tokens take up to 50 bytes for each character. */
 const maxTotalLength = 60_000;
 const maxKnownLength = 10_000;
+/** The platform takes 100,000 bytes, and refuses more in the same way. */
+const maxTextLength = 250_000;
 
 /** Returns one statement at least. */
 export function readStatements(text: string): readonly Statement[] {
+  if (text.length > maxTextLength) {
+    throw new Error(`The text of one exec() can have at most ${maxTextLength} characters: SQLITE_TOOBIG`);
+  }
   const before = known.get(text);
   if (before !== undefined) return before;
   const found = divide(text);
