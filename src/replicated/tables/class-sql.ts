@@ -10,7 +10,7 @@ import { ClassPragmas } from "./class-pragmas.ts";
 import type { DeferredCall } from "../deferred-calls.ts";
 import { compileChecks, withinFence } from "./fence.ts";
 import { countOrphans, noOrphans, type Orphans } from "./orphans.ts";
-import { ReadCursor } from "./read-cursor.ts";
+import { ReadCursor, type UnreadRows } from "./read-cursor.ts";
 import { hasActions, mayHaveFailedInAction, readsSearch, withViews } from "./reach.ts";
 import { bytesPerChange, type Change, changeOf } from "./recorder.ts";
 import { failureOf, isStorageFailure, lacksOfRowids, type Scope, StorageFailure } from "../replicated-class.ts";
@@ -67,6 +67,7 @@ export class ClassSql implements Sql {
   private hasReplacing = false;
   private readonly cursors: Iterable<unknown>[] = [];
   private readonly unfinished: { abandon(): void }[] = [];
+  private readonly unread: UnreadRows = { bytes: 0 };
   private readonly pragmas: ClassPragmas;
   private readonly runner: Runner;
   /** Why the whole call must be undone, even if the code goes on. */
@@ -96,11 +97,13 @@ export class ClassSql implements Sql {
   exec<Row extends SqlRow>(text: string, ...bindings: Value[]): SqlStorageCursor<Row> {
     try {
       const statements = readStatements(text).map(withinFence);
-      // Bindings belong to the last one.
-      const cursors = statements.map((statement, at) =>
-        this.run<Row>(statement, at === statements.length - 1 ? bindings : null),
-      );
-      return cursors.at(-1) as SqlStorageCursor<Row>;
+      // The bindings and the rows are those of the last one.
+      const { bytes } = this.unread;
+      for (const statement of statements.slice(0, -1)) {
+        this.run<Row>(statement, null);
+        this.unread.bytes = bytes;
+      }
+      return this.run<Row>(statements.at(-1) as Statement, bindings);
     } catch (error) {
       this.lastError = error;
       if (isStorageFailure(error)) {
@@ -251,7 +254,7 @@ export class ClassSql implements Sql {
     if (this.writtenBytes < maxKeptBytes) this.writes.push(change);
     this.writtenBytes += text.length + change.bindings.length + bytesPerChange;
     try {
-      const [cursor, notes] = capture.write(statement, change, () => new ReadCursor(open()));
+      const [cursor, notes] = capture.write(statement, change, () => new ReadCursor(open(), this.unread));
       cursor.rowsWritten -= notes;
       if (tokens.some(({ value }) => value === "sqlite_sequence")) this.refuseOtherSequences();
       return cursor;
@@ -328,7 +331,9 @@ export class ClassSql implements Sql {
   }
 
   private keep<Row extends SqlRow>(cursor: SqlStorageCursor<Row>): SqlStorageCursor<Row> {
-    const ahead = this.readsAhead ? new ReadCursor(cursor, maxAheadBytes / 2 ** this.unfinished.length) : null;
+    const ahead = this.readsAhead
+      ? new ReadCursor(cursor, this.unread, maxAheadBytes / 2 ** this.unfinished.length)
+      : null;
     if (ahead?.rest === null) return ahead;
     if (ahead !== null) this.unfinished.push(ahead);
     this.cursors.push(cursor);

@@ -4,13 +4,19 @@ import type { SqlRow, SqlValue } from "../../state-machine.ts";
 
 /** What a value takes beside its text or bytes. */
 const slotBytes = 48;
-/** What is kept of the rows of a statement that must end at once, such as one with `RETURNING`. */
-const maxReturnedBytes = 32_000_000;
+/** What the cursors of one call keep together. Each may have the least, because the class need not read the others. */
+const maxUnreadBytes = 32_000_000;
+const leastBytes = 64_000;
+
+/** The rows that the cursors of a call have and the class has not taken. */
+export interface UnreadRows {
+  bytes: number;
+}
 
 const tooManyReturned = {
   next(): never {
     throw new RangeError(
-      `A statement that writes can return at most ${maxReturnedBytes} bytes. Return fewer columns, or SELECT the rows.`,
+      `Statements that write can return at most ${maxUnreadBytes} bytes at a time. Return fewer columns, or SELECT the rows.`,
     );
   },
 };
@@ -27,22 +33,24 @@ export class ReadCursor<Row extends SqlRow> implements SqlStorageCursor<Row> {
   rowsWritten: number;
   /** The rows beyond `maxBytes`, which the platform's cursor still has. */
   rest: Iterator<SqlValue[]> | null;
+  /** The next one is the last. */
   private readonly rows: SqlValue[][] = [];
-  private position = 0;
+  private readonly unread: UnreadRows;
 
-  /** @param maxBytes missing if the statement must end now */
-  constructor(cursor: SqlStorageCursor<Row>, maxBytes?: number) {
+  /** @param maxBytes missing if the statement must end now, as one with `RETURNING` must */
+  constructor(cursor: SqlStorageCursor<Row>, unread: UnreadRows = { bytes: 0 }, maxBytes?: number) {
     this.columnNames = cursor.columnNames;
+    this.unread = unread;
     this.rest = cursor.raw()[Symbol.iterator]();
-    for (let bytes = 0; bytes < (maxBytes ?? maxReturnedBytes);) {
+    const freeBytes = Math.max(leastBytes, maxUnreadBytes - unread.bytes);
+    const endBytes = unread.bytes + Math.min(freeBytes, maxBytes ?? freeBytes);
+    while (unread.bytes < endBytes) {
       const row = this.readOn();
       if (row === undefined) break;
       this.rows.push(row);
-      for (const value of row) {
-        bytes +=
-          slotBytes + (typeof value === "string" ? value.length : value instanceof ArrayBuffer ? value.byteLength : 0);
-      }
+      unread.bytes += bytesOf(row);
     }
+    this.rows.reverse();
     if (maxBytes === undefined && this.readOn() !== undefined) {
       skipRows(cursor.raw());
       this.rest = tooManyReturned;
@@ -87,8 +95,10 @@ export class ReadCursor<Row extends SqlRow> implements SqlStorageCursor<Row> {
   }
 
   private take(): SqlValue[] | undefined {
-    this.position += 1;
-    return this.rows[this.position - 1] ?? this.readOn();
+    const row = this.rows.pop();
+    if (row === undefined) return this.readOn();
+    this.unread.bytes -= bytesOf(row);
+    return row;
   }
 
   private readOn(): SqlValue[] | undefined {
@@ -100,4 +110,14 @@ export class ReadCursor<Row extends SqlRow> implements SqlStorageCursor<Row> {
   private named(row: readonly SqlValue[]): Row {
     return Object.fromEntries(this.columnNames.map((name, position) => [name, row[position] ?? null])) as Row;
   }
+}
+
+function bytesOf(row: readonly SqlValue[]): number {
+  let bytes = slotBytes * row.length;
+  for (const value of row) {
+    // One character beyond Latin-1 makes V8 use two bytes for each.
+    if (typeof value === "string") bytes += (/[\u0100-\uFFFF]/.test(value) ? 2 : 1) * value.length;
+    else if (value instanceof ArrayBuffer) bytes += slotBytes + value.byteLength;
+  }
+  return bytes;
 }

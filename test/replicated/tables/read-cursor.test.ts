@@ -9,6 +9,13 @@ class Files extends TestClass {
     for (let id = 1; id <= 40; id += 1) this.sql.exec("INSERT INTO files VALUES (?)", id);
   }
 
+  twice(readsBetween: boolean) {
+    const update = "UPDATE files SET id = id RETURNING '€' || hex(zeroblob(150000))";
+    const first = this.sql.exec(update);
+    if (readsBetween) first.toArray();
+    return this.sql.exec(update).toArray().length;
+  }
+
   drain(most: number) {
     const rows = this.sql.exec("DELETE FROM files RETURNING zeroblob(1000000)")[Symbol.iterator]();
     let read = 0;
@@ -22,4 +29,9 @@ test("a row beyond the limit throws, and a method that reads fewer has its whole
   const refused = node.apply(write("drain", 33));
   expect(refused.kind === "threw" && String(refused.error)).toContain("can return at most 32000000 bytes");
   expect(node.apply(write("drain", 32))).toEqual({ kind: "returned", value: [32, 0] });
+});
+
+test("the statements of a call share the limit until their rows are read", () => {
+  const node = new ClassNode(new Files());
+  expect([false, true].map((reads) => node.apply(write("twice", reads)).kind)).toEqual(["threw", "returned"]);
 });
