@@ -14,6 +14,7 @@ import {
   refuseUnknownTables,
   systemGroup,
 } from "../env.ts";
+import { ownText } from "../support/own-text.ts";
 import type { MemberSpecification } from "../protocol/calls.ts";
 import { type Access, authorized, forbidden, rateOf, RequestRate, requireGroup } from "./access/access.ts";
 import { ApiError } from "./errors.ts";
@@ -71,7 +72,7 @@ export function groupTarget(
   if (access !== undefined) requireGroup(access, group);
   const rate = access && rateOf(access);
   const counted = rate === undefined ? undefined : new RequestRate(rate);
-  return { env, group, members: membersOf(env), timeoutMs, keepAlive, access, rate: counted, writes };
+  return { env, group: ownText(group), members: membersOf(env), timeoutMs, keepAlive, access, rate: counted, writes };
 }
 
 /**

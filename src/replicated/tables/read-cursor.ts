@@ -4,9 +4,9 @@ import type { SqlRow, SqlValue } from "../../state-machine.ts";
 
 /** What a value takes beside its text or bytes. */
 const slotBytes = 48;
-/** What the cursors of one call keep together. Each may have the least, because the class need not read the others. */
+/** What the cursors of one call keep together. Each may have `minBytes`, because the class need not read the others. */
 const maxUnreadBytes = 32_000_000;
-const leastBytes = 64_000;
+const minBytes = 64_000;
 
 /** The rows that the cursors of a call have and the class has not taken. */
 export interface UnreadRows {
@@ -42,7 +42,7 @@ export class ReadCursor<Row extends SqlRow> implements SqlStorageCursor<Row> {
     this.columnNames = cursor.columnNames;
     this.unread = unread;
     this.rest = cursor.raw()[Symbol.iterator]();
-    const freeBytes = Math.max(leastBytes, maxUnreadBytes - unread.bytes);
+    const freeBytes = Math.max(minBytes, maxUnreadBytes - unread.bytes);
     const endBytes = unread.bytes + Math.min(freeBytes, maxBytes ?? freeBytes);
     while (unread.bytes < endBytes) {
       const row = this.readOn();

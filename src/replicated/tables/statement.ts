@@ -2,6 +2,7 @@
 
 import { isOwnName } from "../../node/snapshot/own-names.ts";
 import { type Token, tokensOf } from "../../sql/tokens.ts";
+import { ownText } from "../../support/own-text.ts";
 
 export interface Statement {
   readonly text: string;
@@ -36,7 +37,8 @@ export function readStatements(text: string): readonly Statement[] {
   }
   const before = known.get(text);
   if (before !== undefined) return before;
-  const found = divide(text);
+  const own = ownText(text);
+  const found = divide(own);
   if (text.length > maxKnownLength) return found;
   knownLength += text.length;
   for (const oldest of known.keys()) {
@@ -44,7 +46,7 @@ export function readStatements(text: string): readonly Statement[] {
     known.delete(oldest);
     knownLength -= oldest.length;
   }
-  known.set(text, found);
+  known.set(own, found);
   return found;
 }
 
