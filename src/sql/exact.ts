@@ -62,19 +62,33 @@ export function readExact(
     const rest = readExact(sql, columns.slice(maxValues), source, values);
     return readExact(sql, columns.slice(0, maxValues), source, values).map((row, at) => row.concat(rest[at] ?? []));
   }
+  // Nearly all values are exact as they are, and the marked form takes twice as long.
+  const plain = [...select(sql, columns.map(plainForm), source, values)];
+  if (!plain.some((row) => row.some((value) => typeof value === "string" && value.includes(replacement)))) return plain;
+  plain.length = 0;
+  return [...streamExact(sql, columns, source, values)];
+}
+
+/** The same, one row at a time. Read all of them, because only that ends the statement. */
+export function* streamExact(
+  sql: Sql,
+  columns: readonly ReadColumn[],
+  source: string,
+  values: readonly Value[] = [],
+): Generator<Exact[], undefined> {
+  const rest = columns.length > maxValues ? readExact(sql, columns.slice(maxValues), source, values).values() : null;
+  for (const row of select(sql, columns.slice(0, maxValues).map(markedForm), source, values)) {
+    yield row.map((value, at) => unmarked(value, columns[at]?.affinity)).concat(rest?.next().value ?? []);
+  }
+}
+
+function* select(sql: Sql, forms: readonly string[], source: string, values: readonly Value[]): Generator<Value[]> {
   // A name in `ORDER BY` or `GROUP BY` could mean a column of the result in place of the table's.
   let prefix = "c";
   while (new RegExp(`${prefix}\\d`, "i").test(source)) prefix += "c";
-  const names = columns.map((_, at) => `${prefix}${at}`);
-  const read = (form: (column: ReadColumn) => string): Value[][] => {
-    const list = columns.map((column, at) => `${form(column)} AS ${names[at]}`).join(", ");
-    const rows = sql.exec(`SELECT ${list} ${source}`, ...values);
-    return Array.from(rows, (row) => names.map((name) => row[name] ?? null));
-  };
-  // Nearly all values are exact as they are, and the marked form takes twice as long.
-  const plain = read(plainForm);
-  if (!plain.some((row) => row.some((value) => typeof value === "string" && value.includes(replacement)))) return plain;
-  return read(markedForm).map((row) => row.map((value, at) => unmarked(value, columns[at]?.affinity)));
+  const names = forms.map((_, at) => `${prefix}${at}`);
+  const list = forms.map((form, at) => `${form} AS ${names[at]}`).join(", ");
+  for (const row of sql.exec(`SELECT ${list} ${source}`, ...values)) yield names.map((name) => row[name] ?? null);
 }
 
 /** Returns the SQL for a value, and adds its parameter to `values`. */

@@ -2,15 +2,23 @@
 
 import { notesTable } from "../../node/snapshot/own-names.ts";
 import { compareKey, listed, quoted, toRead } from "../../node/snapshot/table-shape.ts";
-import { type Exact, joined, maxValues, readExact, sizeOf } from "../../sql/exact.ts";
+import { type Exact, joined, maxValues, readExact, streamExact, sizeOf } from "../../sql/exact.ts";
 import type { Value } from "../../sql/insert-rows.ts";
 import type { Sql } from "../../state-machine.ts";
-import { maxChangeBytes, maxChangedValues } from "./recorder.ts";
-import type { TableEdits } from "./row-edits.ts";
+import { BoundedMap } from "../../support/bounded-map.ts";
+import { type Change, maxChangeBytes, maxChangedValues } from "./recorder.ts";
+import { ChangeList, type TableEdits } from "./row-edits.ts";
 import { noted, type WatchedSchema, type WatchedTable } from "./watched-schema.ts";
 
 /** Up to so many notes, JavaScript groups them faster than SQLite sets up its temporary tables. */
 const fewNotes = 100;
+/** New rows become statements whenever they have more values than this. */
+const manyValues = 10_000;
+
+interface Note {
+  readonly key: readonly Exact[];
+  readonly what: readonly string[];
+}
 
 /**
  * Returns null if the rows are too large.
@@ -42,13 +50,15 @@ export function readEdits(
     const added = notes.filter(({ what }) => what.includes(noted.added)).length;
     values += added * table.columns.length;
     if (values > maxChangedValues) return null;
-    if (added > 0) bytes += addInserts(sql, edits, maxChangeBytes - bytes);
-    for (const { key, what } of notes) {
-      const edited = addEdit(sql, edits, key, what, mayReplace);
+    if (added > 0) bytes += addInserts(sql, edits, maxChangeBytes - bytes, values > manyValues);
+    const updates = new ChangeList(edits.updated);
+    for (const note of notes) {
+      const edited = addEdit(sql, edits, updates, note, mayReplace);
       bytes += edited.reduce<number>((sum, value) => sum + sizeOf(value) + 2, 0);
       values += edited.length;
-      if (bytes > maxChangeBytes || values > maxChangedValues) return null;
+      if (bytes + updates.textLength > maxChangeBytes || values > maxChangedValues) return null;
     }
+    bytes += updates.textLength;
   }
   return all;
 }
@@ -65,11 +75,7 @@ function keysFit(sql: Sql, { number, key }: WatchedTable): boolean {
 }
 
 /** Returns what has happened to each key of a table. `count` is that of all notes. */
-function readNotes(
-  sql: Sql,
-  table: WatchedTable,
-  count: number,
-): readonly { key: readonly Exact[]; what: readonly string[] }[] {
+function readNotes(sql: Sql, table: WatchedTable, count: number): readonly Note[] {
   const keys = toRead(table, table.key).map(({ affinity }, at) => ({ name: `k${at}`, affinity }));
   const read = (what: string, end: string): Exact[][] =>
     readExact(sql, [{ name: what, affinity: "other" }, ...keys], `FROM ${notesTable} WHERE number = ? ${end}`, [
@@ -84,11 +90,14 @@ function readNotes(
   }
   const groups = table.collations.map((collation, at) => `k${at}${collation}`).join(", ");
   const grouped = read("group_concat(DISTINCT what)", `GROUP BY ${groups}`);
-  return grouped.map(([what, ...key]) => ({ key, what: (what as string).split(",") }));
+  const lists = new BoundedMap<string, readonly string[]>(fewNotes);
+  const listOf = (what: string): readonly string[] => lists.ensure(what, () => what.split(","));
+  return grouped.map((row) => ({ key: row.slice(1), what: listOf(row[0] as string) }));
 }
 
 /** Reads all new rows with one statement, unless they have more than `maxBytes`. Returns their size. */
-function addInserts(sql: Sql, { table, inserted }: TableEdits, maxBytes: number): number {
+function addInserts(sql: Sql, edits: TableEdits, maxBytes: number, areMany: boolean): number {
+  const { table, inserted } = edits;
   const { name, number, key, collations, columns } = table;
   const keys = key.map((column, at) => quoted(column) + (collations[at] ?? "")).join(", ");
   const added = `SELECT ${collations.map((collation, at) => `k${at}${collation}`).join(", ")} FROM ${notesTable} WHERE number = ${number} AND what = '${noted.added}'`;
@@ -101,7 +110,16 @@ function addInserts(sql: Sql, { table, inserted }: TableEdits, maxBytes: number)
   const [measured] = sql.exec<{ bytes: number }>(`SELECT total(${size}) AS bytes ${source}`).toArray();
   const bytes = measured?.bytes ?? 0;
   if (bytes > maxBytes) return bytes;
-  for (const row of readExact(sql, toRead(table, columns), `${source} ORDER BY ${keys}`)) inserted.push(row);
+  const rows = (areMany ? streamExact : readExact)(sql, toRead(table, columns), `${source} ORDER BY ${keys}`);
+  const bulk = { rows: 0, changes: [] as Change[] };
+  const list = new ChangeList(bulk.changes);
+  for (const row of rows) {
+    inserted.push(row);
+    if (inserted.length * columns.length <= manyValues) continue;
+    bulk.rows += inserted.length;
+    list.insert(edits, inserted.splice(0));
+  }
+  edits.bulk = bulk;
   return bytes;
 }
 
@@ -109,8 +127,8 @@ function addInserts(sql: Sql, { table, inserted }: TableEdits, maxBytes: number)
 function addEdit(
   sql: Sql,
   edits: TableEdits,
-  key: readonly Exact[],
-  what: readonly string[],
+  updates: ChangeList,
+  { key, what }: Note,
   mayReplace: boolean,
 ): readonly Exact[] {
   const { table } = edits;
@@ -135,7 +153,7 @@ function addEdit(
   }
   const values = isRemoved ? undefined : read(columns.length > 0 ? columns : table.key);
   if (values === undefined) edits.deleted.push(key);
-  else if (columns.length > 0) edits.updated.push({ key, columns, values });
+  else if (columns.length > 0) updates.update(table, key, columns, values);
   else return [];
   return [...key, ...(values ?? [])];
 }

@@ -16,7 +16,7 @@ export interface Change {
   /** How it failed (`failureOf`). Only earlier releases have recorded statements that failed. */
   readonly failure: string | null;
   /** Whether the rows after it are those that the class has seen. Only the leader has this, and not the log. */
-  readonly isSame?: () => boolean;
+  readonly isSame?: (() => boolean) | undefined;
 }
 
 interface Recorded extends Change {
@@ -104,12 +104,12 @@ export class Recorder {
   }
 
   add(change: Change): void {
-    const { statement, bindings } = change;
+    const { statement, bindings, failure, isSame } = change;
     const hasNewText = !this.texts.has(statement);
     this.texts.add(statement);
     const bytes = bindings.length + bytesPerChange + (hasNewText ? utf8Bytes(statement) : 0);
     this.bytes += bytes;
-    this.changes?.push({ ...change, bytes, hasNewText });
+    this.changes?.push({ statement, bindings, failure, isSame, bytes, hasNewText });
   }
 
   undoTo(length: number): void {

@@ -24,7 +24,7 @@ import {
   WroteTooMuch,
 } from "./recorder.ts";
 import { onlyDeletes, repeatable, statementsMark, type Written } from "./repeatable.ts";
-import { statementsOf, type TableEdits, withoutChecks, withoutTriggers } from "./row-edits.ts";
+import { countInserted, statementsOf, type TableEdits, withoutChecks, withoutTriggers } from "./row-edits.ts";
 import { withSamples } from "./samples.ts";
 import { keysToIndex, minIndexedRows } from "./searched-keys.ts";
 import { mayVary, readStatements, replaces, type Statement } from "./statement.ts";
@@ -309,8 +309,8 @@ export class RowCapture {
   /** A node deletes and inserts a row whose unique values change, and searches its children for that. The class's statement did not. */
   private storing(edits: readonly TableEdits[], schema: WatchedSchema, indexes: boolean): readonly Change[] {
     const changes = statementsOf(edits, schema, indexes);
-    const large = edits.filter(({ inserted }) => inserted.length >= minIndexedRows).map(({ table }) => table);
-    if (large.length === 0 || edits.every(({ deleted, inserted }) => deleted.length === 0 || inserted.length === 0)) {
+    const large = edits.filter((one) => countInserted(one) >= minIndexedRows).map(({ table }) => table);
+    if (large.length === 0 || edits.every((one) => one.deleted.length === 0 || countInserted(one) === 0)) {
       return changes;
     }
     const changing = edits.map(({ table }) => table);
@@ -409,7 +409,7 @@ export class RowCapture {
   /** An insert moves the counter of its table by itself, and one that was deleted again does not. */
   private sequences({ sequences: before }: Open, edits: readonly TableEdits[]): readonly Change[] {
     const hasInserts = (name: string): boolean =>
-      edits.some(({ table, inserted }) => table.name === name && inserted.length > 0);
+      edits.some((one) => one.table.name === name && countInserted(one) > 0);
     const changed = [...readSequences(this.sql, [...before.keys()])].filter(
       ([name, last]) => last !== before.get(name) || hasInserts(name),
     );

@@ -4,7 +4,7 @@ import { parentsFirst } from "../../node/snapshot/definitions.ts";
 import { compareKey, listed, quoted } from "../../node/snapshot/table-shape.ts";
 import { type Exact, insertExact, maxValues, placeholderOf } from "../../sql/exact.ts";
 import type { Value } from "../../sql/insert-rows.ts";
-import type { Sql } from "../../state-machine.ts";
+import type { Sql, SqlCursor, SqlRow } from "../../state-machine.ts";
 import { modeTable } from "./fence.ts";
 import { type Change, changeOf } from "./recorder.ts";
 import { refersToItself, type WatchedSchema, type WatchedTable } from "./watched-schema.ts";
@@ -18,18 +18,54 @@ export interface TableEdits {
   /** The columns of `inserted`. */
   readonly columns: readonly string[];
   readonly inserted: Row[];
-  readonly updated: { readonly key: Row; readonly columns: readonly string[]; readonly values: Row }[];
+  /** Further new rows, which come first. Like the updates they are statements already, which take far less memory than values. */
+  bulk?: { readonly rows: number; readonly changes: readonly Change[] };
+  readonly updated: Change[];
+}
+
+export function countInserted({ inserted, bulk }: TableEdits): number {
+  return inserted.length + (bulk?.rows ?? 0);
+}
+
+/** Adds statements to a list instead of running them. Equal ones share their text. */
+export class ChangeList implements Sql {
+  /** The length of the different texts. */
+  textLength = 0;
+  private readonly texts = new Map<string, string>();
+  private readonly changes: Change[];
+
+  constructor(changes: Change[]) {
+    this.changes = changes;
+  }
+
+  exec<Found extends SqlRow>(statement: string, ...values: Value[]): SqlCursor<Found> {
+    const known = this.texts.get(statement);
+    if (known === undefined) {
+      this.texts.set(statement, statement);
+      this.textLength += statement.length;
+    }
+    this.changes.push(changeOf(known ?? statement, values));
+    return Object.assign([], { toArray: () => [], rowsWritten: 0 });
+  }
+
+  insert({ table, columns }: TableEdits, rows: readonly Row[]): void {
+    insertExact(this, { table: quoted(table.name), columns: columns.map(quoted), insertion: "INSERT" }, rows);
+  }
+
+  update(table: WatchedTable, key: Row, columns: readonly string[], row: Row): void {
+    const values: Value[] = [];
+    const list = columns
+      .map((column, at) => `${quoted(column)} = ${placeholderOf(row[at] ?? null, values)}`)
+      .join(", ");
+    const isRow = compareKey(table, "=", key, values);
+    this.exec(`UPDATE ${quoted(table.name)} SET ${list} WHERE ${isRow}`, ...values);
+  }
 }
 
 /** @param indexes whether full-text indexes follow the rows */
 export function statementsOf(edits: readonly TableEdits[], schema: WatchedSchema, indexes: boolean): readonly Change[] {
   const changes: Change[] = [];
-  const sql: Sql = {
-    exec: (statement, ...values) => {
-      changes.push(changeOf(statement, values));
-      return Object.assign([], { toArray: () => [], rowsWritten: 0 });
-    },
-  };
+  const sql = new ChangeList(changes);
   const allowDeletions = (number: number | null): void => {
     if (schema.hasForeignKeys) sql.exec(`UPDATE ${modeTable} SET deleting = ?`, number);
   };
@@ -42,24 +78,14 @@ export function statementsOf(edits: readonly TableEdits[], schema: WatchedSchema
     }
   }
   const adding = edits
-    .filter(({ inserted }) => inserted.length > 0)
-    .map(({ table, columns, inserted }) => ({ table: table.name, definition: table.definition, columns, inserted }));
-  for (const { table, columns, inserted } of schema.hasForeignKeys && adding.length > 1
-    ? parentsFirst(adding)
-    : adding) {
-    insertExact(sql, { table: quoted(table), columns: columns.map(quoted), insertion: "INSERT" }, inserted);
+    .filter((one) => countInserted(one) > 0)
+    .map((one) => ({ table: one.table.name, definition: one.table.definition, one }));
+  for (const { one } of schema.hasForeignKeys && adding.length > 1 ? parentsFirst(adding) : adding) {
+    for (const change of one.bulk?.changes ?? []) changes.push(change);
+    sql.insert(one, one.inserted);
   }
   if (edits.some(({ updated }) => updated.length > 0)) allowDeletions(null);
-  for (const { table, updated } of edits) {
-    for (const { key, columns, values: row } of updated) {
-      const values: Value[] = [];
-      const list = columns
-        .map((column, at) => `${quoted(column)} = ${placeholderOf(row[at] ?? null, values)}`)
-        .join(", ");
-      const isRow = compareKey(table, "=", key, values);
-      sql.exec(`UPDATE ${quoted(table.name)} SET ${list} WHERE ${isRow}`, ...values);
-    }
-  }
+  for (const { updated } of edits) for (const change of updated) changes.push(change);
   return withoutChecks(withoutTriggers(changes, schema, indexes), schema);
 }
 
