@@ -28,7 +28,7 @@ interface Recorded extends Change {
 /** What a method writes is in the log at once, and in the memory of the nodes. */
 export const maxChangeBytes = 8_000_000;
 /** A record can have several methods. Beyond this size the present one has written too much for certain, and is stopped. */
-const maxRecordBytes = 3 * maxChangeBytes;
+const maxRecordBytes = 2 * maxChangeBytes;
 
 /** The changed rows are in memory at once, each with about 500 bytes beside its values. */
 export const maxChangedRows = 100_000;

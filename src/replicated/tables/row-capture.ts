@@ -210,6 +210,8 @@ export class RowCapture {
 
   /** Runs a statement that changes definitions, which every node repeats. */
   define<Result>({ text, tokens }: Statement, values: readonly Value[], frame: Frame, run: () => Result): Result {
+    // The limits of rows begin anew with each record.
+    if (this.recorder.bytes > maxChangeBytes) throw new WroteTooMuch("It");
     this.lastWrite.hold();
     this.record(false);
     this.hasHadSearches ||= tokens[1]?.key === "virtual";

@@ -35,3 +35,17 @@ test.each([5, 100])("a follower stores the same 30,000 values in %i columns", (w
     expect(follower.apply(write("all"), {}, [leader])).toEqual(seen);
   }
 });
+
+test("a migration that fills one table after another is stopped when they exceed the limit together", () => {
+  let filled = 0;
+  class Tables extends TestClass {
+    create() {
+      for (filled = 0; filled < 100; filled += 1) {
+        this.sql.exec(`CREATE TABLE t${filled} (bytes); INSERT INTO t${filled} VALUES (randomblob(1000000))`);
+      }
+    }
+  }
+  const result = new ClassNode(new Tables()).apply(write("any"));
+  expect(result.kind === "threw" && String(result.error)).toContain("It wrote more than 8000000 bytes");
+  expect(filled).toBe(9);
+});
