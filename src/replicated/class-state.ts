@@ -4,7 +4,7 @@ import { numbersPerMs } from "../protocol/membership.ts";
 import type { NextEntry, Sql } from "../state-machine.ts";
 import type { DeferredCall } from "./deferred-calls.ts";
 import { highestVersion } from "./highest-version.ts";
-import type { MigrationRecord } from "./log-record.ts";
+import { type MigrationRecord, packChanges, unpackChanges } from "./log-record.ts";
 import { deleteMarks, isHalfRestored, readMark, writeMark } from "./marks.ts";
 import type { Methods, MethodsHost } from "./methods.ts";
 import { namesPartTable } from "./part-tables.ts";
@@ -54,7 +54,7 @@ export class ClassState {
   private hasFailedInDeploy = false;
   private pauseMs = firstPauseMs;
   /** The last migration that this node has prepared, until anything else changes the tables. */
-  private prepared: MigrationRecord | null = null;
+  private prepared: { readonly version: number; readonly changes: Uint8Array } | null = null;
   private preparedIndex = 0;
   /** The calls of bindings that its code has left. */
   private preparedCalls: readonly DeferredCall[] = [];
@@ -154,7 +154,10 @@ export class ClassState {
     const to = Math.max(this.version, this.versionUnder(next.rules));
     if (this.hasFailedInDeploy && !isInDeploy) [this.failure, this.hasFailedInDeploy] = [null, false];
     if ((to === this.version && !this.hasLeftovers) || this.failure !== null || isHalfRestored(partTables)) return null;
-    let record = this.prepared?.version === to ? this.prepared : null;
+    let record: MigrationRecord | null =
+      this.prepared?.version === to
+        ? { kind: "migration", version: to, changes: unpackChanges(this.prepared.changes) }
+        : null;
     const { deferred } = this.methods;
     if (record === null) {
       record = yield* this.prepareOnce(to, isInDeploy, next);
@@ -170,7 +173,7 @@ export class ClassState {
     this.version = to;
     this.hasLeftovers = false;
     this.write();
-    this.prepared = record;
+    this.prepared = { version: to, changes: packChanges(record.changes) };
     return record;
   }
 

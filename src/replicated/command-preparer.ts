@@ -243,10 +243,10 @@ export class CommandPreparer {
     const { state } = this.host;
     const isTimer = !isCall(command) && decodeCommand(command)?.kind === "timer";
     const mistake = this.host.object.mistake();
-    const migration = mistake === null ? yield* state.advance(next) : null;
+    const migration = mistake === null ? yield* this.migrate(next) : null;
     const error = mistake ?? state.refusal;
     if (isTimer && (error !== null || next.timeMs >= state.nextMigrationMs)) {
-      return migration === null ? [encodeNoMigration()] : encodeRecord(migration);
+      return migration ?? [encodeNoMigration()];
     }
     if (error !== null) {
       const result =
@@ -256,6 +256,12 @@ export class CommandPreparer {
     }
     const record = yield* this.host.commands.run(command, next, state.timeMs);
     if (!isLast) this.host.finish(record, next.index);
-    return [...(migration === null ? [] : encodeRecord(migration)), ...encodeRecord(record)];
+    return [...(migration ?? []), ...encodeRecord(record)];
+  }
+
+  /** Only its entries stay in memory while the command awaits. */
+  private *migrate(next: NextEntry): Steps<readonly Uint8Array[] | null> {
+    const record = yield* this.host.state.advance(next);
+    return record && encodeRecord(record);
   }
 }

@@ -99,6 +99,17 @@ export function decodeRecord(bytes: Uint8Array): LogRecord {
   return { kind, timeMs, result, kept, changes: readChanges(reader, isEarlier) };
 }
 
+/** Changes that wait for longer. As objects they take several times the memory. */
+export function packChanges(changes: readonly Change[]): Uint8Array {
+  const writer = new ByteWriter();
+  writeChanges(writer, changes);
+  return writer.finish().slice();
+}
+
+export function unpackChanges(bytes: Uint8Array): readonly Change[] {
+  return readChanges(new ByteReader(bytes));
+}
+
 function writeChanges(writer: ByteWriter, changes: readonly Change[]): void {
   const statements = [...new Set(changes.map(({ statement }) => statement))];
   const positions = new Map(statements.map((statement, position) => [statement, position]));
