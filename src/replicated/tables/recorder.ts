@@ -19,18 +19,14 @@ export interface Change {
   readonly isSame?: (() => boolean) | undefined;
 }
 
-interface Recorded extends Change {
-  /** About how many bytes it adds to the log, which has each text once. */
-  readonly bytes: number;
-  readonly hasNewText: boolean;
-}
-
 /** What a method writes is in the log at once, and in the memory of the nodes. */
 export const maxChangeBytes = 8_000_000;
 /** A record can have several methods. Beyond this size the present one has written too much for certain, and is stopped. */
 const maxRecordBytes = 2 * maxChangeBytes;
 
-/** The changed rows are in memory at once, each with about 500 bytes beside its values. */
+/** What a change or a changed row takes in memory beside its values. */
+export const changeHeapBytes = 500;
+/** The changed rows are in memory at once. */
 export const maxChangedRows = 100_000;
 /** A value takes up to 100 bytes of memory, however short it is. */
 export const maxChangedValues = 500_000;
@@ -52,8 +48,9 @@ export function tooManyRows(): RangeError {
 }
 
 export class Recorder {
-  private changes: Recorded[] | null = null;
-  private readonly texts = new Set<string>();
+  private changes: Change[] | null = null;
+  /** The log has each text once. This is the position of the first change with it. */
+  private readonly texts = new Map<string, number>();
   /** About how many bytes the present record has in the log. */
   bytes = 0;
   /** Is called before each change by the library. */
@@ -104,18 +101,21 @@ export class Recorder {
   }
 
   add(change: Change): void {
-    const { statement, bindings, failure, isSame } = change;
-    const hasNewText = !this.texts.has(statement);
-    this.texts.add(statement);
-    const bytes = bindings.length + bytesPerChange + (hasNewText ? utf8Bytes(statement) : 0);
-    this.bytes += bytes;
-    this.changes?.push({ statement, bindings, failure, isSame, bytes, hasNewText });
+    const { statement, bindings } = change;
+    this.bytes += bindings.length + bytesPerChange;
+    if (!this.texts.has(statement)) {
+      this.texts.set(statement, this.length);
+      this.bytes += utf8Bytes(statement);
+    }
+    this.changes?.push(change);
   }
 
   undoTo(length: number): void {
-    for (const { statement, bytes, hasNewText } of this.changes?.splice(length) ?? []) {
-      this.bytes -= bytes;
-      if (hasNewText) this.texts.delete(statement);
+    for (const { statement, bindings } of this.changes?.splice(length) ?? []) {
+      this.bytes -= bindings.length + bytesPerChange;
+      if ((this.texts.get(statement) ?? -1) < length) continue;
+      this.texts.delete(statement);
+      this.bytes -= utf8Bytes(statement);
     }
   }
 }
@@ -127,8 +127,11 @@ export function recordBytesOf(changes: readonly Change[]): number {
   return recorder.bytes;
 }
 
+const noBindings = encodeValue([], "").slice();
+
 export function changeOf(statement: string, values: readonly Value[] = []): Change {
-  return { statement, bindings: encodeValue(values, "The bindings contain"), failure: null };
+  const bindings = values.length === 0 ? noBindings : encodeValue(values, "The bindings contain");
+  return { statement, bindings, failure: null };
 }
 
 /**

@@ -2,6 +2,7 @@
 
 import { rebuilding } from "../../node/snapshot/definitions.ts";
 import { folded, tokensOf } from "../../sql/tokens.ts";
+import { BoundedMap } from "../../support/bounded-map.ts";
 import { changedBy, mayCascadeInOtherOrder, mayPassUnstored, readsSearch, replacedUnseen } from "./reach.ts";
 import { type Change, changeOf } from "./recorder.ts";
 import { withoutChecks } from "./row-edits.ts";
@@ -20,6 +21,9 @@ export interface Written {
 /** Begins statements of the class in the log. SQLite plans them by the triggers of their tables, so every node needs the leader's. */
 export const statementsMark = "SELECT 'raft_statements'";
 
+/** A loop repeats a few statements. */
+const maxLoopTexts = 64;
+
 /** The order in which they visit their rows does not matter. */
 export function onlyDeletes(last: Written | null): boolean {
   for (let written = last; written !== null; written = written.before) {
@@ -36,31 +40,36 @@ export function onlyDeletes(last: Written | null): boolean {
  */
 export function repeatable(last: Written | null, schema: WatchedSchema, takesDates: boolean): readonly Change[] | null {
   const changes: Change[] = [];
+  const texts = new BoundedMap<string, string | null>(maxLoopTexts);
   for (let written = last; written !== null; written = written.before) {
     const { change } = written;
-    const [statement] = readStatements(change?.statement ?? "") as [Statement];
-    if (
-      change === null ||
-      // The log has statements as UTF-8, and the platform passes a lone surrogate on to SQLite.
-      !statement.text.isWellFormed() ||
-      schema.hasVaryingCode ||
-      (takesDates ? variesBesideDates : mayVary)(statement.tokens) ||
-      mayReadSearch(statement, schema) ||
-      dependsOnWording(statement, schema) ||
-      mayUseVaryingDefault(statement, schema) ||
-      mayCascadeInOtherOrder(statement, schema) ||
-      // A node that gets the rows by a snapshot would compute other values, or refuse them.
-      mayPassUnstored(statement, schema) ||
-      // A node that sends a snapshot would not see these rows go.
-      replacedUnseen(statement, schema).length > 0
-    ) {
-      return null;
-    }
-    changes.push({ ...change, statement: withoutClock(statement) });
+    if (change === null) return null;
+    const statement = texts.ensure(change.statement, () => textForLog(change.statement, schema, takesDates));
+    if (statement === null) return null;
+    changes.push(statement === change.statement ? change : { ...change, statement });
   }
   // The triggers of the class expect their full-text indexes, which a migration otherwise builds at its end.
   const builds = schema.hasTriggers ? schema.searches.map((search) => changeOf(rebuilding(search))) : [];
   return withoutChecks([changeOf(statementsMark), ...builds, ...changes.toReversed()], schema);
+}
+
+/** Null if a node could get other rows. */
+function textForLog(text: string, schema: WatchedSchema, takesDates: boolean): string | null {
+  const [statement] = readStatements(text) as [Statement];
+  const mayDiffer =
+    // The log has statements as UTF-8, and the platform passes a lone surrogate on to SQLite.
+    !statement.text.isWellFormed() ||
+    schema.hasVaryingCode ||
+    (takesDates ? variesBesideDates : mayVary)(statement.tokens) ||
+    mayReadSearch(statement, schema) ||
+    dependsOnWording(statement, schema) ||
+    mayUseVaryingDefault(statement, schema) ||
+    mayCascadeInOtherOrder(statement, schema) ||
+    // A node that gets the rows by a snapshot would compute other values, or refuse them.
+    mayPassUnstored(statement, schema) ||
+    // A node that sends a snapshot would not see these rows go.
+    replacedUnseen(statement, schema).length > 0;
+  return mayDiffer ? null : withoutClock(statement);
 }
 
 /** A condition of a trigger can read it too, and so can a trigger that a foreign key or a view runs. */
