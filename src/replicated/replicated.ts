@@ -513,6 +513,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
       },
       refusedLate: this.#refusedLate,
       linger: (scope) => this.#linger(scope),
+      nextEvent: afterTimer,
       noteAsync: () => noteAsyncCode(this.constructor),
       hasGoneOn: () => this.#hasGoneOn(),
       sync: () => this.#storage.sync(),

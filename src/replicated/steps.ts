@@ -9,7 +9,7 @@ type Step =
   /** Lets code go on that nothing awaits, until it has stopped making progress. */
   | { readonly progress: () => number }
   /** Waits for a later event, before which other objects can run. */
-  | { readonly event: Promise<void> };
+  | { readonly event: Promise<unknown> };
 
 interface Awaiting {
   readonly promise: PromiseLike<unknown>;

@@ -3,7 +3,7 @@
 import { encodeHex, sha256 } from "../../bytes/digest.ts";
 import { ApiError } from "../../cluster/errors.ts";
 import type { Target } from "../../cluster/target.ts";
-import { jsonUpTo, maxJsonLength } from "../bounded-json.ts";
+import { jsonUpTo } from "../bounded-json.ts";
 import { encodeLiveRequest, type LiveRequest } from "./live-request.ts";
 import { liveModule } from "./live-module.ts";
 import { checkTopic } from "./messages.ts";
@@ -52,7 +52,7 @@ async function requestOf(parameters: URLSearchParams, options: ConnectOptions): 
   return {
     id: await publicId(key),
     key,
-    data: jsonUpTo(data, maxJsonLength, "The data of a connection") ?? "null",
+    data: jsonUpTo(data, maxRequestBytes, "The data of a connection") ?? "null",
     topics: [...new Set(topics)],
     isPresent: present,
     state,

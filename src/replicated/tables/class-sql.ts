@@ -12,7 +12,7 @@ import { compileChecks, withinFence } from "./fence.ts";
 import { countOrphans, noOrphans, type Orphans } from "./orphans.ts";
 import { ReadCursor, type UnreadRows } from "./read-cursor.ts";
 import { hasActions, mayHaveFailedInAction, readsSearch, withViews } from "./reach.ts";
-import { bytesPerChange, type Change, changeOf } from "./recorder.ts";
+import { bytesPerChange, type Change, changeHeapBytes, changeOf } from "./recorder.ts";
 import { failureOf, isStorageFailure, lacksOfRowids, type Scope, StorageFailure } from "../replicated-class.ts";
 import type { RowCapture } from "./row-capture.ts";
 import { createsFromSelect, mayVary, readStatements, replaces, type Statement, tableAfter } from "./statement.ts";
@@ -25,6 +25,9 @@ import type { WatchedSchema, WatchedTable } from "./watched-schema.ts";
 const manyUnreadRows = 10_000;
 /** One that reads no table any more can't fail, and may have no end. */
 const maxUnreadRows = 1_000_000;
+
+/** The platform's cursors are faster, but do not show their end, so each is kept until the call is over. */
+const manyCursors = 1000;
 
 /** Each cursor with more rows halves it for the next ones, so all of them together hold twice as much. */
 const maxAheadBytes = 16_000_000;
@@ -61,11 +64,12 @@ export class ClassSql implements Sql {
   /** The first statements that were to change rows. */
   readonly writes: Change[] = [];
   private writtenBytes = 0;
+  private writeCount = 0;
   /** What the code has called on bindings. */
   readonly deferred: DeferredCall[] = [];
   private hasVarying = false;
   private hasReplacing = false;
-  private readonly cursors: Iterable<unknown>[] = [];
+  private readonly cursors = new Set<Iterable<unknown>>();
   private readonly unfinished: { abandon(): void }[] = [];
   private readonly unread: UnreadRows = { bytes: 0 };
   private readonly pragmas: ClassPragmas;
@@ -134,7 +138,7 @@ export class ClassSql implements Sql {
     try {
       return this.pragmas.inTransaction(transaction);
     } catch (error) {
-      this.hasUndoneAfterRead ||= this.cursors.length > 0;
+      this.hasUndoneAfterRead ||= this.cursors.size > 0;
       this.hasUndoneError ||= this.lastError !== lastError;
       throw error;
     }
@@ -151,6 +155,12 @@ export class ClassSql implements Sql {
       this.spoiled ??=
         "ctx.storage.transaction() can undo its writes only with the whole call. Use transactionSync() to undo a part.";
     };
+  }
+
+  /** About the memory that the command needs for its statements and rows. */
+  get heapBytes(): number {
+    const objects = this.writeCount + this.cursors.size;
+    return this.capture.heapBytes + this.writtenBytes + this.unread.bytes + changeHeapBytes * objects;
   }
 
   /** Whether SQL may have drawn a value, or read the clock. */
@@ -252,6 +262,7 @@ export class ClassSql implements Sql {
     this.pragmas.allowWrite(statement, capture.watch());
     const change = changeOf(text, values);
     if (this.writtenBytes < maxKeptBytes) this.writes.push(change);
+    this.writeCount += 1;
     this.writtenBytes += text.length + change.bindings.length + bytesPerChange;
     try {
       const [cursor, notes] = capture.write(statement, change, () => new ReadCursor(open(), this.unread));
@@ -336,8 +347,11 @@ export class ClassSql implements Sql {
       : null;
     if (ahead?.rest === null) return ahead;
     if (ahead !== null) this.unfinished.push(ahead);
-    this.cursors.push(cursor);
-    return ahead ?? cursor;
+    this.cursors.add(cursor);
+    if (ahead === null && this.cursors.size <= manyCursors) return cursor;
+    const watched = ahead ?? new ReadCursor(cursor, this.unread, 0);
+    watched.onEnd = () => this.cursors.delete(cursor);
+    return watched;
   }
 
   /**
@@ -347,7 +361,7 @@ export class ClassSql implements Sql {
   private checkCursors(): void {
     if (!this.hasUndoneAfterRead || this.readsAhead) return;
     this.hasUndoneAfterRead = false;
-    if (this.cursors.every((cursor) => endsWithin(cursor, 1) === true)) return;
+    if ([...this.cursors].every((cursor) => endsWithin(cursor, 1) === true)) return;
     const probe = this.sql.exec("SELECT 1 FROM sqlite_schema");
     this.runner.undone(() => undefined);
     this.hasLostCursor = endsWithin(probe, maxUnreadRows) === "failed";
@@ -357,7 +371,8 @@ export class ClassSql implements Sql {
   /** An open cursor would keep the node from dropping tables, as snapshots and migrations do. */
   private closeCursors(): void {
     for (const cursor of this.unfinished.splice(0)) cursor.abandon();
-    const long = this.cursors.splice(0).filter((cursor) => endsWithin(cursor, manyUnreadRows) === false);
+    const long = [...this.cursors].filter((cursor) => endsWithin(cursor, manyUnreadRows) === false);
+    this.cursors.clear();
     if (long.length === 0) return;
     // When SQLite undoes a definition, it aborts all statements that read tables.
     this.runner.undone(() => this.sql.exec("CREATE VIEW raft_watch_abort AS SELECT 1"));

@@ -29,10 +29,12 @@ export function skipRows(cursor: Iterable<unknown>): void {
 
 export class ReadCursor<Row extends SqlRow> implements SqlStorageCursor<Row> {
   readonly columnNames: string[];
-  readonly rowsRead: number;
   rowsWritten: number;
   /** The rows beyond `maxBytes`, which the platform's cursor still has. */
   rest: Iterator<SqlValue[]> | null;
+  /** Called when the platform's cursor has no more rows. */
+  onEnd: (() => unknown) | null = null;
+  private readonly cursor: SqlStorageCursor<Row>;
   /** The next one is the last. */
   private readonly rows: SqlValue[][] = [];
   private readonly unread: UnreadRows;
@@ -40,6 +42,7 @@ export class ReadCursor<Row extends SqlRow> implements SqlStorageCursor<Row> {
   /** @param maxBytes missing if the statement must end now, as one with `RETURNING` must */
   constructor(cursor: SqlStorageCursor<Row>, unread: UnreadRows = { bytes: 0 }, maxBytes?: number) {
     this.columnNames = cursor.columnNames;
+    this.cursor = cursor;
     this.unread = unread;
     this.rest = cursor.raw()[Symbol.iterator]();
     const freeBytes = Math.max(minBytes, maxUnreadBytes - unread.bytes);
@@ -55,8 +58,11 @@ export class ReadCursor<Row extends SqlRow> implements SqlStorageCursor<Row> {
       skipRows(cursor.raw());
       this.rest = tooManyReturned;
     }
-    this.rowsRead = cursor.rowsRead;
     this.rowsWritten = cursor.rowsWritten;
+  }
+
+  get rowsRead(): number {
+    return this.cursor.rowsRead;
   }
 
   /** Called before the platform's cursor is closed, so that the missing rows are not taken for the end. */
@@ -78,9 +84,9 @@ export class ReadCursor<Row extends SqlRow> implements SqlStorageCursor<Row> {
   }
 
   one(): Row {
-    const rows = this.toArray();
-    const [row] = rows;
-    if (row !== undefined && rows.length === 1) return row;
+    const row = this.take();
+    if (row !== undefined && this.take() === undefined) return this.named(row);
+    skipRows(this.raw());
     throw new Error(
       `Expected exactly one result from SQL query, but got ${row === undefined ? "no" : "multiple"} results.`,
     );
@@ -103,7 +109,10 @@ export class ReadCursor<Row extends SqlRow> implements SqlStorageCursor<Row> {
 
   private readOn(): SqlValue[] | undefined {
     const next = this.rest?.next();
-    if (next?.done === true) this.rest = null;
+    if (next?.done === true) {
+      this.rest = null;
+      this.onEnd?.();
+    }
     return next?.value as SqlValue[] | undefined;
   }
 

@@ -15,6 +15,7 @@ import { changedBy, replacedUnseen } from "./reach.ts";
 import {
   bytesPerChange,
   type Change,
+  changeHeapBytes,
   changeOf,
   maxChangeBytes,
   maxChangedRows,
@@ -129,6 +130,12 @@ export class RowCapture {
   /** Changes with each write. */
   get mark(): string {
     return `${this.recorder.length} ${this.open?.notes ?? 1}`;
+  }
+
+  /** About the memory of the present record, when it has the noted rows too. */
+  get heapBytes(): number {
+    const { recorder, open } = this;
+    return recorder.bytes + changeHeapBytes * (recorder.length + Math.min(open?.notes ?? 0, maxChangedRows));
   }
 
   /** Whether the transaction has survived the failure of a write. */
@@ -287,10 +294,11 @@ export class RowCapture {
     if (changes.some(({ statement }) => statement === statementsMark)) this.startNoting();
     const { sql } = this;
     try {
-      for (const change of changes) {
+      for (const [at, change] of changes.entries()) {
+        const isWatched = change.statement === changes[at - 1]?.statement && this.watched !== null;
         for (const statement of readStatements(change.statement)) {
           if (statement.kind === "define") this.unwatch();
-          else if (statement.kind === "write") this.watchFor(statement);
+          else if (statement.kind === "write" && !isWatched) this.watchFor(statement);
         }
         try {
           repeat([change], sql);
