@@ -1,10 +1,11 @@
-/** Tests that a remembered part of a long text does not keep the rest in memory. */
+/** Tests that a remembered text keeps neither a longer one nor copies of itself in memory. */
 
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { expect, test } from "vitest";
 import { plainGroupOf } from "../../src/replicated/object-names.ts";
 import { readStatements } from "../../src/replicated/tables/statement.ts";
+import { ClassNode, TestClass, write } from "./class-node.ts";
 
 function heapBytes(): number {
   setFlagsFromString("--expose-gc");
@@ -20,4 +21,24 @@ test.each([
   const kept = Array.from({ length: 100 }, (__, at) => read(`n${at}`.padEnd(1e6, "x").slice(0, 30)));
   expect(heapBytes() - before).toBeLessThan(20e6);
   expect(kept).not.toContain(null);
+});
+
+test.each([
+  ["one long statement", () => `UPDATE t SET a = '${"x".repeat(90_000)}'`],
+  ["short writes in long scripts", (at: number) => `UPDATE t SET a = ${at}; SELECT length('${"x".repeat(90_000)}')`],
+])("a loop of %s", (_, textAt) => {
+  let grownBytes = Infinity;
+  class Loop extends TestClass {
+    create() {
+      this.sql.exec("CREATE TABLE t (a)");
+    }
+
+    run() {
+      const before = heapBytes();
+      for (let at = 0; at < 300; at += 1) this.sql.exec(textAt(at));
+      grownBytes = heapBytes() - before;
+    }
+  }
+  new ClassNode(new Loop()).apply(write("run"));
+  expect(grownBytes).toBeLessThan(10e6);
 });

@@ -45,8 +45,8 @@ interface Open {
   readonly last: Written | null;
   /** The size of these statements in the log. Beyond `maxChangeBytes` they are not kept, because only rows could fit. */
   readonly bytes: number;
-  /** The latest texts that `bytes` includes. */
-  readonly texts: BoundedMap<string, true>;
+  /** The latest texts that `bytes` includes, each with the copy that its statements share. */
+  readonly texts: BoundedMap<string, string>;
   /**
    * Whether a new row may have replaced one with its key. No trigger can tell: SQLite computes the rowid once for the triggers before
    * an insert, and again for the row.
@@ -197,10 +197,13 @@ export class RowCapture {
       for (const table of listedTables) this.noteMissing(table);
       const notes = listedTables.length === 0 ? own : this.lastNote();
       const isRelevant = succeeded || notes > open.notes;
-      const bytes = open.bytes + (succeeded ? bytesOf(change, open.texts) : 0);
+      const [shared, addedBytes] = succeeded ? withSharedText(change, open.texts) : [null, 0];
+      const bytes = open.bytes + addedBytes;
       const isKept = succeeded && bytes <= maxChangeBytes;
       const isDeletion = statement.tokens[0]?.key === "delete";
-      const written = isKept ? { isDeletion, change, before: open.last } : { isDeletion, change: null, before: null };
+      const written = isKept
+        ? { isDeletion, change: shared, before: open.last }
+        : { isDeletion, change: null, before: null };
       const mayReplace = open.mayReplace || schema.hasReplacements || replaces(statement.tokens);
       this.open = { ...open, notes, last: isRelevant ? written : open.last, bytes, mayReplace };
       return own - open.notes;
@@ -359,7 +362,7 @@ export class RowCapture {
     const { counting } = this.watch();
     this.lastWrite.hold();
     this.sql.exec(`INSERT INTO ${notesTable} (rowid) VALUES (1)`);
-    const texts = new BoundedMap<string, true>(maxTexts);
+    const texts = new BoundedMap<string, string>(maxTexts);
     return { sequences: readSequences(this.sql, counting), notes: 1, last: null, bytes: 0, texts, mayReplace: false };
   }
 
@@ -437,9 +440,11 @@ function keyColumns(key: readonly string[]): string {
   return key.map((_, at) => `k${at}`).join(", ");
 }
 
-/** The log has each text once. */
-function bytesOf({ statement, bindings }: Change, texts: Open["texts"]): number {
-  const textBytes = texts.has(statement) ? 0 : statement.length;
-  texts.set(statement, true);
-  return textBytes + bindings.length + bytesPerChange;
+/** The log has each text once, and so must the memory. Also returns what the change adds to the log. */
+function withSharedText({ statement, bindings, failure }: Change, texts: Open["texts"]): readonly [Change, number] {
+  const known = texts.get(statement);
+  const shared = known ?? statement;
+  texts.set(shared, shared);
+  const textBytes = known === undefined ? statement.length : 0;
+  return [{ statement: shared, bindings, failure }, textBytes + bindings.length + bytesPerChange];
 }

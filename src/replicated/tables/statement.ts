@@ -63,7 +63,8 @@ function divide(text: string): readonly Statement[] {
   const filled = lists.filter((list) => list.length > 0);
   if (filled.length === 0) return [{ text, tokens: tokensOf(text), kind: "read" }];
   return filled.map((list) => {
-    const one = text.slice(list[0]?.start, list.at(-1)?.end);
+    const part = text.slice(list[0]?.start, list.at(-1)?.end);
+    const one = part.length === text.length ? text : ownText(part);
     const tokens = list[0]?.start === 0 ? list : tokensOf(one);
     return { text: one, tokens, kind: kindOf(tokens) };
   });
