@@ -33,6 +33,32 @@ test.each([
   expect(await object.exec("SELECT id FROM done")).toEqual([[1], [3], [4], [5]]);
 });
 
+test.each<[string, (kept: Kept) => Iterable<unknown>]>([
+  ["rows of RETURNING", ({ sql }) => sql.exec("DELETE FROM jobs RETURNING id")],
+  ["such rows as arrays", ({ sql }) => sql.exec("DELETE FROM jobs RETURNING id").raw()],
+  [
+    "rows after many reads",
+    ({ sql }) => Array.from({ length: 1100 }, () => sql.exec("SELECT id FROM jobs").raw()).at(-1)!,
+  ],
+  [
+    "values",
+    ({ storage: { kv } }) => {
+      for (const key of "bcdef") kv.put(key, 1);
+      const list = kv.list();
+      kv.put("a", 1);
+      return list;
+    },
+  ],
+])("%s can be read in parts", async (_, open) => {
+  const lengths = await lab(crypto.randomUUID(), tables).run((kept) => {
+    const rows = open(kept)[Symbol.iterator]() as IterableIterator<unknown> & {
+      take(count: number): Iterable<unknown>;
+    };
+    return [1, 2, 3, 4].map(() => [...rows.take(2)].length);
+  });
+  expect(lengths).toEqual([2, 2, 1, 0]);
+});
+
 const megabytes =
   "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 20) SELECT zeroblob(1000000) FROM n";
 

@@ -133,6 +133,21 @@ test("a constructor migrates a moved object, and no way to write is open from th
   expect(await plain().describe()).toEqual({ starts: 2, name, listed: 0 });
 });
 
+test("the mark of a move shortens no list", async () => {
+  const { name, plain } = movingPair();
+  const lists = await runInDurableObject(plain(), async (_, state) => {
+    const { storage } = state;
+    await storage.put({ a: 1, x: 1, y: 1, z: 1 });
+    await moveTables(state, LAB, name);
+    const entries = storage.kv.list({ limit: 3 });
+    const [first] = entries;
+    return [[first, ...entries], [...(await storage.list({ limit: 3 }))]].map((list) =>
+      list.map((one) => one?.[0]).join(),
+    );
+  });
+  expect(lists).toEqual(["a,x,y", "a,x,y"]);
+});
+
 test("a setup that fails stops a plain object, but not one that has moved", async () => {
   const [moved, other] = [movingPair(), movingPair()];
   await runInDurableObject(moved.plain(), (_, state) => moveTables(state, LAB, moved.name));

@@ -21,7 +21,7 @@ export class Moving extends DurableObject {
 
   async describe(): Promise<{ starts: number; name: string | undefined; listed: number }> {
     const { storage } = this.ctx;
-    const lists = [storage.kv.list(), await storage.list(), await storage.transaction((values) => values.list())];
+    const lists = [[...storage.kv.list()], await storage.list(), await storage.transaction((values) => values.list())];
     const listed = lists.flatMap((list) => [...list]).length;
     return { starts: this.exec("SELECT * FROM starts").toArray().length, name: movedTo(this.ctx), listed };
   }

@@ -1,6 +1,7 @@
 /** The rows that a statement has returned, read ahead: as long as some are not, SQLite can't end a transaction. */
 
 import type { SqlRow, SqlValue } from "../../state-machine.ts";
+import { openIterator } from "./open-iterator.ts";
 
 /** What a value takes beside its text or bytes. */
 const slotBytes = 48;
@@ -92,12 +93,12 @@ export class ReadCursor<Row extends SqlRow> implements SqlStorageCursor<Row> {
     );
   }
 
-  *raw<Values extends SqlValue[]>(): IterableIterator<Values> {
-    for (let row = this.take(); row !== undefined; row = this.take()) yield row as Values;
+  raw<Values extends SqlValue[]>(): IterableIterator<Values> {
+    return openIterator(() => this.take() as Values | undefined);
   }
 
-  *[Symbol.iterator](): IterableIterator<Row> {
-    for (const row of this.raw()) yield this.named(row);
+  [Symbol.iterator](): IterableIterator<Row> {
+    return openIterator(() => this.next().value);
   }
 
   private take(): SqlValue[] | undefined {

@@ -5,6 +5,7 @@ import { compareBytes } from "../../bytes/compare.ts";
 import type { Sql, SqlRow } from "../../state-machine.ts";
 import { decodeValue, encodeForPut } from "../values.ts";
 import { earlierValuesTable, hasEarlierValues, takeEarlierValues } from "./earlier-values.ts";
+import { openIterator } from "./open-iterator.ts";
 
 export const valuesTable = "replicated_values";
 
@@ -79,8 +80,15 @@ export class StoredValues {
     );
   }
 
-  /** Reads a page at a time, because all values may not fit into memory. Like a cursor, it sees the changes ahead of it. */
-  *list(range: Partial<KeyRange>): Generator<[string, unknown], undefined> {
+  /** Like a cursor, it reads its first entry at once, and sees the changes ahead of it. */
+  list(range: Partial<KeyRange>): IterableIterator<[string, unknown]> {
+    const entries = this.entries(range);
+    const first = [entries.next()];
+    return openIterator(() => (first.pop() ?? entries.next()).value);
+  }
+
+  /** Reads a page at a time, because all values may not fit into memory. */
+  private *entries(range: Partial<KeyRange>): Generator<[string, unknown], undefined> {
     let last: ArrayBuffer | undefined;
     for (let [left, size] = [range.limit ?? Infinity, pageRows]; left > 0;) {
       const [rows, { changes }] = [this.page(range, last, Math.min(left, size)), this];

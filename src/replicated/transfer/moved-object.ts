@@ -3,12 +3,15 @@
 import { logAccess } from "../../cluster/access/log.ts";
 import { machineTables } from "../../node/snapshot/definitions.ts";
 import { quoted } from "../../node/snapshot/table-shape.ts";
+import { openIterator } from "../tables/open-iterator.ts";
 import { withClassTablesOnly } from "../tables/own-schema.ts";
 import { readStatements } from "../tables/statement.ts";
 import { thrownText } from "../thrown-text.ts";
 
 /** Begins the keys that the library stores in a plain object. */
 export const movedKey = "durable-raft:moved";
+/** So many keys can begin with it. */
+const maxMarks = 2;
 
 /** How often `deleteAll` was called since `keepMark`. */
 const erasures = new WeakMap<DurableObjectStorage, number>();
@@ -45,9 +48,7 @@ export function guardMove(ctx: DurableObjectState): void {
   for (const values of [storage, storage.kv]) guardValues(values, storage);
   hideMarks(storage);
   const list = storage.kv.list.bind(storage.kv);
-  storage.kv.list = function* <Value>(options?: SyncKvListOptions) {
-    for (const entry of list<Value>(options)) if (!entry[0].startsWith(movedKey)) yield entry;
-  };
+  storage.kv.list = <Value>(options?: SyncKvListOptions) => withoutMarks(list<Value>(withSpare(options)), options);
   guardTransactions(storage);
   keepMark(storage);
   if (hasMoved(ctx)) afterSetup(ctx, () => refusing.add(storage));
@@ -145,7 +146,30 @@ function guardValues(values: object, storage: DurableObjectStorage): void {
 function hideMarks(values: Pick<DurableObjectTransaction, "list">): void {
   const list = values.list.bind(values);
   values.list = async <Value>(options?: DurableObjectListOptions) =>
-    new Map([...(await list<Value>(options))].filter(([key]) => !key.startsWith(movedKey)));
+    new Map(withoutMarks(await list<Value>(withSpare(options)), options));
+}
+
+/** A page that is shorter than its limit would be taken for the last one. The platform's limit has 32 bits. */
+function withSpare<Options extends SyncKvListOptions>(options?: Options): Options | undefined {
+  const limit = Number(options?.limit);
+  return limit >= 1 && limit < 2 ** 30 ? options && { ...options, limit: limit + maxMarks } : options;
+}
+
+function withoutMarks<Value>(
+  entries: Iterable<[string, Value]>,
+  options?: SyncKvListOptions,
+): Iterable<[string, Value]> {
+  let left = options?.limit ?? Infinity;
+  function* shown(): Generator<[string, Value], undefined> {
+    // The spare entries are read too, because an unfinished list keeps SQLite from dropping tables.
+    for (const entry of entries) {
+      if (entry[0].startsWith(movedKey) || left < 1) continue;
+      left -= 1;
+      yield entry;
+    }
+  }
+  const rest = shown();
+  return openIterator(() => rest.next().value);
 }
 
 function guardTransactions(storage: DurableObjectStorage): void {
