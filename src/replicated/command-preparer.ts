@@ -225,7 +225,7 @@ export class CommandPreparer {
     try {
       for (const [at, command] of commands.entries()) {
         const entries = yield* this.prepareNext(command, { ...next, index }, at === commands.length - 1);
-        this.host.methods.memory.release();
+        this.host.methods.lock.release();
         const deferred = this.host.methods.deferred.splice(0);
         prepared.push({ entries, deferred });
         bytes += deferred.reduce((sum, call) => sum + (call.bytes ?? 0), 0);

@@ -13,7 +13,7 @@ import { maxChangeBytes, type Recorder, WroteTooMuch } from "./tables/recorder.t
 import { differenceOf, type Run } from "./rehearsal.ts";
 import { type Code, type Parts, type ReplicatedClass, type Scope, StorageFailure } from "./replicated-class.ts";
 import type { RowCapture } from "./tables/row-capture.ts";
-import { RunMemory } from "./run-memory.ts";
+import { RunLock } from "./run-lock.ts";
 import { RunTimers } from "./run-timers.ts";
 import { enterSameWorld, type Moment, refuseTimer } from "./same-world.ts";
 import { alarmMethod } from "./schedules.ts";
@@ -61,7 +61,7 @@ export class Methods {
   /** How often code has run that may write, has used its scope after it had returned, and has waited for the outside. */
   readonly counts = { runs: 0, lateUses: 0, waits: 0 };
   /** Its user releases it when a record is encoded. */
-  readonly memory = new RunMemory();
+  readonly lock = new RunLock();
   /** Whether code of an earlier batch still hangs. A new instance has none, so a restart for this reason is not repeated. */
   private followsHangingCode = false;
   /** Whether a read of an earlier batch has tried to write, perhaps in the setup of a library that keeps the error. */
@@ -91,7 +91,7 @@ export class Methods {
 
   endBatch(): void {
     this.deferred.length = 0;
-    this.memory.release();
+    this.lock.release();
     this.isFirst = false;
   }
 
@@ -323,8 +323,7 @@ export class Methods {
     const { object, parts, recorder, runner } = this.host;
     // What follows its first `await` would run outside of the call.
     if (!runner.canAwait && (code.isAsync || this.mayAwait(method))) throw new MustAwait();
-    const { memory } = this;
-    if (runner.canAwait && object.nextEvent !== undefined) yield* memory.waitForOthers(object.nextEvent);
+    if (runner.canAwait && object.nextEvent !== undefined) yield* this.lock.take(object.nextEvent);
     this.isFirst &&= method === "";
     const { lateUses } = this.counts;
     const { overflow } = recorder;
@@ -369,7 +368,6 @@ export class Methods {
     const leaveWorld = enterSameWorld(moment, observer);
     // Only the next event shows that the code has come to its end.
     function* linger(): Steps<void> {
-      memory.hold(sql.heapBytes);
       if (changes === "nothing" && awaited === undefined && run.state === "valid") return;
       if (object.linger === undefined) return void (yield { progress });
       leaveWorld();

@@ -74,8 +74,6 @@ const maxParts = {
   fewCommands: 0.25,
   /** The arguments of replicated methods that are running, as objects. */
   decoded: 0.25,
-  /** What these methods have written, until it is encoded. It never waits: no further method begins. */
-  written: 0.1,
   /** Answers that a node is reading, or has not sent yet. */
   answers: 0.2,
   /** Answers in the Worker, until their client has them. */

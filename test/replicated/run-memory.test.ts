@@ -1,7 +1,7 @@
 /** Tests the memory of methods that write or read much. */
 
 import { expect, test } from "vitest";
-import { RunMemory } from "../../src/replicated/run-memory.ts";
+import { RunLock } from "../../src/replicated/run-lock.ts";
 import { useBudget } from "../support/use-budget.ts";
 import { ClassNode, TestClass, write } from "./class-node.ts";
 
@@ -33,7 +33,7 @@ class Rows extends TestClass {
   read(count: number) {
     let sum = 0;
     for (let at = 0; at < count; at += 1) sum += this.sql.exec("SELECT id FROM t").toArray().length;
-    return [sum, Reflect.get(this.sql, "heapBytes") as number];
+    return [sum, (Reflect.get(this.sql, "cursors") as Set<unknown>).size];
   }
 }
 
@@ -61,23 +61,22 @@ async function mostAtOnce(method: string, count: number): Promise<number> {
   return most;
 }
 
-test.each(["insert", "put", "fail"])("objects that %s much take turns, and the others do not", async (method) => {
-  const budget = useBudget();
-  expect(await mostAtOnce(method, 10)).toBe(3);
-  expect(await mostAtOnce(method, 20_000)).toBe(1);
-  expect(budget.usedBytes("written")).toBe(0);
+test.each(["insert", "put", "read", "fail"])("objects take turns with methods that %s", async (method) => {
+  useBudget();
+  expect(await mostAtOnce(method, 10)).toBe(1);
+  expect([...new RunLock().take(nextEvent)]).toEqual([]);
 });
 
-test("an object that was reset in its method does not stop the others", async () => {
-  const budget = useBudget();
-  new RunMemory().hold(budget.limitBytes);
-  await mostAtOnce("insert", 10);
-  expect(budget.usedBytes("written")).toBe(0);
+test("an object that was reset in its method holds up only the next one", async () => {
+  useBudget();
+  expect([...new RunLock().take(nextEvent)]).toEqual([]);
+  expect(await mostAtOnce("insert", 10)).toBe(1);
+  expect([...new RunLock().take(nextEvent)]).toEqual([]);
 });
 
 test("a loop of reads does not keep its finished cursors", () => {
   const node = new ClassNode(new Rows());
   node.apply(write("insert", 2));
-  expect(node.apply(write("read", 2000))).toMatchObject({ value: [4000, 500_000] });
-  expect(node.apply(write("read", 9000))).toMatchObject({ value: [18_000, 500_000] });
+  expect(node.apply(write("read", 2000))).toMatchObject({ value: [4000, 1000] });
+  expect(node.apply(write("read", 9000))).toMatchObject({ value: [18_000, 1000] });
 });

@@ -12,7 +12,7 @@ import { compileChecks, withinFence } from "./fence.ts";
 import { countOrphans, noOrphans, type Orphans } from "./orphans.ts";
 import { ReadCursor, type UnreadRows } from "./read-cursor.ts";
 import { hasActions, mayHaveFailedInAction, readsSearch, withViews } from "./reach.ts";
-import { bytesPerChange, type Change, changeHeapBytes, changeOf } from "./recorder.ts";
+import { bytesPerChange, type Change, changeOf } from "./recorder.ts";
 import { failureOf, isStorageFailure, lacksOfRowids, type Scope, StorageFailure } from "../replicated-class.ts";
 import type { RowCapture } from "./row-capture.ts";
 import { createsFromSelect, mayVary, readStatements, replaces, type Statement, tableAfter } from "./statement.ts";
@@ -64,7 +64,6 @@ export class ClassSql implements Sql {
   /** The first statements that were to change rows. */
   readonly writes: Change[] = [];
   private writtenBytes = 0;
-  private writeCount = 0;
   /** What the code has called on bindings. */
   readonly deferred: DeferredCall[] = [];
   private hasVarying = false;
@@ -155,12 +154,6 @@ export class ClassSql implements Sql {
       this.spoiled ??=
         "ctx.storage.transaction() can undo its writes only with the whole call. Use transactionSync() to undo a part.";
     };
-  }
-
-  /** About the memory that the command needs for its statements and rows. */
-  get heapBytes(): number {
-    const objects = this.writeCount + this.cursors.size;
-    return this.capture.heapBytes + this.writtenBytes + this.unread.bytes + changeHeapBytes * objects;
   }
 
   /** Whether SQL may have drawn a value, or read the clock. */
@@ -262,7 +255,6 @@ export class ClassSql implements Sql {
     this.pragmas.allowWrite(statement, capture.watch());
     const change = changeOf(text, values);
     if (this.writtenBytes < maxKeptBytes) this.writes.push(change);
-    this.writeCount += 1;
     this.writtenBytes += text.length + change.bindings.length + bytesPerChange;
     try {
       const [cursor, notes] = capture.write(statement, change, () => new ReadCursor(open(), this.unread));

@@ -24,9 +24,7 @@ export const maxChangeBytes = 8_000_000;
 /** A record can have several methods. Beyond this size the present one has written too much for certain, and is stopped. */
 const maxRecordBytes = 2 * maxChangeBytes;
 
-/** What a change or a changed row takes in memory beside its values. */
-export const changeHeapBytes = 500;
-/** The changed rows are in memory at once. */
+/** The changed rows are in memory at once, each with about 500 bytes beside its values. */
 export const maxChangedRows = 100_000;
 /** A value takes up to 100 bytes of memory, however short it is. */
 export const maxChangedValues = 500_000;

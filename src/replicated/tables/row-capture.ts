@@ -15,7 +15,6 @@ import { changedBy, replacedUnseen } from "./reach.ts";
 import {
   bytesPerChange,
   type Change,
-  changeHeapBytes,
   changeOf,
   maxChangeBytes,
   maxChangedRows,
@@ -130,12 +129,6 @@ export class RowCapture {
   /** Changes with each write. */
   get mark(): string {
     return `${this.recorder.length} ${this.open?.notes ?? 1}`;
-  }
-
-  /** About the memory of the present record, when it has the noted rows too. */
-  get heapBytes(): number {
-    const { recorder, open } = this;
-    return recorder.bytes + changeHeapBytes * (recorder.length + Math.min(open?.notes ?? 0, maxChangedRows));
   }
 
   /** Whether the transaction has survived the failure of a write. */
