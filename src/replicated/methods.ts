@@ -377,7 +377,8 @@ export class Methods {
     try {
       let value: unknown;
       try {
-        value = runAs(run, () => code.run(...args));
+        // A closure would keep the arguments for as long as any code of this run waits.
+        value = runAs(run, code.run.bind(code, ...args));
         if (unawaited.hasRefusedTimer) scope.promised();
       } finally {
         hasReturned = true;
@@ -438,6 +439,8 @@ export class Methods {
     } finally {
       refusesDelays = false;
       if (awaited !== undefined && sql.hasRefusedWrite) this.hasRefusedWrite = true;
+      // Code that goes on keeps the variables of this run, and with this one its result.
+      awaited = undefined;
       // Other code has ended.
       if (runner.canAwait || this.awaiting.has(method)) run.state = ending;
       if (!runner.canAwait && run.state !== "valid") runAs(run, () => dropCalls(sql.deferred));

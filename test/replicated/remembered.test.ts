@@ -1,5 +1,6 @@
-/** Tests that a remembered text keeps neither a longer one nor copies of itself in memory. */
+/** Tests that what the library remembers of a call keeps nothing larger in memory. */
 
+import { setImmediate } from "node:timers/promises";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { expect, test } from "vitest";
@@ -41,4 +42,32 @@ test.each([
   }
   new ClassNode(new Loop()).apply(write("run"));
   expect(grownBytes).toBeLessThan(10e6);
+});
+
+test("code that outlives its method keeps neither the arguments nor the result", async () => {
+  const seen: WeakRef<object>[] = [];
+  class Echo extends TestClass {
+    create() {}
+
+    echo(given: object) {
+      const result = { ...given };
+      seen.push(new WeakRef(given), new WeakRef(result));
+      return Promise.resolve(result);
+    }
+  }
+  const instance = new Echo();
+  const { machine, index } = new ClassNode(instance);
+  await new Promise<void>((resolve) => {
+    machine.prepare([write("echo", {})], {
+      index: index + 1,
+      timeMs: 0,
+      most: 1,
+      rules: machine.rules,
+      postpone: () => resolve,
+    });
+  });
+  await setImmediate();
+  heapBytes();
+  expect(instance.scope.run.state).toBe("valid");
+  expect(seen.slice(-2).map((one) => one.deref())).toEqual([undefined, undefined]);
 });
