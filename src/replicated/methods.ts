@@ -131,7 +131,7 @@ export class Methods {
       refuseNewOrphans(orphans, sql.orphans);
       // An async migrator whose promise was dropped fails without a word, and undoes all its work.
       if (sql.hasUndoneError && recorder.length === length) throw sql.lastError;
-      this.deferred.push(...sql.deferred);
+      this.deferred.push(...sql.deferred.splice(0));
     } catch (error) {
       const isVague = sql.lastError instanceof Error && !thrownText(error).includes(sql.lastError.message);
       if (error instanceof StorageFailure || error instanceof MustAwait || !isVague) throw error;
@@ -177,7 +177,9 @@ export class Methods {
   private *deferring(sql: ClassSql, steps: Steps<Uint8Array>): Steps<Uint8Array> {
     try {
       const result = yield* steps;
-      if (sql.deferred.length > 0 && decodeResult(result).kind === "returned") this.deferred.push(...sql.deferred);
+      if (sql.deferred.length > 0 && decodeResult(result).kind === "returned") {
+        this.deferred.push(...sql.deferred.splice(0));
+      }
       return result;
     } catch (error) {
       // A call can fail after its method has returned. What its dropped calls wake must not reach the next one.
@@ -437,7 +439,7 @@ export class Methods {
       }
       throw error;
     } finally {
-      refusesDelays = false;
+      timers.end();
       if (awaited !== undefined && sql.hasRefusedWrite) this.hasRefusedWrite = true;
       // Code that goes on keeps the variables of this run, and with this one its result.
       awaited = undefined;

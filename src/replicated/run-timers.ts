@@ -34,10 +34,16 @@ class InstantTimer {
 export class RunTimers {
   private started = 0;
   private last: Promise<unknown> | undefined;
-  private readonly observer: TimerObserver;
+  private observer: TimerObserver;
 
   constructor(observer: TimerObserver) {
     this.observer = observer;
+  }
+
+  /** Any callback that the run has left keeps this object, so it must not keep what the run has read and written. */
+  end(): void {
+    let yields = 0;
+    this.observer = { progress: () => yields, yielded: () => void (yields += 1), waits: () => undefined };
   }
 
   /** Returns undefined where a real timer is needed. */

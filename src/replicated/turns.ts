@@ -4,9 +4,9 @@ import { asyncStorage } from "./late-code.ts";
 import { maxIdleMicrotasks, quietMicrotasks, type Steps, WaitsForOutside } from "./steps.ts";
 
 interface Turn {
-  readonly call: object;
+  /** Null when the turn has ended, because the callbacks that it has left keep it. */
+  call: object | null;
   readonly outer: Turn | undefined;
-  hasEnded: boolean;
 }
 
 const present = asyncStorage<Turn>();
@@ -18,13 +18,14 @@ const waiting = new WeakMap<object, Set<() => void>>();
 /** Work that is passed from within another is a part of it, and waits only for the earlier parts. */
 export function inTurn<Result>(call: object, work: () => Promise<Result>): Promise<Result> {
   let outer = present?.getStore();
-  while (outer !== undefined && (outer.hasEnded || outer.call !== call)) outer = outer.outer;
-  const turn: Turn = { call, outer, hasEnded: false };
+  while (outer !== undefined && outer.call !== call) outer = outer.outer;
+  const turn: Turn = { call, outer };
   const run = async (): Promise<Result> => {
     try {
       return await (present === undefined ? work() : present.run(turn, work));
     } finally {
-      turn.hasEnded = true;
+      turn.call = null;
+      latest.delete(turn);
     }
   };
   const owner = outer ?? call;

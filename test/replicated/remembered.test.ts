@@ -4,6 +4,7 @@ import { setImmediate } from "node:timers/promises";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { expect, test } from "vitest";
+import { inTurn } from "../../src/replicated/turns.ts";
 import { plainGroupOf } from "../../src/replicated/object-names.ts";
 import { readStatements } from "../../src/replicated/tables/statement.ts";
 import { ClassNode, TestClass, write } from "./class-node.ts";
@@ -44,14 +45,17 @@ test.each([
   expect(grownBytes).toBeLessThan(10e6);
 });
 
-test("code that outlives its method keeps neither the arguments nor the result", async () => {
+test("code that outlives its method keeps nothing of the call", async () => {
   const seen: WeakRef<object>[] = [];
+  const binding = Promise.withResolvers<void>();
+  const leave = () => Promise.resolve(void binding.promise.catch(String));
   class Echo extends TestClass {
     create() {}
 
     echo(given: object) {
       const result = { ...given };
-      seen.push(new WeakRef(given), new WeakRef(result));
+      seen.push(new WeakRef(given), new WeakRef(result), new WeakRef(this.sql));
+      void inTurn(this.scope, leave);
       return Promise.resolve(result);
     }
   }
@@ -66,8 +70,9 @@ test("code that outlives its method keeps neither the arguments nor the result",
       postpone: () => resolve,
     });
   });
+  Reflect.deleteProperty(instance, "scope");
   await setImmediate();
   heapBytes();
-  expect(instance.scope.run.state).toBe("valid");
-  expect(seen.slice(-2).map((one) => one.deref())).toEqual([undefined, undefined]);
+  expect(seen.slice(-3).map((one) => one.deref())).toEqual([undefined, undefined, undefined]);
+  binding.resolve();
 });
