@@ -15,6 +15,8 @@ export function createValues(sql: Sql): void {
 }
 
 const [pageRows, pageBytes] = [1000, 1_000_000];
+/** A class may take only the first entry, as of a queue. Each further page is twice as long. */
+const firstPageRows = 8;
 
 type ListedRow = { key: string; exact: ArrayBuffer; value: ArrayBuffer };
 
@@ -90,7 +92,7 @@ export class StoredValues {
   /** Reads a page at a time, because all values may not fit into memory. */
   private *entries(range: Partial<KeyRange>): Generator<[string, unknown], undefined> {
     let last: ArrayBuffer | undefined;
-    for (let [left, size] = [range.limit ?? Infinity, pageRows]; left > 0;) {
+    for (let [left, size] = [range.limit ?? Infinity, firstPageRows]; left > 0;) {
       const [rows, { changes }] = [this.page(range, last, Math.min(left, size)), this];
       if (rows.length === 0) return;
       for (const { key, exact, value } of rows) {
