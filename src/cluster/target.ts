@@ -31,6 +31,8 @@ export interface Target {
   readonly timeoutMs: number;
   /** The longest attempt of a call that may be repeated. Missing: a minute. */
   readonly maxPatienceMs?: number;
+  /** Whether a node calls another group. It may have only two calls for that, so it risks none on a leader that has not responded. */
+  readonly hasFewCalls?: boolean;
   /** Without it, each call to the leader travels alone. */
   readonly keepAlive?: KeepAlive | undefined;
   /** Called before each attempt at the leader. Throws if none may follow, such as when the caller has lost rights since. */

@@ -29,7 +29,7 @@ export interface ReplicaConnections {
 }
 
 export interface ReplicaOptions {
-  /** How long a call may take. Default 10,000. */
+  /** How long a call may take. Default 10,000, and 30,000 in a replicated method. */
   readonly timeoutMs?: number;
   /** `stale`: reads come from any node, and may be behind. Default `linearizable`. */
   readonly consistency?: "linearizable" | "stale";
@@ -45,6 +45,8 @@ interface Binding {
 }
 
 const defaultTimeoutMs = 10_000;
+/** No caller repeats a call that a method has left, and it shares the calls of its node. So it has as long as the try of an effect. */
+const leftTimeoutMs = 30_000;
 /** A Worker may take the names of methods from its requests. */
 const maxKnownWrites = 1024;
 const maxKnownLength = 256;
@@ -72,8 +74,9 @@ export function stubOf(
   namespace: DurableObjectNamespace,
   env: object,
   group: string | Promise<string>,
-  { timeoutMs = defaultTimeoutMs, consistency = "linearizable" }: ReplicaOptions = {},
+  { timeoutMs: givenMs, consistency = "linearizable" }: ReplicaOptions = {},
 ): ReplicaConnections {
+  const timeoutMs = givenMs ?? defaultTimeoutMs;
   const { environment, writes: known } = bindingOf(namespace, env);
   const targetOf = (name: string): Target => groupTarget(environment, name, timeoutMs, keepAlive);
   const found = typeof group === "string" ? targetOf(group) : group.then(targetOf);
@@ -89,7 +92,12 @@ export function stubOf(
         const chosen =
           limit === undefined
             ? fanOut.guard(target)
-            : { ...target, env: { ...environment, RAFT_NODE: limit(namespace) } };
+            : {
+                ...target,
+                env: { ...environment, RAFT_NODE: limit(namespace) },
+                hasFewCalls: true,
+                timeoutMs: givenMs ?? leftTimeoutMs,
+              };
         return await work(chosen, limit !== undefined).catch(withOwnAdvice);
       } finally {
         share?.release();
@@ -104,7 +112,7 @@ export function stubOf(
       if (result.needsLog !== true && known.size < maxKnownWrites && method.length <= maxKnownLength) known.add(method);
     }
     const id = crypto.getRandomValues(new Uint8Array(callIdBytes));
-    const keptMs = Math.ceil(Math.min(timeoutMs, maxKeptMs)) + keptLongerMs;
+    const keptMs = Math.ceil(Math.min(target.timeoutMs, maxKeptMs)) + keptLongerMs;
     return await write(left(), { method, args, id, keptMs });
   };
   const connections: Omit<ReplicaConnections, "$admin"> = {

@@ -187,7 +187,7 @@ export class LeaderSearch {
   /** The node for the next attempt, if one is known. Only a call that may be repeated can risk a leader that has failed unnoticed. */
   readonly knownLeader = (): MemberSpecification | undefined => {
     const { nodes, target } = this;
-    const mayPresume = this.mayRepeat && this.suspect === null;
+    const mayPresume = this.mayRepeat && this.suspect === null && target.hasFewCalls !== true;
     return nodes.knownLeader(target) ?? (mayPresume ? nodes.presumedLeader(target) : undefined);
   };
 

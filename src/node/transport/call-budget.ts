@@ -1,5 +1,7 @@
 /** Shares the calls that an object may make at once between its peers and its other work. */
 
+import { internalHeader, internalOrigin, internalPath } from "../../protocol/calls.ts";
+import { memberRecord } from "../../protocol/membership.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
 
 /** The platform lets six calls of an object wait for their responses, and queues all further ones (Durable Objects docs, "Limits"). */
@@ -11,6 +13,10 @@ const minOtherCalls = 2;
 const maxRemembered = 256;
 /** A call that was only slow must get its whole time when it is repeated. This is the longest timeout of a call. */
 const replaceEveryMs = 10_000;
+/** A search sends these calls to many objects, and needs only some of their responses. */
+const inquiries = new Set<unknown>([internalPath.status, memberRecord.path].map((path) => internalOrigin + path));
+/** More than a round trip around the world. */
+const inquiryMs = 400;
 
 /** `silent`: the caller has given up. Any response or error is `answered`. */
 export type CallEnd = "answered" | "silent";
@@ -20,6 +26,8 @@ export interface BudgetedCall {
   readonly callee: string;
   /** Present for a call of the protocol. Makes the call fail, because its slot is needed. */
   readonly abort?: () => void;
+  /** The same for an inquiry. */
+  readonly giveWay?: (() => void) | undefined;
   /** Makes the call. */
   start(): void;
 }
@@ -43,6 +51,9 @@ interface Progress {
  *
  * A lost call looks like a call to a peer that has just begun to hang. If no further call is left for such a peer, its next
  * messages take the place of the overdue call.
+ *
+ * A search for the leader of any group asks more nodes than it has calls. So those that may hang come last, and a late inquiry
+ * gives way to the next call.
  */
 export class CallBudget {
   private peers: readonly string[] = [];
@@ -51,11 +62,14 @@ export class CallBudget {
   private waiting: BudgetedCall[] = [];
   /** The callees that did not respond to their last call, each with a number that is higher for a later failure. */
   private readonly silent = new BoundedMap<string, number>(maxRemembered);
+  /** The ids of these callees. The nodes of all groups that have one id are usually in one region. */
+  private readonly silentIds = new BoundedMap<string, true>(maxRemembered);
   private failures = 0;
   private readonly replacedMs = new BoundedMap<string, number>(maxRemembered);
   private readonly reclaimedMs = new BoundedMap<string, number>(maxRemembered);
   private readonly limited = new WeakMap<DurableObjectNamespace, DurableObjectNamespace>();
   private stallTimer: ReturnType<typeof setTimeout> | null = null;
+  private inquiryTimer: ReturnType<typeof setTimeout> | null = null;
   private readonly ownName: string | undefined;
   private readonly ownCalls = new Set<AbortController>();
 
@@ -115,10 +129,15 @@ export class CallBudget {
   }
 
   /** Makes a call that is not part of the protocol when a slot is free. Rejects with the signal's reason if that comes first. */
-  async run<Result>(callee: string, make: () => Promise<Result>, signal?: AbortSignal | null): Promise<Result> {
+  async run<Result>(
+    callee: string,
+    make: () => Promise<Result>,
+    signal?: AbortSignal | null,
+    giveWay?: () => void,
+  ): Promise<Result> {
     signal?.throwIfAborted();
     const { promise, resolve, reject } = Promise.withResolvers<void>();
-    const call = { callee, start: resolve };
+    const call = { callee, giveWay, start: resolve };
     const giveUp = (): void => reject(signal?.reason);
     signal?.addEventListener("abort", giveUp);
     const addedMs = Date.now();
@@ -128,10 +147,11 @@ export class CallBudget {
       return await make();
     } finally {
       signal?.removeEventListener("abort", giveUp);
-      // A call that has spent most of its time in this queue does not show that its callee is silent.
+      // A call that has spent most of its time in this queue, or has given way early, does not show that its callee is silent.
       const progress = this.running.get(call);
       if (progress !== undefined) {
-        progress.isSuperseded ||= progress.startedMs - addedMs > Date.now() - progress.startedMs;
+        const neededMs = giveWay === undefined ? progress.startedMs - addedMs : inquiryMs;
+        progress.isSuperseded ||= Date.now() - progress.startedMs < neededMs;
       }
       this.end(call, signal?.aborted === true ? "silent" : "answered");
     }
@@ -140,9 +160,10 @@ export class CallBudget {
   /** Returns a namespace whose calls of `fetch` take slots of this budget. It has no other method than `getByName`. */
   limit(namespace: DurableObjectNamespace): DurableObjectNamespace {
     const getByName = (name: string, options?: DurableObjectNamespaceGetDurableObjectOptions): object => ({
-      fetch: (input: RequestInfo, init?: RequestInit) => {
+      fetch: (input: RequestInfo, given?: RequestInit) => {
+        const [init, giveWay] = isInquiry(input, given) && name !== this.ownName ? asInquiry(given) : [given];
         const send = (sent = init): Promise<Response> => namespace.getByName(name, options).fetch(input, sent);
-        return this.run(name, name === this.ownName ? () => this.callItself(send, init) : send, init?.signal);
+        return this.run(name, name === this.ownName ? () => this.callItself(send, init) : send, init?.signal, giveWay);
       },
     });
     // A client knows the leaders by their namespace, so each one is wrapped once.
@@ -163,7 +184,7 @@ export class CallBudget {
     const call = new AbortController();
     this.ownCalls.add(call);
     try {
-      return await send({ ...init, signal: init.signal ? AbortSignal.any([init.signal, call.signal]) : call.signal });
+      return await send(withSignal(init, call.signal));
     } finally {
       this.ownCalls.delete(call);
     }
@@ -191,11 +212,15 @@ export class CallBudget {
   private observe(call: BudgetedCall, how: CallEnd): void {
     if (how === "answered") {
       this.silent.delete(call.callee);
+      this.silentIds.delete(idOf(call.callee));
       for (const [earlier, progress] of this.running) {
         if (earlier === call) break;
         progress.isSuperseded ||= earlier.callee === call.callee;
       }
-    } else if (this.running.get(call)?.isSuperseded === false) this.silent.set(call.callee, (this.failures += 1));
+    } else if (this.running.get(call)?.isSuperseded === false) {
+      this.silent.set(call.callee, (this.failures += 1));
+      this.silentIds.set(idOf(call.callee), true);
+    }
   }
 
   private responds(callee: string): boolean {
@@ -209,6 +234,29 @@ export class CallBudget {
     }
     if (this.waiting.some((call) => this.isFirst(call))) this.stallTimer ??= setTimeout(this.stalled, this.stallMs);
     if (this.waiting.some(({ abort, callee }) => abort === undefined && !this.mayHang(callee))) this.abortSurplus();
+    this.endLateInquiry();
+  }
+
+  /** The older ones continue, in case their nodes are only slow. */
+  private endLateInquiry(): void {
+    const waiting = this.waiting.filter(({ abort, callee }) => abort === undefined && !this.mayHang(callee));
+    if (waiting.length === 0) return;
+    const isUrgent = waiting.some((call) => !this.isInDoubt(call));
+    const running = [...this.running].filter(([{ giveWay }]) => giveWay !== undefined);
+    const newest = running.pop();
+    if (newest === undefined || (running.length === 0 && !isUrgent)) return;
+    const isSpare = running.length > 0 && [...running, newest].every(([call]) => this.isInDoubt(call));
+    const leftMs = newest[1].startedMs + inquiryMs - Date.now();
+    if (leftMs <= 0 || (isUrgent && isSpare)) return newest[0].giveWay?.();
+    this.inquiryTimer ??= setTimeout(() => {
+      this.inquiryTimer = null;
+      this.endLateInquiry();
+    }, leftMs);
+  }
+
+  /** Whether it is an inquiry that will probably hang. */
+  private isInDoubt({ callee, giveWay }: BudgetedCall): boolean {
+    return giveWay !== undefined && (!this.responds(callee) || this.silentIds.has(idOf(callee)));
   }
 
   /** Further calls to a peer that has begun to hang would keep the object's own commands waiting until their timeouts. */
@@ -231,7 +279,8 @@ export class CallBudget {
 
   private takeNext(): BudgetedCall | undefined {
     const ready = this.waiting.filter((call) => this.mayStart(call));
-    const failure = ({ callee }: BudgetedCall): number => this.silent.get(callee) ?? 0;
+    const failure = (call: BudgetedCall): number =>
+      this.silent.get(call.callee) ?? (call.giveWay === undefined ? -2 : this.isInDoubt(call) ? 0 : -1);
     const kindOf = ({ abort, callee }: BudgetedCall): string =>
       abort === undefined ? "other" : this.responds(callee) ? "responding" : "silent";
     const kind = ready[0] && kindOf(ready[0]);
@@ -281,6 +330,26 @@ export class CallBudget {
     const toPeers = [...this.running.keys()].filter(({ abort }) => abort !== undefined);
     for (const { abort } of toPeers.slice(0, -maxSilentCalls)) abort?.();
   };
+}
+
+/** A node names no timeout when it records its members, or asks a peer itself. */
+function isInquiry(input: RequestInfo, init?: RequestInit): boolean {
+  return inquiries.has(input) && new Headers(init?.headers).has(internalHeader.timeoutMs);
+}
+
+/** Returns the request with a further signal, and the function that ends it like its timeout. */
+function asInquiry(init: RequestInit = {}): readonly [RequestInit, () => void] {
+  const call = new AbortController();
+  const giveWay = (): void => call.abort(new DOMException("Another call needed its slot.", "TimeoutError"));
+  return [withSignal(init, call.signal), giveWay];
+}
+
+function withSignal(init: RequestInit, signal: AbortSignal): RequestInit {
+  return { ...init, signal: init.signal ? AbortSignal.any([init.signal, signal]) : signal };
+}
+
+function idOf(objectName: string): string {
+  return objectName.slice(objectName.indexOf("/") + 1);
 }
 
 function ignore(): void {}

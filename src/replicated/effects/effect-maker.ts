@@ -151,7 +151,7 @@ async function callObject(effect: ObjectEffect, id: string, endsMs: number, env:
   const keptMs = Math.max(0, endsMs - Date.now()) + keptLongerMs;
   const call = { id: bytesOf(id), keptMs, method: effect.call, args: effect.args ?? [] };
   try {
-    const result = await write(target, call);
+    const result = await write({ ...target, hasFewCalls: true }, call);
     if (result.kind === "returned") return result;
     if (result.kind === "threw" && needsDeploy(result.error)) throw result.error;
     if (result.kind === "threw") return { kind: "threw", value: result.error };
