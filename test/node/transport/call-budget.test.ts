@@ -3,6 +3,7 @@
 import * as fc from "fast-check";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { type BudgetedCall, CallBudget } from "../../../src/node/transport/call-budget.ts";
+import { internalHeader, internalOrigin, internalPath } from "../../../src/protocol/calls.ts";
 
 const stallMs = 1000;
 
@@ -192,3 +193,33 @@ test("two hanging peers of four leave a call for the object's own command", asyn
   await vi.advanceTimersByTimeAsync(0);
   expect(caller.callees).toContain("itself");
 });
+
+test.each([0, 1])(
+  "beside %i slow effects a search gets past hanging nodes, and the next group's at once",
+  async (effects) => {
+    const caller = new Caller(6);
+    if (effects > 0) caller.call("effect");
+    const reached: string[] = [];
+    const getByName = (name: string): object => ({
+      fetch: (_: string, { signal }: { signal: AbortSignal }) =>
+        name.endsWith("n4")
+          ? Promise.resolve(reached.push(name))
+          : new Promise((_end, fail) => signal.addEventListener("abort", fail)),
+    });
+    const namespace = caller.budget.limit({ getByName } as DurableObjectNamespace);
+    for (const [group, timeoutMs] of [
+      ["a", 1300],
+      ["b", 1],
+    ] as const) {
+      const late = new AbortController();
+      const init = { signal: late.signal, headers: { [internalHeader.timeoutMs]: String(timeoutMs) } };
+      const ask = (id: string) =>
+        namespace.getByName(`${group}/${id}`).fetch(internalOrigin + internalPath.status, init);
+      const calls = Promise.allSettled(["n1", "n2", "n3", "n4"].map(ask));
+      await vi.advanceTimersByTimeAsync(timeoutMs);
+      late.abort();
+      await calls;
+    }
+    expect(reached).toEqual(["a/n4", "b/n4"]);
+  },
+);
