@@ -101,6 +101,8 @@ export const internalHeader = {
   unheard: "x-raft-unheard",
   /** Request: the caller's last call to this node has failed, although others have succeeded lately. */
   lossy: "x-raft-lossy",
+  /** Marks a call of a search, which needs only some responses. Only the calling node reads it, and may end that call early. */
+  inquiry: "x-raft-inquiry",
   /** Request: the caller can work on after its own response, and so can probe a `nominee`. */
   probes: "x-raft-probes",
   /** Response of a leader: a voter that the caller is to probe, because it may become the leader (`Nomination`). */

@@ -103,6 +103,8 @@ export interface NodeCall {
   readonly isUnheard?: boolean;
   /** See `internalHeader.lossy`. */
   readonly isLossy?: boolean;
+  /** See `internalHeader.inquiry`. */
+  readonly mayGiveWay?: boolean | undefined;
   /** Only for `status`, see `internalHeader.endorsed`. */
   readonly endorsed?: string;
   /** Only for `status`, see `internalHeader.tolerated`. */

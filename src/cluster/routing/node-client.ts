@@ -314,7 +314,7 @@ export class NodeClient {
       await Promise.all(ids.map(ask));
       return ids;
     };
-    const read = nodeCall(target, memberRecord.path, encodeJson([]), timeoutMs);
+    const read = { ...nodeCall(target, memberRecord.path, encodeJson([]), timeoutMs), mayGiveWay: target.hasFewCalls };
     const readRegions = async (): Promise<readonly string[]> =>
       (await Promise.all(regionalRecords.map((one) => follow(this.send(one, read))))).flat();
     await Promise.all([
@@ -432,5 +432,5 @@ export function nodeCall(
 }
 
 export function statusCall(target: Target, timeoutMs: number): NodeCall {
-  return nodeCall(target, internalPath.status, null, timeoutMs);
+  return { ...nodeCall(target, internalPath.status, null, timeoutMs), mayGiveWay: target.hasFewCalls };
 }

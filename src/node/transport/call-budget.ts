@@ -1,7 +1,6 @@
 /** Shares the calls that an object may make at once between its peers and its other work. */
 
-import { internalHeader, internalOrigin, internalPath } from "../../protocol/calls.ts";
-import { memberRecord } from "../../protocol/membership.ts";
+import { internalHeader } from "../../protocol/calls.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
 
 /** The platform lets six calls of an object wait for their responses, and queues all further ones (Durable Objects docs, "Limits"). */
@@ -13,10 +12,8 @@ const minOtherCalls = 2;
 const maxRemembered = 256;
 /** A call that was only slow must get its whole time when it is repeated. This is the longest timeout of a call. */
 const replaceEveryMs = 10_000;
-/** A search sends these calls to many objects, and needs only some of their responses. */
-const inquiries = new Set<unknown>([internalPath.status, memberRecord.path].map((path) => internalOrigin + path));
-/** More than a round trip around the world. */
-const inquiryMs = 400;
+/** The time of an inquiry before it gives way: a round trip around the world, and more while responses are slower. */
+const inquiryMs = { min: 400, max: 2500 } as const;
 
 /** `silent`: the caller has given up. Any response or error is `answered`. */
 export type CallEnd = "answered" | "silent";
@@ -26,7 +23,7 @@ export interface BudgetedCall {
   readonly callee: string;
   /** Present for a call of the protocol. Makes the call fail, because its slot is needed. */
   readonly abort?: () => void;
-  /** The same for an inquiry. */
+  /** The same for an inquiry (`internalHeader.inquiry`). */
   readonly giveWay?: (() => void) | undefined;
   /** Makes the call. */
   start(): void;
@@ -69,6 +66,8 @@ export class CallBudget {
   private readonly reclaimedMs = new BoundedMap<string, number>(maxRemembered);
   private readonly limited = new WeakMap<DurableObjectNamespace, DurableObjectNamespace>();
   private stallTimer: ReturnType<typeof setTimeout> | null = null;
+  /** The present value within `inquiryMs`. */
+  private patienceMs: number = inquiryMs.min;
   private inquiryTimer: ReturnType<typeof setTimeout> | null = null;
   private readonly ownName: string | undefined;
   private readonly ownCalls = new Set<AbortController>();
@@ -150,8 +149,9 @@ export class CallBudget {
       // A call that has spent most of its time in this queue, or has given way early, does not show that its callee is silent.
       const progress = this.running.get(call);
       if (progress !== undefined) {
-        const neededMs = giveWay === undefined ? progress.startedMs - addedMs : inquiryMs;
+        const neededMs = giveWay === undefined ? progress.startedMs - addedMs : this.patienceMs;
         progress.isSuperseded ||= Date.now() - progress.startedMs < neededMs;
+        if (giveWay !== undefined && signal?.aborted !== true) this.adaptPatience(Date.now() - progress.startedMs);
       }
       this.end(call, signal?.aborted === true ? "silent" : "answered");
     }
@@ -161,7 +161,8 @@ export class CallBudget {
   limit(namespace: DurableObjectNamespace): DurableObjectNamespace {
     const getByName = (name: string, options?: DurableObjectNamespaceGetDurableObjectOptions): object => ({
       fetch: (input: RequestInfo, given?: RequestInit) => {
-        const [init, giveWay] = isInquiry(input, given) && name !== this.ownName ? asInquiry(given) : [given];
+        const isInquiry = name !== this.ownName && internalHeader.inquiry in (given?.headers ?? {});
+        const [init, giveWay] = isInquiry ? asInquiry(given) : [given];
         const send = (sent = init): Promise<Response> => namespace.getByName(name, options).fetch(input, sent);
         return this.run(name, name === this.ownName ? () => this.callItself(send, init) : send, init?.signal, giveWay);
       },
@@ -237,6 +238,11 @@ export class CallBudget {
     this.endLateInquiry();
   }
 
+  private adaptPatience(answeredAfterMs: number): void {
+    const wantedMs = Math.ceil(Math.max(inquiryMs.min, this.patienceMs / 2, 1.5 * answeredAfterMs));
+    this.patienceMs = Math.min(inquiryMs.max, wantedMs);
+  }
+
   /** The older ones continue, in case their nodes are only slow. */
   private endLateInquiry(): void {
     const waiting = this.waiting.filter(({ abort, callee }) => abort === undefined && !this.mayHang(callee));
@@ -246,7 +252,7 @@ export class CallBudget {
     const newest = running.pop();
     if (newest === undefined || (running.length === 0 && !isUrgent)) return;
     const isSpare = running.length > 0 && [...running, newest].every(([call]) => this.isInDoubt(call));
-    const leftMs = newest[1].startedMs + inquiryMs - Date.now();
+    const leftMs = newest[1].startedMs + this.patienceMs - Date.now();
     if (leftMs <= 0 || (isUrgent && isSpare)) return newest[0].giveWay?.();
     this.inquiryTimer ??= setTimeout(() => {
       this.inquiryTimer = null;
@@ -330,11 +336,6 @@ export class CallBudget {
     const toPeers = [...this.running.keys()].filter(({ abort }) => abort !== undefined);
     for (const { abort } of toPeers.slice(0, -maxSilentCalls)) abort?.();
   };
-}
-
-/** A node names no timeout when it records its members, or asks a peer itself. */
-function isInquiry(input: RequestInfo, init?: RequestInit): boolean {
-  return inquiries.has(input) && new Headers(init?.headers).has(internalHeader.timeoutMs);
 }
 
 /** Returns the request with a further signal, and the function that ends it like its timeout. */

@@ -3,7 +3,7 @@
 import * as fc from "fast-check";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { type BudgetedCall, CallBudget } from "../../../src/node/transport/call-budget.ts";
-import { internalHeader, internalOrigin, internalPath } from "../../../src/protocol/calls.ts";
+import { internalHeader } from "../../../src/protocol/calls.ts";
 
 const stallMs = 1000;
 
@@ -212,9 +212,8 @@ test.each([0, 1])(
       ["b", 1],
     ] as const) {
       const late = new AbortController();
-      const init = { signal: late.signal, headers: { [internalHeader.timeoutMs]: String(timeoutMs) } };
-      const ask = (id: string) =>
-        namespace.getByName(`${group}/${id}`).fetch(internalOrigin + internalPath.status, init);
+      const init = { signal: late.signal, headers: { [internalHeader.inquiry]: "1" } };
+      const ask = (id: string) => namespace.getByName(`${group}/${id}`).fetch("/", init);
       const calls = Promise.allSettled(["n1", "n2", "n3", "n4"].map(ask));
       await vi.advanceTimersByTimeAsync(timeoutMs);
       late.abort();
