@@ -31,7 +31,7 @@ export interface Target {
   readonly timeoutMs: number;
   /** The longest attempt of a call that may be repeated. Missing: a minute. */
   readonly maxPatienceMs?: number;
-  /** Whether a node calls another group. It may have only two calls for that, so it risks none on a leader that has not responded. */
+  /** Whether a node calls, through a client of its own. It may have only two calls for that, so it searches less and bundles more. */
   readonly hasFewCalls?: boolean;
   /** Without it, each call to the leader travels alone. */
   readonly keepAlive?: KeepAlive | undefined;

@@ -75,10 +75,11 @@ export function stubOf(
   env: object,
   group: string | Promise<string>,
   { timeoutMs: givenMs, consistency = "linearizable" }: ReplicaOptions = {},
+  hasFewCalls = false,
 ): ReplicaConnections {
   const timeoutMs = givenMs ?? defaultTimeoutMs;
   const { environment, writes: known } = bindingOf(namespace, env);
-  const targetOf = (name: string): Target => groupTarget(environment, name, timeoutMs, keepAlive);
+  const targetOf = (name: string): Target => ({ ...groupTarget(environment, name, timeoutMs, keepAlive), hasFewCalls });
   const found = typeof group === "string" ? targetOf(group) : group.then(targetOf);
   const using = <Result>(
     work: (target: Target, isLeft: boolean) => Promise<Result>,
@@ -133,10 +134,10 @@ export function stubOf(
         } catch (error) {
           return using(() => Promise.reject(error as Error));
         }
-        return using(async (target, isLeft) => {
+        return using(async (target) => {
           const send = (to: Target): Promise<CallResult> => call(to, method, args);
           // A node has no calls to spare for probes.
-          return valueOf(await (isLeft ? send(target) : unlessBroken(target, send)));
+          return valueOf(await (target.hasFewCalls === true ? send(target) : unlessBroken(target, send)));
         }, args.length);
       };
       return method === "id" || method === "name" ? Object.assign(invoke, noText) : invoke;

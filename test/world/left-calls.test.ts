@@ -1,10 +1,12 @@
-/** Tests the calls that a method makes to other objects while a minority of their nodes hangs. */
+/** Tests the calls of replicated objects that a node makes within its few slots. */
 
 import { expect, test } from "vitest";
+import { CallBudget } from "../../src/node/transport/call-budget.ts";
 import { replicas } from "../../src/replicated/replicas.ts";
 import { Replicated } from "../../src/replicated/replicated.ts";
+import { stubOf } from "../../src/replicated/stub.ts";
 import { begin, restMs } from "./scenes.ts";
-import { type cartClass, User } from "./user.ts";
+import { cartClass, User } from "./user.ts";
 import { inWorld } from "./world.ts";
 
 const regions = ["enam", "weur", "apac", "eeur"] as const;
@@ -55,5 +57,31 @@ test.each([
       },
     );
     expect(outcomes).toEqual(["made", "made", "made"]);
+  },
+);
+
+test.each(["healthy", "hanging"] as const)(
+  "two slots carry 20 distant writes a second, with a %s leader",
+  async (state) => {
+    const errors = await inWorld(
+      { seed: 1, map: "A", commitMs: 21, keepLeader: true, nodeClass: cartClass },
+      async (world) => {
+        await begin(world);
+        const [env, budget] = [world.envOf(world.nameIsolate("as")), new CallBudget()];
+        budget.configure(["a", "b", "c", "d"], 1250);
+        const self = stubOf(budget.limit(env.RAFT_NODE), env, "cart", {}, true) as unknown as {
+          add(id: number): Promise<void>;
+        };
+        const calls: Promise<unknown>[] = [];
+        for (let at = 0; at < 300; at += 1) {
+          if (at === 50 && state === "hanging")
+            world.network.faults.set(world.regions.get(world.leader("cart")!)!, state);
+          calls.push(self.add(at).catch(String));
+          await world.sleep(50);
+        }
+        return (await Promise.all(calls)).filter((error) => error !== undefined);
+      },
+    );
+    expect(errors).toEqual([]);
   },
 );

@@ -9,7 +9,13 @@ import {
   encodeBundle,
   maxBundledCalls,
 } from "../../protocol/bundle.ts";
-import { internalHeader, internalPath, largeAnswerBytes, type MemberSpecification } from "../../protocol/calls.ts";
+import {
+  internalHeader,
+  internalPath,
+  largeAnswerBytes,
+  maxAttemptMs,
+  type MemberSpecification,
+} from "../../protocol/calls.ts";
 import { ShortBodyReaders } from "../../protocol/short-body.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
 import type { Share } from "../../support/memory.ts";
@@ -67,7 +73,8 @@ interface Lane {
  * The platform cancels the work of a request when its client disconnects. So the caller that sends the others' calls is kept
  * alive, and each caller has its own timer. If a bundle is lost, each caller gets `unreachable`, as for a lost call.
  *
- * The calls of a Durable Object go alone. In a bundle they would pass its output gate, and their answers its input gate.
+ * The calls of a Durable Object go alone. In a bundle they would pass its output gate, and their answers its input gate. A node has
+ * a bundler to itself, and only a few calls. So it sends one request of a lane at a time.
  */
 export class CallBundler {
   private readonly lanes = new BoundedMap<string, Lane>(maxLanes);
@@ -78,18 +85,19 @@ export class CallBundler {
   async call(
     member: MemberSpecification,
     call: NodeCall,
-    isFromWorker = call.keepAlive?.mayBeObject === undefined,
+    mayShare = call.keepAlive?.mayBeObject === undefined || call.hasFewCalls === true,
   ): Promise<CallResult> {
     if (call.keepAlive === undefined || !isBundled(call) || Date.now() < (this.unsupported.get(member.id) ?? 0)) {
       return callNode(member, call, this.readers);
     }
     const lane = this.lanes.ensure(`${call.path} ${member.id}`, () => ({ latest: null, waiting: [], sender: null }));
     const nowMs = Date.now();
-    const isBusy = lane.latest !== null && nowMs - lane.latest.sentAtMs < maxBusyMs;
+    const busyMs = call.hasFewCalls === true ? maxAttemptMs : maxBusyMs;
+    const isBusy = lane.latest !== null && nowMs - lane.latest.sentAtMs < busyMs;
     if (!isBusy && lane.waiting.length === 0) {
       return await this.occupy(lane, () => callNode(member, call, this.readers));
     }
-    if (!isFromWorker) {
+    if (!mayShare) {
       const isAlone = (await call.keepAlive.mayBeObject?.()) === true;
       return await (isAlone ? callNode(member, call, this.readers) : this.call(member, call, true));
     }
@@ -97,7 +105,7 @@ export class CallBundler {
     const { answer, settle } = awaitAnswer(call);
     lane.waiting.push({ call, deadline, settle });
     // If the sender has not sent by now, the platform has ended its request.
-    const hasSender = lane.sender !== null && nowMs - lane.sender.sinceMs < maxBusyMs;
+    const hasSender = lane.sender !== null && nowMs - lane.sender.sinceMs < busyMs;
     if (!hasSender) call.keepAlive(this.sendWaiting(lane, member, call));
     const result = await answer;
     if (!isBadRequest(result)) return result;
@@ -121,11 +129,17 @@ export class CallBundler {
     const { promise, resolve } = Promise.withResolvers<void>();
     const own = { sinceMs: Date.now(), wake: resolve };
     lane.sender = own;
-    await Promise.race([promise, pause(maxWaitMs)]);
-    // The clients that have just received a response send their next requests, which join this bundle. They arrive in one turn,
-    // and read their bodies in the next.
-    await pause(0);
-    await pause(0);
+    if (call.hasFewCalls === true) {
+      const timer = setTimeout(resolve, maxAttemptMs);
+      if (lane.latest !== null) await promise;
+      clearTimeout(timer);
+    } else {
+      await Promise.race([promise, pause(maxWaitMs)]);
+      // The clients that have just received a response send their next requests, which join this bundle. They arrive in one turn,
+      // and read their bodies in the next.
+      await pause(0);
+      await pause(0);
+    }
     if (lane.sender === own) lane.sender = null;
     const calls = lane.waiting.filter(({ deadline }) => deadline.remainingMs > 0);
     lane.waiting = [];
@@ -153,10 +167,11 @@ function awaitAnswer({ timeoutMs }: NodeCall): Pick<WaitingCall, "settle"> & { a
   return { answer: answer.finally(() => clearTimeout(timer)), settle };
 }
 
-function isBundled({ path, consistency, body, timeoutMs, sinceIndex }: NodeCall): boolean {
+function isBundled({ path, consistency, body, timeoutMs, sinceIndex, hasFewCalls }: NodeCall): boolean {
   if (sinceIndex !== undefined) return false;
   const isKnown = path === internalPath.propose || (path === internalPath.query && consistency === "linearizable");
-  return isKnown && body !== null && body.length <= maxBundledBytes && timeoutMs <= maxBundledMs;
+  const maxBytes = hasFewCalls === true ? maxBatchBytes : maxBundledBytes;
+  return isKnown && body !== null && body.length <= maxBytes && timeoutMs <= maxBundledMs;
 }
 
 /** Settles each call with its answer. Returns the outcome of those without one. */

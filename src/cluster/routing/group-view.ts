@@ -234,10 +234,10 @@ export class GroupView {
    * requests would repeat that several times a second, and keep the nodes from their election. So the others pause, and then
    * see what the searches have found. No request waits for another one's calls, because these end with that request.
    */
-  async discover<Found>(timeoutMs: number, search: () => Promise<Found>): Promise<Found | undefined> {
+  async discover<Found>(timeoutMs: number, search: () => Promise<Found>, isAlone = false): Promise<Found | undefined> {
     const nowMs = Date.now();
     const running = this.discoveries.filter(({ untilMs }) => untilMs > nowMs);
-    if (running.length >= maxDiscoveries) return undefined;
+    if (running.length >= (isAlone ? 1 : maxDiscoveries)) return undefined;
     const own = { untilMs: nowMs + timeoutMs };
     this.discoveries = [...running, own];
     try {

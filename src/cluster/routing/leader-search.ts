@@ -212,7 +212,7 @@ export class LeaderSearch {
    */
   discover(): Promise<MemberSpecification | undefined> {
     if (!maySearch()) return Promise.resolve(undefined);
-    return this.view.discover(2 * this.discoveryMs, async () => {
+    const search = async (): Promise<MemberSpecification | undefined> => {
       const { witnesses } = this;
       this.witnesses = [];
       if (this.suspect !== null && witnesses.length > 0) await this.replaceSuspect(witnesses);
@@ -244,7 +244,8 @@ export class LeaderSearch {
       // The next leader that is named gets a call, even if it is the same node, unless that one is still silent.
       this.suspect = former === undefined ? found.silent : null;
       return undefined;
-    });
+    };
+    return this.view.discover(2 * this.discoveryMs, search, this.target.hasFewCalls);
   }
 
   /** Gets a lost leader replaced while this search goes on. Its own attempts report what fails. */

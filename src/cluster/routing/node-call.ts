@@ -103,6 +103,8 @@ export interface NodeCall {
   readonly isUnheard?: boolean;
   /** See `internalHeader.lossy`. */
   readonly isLossy?: boolean;
+  /** See `Target.hasFewCalls`. */
+  readonly hasFewCalls?: boolean | undefined;
   /** See `internalHeader.inquiry`. */
   readonly mayGiveWay?: boolean | undefined;
   /** Only for `status`, see `internalHeader.endorsed`. */

@@ -422,13 +422,13 @@ export function noAnswer(attempts: readonly NodeAttempt[], sentence: string): Ap
 }
 
 export function nodeCall(
-  { env, group, keepAlive, memory, rate }: Target,
+  { env, group, keepAlive, memory, rate, hasFewCalls }: Target,
   path: NodeCall["path"],
   body: Uint8Array | null,
   timeoutMs: number,
   consistency: Consistency = "stale",
 ): NodeCall {
-  return { env, group, path, body, consistency, timeoutMs, keepAlive, memory, rate: rate?.take(path) };
+  return { env, group, path, body, consistency, timeoutMs, keepAlive, memory, hasFewCalls, rate: rate?.take(path) };
 }
 
 export function statusCall(target: Target, timeoutMs: number): NodeCall {

@@ -61,6 +61,8 @@ export class CallBudget {
   private readonly silent = new BoundedMap<string, number>(maxRemembered);
   /** The ids of these callees. The nodes of all groups that have one id are usually in one region. */
   private readonly silentIds = new BoundedMap<string, true>(maxRemembered);
+  /** When each callee has last answered an inquiry. */
+  private readonly heardMs = new BoundedMap<string, number>(maxRemembered);
   private failures = 0;
   private readonly replacedMs = new BoundedMap<string, number>(maxRemembered);
   private readonly reclaimedMs = new BoundedMap<string, number>(maxRemembered);
@@ -213,6 +215,7 @@ export class CallBudget {
   private observe(call: BudgetedCall, how: CallEnd): void {
     if (how === "answered") {
       this.silent.delete(call.callee);
+      if (call.giveWay !== undefined) this.heardMs.set(call.callee, Date.now());
       this.silentIds.delete(idOf(call.callee));
       for (const [earlier, progress] of this.running) {
         if (earlier === call) break;
@@ -289,9 +292,13 @@ export class CallBudget {
       this.silent.get(call.callee) ?? (call.giveWay === undefined ? -2 : this.isInDoubt(call) ? 0 : -1);
     const kindOf = ({ abort, callee }: BudgetedCall): string =>
       abort === undefined ? "other" : this.responds(callee) ? "responding" : "silent";
+    // A search can end before its last inquiries have had their turn.
+    const heardMs = ({ callee, giveWay }: BudgetedCall): number => (giveWay && this.heardMs.get(callee)) ?? 0;
     const kind = ready[0] && kindOf(ready[0]);
     // Otherwise each election and each search for a leader would spend its time on the same silent nodes.
-    const [next] = ready.filter((call) => kindOf(call) === kind).sort((one, other) => failure(one) - failure(other));
+    const [next] = ready
+      .filter((call) => kindOf(call) === kind)
+      .sort((one, other) => failure(one) - failure(other) || heardMs(one) - heardMs(other));
     if (next !== undefined) this.waiting.splice(this.waiting.indexOf(next), 1);
     return next;
   }
