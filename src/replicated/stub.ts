@@ -45,8 +45,8 @@ interface Binding {
 }
 
 const defaultTimeoutMs = 10_000;
-/** No caller repeats a call that a method has left, and it shares the calls of its node. So it has as long as the try of an effect. */
-const leftTimeoutMs = 30_000;
+/** A node searches a leader with one or two calls at a time. So its calls have as long as the try of an effect. */
+const nodeTimeoutMs = 30_000;
 /** A Worker may take the names of methods from its requests. */
 const maxKnownWrites = 1024;
 const maxKnownLength = 256;
@@ -77,7 +77,7 @@ export function stubOf(
   { timeoutMs: givenMs, consistency = "linearizable" }: ReplicaOptions = {},
   hasFewCalls = false,
 ): ReplicaConnections {
-  const timeoutMs = givenMs ?? defaultTimeoutMs;
+  const timeoutMs = givenMs ?? (hasFewCalls ? nodeTimeoutMs : defaultTimeoutMs);
   const { environment, writes: known } = bindingOf(namespace, env);
   const targetOf = (name: string): Target => ({ ...groupTarget(environment, name, timeoutMs, keepAlive), hasFewCalls });
   const found = typeof group === "string" ? targetOf(group) : group.then(targetOf);
@@ -97,7 +97,7 @@ export function stubOf(
                 ...target,
                 env: { ...environment, RAFT_NODE: limit(namespace) },
                 hasFewCalls: true,
-                timeoutMs: givenMs ?? leftTimeoutMs,
+                timeoutMs: givenMs ?? nodeTimeoutMs,
               };
         return await work(chosen, limit !== undefined).catch(withOwnAdvice);
       } finally {

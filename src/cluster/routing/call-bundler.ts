@@ -94,7 +94,8 @@ export class CallBundler {
     const nowMs = Date.now();
     const busyMs = call.hasFewCalls === true ? maxAttemptMs : maxBusyMs;
     const isBusy = lane.latest !== null && nowMs - lane.latest.sentAtMs < busyMs;
-    if (!isBusy && lane.waiting.length === 0) {
+    // The response to a bundle begins before the commit, which frees the slot of a node.
+    if (!isBusy && lane.waiting.length === 0 && call.hasFewCalls !== true) {
       return await this.occupy(lane, () => callNode(member, call, this.readers));
     }
     if (!mayShare) {

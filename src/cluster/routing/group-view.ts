@@ -4,7 +4,7 @@ import type { MemberSpecification } from "../../protocol/calls.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
 import { CallBundler } from "./call-bundler.ts";
 import { CallWindow } from "./call-window.ts";
-import type { Position } from "./node-call.ts";
+import type { CallResult, Position } from "./node-call.ts";
 
 /** The members of a group at `index`, up to which the reporting node had applied the log. */
 export interface GroupMembers {
@@ -51,6 +51,8 @@ type OccasionalCall = keyof typeof pausesMs;
 
 export class GroupView {
   readonly bundler = new CallBundler();
+  /** See `OpenCalls`. All searches of a node share these, because they share its calls. */
+  openCalls: Map<string, Promise<CallResult>> | undefined;
   /** From the last response. */
   position: Position | undefined;
   /** Null if no leader was named, or the named one has failed since. */

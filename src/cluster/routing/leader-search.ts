@@ -218,7 +218,7 @@ export class LeaderSearch {
       if (this.suspect !== null && witnesses.length > 0) await this.replaceSuspect(witnesses);
       const found = await askForLeader(this.nodes, this.target, this.discoveryMs, {
         suspect: this.suspect,
-        openCalls: this.openCalls,
+        openCalls: this.target.hasFewCalls === true ? (this.view.openCalls ??= new Map()) : this.openCalls,
         knownLeader: this.knownLeader,
       });
       const { leader, failure, failed } = found;
