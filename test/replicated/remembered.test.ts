@@ -62,17 +62,22 @@ test("code that outlives its method keeps nothing of the call", async () => {
   const instance = new Echo();
   const { machine, index } = new ClassNode(instance);
   await new Promise<void>((resolve) => {
-    machine.prepare([write("echo", {})], {
-      index: index + 1,
-      timeMs: 0,
-      most: 1,
-      rules: machine.rules,
-      postpone: () => resolve,
-    });
+    machine.prepare(
+      Array.from({ length: 20 }, () => write("echo", {})),
+      {
+        index: index + 1,
+        timeMs: 0,
+        most: 1,
+        rules: machine.rules,
+        postpone: () => resolve,
+      },
+    );
   });
   Reflect.deleteProperty(instance, "scope");
   await setImmediate();
   heapBytes();
-  expect(seen.slice(-3).map((one) => one.deref())).toEqual([undefined, undefined, undefined]);
+  expect(seen.length).toBeGreaterThanOrEqual(60);
+  // A leak keeps something of each call. V8 can keep a single closure, such as one that it is compiling.
+  expect(seen.filter((one) => one.deref() !== undefined).length).toBeLessThan(10);
   binding.resolve();
 });

@@ -74,8 +74,9 @@ test.each(["healthy", "hanging"] as const)(
         };
         const calls: Promise<unknown>[] = [];
         for (let at = 0; at < 300; at += 1) {
-          if (at === 50 && state === "hanging")
+          if (at === 50 && state === "hanging") {
             world.network.faults.set(world.regions.get(world.leader("cart")!)!, state);
+          }
           calls.push(self.add(at).catch(String));
           await world.sleep(50);
         }
