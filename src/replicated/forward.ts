@@ -3,15 +3,15 @@
 import { ApiError } from "../cluster/errors.ts";
 import type { Target } from "../cluster/target.ts";
 import { internalPath, objectName } from "../protocol/calls.ts";
-import { encodeCall } from "./call-codec.ts";
+import { confirmedLeader, greeting, reachesLeader } from "./leader-check.ts";
 import { clientOf } from "./object-calls.ts";
 
 /** Marks requests of the Worker's clients, which may not reach what only nodes and this library call. */
 export const forwardedHeader = "x-replicated-request";
 
-/** Any read does: it only finds a copy that is there. */
-const greeting = encodeCall({ method: "", args: [] });
 const attempts = 3;
+/** Enough for an election. */
+const maxSearchMs = 8000;
 const minPatienceMs = 5000;
 const maxPatienceMs = 3_600_000;
 /** As long as the try of an effect. */
@@ -19,21 +19,28 @@ const maxLeftMs = 30_000;
 
 /** @param isLeft whether a method has left the request, which then holds one of its node's six calls */
 export async function forward(target: Target, request: Request, isLeft = false): Promise<Response> {
-  const cluster = clientOf(target);
-  cluster.locate(request);
+  clientOf(target).locate(request);
   const isRepeatable = request.method === "GET" || request.method === "HEAD";
   for (let attempt = 1; ; attempt += 1) {
-    const members = cluster.members(target);
-    const { position } = await cluster.queryNodes(target, { query: greeting, members, consistency: "stale" });
+    const node = await chooseNode(target);
     const forwarded = new Request(request);
     forwarded.headers.set(forwardedHeader, "1");
     try {
-      const stub = target.env.RAFT_NODE.getByName(objectName(target.group, position.node));
-      return await (isLeft ? inTime(stub, forwarded) : whileResponding(target, position.node, stub.fetch(forwarded)));
+      const stub = target.env.RAFT_NODE.getByName(objectName(target.group, node));
+      return await (isLeft ? inTime(stub, forwarded) : whileResponding(target, node, stub.fetch(forwarded)));
     } catch (error) {
       if (!isRepeatable || isLeft || attempt === attempts) throw error;
     }
   }
+}
+
+/** The nearest node, unless it is cut off from a leader that serves. Without a majority `onRequest` may still have an answer. */
+async function chooseNode(target: Target): Promise<string> {
+  const cluster = clientOf(target);
+  const members = cluster.members(target);
+  const { node } = (await cluster.queryNodes(target, { query: greeting, members, consistency: "stale" })).position;
+  if (await reachesLeader(target, node)) return node;
+  return (await confirmedLeader(target, Math.min(target.timeoutMs, maxSearchMs))) ?? node;
 }
 
 async function inTime(stub: Pick<DurableObjectStub, "fetch">, request: Request): Promise<Response> {

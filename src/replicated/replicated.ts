@@ -23,6 +23,8 @@ import {
 } from "./deferred-calls.ts";
 import { checksMethods, circumstances, nodeEnvironment } from "./deployment.ts";
 import type { Effect } from "./effects/effect.ts";
+import { LeaderCheck, leaderCheckUrl } from "./leader-check.ts";
+import { groupTarget } from "../cluster/target.ts";
 import { LeftCalls } from "./left-calls.ts";
 import { loopBreaker } from "./loop-breaker.ts";
 import { effectHost } from "./effects/effect-host.ts";
@@ -80,6 +82,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
   readonly #setup = new ConstructorSetup();
   readonly #nodeEnv: Env;
   readonly #node: ClassObject;
+  readonly #leaderCheck = new LeaderCheck();
   readonly #leftCalls: LeftCalls;
   readonly #effects: EffectRunner;
   readonly #clients: Clients;
@@ -212,8 +215,11 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
     // Its fields remember the deleted object, such as a library that has created its tables once.
     if (this.#past === "erased") await this.#instance.restart("The storage was erased");
     if (this.#instance.isOutdated) await this.#instance.restart("Another node has written");
-    if (!request.headers.has(forwardedHeader)) return await this.#node.fetch(request);
-    return await this.#answer(request);
+    if (request.headers.has(forwardedHeader)) return await this.#answer(request);
+    if (request.url !== leaderCheckUrl) return await this.#node.fetch(request);
+    const [group = ""] = (this.ctx.id.name ?? "").split("/");
+    const own = groupTarget({ ...this.#nodeEnv, RAFT_NODE: this.#node.namespace }, group);
+    return await this.#leaderCheck.answer({ ...own, hasFewCalls: true });
   }
 
   async #answer(request: Request): Promise<Response> {

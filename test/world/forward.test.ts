@@ -12,9 +12,11 @@ function pass(
   method: string,
   answer: (world: World, node: string, init?: RequestInit) => Promise<Response>,
   isLeft = false,
+  before?: (world: World) => void,
 ) {
   return inWorld({ seed: 1, map: "A", commitMs: 15, keepLeader: true, nodeClass: cartClass }, async (world) => {
     await begin(world);
+    before?.(world);
     const env = world.envOf(world.nameIsolate("eu"));
     const getByName = (name: string) => ({
       fetch: (url: unknown, init: never) =>
@@ -31,14 +33,15 @@ function pass(
 }
 
 test.each([
-  ["GET", 200],
-  ["POST", { code: "timeout", ambiguous: true }],
-])("a %s leaves a node that hangs", async (method, outcome) => {
+  // The next node first waits for a new leader.
+  ["GET", 200, 11],
+  ["POST", { code: "timeout", ambiguous: true }, 10],
+])("a %s leaves a node that hangs", async (method, outcome, seconds) => {
   const seen = await pass(method, async (world, node) => {
     world.network.faults.set("weur", "hanging");
     return node === "default/n1" ? await new Promise(() => undefined) : new Response();
   });
-  expect(seen).toMatchObject([outcome, 10]);
+  expect(seen).toMatchObject([outcome, seconds]);
 });
 
 test("a node that responds can take any time", async () => {
@@ -51,4 +54,21 @@ test("a request that a method has left is aborted after 30 seconds, and not repe
       init?.signal?.addEventListener("abort", () => reject(init.signal?.reason as Error));
     });
   expect(await pass("GET", untilAborted, true)).toMatchObject([{ code: "timeout", ambiguous: true }, 30]);
+});
+
+test.each([
+  ["leaves a node that is cut off from its peers", /^default\/n1/, 200],
+  ["reaches a node without a majority", /^default\//, 201],
+])("a request %s", async (_, isolated, status) => {
+  const isolate = ({ network }: World): void => {
+    const deliveryOf = network.deliveryOf.bind(network);
+    network.deliveryOf = (passage) => {
+      const ends = [passage.from, passage.to];
+      const isCut = ends.every((end) => end.includes("/")) && ends.some((end) => isolated.test(end));
+      return isCut ? { kind: "lost", noticedAfterMs: null } : deliveryOf(passage);
+    };
+  };
+  const answer = (_world: World, node: string) =>
+    Promise.resolve(new Response(null, { status: isolated.test(node) ? 201 : 200 }));
+  expect((await pass("POST", answer, false, isolate))[0]).toBe(status);
 });

@@ -145,6 +145,7 @@ export class CallBudget {
     this.add(call);
     try {
       await promise;
+      signal?.throwIfAborted();
       return await make();
     } finally {
       signal?.removeEventListener("abort", giveUp);
