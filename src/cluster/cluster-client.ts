@@ -22,7 +22,8 @@ import { KnownGroups } from "./groups/known-groups.ts";
 import { askForLeader } from "./routing/discovery.ts";
 import { firstDiscoveryMs, maxDiscoveryMs } from "./routing/group-view.ts";
 import { withReportMemory } from "./routing/inquiries.ts";
-import { Attempts, isProposal, type LeaderCall, LeaderSearch } from "./routing/leader-search.ts";
+import { Attempts } from "./routing/attempts.ts";
+import { isProposal, type LeaderCall, LeaderSearch } from "./routing/leader-search.ts";
 import {
   type CallResult,
   type GroupStatus,

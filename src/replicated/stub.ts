@@ -92,7 +92,7 @@ export function stubOf(
         const target = await found;
         const chosen =
           limit === undefined
-            ? fanOut.guard(target)
+            ? fanOut.guard(fanOut.share(target, namespace, group))
             : {
                 ...target,
                 env: { ...environment, RAFT_NODE: limit(namespace) },

@@ -77,12 +77,16 @@ export class User {
   }
 
   /** Calls so many objects at once, within the six calls of one request. Returns the errors. */
-  async addToEach(count: number): Promise<string[]> {
+  async addToEach(count: number, callsEach = 1): Promise<string[]> {
     const { timeline } = this.world;
     timeline.current = this.isolate.actor;
-    const add = (_: unknown, at: number) => this.carts.get(`cart${at}`).add(1).catch(String);
+    const add = (_: unknown, at: number) =>
+      this.carts
+        .get(`cart${at % count}`)
+        .add(1)
+        .catch(String);
     const outcomes = await timeline.request.run(new Invocation(), () =>
-      Promise.all(Array.from({ length: count }, add)),
+      Promise.all(Array.from({ length: count * callsEach }, add)),
     );
     return outcomes.filter((outcome) => typeof outcome === "string");
   }

@@ -3,10 +3,8 @@
 import { routesWith } from "../../env.ts";
 import { isUrgentCommand, isUrgentQuery } from "../../kv/urgent.ts";
 import {
-  type Attempt,
   type Consistency,
   internalPath,
-  keylessMark,
   maxAttemptMs,
   type MemberSpecification,
   type ReadBounds,
@@ -15,6 +13,7 @@ import { Backoff, Deadline, pause } from "../../support/time.ts";
 import { ApiError, type ErrorCode, type ErrorDetails, rateExceeded, sentenceOf, type Terms } from "../errors.ts";
 import { askMonitor } from "../health/monitor.ts";
 import type { Target } from "../target.ts";
+import { Attempts } from "./attempts.ts";
 import { askForLeader, type Discovered, type OpenCalls } from "./discovery.ts";
 import { firstDiscoveryMs, type GroupView, maxDiscoveryMs } from "./group-view.ts";
 import { maySearch } from "./inquiries.ts";
@@ -47,26 +46,6 @@ export interface LeaderCall {
   readonly attempts?: Attempts;
   /** How many of those calls had commands that timed out at the leader. Each doubles the time of an attempt. */
   readonly timeouts?: number;
-}
-
-/** Numbers the attempts of one request. */
-export class Attempts {
-  /** The id of the request. Drawn for the first number, because most requests need none. */
-  private request: string | undefined;
-  private readonly write: string | undefined;
-  private last = 0;
-
-  /** @param write the name of the write, if a client may repeat the request; see `nameOfWrite` */
-  constructor(write?: string) {
-    this.write = write;
-  }
-
-  next(term: number, seenIndex: number, isKeyless = false): Attempt {
-    this.last += 1;
-    const request = (this.request ??= crypto.randomUUID());
-    const write = isKeyless ? keylessMark + request : (this.write ?? request);
-    return { term, write, request, number: this.last, seenIndex };
-  }
 }
 
 /** Calls also fail in a healthy region. So a suspected leader gets so many more before a request asks for an election. */
@@ -184,10 +163,15 @@ export class LeaderSearch {
     return this.nodes.view(this.target);
   }
 
+  /** Present if calls are scarce. Then one search runs at a time, and none risks a call on a presumed leader. */
+  private get sharedCalls(): OpenCalls | undefined {
+    return this.target.hasFewCalls === true ? (this.view.openCalls ??= new Map()) : this.target.openCalls;
+  }
+
   /** The node for the next attempt, if one is known. Only a call that may be repeated can risk a leader that has failed unnoticed. */
   readonly knownLeader = (): MemberSpecification | undefined => {
     const { nodes, target } = this;
-    const mayPresume = this.mayRepeat && this.suspect === null && target.hasFewCalls !== true;
+    const mayPresume = this.mayRepeat && this.suspect === null && this.sharedCalls === undefined;
     return nodes.knownLeader(target) ?? (mayPresume ? nodes.presumedLeader(target) : undefined);
   };
 
@@ -212,13 +196,14 @@ export class LeaderSearch {
    */
   discover(): Promise<MemberSpecification | undefined> {
     if (!maySearch()) return Promise.resolve(undefined);
+    const shared = this.sharedCalls;
     const search = async (): Promise<MemberSpecification | undefined> => {
       const { witnesses } = this;
       this.witnesses = [];
       if (this.suspect !== null && witnesses.length > 0) await this.replaceSuspect(witnesses);
       const found = await askForLeader(this.nodes, this.target, this.discoveryMs, {
         suspect: this.suspect,
-        openCalls: this.target.hasFewCalls === true ? (this.view.openCalls ??= new Map()) : this.openCalls,
+        openCalls: shared ?? this.openCalls,
         knownLeader: this.knownLeader,
       });
       const { leader, failure, failed } = found;
@@ -245,7 +230,7 @@ export class LeaderSearch {
       this.suspect = former === undefined ? found.silent : null;
       return undefined;
     };
-    return this.view.discover(2 * this.discoveryMs, search, this.target.hasFewCalls);
+    return this.view.discover(2 * this.discoveryMs, search, shared !== undefined);
   }
 
   /** Gets a lost leader replaced while this search goes on. Its own attempts report what fails. */
