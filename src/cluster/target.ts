@@ -22,7 +22,7 @@ import type { AnswerHolder } from "../support/memory.ts";
 import { Deadline } from "../support/time.ts";
 import type { KeepAlive } from "./routing/node-call.ts";
 import type { SentWrites } from "./routing/sent-writes.ts";
-import type { OpenCalls } from "./routing/discovery.ts";
+import type { CallResult } from "./routing/node-call.ts";
 
 export interface Target {
   readonly env: Env;
@@ -35,7 +35,7 @@ export interface Target {
   /** Whether a node calls, through a client of its own. It may have only two calls for that, so it searches less and bundles more. */
   readonly hasFewCalls?: boolean;
   /** Present if one request makes several calls to this group at once. They share its six calls, and so one search at a time. */
-  readonly openCalls?: OpenCalls;
+  readonly openCalls?: Map<string, Promise<CallResult>>;
   /** Without it, each call to the leader travels alone. */
   readonly keepAlive?: KeepAlive | undefined;
   /** Called before each attempt at the leader. Throws if none may follow, such as when the caller has lost rights since. */
