@@ -20,9 +20,8 @@ import { type Access, authorized, forbidden, rateOf, RequestRate, requireGroup }
 import { ApiError } from "./errors.ts";
 import type { AnswerHolder } from "../support/memory.ts";
 import { Deadline } from "../support/time.ts";
-import type { KeepAlive } from "./routing/node-call.ts";
+import type { CallResult, KeepAlive } from "./routing/node-call.ts";
 import type { SentWrites } from "./routing/sent-writes.ts";
-import type { CallResult } from "./routing/node-call.ts";
 
 export interface Target {
   readonly env: Env;
