@@ -6,6 +6,7 @@ import {
   type Consistency,
   internalHeader,
   internalPath,
+  maxAttemptMs,
   type MemberSpecification,
   type ReadBounds,
 } from "../protocol/calls.ts";
@@ -20,6 +21,7 @@ import { type LeaseLookup, permitCommands, permitQuery, permitWatch, permitWhole
 import { ApiError, notUnderstood, sentenceOf } from "./errors.ts";
 import { KnownGroups } from "./groups/known-groups.ts";
 import { askForLeader } from "./routing/discovery.ts";
+import { mayShareCalls } from "./routing/first-calls.ts";
 import { firstDiscoveryMs, maxDiscoveryMs } from "./routing/group-view.ts";
 import { withReportMemory } from "./routing/inquiries.ts";
 import { Attempts } from "./routing/attempts.ts";
@@ -141,7 +143,10 @@ export class ClusterClient {
   async mayBeRead(target: Target, method: string): Promise<boolean> {
     const { nodes } = this;
     if (nodes.readMethods === undefined && nodes.view(target).position === undefined) {
-      await new LeaderSearch(nodes, target, readCall(internalPath.query, null)).discover();
+      const search = new LeaderSearch(nodes, target, readCall(internalPath.query, null));
+      await search.discover();
+      if (search.pauses.isBehindOthers)
+        await nodes.view(target).searches.wait(Math.min(firstDiscoveryMs, target.timeoutMs / 4));
     }
     return nodes.readMethods?.includes(method) ?? true;
   }
@@ -403,11 +408,20 @@ export class ClusterClient {
       const known = isProposal(call.path) ? generations?.get(target.group) : undefined;
       if (known !== undefined && known < (this.lastPosition(target.group)?.generation ?? 0)) {
         await this.refuseSuccessor(target, search, known);
+      } else if (leader !== undefined && search.pauses.isHeldAt(leader)) {
+        await search.pauses.awaitLeader(leader, call);
+        continue;
       } else if (leader !== undefined && !sharesRequests(call) && !search.admits(leader)) {
         await search.awaitTurn();
         continue;
       } else if (leader !== undefined) {
-        const sent = this.nodes.awaitLeader(target, leader, send(leader, search.nextCall("linearizable")), {
+        const attempt = search.nextCall("linearizable");
+        const slot = search.mayRepeat && mayShareCalls(target) ? new AbortController() : undefined;
+        const made = send(leader, slot === undefined ? attempt : { ...attempt, signal: slot.signal });
+        const sent = this.nodes.awaitLeader(target, leader, made, {
+          slot,
+          hasAllTime: !call.repeatable && attempt.sinceIndex === undefined,
+          endsSoon: call.repeatable && attempt.timeoutMs <= 2 * maxAttemptMs,
           isRepeatable: search.mayRepeat,
           isWrite: isProposal(call.path),
         });
@@ -488,6 +502,7 @@ export class ClusterClient {
     if (isLeaderNeeded && nodes.knownLeader(target) === undefined) await search.discover();
     return await callInTurn<Opened<Stream>>(search, {
       needsLeader: consistency === "linearizable" || bounds.maxStalenessMs !== undefined,
+      opensStream: true,
       members: async () => {
         if (node !== undefined) return [await nodes.findMember(target, node)];
         const view = nodes.view(target);

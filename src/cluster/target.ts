@@ -20,7 +20,7 @@ import { type Access, authorized, forbidden, rateOf, RequestRate, requireGroup }
 import { ApiError } from "./errors.ts";
 import type { AnswerHolder } from "../support/memory.ts";
 import { Deadline } from "../support/time.ts";
-import type { CallResult, KeepAlive } from "./routing/node-call.ts";
+import type { KeepAlive } from "./routing/node-call.ts";
 import type { SentWrites } from "./routing/sent-writes.ts";
 
 export interface Target {
@@ -33,8 +33,6 @@ export interface Target {
   readonly maxPatienceMs?: number;
   /** Whether a node calls, through a client of its own. It may have only two calls for that, so it searches less and bundles more. */
   readonly hasFewCalls?: boolean;
-  /** Present if one request makes several calls to this group at once. They share its six calls, and so one search at a time. */
-  readonly openCalls?: Map<string, Promise<CallResult>>;
   /** Without it, each call to the leader travels alone. */
   readonly keepAlive?: KeepAlive | undefined;
   /** Called before each attempt at the leader. Throws if none may follow, such as when the caller has lost rights since. */

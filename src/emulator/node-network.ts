@@ -39,6 +39,7 @@ function initOf({ method, headers, body, signal }: Request): RequestInit {
 /** A call whose request or response is lost. It ends when the caller gives up. */
 export function lostCall({ init: { signal } }: PeerCall): Promise<never> {
   return new Promise((_, reject) => {
+    signal?.throwIfAborted();
     signal?.addEventListener("abort", () => reject(signal.reason as Error));
   });
 }

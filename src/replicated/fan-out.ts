@@ -1,6 +1,5 @@
 /** Keeps calls to a region that hangs from filling the six calls of a request that reaches many objects. */
 
-import type { OpenCalls } from "../cluster/routing/discovery.ts";
 import { firstDiscoveryMs, maxDiscoveryMs } from "../cluster/routing/group-view.ts";
 import type { Target } from "../cluster/target.ts";
 import { internalOrigin } from "../protocol/calls.ts";
@@ -43,20 +42,13 @@ export async function probe(stub: Pick<DurableObjectStub, "fetch">, timeoutMs: n
 /** What it learns ends with its calls, so objects that hang hold up no other request. */
 export class FanOut {
   private objects = 0;
-  /** Null for an object with a single call. */
-  private readonly groups = new Map<object, Map<Group, OpenCalls | null>>();
+  private readonly groups = new Map<object, Set<Group>>();
   private readonly routes = new Map<string, Route>();
 
   add(namespace: object, group: Group): void {
-    const groups = this.groups.get(namespace) ?? new Map<Group, OpenCalls | null>();
+    const groups = this.groups.get(namespace) ?? new Set<Group>();
     if (!groups.has(group)) this.objects += 1;
-    this.groups.set(namespace, groups.set(group, groups.has(group) ? new Map() : null));
-  }
-
-  /** Lets the calls of one object share their search. */
-  share(target: Target, namespace: object, group: Group): Target {
-    const openCalls = this.groups.get(namespace)?.get(group);
-    return openCalls ? { ...target, openCalls } : target;
+    this.groups.set(namespace, groups.add(group));
   }
 
   /** Returns a target whose calls wait outside of the platform's queue until a node in their place has answered a probe. */

@@ -226,7 +226,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
     if (this.onRequest === undefined) return new Response("This class has no method onRequest().", { status: 501 });
     const [group = ""] = (this.ctx.id.name ?? "").split("/");
     const namespace = this.#node.namespace;
-    const self = stubOf(namespace, this.#nodeEnv, group, {}, true);
+    const self = stubOf(namespace, this.#nodeEnv, group, {}, { hasFewCalls: true });
     // Requests to a node would hold all its calls, and wait for one.
     self.fetch = (next) => afterCall(() => this.#answer(next));
     return await runAs({ state: "valid" }, () => this.onRequest?.(request, self as never) as Promise<Response>);

@@ -2,9 +2,18 @@
 
 import type { Target } from "../cluster/target.ts";
 import { objectName } from "../protocol/calls.ts";
+import { BoundedMap } from "../support/bounded-map.ts";
 import { namespaceOf, probe } from "./fan-out.ts";
 import { clientOf } from "./object-calls.ts";
 
+interface Check {
+  readonly reason: Promise<string | null>;
+  readonly untilMs: number;
+}
+
+/** The running ones, by class and group. */
+const checks = new WeakMap<object, BoundedMap<string, Check>>();
+const maxChecks = 64;
 /** The classes of which an object has answered in this isolate. */
 const working = new WeakSet<object>();
 /** Nearly all calls end sooner. */
@@ -24,9 +33,8 @@ export async function unlessBroken<Result>(target: Target, call: (target: Target
     working.has(namespace) || clientOf(target).lastPosition(target.group) !== undefined;
   const check = async (): Promise<void> => {
     if (hasAnswered()) return;
-    // Nodes that end at the same moment, as in a deploy, start again at the second request.
-    const reason = await failureOf(target);
-    if (reason !== null && reason === (await failureOf(target)) && !hasAnswered()) {
+    const reason = await sharedFailureOf(target);
+    if (reason !== null && !hasAnswered()) {
       failure = new Error(`No node of this object starts. ${reason}`);
       reject(failure);
     }
@@ -39,6 +47,20 @@ export async function unlessBroken<Result>(target: Target, call: (target: Target
   } finally {
     clearTimeout(timer);
   }
+}
+
+/** Concurrent calls share their probes. If these end with their request, the other calls still have their timeouts. */
+function sharedFailureOf(target: Target): Promise<string | null> {
+  const ofClass = checks.get(namespaceOf(target)) ?? new BoundedMap<string, Check>(maxChecks);
+  const running = ofClass.get(target.group);
+  if (running !== undefined && Date.now() < running.untilMs) return running.reason;
+  const reason = failureOf(target)
+    // Nodes that end at the same moment, as in a deploy, start again at the second request.
+    .then(async (first) => (first !== null && first === (await failureOf(target)) ? first : null))
+    .finally(() => ofClass.delete(target.group));
+  ofClass.set(target.group, { reason, untilMs: Date.now() + probeMs });
+  checks.set(namespaceOf(target), ofClass);
+  return reason;
 }
 
 /** Returns the error that the code of all nodes throws; null if one of them does something else. */

@@ -75,7 +75,7 @@ export function stubOf(
   env: object,
   group: string | Promise<string>,
   { timeoutMs: givenMs, consistency = "linearizable" }: ReplicaOptions = {},
-  hasFewCalls = false,
+  { hasFewCalls = false } = {},
 ): ReplicaConnections {
   const timeoutMs = givenMs ?? (hasFewCalls ? nodeTimeoutMs : defaultTimeoutMs);
   const { environment, writes: known } = bindingOf(namespace, env);
@@ -92,7 +92,7 @@ export function stubOf(
         const target = await found;
         const chosen =
           limit === undefined
-            ? fanOut.guard(fanOut.share(target, namespace, group))
+            ? fanOut.guard(target)
             : {
                 ...target,
                 env: { ...environment, RAFT_NODE: limit(namespace) },

@@ -40,6 +40,7 @@ export class Deployment {
   startIsolate(): Isolate {
     const name = `worker${this.isolates.length + 1}`;
     const isolate = new Isolate(name, this.envOf(name), this.runtime.timeline);
+    isolate.isEmbedded = this.isolates.length % 3 === 2;
     this.isolates.push(isolate);
     return isolate;
   }

@@ -25,6 +25,7 @@ export class Invocation {
     const depth = (this.requests.at(-1)?.depth ?? 0) + 1;
     if (depth > limits.depth.value) return Promise.reject(platformError("depth"));
     return new Promise((resolve, reject) => {
+      signal?.throwIfAborted();
       const start = (): void => {
         this.queue.delete(start);
         this.calls += 1;

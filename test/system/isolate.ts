@@ -14,6 +14,8 @@ export class Isolate implements Callee, Server {
   readonly onEnd = new Set<() => void>();
   /** What the platform tells of the place of its requests. */
   cf: object | undefined;
+  /** Whether other code calls the API with a context of its own, so that requests may share their six calls. */
+  isEmbedded = false;
   private readonly app = createApp();
   private readonly env: Env;
   private readonly timeline: Timeline;
@@ -46,6 +48,7 @@ export class Isolate implements Callee, Server {
 
   private async fetch(request: VirtualRequest): Promise<VirtualResponse> {
     Object.assign(request, { cf: this.cf });
+    const context = this.isEmbedded ? ownContext : platformContext;
     return (await this.app.fetch(request as unknown as Request, this.env, context)) as unknown as VirtualResponse;
   }
 
@@ -57,4 +60,5 @@ export class Isolate implements Callee, Server {
 }
 
 /** Work continues after its request, until its isolate ends or the rules of the network end it. */
-const context = { waitUntil: () => {}, passThroughOnException: () => {} } as unknown as ExecutionContext;
+const ownContext = { waitUntil: () => {}, passThroughOnException: () => {} } as unknown as ExecutionContext;
+const platformContext = Object.create(ownContext, { [Symbol.toStringTag]: { value: "ExecutionContext" } });

@@ -1,9 +1,10 @@
-/** Tests concurrent calls of one request to one replicated object. */
+/** Tests concurrent calls of one request to one group. */
 
-import { expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
+import { callContext } from "../../src/support/call-context.ts";
 import { begin, restMs } from "./scenes.ts";
 import { cartClass, User } from "./user.ts";
-import { inWorld } from "./world.ts";
+import { inWorld, type World } from "./world.ts";
 
 const regions = ["weur", "enam", "eeur", "apac"] as const;
 const members = Array.from({ length: 7 }, (_, at) => ({
@@ -11,24 +12,62 @@ const members = Array.from({ length: 7 }, (_, at) => ({
   locationHint: regions[at % 4]!,
   role: "voter",
 }));
-const settings = { map: "A", commitMs: 21, keepLeader: true, nodeClass: cartClass } as const;
+const settings = { map: "A", commitMs: 21, keepLeader: true } as const;
 
-test.each([1, 2, 5])(
-  "twenty calls wake seven voters of which the leader and two others hang, seed %i",
-  async (seed) => {
-    const errors = await inWorld({ ...settings, seed, vars: { RAFT_MEMBERS: members } }, async (world) => {
-      for (const { id, locationHint } of members) world.regions.set(id, locationHint);
-      await begin(world);
+/** The leader is only known while its object is in memory. */
+function prepareHang(world: World, group: string): () => void {
+  const hanging = [...new Set([world.leader(group), "n1", "n2", "n3"])].slice(0, 3);
+  const deliveryOf = world.network.deliveryOf.bind(world.network);
+  return () => {
+    world.network.deliveryOf = (passage) =>
+      hanging.some((id) => (passage.from + passage.to).includes(`/${id}`))
+        ? { kind: "lost", noticedAfterMs: null }
+        : deliveryOf(passage);
+  };
+}
+
+function withSeven<Result>(
+  more: { seed: number; nodeClass?: typeof cartClass },
+  scene: (world: World) => Promise<Result>,
+) {
+  return inWorld({ ...settings, ...more, vars: { RAFT_MEMBERS: members } }, async (world) => {
+    for (const { id, locationHint } of members) world.regions.set(id, locationHint);
+    await begin(world);
+    return await scene(world);
+  });
+}
+
+const crowds: Record<string, (user: User) => Promise<unknown[]>> = {
+  "twenty calls that begin together": (user) => user.addToEach(1, 20),
+  "three hundred calls": (user) => user.addToEach(1, 300),
+  "calls with an await between them": (user) => user.callOften("write"),
+  "stale reads": (user) => user.callOften("stale read"),
+  "calls of a Durable Object": (user) => {
+    // The world restores it.
+    callContext.mayBeObject = () => Promise.resolve(true);
+    return user.callOften("write");
+  },
+};
+
+describe.each([1, 2, 5])("the leader and two others of seven voters hang, seed %i", (seed) => {
+  test.each(Object.keys(crowds))("%s reach a resting object from a new isolate", async (name) => {
+    const errors = await withSeven({ seed, nodeClass: cartClass }, async (world) => {
       await new User(world, "us").addToEach(1);
-      const hanging = [...new Set([world.leader("cart0"), "n1", "n2", "n3"])].slice(0, 3);
+      const hang = prepareHang(world, "cart0");
       await world.sleep(restMs);
-      const deliveryOf = world.network.deliveryOf.bind(world.network);
-      world.network.deliveryOf = (passage) =>
-        hanging.some((id) => (passage.from + passage.to).includes(`/${id}`))
-          ? { kind: "lost", noticedAfterMs: null }
-          : deliveryOf(passage);
-      return await new User(world, "us").addToEach(1, 20);
+      hang();
+      return await crowds[name]!(new User(world, "us"));
     });
     expect(errors).toEqual([]);
-  },
-);
+  });
+
+  test("writes without a key free their calls for the search", async () => {
+    const errors = await withSeven({ seed }, async (world) => {
+      const user = new User(world, "us");
+      await user.callOften("put");
+      prepareHang(world, "default")();
+      return await user.callOften("put");
+    });
+    expect(errors).toEqual([]);
+  });
+});

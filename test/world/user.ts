@@ -1,8 +1,13 @@
 /** A new isolate of the Worker, with a client in the same data center. */
 
+import { ClusterClient } from "../../src/cluster/cluster-client.ts";
+import { StoreClient } from "../../src/cluster/store/store.ts";
+import { groupTarget } from "../../src/cluster/target.ts";
 import type { KeyValueNode } from "../../src/kv-node.ts";
+import { putOperation, single } from "../../src/kv/operations.ts";
 import { replicas } from "../../src/replicated/replicas.ts";
 import { Replicated } from "../../src/replicated/replicated.ts";
+import { pause } from "../../src/support/time.ts";
 import { Client, type Sent } from "../system/client.ts";
 import { Invocation } from "../system/invocation.ts";
 import { Isolate } from "../system/isolate.ts";
@@ -11,8 +16,14 @@ import type { Chain } from "./traced-timeline.ts";
 import type { World } from "./world.ts";
 
 class Cart extends Replicated {
+  static override reads = ["size"];
+
   override onCreate(): void {
     this.sql.exec("CREATE TABLE items (id INTEGER PRIMARY KEY, count INTEGER NOT NULL)");
+  }
+
+  size(): number {
+    return this.sql.exec("SELECT id FROM items").toArray().length;
   }
 
   add(id: number): void {
@@ -40,6 +51,8 @@ export class User {
   private readonly world: World;
   private readonly isolate: Isolate;
   private readonly client: Client;
+  /** As a user of the library has it, without `keepAlive`. */
+  private readonly store: StoreClient;
   private readonly carts: ReturnType<typeof replicas<Cart>>;
 
   constructor(world: World, place: Place) {
@@ -49,6 +62,7 @@ export class User {
     this.isolate = new Isolate(name, env, world.timeline);
     this.isolate.cf = callers[place];
     this.client = new Client(`${place}.client`, this.isolate, world.runtime, []);
+    this.store = new StoreClient(new ClusterClient(), groupTarget(env, "default"));
     this.carts = replicas(env.RAFT_NODE as unknown as DurableObjectNamespace<Cart>, env);
   }
 
@@ -89,6 +103,21 @@ export class User {
       Promise.all(Array.from({ length: count * callsEach }, add)),
     );
     return outcomes.filter((outcome) => typeof outcome === "string");
+  }
+
+  /** Makes twenty calls within the six of one request, with an `await` between them. Returns the errors. */
+  async callOften(kind: "write" | "stale read" | "put"): Promise<unknown[]> {
+    const { timeline } = this.world;
+    const call = {
+      write: () => this.carts.get("cart0").add(1),
+      "stale read": () => this.carts.get("cart0", { consistency: "stale" }).size(),
+      put: () => this.store.txn(single(putOperation({ key: Uint8Array.of(107), value: Uint8Array.of(49) }))),
+    }[kind];
+    timeline.current = this.isolate.actor;
+    const outcomes = await timeline.request.run(new Invocation(), () =>
+      Promise.allSettled(Array.from({ length: 20 }, (_, at) => pause(at).then<unknown>(call))),
+    );
+    return outcomes.flatMap((outcome) => (outcome.status === "rejected" ? [outcome.reason] : []));
   }
 
   /** Replaces a node of that object. */

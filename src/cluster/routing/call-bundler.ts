@@ -168,7 +168,23 @@ function awaitAnswer({ timeoutMs }: NodeCall): Pick<WaitingCall, "settle"> & { a
   return { answer: answer.finally(() => clearTimeout(timer)), settle };
 }
 
-function isBundled({ path, consistency, body, timeoutMs, sinceIndex, hasFewCalls }: NodeCall): boolean {
+/** Whether this call to a leader would travel with those that begin at the same time. */
+export async function wouldBundle(
+  { path, body }: Pick<NodeCall, "path" | "body">,
+  keepAlive: NodeCall["keepAlive"],
+): Promise<boolean> {
+  const isEligible = keepAlive !== undefined && isBundled({ path, body, consistency: "linearizable", timeoutMs: 0 });
+  return isEligible && (await keepAlive.mayBeObject?.()) !== true;
+}
+
+function isBundled({
+  path,
+  consistency,
+  body,
+  timeoutMs,
+  sinceIndex,
+  hasFewCalls,
+}: Omit<NodeCall, "env" | "group">): boolean {
   if (sinceIndex !== undefined) return false;
   const isKnown = path === internalPath.propose || (path === internalPath.query && consistency === "linearizable");
   const maxBytes = hasFewCalls === true ? maxBatchBytes : maxBundledBytes;

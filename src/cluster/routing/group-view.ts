@@ -2,8 +2,10 @@
 
 import type { MemberSpecification } from "../../protocol/calls.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
+import { Waiters } from "../../support/waiters.ts";
 import { CallBundler } from "./call-bundler.ts";
 import { CallWindow } from "./call-window.ts";
+import { FirstCalls } from "./first-calls.ts";
 import type { CallResult, Position } from "./node-call.ts";
 
 /** The members of a group at `index`, up to which the reporting node had applied the log. */
@@ -22,6 +24,8 @@ const sameMs = 20;
 /** An overloaded leader has work for longer than this, so it does not run out of work during the pause. */
 const overloadPauseMs = 100;
 const maxDiscoveries = 4;
+/** Each has ten timers a second while it is late. Thousands of those would keep their isolate from the responses. */
+const maxWatchingCalls = 24;
 const maxSilentNodes = 16;
 /** After a quorum read has failed, reads go to the leader for this time. */
 const quorumPauseMs = 10_000;
@@ -51,6 +55,10 @@ type OccasionalCall = keyof typeof pausesMs;
 
 export class GroupView {
   readonly bundler = new CallBundler();
+  /** Woken when a leader is named, or a node responds that was not trusted. */
+  readonly searches = new Waiters();
+  /** The calls for a status that wait for another one. Woken when a call ends. */
+  readonly inquiries = new Waiters();
   /** See `OpenCalls`. All searches of a node share these, because they share its calls. */
   openCalls: Map<string, Promise<CallResult>> | undefined;
   /** From the last response. */
@@ -69,6 +77,9 @@ export class GroupView {
   /** For each node, when its last prompt response arrived. */
   private readonly heardAtMs = new BoundedMap<string, number>(maxSilentNodes);
   private readonly windows = new BoundedMap<string, CallWindow>(maxSilentNodes);
+  private readonly firstCalls = new BoundedMap<string, FirstCalls>(maxSilentNodes);
+  private crowd = 0;
+  private crowdSinceMs = 0;
   private reportsEndMs = Number.NEGATIVE_INFINITY;
   /** When each kind of call in `pausesMs` was last made. */
   private readonly madeAtMs: Partial<Record<OccasionalCall, number>> = {};
@@ -76,7 +87,7 @@ export class GroupView {
   private readonly quorumRead = { runsUntilMs: 0, pausedUntilMs: 0 };
   private regionsReadAtMs = Number.NEGATIVE_INFINITY;
   /** The platform may drop a request whose client has left. Its discovery then counts until its deadline. */
-  private discoveries: readonly { readonly untilMs: number }[] = [];
+  private discoveries: readonly { readonly untilMs: number; readonly aloneUntilMs: number }[] = [];
 
   /** Records the position in a response, unless a later term is known. */
   see(position: Position): void {
@@ -85,7 +96,14 @@ export class GroupView {
     // A node that a recovery has excluded may still respond, and its old group may even have a later term.
     if (since < 0 || (since === 0 && Number(position.term) < Number(known.term))) return;
     this.position = position;
+    if (position.leader !== null && position.leader !== this.leader) this.wakeSearches();
     this.leader = position.leader;
+  }
+
+  /** The call that has searched goes first, so that calls which began together usually keep their order. */
+  private wakeSearches(): void {
+    if (this.searches.size > 0 && this.discoveries.length > 0) setTimeout(() => this.searches.wake(), 0);
+    else this.searches.wake();
   }
 
   seeEpoch(epoch: number): void {
@@ -130,8 +148,25 @@ export class GroupView {
     return recorded;
   }
 
+  /** Counts a call to the leader. Returns whether so many others have just begun that they will notice its failure. */
+  joinCrowd(): boolean {
+    const nowMs = Date.now();
+    if (Math.abs(nowMs - this.crowdSinceMs) > maxSilenceMs) [this.crowdSinceMs, this.crowd] = [nowMs, 0];
+    this.crowd += 1;
+    return this.crowd > maxWatchingCalls;
+  }
+
   windowOf(node: string): CallWindow {
     return this.windows.ensure(node, () => new CallWindow());
+  }
+
+  firstCallsOf(node: string): FirstCalls {
+    return this.firstCalls.ensure(node, () => new FirstCalls());
+  }
+
+  /** Whether a node gets any number of calls, see `FirstCalls`. */
+  trusts(node: string): boolean {
+    return this.firstCalls.get(node)?.hasResponded === true && !this.doubts(node);
   }
 
   /** Call it when any call begins, and its result when the node has responded. */
@@ -146,6 +181,8 @@ export class GroupView {
   }
 
   ended(node: string, hasResponded: boolean): void {
+    if (hasResponded && !this.trusts(node)) this.wakeSearches();
+    if (hasResponded) this.firstCalls.get(node)?.responded();
     if (hasResponded) this.silentSinceMs.delete(node);
     else this.silentSinceMs.set(node, Number.NEGATIVE_INFINITY);
   }
@@ -235,12 +272,15 @@ export class GroupView {
    * Runs a search for the leader, unless enough are running. Each search calls all nodes. Without a leader, thousands of
    * requests would repeat that several times a second, and keep the nodes from their election. So the others pause, and then
    * see what the searches have found. No request waits for another one's calls, because these end with that request.
+   *
+   * @param aloneMs for how long no further search begins whose caller may have the same six calls
    */
-  async discover<Found>(timeoutMs: number, search: () => Promise<Found>, isAlone = false): Promise<Found | undefined> {
+  async discover<Found>(timeoutMs: number, search: () => Promise<Found>, aloneMs = 0): Promise<Found | undefined> {
     const nowMs = Date.now();
     const running = this.discoveries.filter(({ untilMs }) => untilMs > nowMs);
-    if (running.length >= (isAlone ? 1 : maxDiscoveries)) return undefined;
-    const own = { untilMs: nowMs + timeoutMs };
+    if (running.length >= maxDiscoveries || running.some(({ aloneUntilMs }) => aloneMs > 0 && aloneUntilMs > nowMs))
+      return undefined;
+    const own = { untilMs: nowMs + timeoutMs, aloneUntilMs: nowMs + aloneMs };
     this.discoveries = [...running, own];
     try {
       return await search();

@@ -9,13 +9,14 @@ import {
   type MemberSpecification,
   type ReadBounds,
 } from "../../protocol/calls.ts";
-import { Backoff, Deadline, pause } from "../../support/time.ts";
+import { Deadline, pause } from "../../support/time.ts";
 import { ApiError, type ErrorCode, type ErrorDetails, rateExceeded, sentenceOf, type Terms } from "../errors.ts";
 import { askMonitor } from "../health/monitor.ts";
 import type { Target } from "../target.ts";
 import { Attempts } from "./attempts.ts";
 import { askForLeader, type Discovered, type OpenCalls } from "./discovery.ts";
-import { firstDiscoveryMs, type GroupView, maxDiscoveryMs } from "./group-view.ts";
+import { mayShareCalls } from "./first-calls.ts";
+import { firstDiscoveryMs, type GroupView, maxDiscoveryMs, promptMs } from "./group-view.ts";
 import { maySearch } from "./inquiries.ts";
 import {
   type CallResult,
@@ -29,6 +30,7 @@ import {
 import { nodeCall, type NodeClient, statusCall } from "./node-client.ts";
 import type { PlatformRefusal } from "./platform-refusals.ts";
 import { type Failure, failureMessages, type FinalError, handlingOf, overloadedSentence } from "./refusals.ts";
+import { SearchPauses } from "./search-pauses.ts";
 import { readingPaths } from "./sent-writes.ts";
 
 /** A call to the leader. */
@@ -50,12 +52,6 @@ export interface LeaderCall {
 
 /** Calls also fail in a healthy region. So a suspected leader gets so many more before a request asks for an election. */
 const leaderChances = 2;
-const firstBackoffMs = 10;
-/** An election after a crash or a restart takes some 200 ms. */
-const maxBackoffMs = 80;
-/** A long search pauses for this share of the time that has passed, up to `maxLateBackoffMs`. */
-const backoffShare = 1 / 8;
-const maxLateBackoffMs = 1000;
 /** If a search takes longer, the cause may be more than an election. */
 const maxElectionMs = 2000;
 /** The time of two discoveries that no node answers. The third would take longer than both. */
@@ -74,6 +70,7 @@ const maxPatienceMs = 60_000;
 
 export class LeaderSearch {
   readonly target: Target;
+  readonly pauses: SearchPauses;
   failure: Failure = "unavailable";
   /** Whether a node that `failedNode` was told of has used up the time of its attempt. */
   hasTimedOut = false;
@@ -101,7 +98,6 @@ export class LeaderSearch {
   private ambiguous = false;
   /** How many leaders were called without a pause. */
   private hops = 0;
-  private readonly backoff = new Backoff(firstBackoffMs, maxBackoffMs);
   private patienceMs = firstDiscoveryMs;
   private readonly openCalls: OpenCalls = new Map();
   private readonly deadline: Deadline;
@@ -117,6 +113,7 @@ export class LeaderSearch {
     this.target = target;
     this.call = call;
     this.deadline = new Deadline(target.timeoutMs);
+    this.pauses = new SearchPauses(() => this.view, target, this.deadline);
     this.attemptLimitMs *= 2 ** (call.timeouts ?? 0);
     const isLong = isProposal(call.path) && (call.body?.length ?? 0) >= longWriteBytes;
     if (isLong && routesWith(target.env, "repeatWrites")) this.attemptLimitMs *= patienceFactor;
@@ -165,7 +162,7 @@ export class LeaderSearch {
 
   /** Present if calls are scarce. Then one search runs at a time, and none risks a call on a presumed leader. */
   private get sharedCalls(): OpenCalls | undefined {
-    return this.target.hasFewCalls === true ? (this.view.openCalls ??= new Map()) : this.target.openCalls;
+    return this.target.hasFewCalls === true ? (this.view.openCalls ??= new Map()) : undefined;
   }
 
   /** The node for the next attempt, if one is known. Only a call that may be repeated can risk a leader that has failed unnoticed. */
@@ -195,9 +192,11 @@ export class LeaderSearch {
    * down.
    */
   discover(): Promise<MemberSpecification | undefined> {
+    this.pauses.isBehindOthers = true;
     if (!maySearch()) return Promise.resolve(undefined);
     const shared = this.sharedCalls;
     const search = async (): Promise<MemberSpecification | undefined> => {
+      this.pauses.isBehindOthers = false;
       const { witnesses } = this;
       this.witnesses = [];
       if (this.suspect !== null && witnesses.length > 0) await this.replaceSuspect(witnesses);
@@ -230,7 +229,8 @@ export class LeaderSearch {
       this.suspect = former === undefined ? found.silent : null;
       return undefined;
     };
-    return this.view.discover(2 * this.discoveryMs, search, shared !== undefined);
+    const aloneMs = shared === undefined ? (mayShareCalls(this.target) ? promptMs : 0) : Infinity;
+    return this.view.discover(2 * this.discoveryMs, search, aloneMs);
   }
 
   /** Gets a lost leader replaced while this search goes on. Its own attempts report what fails. */
@@ -454,10 +454,7 @@ export class LeaderSearch {
       this.hops += 1;
       return;
     }
-    const { passedMs } = this;
-    const waitMs = this.backoff.nextMs(Math.min(maxLateBackoffMs, Math.max(maxBackoffMs, passedMs * backoffShare)));
-    if (this.remainingMs <= waitMs) throw this.exhausted();
-    await pause(waitMs);
+    if (!(await this.pauses.backOff())) throw this.exhausted();
   }
 
   /** The error of a request that ends without a result. */

@@ -23,6 +23,8 @@ export interface KeepAlive {
   (work: Promise<unknown>): void;
   /** Whether the caller may run in a Durable Object. Missing: it runs in a Worker. */
   readonly mayBeObject?: () => Promise<boolean>;
+  /** Whether the caller has the six calls of its request to itself, as a request to the HTTP API has. */
+  readonly isSoleCaller?: boolean;
 }
 
 /** The state of a node when it responded. The headers of the internal calls have the same names. */
@@ -130,6 +132,8 @@ export interface NodeCall {
   readonly rate?: string | undefined;
   /** How long to wait for the response. */
   readonly timeoutMs: number;
+  /** Ends a call that travels alone before that time. */
+  readonly signal?: AbortSignal;
   readonly keepAlive?: KeepAlive | undefined;
   readonly memory?: AnswerHolder | undefined;
 }

@@ -6,11 +6,12 @@ import { type Location, locationOf, remoteness } from "../../support/distances.t
 import { encodeJson, parseJson } from "../../protocol/json.ts";
 import { type DeletedRefusal, epochOf, memberRecord, regionalRecord } from "../../protocol/membership.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
-import { pause } from "../../support/time.ts";
+import { Deadline, pause } from "../../support/time.ts";
 import { logAccess } from "../access/log.ts";
 import { ApiError } from "../errors.ts";
 import type { Target } from "../target.ts";
 import { Turns } from "./call-window.ts";
+import { mayShareCalls } from "./first-calls.ts";
 import { firstDiscoveryMs, GroupView, maxDiscoveryMs, maxReports, maxSilenceMs, promptMs } from "./group-view.ts";
 import { isOneTooMany, shareOfSearch, withReportMemory } from "./inquiries.ts";
 import { type CallResult, type NodeCall, type Opening, type Position, statusIn } from "./node-call.ts";
@@ -20,6 +21,17 @@ import { probeNominee } from "./nominee-probe.ts";
 export interface NodeAttempt {
   readonly member: MemberSpecification;
   readonly attempt: CallResult;
+}
+
+interface AwaitedCall {
+  readonly isRepeatable: boolean;
+  readonly isWrite: boolean;
+  /** Whether another attempt follows after a few seconds in any case. */
+  readonly endsSoon: boolean;
+  /** Whether it is a first attempt without a limit of its own. Six of them would keep their request from finding a successor. */
+  readonly hasAllTime: boolean;
+  /** Ends the call when it is no longer awaited, if other calls may need its place among the six. */
+  readonly slot: AbortController | undefined;
 }
 
 interface RecordSearch {
@@ -37,6 +49,8 @@ const successorPollMs = 100;
 const firstReportMs = maxSilenceMs + 5;
 /** A deposed leader soon learns the outcome of its writes from its successor. One that was also removed never does. */
 const maxDeposedMs = 2500;
+
+const timedOut: CallResult = { kind: "unreachable", reason: "timeout" };
 
 /** The first call to an object decides where it runs, so each call names the region. */
 export const regionalRecords = regions.map((region): MemberSpecification => {
@@ -132,7 +146,32 @@ export class NodeClient {
     target.keepAlive?.(this.call(member, statusCall({ ...target, memory: undefined }, maxDiscoveryMs)));
   }
 
-  async call(member: MemberSpecification, call: NodeCall): Promise<CallResult> {
+  call(member: MemberSpecification, call: NodeCall): Promise<CallResult> {
+    return this.isHeld(member, call) ? this.callLater(member, call) : this.callNow(member, call);
+  }
+
+  /** See `FirstCalls`. A search holds its other calls itself, because it can choose another node. */
+  private isHeld({ id }: MemberSpecification, call: NodeCall): boolean {
+    if (call.path !== internalPath.status || !mayShareCalls(call)) return false;
+    const view = this.view(call);
+    return !view.trusts(id) && view.firstCallsOf(id).openForMs("status", 1) !== undefined;
+  }
+
+  /** The call outlasts its caller's timeout by the time that it has waited, or a distant node would seem silent. */
+  private async callLater(member: MemberSpecification, call: NodeCall): Promise<CallResult> {
+    const deadline = new Deadline(call.timeoutMs);
+    while (this.isHeld(member, call)) {
+      await this.view(call).inquiries.wait(Math.min(promptMs, deadline.timeoutMs));
+      if (deadline.remainingMs <= 0) return timedOut;
+    }
+    const { promise, resolve, reject } = Promise.withResolvers<CallResult>();
+    const timer = setTimeout(() => resolve(timedOut), deadline.timeoutMs);
+    const sent = this.callNow(member, { ...call, memory: undefined }).then(resolve, reject);
+    call.keepAlive?.(sent);
+    return await promise.finally(() => clearTimeout(timer));
+  }
+
+  private async callNow(member: MemberSpecification, call: NodeCall): Promise<CallResult> {
     const startMs = Date.now();
     // A request that waited for its next answer while it holds the last one could wait for itself.
     call.memory?.holdAnswer(undefined);
@@ -140,11 +179,15 @@ export class NodeClient {
     view.called(member.id, startMs);
     const [isUnheard, isLossy] = [view.isUnheard(member.id, startMs), view.isLossy(member.id, startMs)];
     const responded = view.beginCall(member.id);
+    const firstCalls = call.keepAlive?.isSoleCaller === true ? undefined : view.firstCallsOf(member.id);
+    firstCalls?.began(call);
     const attempt = await this.send(
       member,
       isUnheard || isLossy ? { ...call, isUnheard, isLossy, ...(isLossy && { from: this.location }) } : call,
     );
     if ("position" in attempt) responded();
+    firstCalls?.ended(call, attempt);
+    view.inquiries.wake();
     if (attempt.kind === "answer" && attempt.nominee !== undefined) {
       call.keepAlive?.(probeNominee(view.bundler, call, member, attempt.nominee));
     }
@@ -156,17 +199,23 @@ export class NodeClient {
     if (call.path === internalPath.status && attempt.kind === "answer") {
       view.measured(member.id, Date.now() - startMs);
     }
-    this.learn(member.id, attempt, call, startMs);
+    const isTimeout = attempt.kind === "unreachable" && attempt.reason === "timeout";
+    if (!isTimeout || !this.isServing(member, call)) this.learn(member.id, attempt, call, startMs);
     // A node that knows only of the deletion of an earlier group has nothing to say about this one.
     const isOutdated = call.path === internalPath.status && (deletedEpochIn(attempt) ?? view.epoch) < view.epoch;
     return isOutdated ? { kind: "unreachable", reason: "empty" } : attempt;
+  }
+
+  /** See `FirstCalls.isServing`. */
+  private isServing({ id }: MemberSpecification, caller: NodeCall | Target): boolean {
+    return mayShareCalls(caller) && this.view(caller).firstCallsOf(id).isServing;
   }
 
   /** Makes a call within the limits of searches. */
   private async send(member: MemberSpecification, call: NodeCall): Promise<CallResult> {
     if (isOneTooMany(call)) {
       await pause(Math.min(call.timeoutMs, promptMs));
-      return { kind: "unreachable", reason: "timeout" };
+      return timedOut;
     }
     const share = shareOfSearch(call);
     const result = await this.view(call).bundler.call(member, call);
@@ -209,22 +258,28 @@ export class NodeClient {
     target: Target,
     leader: MemberSpecification,
     sent: Promise<CallResult>,
-    { isRepeatable, isWrite }: { readonly isRepeatable: boolean; readonly isWrite: boolean },
+    { isRepeatable, isWrite, endsSoon, hasAllTime, slot }: AwaitedCall,
   ): Promise<CallResult> {
+    if (endsSoon && target.keepAlive?.isSoleCaller !== true && this.view(target).joinCrowd()) return await sent;
     const report = (): Promise<void> => this.reportIfInDoubt(target, leader);
     const keep = (work: Promise<void>): void => target.keepAlive?.(work);
     const { promise: ended, resolve, reject } = Promise.withResolvers<CallResult>();
+    const leave = (): void => {
+      slot?.abort(new DOMException("Another call needed its slot.", "TimeoutError"));
+      resolve(timedOut);
+    };
     const sentAt = this.view(target).position;
     const untilMs = Date.now() + maxDeposedMs;
     const awaitSuccessor = (): void => {
       const view = this.view(target);
-      if (view.may("checkLeader")) keep(this.check(target, leader).then(report));
+      if (!this.isServing(leader, target) && view.may("checkLeader")) keep(this.check(target, leader).then(report));
       const isReplaced = view.doubts(leader.id) && this.knownLeader(target) !== undefined;
       const hasSteppedDown = view.position?.node === leader.id && view.position.leader === null;
       const isDeposed = hasSteppedDown || Number(view.position?.term) > Number(sentAt?.term);
+      const isBlocked = hasAllTime && slot !== undefined && this.members(target).every(({ id }) => view.doubts(id));
       // A read ends with the time of its attempt, and its next one knows the successor.
-      const isOver = isWrite && (isReplaced || (isDeposed && Date.now() >= untilMs));
-      if (isOver) resolve({ kind: "unreachable", reason: "timeout" });
+      const isOver = isWrite && (isReplaced || ((isDeposed || isBlocked) && Date.now() >= untilMs));
+      if (isOver) leave();
       else timer = setTimeout(awaitSuccessor, successorPollMs);
     };
     const late = (): void => {
@@ -236,7 +291,7 @@ export class NodeClient {
       timer = setTimeout(late, promptMs - firstReportMs);
     }, firstReportMs);
     const leaveIfSilent = (): void => {
-      if (this.view(target).doubts(leader.id)) resolve({ kind: "unreachable", reason: "timeout" });
+      if (this.view(target).doubts(leader.id)) leave();
     };
     const isPresumed = this.view(target).leader !== leader.id && isRepeatable;
     const presumption = isPresumed ? setTimeout(leaveIfSilent, firstDiscoveryMs) : undefined;
@@ -262,7 +317,7 @@ export class NodeClient {
   private async check(target: Target, leader: MemberSpecification): Promise<void> {
     if (this.view(target).doubts(leader.id)) return;
     const call = statusCall({ ...target, memory: undefined }, promptMs);
-    const others = this.members(target).filter(({ id, role }) => id !== leader.id && role === "voter");
+    const others = this.witnessesOf(target, leader).filter(({ id, role }) => id !== leader.id && role === "voter");
     // A leader that has lost its peers responds, and only they know its successor.
     const asked = this.call(leader, call);
     target.keepAlive?.(this.callEach(others, { ...call, doubted: leader.id }));
@@ -276,13 +331,20 @@ export class NodeClient {
     // During an election the nodes name no leader. A waiting write learns the successor only from these calls.
     for (let round = 0; round < maxReports && (view.leader ?? leader.id) === leader.id; round += 1) {
       if (!view.doubts(leader.id)) return void (await this.call(leader, call));
-      const reported = this.callEach(this.members(target), { ...call, doubted: leader.id });
+      const reported = this.callEach(this.witnessesOf(target, leader), { ...call, doubted: leader.id });
       const [asked] = await Promise.all([reported, pause(promptMs)]);
       // The group may have grown since this isolate learned its members.
       if (round > 0 && asked.every(({ attempt }) => attempt.kind === "unreachable")) {
         await this.askRecorded({ ...target, memory: undefined }, promptMs);
       }
     }
+  }
+
+  /** The leader and the nodes to ask about it. Calls to a silent minority would delay the other calls of their request. */
+  private witnessesOf(target: Target, leader: MemberSpecification): readonly MemberSpecification[] {
+    const members = this.members(target);
+    const heard = members.filter(({ id }) => id === leader.id || !this.view(target).doubts(id));
+    return mayShareCalls(target) && 2 * heard.length > members.length ? heard : members;
   }
 
   callEach(members: readonly MemberSpecification[], call: NodeCall): Promise<NodeAttempt[]> {

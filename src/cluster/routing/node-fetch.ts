@@ -76,7 +76,8 @@ export function fetchNode(member: MemberSpecification, call: NodeCall, request: 
   const stub = inJurisdiction(call.env).RAFT_NODE.getByName(objectName(call.group, member.id), options);
   const ownPath = call.sinceIndex === undefined ? call.path : internalPath.proposeAgain;
   const { path = ownPath, method = "POST", headers, body = null } = request;
-  const signal = request.signal ?? AbortSignal.timeout(Math.max(1, call.timeoutMs));
+  const timeout = request.signal ?? AbortSignal.timeout(Math.max(1, call.timeoutMs));
+  const signal = call.signal === undefined ? timeout : AbortSignal.any([timeout, call.signal]);
   const { maxStalenessMs, minIndex } = call.bounds ?? {};
   const all: Record<string, string> = {};
   all[internalHeader.group] = call.group;

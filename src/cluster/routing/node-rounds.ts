@@ -7,6 +7,8 @@ import { isOverloaded, type Unserved } from "./node-call.ts";
 interface NodeRounds<Served> {
   /** Whether a node may have to hear from the leader before it serves the call. */
   readonly needsLeader: boolean;
+  /** A stream stays with its node, so another call that is late does not send it to a distant one. */
+  readonly opensStream?: boolean;
   /** The nodes of the next round, in their order. */
   members(): Promise<readonly MemberSpecification[]> | readonly MemberSpecification[];
   call(member: MemberSpecification): Promise<Served | Unserved>;
@@ -25,7 +27,13 @@ export async function callInTurn<Served extends { readonly kind: "answer" | "ope
     const failures: Unserved[] = [];
     let rest = [...(await rounds.members())];
     let [isChecked, isCrowded] = [false, false];
-    for (let member = rest.shift(); member !== undefined; member = rest.shift()) {
+    while (rest.length > 0) {
+      const held = rounds.opensStream === true ? undefined : search.pauses.heldAmong(rest);
+      if (held !== undefined) {
+        await search.pauses.awaitNode(held);
+        continue;
+      }
+      const member = rest.shift() as MemberSpecification;
       if (!search.admits(member)) {
         isCrowded = true;
         continue;

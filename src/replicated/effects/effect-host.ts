@@ -23,7 +23,7 @@ export function effectHost(env: Env, group: string, budget: CallBudget, leads: (
     for (const backoff = new Backoff(firstPauseMs, maxPauseMs); leads();) {
       try {
         // Another node may lead by now, so this goes the way of all commands.
-        await propose(groupTarget(env, group), command);
+        await propose({ ...groupTarget(env, group), hasFewCalls: true }, command);
         return true;
       } catch {
         await backoff.wait();

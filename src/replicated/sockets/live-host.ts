@@ -13,7 +13,7 @@ import type { Clients } from "../replicated-class.ts";
 /** @param object the name of the node's object */
 export function liveClients(env: Env, object: string): Clients {
   const [group = "", node = ""] = object.split("/");
-  const target = (): Target => groupTarget(env, group);
+  const target = (): Target => ({ ...groupTarget(env, group), hasFewCalls: true });
   const calls = new ClientCalls({ callAll: (made) => callAll(target(), made) });
   const propose = async (command: Uint8Array): Promise<number | null> => {
     try {

@@ -1,0 +1,65 @@
+/** Keeps a node that hangs from filling the six calls of a request that uses its group several times at once. */
+
+import { internalPath, maxAttemptMs } from "../../protocol/calls.ts";
+import type { CallResult, NodeCall } from "./node-call.ts";
+
+/** For so long after a response, a node gets any number of calls. */
+const trustedForMs = 3000;
+const servingForMs = 1000;
+/** The others wait no longer for a call, which may be lost or have ended with its request. */
+const maxHeldMs = { status: 1000, other: maxAttemptMs } as const;
+
+type Kind = keyof typeof maxHeldMs;
+
+const none: Readonly<Record<Kind, readonly number[]>> = { status: [], other: [] };
+
+/** Whether the caller's request or object may be making other calls. A node has its `CallBudget` for that. */
+export function mayShareCalls({ keepAlive, hasFewCalls }: Pick<NodeCall, "keepAlive" | "hasFewCalls">): boolean {
+  return hasFewCalls !== true && keepAlive?.isSoleCaller !== true;
+}
+
+/**
+ * The platform does not tell which calls belong to one request. So until a node has responded, further calls of the whole isolate
+ * wait for the first ones, outside of the platform's queue. A status waits only for a status, because other calls can be long.
+ */
+export class FirstCalls {
+  private respondedAtMs = Number.NEGATIVE_INFINITY;
+  private servedAtMs = Number.NEGATIVE_INFINITY;
+  /** When the latest two calls of each kind began, if none has ended since. The newest comes first. */
+  private beganAtMs = none;
+
+  get hasResponded(): boolean {
+    return Date.now() - this.respondedAtMs < trustedForMs;
+  }
+
+  /** Whether it has just served a call. Another one that is late has then probably waited in the queue of its own request. */
+  get isServing(): boolean {
+    return Date.now() - this.servedAtMs < servingForMs;
+  }
+
+  /** How long so many calls have been open. Undefined if fewer are, or if they no longer count. */
+  openForMs(kind: Kind, calls: 1 | 2): number | undefined {
+    const passedMs = Date.now() - (this.beganAtMs[kind][calls - 1] ?? Number.NEGATIVE_INFINITY);
+    return passedMs < maxHeldMs[kind] ? passedMs : undefined;
+  }
+
+  began(call: NodeCall): void {
+    const kind = kindOf(call);
+    this.beganAtMs = { ...this.beganAtMs, [kind]: [Date.now(), ...this.beganAtMs[kind].slice(0, 1)] };
+  }
+
+  ended(call: NodeCall, result: CallResult): void {
+    if (result.kind === "answer" && kindOf(call) === "other") this.servedAtMs = Date.now();
+    if ("position" in result) return;
+    this.beganAtMs = { ...this.beganAtMs, [kindOf(call)]: [] };
+  }
+
+  responded(): void {
+    this.respondedAtMs = Date.now();
+    this.beganAtMs = none;
+  }
+}
+
+function kindOf({ path }: NodeCall): Kind {
+  return path === internalPath.status ? "status" : "other";
+}
