@@ -145,8 +145,8 @@ export class ClusterClient {
     if (nodes.readMethods === undefined && nodes.view(target).position === undefined) {
       const search = new LeaderSearch(nodes, target, readCall(internalPath.query, null));
       await search.discover();
-      if (search.pauses.isBehindOthers)
-        await nodes.view(target).searches.wait(Math.min(firstDiscoveryMs, target.timeoutMs / 4));
+      const waitMs = Math.min(firstDiscoveryMs, target.timeoutMs / 4);
+      if (search.pauses.isBehindOthers) await nodes.view(target).searches.wait(target, waitMs);
     }
     return nodes.readMethods?.includes(method) ?? true;
   }

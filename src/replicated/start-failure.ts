@@ -1,5 +1,6 @@
 /** Tells a caller why the constructor of a class throws, whose nodes would otherwise merely seem unreachable. */
 
+import { Waiters } from "../cluster/routing/waiters.ts";
 import type { Target } from "../cluster/target.ts";
 import { objectName } from "../protocol/calls.ts";
 import { BoundedMap } from "../support/bounded-map.ts";
@@ -7,7 +8,8 @@ import { namespaceOf, probe } from "./fan-out.ts";
 import { clientOf } from "./object-calls.ts";
 
 interface Check {
-  readonly reason: Promise<string | null>;
+  reason: string | null;
+  readonly waiters: Waiters;
   readonly untilMs: number;
 }
 
@@ -49,18 +51,23 @@ export async function unlessBroken<Result>(target: Target, call: (target: Target
   }
 }
 
-/** Concurrent calls share their probes. If these end with their request, the other calls still have their timeouts. */
-function sharedFailureOf(target: Target): Promise<string | null> {
+/** Concurrent calls share their probes. */
+async function sharedFailureOf(target: Target): Promise<string | null> {
   const ofClass = checks.get(namespaceOf(target)) ?? new BoundedMap<string, Check>(maxChecks);
   const running = ofClass.get(target.group);
-  if (running !== undefined && Date.now() < running.untilMs) return running.reason;
-  const reason = failureOf(target)
-    // Nodes that end at the same moment, as in a deploy, start again at the second request.
-    .then(async (first) => (first !== null && first === (await failureOf(target)) ? first : null))
-    .finally(() => ofClass.delete(target.group));
-  ofClass.set(target.group, { reason, untilMs: Date.now() + probeMs });
+  if (running !== undefined && Date.now() < running.untilMs) {
+    await running.waiters.wait(target, 2 * probeMs);
+    return running.reason;
+  }
+  const check: Check = { reason: null, waiters: new Waiters(), untilMs: Date.now() + probeMs };
+  ofClass.set(target.group, check);
   checks.set(namespaceOf(target), ofClass);
-  return reason;
+  // Nodes that end at the same moment, as in a deploy, start again at the second request.
+  const first = await failureOf(target);
+  if (first !== null && first === (await failureOf(target))) check.reason = first;
+  ofClass.delete(target.group);
+  check.waiters.wake();
+  return check.reason;
 }
 
 /** Returns the error that the code of all nodes throws; null if one of them does something else. */

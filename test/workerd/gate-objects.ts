@@ -95,6 +95,10 @@ export class Gate extends DurableObject<GateEnv> {
     return count;
   }
 
+  async addWhileBlocking(cart: string): Promise<void> {
+    await this.ctx.blockConcurrencyWhile(() => cartOf(cart).add("blocked", 1));
+  }
+
   /** The names of durable writes. */
   written(): string[] {
     return this.ctx.storage.sql

@@ -136,6 +136,12 @@ test("the answers of a replicated object pass their caller's input gate one by o
   expect(new Set(counts).size).toBe(30);
 });
 
+test("objects that wait for the search of another stay within their blockConcurrencyWhile", async () => {
+  const gates = Array.from({ length: 6 }, (_, at) => GATE.getByName(`blocking${at}`));
+  await Promise.all(gates.map(async (gate) => await gate.addWhileBlocking("blocked")));
+  expect(await cartOf("blocked").total()).toBe(6);
+});
+
 test("only a Worker is known not to be an object", async () => {
   const worker = Reflect.get(exports, "Gateless") as Service<Gateless>;
   expect([await worker.mayBeObject(), await GATE.getByName("known").mayBeObject()]).toEqual([false, true]);

@@ -42,10 +42,10 @@ const crowds: Record<string, (user: User) => Promise<unknown[]>> = {
   "three hundred calls": (user) => user.addToEach(1, 300),
   "calls with an await between them": (user) => user.callOften("write"),
   "stale reads": (user) => user.callOften("stale read"),
-  "calls of a Durable Object": (user) => {
+  "ten calls of a Durable Object, which travel alone,": (user) => {
     // The world restores it.
     callContext.mayBeObject = () => Promise.resolve(true);
-    return user.callOften("write");
+    return user.callOften("write", 10);
   },
 };
 

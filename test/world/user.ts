@@ -105,8 +105,8 @@ export class User {
     return outcomes.filter((outcome) => typeof outcome === "string");
   }
 
-  /** Makes twenty calls within the six of one request, with an `await` between them. Returns the errors. */
-  async callOften(kind: "write" | "stale read" | "put"): Promise<unknown[]> {
+  /** Makes calls within the six of one request, with an `await` between them. Returns the errors. */
+  async callOften(kind: "write" | "stale read" | "put", length = 20): Promise<unknown[]> {
     const { timeline } = this.world;
     const call = {
       write: () => this.carts.get("cart0").add(1),
@@ -115,7 +115,7 @@ export class User {
     }[kind];
     timeline.current = this.isolate.actor;
     const outcomes = await timeline.request.run(new Invocation(), () =>
-      Promise.allSettled(Array.from({ length: 20 }, (_, at) => pause(at).then<unknown>(call))),
+      Promise.allSettled(Array.from({ length }, (_, at) => pause(at).then<unknown>(call))),
     );
     return outcomes.flatMap((outcome) => (outcome.status === "rejected" ? [outcome.reason] : []));
   }

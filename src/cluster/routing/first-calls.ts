@@ -29,17 +29,17 @@ export class FirstCalls {
   private beganAtMs = none;
 
   get hasResponded(): boolean {
-    return Date.now() - this.respondedAtMs < trustedForMs;
+    return ageOf(this.respondedAtMs) < trustedForMs;
   }
 
   /** Whether it has just served a call. Another one that is late has then probably waited in the queue of its own request. */
   get isServing(): boolean {
-    return Date.now() - this.servedAtMs < servingForMs;
+    return ageOf(this.servedAtMs) < servingForMs;
   }
 
   /** How long so many calls have been open. Undefined if fewer are, or if they no longer count. */
   openForMs(kind: Kind, calls: 1 | 2): number | undefined {
-    const passedMs = Date.now() - (this.beganAtMs[kind][calls - 1] ?? Number.NEGATIVE_INFINITY);
+    const passedMs = ageOf(this.beganAtMs[kind][calls - 1] ?? Number.NEGATIVE_INFINITY);
     return passedMs < maxHeldMs[kind] ? passedMs : undefined;
   }
 
@@ -58,6 +58,11 @@ export class FirstCalls {
     this.respondedAtMs = Date.now();
     this.beganAtMs = none;
   }
+}
+
+/** Requests and objects of one isolate have different clocks, so a time can lie ahead. */
+function ageOf(timeMs: number): number {
+  return Math.abs(Date.now() - timeMs);
 }
 
 function kindOf({ path }: NodeCall): Kind {

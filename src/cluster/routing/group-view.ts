@@ -2,11 +2,13 @@
 
 import type { MemberSpecification } from "../../protocol/calls.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
-import { Waiters } from "../../support/waiters.ts";
 import { CallBundler } from "./call-bundler.ts";
 import { CallWindow } from "./call-window.ts";
 import { FirstCalls } from "./first-calls.ts";
 import type { CallResult, Position } from "./node-call.ts";
+import type { PlatformRefusal } from "./platform-refusals.ts";
+import type { Failure } from "./refusals.ts";
+import { Waiters } from "./waiters.ts";
 
 /** The members of a group at `index`, up to which the reporting node had applied the log. */
 export interface GroupMembers {
@@ -67,6 +69,8 @@ export class GroupView {
   leader: string | null = null;
   /** The leader that a quiescent follower has named last. Such a follower would not notice that it has failed. */
   restingLeader: string | null = null;
+  /** Why the last discovery has found no leader. The searches that have waited for it need that for their errors. */
+  finding: { readonly failure: Failure; readonly platform: PlatformRefusal | undefined } | undefined;
   /** That of the newest group of this name that a node or the record of members has reported. */
   epoch = 0;
   /** Null while only the nodes in wrangler.toml are known. */

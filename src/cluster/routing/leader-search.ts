@@ -294,6 +294,7 @@ export class LeaderSearch {
 
   /** Throws if no further attempt may follow. */
   private foundNoLeader({ failure, platform, silent }: Discovered): void {
+    this.view.finding = { failure, platform };
     this.lastSilent = silent ?? this.lastSilent;
     if (silent === null || failure === "group_deleted") [this.failure, this.reason] = [failure, undefined];
     if (failure === "group_deleted") throw this.exhausted();
@@ -454,7 +455,12 @@ export class LeaderSearch {
       this.hops += 1;
       return;
     }
+    const [{ finding: before }, { isBehindOthers }] = [this.view, this.pauses];
     if (!(await this.pauses.backOff())) throw this.exhausted();
+    const { finding } = this.view;
+    if (!isBehindOthers || this.hasFailed || finding === undefined || finding === before) return;
+    // That discovery may have begun before this request, and the group may have been created again in between.
+    if (finding.failure !== "group_deleted") [this.failure, this.platform] = [finding.failure, finding.platform];
   }
 
   /** The error of a request that ends without a result. */

@@ -161,7 +161,7 @@ export class NodeClient {
   private async callLater(member: MemberSpecification, call: NodeCall): Promise<CallResult> {
     const deadline = new Deadline(call.timeoutMs);
     while (this.isHeld(member, call)) {
-      await this.view(call).inquiries.wait(Math.min(promptMs, deadline.timeoutMs));
+      await this.view(call).inquiries.wait(call, Math.min(promptMs, deadline.timeoutMs));
       if (deadline.remainingMs <= 0) return timedOut;
     }
     const { promise, resolve, reject } = Promise.withResolvers<CallResult>();

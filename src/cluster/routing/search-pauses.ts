@@ -44,7 +44,7 @@ export class SearchPauses {
     const turnMs = Math.min(searches.size * crowdTurnMs, maxDiscoveryMs, remainingMs - waitMs);
     const waitsForNews = this.isBehindOthers && this.target.keepAlive?.isSoleCaller !== true;
     this.isBehindOthers = false;
-    await (waitsForNews ? searches.wait(Math.max(waitMs, turnMs)) : pause(waitMs));
+    await (waitsForNews ? searches.wait(this.target, Math.max(waitMs, turnMs)) : pause(waitMs));
     return true;
   }
 
@@ -74,7 +74,7 @@ export class SearchPauses {
     const heldForMs = this.heldForMs(member, calls);
     if (heldForMs === undefined) return;
     const waitMs = Math.max(0, maxSilenceMs - heldForMs) + firstBackoffMs;
-    await this.view().searches.wait(Math.min(waitMs, this.deadline.timeoutMs));
+    await this.view().searches.wait(this.target, Math.min(waitMs, this.deadline.timeoutMs));
   }
 
   /** A call with little time left does not wait, because it needs that time for itself. */
