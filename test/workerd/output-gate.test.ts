@@ -137,9 +137,10 @@ test("the answers of a replicated object pass their caller's input gate one by o
 });
 
 test("objects that wait for the search of another stay within their blockConcurrencyWhile", async () => {
+  const cart = crypto.randomUUID();
   const gates = Array.from({ length: 6 }, (_, at) => GATE.getByName(`blocking${at}`));
-  await Promise.all(gates.map(async (gate) => await gate.addWhileBlocking("blocked")));
-  expect(await cartOf("blocked").total()).toBe(6);
+  await Promise.all(gates.map(async (gate) => await gate.addWhileBlocking(cart)));
+  expect(await cartOf(cart).total()).toBe(6);
 });
 
 test("only a Worker is known not to be an object", async () => {

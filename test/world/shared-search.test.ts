@@ -1,6 +1,7 @@
 /** Tests concurrent calls of one request to one group. */
 
 import { describe, expect, test } from "vitest";
+import { minRequests } from "../../src/node/turn/admission.ts";
 import { callContext } from "../../src/support/call-context.ts";
 import { begin, restMs } from "./scenes.ts";
 import { cartClass, User } from "./user.ts";
@@ -39,7 +40,7 @@ function withSeven<Result>(
 
 const crowds: Record<string, (user: User) => Promise<unknown[]>> = {
   "twenty calls that begin together": (user) => user.addToEach(1, 20),
-  "three hundred calls": (user) => user.addToEach(1, 300),
+  "as many calls as a leader always admits": (user) => user.addToEach(1, minRequests),
   "calls with an await between them": (user) => user.callOften("write"),
   "stale reads": (user) => user.callOften("stale read"),
   "ten calls of a Durable Object, which travel alone,": (user) => {

@@ -1,11 +1,10 @@
 /** Keeps a node that hangs from filling the six calls of a request that uses its group several times at once. */
 
 import { internalPath, maxAttemptMs } from "../../protocol/calls.ts";
-import type { CallResult, NodeCall } from "./node-call.ts";
+import type { NodeCall } from "./node-call.ts";
 
 /** For so long after a response, a node gets any number of calls. */
 const trustedForMs = 3000;
-const servingForMs = 1000;
 /** The others wait no longer for a call, which may be lost or have ended with its request. */
 const maxHeldMs = { status: 1000, other: maxAttemptMs } as const;
 
@@ -24,17 +23,11 @@ export function mayShareCalls({ keepAlive, hasFewCalls }: Pick<NodeCall, "keepAl
  */
 export class FirstCalls {
   private respondedAtMs = Number.NEGATIVE_INFINITY;
-  private servedAtMs = Number.NEGATIVE_INFINITY;
   /** When the latest two calls of each kind began, if none has ended since. The newest comes first. */
   private beganAtMs = none;
 
   get hasResponded(): boolean {
     return ageOf(this.respondedAtMs) < trustedForMs;
-  }
-
-  /** Whether it has just served a call. Another one that is late has then probably waited in the queue of its own request. */
-  get isServing(): boolean {
-    return ageOf(this.servedAtMs) < servingForMs;
   }
 
   /** How long so many calls have been open. Undefined if fewer are, or if they no longer count. */
@@ -48,9 +41,7 @@ export class FirstCalls {
     this.beganAtMs = { ...this.beganAtMs, [kind]: [Date.now(), ...this.beganAtMs[kind].slice(0, 1)] };
   }
 
-  ended(call: NodeCall, result: CallResult): void {
-    if (result.kind === "answer" && kindOf(call) === "other") this.servedAtMs = Date.now();
-    if ("position" in result) return;
+  failed(call: NodeCall): void {
     this.beganAtMs = { ...this.beganAtMs, [kindOf(call)]: [] };
   }
 

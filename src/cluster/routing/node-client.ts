@@ -186,7 +186,7 @@ export class NodeClient {
       isUnheard || isLossy ? { ...call, isUnheard, isLossy, ...(isLossy && { from: this.location }) } : call,
     );
     if ("position" in attempt) responded();
-    firstCalls?.ended(call, attempt);
+    else firstCalls?.failed(call);
     view.inquiries.wake();
     if (attempt.kind === "answer" && attempt.nominee !== undefined) {
       call.keepAlive?.(probeNominee(view.bundler, call, member, attempt.nominee));
@@ -199,16 +199,10 @@ export class NodeClient {
     if (call.path === internalPath.status && attempt.kind === "answer") {
       view.measured(member.id, Date.now() - startMs);
     }
-    const isTimeout = attempt.kind === "unreachable" && attempt.reason === "timeout";
-    if (!isTimeout || !this.isServing(member, call)) this.learn(member.id, attempt, call, startMs);
+    this.learn(member.id, attempt, call, startMs);
     // A node that knows only of the deletion of an earlier group has nothing to say about this one.
     const isOutdated = call.path === internalPath.status && (deletedEpochIn(attempt) ?? view.epoch) < view.epoch;
     return isOutdated ? { kind: "unreachable", reason: "empty" } : attempt;
-  }
-
-  /** See `FirstCalls.isServing`. */
-  private isServing({ id }: MemberSpecification, caller: NodeCall | Target): boolean {
-    return mayShareCalls(caller) && this.view(caller).firstCallsOf(id).isServing;
   }
 
   /** Makes a call within the limits of searches. */
@@ -272,7 +266,7 @@ export class NodeClient {
     const untilMs = Date.now() + maxDeposedMs;
     const awaitSuccessor = (): void => {
       const view = this.view(target);
-      if (!this.isServing(leader, target) && view.may("checkLeader")) keep(this.check(target, leader).then(report));
+      if (view.may("checkLeader")) keep(this.check(target, leader).then(report));
       const isReplaced = view.doubts(leader.id) && this.knownLeader(target) !== undefined;
       const hasSteppedDown = view.position?.node === leader.id && view.position.leader === null;
       const isDeposed = hasSteppedDown || Number(view.position?.term) > Number(sentAt?.term);

@@ -3,31 +3,28 @@
 import { Deadline, pause } from "../../support/time.ts";
 import type { NodeCall } from "./node-call.ts";
 
-type Caller = Pick<NodeCall, "keepAlive" | "hasFewCalls">;
-
 const minPollMs = 10;
-/** So a crowd of any size has about 250 timers a second. */
-const pollMsEach = 4;
 
-/**
- * Whether the caller may wait for a promise that another request resolves. A Durable Object would continue outside of its
- * `blockConcurrencyWhile`, and get no further response. A node has its client to itself.
- */
-async function mayBeWoken({ keepAlive, hasFewCalls }: Caller): Promise<boolean> {
-  return hasFewCalls === true || (keepAlive !== undefined && (await keepAlive.mayBeObject?.()) !== true);
+/** The later a caller comes in a crowd, the less often it polls, because thousands of timers would keep the isolate busy. */
+function pollMsAt(place: number): number {
+  return place <= 16 ? minPollMs : place <= 128 ? 100 : 1000;
 }
 
-/** Each has a timer of its own, because the platform can end the request that would wake it. */
+/**
+ * Callers poll, because a promise that another request resolves would continue a Durable Object outside of its `blockConcurrencyWhile`.
+ * Only a node is woken: it has its client to itself, and many timers would hold its clock.
+ */
 export class Waiters {
   /** With the end of its wait, the oldest first. Most have none, and an empty map takes memory. */
   private waiting: Map<{ wake?: () => void }, number> | undefined;
+  private sinceMs = 0;
 
   get size(): number {
     return this.waiting?.size ?? 0;
   }
 
-  /** Resolves soon after the next `wake`, or after this time. */
-  async wait(caller: Caller, maxMs: number): Promise<void> {
+  /** Resolves soon after the next `wake`, or after about this time. */
+  async wait({ hasFewCalls }: Pick<NodeCall, "hasFewCalls">, maxMs: number): Promise<void> {
     const nowMs = Date.now();
     const deadline = new Deadline(maxMs);
     const waiting = (this.waiting ??= new Map<object, number>());
@@ -36,18 +33,22 @@ export class Waiters {
       if (untilMs >= nowMs) break;
       waiting.delete(other);
     }
+    if (waiting.size === 0) this.sinceMs = nowMs;
     const own: { wake?: () => void } = {};
     waiting.set(own, nowMs + maxMs);
-    if (!(await mayBeWoken(caller))) {
-      while (this.waiting === waiting && deadline.remainingMs > 0) {
-        await pause(Math.min(minPollMs + waiting.size * pollMsEach, Math.ceil(deadline.remainingMs)));
-      }
-    } else if (this.waiting === waiting) {
+    if (hasFewCalls === true) {
       const { promise, resolve } = Promise.withResolvers<void>();
       const timer = setTimeout(resolve, maxMs);
       own.wake = resolve;
       await promise;
       clearTimeout(timer);
+    } else {
+      const pollMs = pollMsAt(waiting.size);
+      while (this.waiting === waiting && deadline.remainingMs > 0) {
+        // The timers fire together, so that the calls can share a bundle.
+        const dueMs = pollMs - (Math.abs(Date.now() - this.sinceMs) % pollMs);
+        await pause(Math.ceil(Math.min(dueMs, Math.max(minPollMs, deadline.remainingMs))));
+      }
     }
     waiting.delete(own);
   }
