@@ -423,7 +423,8 @@ export class ClusterClient {
           hasAllTime: !call.repeatable && attempt.sinceIndex === undefined,
           endsSoon: call.repeatable && attempt.timeoutMs <= 2 * maxAttemptMs,
           isRepeatable: search.mayRepeat,
-          isWrite: isProposal(call.path),
+          followsSuccessor:
+            isProposal(call.path) || (call.path === internalPath.query && attempt.timeoutMs > maxAttemptMs),
         });
         const answer = search.takeResult(leader.id, await (target.writes?.track(call.path, sent) ?? sent));
         if (answer !== undefined) {

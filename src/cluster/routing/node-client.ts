@@ -25,7 +25,8 @@ export interface NodeAttempt {
 
 interface AwaitedCall {
   readonly isRepeatable: boolean;
-  readonly isWrite: boolean;
+  /** Whether it ends when another node leads. The first attempt of a read is short enough without that. */
+  readonly followsSuccessor: boolean;
   /** Whether another attempt follows after a few seconds in any case. */
   readonly endsSoon: boolean;
   /** Whether it is a first attempt without a limit of its own. Six of them would keep their request from finding a successor. */
@@ -252,7 +253,7 @@ export class NodeClient {
     target: Target,
     leader: MemberSpecification,
     sent: Promise<CallResult>,
-    { isRepeatable, isWrite, endsSoon, hasAllTime, slot }: AwaitedCall,
+    { isRepeatable, followsSuccessor, endsSoon, hasAllTime, slot }: AwaitedCall,
   ): Promise<CallResult> {
     if (endsSoon && target.keepAlive?.isSoleCaller !== true && this.view(target).joinCrowd()) return await sent;
     const report = (): Promise<void> => this.reportIfInDoubt(target, leader);
@@ -271,8 +272,7 @@ export class NodeClient {
       const hasSteppedDown = view.position?.node === leader.id && view.position.leader === null;
       const isDeposed = hasSteppedDown || Number(view.position?.term) > Number(sentAt?.term);
       const isBlocked = hasAllTime && slot !== undefined && this.members(target).every(({ id }) => view.doubts(id));
-      // A read ends with the time of its attempt, and its next one knows the successor.
-      const isOver = isWrite && (isReplaced || ((isDeposed || isBlocked) && Date.now() >= untilMs));
+      const isOver = followsSuccessor && (isReplaced || ((isDeposed || isBlocked) && Date.now() >= untilMs));
       if (isOver) leave();
       else timer = setTimeout(awaitSuccessor, successorPollMs);
     };
