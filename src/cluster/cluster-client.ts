@@ -6,7 +6,6 @@ import {
   type Consistency,
   internalHeader,
   internalPath,
-  maxAttemptMs,
   type MemberSpecification,
   type ReadBounds,
 } from "../protocol/calls.ts";
@@ -21,7 +20,6 @@ import { type LeaseLookup, permitCommands, permitQuery, permitWatch, permitWhole
 import { ApiError, notUnderstood, sentenceOf } from "./errors.ts";
 import { KnownGroups } from "./groups/known-groups.ts";
 import { askForLeader } from "./routing/discovery.ts";
-import { mayShareCalls } from "./routing/first-calls.ts";
 import { firstDiscoveryMs, maxDiscoveryMs } from "./routing/group-view.ts";
 import { withReportMemory } from "./routing/inquiries.ts";
 import { Attempts } from "./routing/attempts.ts";
@@ -415,16 +413,12 @@ export class ClusterClient {
         await search.awaitTurn();
         continue;
       } else if (leader !== undefined) {
-        const attempt = search.nextCall("linearizable");
-        const slot = search.mayRepeat && mayShareCalls(target) ? new AbortController() : undefined;
-        const made = send(leader, slot === undefined ? attempt : { ...attempt, signal: slot.signal });
-        const sent = this.nodes.awaitLeader(target, leader, made, {
-          slot,
-          hasAllTime: !call.repeatable && attempt.sinceIndex === undefined,
-          endsSoon: call.repeatable && attempt.timeoutMs <= 2 * maxAttemptMs,
+        const sent = search.watch.call(target, leader, {
+          attempt: search.nextCall("linearizable"),
+          send: (attempt) => send(leader, attempt),
           isRepeatable: search.mayRepeat,
-          followsSuccessor:
-            isProposal(call.path) || (call.path === internalPath.query && attempt.timeoutMs > maxAttemptMs),
+          isWrite: isProposal(call.path),
+          hasAllTime: !call.repeatable,
         });
         const answer = search.takeResult(leader.id, await (target.writes?.track(call.path, sent) ?? sent));
         if (answer !== undefined) {

@@ -69,7 +69,7 @@ test.each(["healthy", "hanging"] as const)(
         await begin(world);
         const [env, budget] = [world.envOf(world.nameIsolate("as")), new CallBudget()];
         budget.configure(["a", "b", "c", "d"], 1250);
-        const self = stubOf(budget.limit(env.RAFT_NODE), env, "cart", {}, true) as unknown as {
+        const self = stubOf(budget.limit(env.RAFT_NODE), env, "cart", {}, { hasFewCalls: true }) as unknown as {
           add(id: number): Promise<void>;
         };
         const calls: Promise<unknown>[] = [];

@@ -117,7 +117,7 @@ export class User {
     const outcomes = await timeline.request.run(new Invocation(), () =>
       Promise.allSettled(Array.from({ length }, (_, at) => pause(at).then<unknown>(call))),
     );
-    return outcomes.flatMap((outcome) => (outcome.status === "rejected" ? [outcome.reason] : []));
+    return outcomes.flatMap((outcome) => (outcome.status === "rejected" ? [String(outcome.reason)] : []));
   }
 
   /** Replaces a node of that object. */

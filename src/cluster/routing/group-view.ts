@@ -282,8 +282,8 @@ export class GroupView {
   async discover<Found>(timeoutMs: number, search: () => Promise<Found>, aloneMs = 0): Promise<Found | undefined> {
     const nowMs = Date.now();
     const running = this.discoveries.filter(({ untilMs }) => untilMs > nowMs);
-    if (running.length >= maxDiscoveries || running.some(({ aloneUntilMs }) => aloneMs > 0 && aloneUntilMs > nowMs))
-      return undefined;
+    const isTaken = aloneMs > 0 && running.some(({ aloneUntilMs }) => aloneUntilMs > nowMs);
+    if (isTaken || running.length >= maxDiscoveries) return undefined;
     const own = { untilMs: nowMs + timeoutMs, aloneUntilMs: nowMs + aloneMs };
     this.discoveries = [...running, own];
     try {

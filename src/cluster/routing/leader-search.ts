@@ -18,6 +18,7 @@ import { askForLeader, type Discovered, type OpenCalls } from "./discovery.ts";
 import { mayShareCalls } from "./first-calls.ts";
 import { firstDiscoveryMs, type GroupView, maxDiscoveryMs, promptMs } from "./group-view.ts";
 import { maySearch } from "./inquiries.ts";
+import { LeaderWatch } from "./leader-watch.ts";
 import {
   type CallResult,
   isRetried,
@@ -70,6 +71,7 @@ const maxPatienceMs = 60_000;
 
 export class LeaderSearch {
   readonly target: Target;
+  readonly watch: LeaderWatch;
   readonly pauses: SearchPauses;
   failure: Failure = "unavailable";
   /** Whether a node that `failedNode` was told of has used up the time of its attempt. */
@@ -113,6 +115,7 @@ export class LeaderSearch {
     this.target = target;
     this.call = call;
     this.deadline = new Deadline(target.timeoutMs);
+    this.watch = new LeaderWatch(nodes);
     this.pauses = new SearchPauses(() => this.view, target, this.deadline);
     this.attemptLimitMs *= 2 ** (call.timeouts ?? 0);
     const isLong = isProposal(call.path) && (call.body?.length ?? 0) >= longWriteBytes;
@@ -362,7 +365,7 @@ export class LeaderSearch {
         return { body: result.body, position: result.position, ambiguous: this.ambiguous };
       case "overloaded":
         this.view.overloaded(kindOf(this.call));
-        this.nodes.reportLater(this.target, leader);
+        this.watch.reportLater(this.target, leader);
         // The connection may have broken during an earlier attempt of the platform's own. Only its last error is known.
         this.ambiguous ||= isRetried(this.call.path);
         throw this.error("overloaded", overloadedSentence);
@@ -468,7 +471,7 @@ export class LeaderSearch {
     const { failure, platform, ambiguous, position } = this;
     if (failure !== "group_deleted" && failure !== "overloaded") this.outdateReport();
     const missed = this.suspect ?? this.view.leader ?? this.lastSilent;
-    if (missed !== null && platform === undefined) this.nodes.reportLater(this.target, missed);
+    if (missed !== null && platform === undefined) this.watch.reportLater(this.target, missed);
     const sentence = this.reason ?? failureMessages[failure];
     if (platform === undefined || failure === "group_deleted") return this.error(failure, sentence);
     const message = failure === "unavailable" ? platform.sentence : `${sentence} ${platform.sentence}`;

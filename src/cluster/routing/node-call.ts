@@ -138,6 +138,7 @@ export interface NodeCall {
   readonly memory?: AnswerHolder | undefined;
 }
 
+export const timedOut: Unserved = { kind: "unreachable", reason: "timeout" };
 export const unreachable: Unserved = { kind: "unreachable", reason: "unreachable" };
 
 /** The node's timeout is shorter than the caller's by up to this time, so that its refusal still arrives. */

@@ -12,27 +12,15 @@ import { ApiError } from "../errors.ts";
 import type { Target } from "../target.ts";
 import { Turns } from "./call-window.ts";
 import { mayShareCalls } from "./first-calls.ts";
-import { firstDiscoveryMs, GroupView, maxDiscoveryMs, maxReports, maxSilenceMs, promptMs } from "./group-view.ts";
+import { firstDiscoveryMs, GroupView, maxDiscoveryMs, maxSilenceMs, promptMs } from "./group-view.ts";
 import { isOneTooMany, shareOfSearch, withReportMemory } from "./inquiries.ts";
-import { type CallResult, type NodeCall, type Opening, type Position, statusIn } from "./node-call.ts";
+import { type CallResult, type NodeCall, type Opening, type Position, statusIn, timedOut } from "./node-call.ts";
 import { probeNominee } from "./nominee-probe.ts";
 
 /** The outcome of a call to one of several nodes. */
 export interface NodeAttempt {
   readonly member: MemberSpecification;
   readonly attempt: CallResult;
-}
-
-interface AwaitedCall {
-  readonly isRepeatable: boolean;
-  /** Whether it ends when another node leads. The first attempt of a read is short enough without that. */
-  readonly followsSuccessor: boolean;
-  /** Whether another attempt follows after a few seconds in any case. */
-  readonly endsSoon: boolean;
-  /** Whether it is a first attempt without a limit of its own. Six of them would keep their request from finding a successor. */
-  readonly hasAllTime: boolean;
-  /** Ends the call when it is no longer awaited, if other calls may need its place among the six. */
-  readonly slot: AbortController | undefined;
 }
 
 interface RecordSearch {
@@ -44,14 +32,6 @@ interface RecordSearch {
 /** Limits the memory of an isolate that serves many groups. */
 const maxGroups = 10_000;
 const maxLoggedErrors = 100;
-/** A request polls, because it must not wait for a promise of another request. */
-const successorPollMs = 100;
-/** A silent leader is in doubt by then, also if the timer is slightly early. */
-const firstReportMs = maxSilenceMs + 5;
-/** A deposed leader soon learns the outcome of its writes from its successor. One that was also removed never does. */
-const maxDeposedMs = 2500;
-
-const timedOut: CallResult = { kind: "unreachable", reason: "timeout" };
 
 /** The first call to an object decides where it runs, so each call names the region. */
 export const regionalRecords = regions.map((region): MemberSpecification => {
@@ -242,103 +222,6 @@ export class NodeClient {
     if ("position" in opening) responded();
     this.learn(member.id, opening, call, startMs);
     return opening;
-  }
-
-  /**
-   * Waits for a call to the leader, and reports the leader if it is silent. A write that can't be repeated makes no further call,
-   * so the nodes might otherwise never learn of that. One that can ends when a silent leader has a successor, or when
-   * a deposed leader is late. A call to a `presumedLeader` ends when the search for it would have.
-   */
-  async awaitLeader(
-    target: Target,
-    leader: MemberSpecification,
-    sent: Promise<CallResult>,
-    { isRepeatable, followsSuccessor, endsSoon, hasAllTime, slot }: AwaitedCall,
-  ): Promise<CallResult> {
-    if (endsSoon && target.keepAlive?.isSoleCaller !== true && this.view(target).joinCrowd()) return await sent;
-    const report = (): Promise<void> => this.reportIfInDoubt(target, leader);
-    const keep = (work: Promise<void>): void => target.keepAlive?.(work);
-    const { promise: ended, resolve, reject } = Promise.withResolvers<CallResult>();
-    const leave = (): void => {
-      slot?.abort(new DOMException("Another call needed its slot.", "TimeoutError"));
-      resolve(timedOut);
-    };
-    const sentAt = this.view(target).position;
-    const untilMs = Date.now() + maxDeposedMs;
-    const awaitSuccessor = (): void => {
-      const view = this.view(target);
-      if (view.may("checkLeader")) keep(this.check(target, leader).then(report));
-      const isReplaced = view.doubts(leader.id) && this.knownLeader(target) !== undefined;
-      const hasSteppedDown = view.position?.node === leader.id && view.position.leader === null;
-      const isDeposed = hasSteppedDown || Number(view.position?.term) > Number(sentAt?.term);
-      const isBlocked = hasAllTime && slot !== undefined && this.members(target).every(({ id }) => view.doubts(id));
-      const isOver = followsSuccessor && (isReplaced || ((isDeposed || isBlocked) && Date.now() >= untilMs));
-      if (isOver) leave();
-      else timer = setTimeout(awaitSuccessor, successorPollMs);
-    };
-    const late = (): void => {
-      keep(report());
-      if (isRepeatable) awaitSuccessor();
-    };
-    let timer = setTimeout(() => {
-      keep(report());
-      timer = setTimeout(late, promptMs - firstReportMs);
-    }, firstReportMs);
-    const leaveIfSilent = (): void => {
-      if (this.view(target).doubts(leader.id)) leave();
-    };
-    const isPresumed = this.view(target).leader !== leader.id && isRepeatable;
-    const presumption = isPresumed ? setTimeout(leaveIfSilent, firstDiscoveryMs) : undefined;
-    sent.then(resolve, reject);
-    return await ended.finally(() => {
-      clearTimeout(timer);
-      if (presumption !== undefined) clearTimeout(presumption);
-    });
-  }
-
-  /** Called when a request gives up on a leader. Requests that are short or rare would never gather the evidence against it. */
-  reportLater(target: Target, leader: string): void {
-    const member = this.members(target).find(({ id }) => id === leader);
-    // In a busy isolate, the next request finds out before.
-    if (member !== undefined) target.keepAlive?.(pause(promptMs).then(() => this.reportIfInDoubt(target, member)));
-  }
-
-  private reportIfInDoubt(target: Target, leader: MemberSpecification): Promise<void> {
-    return this.view(target).report(leader.id, () => this.report(target, leader));
-  }
-
-  /** The response to another call ends the doubt. Only a new call shows that the leader has failed or was deposed since. */
-  private async check(target: Target, leader: MemberSpecification): Promise<void> {
-    if (this.view(target).doubts(leader.id)) return;
-    const call = statusCall({ ...target, memory: undefined }, promptMs);
-    const others = this.witnessesOf(target, leader).filter(({ id, role }) => id !== leader.id && role === "voter");
-    // A leader that has lost its peers responds, and only they know its successor.
-    const asked = this.call(leader, call);
-    target.keepAlive?.(this.callEach(others, { ...call, doubted: leader.id }));
-    await asked;
-  }
-
-  /** Names a leader to all nodes each second while it is in doubt. If it responds, a last call shows it that it was heard. */
-  private async report(target: Target, leader: MemberSpecification): Promise<void> {
-    const view = this.view(target);
-    const call = statusCall({ ...target, memory: undefined }, promptMs);
-    // During an election the nodes name no leader. A waiting write learns the successor only from these calls.
-    for (let round = 0; round < maxReports && (view.leader ?? leader.id) === leader.id; round += 1) {
-      if (!view.doubts(leader.id)) return void (await this.call(leader, call));
-      const reported = this.callEach(this.witnessesOf(target, leader), { ...call, doubted: leader.id });
-      const [asked] = await Promise.all([reported, pause(promptMs)]);
-      // The group may have grown since this isolate learned its members.
-      if (round > 0 && asked.every(({ attempt }) => attempt.kind === "unreachable")) {
-        await this.askRecorded({ ...target, memory: undefined }, promptMs);
-      }
-    }
-  }
-
-  /** The leader and the nodes to ask about it. Calls to a silent minority would delay the other calls of their request. */
-  private witnessesOf(target: Target, leader: MemberSpecification): readonly MemberSpecification[] {
-    const members = this.members(target);
-    const heard = members.filter(({ id }) => id === leader.id || !this.view(target).doubts(id));
-    return mayShareCalls(target) && 2 * heard.length > members.length ? heard : members;
   }
 
   callEach(members: readonly MemberSpecification[], call: NodeCall): Promise<NodeAttempt[]> {

@@ -80,8 +80,8 @@ export class SearchPauses {
   /** A call with little time left does not wait, because it needs that time for itself. */
   private heldForMs({ id }: MemberSpecification, calls: 1 | 2): number | undefined {
     const view = this.view();
-    if (!mayShareCalls(this.target) || view.trusts(id) || this.deadline.remainingMs < 3 * maxSilenceMs)
-      return undefined;
+    const isShort = this.deadline.remainingMs < 3 * maxSilenceMs;
+    if (!mayShareCalls(this.target) || view.trusts(id) || isShort) return undefined;
     return view.firstCallsOf(id).openForMs("other", calls);
   }
 }

@@ -2,6 +2,7 @@
 
 import { expect, test } from "vitest";
 import { ClusterClient } from "../../../src/cluster/cluster-client.ts";
+import type { ApiError } from "../../../src/cluster/errors.ts";
 import { internalPath } from "../../../src/protocol/calls.ts";
 import { pause } from "../../../src/support/time.ts";
 import { FakeNamespace } from "../fake-namespace.ts";
@@ -15,7 +16,7 @@ function setUp(hasFewCalls = false) {
   const ask = () =>
     client.leaderStatus({ ...nodes.target(10_000), hasFewCalls }).then(
       () => "served",
-      ({ code }) => code,
+      (error: unknown) => (error as ApiError).code,
     );
   return { group: nodes.group(), ask };
 }

@@ -1,0 +1,139 @@
+/** Watches a leader while a call waits for it, and names a silent one to the other nodes. */
+
+import { internalPath, maxAttemptMs, type MemberSpecification } from "../../protocol/calls.ts";
+import { pause } from "../../support/time.ts";
+import type { Target } from "../target.ts";
+import { mayShareCalls } from "./first-calls.ts";
+import { firstDiscoveryMs, maxReports, maxSilenceMs, promptMs } from "./group-view.ts";
+import { type CallResult, type NodeCall, timedOut } from "./node-call.ts";
+import { type NodeClient, statusCall } from "./node-client.ts";
+
+interface WatchedCall {
+  readonly attempt: NodeCall;
+  readonly send: (attempt: NodeCall) => Promise<CallResult>;
+  readonly isRepeatable: boolean;
+  readonly isWrite: boolean;
+  /** Whether the attempt has all the time of its request. */
+  readonly hasAllTime: boolean;
+}
+
+/** A request polls, because it must not wait for a promise of another request. */
+const successorPollMs = 100;
+/** A silent leader is in doubt by then, also if the timer is slightly early. */
+const firstReportMs = maxSilenceMs + 5;
+/** A deposed leader soon learns the outcome of its writes from its successor. One that was also removed never does. */
+const maxDeposedMs = 2500;
+
+export class LeaderWatch {
+  private readonly nodes: NodeClient;
+
+  constructor(nodes: NodeClient) {
+    this.nodes = nodes;
+  }
+
+  /**
+   * Makes a call to the leader, and reports the leader if it is silent. A write that can't be repeated makes no further call,
+   * so the nodes might otherwise never learn of that. One that can ends when a silent leader has a successor, or when
+   * a deposed leader is late. A call to a `presumedLeader` ends when the search for it would have.
+   */
+  async call(
+    target: Target,
+    leader: MemberSpecification,
+    { attempt, send, isRepeatable, isWrite, hasAllTime }: WatchedCall,
+  ): Promise<CallResult> {
+    const mayRelyOnOthers =
+      !hasAllTime && attempt.timeoutMs <= 2 * maxAttemptMs && target.keepAlive?.isSoleCaller !== true;
+    if (mayRelyOnOthers && this.nodes.view(target).joinCrowd()) return await send(attempt);
+    // A call that is no longer awaited frees its place among the six of its request.
+    const slot = isRepeatable && mayShareCalls(target) ? new AbortController() : undefined;
+    const sent = send(slot === undefined ? attempt : { ...attempt, signal: slot.signal });
+    // Six such calls would keep their request from all nodes, and so from finding a successor.
+    const mayBlock = slot !== undefined && hasAllTime && attempt.sinceIndex === undefined;
+    // The first attempt of a read ends soon anyway.
+    const followsSuccessor = isWrite || (attempt.path === internalPath.query && attempt.timeoutMs > maxAttemptMs);
+    const report = (): Promise<void> => this.reportIfInDoubt(target, leader);
+    const keep = (work: Promise<void>): void => target.keepAlive?.(work);
+    const { promise: ended, resolve, reject } = Promise.withResolvers<CallResult>();
+    const leave = (): void => {
+      slot?.abort(new DOMException("Another call needed its slot.", "TimeoutError"));
+      resolve(timedOut);
+    };
+    const sentAt = this.nodes.view(target).position;
+    const untilMs = Date.now() + maxDeposedMs;
+    const awaitSuccessor = (): void => {
+      const view = this.nodes.view(target);
+      if (view.may("checkLeader")) keep(this.check(target, leader).then(report));
+      const isReplaced = view.doubts(leader.id) && this.nodes.knownLeader(target) !== undefined;
+      const hasSteppedDown = view.position?.node === leader.id && view.position.leader === null;
+      const isDeposed = hasSteppedDown || Number(view.position?.term) > Number(sentAt?.term);
+      const isBlocked = mayBlock && this.nodes.members(target).every(({ id }) => view.doubts(id));
+      const isOver = followsSuccessor && (isReplaced || ((isDeposed || isBlocked) && Date.now() >= untilMs));
+      if (isOver) leave();
+      else timer = setTimeout(awaitSuccessor, successorPollMs);
+    };
+    const late = (): void => {
+      keep(report());
+      if (isRepeatable) awaitSuccessor();
+    };
+    let timer = setTimeout(() => {
+      keep(report());
+      timer = setTimeout(late, promptMs - firstReportMs);
+    }, firstReportMs);
+    const leaveIfSilent = (): void => {
+      if (this.nodes.view(target).doubts(leader.id)) leave();
+    };
+    const isPresumed = this.nodes.view(target).leader !== leader.id && isRepeatable;
+    const presumption = isPresumed ? setTimeout(leaveIfSilent, firstDiscoveryMs) : undefined;
+    sent.then(resolve, reject);
+    return await ended.finally(() => {
+      clearTimeout(timer);
+      if (presumption !== undefined) clearTimeout(presumption);
+    });
+  }
+
+  /** Called when a request gives up on a leader. Requests that are short or rare would never gather the evidence against it. */
+  reportLater(target: Target, leader: string): void {
+    const member = this.nodes.members(target).find(({ id }) => id === leader);
+    // In a busy isolate, the next request finds out before.
+    if (member !== undefined) target.keepAlive?.(pause(promptMs).then(() => this.reportIfInDoubt(target, member)));
+  }
+
+  private reportIfInDoubt(target: Target, leader: MemberSpecification): Promise<void> {
+    return this.nodes.view(target).report(leader.id, () => this.report(target, leader));
+  }
+
+  /** The response to another call ends the doubt. Only a new call shows that the leader has failed or was deposed since. */
+  private async check(target: Target, leader: MemberSpecification): Promise<void> {
+    if (this.nodes.view(target).doubts(leader.id)) return;
+    const call = statusCall({ ...target, memory: undefined }, promptMs);
+    const others = this.witnessesOf(target, leader).filter(({ id, role }) => id !== leader.id && role === "voter");
+    // A leader that has lost its peers responds, and only they know its successor.
+    const asked = this.nodes.call(leader, call);
+    target.keepAlive?.(this.nodes.callEach(others, { ...call, doubted: leader.id }));
+    await asked;
+  }
+
+  /** Names a leader to all nodes each second while it is in doubt. If it responds, a last call shows it that it was heard. */
+  private async report(target: Target, leader: MemberSpecification): Promise<void> {
+    const view = this.nodes.view(target);
+    const call = statusCall({ ...target, memory: undefined }, promptMs);
+    // During an election the nodes name no leader. A waiting write learns the successor only from these calls.
+    for (let round = 0; round < maxReports && (view.leader ?? leader.id) === leader.id; round += 1) {
+      if (!view.doubts(leader.id)) return void (await this.nodes.call(leader, call));
+      const reported = this.nodes.callEach(this.witnessesOf(target, leader), { ...call, doubted: leader.id });
+      const [asked] = await Promise.all([reported, pause(promptMs)]);
+      // The group may have grown since this isolate learned its members.
+      if (round > 0 && asked.every(({ attempt }) => attempt.kind === "unreachable")) {
+        await this.nodes.askRecorded({ ...target, memory: undefined }, promptMs);
+      }
+    }
+  }
+
+  /** The leader and the nodes to ask about it. Calls to a silent minority would delay the other calls of their request. */
+  private witnessesOf(target: Target, leader: MemberSpecification): readonly MemberSpecification[] {
+    const members = this.nodes.members(target);
+    const heard = members.filter(({ id }) => id === leader.id || !this.nodes.view(target).doubts(id));
+    const votersOf = (some: typeof members): number => some.filter(({ role }) => role === "voter").length;
+    return mayShareCalls(target) && 2 * votersOf(heard) > votersOf(members) ? heard : members;
+  }
+}
