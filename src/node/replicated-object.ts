@@ -95,6 +95,12 @@ export abstract class ReplicatedObject extends DurableObject<Env> {
     return this.running?.node.driver.raft.role === "leader";
   }
 
+  /** Whether it also has applied all entries of its predecessors. */
+  protected get hasTakenOver(): boolean {
+    const raft = this.running?.node.driver.raft;
+    return raft?.role === "leader" && raft.log.term(raft.log.appliedIndex) === raft.term;
+  }
+
   /** Stores the snapshots of the state machine's tables. */
   protected createSnapshots(sql: Sql): SnapshotStore {
     // A full disk counts as a crash, so that the next instance knows its size.

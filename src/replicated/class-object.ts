@@ -29,6 +29,10 @@ export class ClassObject extends ReplicatedObject {
     return this.leads;
   }
 
+  get isSettledLeader(): boolean {
+    return this.hasTakenOver;
+  }
+
   protected override createStateMachine(sql: Sql): StateMachine {
     return this.#create(sql);
   }

@@ -57,7 +57,7 @@ export interface Instance {
   lateRefusals: number;
   /** Whether `onCreate` or `onMigrate` has run on it, or a method that may have done their work in vain. */
   hasMigrated: boolean;
-  /** Whether code of the class has run on it while its node was the leader. */
+  /** Whether code of the class has run on it while its node led, and had applied the entries of its predecessors. */
   hasLed: boolean;
   /** Whether the tables have changed without it since. A cache in a field or a library would then undo those changes. */
   isOutdated: boolean;

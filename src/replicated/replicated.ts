@@ -510,7 +510,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
         const stopDeferring = deferCalls(scope.deferred, this.env as object, this);
         this.#access = scope;
         if (this.#past === "none") this.#past = "used";
-        this.#instance.hasLed ||= this.#node.isLeader;
+        this.#instance.hasLed ||= this.#node.isSettledLeader;
         return () => {
           stopDeferring();
           this.#access = null;
