@@ -120,6 +120,17 @@ export class User {
     return outcomes.flatMap((outcome) => (outcome.status === "rejected" ? [String(outcome.reason)] : []));
   }
 
+  /** Starts a call within the six of this request or object. Returns whether it succeeds. */
+  async callFrom(caller: Invocation, cart: number, kind: "write" | "stale read"): Promise<boolean> {
+    const { timeline } = this.world;
+    timeline.current = this.isolate.actor;
+    const stub = this.carts.get(`cart${cart}`, kind === "write" ? {} : { consistency: "stale" });
+    const [{ status }] = await Promise.allSettled([
+      timeline.request.run(caller, () => (kind === "write" ? stub.add(1) : stub.size())),
+    ]);
+    return status === "fulfilled";
+  }
+
   /** Replaces a node of that object. */
   replaceNode(old: string, id: string): Promise<void> {
     this.world.timeline.current = this.isolate.actor;

@@ -233,7 +233,7 @@ export class LeaderSearch {
       return undefined;
     };
     const aloneMs = shared === undefined ? (mayShareCalls(this.target) ? promptMs : 0) : Infinity;
-    return this.view.discover(2 * this.discoveryMs, search, aloneMs);
+    return this.view.discover(2 * this.discoveryMs, () => this.nodes.objects.discover(this.target, search), aloneMs);
   }
 
   /** Gets a lost leader replaced while this search goes on. Its own attempts report what fails. */
@@ -287,16 +287,17 @@ export class LeaderSearch {
   }
 
   /** Returns as soon as a recorded member responds. */
-  private askRecorded({ hasMajority }: Discovered): Promise<void> {
-    return new Promise((resolve, reject) => {
-      this.nodes
-        .askRecorded(this.target, this.discoveryMs, { skipsRegions: hasMajority, onMember: resolve })
-        .then(resolve, reject);
+  private async askRecorded({ hasMajority }: Discovered): Promise<void> {
+    const skipsRegions = hasMajority || !(await this.nodes.objects.mayReadRegions(this.target));
+    await new Promise<void>((resolve, reject) => {
+      this.nodes.askRecorded(this.target, this.discoveryMs, { skipsRegions, onMember: resolve }).then(resolve, reject);
     });
   }
 
   /** Throws if no further attempt may follow. */
-  private foundNoLeader({ failure, platform, silent }: Discovered): void {
+  private foundNoLeader({ failure, failed, platform, silent }: Discovered): void {
+    const isUnanswered = failed.every((one) => one.kind === "unreachable" && one.reason === "timeout");
+    if (failure === "unavailable" && isUnanswered) this.nodes.objects.unanswered(this.target.group);
     this.view.finding = { failure, platform };
     this.lastSilent = silent ?? this.lastSilent;
     if (silent === null || failure === "group_deleted") [this.failure, this.reason] = [failure, undefined];

@@ -51,7 +51,10 @@ export class LeaderWatch {
     const mayBlock = slot !== undefined && hasAllTime && attempt.sinceIndex === undefined;
     // The first attempt of a read ends soon anyway.
     const followsSuccessor = isWrite || (attempt.path === internalPath.query && attempt.timeoutMs > maxAttemptMs);
-    const report = (): Promise<void> => this.reportIfInDoubt(target, leader);
+    const inTurn = async (ask: () => Promise<void>): Promise<void> => {
+      if (hasAllTime || slot === undefined || (await this.nodes.objects.mayReport(target))) await ask();
+    };
+    const report = (): Promise<void> => inTurn(() => this.reportIfInDoubt(target, leader));
     const keep = (work: Promise<void>): void => target.keepAlive?.(work);
     const { promise: ended, resolve, reject } = Promise.withResolvers<CallResult>();
     const leave = (): void => {
@@ -62,7 +65,7 @@ export class LeaderWatch {
     const untilMs = Date.now() + maxDeposedMs;
     const awaitSuccessor = (): void => {
       const view = this.nodes.view(target);
-      if (view.may("checkLeader")) keep(this.check(target, leader).then(report));
+      if (view.may("checkLeader")) keep(inTurn(() => this.check(target, leader)).then(report));
       const isReplaced = view.doubts(leader.id) && this.nodes.knownLeader(target) !== undefined;
       const hasSteppedDown = view.position?.node === leader.id && view.position.leader === null;
       const isDeposed = hasSteppedDown || Number(view.position?.term) > Number(sentAt?.term);
@@ -95,7 +98,11 @@ export class LeaderWatch {
   reportLater(target: Target, leader: string): void {
     const member = this.nodes.members(target).find(({ id }) => id === leader);
     // In a busy isolate, the next request finds out before.
-    if (member !== undefined) target.keepAlive?.(pause(promptMs).then(() => this.reportIfInDoubt(target, member)));
+    const report = async (): Promise<void> => {
+      if (member !== undefined && (await this.nodes.objects.mayReport(target)))
+        await this.reportIfInDoubt(target, member);
+    };
+    if (member !== undefined) target.keepAlive?.(pause(promptMs).then(report));
   }
 
   private reportIfInDoubt(target: Target, leader: MemberSpecification): Promise<void> {

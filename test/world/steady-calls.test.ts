@@ -1,0 +1,51 @@
+/** Tests steady calls of replicated objects while a region begins to hang. */
+
+import { expect, test, vi } from "vitest";
+import { ClassMachine } from "../../src/replicated/class-machine.ts";
+import type { ReplicatedClass } from "../../src/replicated/replicated-class.ts";
+import { callContext } from "../../src/support/call-context.ts";
+import { Invocation } from "../system/invocation.ts";
+import { begin } from "./scenes.ts";
+import { cartClass, User } from "./user.ts";
+import { inWorld } from "./world.ts";
+
+const settings = { map: "A", commitMs: 21, keepLeader: true, nodeClass: cartClass } as const;
+
+test("the calls of a Durable Object to ten distant objects are prompt again after a hang", async () => {
+  await inWorld({ ...settings, seed: 1 }, async (world) => {
+    await begin(world);
+    world.timeline.isTracing = false;
+    const [user, object] = [new User(world, "as"), new Invocation()];
+    // The world restores it.
+    callContext.mayBeObject = () => Promise.resolve(true);
+    for (let cart = 0; cart < 10; cart += 1) await user.callFrom(object, cart, "write");
+    world.network.faults.set(world.regions.get(world.leader("cart0")!)!, "hanging");
+    let open = 0;
+    for (let call = 0; call < 400; call += 1) {
+      if (call === 70) world.network.faults.clear();
+      open += 1;
+      void user.callFrom(object, call % 10, "write").then(() => (open -= 1));
+      await world.sleep(100);
+    }
+    expect(open).toBeLessThan(10);
+  });
+});
+
+test.each([1, 2])("stale reads do not restart the successor of a leader, seed %i", async (seed) => {
+  const applied = vi.spyOn(ClassMachine.prototype, "apply");
+  await inWorld({ ...settings, seed }, async (world) => {
+    await begin(world);
+    const users = (["eu", "us", "as"] as const).map((place) => new User(world, place));
+    await users[0]!.callFrom(new Invocation(), 0, "write");
+    for (let round = 0; round < 200; round += 1) {
+      if (round === 40) world.network.faults.set(world.regions.get(world.leader("cart0")!)!, "hanging");
+      for (const user of users) void user.callFrom(new Invocation(), 0, "stale read");
+      if (round < 45) void users[0]!.callFrom(new Invocation(), 0, "write");
+      await world.sleep(25);
+    }
+    expect(await users[0]!.callFrom(new Invocation(), 0, "write")).toBe(true);
+  });
+  const machines = [...new Set(applied.mock.contexts)] as { object: ReplicatedClass }[];
+  applied.mockRestore();
+  expect(machines.map(({ object }) => object.instance?.isOutdated)).not.toContain(true);
+});
