@@ -20,14 +20,14 @@ test("the calls of a Durable Object to ten distant objects are prompt again afte
     callContext.mayBeObject = () => Promise.resolve(true);
     for (let cart = 0; cart < 10; cart += 1) await user.callFrom(object, cart, "write");
     world.network.faults.set(world.regions.get(world.leader("cart0")!)!, "hanging");
-    let open = 0;
+    const open = new Set<number>();
     for (let call = 0; call < 400; call += 1) {
       if (call === 70) world.network.faults.clear();
-      open += 1;
-      void user.callFrom(object, call % 10, "write").then(() => (open -= 1));
+      open.add(call);
+      void user.callFrom(object, call % 10, "write").then(() => open.delete(call));
       await world.sleep(100);
     }
-    expect(open).toBeLessThan(10);
+    expect(open.size).toBeLessThan(10);
   });
 });
 

@@ -233,7 +233,9 @@ export class LeaderSearch {
       return undefined;
     };
     const aloneMs = shared === undefined ? (mayShareCalls(this.target) ? promptMs : 0) : Infinity;
-    return this.view.discover(2 * this.discoveryMs, () => this.nodes.objects.discover(this.target, search), aloneMs);
+    // Nodes that have never responded may only be slow to start.
+    const inTurn = this.view.position === undefined ? search : () => this.nodes.inquiries.discover(this.target, search);
+    return this.view.discover(2 * this.discoveryMs, inTurn, aloneMs);
   }
 
   /** Gets a lost leader replaced while this search goes on. Its own attempts report what fails. */
@@ -288,7 +290,7 @@ export class LeaderSearch {
 
   /** Returns as soon as a recorded member responds. */
   private async askRecorded({ hasMajority }: Discovered): Promise<void> {
-    const skipsRegions = hasMajority || !(await this.nodes.objects.mayReadRegions(this.target));
+    const skipsRegions = hasMajority || !(await this.nodes.inquiries.mayReadRegions(this.target));
     await new Promise<void>((resolve, reject) => {
       this.nodes.askRecorded(this.target, this.discoveryMs, { skipsRegions, onMember: resolve }).then(resolve, reject);
     });
@@ -296,8 +298,9 @@ export class LeaderSearch {
 
   /** Throws if no further attempt may follow. */
   private foundNoLeader({ failure, failed, platform, silent }: Discovered): void {
-    const isUnanswered = failed.every((one) => one.kind === "unreachable" && one.reason === "timeout");
-    if (failure === "unavailable" && isUnanswered) this.nodes.objects.unanswered(this.target.group);
+    if (failure === "unavailable" && failed.every((one) => one.kind === "unreachable" && one.reason === "timeout")) {
+      this.nodes.inquiries.unanswered(this.target.group, this.view.position);
+    }
     this.view.finding = { failure, platform };
     this.lastSilent = silent ?? this.lastSilent;
     if (silent === null || failure === "group_deleted") [this.failure, this.reason] = [failure, undefined];

@@ -52,7 +52,7 @@ export class LeaderWatch {
     // The first attempt of a read ends soon anyway.
     const followsSuccessor = isWrite || (attempt.path === internalPath.query && attempt.timeoutMs > maxAttemptMs);
     const inTurn = async (ask: () => Promise<void>): Promise<void> => {
-      if (hasAllTime || slot === undefined || (await this.nodes.objects.mayReport(target))) await ask();
+      if (hasAllTime || slot === undefined || (await this.nodes.inquiries.mayReport(target))) await ask();
     };
     const report = (): Promise<void> => inTurn(() => this.reportIfInDoubt(target, leader));
     const keep = (work: Promise<void>): void => target.keepAlive?.(work);
@@ -98,11 +98,11 @@ export class LeaderWatch {
   reportLater(target: Target, leader: string): void {
     const member = this.nodes.members(target).find(({ id }) => id === leader);
     // In a busy isolate, the next request finds out before.
+    if (member === undefined) return;
     const report = async (): Promise<void> => {
-      if (member !== undefined && (await this.nodes.objects.mayReport(target)))
-        await this.reportIfInDoubt(target, member);
+      if (await this.nodes.inquiries.mayReport(target)) await this.reportIfInDoubt(target, member);
     };
-    if (member !== undefined) target.keepAlive?.(pause(promptMs).then(report));
+    target.keepAlive?.(pause(promptMs).then(report));
   }
 
   private reportIfInDoubt(target: Target, leader: MemberSpecification): Promise<void> {

@@ -16,7 +16,7 @@ import { firstDiscoveryMs, GroupView, maxDiscoveryMs, maxSilenceMs, promptMs } f
 import { isOneTooMany, shareOfSearch, withReportMemory } from "./inquiries.ts";
 import { type CallResult, type NodeCall, type Opening, type Position, statusIn, timedOut } from "./node-call.ts";
 import { probeNominee } from "./nominee-probe.ts";
-import { ObjectTurns } from "./object-turns.ts";
+import { InquiryTurns } from "./inquiry-turns.ts";
 
 /** The outcome of a call to one of several nodes. */
 export interface NodeAttempt {
@@ -41,7 +41,7 @@ export const regionalRecords = regions.map((region): MemberSpecification => {
 
 export class NodeClient {
   readonly turns = new Turns();
-  readonly objects = new ObjectTurns();
+  readonly inquiries = new InquiryTurns();
   private readonly views = new BoundedMap<string, GroupView>(maxGroups);
   /** The errors of stubs that this isolate has logged. */
   private readonly logged = new BoundedMap<string, true>(maxLoggedErrors);

@@ -1,0 +1,83 @@
+/** Limits the questions about leaders that callers with shared calls ask at a time, over all groups. */
+
+import { BoundedMap } from "../../support/bounded-map.ts";
+import type { Target } from "../target.ts";
+import { ageOf, mayShareCalls } from "./first-calls.ts";
+import { firstDiscoveryMs, maxReports, promptMs } from "./group-view.ts";
+import type { Position } from "./node-call.ts";
+
+interface Silence {
+  readonly atMs: number;
+  /** From the last response, and the number of unanswered discoveries since. */
+  readonly position: Position | undefined;
+  readonly discoveries: number;
+}
+
+/** Two groups that do not respond at all within this time are a sign of a jam. A single one may really hang. */
+const jamWindowMs = 5000;
+/** A queue that has jammed does so again when the questions return. */
+const cautionMs = 60_000;
+const maxTurnMs = firstDiscoveryMs / 2;
+/** A group that leaves more in a row unanswered is no sign of a jam, which the turns would have ended. */
+const maxDiscoveries = 4;
+const maxGroups = 256;
+const never = Number.NEGATIVE_INFINITY;
+
+/**
+ * A call that waits for the six of its object or request looks like one to a silent node. The questions about each late call would keep
+ * that queue long for good.
+ */
+export class InquiryTurns {
+  private readonly silences = new BoundedMap<string, Silence>(maxGroups);
+  private lastUnanswered = { group: "", atMs: never };
+  private jammedAtMs = never;
+  private reported = { group: "", sinceMs: never };
+  private discovery: { readonly sinceMs: number } | null = null;
+
+  /** Called if all calls of a discovery have timed out. */
+  unanswered(group: string, position: Position | undefined): void {
+    const before = this.silences.get(group);
+    const discoveries = before !== undefined && before.position === position ? before.discoveries + 1 : 1;
+    this.silences.set(group, { atMs: Date.now(), position, discoveries });
+    if (discoveries > maxDiscoveries) return;
+    const { lastUnanswered: last } = this;
+    if (last.group !== group && ageOf(last.atMs) < jamWindowMs) this.jammedAtMs = Date.now();
+    this.lastUnanswered = { group, atMs: Date.now() };
+  }
+
+  /** Whether the caller may ask about a leader whose response is late. Objects always do that for one group at a time. */
+  async mayReport(target: Target): Promise<boolean> {
+    if (!this.wasJammed(target, cautionMs) && !(await mayBeObject(target))) return true;
+    const { group } = target;
+    if (ageOf(this.reported.sinceMs) > maxReports * promptMs) this.reported = { group, sinceMs: Date.now() };
+    return this.reported.group === group;
+  }
+
+  /** Whether the caller may read the records of all regions, which takes many calls. */
+  async mayReadRegions(target: Target): Promise<boolean> {
+    return !this.wasJammed(target, jamWindowMs) || (await this.mayReport(target));
+  }
+
+  /** Returns undefined if it is the turn of another discovery. */
+  async discover<Found>(target: Target, search: () => Promise<Found>): Promise<Found | undefined> {
+    if (!this.wasJammed(target, jamWindowMs)) return await search();
+    if (this.discovery !== null && ageOf(this.discovery.sinceMs) < maxTurnMs) return undefined;
+    const own = { sinceMs: Date.now() };
+    this.discovery = own;
+    try {
+      return await search();
+    } finally {
+      if (this.discovery === own) this.discovery = null;
+    }
+  }
+
+  /** Groups that were not in the jam belong to other callers, and do not wait. */
+  private wasJammed(target: Target, withinMs: number): boolean {
+    if (!mayShareCalls(target) || ageOf(this.jammedAtMs) > withinMs) return false;
+    return ageOf(this.silences.get(target.group)?.atMs ?? never) < cautionMs;
+  }
+}
+
+async function mayBeObject(target: Target): Promise<boolean> {
+  return mayShareCalls(target) && (target.keepAlive === undefined || (await target.keepAlive.mayBeObject?.()) === true);
+}

@@ -1,0 +1,33 @@
+/** Tests which searches take turns after groups have not responded. */
+
+import { expect, test, vi } from "vitest";
+import { InquiryTurns } from "../../../src/cluster/routing/inquiry-turns.ts";
+import { FakeNamespace } from "../fake-namespace.ts";
+import { useVirtualTime } from "../virtual-time.ts";
+
+useVirtualTime();
+
+const targetOf = (group: string) => ({ ...new FakeNamespace().target(), group });
+
+/** Whether a search may run while one of the group "a" does. */
+async function runsBesideA(turns: InquiryTurns, group: string): Promise<boolean> {
+  const second = () => turns.discover(targetOf(group), () => Promise.resolve(true));
+  return (await turns.discover(targetOf("a"), second)) ?? false;
+}
+
+test("only the groups in a jam take turns", async () => {
+  const turns = new InquiryTurns();
+  turns.unanswered("a", undefined);
+  expect(await runsBesideA(turns, "a")).toBe(true);
+  turns.unanswered("b", undefined);
+  expect([await runsBesideA(turns, "b"), await runsBesideA(turns, "healthy")]).toEqual([false, true]);
+});
+
+test("groups that stay silent end the turns", async () => {
+  const turns = new InquiryTurns();
+  for (let second = 0; second < 10; second += 1) {
+    for (const group of "ab") turns.unanswered(group, undefined);
+    vi.advanceTimersByTime(1000);
+  }
+  expect(await runsBesideA(turns, "b")).toBe(true);
+});
