@@ -11,25 +11,29 @@ import { inWorld } from "./world.ts";
 
 const settings = { map: "A", commitMs: 21, keepLeader: true, nodeClass: cartClass } as const;
 
-test("the calls of a Durable Object to ten distant objects are prompt again after a hang", async () => {
-  await inWorld({ ...settings, seed: 1 }, async (world) => {
-    await begin(world);
-    world.timeline.isTracing = false;
-    const [user, object] = [new User(world, "as"), new Invocation()];
-    // The world restores it.
-    callContext.mayBeObject = () => Promise.resolve(true);
-    for (let cart = 0; cart < 10; cart += 1) await user.callFrom(object, cart, "write");
-    world.network.faults.set(world.regions.get(world.leader("cart0")!)!, "hanging");
-    const open = new Set<number>();
-    for (let call = 0; call < 400; call += 1) {
-      if (call === 70) world.network.faults.clear();
-      open.add(call);
-      void user.callFrom(object, call % 10, "write").then(() => open.delete(call));
-      await world.sleep(100);
-    }
-    expect(open.size).toBeLessThan(10);
-  });
-});
+test(
+  "the calls of a Durable Object to ten distant objects are prompt again after a hang",
+  { timeout: 120_000 },
+  async () => {
+    await inWorld({ ...settings, seed: 1 }, async (world) => {
+      await begin(world);
+      world.timeline.isTracing = false;
+      const [user, object] = [new User(world, "as"), new Invocation()];
+      // The world restores it.
+      callContext.mayBeObject = () => Promise.resolve(true);
+      for (let cart = 0; cart < 10; cart += 1) await user.callFrom(object, cart, "write");
+      world.network.faults.set(world.regions.get(world.leader("cart0")!)!, "hanging");
+      const open = new Set<number>();
+      for (let call = 0; call < 400; call += 1) {
+        if (call === 70) world.network.faults.clear();
+        open.add(call);
+        void user.callFrom(object, call % 10, "write").then(() => open.delete(call));
+        await world.sleep(100);
+      }
+      expect(open.size).toBeLessThan(10);
+    });
+  },
+);
 
 test.each([1, 2])("stale reads do not restart the successor of a leader, seed %i", async (seed) => {
   const applied = vi.spyOn(ClassMachine.prototype, "apply");

@@ -93,6 +93,13 @@ export class GroupView {
   /** The platform may drop a request whose client has left. Its discovery then counts until its deadline. */
   private discoveries: readonly { readonly untilMs: number; readonly aloneUntilMs: number }[] = [];
 
+  private readonly mayBeQueued: (sinceMs: number) => boolean;
+
+  /** @param mayBeQueued see `Backlog` */
+  constructor(mayBeQueued: (sinceMs: number) => boolean = () => false) {
+    this.mayBeQueued = mayBeQueued;
+  }
+
   /** Records the position in a response, unless a later term is known. */
   see(position: Position): void {
     const known = this.position ?? position;
@@ -218,7 +225,7 @@ export class GroupView {
   /** Whether a node has failed a call or is silent. Any response of the node ends the doubt. */
   doubts(node: string): boolean {
     const sinceMs = this.silentSinceMs.get(node);
-    return sinceMs !== undefined && Date.now() - sinceMs > maxSilenceMs;
+    return sinceMs !== undefined && Date.now() - sinceMs > maxSilenceMs && !this.mayBeQueued(sinceMs);
   }
 
   /** Whether a call to a node is under way, and has not brought it into doubt yet. */

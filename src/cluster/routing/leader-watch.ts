@@ -62,10 +62,12 @@ export class LeaderWatch {
       resolve(timedOut);
     };
     const sentAt = this.nodes.view(target).position;
-    const untilMs = Date.now() + maxDeposedMs;
+    const sentMs = Date.now();
+    const untilMs = sentMs + maxDeposedMs;
     const awaitSuccessor = (): void => {
       const view = this.nodes.view(target);
-      if (view.may("checkLeader")) keep(inTurn(() => this.check(target, leader)).then(report));
+      const isDue = !this.nodes.backlog.mayHold(target.group, sentMs) && view.may("checkLeader");
+      if (isDue) keep(inTurn(() => this.check(target, leader)).then(report));
       const isReplaced = view.doubts(leader.id) && this.nodes.knownLeader(target) !== undefined;
       const hasSteppedDown = view.position?.node === leader.id && view.position.leader === null;
       const isDeposed = hasSteppedDown || Number(view.position?.term) > Number(sentAt?.term);

@@ -10,6 +10,7 @@ import { Deadline, pause } from "../../support/time.ts";
 import { logAccess } from "../access/log.ts";
 import { ApiError } from "../errors.ts";
 import type { Target } from "../target.ts";
+import { Backlog } from "./backlog.ts";
 import { Turns } from "./call-window.ts";
 import { mayShareCalls } from "./first-calls.ts";
 import { firstDiscoveryMs, GroupView, maxDiscoveryMs, maxSilenceMs, promptMs } from "./group-view.ts";
@@ -42,6 +43,7 @@ export const regionalRecords = regions.map((region): MemberSpecification => {
 export class NodeClient {
   readonly turns = new Turns();
   readonly inquiries = new InquiryTurns();
+  readonly backlog = new Backlog();
   private readonly views = new BoundedMap<string, GroupView>(maxGroups);
   /** The errors of stubs that this isolate has logged. */
   private readonly logged = new BoundedMap<string, true>(maxLoggedErrors);
@@ -52,7 +54,7 @@ export class NodeClient {
   readMethods: readonly string[] | undefined;
 
   view({ group }: Pick<Target, "group">): GroupView {
-    return this.views.ensure(group, () => new GroupView());
+    return this.views.ensure(group, () => new GroupView((sinceMs) => this.backlog.mayHold(group, sinceMs)));
   }
 
   /** The position of a group in its last response. The name may be anything that a client has sent. */
@@ -170,6 +172,7 @@ export class NodeClient {
     );
     if ("position" in attempt) responded();
     else firstCalls?.failed(call);
+    if ("position" in attempt && mayShareCalls(call)) this.backlog.answered(call.group, startMs);
     view.inquiries.wake();
     if (attempt.kind === "answer" && attempt.nominee !== undefined) {
       call.keepAlive?.(probeNominee(view.bundler, call, member, attempt.nominee));
@@ -301,8 +304,9 @@ export class NodeClient {
     const view = this.view({ group });
     // The platform's refusal is no response. If no call gets through, the node comes into doubt like a silent one.
     if (attempt.kind === "overloaded") return;
+    const isImpatient = timeoutMs < firstDiscoveryMs || this.backlog.mayHold(group, startMs);
     // The caller's impatience is no failure of the node, which only remains silent.
-    if (attempt.kind === "unreachable" && attempt.reason === "timeout" && timeoutMs < firstDiscoveryMs) return;
+    if (attempt.kind === "unreachable" && attempt.reason === "timeout" && isImpatient) return;
     view.ended(node, attempt.kind !== "unreachable");
     if (attempt.kind !== "unreachable") view.responded(node, startMs);
     if (attempt.kind === "unreachable" && attempt.error !== undefined) {
