@@ -73,7 +73,8 @@ export class SearchPauses {
   async awaitNode(member: MemberSpecification, calls: 1 | 2 = 1): Promise<void> {
     const heldForMs = this.heldForMs(member, calls);
     if (heldForMs === undefined) return;
-    const waitMs = Math.max(0, maxSilenceMs - heldForMs) + firstBackoffMs;
+    // A `Backlog` can put off the doubt.
+    const waitMs = heldForMs > maxSilenceMs ? maxSilenceMs : maxSilenceMs - heldForMs + firstBackoffMs;
     await this.view().searches.wait(this.target, Math.min(waitMs, this.deadline.timeoutMs));
   }
 
