@@ -15,7 +15,7 @@ test("a read whose second attempt is lost too follows the next leader", async ()
   group.leader = "n1";
   group.fail((call, proceed) => {
     if (call.path !== internalPath.query) return proceed();
-    return call.node === "n1" ? faults.hanging(call, proceed) : group.respond(call.node, "value");
+    return call.node === "n1" ? faults.hanging(call) : group.respond(call.node, "value");
   });
   setTimeout(() => Object.assign(group, { leader: "n2", term: group.term + 1 }), 4000);
   const { value } = await elapse(new ClusterClient().query(nodes.target(10_000), Uint8Array.of(1)));
