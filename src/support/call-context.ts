@@ -1,9 +1,9 @@
-/** Tells a request of a Worker from an event of a Durable Object, for which the platform has no API. */
+/** Tells requests of a Worker and Durable Objects apart, for which the platform has no API. */
 
 /** Whether an empty text waits in the queue of a stream like any other write. Undefined until a call has tried it. */
 let isQueued: boolean | undefined;
 
-/** An object, so that a simulator can replace its function. */
+/** An object, so that a simulator can replace its functions. */
 export const callContext = {
   /**
    * In an object each write to a stream waits for the output gate, and so for a later event. In a Worker one without bytes ends at
@@ -13,6 +13,21 @@ export const callContext = {
     if (!(await succeedsAtOnce(writerOf(new IdentityTransformStream()).write("")))) return true;
     isQueued ??= await queuesEmptyText();
     return !isQueued;
+  },
+
+  /**
+   * Returns a test whether later code runs in the same request or object as the present code. The state of a WebSocket throws in
+   * any other (seen in workerd, 2026-12). In a runtime where it does not, all callers count as one.
+   */
+  remember(): () => boolean {
+    const socket = "WebSocketPair" in globalThis ? new WebSocketPair()[0] : undefined;
+    return () => {
+      try {
+        return socket === undefined || Number.isInteger(socket.readyState);
+      } catch {
+        return false;
+      }
+    };
   },
 };
 

@@ -80,6 +80,12 @@ export function installPlatform(
   // Node.js has no such class. A `TransformStream` behaves the same here, because nothing waits for the output gate.
   replace(globalThis, "IdentityTransformStream", TransformStream);
   replace(callContext, "mayBeObject", () => Promise.resolve(false));
+  replace(callContext, "remember", () => {
+    const present = (): unknown =>
+      timeline.current.network?.invocation ?? timeline.request.getStore() ?? timeline.current;
+    const caller = present();
+    return () => present() === caller;
+  });
   // Stack traces are slow, and a run has thousands of errors.
   replace(Error, "stackTraceLimit", 0);
   undo.push(catchRejections((error) => timeline.caught(error)));

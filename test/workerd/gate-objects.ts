@@ -11,6 +11,8 @@ export function cartOf(name: string): Replica<Cart> {
   return replicas((workerEnv as unknown as GateEnv).CART).get(name);
 }
 
+let isRemembered = (): boolean => false;
+
 export class Gateless extends WorkerEntrypoint {
   mayBeObject(): Promise<boolean> {
     return callContext.mayBeObject();
@@ -93,6 +95,14 @@ export class Gate extends DurableObject<GateEnv> {
     const count = ((await this.ctx.storage.get<number>("count")) ?? 0) + 1;
     await this.ctx.storage.put("count", count);
     return count;
+  }
+
+  remember(): void {
+    isRemembered = callContext.remember();
+  }
+
+  isRemembered(): boolean {
+    return isRemembered();
   }
 
   async addWhileBlocking(cart: string): Promise<void> {

@@ -143,6 +143,12 @@ test("objects that wait for the search of another stay within their blockConcurr
   expect(await cartOf(cart).total()).toBe(6);
 });
 
+test("an object is recognized in its later events, and no other is taken for it", async () => {
+  const [one, other] = [GATE.getByName("remembered"), GATE.getByName("stranger")];
+  await one.remember();
+  expect([await one.isRemembered(), await other.isRemembered()]).toEqual([true, false]);
+});
+
 test("only a Worker is known not to be an object", async () => {
   const worker = Reflect.get(exports, "Gateless") as Service<Gateless>;
   expect([await worker.mayBeObject(), await GATE.getByName("known").mayBeObject()]).toEqual([false, true]);

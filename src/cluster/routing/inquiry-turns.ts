@@ -1,10 +1,17 @@
-/** Limits the questions about leaders that callers with shared calls ask at a time, over all groups. */
+/** Limits the questions about leaders that one request or object asks at a time, over all groups. */
 
 import { BoundedMap } from "../../support/bounded-map.ts";
+import { callContext } from "../../support/call-context.ts";
 import type { Target } from "../target.ts";
 import { ageOf, mayShareCalls } from "./first-calls.ts";
 import { firstDiscoveryMs, maxReports, promptMs } from "./group-view.ts";
 import type { Position } from "./node-call.ts";
+
+interface Caller {
+  readonly isPresent: () => boolean;
+  readonly turns: InquiryTurns;
+  readonly atMs: number;
+}
 
 interface Silence {
   readonly atMs: number;
@@ -20,6 +27,7 @@ const cautionMs = 60_000;
 const maxTurnMs = firstDiscoveryMs / 2;
 /** A group that leaves more in a row unanswered is no sign of a jam, which the turns would have ended. */
 const maxDiscoveries = 4;
+const maxCallers = 32;
 const maxGroups = 256;
 const never = Number.NEGATIVE_INFINITY;
 
@@ -45,22 +53,21 @@ export class InquiryTurns {
     this.lastUnanswered = { group, atMs: Date.now() };
   }
 
-  /** Whether the caller may ask about a leader whose response is late. Objects always do that for one group at a time. */
-  async mayReport(target: Target): Promise<boolean> {
-    if (!this.wasJammed(target, cautionMs) && !(await mayBeObject(target))) return true;
-    const { group } = target;
+  /** Whether the caller may ask about a leader whose response is late. After a jam it does that for one group at a time. */
+  mayReport({ group }: Target): boolean {
+    if (ageOf(this.jammedAtMs) > cautionMs) return true;
     if (ageOf(this.reported.sinceMs) > maxReports * promptMs) this.reported = { group, sinceMs: Date.now() };
     return this.reported.group === group;
   }
 
   /** Whether the caller may read the records of all regions, which takes many calls. */
-  async mayReadRegions(target: Target): Promise<boolean> {
-    return !this.wasJammed(target, jamWindowMs) || (await this.mayReport(target));
+  mayReadRegions(target: Target): boolean {
+    return !this.isJammed(target) || this.mayReport(target);
   }
 
   /** Returns undefined if it is the turn of another discovery. */
   async discover<Found>(target: Target, search: () => Promise<Found>): Promise<Found | undefined> {
-    if (!this.wasJammed(target, jamWindowMs)) return await search();
+    if (!this.isJammed(target)) return await search();
     if (this.discovery !== null && ageOf(this.discovery.sinceMs) < maxTurnMs) return undefined;
     const own = { sinceMs: Date.now() };
     this.discovery = own;
@@ -71,13 +78,34 @@ export class InquiryTurns {
     }
   }
 
-  /** Groups that were not in the jam belong to other callers, and do not wait. */
-  private wasJammed(target: Target, withinMs: number): boolean {
-    if (!mayShareCalls(target) || ageOf(this.jammedAtMs) > withinMs) return false;
+  /** A group that has responded to each discovery does not wait. */
+  private isJammed(target: Target): boolean {
+    if (ageOf(this.jammedAtMs) > jamWindowMs) return false;
     return ageOf(this.silences.get(target.group)?.atMs ?? never) < cautionMs;
   }
 }
 
-async function mayBeObject(target: Target): Promise<boolean> {
-  return mayShareCalls(target) && (target.keepAlive === undefined || (await target.keepAlive.mayBeObject?.()) === true);
+/** The turns of each request or object that has lately had no response from a group. Other callers have their own six calls. */
+export class CallerTurns {
+  /** The latest first. */
+  private callers: readonly Caller[] = [];
+
+  /** Undefined if the present caller need not take turns. */
+  of(target: Target): InquiryTurns | undefined {
+    return mayShareCalls(target) ? this.present()?.turns : undefined;
+  }
+
+  /** See `InquiryTurns.unanswered`. */
+  unanswered(target: Target, position: Position | undefined): void {
+    if (!mayShareCalls(target)) return;
+    const known = this.present();
+    const { isPresent, turns } = known ?? { isPresent: callContext.remember(), turns: new InquiryTurns() };
+    turns.unanswered(target.group, position);
+    const others = this.callers.filter((other) => other !== known);
+    this.callers = [{ isPresent, turns, atMs: Date.now() }, ...others].slice(0, maxCallers);
+  }
+
+  private present(): Caller | undefined {
+    return this.callers.find(({ atMs, isPresent }) => ageOf(atMs) < cautionMs && isPresent());
+  }
 }

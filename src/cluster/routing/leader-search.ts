@@ -234,8 +234,8 @@ export class LeaderSearch {
     };
     const aloneMs = shared === undefined ? (mayShareCalls(this.target) ? promptMs : 0) : Infinity;
     // Nodes that have never responded may only be slow to start.
-    const inTurn = this.view.position === undefined ? search : () => this.nodes.inquiries.discover(this.target, search);
-    return this.view.discover(2 * this.discoveryMs, inTurn, aloneMs);
+    const turns = this.view.position && this.nodes.inquiries.of(this.target);
+    return this.view.discover(2 * this.discoveryMs, () => turns?.discover(this.target, search) ?? search(), aloneMs);
   }
 
   /** Gets a lost leader replaced while this search goes on. Its own attempts report what fails. */
@@ -290,7 +290,7 @@ export class LeaderSearch {
 
   /** Returns as soon as a recorded member responds. */
   private async askRecorded({ hasMajority }: Discovered): Promise<void> {
-    const skipsRegions = hasMajority || !(await this.nodes.inquiries.mayReadRegions(this.target));
+    const skipsRegions = hasMajority || this.nodes.inquiries.of(this.target)?.mayReadRegions(this.target) === false;
     await new Promise<void>((resolve, reject) => {
       this.nodes.askRecorded(this.target, this.discoveryMs, { skipsRegions, onMember: resolve }).then(resolve, reject);
     });
@@ -299,7 +299,7 @@ export class LeaderSearch {
   /** Throws if no further attempt may follow. */
   private foundNoLeader({ failure, failed, platform, silent }: Discovered): void {
     if (failure === "unavailable" && failed.every((one) => one.kind === "unreachable" && one.reason === "timeout")) {
-      this.nodes.inquiries.unanswered(this.target.group, this.view.position);
+      this.nodes.inquiries.unanswered(this.target, this.view.position);
     }
     this.view.finding = { failure, platform };
     this.lastSilent = silent ?? this.lastSilent;

@@ -17,7 +17,7 @@ import { firstDiscoveryMs, GroupView, maxDiscoveryMs, maxSilenceMs, promptMs } f
 import { isOneTooMany, shareOfSearch, withReportMemory } from "./inquiries.ts";
 import { type CallResult, type NodeCall, type Opening, type Position, statusIn, timedOut } from "./node-call.ts";
 import { probeNominee } from "./nominee-probe.ts";
-import { InquiryTurns } from "./inquiry-turns.ts";
+import { CallerTurns } from "./inquiry-turns.ts";
 
 /** The outcome of a call to one of several nodes. */
 export interface NodeAttempt {
@@ -42,7 +42,7 @@ export const regionalRecords = regions.map((region): MemberSpecification => {
 
 export class NodeClient {
   readonly turns = new Turns();
-  readonly inquiries = new InquiryTurns();
+  readonly inquiries = new CallerTurns();
   readonly backlog = new Backlog();
   private readonly views = new BoundedMap<string, GroupView>(maxGroups);
   /** The errors of stubs that this isolate has logged. */
