@@ -53,3 +53,25 @@ test.each([1, 2])("stale reads do not restart the successor of a leader, seed %i
   applied.mockRestore();
   expect(machines.map(({ object }) => object.instance?.isOutdated)).not.toContain(true);
 });
+
+test.each([true, false])(
+  "a caller whose six calls are taken holds up no other request; an object: %s",
+  async (isObject) => {
+    const served = await inWorld({ ...settings, seed: 1 }, async (world) => {
+      await begin(world);
+      world.timeline.isTracing = false;
+      const [user, busy] = [new User(world, "us"), new Invocation()];
+      callContext.mayBeObject = () => Promise.resolve(isObject && world.timeline.request.getStore() === busy);
+      await user.callFrom(busy, 0, "write");
+      for (let call = 0; call < 6; call += 1) void busy.call(() => new Promise(() => {}));
+      const others = [];
+      for (let call = 1; call <= 200; call += 1) {
+        void user.callFrom(busy, 0, "write");
+        if (call % 20 === 0) others.push(user.callFrom(new Invocation(), 0, "write"));
+        await world.sleep(100);
+      }
+      return await Promise.all(others);
+    });
+    expect(served.filter((isServed) => !isServed)).toEqual([]);
+  },
+);

@@ -25,6 +25,15 @@ export class FirstCalls {
   private respondedAtMs = Number.NEGATIVE_INFINITY;
   /** When the latest two calls of each kind began, if none has ended since. The newest comes first. */
   private beganAtMs = none;
+  private apart: WeakMap<object, FirstCalls> | undefined;
+
+  /** Nobody else waits for a caller whose six calls may be taken, see `CallerTurns`. */
+  of(caller: object | undefined): FirstCalls {
+    if (caller === undefined) return this;
+    const own = this.apart?.get(caller) ?? new FirstCalls();
+    (this.apart ??= new WeakMap()).set(caller, own);
+    return own;
+  }
 
   get hasResponded(): boolean {
     return ageOf(this.respondedAtMs) < trustedForMs;
@@ -48,6 +57,7 @@ export class FirstCalls {
   responded(): void {
     this.respondedAtMs = Date.now();
     this.beganAtMs = none;
+    this.apart = undefined;
   }
 }
 

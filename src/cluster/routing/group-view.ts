@@ -53,6 +53,12 @@ const pausesMs = {
   findSilent: 100,
 } as const;
 
+interface Discovery {
+  readonly untilMs: number;
+  readonly aloneUntilMs: number;
+  readonly caller: object | undefined;
+}
+
 type OccasionalCall = keyof typeof pausesMs;
 
 export class GroupView {
@@ -91,7 +97,7 @@ export class GroupView {
   private readonly quorumRead = { runsUntilMs: 0, pausedUntilMs: 0 };
   private regionsReadAtMs = Number.NEGATIVE_INFINITY;
   /** The platform may drop a request whose client has left. Its discovery then counts until its deadline. */
-  private discoveries: readonly { readonly untilMs: number; readonly aloneUntilMs: number }[] = [];
+  private discoveries: readonly Discovery[] = [];
 
   private readonly mayBeQueued: (sinceMs: number) => boolean;
 
@@ -285,13 +291,20 @@ export class GroupView {
    * see what the searches have found. No request waits for another one's calls, because these end with that request.
    *
    * @param aloneMs for how long no further search begins whose caller may have the same six calls
+   * @param caller present if its six calls may be taken, see `CallerTurns`. Its searches then count apart
    */
-  async discover<Found>(timeoutMs: number, search: () => Promise<Found>, aloneMs = 0): Promise<Found | undefined> {
+  async discover<Found>(
+    timeoutMs: number,
+    search: () => Promise<Found>,
+    aloneMs = 0,
+    caller?: object,
+  ): Promise<Found | undefined> {
     const nowMs = Date.now();
     const running = this.discoveries.filter(({ untilMs }) => untilMs > nowMs);
-    const isTaken = aloneMs > 0 && running.some(({ aloneUntilMs }) => aloneUntilMs > nowMs);
-    if (isTaken || running.length >= maxDiscoveries) return undefined;
-    const own = { untilMs: nowMs + timeoutMs, aloneUntilMs: nowMs + aloneMs };
+    const isTaken = aloneMs > 0 && running.some((one) => one.caller === caller && one.aloneUntilMs > nowMs);
+    const alike = running.filter((one) => (one.caller === undefined) === (caller === undefined));
+    if (isTaken || alike.length >= maxDiscoveries) return undefined;
+    const own = { untilMs: nowMs + timeoutMs, aloneUntilMs: nowMs + aloneMs, caller };
     this.discoveries = [...running, own];
     try {
       return await search();

@@ -5,7 +5,7 @@ import { callContext } from "../../support/call-context.ts";
 import type { Target } from "../target.ts";
 import { ageOf, mayShareCalls } from "./first-calls.ts";
 import { firstDiscoveryMs, maxReports, promptMs } from "./group-view.ts";
-import type { Position } from "./node-call.ts";
+import type { NodeCall, Position } from "./node-call.ts";
 
 interface Caller {
   readonly isPresent: () => boolean;
@@ -91,7 +91,7 @@ export class CallerTurns {
   private callers: readonly Caller[] = [];
 
   /** Undefined if the present caller need not take turns. */
-  of(target: Target): InquiryTurns | undefined {
+  of(target: Target | NodeCall): InquiryTurns | undefined {
     return mayShareCalls(target) ? this.present()?.turns : undefined;
   }
 

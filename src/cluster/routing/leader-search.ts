@@ -116,7 +116,7 @@ export class LeaderSearch {
     this.call = call;
     this.deadline = new Deadline(target.timeoutMs);
     this.watch = new LeaderWatch(nodes);
-    this.pauses = new SearchPauses(() => this.view, target, this.deadline);
+    this.pauses = new SearchPauses(nodes, target, this.deadline);
     this.attemptLimitMs *= 2 ** (call.timeouts ?? 0);
     const isLong = isProposal(call.path) && (call.body?.length ?? 0) >= longWriteBytes;
     if (isLong && routesWith(target.env, "repeatWrites")) this.attemptLimitMs *= patienceFactor;
@@ -233,9 +233,10 @@ export class LeaderSearch {
       return undefined;
     };
     const aloneMs = shared === undefined ? (mayShareCalls(this.target) ? promptMs : 0) : Infinity;
+    const caller = this.nodes.inquiries.of(this.target);
     // Nodes that have never responded may only be slow to start.
-    const turns = this.view.position && this.nodes.inquiries.of(this.target);
-    return this.view.discover(2 * this.discoveryMs, () => turns?.discover(this.target, search) ?? search(), aloneMs);
+    const inTurn = caller && this.view.position ? () => caller.discover(this.target, search) : search;
+    return this.view.discover(2 * this.discoveryMs, inTurn, aloneMs, caller);
   }
 
   /** Gets a lost leader replaced while this search goes on. Its own attempts report what fails. */

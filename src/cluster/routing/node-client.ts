@@ -12,7 +12,7 @@ import { ApiError } from "../errors.ts";
 import type { Target } from "../target.ts";
 import { Backlog } from "./backlog.ts";
 import { Turns } from "./call-window.ts";
-import { mayShareCalls } from "./first-calls.ts";
+import { type FirstCalls, mayShareCalls } from "./first-calls.ts";
 import { firstDiscoveryMs, GroupView, maxDiscoveryMs, maxSilenceMs, promptMs } from "./group-view.ts";
 import { isOneTooMany, shareOfSearch, withReportMemory } from "./inquiries.ts";
 import { type CallResult, type NodeCall, type Opening, type Position, statusIn, timedOut } from "./node-call.ts";
@@ -135,11 +135,17 @@ export class NodeClient {
     return this.isHeld(member, call) ? this.callLater(member, call) : this.callNow(member, call);
   }
 
+  /** The calls to this node for which the present caller would wait. */
+  firstCallsOf(caller: Target | NodeCall, node: string): FirstCalls {
+    const view = this.view(caller);
+    return view.firstCallsOf(node).of(view.trusts(node) ? undefined : this.inquiries.of(caller));
+  }
+
   /** See `FirstCalls`. A search holds its other calls itself, because it can choose another node. */
   private isHeld({ id }: MemberSpecification, call: NodeCall): boolean {
     if (call.path !== internalPath.status || !mayShareCalls(call)) return false;
     const view = this.view(call);
-    return !view.trusts(id) && view.firstCallsOf(id).openForMs("status", 1) !== undefined;
+    return !view.trusts(id) && this.firstCallsOf(call, id).openForMs("status", 1) !== undefined;
   }
 
   /** The call outlasts its caller's timeout by the time that it has waited, or a distant node would seem silent. */
@@ -164,7 +170,7 @@ export class NodeClient {
     view.called(member.id, startMs);
     const [isUnheard, isLossy] = [view.isUnheard(member.id, startMs), view.isLossy(member.id, startMs)];
     const responded = view.beginCall(member.id);
-    const firstCalls = call.keepAlive?.isSoleCaller === true ? undefined : view.firstCallsOf(member.id);
+    const firstCalls = call.keepAlive?.isSoleCaller === true ? undefined : this.firstCallsOf(call, member.id);
     firstCalls?.began(call);
     const attempt = await this.send(
       member,

@@ -5,8 +5,9 @@ import { Backoff, type Deadline, pause } from "../../support/time.ts";
 import type { Target } from "../target.ts";
 import { wouldBundle } from "./call-bundler.ts";
 import { mayShareCalls } from "./first-calls.ts";
-import { type GroupView, maxDiscoveryMs, maxSilenceMs } from "./group-view.ts";
+import { maxDiscoveryMs, maxSilenceMs } from "./group-view.ts";
 import type { NodeCall } from "./node-call.ts";
+import type { NodeClient } from "./node-client.ts";
 
 const firstBackoffMs = 10;
 /** An election after a crash or a restart takes some 200 ms. */
@@ -22,14 +23,14 @@ const togetherMs = 5;
 export class SearchPauses {
   /** Whether other searches have kept this one from its last discovery. */
   isBehindOthers = false;
-  private readonly view: () => GroupView;
+  private readonly nodes: NodeClient;
   private readonly target: Target;
   private readonly deadline: Deadline;
   private readonly backoff = new Backoff(firstBackoffMs, maxBackoffMs);
   private joinsBundle = false;
 
-  constructor(view: () => GroupView, target: Target, deadline: Deadline) {
-    this.view = view;
+  constructor(nodes: NodeClient, target: Target, deadline: Deadline) {
+    this.nodes = nodes;
     this.target = target;
     this.deadline = deadline;
   }
@@ -40,7 +41,7 @@ export class SearchPauses {
     const passedMs = this.target.timeoutMs - remainingMs;
     const waitMs = this.backoff.nextMs(Math.min(maxLateBackoffMs, Math.max(maxBackoffMs, passedMs * backoffShare)));
     if (remainingMs <= waitMs) return false;
-    const { searches } = this.view();
+    const { searches } = this.nodes.view(this.target);
     const turnMs = Math.min(searches.size * crowdTurnMs, maxDiscoveryMs, remainingMs - waitMs);
     const waitsForNews = this.isBehindOthers && this.target.keepAlive?.isSoleCaller !== true;
     this.isBehindOthers = false;
@@ -75,14 +76,14 @@ export class SearchPauses {
     if (heldForMs === undefined) return;
     // A `Backlog` can put off the doubt.
     const waitMs = heldForMs > maxSilenceMs ? maxSilenceMs : maxSilenceMs - heldForMs + firstBackoffMs;
-    await this.view().searches.wait(this.target, Math.min(waitMs, this.deadline.timeoutMs));
+    await this.nodes.view(this.target).searches.wait(this.target, Math.min(waitMs, this.deadline.timeoutMs));
   }
 
   /** A call with little time left does not wait, because it needs that time for itself. */
   private heldForMs({ id }: MemberSpecification, calls: 1 | 2): number | undefined {
-    const view = this.view();
+    const view = this.nodes.view(this.target);
     const isShort = this.deadline.remainingMs < 3 * maxSilenceMs;
     if (!mayShareCalls(this.target) || view.trusts(id) || isShort) return undefined;
-    return view.firstCallsOf(id).openForMs("other", calls);
+    return this.nodes.firstCallsOf(this.target, id).openForMs("other", calls);
   }
 }
