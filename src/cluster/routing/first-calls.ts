@@ -18,7 +18,7 @@ export function mayShareCalls({ keepAlive, hasFewCalls }: Pick<NodeCall, "keepAl
 }
 
 /**
- * The platform does not tell which calls belong to one request. So until a node has responded, further calls of the whole isolate
+ * It would be costly to find out for each call which request makes it. So until a node has responded, further calls of the whole isolate
  * wait for the first ones, outside of the platform's queue. A status waits only for a status, because other calls can be long.
  */
 export class FirstCalls {
@@ -27,7 +27,7 @@ export class FirstCalls {
   private beganAtMs = none;
   private apart: WeakMap<object, FirstCalls> | undefined;
 
-  /** Nobody else waits for a caller whose six calls may be taken, see `CallerTurns`. */
+  /** Others do not wait for a caller whose six calls may be taken, see `CallerTurns`. */
   of(caller: object | undefined): FirstCalls {
     if (caller === undefined) return this;
     const own = this.apart?.get(caller) ?? new FirstCalls();
