@@ -4,7 +4,7 @@ import { BoundedMap } from "../../support/bounded-map.ts";
 import { callContext } from "../../support/call-context.ts";
 import type { Target } from "../target.ts";
 import { ageOf, mayShareCalls } from "./first-calls.ts";
-import { firstDiscoveryMs, maxReports, promptMs } from "./group-view.ts";
+import { firstDiscoveryMs, maxDiscoveryMs, maxReports, promptMs } from "./group-view.ts";
 import type { NodeCall, Position } from "./node-call.ts";
 
 interface Caller {
@@ -27,7 +27,11 @@ const cautionMs = 60_000;
 const maxTurnMs = firstDiscoveryMs / 2;
 /** A group that leaves more in a row unanswered is no sign of a jam, which the turns would have ended. */
 const maxDiscoveries = 4;
-const maxCallers = 32;
+const maxCallers = 16;
+/** The test of another caller throws, which takes 20 µs. One whose calls are jammed soon is the latest again. */
+const maxTested = 3;
+/** Longer than the most patient discovery. */
+const recentMs = maxDiscoveryMs + promptMs;
 const maxGroups = 256;
 const never = Number.NEGATIVE_INFINITY;
 
@@ -78,10 +82,13 @@ export class InquiryTurns {
     }
   }
 
+  hasMissed(group: string): boolean {
+    return ageOf(this.silences.get(group)?.atMs ?? never) < cautionMs;
+  }
+
   /** A group that has responded to each discovery does not wait. */
   private isJammed(target: Target): boolean {
-    if (ageOf(this.jammedAtMs) > jamWindowMs) return false;
-    return ageOf(this.silences.get(target.group)?.atMs ?? never) < cautionMs;
+    return ageOf(this.jammedAtMs) <= jamWindowMs && this.hasMissed(target.group);
   }
 }
 
@@ -90,22 +97,25 @@ export class CallerTurns {
   /** The latest first. */
   private callers: readonly Caller[] = [];
 
-  /** Undefined if the present caller need not take turns. */
-  of(target: Target | NodeCall): InquiryTurns | undefined {
-    return mayShareCalls(target) ? this.present()?.turns : undefined;
+  /** Undefined unless the present caller is among the last ones that had no response from this group. */
+  of(target: Target | NodeCall, withinMs = recentMs): InquiryTurns | undefined {
+    if (this.callers.length === 0 || !mayShareCalls(target)) return undefined;
+    const recent = this.callers.filter(({ atMs, turns }) => ageOf(atMs) < withinMs && turns.hasMissed(target.group));
+    return recent.slice(0, maxTested).find(({ isPresent }) => isPresent())?.turns;
+  }
+
+  /** See `InquiryTurns.mayReport`. */
+  mayReport(target: Target): boolean {
+    return this.of(target, cautionMs)?.mayReport(target) ?? true;
   }
 
   /** See `InquiryTurns.unanswered`. */
   unanswered(target: Target, position: Position | undefined): void {
     if (!mayShareCalls(target)) return;
-    const known = this.present();
+    const known = this.callers.find((one) => ageOf(one.atMs) < cautionMs && one.isPresent());
     const { isPresent, turns } = known ?? { isPresent: callContext.remember(), turns: new InquiryTurns() };
     turns.unanswered(target.group, position);
     const others = this.callers.filter((other) => other !== known);
     this.callers = [{ isPresent, turns, atMs: Date.now() }, ...others].slice(0, maxCallers);
-  }
-
-  private present(): Caller | undefined {
-    return this.callers.find(({ atMs, isPresent }) => ageOf(atMs) < cautionMs && isPresent());
   }
 }

@@ -52,7 +52,7 @@ export class LeaderWatch {
     // The first attempt of a read ends soon anyway.
     const followsSuccessor = isWrite || (attempt.path === internalPath.query && attempt.timeoutMs > maxAttemptMs);
     const inTurn = async (ask: () => Promise<void>): Promise<void> => {
-      if (hasAllTime || this.mayReport(target)) await ask();
+      if (hasAllTime || this.nodes.inquiries.mayReport(target)) await ask();
     };
     const report = (): Promise<void> => inTurn(() => this.reportIfInDoubt(target, leader));
     const keep = (work: Promise<void>): void => target.keepAlive?.(work);
@@ -102,13 +102,9 @@ export class LeaderWatch {
     // In a busy isolate, the next request finds out before.
     if (member === undefined) return;
     const report = async (): Promise<void> => {
-      if (this.mayReport(target)) await this.reportIfInDoubt(target, member);
+      if (this.nodes.inquiries.mayReport(target)) await this.reportIfInDoubt(target, member);
     };
     target.keepAlive?.(pause(promptMs).then(report));
-  }
-
-  private mayReport(target: Target): boolean {
-    return this.nodes.inquiries.of(target)?.mayReport(target) ?? true;
   }
 
   private reportIfInDoubt(target: Target, leader: MemberSpecification): Promise<void> {

@@ -136,7 +136,7 @@ export class NodeClient {
   }
 
   /** The calls to this node for which the present caller would wait. */
-  firstCallsOf(caller: Target | NodeCall, node: string): FirstCalls {
+  private firstCallsOf(caller: NodeCall, node: string): FirstCalls {
     const view = this.view(caller);
     return view.firstCallsOf(node).of(view.trusts(node) ? undefined : this.inquiries.of(caller));
   }

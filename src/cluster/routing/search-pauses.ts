@@ -27,6 +27,8 @@ export class SearchPauses {
   private readonly target: Target;
   private readonly deadline: Deadline;
   private readonly backoff = new Backoff(firstBackoffMs, maxBackoffMs);
+  /** Looked up once between two pauses, because that is costly. */
+  private caller: { readonly turns: object | undefined } | undefined;
   private joinsBundle = false;
 
   constructor(nodes: NodeClient, target: Target, deadline: Deadline) {
@@ -45,6 +47,7 @@ export class SearchPauses {
     const turnMs = Math.min(searches.size * crowdTurnMs, maxDiscoveryMs, remainingMs - waitMs);
     const waitsForNews = this.isBehindOthers && this.target.keepAlive?.isSoleCaller !== true;
     this.isBehindOthers = false;
+    this.caller = undefined;
     await (waitsForNews ? searches.wait(this.target, Math.max(waitMs, turnMs)) : pause(waitMs));
     return true;
   }
@@ -84,6 +87,7 @@ export class SearchPauses {
     const view = this.nodes.view(this.target);
     const isShort = this.deadline.remainingMs < 3 * maxSilenceMs;
     if (!mayShareCalls(this.target) || view.trusts(id) || isShort) return undefined;
-    return this.nodes.firstCallsOf(this.target, id).openForMs("other", calls);
+    this.caller ??= { turns: this.nodes.inquiries.of(this.target) };
+    return view.firstCallsOf(id).of(this.caller.turns).openForMs("other", calls);
   }
 }

@@ -1,7 +1,8 @@
 /** Tests which searches take turns after groups have not responded. */
 
 import { expect, test, vi } from "vitest";
-import { InquiryTurns } from "../../../src/cluster/routing/inquiry-turns.ts";
+import { CallerTurns, InquiryTurns } from "../../../src/cluster/routing/inquiry-turns.ts";
+import { callContext } from "../../../src/support/call-context.ts";
 import { FakeNamespace } from "../fake-namespace.ts";
 import { useVirtualTime } from "../virtual-time.ts";
 
@@ -30,4 +31,19 @@ test("groups that stay silent end the turns", async () => {
     vi.advanceTimersByTime(1000);
   }
   expect(await runsBesideA(turns, "b")).toBe(true);
+});
+
+test("after an outage a call tests few callers, only of its group, and not for long", () => {
+  const isPresent = vi.fn<() => boolean>(() => false);
+  vi.spyOn(callContext, "remember").mockReturnValue(isPresent);
+  const callers = new CallerTurns();
+  for (let request = 0; request < 40; request += 1) callers.unanswered(targetOf("a"), undefined);
+  const testsFor = (group: string): number => {
+    isPresent.mockClear();
+    callers.of(targetOf(group));
+    return isPresent.mock.calls.length;
+  };
+  expect([testsFor("a"), testsFor("b")]).toEqual([3, 0]);
+  vi.advanceTimersByTime(10_000);
+  expect(testsFor("a")).toBe(0);
 });
