@@ -25,6 +25,7 @@ import { chunkReader } from "../streams/chunk-reader.ts";
 import {
   type CallResult,
   isBadRequest,
+  isOfSender,
   maxMessageBytes,
   type NodeCall,
   patienceMs,
@@ -152,7 +153,8 @@ export class CallBundler {
   private async send(member: MemberSpecification, call: NodeCall, calls: readonly WaitingCall[]): Promise<void> {
     const unanswered = await sendBundle(member, call, calls);
     if (isBadRequest(unanswered)) this.unsupported.set(member.id, Date.now() + unsupportedMs);
-    for (const { settle } of calls) settle(unanswered);
+    const forOthers = isOfSender(unanswered) ? { ...unreachable, isOfSender: true } : unanswered;
+    for (const one of calls) one.settle(one.call === call ? unanswered : forOthers);
   }
 }
 

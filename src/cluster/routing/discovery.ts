@@ -4,7 +4,7 @@ import type { MemberSpecification } from "../../protocol/calls.ts";
 import { Deadline } from "../../support/time.ts";
 import type { Target } from "../target.ts";
 import { firstDiscoveryMs } from "./group-view.ts";
-import { type CallResult, statusIn, type Unserved } from "./node-call.ts";
+import { type CallResult, isOfSender, statusIn, type Unserved } from "./node-call.ts";
 import { type NodeClient, statusCall } from "./node-client.ts";
 import type { PlatformRefusal } from "./platform-refusals.ts";
 import type { Failure } from "./refusals.ts";
@@ -98,7 +98,7 @@ export function askForLeader(
       if (attempt.kind === "refusal" && attempt.refusal.code === "deleted" && members.includes(member)) deletions += 1;
       const isGone = deletions * 2 > members.length;
       const isOver = (isKnownToNone && !isAwaited) || isGone || unheard.size === 0;
-      if ((failed.length === asked.size && !isCutShort) || isGone) view.forgetMembers();
+      if ((failed.length === asked.size && !isCutShort && !failed.some(isOfSender)) || isGone) view.forgetMembers();
       if (!isOver && !(leader !== undefined && isUseful)) return;
       hasEnded = true;
       // A new group of the same name begins on the nodes in wrangler.toml, so only they can rule it out.

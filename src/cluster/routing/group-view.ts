@@ -88,6 +88,7 @@ export class GroupView {
   private readonly heardAtMs = new BoundedMap<string, number>(maxSilentNodes);
   private readonly windows = new BoundedMap<string, CallWindow>(maxSilentNodes);
   private readonly firstCalls = new BoundedMap<string, FirstCalls>(maxSilentNodes);
+  private ownBundlers: WeakMap<object, CallBundler> | undefined;
   private crowd = 0;
   private crowdSinceMs = 0;
   private reportsEndMs = Number.NEGATIVE_INFINITY;
@@ -177,6 +178,14 @@ export class GroupView {
     return this.windows.ensure(node, () => new CallWindow());
   }
 
+  /** A caller whose calls may not leave carries those of no other, see `CallerTurns`. */
+  bundlerOf(caller: object | undefined): CallBundler {
+    if (caller === undefined) return this.bundler;
+    const own = this.ownBundlers?.get(caller) ?? new CallBundler();
+    (this.ownBundlers ??= new WeakMap()).set(caller, own);
+    return own;
+  }
+
   firstCallsOf(node: string): FirstCalls {
     return this.firstCalls.ensure(node, () => new FirstCalls());
   }
@@ -195,6 +204,11 @@ export class GroupView {
 
   called(node: string, nowMs: number): void {
     if (!this.silentSinceMs.has(node)) this.silentSinceMs.set(node, nowMs);
+  }
+
+  /** Takes back `called`, because the call has never left. */
+  withdrawn(node: string, startMs: number): void {
+    if (this.silentSinceMs.get(node) === startMs) this.silentSinceMs.delete(node);
   }
 
   ended(node: string, hasResponded: boolean): void {

@@ -110,7 +110,7 @@ export class CallerTurns {
   }
 
   /** See `InquiryTurns.unanswered`. */
-  unanswered(target: Target, position: Position | undefined): void {
+  unanswered(target: Target | NodeCall, position: Position | undefined): void {
     if (!mayShareCalls(target)) return;
     const known = this.callers.find((one) => ageOf(one.atMs) < cautionMs && one.isPresent());
     const { isPresent, turns } = known ?? { isPresent: callContext.remember(), turns: new InquiryTurns() };

@@ -29,7 +29,7 @@ import {
   type Unserved,
 } from "./node-call.ts";
 import { nodeCall, type NodeClient, statusCall } from "./node-client.ts";
-import type { PlatformRefusal } from "./platform-refusals.ts";
+import { isOwnLimit, type PlatformRefusal } from "./platform-refusals.ts";
 import { type Failure, failureMessages, type FinalError, handlingOf, overloadedSentence } from "./refusals.ts";
 import { SearchPauses } from "./search-pauses.ts";
 import { readingPaths } from "./sent-writes.ts";
@@ -302,7 +302,7 @@ export class LeaderSearch {
     if (failure === "unavailable" && failed.every((one) => one.kind === "unreachable" && one.reason === "timeout")) {
       this.nodes.inquiries.unanswered(this.target, this.view.position);
     }
-    this.view.finding = { failure, platform };
+    if (!isOwnLimit(platform)) this.view.finding = { failure, platform };
     this.lastSilent = silent ?? this.lastSilent;
     if (silent === null || failure === "group_deleted") [this.failure, this.reason] = [failure, undefined];
     if (failure === "group_deleted") throw this.exhausted();
@@ -375,7 +375,7 @@ export class LeaderSearch {
         this.ambiguous ||= isRetried(this.call.path);
         throw this.error("overloaded", overloadedSentence);
       case "unreachable":
-        this.suspect = leader;
+        if (result.isOfSender !== true) this.suspect = leader;
         this.platform = result.platform ?? this.platform;
         if (result.reason === "timeout") this.failedAttempt("timeout", true, this.timeoutReason);
         else this.failedAttempt("unavailable", true);

@@ -15,7 +15,7 @@ import {
 import type { Location } from "../../support/distances.ts";
 import { parseJson } from "../../protocol/json.ts";
 import type { DeletedRefusal, memberRecord } from "../../protocol/membership.ts";
-import { type PlatformRefusal, platformRefusalOf } from "./platform-refusals.ts";
+import { isOwnLimit, type PlatformRefusal, platformRefusalOf } from "./platform-refusals.ts";
 import type { AnswerHolder, Share } from "../../support/memory.ts";
 
 /** Keeps work alive that the platform would end with the request which has begun it. */
@@ -70,6 +70,8 @@ export type CallResult =
       /** The message of the stub's error, and the limit of the platform that it names. */
       readonly error?: string;
       readonly platform?: PlatformRefusal | undefined;
+      /** Whether the request that sent it has reached a limit of its own. In a bundle that can be another request. */
+      readonly isOfSender?: boolean;
     }
   /**
    * The platform has too many calls queued for this object, and did not deliver this one. If it was a retry of its own, an
@@ -172,6 +174,10 @@ export function isOverloaded(attempt: Unserved): boolean {
   return attempt.kind === "overloaded" || (attempt.kind === "refusal" && attempt.refusal.code === "overloaded");
 }
 
+export function isOfSender(result: CallResult | Opening<unknown>): boolean {
+  return result.kind === "unreachable" && result.isOfSender === true;
+}
+
 /** Whether the object refused the call before it took effect, as one does that runs an earlier release. */
 export function isBadRequest(result: CallResult): boolean {
   return result.kind === "refusal" && result.refusal.code === "bad_request";
@@ -229,5 +235,11 @@ export function readError(error: unknown): Exclude<CallResult, { kind: "answer" 
   // Cloudflare documents this property, and says not to repeat such a call. A reset for memory has it too, but ends calls that
   // the object has received.
   if (platform === undefined && "overloaded" in error && error.overloaded === true) return { kind: "overloaded" };
-  return { kind: "unreachable", reason: "unreachable", error: error.message, platform };
+  return {
+    kind: "unreachable",
+    reason: "unreachable",
+    error: error.message,
+    platform,
+    ...(isOwnLimit(platform) && { isOfSender: true }),
+  };
 }

@@ -15,8 +15,17 @@ import { Turns } from "./call-window.ts";
 import { type FirstCalls, mayShareCalls } from "./first-calls.ts";
 import { firstDiscoveryMs, GroupView, maxDiscoveryMs, maxSilenceMs, promptMs } from "./group-view.ts";
 import { isOneTooMany, shareOfSearch, withReportMemory } from "./inquiries.ts";
-import { type CallResult, type NodeCall, type Opening, type Position, statusIn, timedOut } from "./node-call.ts";
+import {
+  type CallResult,
+  isOfSender,
+  type NodeCall,
+  type Opening,
+  type Position,
+  statusIn,
+  timedOut,
+} from "./node-call.ts";
 import { probeNominee } from "./nominee-probe.ts";
+import { isOwnLimit } from "./platform-refusals.ts";
 import { CallerTurns } from "./inquiry-turns.ts";
 
 /** The outcome of a call to one of several nodes. */
@@ -204,7 +213,9 @@ export class NodeClient {
       return timedOut;
     }
     const share = shareOfSearch(call);
-    const result = await this.view(call).bundler.call(member, call);
+    const result = await this.view(call).bundlerOf(this.inquiries.of(call)).call(member, call);
+    if (result.kind === "unreachable" && isOwnLimit(result.platform))
+      this.inquiries.unanswered(call, this.view(call).position);
     share?.release();
     return result;
   }
@@ -313,7 +324,8 @@ export class NodeClient {
     const isImpatient = timeoutMs < firstDiscoveryMs || this.backlog.mayHold(group, startMs);
     // The caller's impatience is no failure of the node, which only remains silent.
     if (attempt.kind === "unreachable" && attempt.reason === "timeout" && isImpatient) return;
-    view.ended(node, attempt.kind !== "unreachable");
+    if (isOfSender(attempt)) view.withdrawn(node, startMs);
+    else view.ended(node, attempt.kind !== "unreachable");
     if (attempt.kind !== "unreachable") view.responded(node, startMs);
     if (attempt.kind === "unreachable" && attempt.error !== undefined) {
       // A node that the platform does not start logs nothing, and its group looks as if it had lost its majority.

@@ -27,3 +27,8 @@ export function platformRefusalOf(message: string): PlatformRefusal | undefined 
   const [, limit, reason, isLasting = false] = refusals.find(([pattern]) => pattern.test(message)) ?? [];
   return limit && { limit, sentence: `Cloudflare refused a call to a node: ${reason}.`, isLasting };
 }
+
+/** Whether it is a limit of the calling request. That says nothing about the node, or about other requests. */
+export function isOwnLimit(refusal: PlatformRefusal | undefined): boolean {
+  return refusal?.limit === "subrequests" || refusal?.limit === "depth";
+}

@@ -6,6 +6,7 @@ import { beforeEach, describe, expect, test } from "vitest";
 import { endOfParts, encodeLengthPrefixed } from "../../../src/bytes/parts.ts";
 import { ClusterClient } from "../../../src/cluster/cluster-client.ts";
 import { ApiError } from "../../../src/cluster/errors.ts";
+import { platformError } from "../../../src/emulator/network/rules.ts";
 import { maxBatchBytes } from "../../../src/protocol/batch.ts";
 import { type BundledCall, decodeBundle, encodeBundledAnswer } from "../../../src/protocol/bundle.ts";
 import { internalPath, type CallOutcome } from "../../../src/protocol/calls.ts";
@@ -261,3 +262,14 @@ function holdStream(first: Answer): Answer {
     return new Response(response.body.pipeThrough(keepOpen), { headers: response.headers });
   };
 }
+
+test("a sender that has used up its subrequests ends no other call of its bundle", async () => {
+  const served = answer;
+  answer = (call) => {
+    if (call.path !== internalPath.bundle) return served(call);
+    answer = served;
+    throw platformError("subrequests");
+  };
+  const { value } = await elapse(Promise.all(["a", "b", "c"].map((command) => write(command, { repeatable: true }))));
+  expect(value).toEqual(["a! 7", "unavailable?", expect.stringMatching(/^c! /)]);
+});
