@@ -147,6 +147,9 @@ const code = /: (SQLITE_[A-Z]+)(?: \(extended: \w+\))?$/;
 /** They depend on the statement and the tables alone. All others, such as a full disk or a lock, can be this node's own. */
 const sameOnAllNodes = ["ERROR", "AUTH", "CONSTRAINT", "MISMATCH", "TOOBIG", "RANGE"].map((name) => `SQLITE_${name}`);
 
+/** Spending limits and quotas have no code of SQLite (Durable Objects docs and reports, 2026-12). */
+const accountLimit = /^(?:Error: )?Exceeded [^:]*(?:spending cap for Durable Objects|Durable Objects free tier)/;
+
 /** How a statement has failed: SQLite's code, or the text of an error that the platform has made itself. */
 export function failureOf(error: unknown): string {
   return code.exec(thrownText(error))?.[1] ?? thrownText(error);
@@ -158,6 +161,7 @@ export const lacksOfRowids = new WeakSet<object>();
 export function isStorageFailure(error: unknown): boolean {
   if (lacksOfRowids.has(error as object)) return false;
   const failure = failureOf(error);
+  if (accountLimit.test(failure)) return true;
   // A class can misuse its full-text index.
   if (thrownText(error).includes("SQLITE_CORRUPT_VTAB")) return false;
   // A statement that compiles to too many steps fails so. If memory really runs out, the platform itself ends the object.

@@ -183,6 +183,10 @@ test.each([
   ["Wrong number of parameter bindings for SQL query.", false],
   ["database or disk is full: SQLITE_FULL", true],
   ["database table is locked: SQLITE_LOCKED", true],
+  ["Exceeded the account's spending cap for Durable Objects.", true],
+  ["Exceeded allowed rows read in Durable Objects free tier.", true],
+  ["Exceeded your spending cap: SQLITE_CONSTRAINT", false],
+  ["Exceeded your spending cap.", false],
   ["disk I/O error: SQLITE_IOERR (extended: SQLITE_IOERR_WRITE)", true],
 ])("%s: only this node fails: %s", (message, expected) => {
   expect(isStorageFailure(new Error(message))).toBe(expected);
