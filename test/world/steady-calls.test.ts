@@ -75,3 +75,21 @@ test.each([true, false])(
     expect(served.filter((isServed) => !isServed)).toEqual([]);
   },
 );
+
+test("stale reads that never leave their request delay no others", async () => {
+  await inWorld({ ...settings, seed: 1 }, async (world) => {
+    await begin(world);
+    const [user, busy] = [new User(world, "us"), new Invocation()];
+    await user.callFrom(busy, 0, "write");
+    for (let call = 0; call < 6; call += 1) void busy.call(() => new Promise(() => {}));
+    const timed = async (startMs = world.nowMs): Promise<number> =>
+      (await user.callFrom(new Invocation(), 0, "stale read")) ? world.nowMs - startMs : Infinity;
+    const timesMs = [];
+    for (let call = 1; call <= 100; call += 1) {
+      void user.callFrom(busy, 0, "stale read");
+      if (call % 5 === 0) timesMs.push(timed());
+      await world.sleep(200);
+    }
+    expect(Math.max(...(await Promise.all(timesMs)))).toBeLessThan(2000);
+  });
+});

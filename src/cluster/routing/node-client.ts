@@ -214,8 +214,9 @@ export class NodeClient {
     }
     const share = shareOfSearch(call);
     const result = await this.view(call).bundlerOf(this.inquiries.of(call)).call(member, call);
-    if (result.kind === "unreachable" && isOwnLimit(result.platform))
+    if (result.kind === "unreachable" && isOwnLimit(result.platform)) {
       this.inquiries.unanswered(call, this.view(call).position);
+    }
     share?.release();
     return result;
   }

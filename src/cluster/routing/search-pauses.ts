@@ -67,7 +67,11 @@ export class SearchPauses {
 
   /** Moves the nodes to the end that leave another call unanswered. Returns the first one if the next attempt has to `awaitNode`. */
   heldAmong(members: MemberSpecification[]): MemberSpecification | undefined {
-    const isLate = (member: MemberSpecification): boolean => (this.heldForMs(member, 1) ?? 0) >= maxSilenceMs;
+    const isLate = (member: MemberSpecification): boolean => {
+      const heldForMs = this.heldForMs(member, 1);
+      // Further calls that never leave their request would begin the wait again and again.
+      return heldForMs !== undefined && (heldForMs >= maxSilenceMs || this.nodes.view(this.target).doubts(member.id));
+    };
     const [first, second] = members.sort((one, other) => Number(isLate(one)) - Number(isLate(other)));
     if (first === undefined || second === undefined || isLate(first)) return undefined;
     return this.heldForMs(first, 1) === undefined ? undefined : first;
