@@ -31,6 +31,7 @@ import type { Part } from "./parts.ts";
 import { namesPartTable, PartTables } from "./part-tables.ts";
 import { Pieces } from "./pieces.ts";
 import { PresentConnections } from "./sockets/presence.ts";
+import { StorageFaults } from "./storage-faults.ts";
 import { changeOf, Recorder } from "./tables/recorder.ts";
 import type { Parts, ReplicatedClass } from "./replicated-class.ts";
 import { RowCapture } from "./tables/row-capture.ts";
@@ -85,7 +86,8 @@ export class ClassMachine implements StateMachine {
   private readonly due: DeferredCall[] = [];
 
   /** Creates the tables on a new node. */
-  constructor(given: Sql, object: ReplicatedClass) {
+  constructor(database: Sql, object: ReplicatedClass) {
+    const given = new StorageFaults(database);
     const recorder = new Recorder();
     const sql = recorder.watch(given);
     this.sql = sql;

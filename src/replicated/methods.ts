@@ -1,6 +1,5 @@
 /** Runs the code of a class, completely or not at all. */
 
-import type { Sql } from "../state-machine.ts";
 import { decodeResult, encodeResult } from "./call-codec.ts";
 import { isHalfRestored, latestCopy } from "./marks.ts";
 import { ClassSql, stemsFromWriteInRead } from "./tables/class-sql.ts";
@@ -9,6 +8,7 @@ import { type MethodRun, runAs } from "./late-code.ts";
 import { countOrphans, refuseNewOrphans } from "./tables/orphans.ts";
 import { namesPartTable, type PartTables } from "./part-tables.ts";
 import type { Clock, CommandContext } from "./parts.ts";
+import type { StorageFaults } from "./storage-faults.ts";
 import { maxChangeBytes, type Recorder, WroteTooMuch } from "./tables/recorder.ts";
 import { differenceOf, type Run } from "./rehearsal.ts";
 import { type Code, type Parts, type ReplicatedClass, type Scope, StorageFailure } from "./replicated-class.ts";
@@ -33,7 +33,7 @@ const undo = new Error("undo");
 
 export interface MethodsHost {
   /** Not recorded. */
-  readonly sql: Sql;
+  readonly sql: StorageFaults;
   readonly object: ReplicatedClass;
   readonly parts: Parts;
   readonly partTables: PartTables;
@@ -110,10 +110,14 @@ export class Methods {
     command: CommandContext,
     hasCaller = true,
   ): Steps<Uint8Array> {
-    return yield* this.resultOf(method, { args, moment }, "rows", (given) => {
+    this.host.sql.forget();
+    const result = yield* this.resultOf(method, { args, moment }, "rows", (given) => {
       const invocation = { ...given, method, command, hasCaller };
       return this.host.object.checksMethods ? this.check(invocation) : this.write(invocation);
     });
+    // An import does not tell a lack of rowids from a full disk, and its caller gets the error.
+    if (method !== importMethod) this.host.sql.throwIfAny();
+    return result;
   }
 
   /** Runs `onCreate` or `onMigrate`. */
@@ -126,8 +130,10 @@ export class Methods {
       this.host.sql,
       children.map(({ name }) => name),
     );
+    this.host.sql.forget();
     try {
       yield* this.invoke(code, { method: "", args: [], moment, sql, clock: moment }, "tables");
+      this.host.sql.throwIfAny();
       refuseNewOrphans(orphans, sql.orphans);
       // An async migrator whose promise was dropped fails without a word, and undoes all its work.
       if (sql.hasUndoneError && recorder.length === length) throw sql.lastError;

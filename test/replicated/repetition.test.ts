@@ -1,7 +1,7 @@
 /** Tests that every node can repeat what a leader has done, whatever code it has, or stops. */
 
 import * as fc from "fast-check";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { isStorageFailure } from "../../src/replicated/replicated-class.ts";
 import { ClassNode, TestClass, write } from "./class-node.ts";
 
@@ -32,6 +32,14 @@ class Notes extends TestClass {
       return "added";
     } catch {
       return "known";
+    }
+  }
+
+  sendLong(isCaught: boolean): void {
+    try {
+      this.scope.parts.messages.send("topic", "a".repeat(60_000), this.scope.command!);
+    } catch (error) {
+      if (!isCaught) throw error;
     }
   }
 
@@ -166,6 +174,21 @@ test("a node whose disk is full stops at an entry, and goes on with it when ther
   commit();
   expect(full.state).toEqual(leader.state);
 });
+
+test.each([false, true])(
+  "a full disk under a statement of the library is no result of the method; caught: %s",
+  (isCaught) => {
+    const leader = new ClassNode(new Notes());
+    leader.apply(write("sendLong", isCaught));
+    const exec = leader.sql.exec.bind(leader.sql);
+    // SQLite sometimes undoes only the statement, and the transaction goes on.
+    vi.spyOn(leader.sql, "exec").mockImplementation((statement, ...bindings) => {
+      if (statement.includes("INTO replicated_messages")) throw new Error("database or disk is full: SQLITE_FULL");
+      return exec(statement, ...bindings);
+    });
+    expect(() => leader.apply(write("sendLong", isCaught))).toThrow("disk is full");
+  },
+);
 
 test("a node stops where it can't store the rows of the leader", () => {
   const leader = new ClassNode(new Notes());
