@@ -222,11 +222,8 @@ export abstract class ReplicatedObject extends DurableObject<Env> {
     log({ event: "alarm_failed", group, node, reason: messageOf(error) });
     // The platform calls the alarm again, on the next instance.
     if (this.lifecycle.hasEnded) return;
-    try {
-      await this.ctx.storage.setAlarm(Date.now() + alarmRetryMs);
-    } catch {
-      // The storage has failed, and the platform ends this instance.
-    }
+    // If that is refused too, the platform repeats the alarm a few times.
+    await this.ctx.storage.setAlarm(Date.now() + alarmRetryMs);
   }
 
   private get running(): RunningNode | null {

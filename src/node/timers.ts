@@ -79,9 +79,15 @@ export class AlarmTimer {
     if (deadlineMs === Number.POSITIVE_INFINITY) return;
     this.pendingMs = atMs;
     this.armed += 1;
-    // A lost alarm costs time, never safety, so no message waits for its commit. A failed write resets the object
-    // anyway.
-    void this.storage.setAlarm(Math.ceil(this.clock.toSystemMs(atMs)), { allowUnconfirmed: true });
+    // A lost alarm costs time, never safety, so no message waits for its commit.
+    this.storage.setAlarm(Math.ceil(this.clock.toSystemMs(atMs)), { allowUnconfirmed: true }).catch(() => {
+      // A failed write resets the object, but a refusal for a quota does not.
+      setTimeout(() => {
+        if (this.pendingMs !== atMs) return;
+        this.pendingMs = Number.POSITIVE_INFINITY;
+        this.arm(deadlineMs);
+      }, lostAfterMs);
+    });
   }
 }
 

@@ -1,7 +1,7 @@
 /** Tests the alarm: it is set rarely, and only for times in the future. */
 
 import * as fc from "fast-check";
-import { beforeEach, describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, test, vi } from "vitest";
 import { AlarmTimer, MonotonicClock } from "../../src/node/timers.ts";
 
 let systemMs: number;
@@ -134,4 +134,13 @@ describe("the alarm", () => {
       }),
     );
   });
+});
+
+test("an alarm that the platform has refused is set again", async () => {
+  vi.useFakeTimers({ toFake: ["setTimeout"] });
+  const setAlarm = vi.fn<() => Promise<void>>().mockRejectedValueOnce(new Error("quota")).mockResolvedValue();
+  new AlarmTimer({ setAlarm }, new MonotonicClock(() => systemMs)).arm(systemMs + 60_000);
+  await vi.advanceTimersByTimeAsync(20_000);
+  vi.useRealTimers();
+  expect(setAlarm).toHaveBeenCalledTimes(2);
 });
