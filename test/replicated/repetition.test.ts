@@ -182,9 +182,9 @@ test.each([false, true])(
     leader.apply(write("sendLong", isCaught));
     const exec = leader.sql.exec.bind(leader.sql);
     // SQLite sometimes undoes only the statement, and the transaction goes on.
-    vi.spyOn(leader.sql, "exec").mockImplementation((statement, ...bindings) => {
-      if (statement.includes("INTO replicated_messages")) throw new Error("database or disk is full: SQLITE_FULL");
-      return exec(statement, ...bindings);
+    vi.spyOn(leader.sql, "exec").mockImplementation((executed, ...bindings) => {
+      if (executed.includes("INTO replicated_messages")) throw new Error("database or disk is full: SQLITE_FULL");
+      return exec(executed, ...bindings);
     });
     expect(() => leader.apply(write("sendLong", isCaught))).toThrow("disk is full");
   },
