@@ -95,7 +95,7 @@ export interface ReplicatedClass extends Transactions {
    * run meanwhile, so the globals must be the real ones. Missing: no code of the class goes on.
    */
   readonly linger?: (scope: Scope) => Promise<void>;
-  /** Lets the other objects of the isolate run. Undefined if there are none. */
+  /** Yields to the other objects in this isolate, if it has any. */
   readonly nextEvent?: () => Promise<unknown>;
   /**
    * Waits until the code that has just returned is quiet. Returns whether it has reached for the storage meanwhile. From then on all
