@@ -6,7 +6,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { WebSocket } from "undici";
 import { readDeployment } from "../../scripts/lib/deployment.ts";
 import { startWorkers } from "../../src/local/local-worker.ts";
-import { live, LiveError } from "../../src/live/index.ts";
+import { live, type LiveConnection, LiveError } from "../../src/live/index.ts";
 
 let miniflare: Miniflare;
 let url: URL;
@@ -29,6 +29,16 @@ beforeAll(async () => {
 
 afterAll(() => miniflare.dispose());
 
+/** Waits for the state, because a client gets only the messages that follow it. */
+function watch<Message>(seen: Message[]): Promise<LiveConnection> {
+  return new Promise((resolve) => {
+    const watcher = live<number, Message>(url, {
+      onState: () => resolve(watcher),
+      onMessage: (message) => void seen.push(message),
+    });
+  });
+}
+
 /** Crashes the nodes one after the other. */
 async function crashNodes(): Promise<void> {
   for (let count = 0; count < 6; count += 1) {
@@ -40,7 +50,7 @@ async function crashNodes(): Promise<void> {
 test("calls take effect once, and messages arrive once and in order, while nodes crash", async () => {
   const seen: number[] = [];
   const losses: boolean[] = [];
-  const watcher = live<number, number>(url, { onMessage: (value) => void seen.push(value) });
+  const watcher = await watch(seen);
   const sender = live(url, { onStatus: (isConnected) => void losses.push(!isConnected) });
   const crashes = crashNodes();
   const answers = [];
@@ -59,7 +69,7 @@ test("calls take effect once, and messages arrive once and in order, while nodes
 
 test("a client's messages keep their order while nodes crash", async () => {
   const seen: string[] = [];
-  const watcher = live<number, string>(url, { onMessage: (text) => void seen.push(text) });
+  const watcher = await watch(seen);
   const sender = live(url);
   const crashes = crashNodes();
   const texts = Array.from({ length: 400 }, (_, place) => `message ${place}`);
