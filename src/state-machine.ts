@@ -237,7 +237,7 @@ export interface StateMachineHooks {
 
   /**
    * The next time at which something ends unless a client renews it. Shortly before, a group with `keepLeader` does not become
-   * quiescent early, because an outage would then count as time that has passed. Missing: `nextTimerMs`.
+   * quiescent early, because an outage would then count as time that has passed. Defaults to `nextTimerMs`.
    */
   nextLeaseEndMs?(): number | null;
 
@@ -373,6 +373,17 @@ export interface NextEntry extends Pick<CommittedCommand, "index" | "timeMs"> {
    * then calls `prepare` again at once.
    */
   readonly postpone?: () => () => void;
+  /** What the entries and their effects may take together. Undefined while all members are far from full. */
+  readonly space?: FreeSpace | undefined;
+}
+
+/** The bytes that the fullest member can still store before each mark. They are negative beyond it. */
+export interface FreeSpace {
+  /** Up to 95% of its limit. */
+  readonly forWrites: number;
+  /** Up to 97%. */
+  readonly forDeletions: number;
+  readonly toLimit: number;
 }
 
 /** What the leader knows beside the state when it chooses or checks a command. */

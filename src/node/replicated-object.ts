@@ -32,6 +32,9 @@ import { Subscribers } from "./streams/subscribers.ts";
 import { CallBudget } from "./transport/call-budget.ts";
 import { encodeFrame, FrameRefusedError } from "./transport/frame.ts";
 
+/** A name could clash with a member of a subclass. */
+export const hasTakenOver = Symbol("hasTakenOver");
+
 /**
  * A node of a Raft group. Extend it with the state machine to replicate:
  *
@@ -83,7 +86,7 @@ export abstract class ReplicatedObject extends DurableObject<Env> {
   /** Creates the state machine over this node's SQL storage. It may create its tables here. */
   protected abstract createStateMachine(sql: Sql): StateMachine;
 
-  // The next four members are hooks of the key-value store and of replicated classes. Other state machines need none of them.
+  // The next five members are hooks of the key-value store and of replicated classes. Other state machines need none of them.
 
   /** The settings of this object's group. A state machine that depends on them reads them each time, as they can change. */
   protected get groupSettings(): GroupSettings {
@@ -96,7 +99,7 @@ export abstract class ReplicatedObject extends DurableObject<Env> {
   }
 
   /** Whether it also has applied all entries of its predecessors. */
-  protected get hasTakenOver(): boolean {
+  protected get [hasTakenOver](): boolean {
     const raft = this.running?.node.driver.raft;
     return raft?.role === "leader" && raft.log.term(raft.log.appliedIndex) === raft.term;
   }

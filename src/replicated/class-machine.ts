@@ -97,14 +97,13 @@ export class ClassMachine implements StateMachine {
     const partTables = new PartTables(given, sql);
     this.partTables = partTables;
     createImports(partTables);
-    const schedules = new Schedules(partTables);
+    const schedules = new Schedules(partTables, object.deletes);
     const effects = new Effects(
       partTables,
       schedules,
-      // Without code that can run, no result is stored, and each effect would be made again at once.
       (queue) =>
         object.makeEffects({
-          targets: () => (this.refusal === null && !this.fatalTimers.pausesEffects ? queue.targets() : []),
+          targets: () => (this.makesEffects ? queue.targets() : []),
           next: (target, after) => queue.next(target, after),
         }),
       (id, reason) => object.effectGivenUp(id, reason),
@@ -271,11 +270,11 @@ export class ClassMachine implements StateMachine {
     return this.digests.of(from, work, this.partTables.filled());
   }
 
-  /** Timers, results of effects, and connections that end must go on, or nothing would ever free space again. */
+  /** Timers, results of effects, and connections that end must go on, or nothing would ever free space again. See `SpaceCheck`. */
   grows(bytes: Uint8Array): boolean {
     const command = decodeCommand(bytes);
     if (command?.kind !== "call") return false;
-    return !this.object.makesRoom(command.call.method) && !this.object.reads.includes(command.call.method);
+    return !this.object.deletes.includes(command.call.method) && !this.object.reads.includes(command.call.method);
   }
 
   /** Calls delete old results and messages, and a full object refuses calls. */
@@ -325,6 +324,11 @@ export class ClassMachine implements StateMachine {
   /** Why no code of the class can run. Schedules and the alarm then wait for a deploy that mends it. */
   private get refusal(): Error | null {
     return this.object.mistake() ?? this.state.refusal;
+  }
+
+  /** Without code that can run or space, no result is stored, and each effect would be made again at once. */
+  private get makesEffects(): boolean {
+    return this.refusal === null && !this.fatalTimers.pausesEffects && !this.methods.space.isInReserve;
   }
 
   /** Others do not restart, because one that answers stale reads would do so at each write. */

@@ -1,7 +1,7 @@
 /** The node of a replicated class, apart from the class: so a class can have methods with any name. */
 
 import type { CallBudget } from "../node/transport/call-budget.ts";
-import { ReplicatedObject } from "../node/replicated-object.ts";
+import { hasTakenOver, ReplicatedObject } from "../node/replicated-object.ts";
 import { DefinedSnapshots } from "../node/snapshot/defined-snapshots.ts";
 import type { SnapshotStore } from "../node/snapshot/snapshot-store.ts";
 import type { Env } from "../env.ts";
@@ -30,7 +30,7 @@ export class ClassObject extends ReplicatedObject {
   }
 
   get isSettledLeader(): boolean {
-    return this.hasTakenOver;
+    return this[hasTakenOver];
   }
 
   protected override createStateMachine(sql: Sql): StateMachine {

@@ -3,8 +3,9 @@
 import { type Circumstances, decodeResult } from "./call-codec.ts";
 import { hasEarlierRelease } from "./class-state.ts";
 import { readMark, writeMark } from "./marks.ts";
-import type { CommandContext } from "./parts.ts";
+import type { CommandContext, Retry } from "./parts.ts";
 import type { Moment } from "./same-world.ts";
+import { isLongFor } from "./space-check.ts";
 import type { Runner, Steps } from "./steps.ts";
 import type { NextEntry, Sql } from "../state-machine.ts";
 
@@ -32,6 +33,8 @@ export interface ContextHost {
   hasOldTables(): boolean;
   /** How many runs have failed because they waited for the outside. */
   waits(): number;
+  /** How many runs have failed because their writes did not fit. */
+  spaceRefusals(): number;
   /** Drops what the method returns. */
   run(method: string, args: readonly unknown[], moment: Moment, command: CommandContext): Steps<Uint8Array>;
   failed(method: string, error: unknown): void;
@@ -72,7 +75,8 @@ export class Context implements CommandContext {
     return this.host.changedBytes() > maxBytesBefore || this.numbers > maxNumbersBefore;
   }
 
-  get hasTime(): boolean {
+  get mayGoOn(): boolean {
+    if (isLongFor(this.next.space, this.host.changedBytes()) && this.runs > 0) return false;
     return this.runs < this.next.most && this.postponed.length === 0;
   }
 
@@ -100,7 +104,7 @@ export class Context implements CommandContext {
     return this.host.hasMethod(method);
   }
 
-  run(method: string, args: readonly unknown[], atLeastMs = 0, retry?: () => void): void {
+  run(method: string, args: readonly unknown[], atLeastMs = 0, retry?: Retry): void {
     const { runner } = this.host;
     const steps = this.stepsOf(method, args, atLeastMs, retry);
     if (runner.canAwait) this.postponed.push(steps);
@@ -122,16 +126,17 @@ export class Context implements CommandContext {
     yield* this.finish();
   }
 
-  private *stepsOf(method: string, args: readonly unknown[], atLeastMs: number, retry?: () => void): Steps<void> {
+  private *stepsOf(method: string, args: readonly unknown[], atLeastMs: number, retry?: Retry): Steps<void> {
     this.timeMs = Math.max(this.timeMs, atLeastMs);
     this.runs += 1;
-    const waits = this.host.waits();
+    const [waits, spaceRefusals] = [this.host.waits(), this.host.spaceRefusals()];
     const result = decodeResult(yield* this.host.run(method, args, this.moment, this));
     if (result.kind !== "threw") return;
     this.host.failed(method, result.error);
     // It may have waited for something that passes, such as a lock or the first import of a module.
     const isRecent = atLeastMs === 0 || this.timeMs - atLeastMs < maxWaitingMs;
-    if ((this.host.waits() > waits && isRecent) || this.host.hasOldTables()) retry?.();
+    if (this.host.spaceRefusals() > spaceRefusals) retry?.("space");
+    else if ((this.host.waits() > waits && isRecent) || this.host.hasOldTables()) retry?.("time");
   }
 }
 

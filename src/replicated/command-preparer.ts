@@ -1,6 +1,7 @@
 /** Turns a batch of commands into entries at the leader: runs them, also across turns if they await, and undoes their changes. */
 
 import { equalBytes } from "../bytes/compare.ts";
+import { isStorageFull } from "../node/capacity/crash-history.ts";
 import type { NextEntry } from "../state-machine.ts";
 import { asNeedingDeploy, decodeCommand, encodeResult, encodeTimer, isCall } from "./call-codec.ts";
 import { DecodedMemory } from "./decoded-memory.ts";
@@ -11,6 +12,7 @@ import type { FatalTimers } from "./fatal-timers.ts";
 import { type CommandRecord, encodeNoMigration, encodeRecord } from "./log-record.ts";
 import type { Methods } from "./methods.ts";
 import type { Parts, ReplicatedClass } from "./replicated-class.ts";
+import { isLongFor } from "./space-check.ts";
 import { MustAwait, NeedsNewInstance, quiet, type Runner, type Steps, undone } from "./steps.ts";
 import type { RowCapture } from "./tables/row-capture.ts";
 
@@ -189,7 +191,12 @@ export class CommandPreparer {
       this.host.capture.startNoting();
       const { lateUses } = this.host.methods.counts;
       const running = this.host.runner.later(undone(this.prepareAll(awaited.commands, awaited.next)));
-      const prepared = await running.finally(() => this.host.fatalTimers.end());
+      const prepared = await running.catch((error: unknown) => {
+        // A method that overfills the disk ends each leader.
+        if (!isStorageFull(String(error))) this.host.fatalTimers.end();
+        throw error;
+      });
+      this.host.fatalTimers.end();
       // The refusal can have stopped a library for good, such as one with a chain of promises. Only a new instance has a new one.
       if (first !== null && this.host.methods.counts.lateUses === lateUses) {
         throw new Error("A method has left work to a library, which did not repeat it. Declare the method as async.");
@@ -218,20 +225,23 @@ export class CommandPreparer {
   private *prepareAll(commands: readonly Uint8Array[], next: NextEntry): Steps<readonly Prepared[]> {
     if (this.host.object.instance?.isOutdated === true) throw new NeedsNewInstance("Another node has written");
     const prepared: Prepared[] = [];
-    let [index, bytes] = [next.index, 0];
+    let [index, logBytes, callBytes] = [next.index, 0, 0];
     const hanging = (): number => this.host.object.instance?.hanging.size ?? 0;
     const hangingBefore = hanging();
     this.host.methods.beginBatch();
+    this.host.methods.space.beginBatch(next.space);
     try {
       for (const [at, command] of commands.entries()) {
+        this.host.methods.space.beginCommand(logBytes);
         const entries = yield* this.prepareNext(command, { ...next, index }, at === commands.length - 1);
         this.host.methods.lock.release();
         const deferred = this.host.methods.deferred.splice(0);
         prepared.push({ entries, deferred });
-        bytes += deferred.reduce((sum, call) => sum + (call.bytes ?? 0), 0);
+        callBytes += deferred.reduce((sum, call) => sum + (call.bytes ?? 0), 0);
         index += entries.length;
-        bytes += entries.reduce((sum, { length }) => sum + length, 0);
-        if (bytes >= maxBatchBytes || hanging() > hangingBefore) break;
+        logBytes += entries.reduce((sum, { length }) => sum + length, 0);
+        if (logBytes + callBytes >= maxBatchBytes || isLongFor(next.space, logBytes) || hanging() > hangingBefore)
+          break;
       }
       return prepared;
     } finally {

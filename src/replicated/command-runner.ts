@@ -81,6 +81,7 @@ export class CommandRunner {
       hasMethod: (method) => object.methodOf(method) !== undefined,
       hasOldTables: () => tableVersionIn({ sql }) < object.version,
       waits: () => methods.counts.waits,
+      spaceRefusals: () => methods.space.refusals,
       run: (method, args, moment, context) => methods.run(method, args, moment, context, false),
       failed: (method, error) => object.failed(method, error),
     };

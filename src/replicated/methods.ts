@@ -17,6 +17,7 @@ import { RunLock } from "./run-lock.ts";
 import { RunTimers } from "./run-timers.ts";
 import { enterSameWorld, type Moment, refuseTimer } from "./same-world.ts";
 import { alarmMethod } from "./schedules.ts";
+import { SpaceCheck } from "./space-check.ts";
 import type { Statement } from "./tables/statement.ts";
 import { valuesTable } from "./tables/stored-values.ts";
 import { attempt, MustAwait, NeedsNewInstance, type Runner, type Steps, undone, WaitsForOutside } from "./steps.ts";
@@ -62,6 +63,7 @@ export class Methods {
   readonly counts = { runs: 0, lateUses: 0, waits: 0 };
   /** Its user releases it when a record is encoded. */
   readonly lock = new RunLock();
+  readonly space: SpaceCheck;
   /** Whether code of an earlier batch still hangs. A new instance has none, so a restart for this reason is not repeated. */
   private followsHangingCode = false;
   /** Whether a read of an earlier batch has tried to write, perhaps in the setup of a library that keeps the error. */
@@ -80,6 +82,7 @@ export class Methods {
 
   constructor(host: MethodsHost) {
     this.host = host;
+    this.space = new SpaceCheck(host.object);
     this.awaiting = host.object.instance?.awaiting ?? new Set();
   }
 
@@ -287,7 +290,9 @@ export class Methods {
       );
     }
     const returned = invocation.hasCaller === false ? undefined : value;
-    return encodeResult({ kind: "returned", value: returned }, method, maxResultBytes);
+    const result = encodeResult({ kind: "returned", value: returned }, method, maxResultBytes);
+    if (command !== undefined) this.space.require(method, recorder.bytes, result.length);
+    return result;
   }
 
   private importing(command: CommandContext): Code {

@@ -2,6 +2,9 @@
 
 import type { ByteReader } from "../bytes/records.ts";
 
+/** Arranges another run of a method that has failed. */
+export type Retry = (needs: "space" | "time") => void;
+
 /** The command that runs. */
 export interface CommandContext {
   /** The cluster time, by which the machine's timers run. */
@@ -16,8 +19,8 @@ export interface CommandContext {
   nextNumber(): number;
   /** Whether so much was written that no other method may run in this command. */
   readonly isFull: boolean;
-  /** Whether the leader has time for another method. */
-  readonly hasTime: boolean;
+  /** Whether the leader has the time and the space for another method. */
+  readonly mayGoOn: boolean;
   /** Returns the same command for a run of a method that is undone. */
   copy(): CommandContext;
   /** Whether the code of this node has the method. During a deploy, only other nodes may have it. */
@@ -25,9 +28,9 @@ export interface CommandContext {
   /**
    * Runs a method like a call without a caller: if it throws, its effect is undone and the error is logged.
    *
-   * @param retry called if it has thrown during a deploy, on tables that are older than its code
+   * @param retry called if the cause of its error can pass, such as a deploy or a full storage
    */
-  run(method: string, args: readonly unknown[], atLeastMs?: number, retry?: () => void): void;
+  run(method: string, args: readonly unknown[], atLeastMs?: number, retry?: Retry): void;
   /** Does `work` when the methods that `run` was given have run, which is later if they may await. Only then `isFull` counts them. */
   inTurn(work: () => void): void;
 }

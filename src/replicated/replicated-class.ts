@@ -74,8 +74,10 @@ export interface ReplicatedClass extends Transactions {
   /** Undefined for a name that no caller may use. */
   methodOf(name: string): Code | undefined;
   readonly reads: readonly string[];
-  /** Whether a method may run while the storage is nearly full. */
-  makesRoom(name: string): boolean;
+  /** The methods that may run while the storage is nearly full. */
+  readonly deletes: readonly string[];
+  /** The size of the database, with the writes of an open transaction. */
+  storedBytes(): number;
   /** The code that brings the tables from this version to the next one, and creates them from 0. */
   migration(from: number): Code;
   /** Whether its migration may go past the next version, as a migrator does. */

@@ -481,7 +481,8 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
     return {
       version,
       reads,
-      makesRoom: (name) => deletes.includes(name),
+      deletes: deletes.map((name) => (name === "alarm" ? alarmMethod : name)),
+      storedBytes: () => this.#storage.sql.databaseSize,
       methodOf: (name) => {
         if (name === alarmMethod) return this.#defines("alarm") ? this.#alarmCode() : undefined;
         const method: unknown = isCallable(this, Replicated.prototype, name) ? Reflect.get(this, name) : undefined;

@@ -22,17 +22,22 @@ const firstRetryMs = 2000;
 const missingMethodMs = 3_600_000;
 /** Far longer than a move takes from one page to the next. */
 const holdMs = 600_000;
+/** The cluster time at which a method that has found no space runs again. The later ones wait behind it, unless they delete. */
+const spaceMark = "no space";
+const maxSpaceWaitMs = 60_000;
 const yearMs = 365 * 86_400_000;
 
 const insertion = "INSERT INTO replicated_schedules VALUES (?, ?, ?, ?, ?)";
 
-type ScheduleRow = { id: number; time_ms: number; method: string; args: ArrayBuffer };
+type ScheduleRow = { id: number; due_ms: number; time_ms: number; method: string; args: ArrayBuffer };
 
 export class Schedules implements Part {
   private readonly sql: Sql;
+  private readonly deletes: readonly string[];
 
-  constructor(sql: Sql) {
+  constructor(sql: Sql, deletes: readonly string[]) {
     this.sql = sql;
+    this.deletes = deletes;
     sql.exec(`CREATE TABLE IF NOT EXISTS replicated_schedules (id INTEGER PRIMARY KEY, due_ms INTEGER NOT NULL,
       time_ms INTEGER NOT NULL, method TEXT NOT NULL, args BLOB NOT NULL)`);
     sql.exec("CREATE INDEX IF NOT EXISTS replicated_schedules_due ON replicated_schedules (due_ms)");
@@ -110,10 +115,15 @@ export class Schedules implements Part {
     return clusterMs < holdEndsMs(this.sql);
   }
 
+  get awaitsSpace(): boolean {
+    return readMark(this.sql, spaceMark) !== undefined;
+  }
+
   nextTimerMs(): number | null {
-    const next = "SELECT min(due_ms) AS next_ms FROM replicated_schedules";
-    const nextMs = this.sql.exec<{ next_ms: number | null }>(next).toArray()[0]?.next_ms ?? null;
-    return nextMs === null || isHalfRestored(this.sql) ? null : Math.max(nextMs, holdEndsMs(this.sql));
+    const retryMs = readMark(this.sql, spaceMark);
+    const [first] = this.dueBy(retryMs ?? Number.MAX_SAFE_INTEGER, 1);
+    const nextMs = first?.due_ms ?? retryMs;
+    return nextMs === undefined || isHalfRestored(this.sql) ? null : Math.max(nextMs, holdEndsMs(this.sql));
   }
 
   /** By how much the first method that is due is late. Unlike the cluster's time, `timeMs` goes on without a leader. */
@@ -132,23 +142,26 @@ export class Schedules implements Part {
 
   timeHasCome(command: CommandContext): void {
     if (isHalfRestored(this.sql) || this.isHeld(command)) return;
-    const due = this.sql
-      .exec<{ id: number }>(
-        "SELECT id FROM replicated_schedules WHERE due_ms <= ? ORDER BY due_ms, id LIMIT ?",
-        command.clusterMs,
-        methodsPerCommand,
-      )
-      .toArray();
-    for (const { id } of due) {
+    if (command.clusterMs >= (readMark(this.sql, spaceMark) ?? Infinity)) deleteMarks(this.sql, spaceMark);
+    const { awaitsSpace } = this;
+    for (const { id } of this.dueBy(command.clusterMs, methodsPerCommand)) {
       // The timer is due again at once for the others.
-      if (command.isFull || !command.hasTime) return;
+      if (command.isFull || !command.mayGoOn || this.awaitsSpace !== awaitsSpace) return;
       this.run(id, command);
     }
   }
 
+  private dueBy(clusterMs: number, count: number): readonly { id: number; due_ms: number }[] {
+    const select = `SELECT id, due_ms FROM replicated_schedules
+      WHERE due_ms <= ?1 AND (?2 IS NULL OR method IN (SELECT value FROM json_each(?2))) ORDER BY due_ms, id LIMIT ?3`;
+    const only = this.awaitsSpace ? JSON.stringify(this.deletes) : null;
+    return this.sql.exec<{ id: number; due_ms: number }>(select, clusterMs, only, count).toArray();
+  }
+
   private run(id: number, command: CommandContext): void {
     // An earlier one of this command may have removed it, or moved the alarm.
-    const take = "DELETE FROM replicated_schedules WHERE id = ? AND due_ms <= ? RETURNING id, time_ms, method, args";
+    const take =
+      "DELETE FROM replicated_schedules WHERE id = ? AND due_ms <= ? RETURNING id, due_ms, time_ms, method, args";
     const [row] = this.sql.exec<ScheduleRow>(take, id, command.clusterMs).toArray();
     if (row === undefined) return;
     const args = decodeValue(new Uint8Array(row.args)) as readonly unknown[];
@@ -159,7 +172,18 @@ export class Schedules implements Part {
       // The alarm's method deletes this first, which is undone if it throws.
       this.insert(retryId, firstRetryMs * 2 ** retries, alarmMethod, encodeValue([retries + 1], ""), command);
     } else retry = () => this.postpone(row, command);
-    command.run(row.method, args, row.time_ms, retry);
+    command.run(row.method, args, row.time_ms, (needs) =>
+      needs === "space" ? this.awaitSpace(row, command) : retry?.(),
+    );
+  }
+
+  /** Puts the schedule back, for as long as it takes. */
+  private awaitSpace({ id, due_ms: dueMs, time_ms: timeMs, method, args }: ScheduleRow, clock: Clock): void {
+    const retryMs = clock.clusterMs + Math.min(Math.max(firstRetryMs, clock.timeMs - timeMs), maxSpaceWaitMs);
+    const isDeletion = this.deletes.includes(method);
+    if (method === alarmMethod) this.deleteAlarm();
+    this.sql.exec(insertion, id, isDeletion ? retryMs : dueMs, timeMs, method, new Uint8Array(args));
+    if (!isDeletion) writeMark(this.sql, spaceMark, retryMs);
   }
 
   /** The pauses double, so that many schedules of a removed method leave time for calls. */

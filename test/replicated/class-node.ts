@@ -69,7 +69,8 @@ export class ClassNode {
       version,
       checksMethods,
       reads,
-      makesRoom: (name) => deletes.includes(name),
+      deletes,
+      storedBytes: () => this.sql.databaseSize,
       methodOf: (name) => {
         const method: unknown = Reflect.get(instance, name);
         if (typeof method !== "function") return undefined;

@@ -2,10 +2,10 @@
 
 import { fullAt, shortAt } from "../../protocol/calls.ts";
 import type { Entry, NodeId } from "../../raft/entry.ts";
-import type { LeaderView } from "../../state-machine.ts";
+import type { FreeSpace, LeaderView } from "../../state-machine.ts";
 import { refusal, type Refused } from "../refusals.ts";
 import type { MachineHints } from "../turn/applier.ts";
-import { isFarFromFull, type Mark, nearlyFull, reaches, reserve, type StoreSize } from "./store-size.ts";
+import { bytesBefore, isFarFromFull, type Mark, nearlyFull, reaches, reserve, type StoreSize } from "./store-size.ts";
 
 /** The same with what the state machine is still going to write (`StateMachine.deferredBytes`). */
 const fullLaterAt = 0.93;
@@ -147,6 +147,15 @@ export class CapacityKeeper {
     if (this.fullMember(small.addedBytes) === undefined) return undefined;
     this.measure();
     return this.fullMember(0) === undefined ? undefined : this.host.view();
+  }
+
+  /** For `NextEntry.space`. Call it when the whole log is applied. */
+  freeSpace(): FreeSpace | undefined {
+    if (this.sizes().every(isFarFromFull)) return undefined;
+    this.host.refreshSize();
+    const sizes = this.sizes();
+    const before = (mark: Mark): number => Math.min(...sizes.map((size) => bytesBefore(mark, size)));
+    return { forWrites: before(nearlyFull), forDeletions: before(reserve), toLimit: before({ share: 0, bytes: 0 }) };
   }
 
   /**

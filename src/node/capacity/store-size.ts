@@ -11,8 +11,12 @@ export const nearlyFull: Mark = { share: 0.05, bytes: 90_000 };
 /** This space is only for commands that leave nothing behind. It holds the rows of one step of a deletion. */
 export const reserve: Mark = { share: 0.03, bytes: 80_000 };
 
-export function reaches(mark: Mark, { bytes, limit }: StoreSize, moreBytes: number): boolean {
-  return limit - bytes - moreBytes <= Math.max(mark.share * limit, mark.bytes);
+export function reaches(mark: Mark, size: StoreSize, moreBytes: number): boolean {
+  return moreBytes >= bytesBefore(mark, size);
+}
+
+export function bytesBefore(mark: Mark, { bytes, limit }: StoreSize): number {
+  return limit - bytes - Math.max(mark.share * limit, mark.bytes);
 }
 
 /** More than a node writes between two measurements of its storage. */

@@ -146,6 +146,7 @@ export class Driver {
       applier,
       () => this.proposals.flush(this.turnMs),
       (atMs) => this.replica.holdsCommands(atMs) || host.lacksMajorityOfCode?.() === true,
+      () => host.capacity.freeSpace(),
     );
     this.proposals = new Proposals(this, host.capacity, new VoterLag(raft, host.storage));
     this.reads = new ReadRequests(this);

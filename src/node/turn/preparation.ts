@@ -2,7 +2,7 @@
 
 import { firstGuardedRules } from "../../raft/entry.ts";
 import type { Raft } from "../../raft/raft.ts";
-import type { StateMachine } from "../../state-machine.ts";
+import type { FreeSpace, StateMachine } from "../../state-machine.ts";
 import type { Applier } from "./applier.ts";
 
 /** Whether the first command may depend on the rules of the peers, which only an election shows in time. */
@@ -23,10 +23,18 @@ export class Preparation {
   readonly isHeld: (nowMs: number) => boolean;
   private readonly raft: Raft;
   private readonly applier: Applier;
+  private readonly freeSpace: () => FreeSpace | undefined;
   private readonly pace = new PreparationPace();
 
   /** @param onReady is called when postponed commands are prepared */
-  constructor(raft: Raft, applier: Applier, onReady: () => void, isHeld = (_nowMs: number): boolean => false) {
+  constructor(
+    raft: Raft,
+    applier: Applier,
+    onReady: () => void,
+    isHeld = (_nowMs: number): boolean => false,
+    freeSpace = (): FreeSpace | undefined => undefined,
+  ) {
+    this.freeSpace = freeSpace;
     this.isHeld = isHeld;
     this.onReady = onReady;
     this.raft = raft;
@@ -63,7 +71,12 @@ export class Preparation {
     const rules = commonRules > 0 ? commonRules : Math.min(leadership?.rules ?? 0, firstGuardedRules);
     const next = { index: log.lastIndex + 1, timeMs: raft.clusterTime.read(nowMs), most, rules };
     const machine = applier.current(nowMs);
-    const prepared = machine.prepare?.(commands.slice(0, most), { ...next, postpone: () => this.postpone() }) ?? [];
+    const prepared =
+      machine.prepare?.(commands.slice(0, most), {
+        ...next,
+        space: this.freeSpace(),
+        postpone: () => this.postpone(),
+      }) ?? [];
     pace.prepared({ count: prepared.length, term, index: log.lastIndex + prepared.flat().length });
     return prepared;
   }

@@ -264,7 +264,7 @@ export class Effects implements Part, EffectQueue {
       if (!result.ok) this.givenUp(id, result.error.message);
       return;
     }
-    const canRun = command.hasMethod(method) && !this.schedules.isHeld(command);
+    const canRun = command.hasMethod(method) && !this.schedules.isHeld(command) && !this.schedules.awaitsSpace;
     const schedule = (): boolean => this.schedules.tryToAdd(method, [result], command);
     if (canRun || !schedule()) command.run(method, [result], 0, schedule);
   }

@@ -210,6 +210,7 @@ test("a command whose methods may await takes no further results when it is full
     runner,
     run,
     waits: () => 0,
+    spaceRefusals: () => 0,
     hasMethod: () => true,
     hasOldTables: () => false,
     changedBytes: () => runs * 3_000_000,
