@@ -18,6 +18,11 @@ export const maxJsonDigits = 4096;
 /** V8 gives much longer strings of one length the same hash, so the time for many such names grows quadratically. */
 export const maxJsonNameLength = 8192;
 
+/** Metadata with so many values is far too long, whichever they are. */
+const maxMetadataValues = 1024;
+/** A text with fewer values is parsed quickly, and then gets the error that names its field. */
+const fewValues = 20_000;
+
 const [quote, comma, colon] = [0x22, 0x2c, 0x3a];
 /** 1 for the characters that JSON can have outside its strings. */
 const isToken = Uint8Array.from({ length: 0x80 }, (_, code) =>
@@ -33,6 +38,9 @@ export function jsonExcess(text: string): string | undefined {
   /** The members so far of each enclosing value. */
   const outer: number[] = [];
   let [values, members, digits, stringAt, stringEndAt] = [1 + numberedValues(text), 0, 0, 0, -1];
+  /** Where the metadata began that the search is in. */
+  let metadata: { readonly depth: number; readonly values: number } | null = null;
+  let hasLongMetadata = false;
   for (let at = 0; at < text.length; at += 1) {
     const code = text.charCodeAt(at);
     digits = code >= 0x30 && code <= 0x39 ? digits + 1 : 0;
@@ -47,16 +55,22 @@ export function jsonExcess(text: string): string | undefined {
       members += 1;
       if (members > maxJsonMembers) return `An object has more than ${maxJsonMembers} members.`;
     } else if (code === 0x5b || code === 0x7b) {
+      if (metadata === null && members > 0 && text.startsWith('"metadata"', stringAt))
+        metadata = { depth: outer.length, values };
       if (outer.push(members) > maxJsonDepth) return `It is nested more than ${maxJsonDepth} levels deep.`;
       members = 0;
       values += 1;
     } else if (code === 0x5d || code === 0x7d) {
       if (outer.length === 0) return undefined;
       members = outer.pop() ?? 0;
+      if (metadata?.depth === outer.length) {
+        hasLongMetadata ||= values - metadata.values > maxMetadataValues;
+        metadata = null;
+      }
     }
     if (values > maxJsonValues) return `It has more than ${maxJsonValues} values.`;
   }
-  return undefined;
+  return hasLongMetadata && values > fewValues ? `Its metadata has more than ${maxMetadataValues} values.` : undefined;
 }
 
 function numberedValues(text: string): number {

@@ -40,3 +40,12 @@ test("the search ends at a character that no JSON has, and at no other", () => {
   expect(jsonExcess(`[=${deep}`)).toBeUndefined();
   expect(jsonExcess(`[ \t\r\n{"a":true},false,null,-1.5e+3,1E2,${deep}`)).toContain("levels");
 });
+
+test("long metadata is found before a long text is parsed", () => {
+  const longest = [`{"metadata":[${"0,".repeat(510)}0]}`, `{"metadata":[${'{"0":0},'.repeat(127)}0]}`].join();
+  const valid = `${longest},`.repeat(50);
+  const long = `{"metadata" : {"metadata":[],"a":${members(1000)}}}`;
+  expect(jsonExcess(`[${valid}{"key":"metadata","then":["metadata",${members(1000)}]}]`)).toBeUndefined();
+  expect(jsonExcess(`[${long},${valid}0]`)).toContain("metadata has more than 1024 values");
+  expect(jsonExcess(long)).toBeUndefined();
+});
