@@ -4,8 +4,8 @@ import { type GroupStatus, readStatus } from "../../cluster/routing/node-call.ts
 import { isIdentifier } from "../../env.ts";
 import { internalPath, type MemberStatus, type NodeStatus } from "../../protocol/calls.ts";
 import type { ChangeRequest, RequestedChange } from "../../protocol/membership.ts";
-import { ApiError, notUnderstood } from "../../cluster/errors.ts";
-import { reportGroup } from "../../cluster/routing/node-status.ts";
+import { notUnderstood } from "../../cluster/errors.ts";
+import { readNewestStatus } from "../../cluster/routing/node-status.ts";
 import { type Call, header, memberIdOf } from "../call.ts";
 import type {
   MemberMessage,
@@ -71,10 +71,8 @@ export function findMember(call: Call, { members }: NodeStatus, id: bigint): Mem
 }
 
 /** The status from the node with the newest state. */
-export async function newestStatus({ cluster, target }: Call): Promise<GroupStatus> {
-  const { newest } = await reportGroup(cluster, target);
-  if (newest === undefined) throw new ApiError("unavailable", "No node answered in time.");
-  return newest;
+export function newestStatus({ cluster, target }: Call): Promise<GroupStatus> {
+  return readNewestStatus(cluster, target);
 }
 
 /** Resolves when the change is in force. */
