@@ -55,8 +55,9 @@ export function jsonExcess(text: string): string | undefined {
       members += 1;
       if (members > maxJsonMembers) return `An object has more than ${maxJsonMembers} members.`;
     } else if (code === 0x5b || code === 0x7b) {
-      if (metadata === null && members > 0 && text.startsWith('"metadata"', stringAt))
+      if (metadata === null && members > 0 && text.startsWith('"metadata"', stringAt)) {
         metadata = { depth: outer.length, values };
+      }
       if (outer.push(members) > maxJsonDepth) return `It is nested more than ${maxJsonDepth} levels deep.`;
       members = 0;
       values += 1;

@@ -240,8 +240,8 @@ export class CommandPreparer {
         callBytes += deferred.reduce((sum, call) => sum + (call.bytes ?? 0), 0);
         index += entries.length;
         logBytes += entries.reduce((sum, { length }) => sum + length, 0);
-        if (logBytes + callBytes >= maxBatchBytes || isLongFor(next.space, logBytes) || hanging() > hangingBefore)
-          break;
+        if (logBytes + callBytes >= maxBatchBytes || isLongFor(next.space, logBytes)) break;
+        if (hanging() > hangingBefore) break;
       }
       return prepared;
     } finally {

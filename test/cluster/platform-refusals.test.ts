@@ -42,6 +42,12 @@ test.each([
   expect(logged).toEqual([JSON.stringify(line)]);
 });
 
+test.each(["maintenance/status", "cluster/member/list"])("etcd's %s names a refusal", async (path) => {
+  const client = new TestClient();
+  refuseAll(client, () => platformError("spendingLimit"));
+  expect(await (await client.send("POST", `/v3/${path}`, { body: "{}" })).text()).toContain("spending limit");
+});
+
 test("a limit of the account ends a request after one call to each node", async () => {
   const client = new TestClient();
   refuseAll(client, () => platformError("spendingLimit"));

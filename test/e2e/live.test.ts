@@ -30,9 +30,9 @@ beforeAll(async () => {
 afterAll(() => miniflare.dispose());
 
 /** Waits for the state, because a client gets only the messages that follow it. */
-function watch<Message>(seen: Message[]): Promise<LiveConnection> {
+function watch(seen: unknown[]): Promise<LiveConnection> {
   return new Promise((resolve) => {
-    const watcher = live<number, Message>(url, {
+    const watcher = live(url, {
       onState: () => resolve(watcher),
       onMessage: (message) => void seen.push(message),
     });
