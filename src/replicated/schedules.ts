@@ -22,7 +22,10 @@ const firstRetryMs = 2000;
 const missingMethodMs = 3_600_000;
 /** Far longer than a move takes from one page to the next. */
 const holdMs = 600_000;
-/** The cluster time at which a method that has found no space runs again. The later ones wait behind it, unless they delete. */
+/**
+ * The cluster time at which a method that has found no space runs again. The later ones wait behind it, unless they delete. The mark
+ * stays until all have run.
+ */
 const spaceMark = "no space";
 const maxSpaceWaitMs = 60_000;
 const yearMs = 365 * 86_400_000;
@@ -115,13 +118,20 @@ export class Schedules implements Part {
     return clusterMs < holdEndsMs(this.sql);
   }
 
-  get awaitsSpace(): boolean {
+  /** Call it after scheduling a method that has found no space. */
+  beginBacklog({ clusterMs }: Clock): void {
+    if (!this.hasBacklog) writeMark(this.sql, spaceMark, clusterMs);
+  }
+
+  /** Whether methods that had to wait for space are still to run. */
+  get hasBacklog(): boolean {
     return readMark(this.sql, spaceMark) !== undefined;
   }
 
   nextTimerMs(): number | null {
     const retryMs = readMark(this.sql, spaceMark);
-    const [first] = this.dueBy(retryMs ?? Number.MAX_SAFE_INTEGER, 1);
+    const [first] =
+      retryMs === undefined ? this.dueBy(Number.MAX_SAFE_INTEGER, 1, null) : this.dueBy(retryMs, 1, this.deletes);
     const nextMs = first?.due_ms ?? retryMs;
     return nextMs === undefined || isHalfRestored(this.sql) ? null : Math.max(nextMs, holdEndsMs(this.sql));
   }
@@ -142,19 +152,26 @@ export class Schedules implements Part {
 
   timeHasCome(command: CommandContext): void {
     if (isHalfRestored(this.sql) || this.isHeld(command)) return;
-    if (command.clusterMs >= (readMark(this.sql, spaceMark) ?? Infinity)) deleteMarks(this.sql, spaceMark);
-    const { awaitsSpace } = this;
-    for (const { id } of this.dueBy(command.clusterMs, methodsPerCommand)) {
+    const retryMs = readMark(this.sql, spaceMark);
+    const isWaiting = retryMs !== undefined && command.clusterMs < retryMs;
+    const due = this.dueBy(command.clusterMs, methodsPerCommand, isWaiting ? this.deletes : null);
+    if (retryMs !== undefined && !isWaiting && due.length === 0) deleteMarks(this.sql, spaceMark);
+    for (const { id } of due) {
       // The timer is due again at once for the others.
-      if (command.isFull || !command.mayGoOn || this.awaitsSpace !== awaitsSpace) return;
+      if (command.isFull || !command.mayGoOn || readMark(this.sql, spaceMark) !== retryMs) return;
       this.run(id, command);
     }
   }
 
-  private dueBy(clusterMs: number, count: number): readonly { id: number; due_ms: number }[] {
+  /** @param methods null for all */
+  private dueBy(
+    clusterMs: number,
+    count: number,
+    methods: readonly string[] | null,
+  ): readonly { id: number; due_ms: number }[] {
     const select = `SELECT id, due_ms FROM replicated_schedules
       WHERE due_ms <= ?1 AND (?2 IS NULL OR method IN (SELECT value FROM json_each(?2))) ORDER BY due_ms, id LIMIT ?3`;
-    const only = this.awaitsSpace ? JSON.stringify(this.deletes) : null;
+    const only = methods && JSON.stringify(methods);
     return this.sql.exec<{ id: number; due_ms: number }>(select, clusterMs, only, count).toArray();
   }
 

@@ -12,7 +12,7 @@ import { ClassMachine } from "../../src/replicated/class-machine.ts";
 import type { Instance, ReplicatedClass, Scope } from "../../src/replicated/replicated-class.ts";
 import type { Effects } from "../../src/replicated/effects/effects.ts";
 import { thrownText } from "../../src/replicated/thrown-text.ts";
-import type { CommittedCommand, Sql } from "../../src/state-machine.ts";
+import type { CommittedCommand, FreeSpace, Sql } from "../../src/state-machine.ts";
 import { NodeSql } from "../support/node-sql.ts";
 
 /** A class under test, without the Durable Object around it. */
@@ -54,6 +54,7 @@ export class ClassNode {
   readonly log: CommittedCommand[] = [];
   /** What the node's clock shows. */
   nowMs = 0;
+  space: FreeSpace | undefined;
 
   constructor(instance: TestClass, options: ClassOptions = {}) {
     const {
@@ -102,7 +103,13 @@ export class ClassNode {
     { timeMs = 0, rules = this.machine.rules }: Partial<CommittedCommand> = {},
     others: readonly ClassNode[] = [],
   ): CallResult {
-    const [entries = []] = this.machine.prepare([command], { index: this.index + 1, timeMs, most: 100, rules });
+    const [entries = []] = this.machine.prepare([command], {
+      index: this.index + 1,
+      timeMs,
+      most: 100,
+      rules,
+      space: this.space,
+    });
     let result = new Uint8Array(0);
     for (const entry of entries) {
       const committed = {

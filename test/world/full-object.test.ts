@@ -34,17 +34,24 @@ class Jobs extends Replicated<{ RAFT_NODE: DurableObjectNamespace<Jobs> }> {
     if (way === "the alarm") void this.ctx.storage.setAlarm(Date.now());
     for (const job of all) {
       if (way === "schedules") this.schedule(100, "work", job);
-      if (way === "effects") this.after({ object: "RAFT_NODE", name: "other", call: "done", then: "next" });
+      if (way !== "effects") continue;
+      // oxlint-disable-next-line unicorn/no-thenable -- the name of a method
+      this.after({ object: "RAFT_NODE", name: "other", call: "echo", args: [job], then: "echoed" });
     }
   }
 
-  next(): void {
-    this.work(this.done().length);
+  echo(job: number): number {
+    return job;
   }
 
-  override alarm(): void {
-    this.next();
-    if (this.done().length < all.length) void this.ctx.storage.setAlarm(Date.now());
+  /** The short jobs would always fit. */
+  echoed({ value: job }: { value: number }): void {
+    this.work(job, job % 2 === 0 ? 120_000 : 0);
+  }
+
+  override alarm(): Promise<void> {
+    this.work(this.done().length);
+    return this.done().length < all.length ? this.ctx.storage.setAlarm(Date.now()) : Promise.resolve();
   }
 }
 

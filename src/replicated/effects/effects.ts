@@ -264,9 +264,12 @@ export class Effects implements Part, EffectQueue {
       if (!result.ok) this.givenUp(id, result.error.message);
       return;
     }
-    const canRun = command.hasMethod(method) && !this.schedules.isHeld(command) && !this.schedules.awaitsSpace;
+    const canRun = command.hasMethod(method) && !this.schedules.isHeld(command) && !this.schedules.hasBacklog;
     const schedule = (): boolean => this.schedules.tryToAdd(method, [result], command);
-    if (canRun || !schedule()) command.run(method, [result], 0, schedule);
+    if (!canRun && schedule()) return;
+    command.run(method, [result], 0, (needs) => {
+      if (schedule() && needs === "space") this.schedules.beginBacklog(command);
+    });
   }
 }
 

@@ -92,6 +92,29 @@ test("a result takes effect once, even if two leaders report it", () => {
   expect(one.machine.nextTimerMs()).toBeNull();
 });
 
+test("no result passes one that waits for space, however long", () => {
+  const one = node();
+  one.apply(write("askOften", message("a"), 29));
+  const texts = Array.from({ length: 30 }, (_, at) => String(at).padEnd(at === 0 ? 200_000 : 0));
+  const answer = (text: unknown, timeMs = 0) =>
+    one.apply(report(attempt(due(one, "queue Q"), "returned", text)), { timeMs });
+  const tick = (timeMs: number) => {
+    one.nowMs = timeMs;
+    one.apply(one.machine.timerCommand(), { timeMs });
+  };
+  one.space = { forWrites: 50_000, forDeletions: 60_000, toLimit: 70_000 };
+  for (const text of texts.slice(0, -1)) answer(text);
+  tick(2 * hourMs);
+  expect(eventsOf(one)).toEqual([]);
+  one.space = undefined;
+  tick(3 * hourMs);
+  one.apply(write("ask", message("b")), { timeMs: 3 * hourMs });
+  answer(texts.at(-1), 3 * hourMs);
+  for (const hours of [4, 5]) tick(hours * hourMs);
+  expect(eventsOf(one)).toEqual(texts);
+  expect(one.machine.nextTimerMs()).toBeNull();
+});
+
 test("a target that fails is tried after growing pauses, and the others go on", () => {
   const one = node();
   for (const queue of ["Q", "R"]) one.apply(write("ask", message("a", queue)));
