@@ -18,6 +18,8 @@ export const maxJsonDigits = 4096;
 /** V8 gives much longer strings of one length the same hash, so the time for many such names grows quadratically. */
 export const maxJsonNameLength = 8192;
 
+/** The different names outside of metadata. A request has a few dozen, and each new one takes the parser long. */
+const maxNames = 10_000;
 /** Metadata with so many values is far too long, whichever they are. */
 const maxMetadataValues = 1024;
 /** A text with fewer values is parsed quickly, and then gets the error that names its field. */
@@ -41,6 +43,7 @@ export function jsonExcess(text: string): string | undefined {
   /** Where the metadata began that the search is in. */
   let metadata: { readonly depth: number; readonly values: number } | null = null;
   let hasLongMetadata = false;
+  const names = new Set<string>();
   for (let at = 0; at < text.length; at += 1) {
     const code = text.charCodeAt(at);
     digits = code >= 0x30 && code <= 0x39 ? digits + 1 : 0;
@@ -52,6 +55,8 @@ export function jsonExcess(text: string): string | undefined {
     else if (code === colon) {
       const nameLength = stringEndAt - stringAt - 2;
       if (nameLength > maxJsonNameLength) return `A name has more than ${maxJsonNameLength} characters.`;
+      if (metadata === null) names.add(text.slice(stringAt, stringEndAt));
+      if (names.size > maxNames) return `It has more than ${maxNames} different names.`;
       members += 1;
       if (members > maxJsonMembers) return `An object has more than ${maxJsonMembers} members.`;
     } else if (code === 0x5b || code === 0x7b) {

@@ -49,3 +49,10 @@ test("long metadata is found before a long text is parsed", () => {
   expect(jsonExcess(`[${long},${valid}0]`)).toContain("metadata has more than 1024 values");
   expect(jsonExcess(long)).toBeUndefined();
 });
+
+test("only metadata may have any number of different names", () => {
+  const objects = Array.from({ length: 10_001 }, (_, at) => ({ [`k${at}`]: 0 }));
+  expect(jsonExcess(JSON.stringify(objects))).toContain("more than 10000 different names");
+  expect(jsonExcess(JSON.stringify(objects.slice(1)))).toBeUndefined();
+  expect(jsonExcess(JSON.stringify(objects.map((metadata) => ({ metadata }))))).toBeUndefined();
+});
