@@ -249,7 +249,7 @@ export interface StateMachineHooks {
    * entries for the first commands only. The leader calls it when it has applied its whole log, and proposes the entries at
    * once, so they meet the present state. So a state machine can compute the effect of a command on the leader alone, by any
    * code, clock and randomness, and let `apply` repeat it on every node. All else that it writes must be undone when it
-   * returns. The entries can still be lost with their leader. Missing: the log stores commands as they are.
+   * returns. The entries can still be lost with their leader. By default the log stores commands as they are.
    *
    * @param next the index and time of the first entry
    */
@@ -384,7 +384,12 @@ export interface FreeSpace {
   /** Up to 97%. */
   readonly forDeletions: number;
   readonly toLimit: number;
+  /** Whether the leader's disk has turned out to be smaller than the configured limit. */
+  readonly isDiskLimit: boolean;
 }
+
+/** What `prepare` returns last, for a command that does not fit. The leader refuses it with `store_full`. */
+export const noSpace: readonly Uint8Array[] = [];
 
 /** What the leader knows beside the state when it chooses or checks a command. */
 export interface LeaderView {

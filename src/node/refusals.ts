@@ -14,6 +14,11 @@ export function refusal(code: RefusalCode, message: string, ambiguous = false): 
 export const notLeader = refusal("not_leader", "this node is not the leader");
 export const overloaded = refusal("overloaded", "too many bytes are waiting to be committed");
 
+export const writesTooMuch = refusal(
+  "store_full",
+  "The store is full: it has no space for what this method changes. Delete data, a part at a time, or write less at once.",
+);
+
 export const noMemory = refusal("no_memory", "other large calls are using the memory of this node");
 
 /** Other commands took so long that this one was not proposed before its deadline. */

@@ -200,6 +200,7 @@ export class ClassMachine implements StateMachine {
     let index = next.index - 1;
     this.proposed.clear();
     for (const one of prepared) {
+      if (one.entries.length === 0) break;
       index += one.entries.length;
       if (one.deferred.length > 0 || this.capture.isInDeploy) this.proposed.set(index, one);
     }

@@ -2,7 +2,7 @@
 
 import { equalBytes } from "../bytes/compare.ts";
 import { isStorageFull } from "../node/capacity/crash-history.ts";
-import type { NextEntry } from "../state-machine.ts";
+import { type NextEntry, noSpace } from "../state-machine.ts";
 import { asNeedingDeploy, decodeCommand, encodeResult, encodeTimer, isCall } from "./call-codec.ts";
 import { DecodedMemory } from "./decoded-memory.ts";
 import type { ClassState } from "./class-state.ts";
@@ -236,6 +236,7 @@ export class CommandPreparer {
         const entries = yield* this.prepareNext(command, { ...next, index }, at === commands.length - 1);
         this.host.methods.lock.release();
         const deferred = this.host.methods.deferred.splice(0);
+        if (entries === noSpace) return [...prepared, { entries, deferred: [] }];
         prepared.push({ entries, deferred });
         callBytes += deferred.reduce((sum, call) => sum + (call.bytes ?? 0), 0);
         index += entries.length;
@@ -265,7 +266,11 @@ export class CommandPreparer {
         encodeResult({ kind: "threw", error: asNeedingDeploy(error) }, "");
       return encodeRecord({ kind: "command", timeMs: state.timeMs, kept: null, result, changes: [] });
     }
+    const { space } = this.host.methods;
+    const { refusals } = space;
     const record = yield* this.host.commands.run(command, next, state.timeMs);
+    // A result would be final, also for an effect or a message that can wait.
+    if (space.refusals > refusals && isCall(command)) return noSpace;
     if (!isLast) this.host.finish(record, next.index);
     return [...(migration ?? []), ...encodeRecord(record)];
   }

@@ -43,22 +43,23 @@ export class SpaceCheck {
 
   /** Throws unless the command fits, with all that the method has just written. */
   require(method: string, recordBytes: number, resultBytes: number): void {
-    if (this.free === undefined || this.fits(this.free, method, recordBytes, resultBytes)) return;
+    if (this.fits(method, recordBytes, resultBytes)) return;
     this.refusals += 1;
-    const message =
-      "The store is full: it has no space for what this method writes. Delete data, or write less at once.";
-    throw Object.assign(new Error(message), { code: "store_full" });
+    throw new Error("The store is full. The method runs again when there is space.");
   }
 
-  private fits(free: FreeSpace, method: string, recordBytes: number, resultBytes: number): boolean {
+  fits(method: string, recordBytes: number, resultBytes: number): boolean {
+    const { free } = this;
+    if (free === undefined) return true;
     const storedBytes = this.object.storedBytes();
     const isDeletion = this.object.deletes.includes(method);
     const logBytes = this.earlierLogBytes + recordBytes + resultBytes;
     const enlarges = storedBytes + Math.max(0, resultBytes - smallBytes) > this.before.command;
-    // A limit can be lowered below the size, and is then not that of the disk.
-    if (free.toLimit < 0) return isDeletion || !enlarges;
-    if (!enlarges) return isDeletion || recordBytes <= smallBytes || logBytes < free.toLimit;
-    const addedBytes = Math.max(0, storedBytes + resultBytes - this.before.batch);
-    return logBytes + addedBytes < (isDeletion ? free.forDeletions : free.forWrites);
+    // A long record is in the log, and in pieces until it is complete.
+    const peakBytes = logBytes + Math.max(recordBytes, storedBytes + resultBytes - this.before.batch);
+    // A configured limit must not keep an object from shrinking. It can even be lowered below the size.
+    if (!free.isDiskLimit && (!enlarges || (isDeletion && free.toLimit < 0))) return true;
+    if (!enlarges) return recordBytes <= smallBytes || peakBytes < free.toLimit;
+    return peakBytes < (isDeletion ? free.forDeletions : free.forWrites);
   }
 }

@@ -40,6 +40,12 @@ class Jobs extends Replicated<{ RAFT_NODE: DurableObjectNamespace<Jobs> }> {
     }
   }
 
+  push(): void {
+    for (const job of all.slice(0, 15)) {
+      this.after({ object: "RAFT_NODE", name: "jobs", call: "work", args: [job, 200_000] });
+    }
+  }
+
   echo(job: number): number {
     return job;
   }
@@ -63,9 +69,9 @@ class AsyncJobs extends Jobs {
 
 const all = Array.from({ length: 60 }, (_, job) => job);
 
-function stubIn(world: World) {
+function stubIn(world: World, name = "jobs") {
   const env = world.envOf(world.nameIsolate("eu"));
-  return replicas(env.RAFT_NODE as unknown as DurableObjectNamespace<Jobs>, env).get("jobs");
+  return replicas(env.RAFT_NODE as unknown as DurableObjectNamespace<Jobs>, env).get(name);
 }
 
 describe.each([
@@ -100,6 +106,16 @@ describe.each([
       await jobs.start("schedules", 100_000);
       await world.sleep(200_000);
       expect(await jobs.done()).toEqual(all);
+    }));
+
+  test("the effects of another object are repeated until they fit", () =>
+    onSmallDisks(async (jobs, world) => {
+      await stubIn(world, "other").push();
+      await world.sleep(20_000);
+      expect((await jobs.done()).length).toBeLessThan(15);
+      await jobs.clear();
+      await world.sleep(40_000);
+      expect(await jobs.done()).toEqual(all.slice(0, 15));
     }));
 
   test("short calls count with what they write", () =>

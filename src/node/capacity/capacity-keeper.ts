@@ -155,7 +155,12 @@ export class CapacityKeeper {
     this.host.refreshSize();
     const sizes = this.sizes();
     const before = (mark: Mark): number => Math.min(...sizes.map((size) => bytesBefore(mark, size)));
-    return { forWrites: before(nearlyFull), forDeletions: before(reserve), toLimit: before({ share: 0, bytes: 0 }) };
+    return {
+      forWrites: before(nearlyFull),
+      forDeletions: before(reserve),
+      toLimit: before({ share: 0, bytes: 0 }),
+      isDiskLimit: this.host.ownSize().isDiskLimit === true,
+    };
   }
 
   /**

@@ -120,7 +120,11 @@ export function storeSizeOf(
   configuredLimit: () => number,
 ): () => StoreSize {
   crashes.measured(object, sql.databaseSize);
-  return () => ({ bytes: sql.databaseSize, limit: crashes.limitOf(object, configuredLimit(), Date.now()) });
+  return () => {
+    const diskLimit = crashes.limitOf(object, Number.POSITIVE_INFINITY, Date.now());
+    const [bytes, limit] = [sql.databaseSize, configuredLimit()];
+    return diskLimit <= limit ? { bytes, limit: diskLimit, isDiskLimit: true } : { bytes, limit };
+  };
 }
 
 /** Removes what may have ended the last instance. Returns the log, which can be shorter. */

@@ -32,6 +32,8 @@ export interface StoreSize {
   readonly bytes: number;
   /** What the node may store. */
   readonly limit: number;
+  /** Whether a failed write has shown that limit. Peers do not report this. */
+  readonly isDiskLimit?: boolean;
 }
 
 /** The value of the header `x-raft-store`. */

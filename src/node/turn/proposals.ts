@@ -4,8 +4,17 @@ import { equalBytes } from "../../bytes/compare.ts";
 import { type CallOutcome, keylessMark, maxAttemptMs } from "../../protocol/calls.ts";
 import type { Proposal } from "../../raft/core.ts";
 import type { ConfigurationChange } from "../../raft/entry.ts";
+import { noSpace } from "../../state-machine.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
-import { changeRefusals, notCompared, notLeader, notProposed, overloaded, type Refused } from "../refusals.ts";
+import {
+  changeRefusals,
+  notCompared,
+  notLeader,
+  notProposed,
+  overloaded,
+  type Refused,
+  writesTooMuch,
+} from "../refusals.ts";
 import type { Capacity } from "../capacity/capacity-keeper.ts";
 import { type RequestGate, tooManyRequests } from "./admission.ts";
 import type { ApplierDriver, MachineHints } from "./applier.ts";
@@ -289,6 +298,7 @@ export class Proposals {
     const prepared = this.driver.preparation.entriesFor(commands, nowMs);
     const refused = open.findIndex((queued, position) => {
       const entries = prepared[position];
+      if (entries === noSpace) queued.addedBytes = writesTooMuch;
       return entries === undefined || !this.proposeNext(queued, entries, nowMs);
     });
     if (refused >= 0) this.replaceQueue([...open.slice(Math.min(refused + 1, prepared.length)), ...this.queue]);

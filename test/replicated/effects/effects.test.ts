@@ -102,7 +102,7 @@ test("no result passes one that waits for space, however long", () => {
     one.nowMs = timeMs;
     one.apply(one.machine.timerCommand(), { timeMs });
   };
-  one.space = { forWrites: 50_000, forDeletions: 60_000, toLimit: 70_000 };
+  one.space = { forWrites: 50_000, forDeletions: 60_000, toLimit: 70_000, isDiskLimit: false };
   for (const text of texts.slice(0, -1)) answer(text);
   tick(2 * hourMs);
   expect(eventsOf(one)).toEqual([]);
