@@ -65,8 +65,8 @@ export type { MessageStream, SubscribeOptions, SubscribeRequest } from "./stream
 
 export interface NodeQuery {
   readonly query: Uint8Array;
-  /** The nodes that may serve it. The nearest one is called first. */
-  readonly members: readonly MemberSpecification[];
+  /** The nodes that may serve it. The nearest one is called first. By default the group's members, as they become known. */
+  readonly members?: readonly MemberSpecification[];
   readonly consistency: Consistency;
   readonly bounds?: ReadBounds;
   /** Calls each node once, because the caller has another way if all fail. */
@@ -462,22 +462,28 @@ export class ClusterClient {
     { query, members, consistency, bounds = {}, once = false }: NodeQuery,
   ): Promise<NodeAnswer> {
     const search = new LeaderSearch(this.nodes, target, readCall(internalPath.query, query, bounds));
+    const known = (): readonly MemberSpecification[] => members ?? this.members(target);
     let waitedInVain = false;
     const { body, position } = await callInTurn<Exclude<CallResult, Unserved>>(search, {
       needsLeader: consistency === "linearizable" || bounds.maxStalenessMs !== undefined,
-      members: () => this.nodes.byDistance(target, members),
+      known,
+      members: () => this.nodes.byDistance(target, known()),
       call: async (member) => {
         const startMs = Date.now();
         // Only the leader knows whether the group has reached the index that this node has waited for.
         const result = await this.nodes.call(member, search.nextCall(waitedInVain ? "linearizable" : consistency));
-        if (result.kind === "answer" && members.length > 1) this.nodes.reconsider(target, member, Date.now() - startMs);
+        if (result.kind === "answer" && known().length > 1) this.nodes.reconsider(target, member, Date.now() - startMs);
         const isTimeout = result.kind === "refusal" && result.refusal.code === "timeout";
         waitedInVain = bounds.minIndex !== undefined && !waitedInVain && isTimeout;
         return result;
       },
       isLast: (failures) =>
         once || failures.every((one) => one.kind === "refusal" && handlingOf(one.refusal.code).isLasting === true),
-      prepare: () => this.wakeLeader(search, consistency),
+      prepare: async () => {
+        // The group may have moved to nodes that only its records name.
+        if (members === undefined && search.failure === "unavailable") await search.discover();
+        else await this.wakeLeader(search, consistency);
+      },
     });
     return { body, position, ambiguous: false };
   }
@@ -498,6 +504,7 @@ export class ClusterClient {
     return await callInTurn<Opened<Stream>>(search, {
       needsLeader: consistency === "linearizable" || bounds.maxStalenessMs !== undefined,
       opensStream: true,
+      known: () => nodes.members(target),
       members: async () => {
         if (node !== undefined) return [await nodes.findMember(target, node)];
         const view = nodes.view(target);

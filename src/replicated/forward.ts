@@ -37,8 +37,7 @@ export async function forward(target: Target, request: Request, isLeft = false):
 /** The nearest node, unless it is cut off from a leader that serves. Without a majority `onRequest` may still have an answer. */
 async function chooseNode(target: Target): Promise<string> {
   const cluster = clientOf(target);
-  const members = cluster.members(target);
-  const { node } = (await cluster.queryNodes(target, { query: greeting, members, consistency: "stale" })).position;
+  const { node } = (await cluster.queryNodes(target, { query: greeting, consistency: "stale" })).position;
   if (await reachesLeader(target, node)) return node;
   return (await confirmedLeader(target, Math.min(target.timeoutMs, maxSearchMs))) ?? node;
 }

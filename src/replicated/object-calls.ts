@@ -33,10 +33,9 @@ export async function read(
 ): Promise<CallResult> {
   const query = encodeCall(call);
   const cluster = clientOf(target);
-  const members = cluster.members(target);
   const answer =
     consistency === "stale"
-      ? await cluster.queryNodes(target, { query, members, consistency })
+      ? await cluster.queryNodes(target, { query, consistency })
       : await cluster.query(target, query);
   return decodeResult(answer.body);
 }

@@ -83,8 +83,7 @@ export class NodeClient {
     if (known !== undefined) return known;
     if (isIdentifier(id)) {
       const call = statusCall(target, Math.min(target.timeoutMs, firstDiscoveryMs));
-      const members = this.members(target);
-      const asked = await withReportMemory(call, members.length, () => this.callEach(members, call));
+      const asked = await withReportMemory(call, this.members(target).length, () => this.callMembers(target, call));
       const joined = find();
       if (joined !== undefined) return joined;
       if (asked.every(({ attempt }) => attempt.kind === "unreachable" || attempt.kind === "overloaded")) {

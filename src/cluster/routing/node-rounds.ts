@@ -9,6 +9,8 @@ interface NodeRounds<Served> {
   readonly needsLeader: boolean;
   /** A stream stays with its node, so another call that is late does not send it to a distant one. */
   readonly opensStream?: boolean;
+  /** The nodes that `members` chooses from. A refusal can change them. */
+  known(): readonly MemberSpecification[];
   /** The nodes of the next round, in their order. */
   members(): Promise<readonly MemberSpecification[]> | readonly MemberSpecification[];
   call(member: MemberSpecification): Promise<Served | Unserved>;
@@ -26,6 +28,8 @@ export async function callInTurn<Served extends { readonly kind: "answer" | "ope
   for (;;) {
     const failures: Unserved[] = [];
     let rest = [...(await rounds.members())];
+    const called = new Set<string>();
+    let known = idsOf(rounds.known());
     let [isChecked, isCrowded] = [false, false];
     while (rest.length > 0) {
       const held = rounds.opensStream === true ? undefined : search.pauses.heldAmong(rest);
@@ -43,6 +47,11 @@ export async function callInTurn<Served extends { readonly kind: "answer" | "ope
       const failed = result as Unserved;
       failures.push(failed);
       search.failedNode(failed);
+      called.add(member.id);
+      if (idsOf(rounds.known()) !== known) {
+        known = idsOf(rounds.known());
+        rest = (await rounds.members()).filter(({ id }) => !called.has(id));
+      }
       if (rest.length === 0) break;
       // That node may have waited for a leader that was lost while the group was quiescent. So would all others.
       if (failed.kind === "refusal" && failed.refusal.code === "timeout") await search.discover();
@@ -67,4 +76,8 @@ export async function callInTurn<Served extends { readonly kind: "answer" | "ope
     await search.next(false);
     await rounds.prepare();
   }
+}
+
+function idsOf(members: readonly MemberSpecification[]): string {
+  return members.map(({ id }) => id).join();
 }

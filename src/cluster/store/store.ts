@@ -297,11 +297,10 @@ async function askNodes(
       ? cluster.queryQuorum(target, query, bounds)
       : cluster.query(target, query, bounds));
   }
-  const members = cluster.members(target);
-  if (bounds.maxStalenessMs === undefined) return await cluster.queryNodes(target, { ...asked, members });
+  if (bounds.maxStalenessMs === undefined) return await cluster.queryNodes(target, asked);
   const deadline = new Deadline(target.timeoutMs);
   try {
-    return await cluster.queryNodes(target, { ...asked, members, once: true });
+    return await cluster.queryNodes(target, { ...asked, once: true });
   } catch (error) {
     // No node is certain to be recent enough. The leader is, and it can be found or elected in the remaining time.
     const timeoutMs = deadline.remainingMs;

@@ -80,11 +80,7 @@ export async function compact(
 
 async function rangeAnywhere(call: Call, operation: RangeOperation): Promise<Found<"range">> {
   const { cluster, target } = call;
-  const answer = await cluster.queryNodes(target, {
-    query: encodeQuery(operation),
-    members: cluster.members(target),
-    consistency: "stale",
-  });
+  const answer = await cluster.queryNodes(target, { query: encodeQuery(operation), consistency: "stale" });
   return foundIn("range", answer);
 }
 

@@ -94,10 +94,7 @@ export async function transferLeadership(
 /** From the first node that responds. */
 async function storeStatus({ cluster, target }: Call): Promise<Found<"status">> {
   const query = encodeQuery({ kind: "status" });
-  return foundIn(
-    "status",
-    await cluster.queryNodes(target, { query, members: cluster.members(target), consistency: "stale" }),
-  );
+  return foundIn("status", await cluster.queryNodes(target, { query, consistency: "stale" }));
 }
 
 /** After a larger page the next one has half as many keys, after a much smaller one twice as many. */
