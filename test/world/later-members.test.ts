@@ -41,6 +41,7 @@ test.each([
 test.each([
   ["respond", [], null],
   ["partly hang", ["n1", "n2"], null],
+  ["hang", ["n1", "n2", "n3"], null],
   ["fail", ["n1", "n2", "n3"], 100],
 ])("stale reads find a group whose replaced founders %s", async (_, lost: string[], noticedAfterMs) => {
   await inWorld({ seed: 1, map: "A", commitMs: 15, keepLeader: true }, async (world) => {
@@ -57,7 +58,35 @@ test.each([
     const deliveryOf = world.network.deliveryOf.bind(world.network);
     world.network.deliveryOf = (passage) =>
       lost.some((id) => passage.to === `default/${id}`) ? { kind: "lost", noticedAfterMs } : deliveryOf(passage);
-    expect(await new User(world, "eu").get("?consistency=stale")).toMatchObject({ status: 200, node: "m1" });
+    expect(await new User(world, "eu").get("?consistency=stale&timeout=6s")).toMatchObject({ status: 200, node: "m1" });
     expect(await new User(world, "eu").get("?consistency=stale&node=m3")).toMatchObject({ status: 200, node: "m3" });
+  });
+});
+
+test.each([
+  [5, /n[13]$/],
+  [7, /n[123]$/],
+])("a group that has grown to %i voters opens a watch while the founders %s hang", async (voters, hanging) => {
+  await inWorld({ seed: 3, map: "A", commitMs: 21, keepLeader: true }, async (world) => {
+    world.timeline.isTracing = false;
+    const admin = await begin(world);
+    for (const [at, region] of (["weur", "enam", "eeur", "apac"] as const).slice(0, voters - 3).entries()) {
+      const id = `n${at + 4}`;
+      world.regions.set(id, region);
+      served(await admin.ask("POST", "cluster/members", { body: JSON.stringify({ id, location_hint: region }) }));
+      await world.sleep(3000);
+    }
+    served(await admin.ask("POST", "cluster/transfer", { body: '{"to":"n5"}' }));
+    await world.sleep(5000);
+    const deliveryOf = world.network.deliveryOf.bind(world.network);
+    world.network.deliveryOf = (passage) =>
+      hanging.test(passage.to) || hanging.test(passage.from)
+        ? { kind: "lost", noticedAfterMs: null }
+        : deliveryOf(passage);
+    served(await admin.put());
+    await world.sleep(90_000);
+    const startMs = world.nowMs;
+    served(await new User(world, "as").watch());
+    expect(world.nowMs - startMs).toBeLessThan(6000);
   });
 });

@@ -45,6 +45,7 @@ export const maxReports = 7;
 /** The least time between two calls of a kind. All other requests use what such a call finds. */
 const pausesMs = {
   readRecord: 5000,
+  findMembers: 5000,
   outdateReport: 10_000,
   checkLeader: promptMs,
   askDoubted: maxDiscoveryMs,

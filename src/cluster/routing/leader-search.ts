@@ -242,11 +242,9 @@ export class LeaderSearch {
   /** Gets a lost leader replaced while this search goes on. Its own attempts report what fails. */
   discoverMeanwhile(): void {
     if (this.remainingMs <= 0) return;
-    const other = new LeaderSearch(
-      this.nodes,
-      { ...this.target, memory: undefined, timeoutMs: this.remainingMs },
-      this.call,
-    );
+    const target = { ...this.target, memory: undefined, timeoutMs: this.remainingMs };
+    // It must not presume a leader, because no call follows that would test it.
+    const other = new LeaderSearch(this.nodes, target, { ...this.call, repeatable: false });
     const discovered = other.discover().catch(() => undefined);
     this.target.keepAlive?.(discovered);
   }
@@ -408,6 +406,12 @@ export class LeaderSearch {
     const { failure, final, isLocal } = handlingOf(code);
     if (final !== undefined && isLocal !== true) throw this.finalError(final(message));
     this.failedAttempt(failure, false, code === "not_leader" || code === "deleted" ? undefined : sentenceOf(message));
+  }
+
+  /** The group may have grown or moved, and the other founders may hang, too. */
+  async findMembers(founders: readonly MemberSpecification[]): Promise<void> {
+    const hasTime = this.remainingMs > 4 * firstDiscoveryMs;
+    if (hasTime && this.target.hasFewCalls !== true && maySearch()) await this.nodes.findMembers(this.target, founders);
   }
 
   /**

@@ -284,6 +284,24 @@ export class NodeClient {
     ]);
   }
 
+  /** Learns the members of a group that has not named them yet, from the first of these nodes that responds, or from its records. */
+  async findMembers(target: Target, founders: readonly MemberSpecification[]): Promise<void> {
+    const view = this.view(target);
+    if (view.members !== undefined || !view.may("findMembers")) return;
+    const [{ promise, resolve }, background] = [Promise.withResolvers<void>(), { ...target, memory: undefined }];
+    const ask = async (member: MemberSpecification): Promise<void> => {
+      await this.call(member, statusCall(background, firstDiscoveryMs));
+      if (view.members !== undefined) resolve();
+    };
+    const askAll = async (): Promise<void> => {
+      await Promise.all(founders.map(ask));
+      if (view.members === undefined) await this.askRecorded(background, firstDiscoveryMs, { onMember: resolve });
+    };
+    const asked = askAll();
+    target.keepAlive?.(asked);
+    await Promise.race([promise, asked]);
+  }
+
   /** Calls the members, also those that the responses name. Returns each with its present role. */
   async callMembers(target: Target, call: NodeCall): Promise<NodeAttempt[]> {
     const attempts = new Map<string, CallResult>();

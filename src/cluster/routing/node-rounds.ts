@@ -48,6 +48,7 @@ export async function callInTurn<Served extends { readonly kind: "answer" | "ope
       failures.push(failed);
       search.failedNode(failed);
       called.add(member.id);
+      if (rest.length > 0 && search.hasTimedOut) await search.findMembers(rest);
       if (idsOf(rounds.known()) !== known) {
         known = idsOf(rounds.known());
         rest = (await rounds.members()).filter(({ id }) => !called.has(id));
