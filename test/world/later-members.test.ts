@@ -43,25 +43,37 @@ test.each([
   ["partly hang", ["n1", "n2"], null],
   ["hang", ["n1", "n2", "n3"], null],
   ["fail", ["n1", "n2", "n3"], 100],
-])("stale reads find a group whose replaced founders %s", async (_, lost: string[], noticedAfterMs) => {
-  await inWorld({ seed: 1, map: "A", commitMs: 15, keepLeader: true }, async (world) => {
-    world.timeline.isTracing = false;
-    const admin = await begin(world);
-    for (const at of [1, 2, 3]) {
-      served(
-        await admin.ask("POST", "cluster/members", { body: JSON.stringify({ id: `m${at}`, location_hint: "weur" }) }),
-      );
-      await world.sleep(5000);
-      served(await admin.ask("DELETE", `cluster/members/n${at}`));
-    }
-    await world.sleep(restMs);
-    const deliveryOf = world.network.deliveryOf.bind(world.network);
-    world.network.deliveryOf = (passage) =>
-      lost.some((id) => passage.to === `default/${id}`) ? { kind: "lost", noticedAfterMs } : deliveryOf(passage);
-    expect(await new User(world, "eu").get("?consistency=stale&timeout=6s")).toMatchObject({ status: 200, node: "m1" });
-    expect(await new User(world, "eu").get("?consistency=stale&node=m3")).toMatchObject({ status: 200, node: "m3" });
-  });
-});
+])(
+  "stale reads and steady writes find a group whose replaced founders %s",
+  async (_, lost: string[], noticedAfterMs) => {
+    await inWorld({ seed: 1, map: "A", commitMs: 15, keepLeader: true }, async (world) => {
+      world.timeline.isTracing = false;
+      const admin = await begin(world);
+      for (const at of [1, 2, 3]) {
+        served(
+          await admin.ask("POST", "cluster/members", { body: JSON.stringify({ id: `m${at}`, location_hint: "weur" }) }),
+        );
+        await world.sleep(5000);
+        served(await admin.ask("DELETE", `cluster/members/n${at}`));
+      }
+      await world.sleep(restMs);
+      const deliveryOf = world.network.deliveryOf.bind(world.network);
+      world.network.deliveryOf = (passage) =>
+        lost.some((id) => passage.to === `default/${id}`) ? { kind: "lost", noticedAfterMs } : deliveryOf(passage);
+      expect(await new User(world, "eu").get("?consistency=stale&timeout=6s")).toMatchObject({
+        status: 200,
+        node: "m1",
+      });
+      expect(await new User(world, "eu").get("?consistency=stale&node=m3")).toMatchObject({ status: 200, node: "m3" });
+      const [user, puts] = [new User(world, "us"), [] as Promise<unknown>[]];
+      for (let count = 0; count < 80; count += 1) {
+        puts.push(user.put(count < 40 ? "k" : "k?timeout=1s").then(({ status }) => status));
+        await world.sleep(100);
+      }
+      expect(new Set(await Promise.all(puts))).toEqual(new Set([200]));
+    });
+  },
+);
 
 test.each([
   [5, /n[13]$/],

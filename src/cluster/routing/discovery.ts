@@ -98,7 +98,9 @@ export function askForLeader(
       if (attempt.kind === "refusal" && attempt.refusal.code === "deleted" && members.includes(member)) deletions += 1;
       const isGone = deletions * 2 > members.length;
       const isOver = (isKnownToNone && !isAwaited) || isGone || unheard.size === 0;
-      if ((failed.length === asked.size && !isCutShort && !failed.some(isOfSender)) || isGone) view.forgetMembers();
+      const haveAllFailed = failed.length === asked.size && !isCutShort && !failed.some(isOfSender);
+      // Another request may have found the group meanwhile.
+      if ((haveAllFailed && present === members) || isGone) view.forgetMembers();
       if (!isOver && !(leader !== undefined && isUseful)) return;
       hasEnded = true;
       // A new group of the same name begins on the nodes in wrangler.toml, so only they can rule it out.
