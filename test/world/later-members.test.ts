@@ -102,3 +102,20 @@ test.each([
     expect(world.nowMs - startMs).toBeLessThan(6000);
   });
 });
+
+test("a follower's read wakes a leader that went to rest beside a hanging node", async () => {
+  await inWorld({ seed: 1, map: "A", commitMs: 15, keepLeader: true }, async (world) => {
+    const user = await begin(world);
+    const [hanging, follower] = ["n1", "n2", "n3"].filter((id) => id !== world.leader());
+    const deliveryOf = world.network.deliveryOf.bind(world.network);
+    world.network.deliveryOf = (passage) =>
+      [passage.to, passage.from].includes(`default/${hanging}`)
+        ? { kind: "lost", noticedAfterMs: null }
+        : deliveryOf(passage);
+    served(await user.put());
+    await world.sleep(90_000);
+    const startMs = world.nowMs;
+    served(await new User(world, "eu").get(`?node=${follower}`));
+    expect(world.nowMs - startMs).toBeLessThan(1500);
+  });
+});

@@ -189,6 +189,8 @@ export class Driver {
           if (message.type === "installSnapshot") continue;
           const admitted = message.type === "appendEntries" ? this.headroom.admit(message) : [message];
           for (const part of admitted) this.raft.step(part, nowMs);
+          // A leader that has lost its term at a restart would let the reads of its quiescent followers time out.
+          if (message.type === "readIndexRequest" && this.raft.quiescent) this.raft.wake(null, nowMs);
         }
       },
       answering,
