@@ -408,6 +408,10 @@ export class LeaderSearch {
     this.failedAttempt(failure, false, code === "not_leader" || code === "deleted" ? undefined : sentenceOf(message));
   }
 
+  heardAmong(members: readonly MemberSpecification[]): MemberSpecification[] {
+    return members.filter(({ id }) => !this.view.doubts(id) || id === this.heardLeader);
+  }
+
   /** The group may have grown or moved, and the other founders may hang, too. */
   async findMembers(founders: readonly MemberSpecification[]): Promise<void> {
     const hasTime = this.remainingMs > 4 * firstDiscoveryMs;
@@ -419,16 +423,13 @@ export class LeaderSearch {
    * hanging node after another. The patience grows, in case they are only slow.
    */
   async withoutSilent(members: MemberSpecification[], failures: readonly Unserved[]): Promise<MemberSpecification[]> {
-    const timeoutMs = Math.min(
-      this.remainingMs,
-      maxDiscoveryMs,
-      Math.max(firstDiscoveryMs, Math.ceil(this.passedMs / 4)),
-    );
+    const patienceMs = Math.max(firstDiscoveryMs, Math.ceil(this.passedMs / 4));
+    const timeoutMs = Math.min(this.remainingMs, maxDiscoveryMs, patienceMs);
     if (timeoutMs <= 0 || !maySearch()) return members;
     // The calls of a crowd would keep slow nodes from their heartbeats.
     const isAsking = this.view.may("findSilent");
     if (!isAsking) await pause(Math.min(timeoutMs, firstDiscoveryMs));
-    const heard = members.filter(({ id }) => !this.view.doubts(id) || id === this.heardLeader);
+    const heard = this.heardAmong(members);
     if (!isAsking) return heard.length > 0 ? heard : members;
     const isMajority =
       2 * (heard.length + failures.filter(({ kind }) => kind === "refusal").length) > members.length + failures.length;

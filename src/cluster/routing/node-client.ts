@@ -84,9 +84,12 @@ export class NodeClient {
     if (isIdentifier(id)) {
       const call = statusCall(target, Math.min(target.timeoutMs, firstDiscoveryMs));
       const asked = await withReportMemory(call, this.members(target).length, () => this.callMembers(target, call));
+      const isSilent = asked.every(({ attempt }) => attempt.kind === "unreachable" || attempt.kind === "overloaded");
+      // Another request may be reading the records.
+      if (isSilent && find() === undefined) await pause(Math.min(target.timeoutMs / 4, 2 * firstDiscoveryMs));
       const joined = find();
       if (joined !== undefined) return joined;
-      if (asked.every(({ attempt }) => attempt.kind === "unreachable" || attempt.kind === "overloaded")) {
+      if (isSilent) {
         throw noAnswer(asked, `No node responded that could tell whether ${id} is a member of this group.`);
       }
     }

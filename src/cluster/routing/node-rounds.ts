@@ -45,17 +45,21 @@ export async function callInTurn<Served extends { readonly kind: "answer" | "ope
       const result = await rounds.call(member);
       if (result.kind === "answer" || result.kind === "open") return result;
       const failed = result as Unserved;
+      const code = failed.kind === "refusal" ? failed.refusal.code : undefined;
       failures.push(failed);
       search.failedNode(failed);
       called.add(member.id);
       if (rest.length > 0 && search.hasTimedOut) await search.findMembers(rest);
+      // That node may have waited for a leader that was lost while the group was quiescent. So would all others.
+      if (rest.length > 0 && code === "timeout") await search.discover();
       if (idsOf(rounds.known()) !== known) {
+        isChecked = false;
         known = idsOf(rounds.known());
         rest = (await rounds.members()).filter(({ id }) => !called.has(id));
       }
+      // An election is under way, which ends sooner than a call to a silent node.
+      if (code === "not_leader") rest = search.heardAmong(rest);
       if (rest.length === 0) break;
-      // That node may have waited for a leader that was lost while the group was quiescent. So would all others.
-      if (failed.kind === "refusal" && failed.refusal.code === "timeout") await search.discover();
       // If one node of three hangs, the others are the majority, so a check would only cost time.
       const isOneOfThree = failed.kind === "unreachable" && failures.length + rest.length <= 3;
       if (isOneOfThree || !search.hasTimedOut) continue;
