@@ -80,7 +80,14 @@ export class Client {
 async function readReply(response: VirtualResponse, atMs: number): Promise<Reply> {
   const text = await response.text();
   const bookmark = decodeBookmark(response.headers.get("x-raft-bookmark") ?? "");
-  return { atMs, status: response.status, text, body: parse(text), generation: bookmark?.generation ?? 0 };
+  return {
+    atMs,
+    status: response.status,
+    text,
+    body: parse(text),
+    generation: bookmark?.generation ?? 0,
+    term: Number(response.headers.get("x-raft-term")),
+  };
 }
 
 function parse(text: string): Json {

@@ -58,4 +58,9 @@ export const knownSeeds: readonly KnownSeed[] = [
     plot: "repairing.4741 first-put.7433 strike-step.2099 return.7006 wait.946 lose-region.8756 strike-step.3774 lose-node.940 ambush.3614 wait.6545",
     says: "a leader that has lost its storage to another instance takes a step of a repair, and ends: the check must allow that",
   },
+  {
+    seed: 850153,
+    plot: "on-network.0 first-acquire.2805 first-acquire.9078 recover.2451 rush.9043 rest.8184 large-numbers.0",
+    says: "a recovery from a deposed leader commits a write whose condition has failed at its successor: the check must allow that",
+  },
 ];

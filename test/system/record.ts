@@ -38,6 +38,7 @@ export interface Reply {
   readonly text: string;
   /** The number of recoveries before the group that responded. */
   readonly generation: number;
+  readonly term?: number;
 }
 
 export interface RecordedRequest {

@@ -10,6 +10,8 @@ import { type Change, historyOf } from "./checks/store-changes.ts";
 interface Past {
   /** The identity of the former group. */
   readonly formerId: string;
+  /** The term of the last entry in the survivor's log. */
+  readonly lastTerm: number;
   readonly changes: readonly Change[];
 }
 
@@ -34,8 +36,9 @@ export class RecoveredHistories {
     const undo = [
       patchMethod(Node.prototype, "recovered", (self, [answer], original) => {
         const { identity } = (self as unknown as Node).stored;
+        const { lastTerm } = (self as unknown as Node).driver.raft.log;
         const { groupId } = answer as { readonly groupId: string };
-        this.recoveredHistories.set(groupId, { formerId: identity.groupId, changes: this.latest });
+        this.recoveredHistories.set(groupId, { formerId: identity.groupId, lastTerm, changes: this.latest });
         this.latest = [];
         return original(answer);
       }),
@@ -80,6 +83,12 @@ export class RecoveredHistories {
   /** The identities of all recovered groups. */
   get groupIds(): readonly string[] {
     return [...this.recoveredHistories.keys()];
+  }
+
+  /** The last term of the first group that a recovered group has entries of. Infinite without a recovery. */
+  survivingTerm(groupId: string): number {
+    const past = this.recoveredHistories.get(groupId);
+    return past === undefined ? Infinity : Math.min(past.lastTerm, this.survivingTerm(past.formerId));
   }
 
   /** Returns all changes that a group has committed, including those before recoveries and compactions. */

@@ -20,7 +20,12 @@ function checkWrite(asked: RequestOf<"put" | "claim">, committed: CommittedHisto
   demand(times <= 1, "once means once", () => `${describe(asked)} took effect ${times} times`);
   const isRefused = isDone(asked) && asked.reply.body["succeeded"] === false && asked.reply.body["ambiguous"] !== true;
   if (isRefused || isDenied(asked)) {
-    demand(times === 0, "a definite answer stays true", () => `${describe(asked)} took effect`);
+    // A later leader has evaluated the condition, and a recovery has replaced its entry with an earlier attempt.
+    const isReplaced =
+      (isRefused || asked.reply?.status === 412) &&
+      mayBeLost(asked, committed) &&
+      (asked.reply?.term ?? 0) > committed.survivingTerm;
+    demand(times === 0 || isReplaced, "a definite answer stays true", () => `${describe(asked)} took effect`);
   } else if (isDone(asked) && asked.reply.body["succeeded"] !== false) {
     const isThere = times === 1 || mayBeLost(asked, committed);
     demand(isThere, "what was acknowledged is there", () => `${describe(asked)} has left nothing`);

@@ -76,5 +76,9 @@ function learn(system: SimulatedSystem): CommittedHistory {
   // Responses of two groups that were recovered in the same second look alike, so none counts for the remaining group.
   const rivals = system.recoveredHistories.groupIds.filter((id) => generationOf(id) === generation);
   const remaining = rivals.length > 1 ? generation + 1 : generation;
-  return new CommittedHistory(system.recoveredHistories.whole(groupId, known), remaining);
+  return new CommittedHistory(
+    system.recoveredHistories.whole(groupId, known),
+    remaining,
+    system.recoveredHistories.survivingTerm(groupId),
+  );
 }

@@ -6,9 +6,12 @@ export class CommittedHistory {
   readonly changes: readonly Change[];
   /** The generation of the remaining group. */
   readonly generation: number;
+  /** A recovery may have lost all entries of later terms. */
+  readonly survivingTerm: number;
   private readonly byKey: ReadonlyMap<string, readonly Change[]>;
 
-  constructor(changes: readonly Change[], generation: number) {
+  constructor(changes: readonly Change[], generation: number, survivingTerm = Infinity) {
+    this.survivingTerm = survivingTerm;
     this.changes = changes;
     this.generation = generation;
     this.byKey = Map.groupBy(changes, ({ key }) => key);
