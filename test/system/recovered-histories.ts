@@ -10,7 +10,7 @@ import { type Change, historyOf } from "./checks/store-changes.ts";
 interface Past {
   /** The identity of the former group. */
   readonly formerId: string;
-  /** The term of the last entry in the survivor's log. */
+  /** The survivor's term. */
   readonly lastTerm: number;
   readonly changes: readonly Change[];
 }
@@ -36,7 +36,7 @@ export class RecoveredHistories {
     const undo = [
       patchMethod(Node.prototype, "recovered", (self, [answer], original) => {
         const { identity } = (self as unknown as Node).stored;
-        const { lastTerm } = (self as unknown as Node).driver.raft.log;
+        const { term: lastTerm } = (self as unknown as Node).driver.raft;
         const { groupId } = answer as { readonly groupId: string };
         this.recoveredHistories.set(groupId, { formerId: identity.groupId, lastTerm, changes: this.latest });
         this.latest = [];
@@ -85,7 +85,7 @@ export class RecoveredHistories {
     return [...this.recoveredHistories.keys()];
   }
 
-  /** The last term of the first group that a recovered group has entries of. Infinite without a recovery. */
+  /** The last term of the first group that a recovered group can have entries of. Infinite without a recovery. */
   survivingTerm(groupId: string): number {
     const past = this.recoveredHistories.get(groupId);
     return past === undefined ? Infinity : Math.min(past.lastTerm, this.survivingTerm(past.formerId));
