@@ -451,8 +451,8 @@ export class ClusterClient {
    * leader only when that wakes up, and a learner cannot wake the group itself. If a node knows of a deletion, this finds out
    * whether there is a new group of the same name. A follower may also have waited for a leader that calls but does not respond.
    */
-  private async wakeLeader({ failure, target, remainingMs }: LeaderSearch, consistency: Consistency): Promise<void> {
-    const hasWaited = failure === "timeout" && consistency === "linearizable";
+  private async wakeLeader({ failure, target, remainingMs }: LeaderSearch, needsLeader: boolean): Promise<void> {
+    const hasWaited = failure === "timeout" && needsLeader;
     const isNeeded = failure === "no_leader" || failure === "group_deleted" || hasWaited;
     if (isNeeded) await this.confirmLeader(target, remainingMs);
   }
@@ -463,9 +463,10 @@ export class ClusterClient {
   ): Promise<NodeAnswer> {
     const search = new LeaderSearch(this.nodes, target, readCall(internalPath.query, query, bounds));
     const known = (): readonly MemberSpecification[] => members ?? this.members(target);
+    const needsLeader = consistency === "linearizable" || bounds.maxStalenessMs !== undefined;
     let waitedInVain = false;
     const { body, position } = await callInTurn<Exclude<CallResult, Unserved>>(search, {
-      needsLeader: consistency === "linearizable" || bounds.maxStalenessMs !== undefined,
+      needsLeader,
       known,
       members: () => this.nodes.byDistance(target, known()),
       call: async (member) => {
@@ -482,7 +483,7 @@ export class ClusterClient {
       prepare: async () => {
         // The group may have moved to nodes that only its records name.
         if (members === undefined && search.failure === "unavailable") await search.discover();
-        else await this.wakeLeader(search, consistency);
+        else await this.wakeLeader(search, needsLeader);
       },
     });
     return { body, position, ambiguous: false };
@@ -498,11 +499,12 @@ export class ClusterClient {
   ): Promise<Opened<Stream>> {
     const { nodes } = this;
     const search = new LeaderSearch(nodes, target, readCall(internalPath.subscribe, request, bounds));
+    const needsLeader = consistency === "linearizable" || bounds.maxStalenessMs !== undefined;
     // The discovery measures which nodes are near.
     const isLeaderNeeded = node === undefined && consistency === "linearizable" && nodes.location === null;
     if (isLeaderNeeded && nodes.knownLeader(target) === undefined) await search.discover();
     return await callInTurn<Opened<Stream>>(search, {
-      needsLeader: consistency === "linearizable" || bounds.maxStalenessMs !== undefined,
+      needsLeader,
       opensStream: true,
       known: () => nodes.members(target),
       members: async () => {
@@ -522,7 +524,7 @@ export class ClusterClient {
       prepare: async () => {
         // A quiescent group that has lost its leader elects a new one only on request.
         await search.discover();
-        if (node !== undefined) await this.wakeLeader(search, consistency);
+        if (node !== undefined) await this.wakeLeader(search, needsLeader);
       },
     });
   }

@@ -1,6 +1,7 @@
 /** Tests a bare majority of seven voters beside a leader that is heard now and then. */
 
 import { expect, test } from "vitest";
+import type { Region } from "./map.ts";
 import { begin, every } from "./scenes.ts";
 import { User } from "./user.ts";
 import { inWorld } from "./world.ts";
@@ -64,3 +65,35 @@ test("a watch opens while the three nearest voters respond and can't call their 
     expect(answers.filter(({ status }) => status !== 200)).toEqual([]);
   });
 });
+
+test.each([
+  [7, "enam weur apac apac enam weur apac", /n[156]$/],
+  [3, "enam enam apac weur eeur", /n1$/],
+])(
+  "reads with max_staleness pass the resting leader of %i voters in %s while %s hang",
+  async (voters, places, hanging) => {
+    const nodes = (places.split(" ") as Region[]).map((locationHint, at) => ({
+      id: `n${at + 1}`,
+      locationHint,
+      role: at < voters ? "voter" : "learner",
+    }));
+    await inWorld({ ...settings, seed: 686, vars: { RAFT_MEMBERS: nodes } }, async (world) => {
+      world.timeline.isTracing = false;
+      for (const { id, locationHint } of nodes) world.regions.set(id, locationHint);
+      await begin(world);
+      const user = new User(world, "eu");
+      await user.put();
+      await world.sleep(50_000);
+      expect(world.leader()).toBe("n1");
+      const deliveryOf = world.network.deliveryOf.bind(world.network);
+      world.network.deliveryOf = (passage) =>
+        hanging.test(passage.to) || hanging.test(passage.from)
+          ? { kind: "lost", noticedAfterMs: null }
+          : deliveryOf(passage);
+      const startMs = world.nowMs;
+      const answers = await Promise.all([1, 2].map(() => user.get("?consistency=stale&max_staleness=5s")));
+      expect(answers.map(({ status }) => status)).toEqual([200, 200]);
+      expect(world.nowMs - startMs).toBeLessThan(6000);
+    });
+  },
+);

@@ -5,7 +5,7 @@ import { Deadline } from "../../support/time.ts";
 import type { Target } from "../target.ts";
 import { firstDiscoveryMs } from "./group-view.ts";
 import { type CallResult, isOfSender, statusIn, type Unserved } from "./node-call.ts";
-import { type NodeClient, statusCall } from "./node-client.ts";
+import { type NodeClient, type OpenCalls, statusCall } from "./node-client.ts";
 import type { PlatformRefusal } from "./platform-refusals.ts";
 import type { Failure } from "./refusals.ts";
 
@@ -28,12 +28,6 @@ export interface Discovered {
   /** Whether most voters have responded as members. */
   readonly hasMajority: boolean;
 }
-
-/**
- * The calls for a status that earlier discoveries of a request have left open, by node. The platform lets a request wait for six
- * calls. So a further call to each node that hangs would soon keep the request from all others.
- */
-export type OpenCalls = Map<string, Promise<CallResult>>;
 
 /** The state of a search that `askForLeader` continues. */
 interface Inquiry {
@@ -125,9 +119,7 @@ export function askForLeader(
     const ask = (nodesToAsk: readonly MemberSpecification[], forMs: number): void => {
       for (const member of nodesToAsk.filter(({ id }) => !asked.has(id))) {
         const { id } = member;
-        const sent =
-          openCalls.get(id) ?? nodes.call(member, { ...call, timeoutMs: forMs }).finally(() => openCalls.delete(id));
-        openCalls.set(id, sent);
+        const sent = nodes.callUnlessOpen(member, { ...call, timeoutMs: forMs }, openCalls);
         asked.add(id);
         unheard.add(id);
         void sent.then((attempt) => heard(attempt, member));

@@ -14,7 +14,7 @@ import { ApiError, type ErrorCode, type ErrorDetails, rateExceeded, sentenceOf, 
 import { askMonitor } from "../health/monitor.ts";
 import type { Target } from "../target.ts";
 import { Attempts } from "./attempts.ts";
-import { askForLeader, type Discovered, type OpenCalls } from "./discovery.ts";
+import { askForLeader, type Discovered } from "./discovery.ts";
 import { mayShareCalls } from "./first-calls.ts";
 import { firstDiscoveryMs, type GroupView, maxDiscoveryMs, promptMs } from "./group-view.ts";
 import { maySearch } from "./inquiries.ts";
@@ -28,7 +28,7 @@ import {
   statusIn,
   type Unserved,
 } from "./node-call.ts";
-import { nodeCall, type NodeClient, statusCall } from "./node-client.ts";
+import { nodeCall, type NodeClient, type OpenCalls, statusCall } from "./node-client.ts";
 import { isOwnLimit, type PlatformRefusal } from "./platform-refusals.ts";
 import { type Failure, failureMessages, type FinalError, handlingOf, overloadedSentence } from "./refusals.ts";
 import { SearchPauses } from "./search-pauses.ts";
@@ -101,7 +101,7 @@ export class LeaderSearch {
   /** How many leaders were called without a pause. */
   private hops = 0;
   private patienceMs = firstDiscoveryMs;
-  private readonly openCalls: OpenCalls = new Map();
+  private openCalls: OpenCalls = new Map();
   private readonly deadline: Deadline;
   private readonly attempts: Attempts;
   /** Whether the call is a command without an idempotency key, whose earlier attempts a leader finds in its log. */
@@ -245,6 +245,7 @@ export class LeaderSearch {
     const target = { ...this.target, memory: undefined, timeoutMs: this.remainingMs };
     // It must not presume a leader, because no call follows that would test it.
     const other = new LeaderSearch(this.nodes, target, { ...this.call, repeatable: false });
+    other.openCalls = this.openCalls;
     const discovered = other.discover().catch(() => undefined);
     this.target.keepAlive?.(discovered);
   }
@@ -414,8 +415,8 @@ export class LeaderSearch {
 
   /** The group may have grown or moved, and the other founders may hang, too. */
   async findMembers(founders: readonly MemberSpecification[]): Promise<void> {
-    const hasTime = this.remainingMs > 4 * firstDiscoveryMs;
-    if (hasTime && this.target.hasFewCalls !== true && maySearch()) await this.nodes.findMembers(this.target, founders);
+    if (this.remainingMs <= 4 * firstDiscoveryMs || this.target.hasFewCalls === true || !maySearch()) return;
+    await this.nodes.findMembers(this.target, founders, this.openCalls);
   }
 
   /**
@@ -430,16 +431,15 @@ export class LeaderSearch {
     const isAsking = this.view.may("findSilent");
     if (!isAsking) await pause(Math.min(timeoutMs, firstDiscoveryMs));
     const heard = this.heardAmong(members);
-    if (!isAsking) return heard.length > 0 ? heard : members;
-    const isMajority =
-      2 * (heard.length + failures.filter(({ kind }) => kind === "refusal").length) > members.length + failures.length;
+    const refusals = failures.filter(({ kind }) => kind === "refusal").length;
+    if (!isAsking) return heard.length + refusals > 0 ? heard : members;
+    const isMajority = 2 * (heard.length + refusals) > members.length + failures.length;
     // Each round would wait for the same silent minority.
-    const asked = await this.nodes.callEach(
-      isMajority && heard.length > 0 ? heard : members,
-      statusCall(this.target, timeoutMs),
-    );
-    const responding = asked.filter(({ attempt }) => attempt.kind !== "unreachable").map(({ member }) => member);
-    return responding.length > 0 || failures.some(({ kind }) => kind === "refusal") ? responding : members;
+    const asked = isMajority && heard.length > 0 ? heard : members;
+    const call = statusCall(this.target, timeoutMs);
+    const results = await Promise.all(asked.map((member) => this.nodes.callUnlessOpen(member, call, this.openCalls)));
+    const responding = asked.filter((_, at) => results[at]?.kind !== "unreachable");
+    return responding.length + refusals > 0 ? responding : members;
   }
 
   /** Records an attempt without a result. Throws if it may still take effect and must not be repeated. */

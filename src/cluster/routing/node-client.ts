@@ -28,6 +28,12 @@ import { probeNominee } from "./nominee-probe.ts";
 import { isOwnLimit } from "./platform-refusals.ts";
 import { CallerTurns } from "./inquiry-turns.ts";
 
+/**
+ * The calls for a status that a request has left open, by node. The platform lets a request wait for six
+ * calls. So a further call to each node that hangs would soon keep the request from all others.
+ */
+export type OpenCalls = Map<string, Promise<CallResult>>;
+
 /** The outcome of a call to one of several nodes. */
 export interface NodeAttempt {
   readonly member: MemberSpecification;
@@ -249,6 +255,12 @@ export class NodeClient {
     return opening;
   }
 
+  callUnlessOpen(member: MemberSpecification, call: NodeCall, openCalls: OpenCalls): Promise<CallResult> {
+    const sent = openCalls.get(member.id) ?? this.call(member, call).finally(() => openCalls.delete(member.id));
+    openCalls.set(member.id, sent);
+    return sent;
+  }
+
   callEach(members: readonly MemberSpecification[], call: NodeCall): Promise<NodeAttempt[]> {
     return Promise.all(members.map(async (member) => ({ member, attempt: await this.call(member, call) })));
   }
@@ -288,12 +300,12 @@ export class NodeClient {
   }
 
   /** Learns the members of a group that has not named them yet, from the first of these nodes that responds, or from its records. */
-  async findMembers(target: Target, founders: readonly MemberSpecification[]): Promise<void> {
+  async findMembers(target: Target, founders: readonly MemberSpecification[], openCalls: OpenCalls): Promise<void> {
     const view = this.view(target);
     if (view.members !== undefined || !view.may("findMembers")) return;
     const [{ promise, resolve }, background] = [Promise.withResolvers<void>(), { ...target, memory: undefined }];
     const ask = async (member: MemberSpecification): Promise<void> => {
-      await this.call(member, statusCall(background, firstDiscoveryMs));
+      await this.callUnlessOpen(member, statusCall(background, firstDiscoveryMs), openCalls);
       if (view.members !== undefined) resolve();
     };
     const askAll = async (): Promise<void> => {

@@ -65,7 +65,7 @@ export async function callInTurn<Served extends { readonly kind: "answer" | "ope
       if (isOneOfThree || !search.hasTimedOut) continue;
       if (!isChecked) rest = await search.withoutSilent(rest, failures);
       // The leader may be among the silent ones, and the next node would wait for it in vain.
-      if (!isChecked && rounds.needsLeader && failed.kind === "unreachable") search.discoverMeanwhile();
+      if (!isChecked && rounds.needsLeader) search.discoverMeanwhile();
       isChecked = true;
       // Further followers may respond and be cut off from it.
       const leader = rounds.needsLeader ? search.heardLeader : undefined;
