@@ -467,6 +467,7 @@ export class ClusterClient {
     let waitedInVain = false;
     const { body, position } = await callInTurn<Exclude<CallResult, Unserved>>(search, {
       needsLeader,
+      confirmLeader: (other) => this.confirmLeader(other, other.timeoutMs),
       known,
       members: () => this.nodes.byDistance(target, known()),
       call: async (member) => {
@@ -505,6 +506,7 @@ export class ClusterClient {
     if (isLeaderNeeded && nodes.knownLeader(target) === undefined) await search.discover();
     return await callInTurn<Opened<Stream>>(search, {
       needsLeader,
+      confirmLeader: (other) => this.confirmLeader(other, other.timeoutMs),
       opensStream: true,
       known: () => nodes.members(target),
       members: async () => {

@@ -119,3 +119,25 @@ test("a follower's read wakes a leader that went to rest beside a hanging node",
     expect(world.nowMs - startMs).toBeLessThan(1500);
   });
 });
+
+test.each([
+  ["is cut off from its peers", ""],
+  ["hangs", "&node=n4"],
+])("a read near a learner gets a resting leader replaced that %s", async (fault, more) => {
+  await inWorld({ seed: 1, map: "A", commitMs: 21, keepLeader: true }, async (world) => {
+    world.timeline.isTracing = false;
+    world.regions.set("n4", "apac");
+    const body = JSON.stringify({ id: "n4", location_hint: "apac", role: "learner" });
+    served(await (await begin(world)).ask("POST", "cluster/members", { body }));
+    const user = new User(world, "as");
+    served(await user.ask("GET", "cluster"));
+    await world.sleep(restMs);
+    const [leader, deliveryOf] = [`default/${world.leader()}`, world.network.deliveryOf.bind(world.network)];
+    world.network.deliveryOf = (passage) => {
+      const ends = [passage.from, passage.to];
+      const isLost = ends.includes(leader) && (fault === "hangs" || ends.every((end) => end.startsWith("default/")));
+      return isLost ? { kind: "lost", noticedAfterMs: null } : deliveryOf(passage);
+    };
+    expect(await user.get(`?consistency=stale&max_staleness=5s${more}`)).toMatchObject({ status: 200 });
+  });
+});

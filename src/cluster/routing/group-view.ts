@@ -46,6 +46,7 @@ export const maxReports = 7;
 const pausesMs = {
   readRecord: 5000,
   findMembers: 5000,
+  testLeader: 5000,
   outdateReport: 10_000,
   checkLeader: promptMs,
   askDoubted: maxDiscoveryMs,

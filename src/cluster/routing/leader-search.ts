@@ -159,7 +159,7 @@ export class LeaderSearch {
     return earlier ?? "The leader did not respond in time.";
   }
 
-  private get view(): GroupView {
+  get view(): GroupView {
     return this.nodes.view(this.target);
   }
 

@@ -1,6 +1,7 @@
 /** Offers a call that any node may serve to one node after another. */
 
 import type { MemberSpecification } from "../../protocol/calls.ts";
+import type { Target } from "../target.ts";
 import type { LeaderSearch } from "./leader-search.ts";
 import { isOverloaded, type Unserved } from "./node-call.ts";
 
@@ -16,6 +17,8 @@ interface NodeRounds<Served> {
   call(member: MemberSpecification): Promise<Served | Unserved>;
   /** Whether no further round follows these failures. */
   isLast?(failures: readonly Unserved[]): boolean;
+  /** Lets the leader prove its majority, and gets it replaced if it can't. */
+  confirmLeader(target: Target): Promise<unknown>;
   /** Runs between two rounds. */
   prepare(): Promise<void>;
 }
@@ -69,6 +72,8 @@ export async function callInTurn<Served extends { readonly kind: "answer" | "ope
       isChecked = true;
       // Further followers may respond and be cut off from it.
       const leader = rounds.needsLeader ? search.heardLeader : undefined;
+      // A leader that is cut off from its peers still returns its status.
+      if (leader !== undefined && code === "timeout") testLeader(search, rounds);
       rest.sort((one, other) => Number(other.id === leader) - Number(one.id === leader));
     }
     if (isCrowded) {
@@ -85,4 +90,11 @@ export async function callInTurn<Served extends { readonly kind: "answer" | "ope
 
 function idsOf(members: readonly MemberSpecification[]): string {
   return members.map(({ id }) => id).join();
+}
+
+/** Runs beside the attempts, which report what fails. */
+function testLeader({ target, remainingMs, view }: LeaderSearch, rounds: NodeRounds<unknown>): void {
+  if (remainingMs <= 0 || target.hasFewCalls === true || !view.may("testLeader")) return;
+  const tested = rounds.confirmLeader({ ...target, memory: undefined, timeoutMs: remainingMs }).catch(() => undefined);
+  target.keepAlive?.(tested);
 }
