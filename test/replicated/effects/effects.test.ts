@@ -95,14 +95,14 @@ test("a result takes effect once, even if two leaders report it", () => {
 test("no result passes one that waits for space, however long", () => {
   const one = node();
   one.apply(write("askOften", message("a"), 29));
-  const texts = Array.from({ length: 30 }, (_, at) => String(at).padEnd(at === 0 ? 200_000 : 0));
+  const texts = Array.from({ length: 30 }, (_, at) => String(at).padEnd(at === 0 ? 200_000 : 0, "x"));
   const answer = (text: unknown, timeMs = 0) =>
     one.apply(report(attempt(due(one, "queue Q"), "returned", text)), { timeMs });
   const tick = (timeMs: number) => {
     one.nowMs = timeMs;
     one.apply(one.machine.timerCommand(), { timeMs });
   };
-  one.space = { forWrites: 50_000, forDeletions: 60_000, toLimit: 70_000, isDiskLimit: false };
+  one.space = { forWrites: 50_000, forDeletions: 60_000, toLimit: 70_000, isDiskLimit: true };
   for (const text of texts.slice(0, -1)) answer(text);
   tick(2 * hourMs);
   expect(eventsOf(one)).toEqual([]);
