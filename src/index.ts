@@ -11,6 +11,8 @@ export type { ReplicaOptions } from "./replicated/stub.ts";
 export type {
   CommittedCommand,
   DigestPart,
+  FreeSpace,
+  NextEntry,
   Sink,
   Sql,
   SqlCursor,
@@ -20,6 +22,7 @@ export type {
   StateMachineHooks,
   Subscription,
 } from "./state-machine.ts";
+export { noSpace } from "./state-machine.ts";
 export { digestTables } from "./sql/digest-tables.ts";
 export { ReplicatedObject } from "./node/replicated-object.ts";
 
