@@ -152,10 +152,12 @@ export class ClusterClient {
   /** Sends a change of the group to its leader. */
   administer(target: Target, path: AdministrationPath, request: unknown): Promise<NodeAnswer> {
     const body = encodeJson(request);
-    return this.authorized(target, (access) => {
+    return this.authorized(target, async (access) => {
       requireRole(access, "admin", "administer groups");
-      const checkAgain = access && laterCheck(access, target.group);
-      return this.askLeader({ ...target, checkAgain }, { path, body, repeatable: false });
+      const left = countdown({ ...target, checkAgain: access && laterCheck(access, target.group) });
+      // It can't be repeated, so it must not go to a leader that was lost unnoticed. Its own attempt reports what fails.
+      await this.confirmLeader(target, Math.ceil(target.timeoutMs / 2)).catch(() => undefined);
+      return await this.askLeader(left(), { path, body, repeatable: false });
     });
   }
 

@@ -39,6 +39,8 @@ export const maxSilenceMs = 400;
 export const promptMs = 1000;
 /** For so long a response shows that this isolate hears its node. */
 const heardForMs = 3000;
+/** For so long other nodes are preferred to one that has waited for a healthy leader in vain. */
+const strandedForMs = 10_000;
 /** Enough for the leader to hand over, even if this isolate has heard it a moment ago. */
 export const maxReports = 7;
 
@@ -46,7 +48,6 @@ export const maxReports = 7;
 const pausesMs = {
   readRecord: 5000,
   findMembers: 5000,
-  testLeader: 5000,
   outdateReport: 10_000,
   checkLeader: promptMs,
   askDoubted: maxDiscoveryMs,
@@ -65,7 +66,7 @@ type OccasionalCall = keyof typeof pausesMs;
 
 export class GroupView {
   readonly bundler = new CallBundler();
-  /** Woken when a leader is named, or a node responds that was not trusted. */
+  /** Woken when a leader is named or proved, or a node responds that was not trusted. */
   readonly searches = new Waiters();
   /** The calls for a status that wait for another one. Woken when a call ends. */
   readonly inquiries = new Waiters();
@@ -79,6 +80,8 @@ export class GroupView {
   restingLeader: string | null = null;
   /** Why the last discovery has found no leader. The searches that have waited for it need that for their errors. */
   finding: { readonly failure: Failure; readonly platform: PlatformRefusal | undefined } | undefined;
+  /** The result of the last `prove` that has succeeded. */
+  proof: { readonly leader: string } | undefined;
   /** That of the newest group of this name that a node or the record of members has reported. */
   epoch = 0;
   /** Null while only the nodes in wrangler.toml are known. */
@@ -90,10 +93,12 @@ export class GroupView {
   private readonly heardAtMs = new BoundedMap<string, number>(maxSilentNodes);
   private readonly windows = new BoundedMap<string, CallWindow>(maxSilentNodes);
   private readonly firstCalls = new BoundedMap<string, FirstCalls>(maxSilentNodes);
+  private strandedAtMs: BoundedMap<string, number> | undefined;
   private ownBundlers: WeakMap<object, CallBundler> | undefined;
   private crowd = 0;
   private crowdSinceMs = 0;
   private reportsEndMs = Number.NEGATIVE_INFINITY;
+  private proofEndsMs = Number.NEGATIVE_INFINITY;
   /** When each kind of call in `pausesMs` was last made. */
   private readonly madeAtMs: Partial<Record<OccasionalCall, number>> = {};
   private readonly pausedUntilMs = { reads: 0, writes: 0 };
@@ -244,6 +249,17 @@ export class GroupView {
     this.reportsEndMs = Number.NEGATIVE_INFINITY;
   }
 
+  /** Runs the search of a `LeaderProof`, unless another request does. The platform may have dropped that one. */
+  async prove(findLeader: () => Promise<string | undefined>): Promise<void> {
+    if (Date.now() < this.proofEndsMs) return;
+    this.proofEndsMs = Date.now() + maxDiscoveryMs;
+    const leader = await findLeader();
+    this.proofEndsMs = Number.NEGATIVE_INFINITY;
+    if (leader === undefined) return;
+    this.proof = { leader };
+    this.searches.wake();
+  }
+
   /** Whether a node has failed a call or is silent. Any response of the node ends the doubt. */
   doubts(node: string): boolean {
     const sinceMs = this.silentSinceMs.get(node);
@@ -277,6 +293,15 @@ export class GroupView {
   /** Whether its latest statuses took longer than any distance explains. */
   isSlow(node: string): boolean {
     return (this.roundTripsMs.get(node) ?? 0) > maxSilenceMs;
+  }
+
+  /** Records that a node responds, but is cut off from the leader or far behind it. */
+  stranded(node: string): void {
+    (this.strandedAtMs ??= new BoundedMap(maxSilentNodes)).set(node, Date.now());
+  }
+
+  isStranded(node: string): boolean {
+    return Date.now() - (this.strandedAtMs?.get(node) ?? Number.NEGATIVE_INFINITY) < strandedForMs;
   }
 
   /** Sorts the nearest nodes first and unknown ones last. Equally near nodes have a random order. */

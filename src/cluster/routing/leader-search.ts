@@ -101,7 +101,7 @@ export class LeaderSearch {
   /** How many leaders were called without a pause. */
   private hops = 0;
   private patienceMs = firstDiscoveryMs;
-  private openCalls: OpenCalls = new Map();
+  private readonly openCalls: OpenCalls = new Map();
   private readonly deadline: Deadline;
   private readonly attempts: Attempts;
   /** Whether the call is a command without an idempotency key, whose earlier attempts a leader finds in its log. */
@@ -127,6 +127,10 @@ export class LeaderSearch {
   /** Whether another attempt may follow one whose outcome is unknown. */
   get mayRepeat(): boolean {
     return this.call.repeatable || this.isKeyless;
+  }
+
+  get hasMinIndex(): boolean {
+    return this.call.bounds?.minIndex !== undefined;
   }
 
   get remainingMs(): number {
@@ -237,17 +241,6 @@ export class LeaderSearch {
     // Nodes that have never responded may only be slow to start.
     const inTurn = caller && this.view.position ? () => caller.discover(this.target, search) : search;
     return this.view.discover(2 * this.discoveryMs, inTurn, aloneMs, caller);
-  }
-
-  /** Gets a lost leader replaced while this search goes on. Its own attempts report what fails. */
-  discoverMeanwhile(): void {
-    if (this.remainingMs <= 0) return;
-    const target = { ...this.target, memory: undefined, timeoutMs: this.remainingMs };
-    // It must not presume a leader, because no call follows that would test it.
-    const other = new LeaderSearch(this.nodes, target, { ...this.call, repeatable: false });
-    other.openCalls = this.openCalls;
-    const discovered = other.discover().catch(() => undefined);
-    this.target.keepAlive?.(discovered);
   }
 
   /** Whether the suspect of an active group gets another call before it is reported. Its followers check it themselves. */

@@ -50,7 +50,8 @@ export class LeaderWatch {
     // Six such calls would keep their request from all nodes, and so from finding a successor.
     const mayBlock = slot !== undefined && hasAllTime && attempt.sinceIndex === undefined;
     // The first attempt of a read ends soon anyway.
-    const followsSuccessor = isWrite || (attempt.path === internalPath.query && attempt.timeoutMs > maxAttemptMs);
+    const isLongRead = attempt.path === internalPath.query && attempt.timeoutMs > maxAttemptMs;
+    const followsSuccessor = isWrite || isLongRead || attempt.path === internalPath.confirm;
     const inTurn = async (ask: () => Promise<void>): Promise<void> => {
       if (hasAllTime || this.nodes.inquiries.mayReport(target)) await ask();
     };

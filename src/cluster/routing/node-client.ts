@@ -117,7 +117,7 @@ export class NodeClient {
   }
 
   /**
-   * Sorts the nearest nodes first, then slow ones, and those in doubt last. Equally near ones keep their order. Such a node is asked for its
+   * Sorts the nearest nodes first, then slow and stranded ones, and those in doubt last. Equally near ones keep their order. Such a node is asked for its
    * status from time to time, because no request would find out that it is back.
    */
   byDistance(target: Target, members: readonly MemberSpecification[]): readonly MemberSpecification[] {
@@ -134,7 +134,8 @@ export class NodeClient {
       target.keepAlive?.(asked);
     }
     const rank = (member: MemberSpecification): number =>
-      penalty(member) + (location === null ? 0 : remoteness(location, locationOf(member.locationHint)));
+      Math.max(penalty(member), view.isStranded(member.id) ? 2 : 0) +
+      (location === null ? 0 : remoteness(location, locationOf(member.locationHint)));
     return members.toSorted((one, other) => rank(one) - rank(other));
   }
 

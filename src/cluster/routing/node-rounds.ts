@@ -1,7 +1,7 @@
 /** Offers a call that any node may serve to one node after another. */
 
 import type { MemberSpecification } from "../../protocol/calls.ts";
-import type { Target } from "../target.ts";
+import { type ConfirmLeader, LeaderProof } from "./leader-proof.ts";
 import type { LeaderSearch } from "./leader-search.ts";
 import { isOverloaded, type Unserved } from "./node-call.ts";
 
@@ -17,8 +17,7 @@ interface NodeRounds<Served> {
   call(member: MemberSpecification): Promise<Served | Unserved>;
   /** Whether no further round follows these failures. */
   isLast?(failures: readonly Unserved[]): boolean;
-  /** Lets the leader prove its majority, and gets it replaced if it can't. */
-  confirmLeader(target: Target): Promise<unknown>;
+  readonly confirmLeader: ConfirmLeader;
   /** Runs between two rounds. */
   prepare(): Promise<void>;
 }
@@ -28,9 +27,13 @@ export async function callInTurn<Served extends { readonly kind: "answer" | "ope
   search: LeaderSearch,
   rounds: NodeRounds<Served>,
 ): Promise<Served> {
+  const proof = new LeaderProof(search, rounds.confirmLeader);
+  // These have waited in vain although the group had a leader.
+  const stranded: string[] = [];
   for (;;) {
     const failures: Unserved[] = [];
     let rest = [...(await rounds.members())];
+    const hasChoice = rest.length > 1;
     const called = new Set<string>();
     let known = idsOf(rounds.known());
     let [isChecked, isCrowded] = [false, false];
@@ -45,20 +48,32 @@ export async function callInTurn<Served extends { readonly kind: "answer" | "ope
         isCrowded = true;
         continue;
       }
-      const result = await rounds.call(member);
-      if (result.kind === "answer" || result.kind === "open") return result;
+      const result = await proof.beside(() => rounds.call(member), rounds.needsLeader || search.hasMinIndex);
+      if (result.kind === "answer" || result.kind === "open") {
+        for (const id of stranded) if (id !== member.id) search.view.stranded(id);
+        return result;
+      }
       const failed = result as Unserved;
       const code = failed.kind === "refusal" ? failed.refusal.code : undefined;
       failures.push(failed);
       search.failedNode(failed);
       called.add(member.id);
-      if (rest.length > 0 && search.hasTimedOut) await search.findMembers(rest);
-      // That node may have waited for a leader that was lost while the group was quiescent. So would all others.
-      if (rest.length > 0 && code === "timeout") await search.discover();
+      if (code === "timeout" && proof.leader !== undefined) stranded.push(member.id);
+      const isLate = rest.length > 0 && search.hasTimedOut;
+      if (isLate) await search.findMembers(rest);
+      // That node may have waited for a leader that is lost, and so would all others. Or none of them responds.
+      const needsProof =
+        code === "timeout" ? hasChoice : isLate && rounds.needsLeader && search.heardAmong(rest).length === 0;
+      if (needsProof) await proof.wait();
       if (idsOf(rounds.known()) !== known) {
         isChecked = false;
         known = idsOf(rounds.known());
         rest = (await rounds.members()).filter(({ id }) => !called.has(id));
+      }
+      const proved = needsProof ? rounds.known().find(({ id }) => id === proof.leader) : undefined;
+      if (proved !== undefined) {
+        rest = [proved, ...rest.filter(({ id }) => id !== proved.id)];
+        continue;
       }
       // An election is under way, which ends sooner than a call to a silent node.
       if (code === "not_leader") rest = search.heardAmong(rest);
@@ -67,13 +82,9 @@ export async function callInTurn<Served extends { readonly kind: "answer" | "ope
       const isOneOfThree = failed.kind === "unreachable" && failures.length + rest.length <= 3;
       if (isOneOfThree || !search.hasTimedOut) continue;
       if (!isChecked) rest = await search.withoutSilent(rest, failures);
-      // The leader may be among the silent ones, and the next node would wait for it in vain.
-      if (!isChecked && rounds.needsLeader) search.discoverMeanwhile();
       isChecked = true;
       // Further followers may respond and be cut off from it.
       const leader = rounds.needsLeader ? search.heardLeader : undefined;
-      // A leader that is cut off from its peers still returns its status.
-      if (leader !== undefined && code === "timeout") testLeader(search, rounds);
       rest.sort((one, other) => Number(other.id === leader) - Number(one.id === leader));
     }
     if (isCrowded) {
@@ -90,11 +101,4 @@ export async function callInTurn<Served extends { readonly kind: "answer" | "ope
 
 function idsOf(members: readonly MemberSpecification[]): string {
   return members.map(({ id }) => id).join();
-}
-
-/** Runs beside the attempts, which report what fails. */
-function testLeader({ target, remainingMs, view }: LeaderSearch, rounds: NodeRounds<unknown>): void {
-  if (remainingMs <= 0 || target.hasFewCalls === true || !view.may("testLeader")) return;
-  const tested = rounds.confirmLeader({ ...target, memory: undefined, timeoutMs: remainingMs }).catch(() => undefined);
-  target.keepAlive?.(tested);
 }

@@ -1,0 +1,85 @@
+/** Tests the first requests at a resting group whose minority has failed, in seeded shapes, places and kinds of failure. */
+
+import { expect, test } from "vitest";
+import { Random } from "../sim/random.ts";
+import { begin, restMs, served } from "./scenes.ts";
+import { User } from "./user.ts";
+import { inWorld, type World } from "./world.ts";
+
+/** Only a node that hangs is lost to Workers, too. */
+const faults = ["hangs", "cut off", "deaf", "mute"] as const;
+
+function fail(world: World, failed: ReadonlyMap<string, (typeof faults)[number]>) {
+  const isLost = (from: string, to: string) => {
+    const [sender, receiver] = [from, to].map((end) => failed.get(end.replace("default/", "")));
+    if (sender === "hangs" || receiver === "hangs") return true;
+    const arePeers = from.startsWith("default/") && to.startsWith("default/");
+    return arePeers && ((sender ?? "deaf") !== "deaf" || (receiver ?? "mute") !== "mute");
+  };
+  const deliveryOf = world.network.deliveryOf.bind(world.network);
+  world.network.deliveryOf = (passage) =>
+    isLost(passage.from, passage.to) ? { kind: "lost", noticedAfterMs: null } : deliveryOf(passage);
+}
+
+const settings = { seed: 1, map: "A", commitMs: 21, keepLeader: true } as const;
+const recent = "?consistency=stale&max_staleness=500ms";
+
+test.each(Array.from({ length: 24 }, (_, at) => at + 1))(
+  "a recent read or a watch is served within 7 s, seed %i",
+  async (seed) => {
+    const random = new Random(seed, "minority");
+    await inWorld({ ...settings, seed }, async (world) => {
+      world.timeline.isTracing = false;
+      const admin = await begin(world);
+      const [voters, learners] = [random.pick([3, 5, 7]), random.pick([0, 1, 2])];
+      const ids = Array.from({ length: voters + learners }, (_, at) => `n${at + 1}`);
+      for (const id of ids.slice(3)) {
+        const region = random.pick(["weur", "enam", "eeur", "apac"] as const);
+        world.regions.set(id, region);
+        const body = JSON.stringify({
+          id,
+          location_hint: region,
+          role: ids.indexOf(id) < voters ? "voter" : "learner",
+        });
+        served(await admin.ask("POST", "cluster/members", { body }));
+        await world.sleep(3000);
+      }
+      const user = new User(world, random.pick(["eu", "us", "as"] as const));
+      if (random.pick([true, false])) served(await user.ask("GET", "cluster"));
+      await world.sleep(restMs);
+      const failed = new Map([[world.leader()!, random.pick(faults)]]);
+      while (2 * failed.size < voters - 1) failed.set(random.pick(ids.slice(0, voters)), random.pick(faults));
+      fail(world, failed);
+      const startMs = world.nowMs;
+      served(await (seed % 2 === 0 ? user.get(recent) : user.watch()));
+      expect(world.nowMs - startMs).toBeLessThan(7000);
+    });
+  },
+);
+
+test("reads leave a near node that is cut off, and return to it", async () => {
+  await inWorld(settings, async (world) => {
+    served(await (await begin(world)).ask("POST", "cluster/transfer", { body: '{"to":"n1"}' }));
+    const user = new User(world, "us");
+    await world.sleep(restMs);
+    const failed = new Map([["n2", "cut off" as const]]);
+    fail(world, failed);
+    served(await user.get(recent));
+    const startMs = world.nowMs;
+    served(await user.get(recent));
+    expect(world.nowMs - startMs).toBeLessThan(500);
+    failed.clear();
+    await world.sleep(restMs);
+    expect(await user.get(recent)).toMatchObject({ status: 200, node: "n2" });
+  });
+});
+
+test.each(faults)("a change of members passes a resting leader with the fault '%s'", async (fault) => {
+  await inWorld(settings, async (world) => {
+    const admin = await begin(world);
+    await world.sleep(restMs);
+    const leader = world.leader()!;
+    fail(world, new Map([[leader, fault]]));
+    expect(await admin.ask("DELETE", `cluster/members/${leader}?force=true`)).toMatchObject({ status: 200 });
+  });
+});
