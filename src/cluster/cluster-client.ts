@@ -156,7 +156,8 @@ export class ClusterClient {
       requireRole(access, "admin", "administer groups");
       const left = countdown({ ...target, checkAgain: access && laterCheck(access, target.group) });
       // It can't be repeated, so it must not go to a leader that was lost unnoticed. Its own attempt reports what fails.
-      await this.confirmLeader(target, Math.ceil(target.timeoutMs / 2)).catch(() => undefined);
+      const isUnheard = this.nodes.view(target).isUnheard(this.nodes.knownLeader(target)?.id ?? "", Date.now());
+      if (isUnheard) await this.confirmLeader(target, Math.ceil(target.timeoutMs / 2)).catch(() => undefined);
       return await this.askLeader(left(), { path, body, repeatable: false });
     });
   }

@@ -83,3 +83,20 @@ test.each(faults)("a change of members passes a resting leader with the fault '%
     expect(await admin.ask("DELETE", `cluster/members/${leader}?force=true`)).toMatchObject({ status: 200 });
   });
 });
+
+test.each([34, 39])("a distant read passes a deposed leader that can't make calls, seed %i", async (seed) => {
+  await inWorld({ ...settings, seed }, async (world) => {
+    const [writer, user] = [new User(world, "eu"), new User(world, "as")];
+    served(await writer.put());
+    served(await user.ask("POST", "leases?ttl=1h"));
+    await world.sleep(1000);
+    const [leader, deliveryOf] = [`default/${world.leader()}`, world.network.deliveryOf.bind(world.network)];
+    world.network.deliveryOf = (passage) => {
+      const caller = passage.way === "answer" ? passage.to : passage.from;
+      return caller === leader ? { kind: "lost", noticedAfterMs: null } : deliveryOf(passage);
+    };
+    const startMs = world.nowMs;
+    served(await user.get(recent));
+    expect(world.nowMs - startMs).toBeLessThan(7000);
+  });
+});

@@ -76,6 +76,8 @@ export class LeaderSearch {
   failure: Failure = "unavailable";
   /** Whether a node that `failedNode` was told of has used up the time of its attempt. */
   hasTimedOut = false;
+  /** Whether the next attempt gets the least time. */
+  isBrief = false;
   private readonly nodes: NodeClient;
   private readonly call: LeaderCall;
   /** The last node's reason, if it is more precise than `failure`. */
@@ -147,6 +149,7 @@ export class LeaderSearch {
     const attemptLimitMs = Math.min(this.attemptLimitMs, this.target.maxPatienceMs ?? maxPatienceMs);
     // No node keeps a long result of a command without a key, so a slow attempt is not given up.
     if (!this.call.repeatable) return remainingMs;
+    if (this.isBrief) return Math.min(remainingMs, minAttemptMs);
     // Timers take whole milliseconds.
     const firstMs = Math.max(minAttemptMs, Math.ceil(remainingMs / 2));
     return Math.min(remainingMs, attemptLimitMs, attemptLimitMs === maxAttemptMs ? firstMs : remainingMs);
@@ -441,9 +444,10 @@ export class LeaderSearch {
     this.failure = failure;
     this.reason = reason;
     const { path } = this.call;
+    const needsMajority = isProposal(path) || path === internalPath.subscribe || path === internalPath.confirm;
     if (path === internalPath.query && failure === "timeout") this.attemptLimitMs *= patienceFactor;
     // A slow majority would otherwise commit each attempt of a write, or confirm that of a watch, just after its end.
-    else if ((isProposal(path) || path === internalPath.subscribe) && failure === "timeout") this.attemptLimitMs *= 2;
+    else if (needsMajority && failure === "timeout") this.attemptLimitMs *= 2;
     if (!ambiguous || readingPaths.has(path)) {
       // After a write that may take effect, the request must not be refused for its rate.
       const { rate, writes } = this.target;

@@ -69,7 +69,9 @@ export class LeaderWatch {
       const view = this.nodes.view(target);
       const isDue = !this.nodes.backlog.mayHold(target.group, sentMs) && view.may("checkLeader");
       if (isDue) keep(inTurn(() => this.check(target, leader)).then(report));
-      const isReplaced = view.doubts(leader.id) && this.nodes.knownLeader(target) !== undefined;
+      const hasSuccessor = (this.nodes.knownLeader(target)?.id ?? leader.id) !== leader.id;
+      // A confirmation has no outcome that only this node can return.
+      const isReplaced = hasSuccessor && (view.doubts(leader.id) || attempt.path === internalPath.confirm);
       const hasSteppedDown = view.position?.node === leader.id && view.position.leader === null;
       const isDeposed = hasSteppedDown || Number(view.position?.term) > Number(sentAt?.term);
       const isBlocked = mayBlock && this.nodes.members(target).every(({ id }) => view.doubts(id));

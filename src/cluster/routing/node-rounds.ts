@@ -30,6 +30,7 @@ export async function callInTurn<Served extends { readonly kind: "answer" | "ope
   const proof = new LeaderProof(search, rounds.confirmLeader);
   // These have waited in vain although the group had a leader.
   const stranded: string[] = [];
+  let prefersLeader = false;
   for (;;) {
     const failures: Unserved[] = [];
     let rest = [...(await rounds.members())];
@@ -37,17 +38,22 @@ export async function callInTurn<Served extends { readonly kind: "answer" | "ope
     const called = new Set<string>();
     let known = idsOf(rounds.known());
     let [isChecked, isCrowded] = [false, false];
-    while (rest.length > 0) {
-      const held = rounds.opensStream === true ? undefined : search.pauses.heldAmong(rest);
+    for (;;) {
+      const proved = prefersLeader ? rounds.known().find(({ id }) => id === proof.leader) : undefined;
+      const held = rounds.opensStream === true || proved !== undefined ? undefined : search.pauses.heldAmong(rest);
       if (held !== undefined) {
         await search.pauses.awaitNode(held);
         continue;
       }
-      const member = rest.shift() as MemberSpecification;
+      const member = proved ?? rest[0];
+      if (member === undefined) break;
+      rest = rest.filter(({ id }) => id !== member.id);
       if (!search.admits(member)) {
-        isCrowded = true;
+        [isCrowded, prefersLeader] = [true, false];
         continue;
       }
+      // Without a leader a node serves at once or not at all, and the proof may come at any moment.
+      search.isBrief = prefersLeader && proved === undefined && hasWaited(failures.at(-1));
       const result = await proof.beside(() => rounds.call(member), rounds.needsLeader || search.hasMinIndex);
       if (result.kind === "answer" || result.kind === "open") {
         for (const id of stranded) if (id !== member.id) search.view.stranded(id);
@@ -58,23 +64,21 @@ export async function callInTurn<Served extends { readonly kind: "answer" | "ope
       failures.push(failed);
       search.failedNode(failed);
       called.add(member.id);
-      if (code === "timeout" && proof.leader !== undefined) stranded.push(member.id);
+      if (hasWaited(failed) && proof.leader !== undefined) stranded.push(member.id);
       const isLate = rest.length > 0 && search.hasTimedOut;
       if (isLate) await search.findMembers(rest);
       // That node may have waited for a leader that is lost, and so would all others. Or none of them responds.
-      const needsProof =
-        code === "timeout" ? hasChoice : isLate && rounds.needsLeader && search.heardAmong(rest).length === 0;
+      const needsProof = hasWaited(failed)
+        ? hasChoice
+        : isLate && rounds.needsLeader && search.heardAmong(rest).length === 0;
+      prefersLeader ||= needsProof;
       if (needsProof) await proof.wait();
       if (idsOf(rounds.known()) !== known) {
         isChecked = false;
         known = idsOf(rounds.known());
         rest = (await rounds.members()).filter(({ id }) => !called.has(id));
       }
-      const proved = needsProof ? rounds.known().find(({ id }) => id === proof.leader) : undefined;
-      if (proved !== undefined) {
-        rest = [proved, ...rest.filter(({ id }) => id !== proved.id)];
-        continue;
-      }
+      if (prefersLeader && proof.leader !== undefined) continue;
       // An election is under way, which ends sooner than a call to a silent node.
       if (code === "not_leader") rest = search.heardAmong(rest);
       if (rest.length === 0) break;
@@ -97,6 +101,10 @@ export async function callInTurn<Served extends { readonly kind: "answer" | "ope
     await search.next(false);
     await rounds.prepare();
   }
+}
+
+function hasWaited(failed: Unserved | undefined): boolean {
+  return failed?.kind === "refusal" && failed.refusal.code === "timeout";
 }
 
 function idsOf(members: readonly MemberSpecification[]): string {
