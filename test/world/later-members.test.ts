@@ -141,3 +141,20 @@ test.each([
     expect(await user.get(`?consistency=stale&max_staleness=5s${more}`)).toMatchObject({ status: 200 });
   });
 });
+
+test("a second new member is not refused while the leader promotes the first", async () => {
+  for (let gapMs = 0; gapMs <= 700; gapMs += 35) {
+    await inWorld({ seed: 1, map: "A", commitMs: 21, keepLeader: true }, async (world) => {
+      world.timeline.isTracing = false;
+      const admin = await begin(world);
+      for (const [id, region] of [
+        ["n4", "apac"],
+        ["n5", "weur"],
+      ] as const) {
+        world.regions.set(id, region);
+        served(await admin.ask("POST", "cluster/members", { body: JSON.stringify({ id, location_hint: region }) }));
+        await world.sleep(gapMs);
+      }
+    });
+  }
+});

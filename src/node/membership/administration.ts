@@ -94,6 +94,11 @@ export class Administration {
     if ("done" in still) return still;
     const changes = still.changes.map((change) => ({ ...change, ...joined.get(change.id) }));
     const outcome = await driver.proposals.change({ changes, transition: "auto" }, untilMs, this.host.nowMs());
+    // The leader promotes a new member by itself, at a moment that the caller can't know.
+    if (!outcome.done && outcome.code === "change_pending" && planned.promoting.length > 0) {
+      const isPromoted = await driver.waitUntil(() => isOvertaken() || undefined, untilMs, this.host.nowMs());
+      if (isPromoted === true) return await this.makeChange(request, untilMs - this.host.nowMs());
+    }
     if (!outcome.done) return outcome;
     const left = (): true | undefined => (isJoint(driver.raft.configuration) ? undefined : true);
     if ((await driver.waitUntil(left, untilMs, this.host.nowMs())) === undefined) return notCompleted;
