@@ -309,7 +309,8 @@ export class CallBudget {
     if (free === 0) return false;
     if (this.isFirst(call)) return true;
     const responding = this.peers.filter((peer) => this.responds(peer));
-    const isSpare = free > responding.filter((peer) => !this.isCalling(peer)).length;
+    const spare = free - responding.filter((peer) => !this.isCalling(peer)).length;
+    const isSpare = spare > 0;
     const getsTurn = isSpare || this.peers.length + minOtherCalls > maxCalls;
     const count = (counts: (other: BudgetedCall) => boolean): number => [...this.running.keys()].filter(counts).length;
     if (call.abort === undefined) {
@@ -317,8 +318,11 @@ export class CallBudget {
       const kept = Number(this.mayHang(call.callee));
       return getsTurn && count(({ abort }) => abort === undefined) + kept < this.maxOtherCalls;
     }
-    if (this.responds(call.callee) || responding.length === 0) return isSpare;
+    if (responding.length === 0) return isSpare;
     const toSilent = count(({ callee, abort }) => abort !== undefined && !this.responds(callee));
+    // A follower does not learn that a silent peer is back. It needs that vote when its calls to the leader begin to hang.
+    const forSilent = Math.max(0, Math.min(maxSilentCalls, this.peers.length - responding.length) - toSilent);
+    if (this.responds(call.callee)) return spare > forSilent;
     // Without a majority, nothing is more urgent than to find the peers that are back. The others share one slot.
     const isNeeded = (isSpare || toSilent < maxCalls - 1) && 2 * responding.length < this.peers.length;
     return (isNeeded || (getsTurn && toSilent < maxSilentCalls)) && !this.isCalling(call.callee);

@@ -68,6 +68,14 @@ test("with up to four peers, one that responds never waits for its first call, a
   );
 });
 
+test("calls to a leader that begins to hang leave room for the votes of peers that were silent earlier", () => {
+  const caller = new Caller(4);
+  for (const peer of ["p0", "p1"]) caller.end(caller.call(peer), "silent");
+  for (let count = 0; count < 5; count += 1) caller.call("p2");
+  for (const peer of caller.peers) caller.call(peer);
+  expect(new Set(caller.callees)).toEqual(new Set(caller.peers));
+});
+
 test("silent peers hold two calls together, and take turns", () => {
   const caller = new Caller(6);
   const silent = ["p0", "p1", "p2"];
