@@ -61,8 +61,9 @@ export interface QuiescentState extends KeptLeadership {
  * 11. Cluster time runs by the latest reading of any clock (`OtherClocks`). So a stamp is right if the caller's clock is.
  *     That clock may also be ahead, so one reading counts for at most the margin.
  * 12. A follower reads its clock after the entry was stamped, and its acknowledgement carries the reading. Until the entry
- *     is committed, cluster time stays within the margin of the stamp: overdue timers let a clock catch up in steps of any size.
+ *     is committed, cluster time stays within a share of the margin of the stamp: overdue timers let a clock catch up in steps of any size.
  *     So a lease that ends one margin late is not early if the clock of the leader or of that follower is right.
+ *     The errors of 11 and 12 add up, so the rest of the margin is for clocks that are ahead.
  *
  * The last entry can be days old, and a leader that continues from its stamp delays every timer by as much. Two rules limit that loss:
  *
@@ -243,7 +244,7 @@ export class ClusterTime {
   }
 
   private get maxJumpMs(): number {
-    return Math.max(0, this.uncommittedMs + this.marginMs - this.timeMs);
+    return Math.max(0, this.uncommittedMs + uncommittedShare * this.marginMs - this.timeMs);
   }
 
   private isOutage(timeMs: number): boolean {
@@ -262,6 +263,9 @@ export function sameQuiescentState(
   if (one.term !== other.term || one.led !== other.led || one.round !== other.round) return false;
   return Math.abs(one.timeMs - one.sinceMs - (other.timeMs - other.sinceMs)) <= withinMs;
 }
+
+/** The share of the margin that may pass while an entry waits for its commit (12). */
+const uncommittedShare = 0.75;
 
 /** How many of the longest election timeouts after a timer the alarm of every quiescent node should have fired. */
 const outageTimeouts = 20;

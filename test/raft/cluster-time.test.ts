@@ -288,13 +288,22 @@ describe("a leader whose clock lags", () => {
     expect(time.read(0)).toBe(1000 + countedMs);
   });
 
-  test("counts at most the margin while an entry is uncommitted, in jumps or in small steps", () => {
+  test("counts three quarters of the margin while an entry is uncommitted, in jumps or in small steps", () => {
     const time = leading();
     time.uncommittedMs = time.read(0);
     for (const readingMs of [30, 60]) time.observeClock(readingMs, 0);
-    expect([0, 150, 170].map((nowMs) => time.read(nowMs))).toEqual([1040, 1040, 1040]);
+    expect([0, 150, 170].map((nowMs) => time.read(nowMs))).toEqual([1030, 1030, 1030]);
     time.uncommittedMs = Number.POSITIVE_INFINITY;
-    expect(time.read(190)).toBe(1060);
+    expect(time.read(190)).toBe(1050);
+  });
+
+  test("stays within the margin if a clock that is slightly ahead follows its jump", () => {
+    const time = leading();
+    time.uncommittedMs = time.read(0);
+    time.observeClock(3000, 0);
+    time.uncommittedMs = Number.POSITIVE_INFINITY;
+    time.observeClock(3000 + marginMs / 4, 3000);
+    expect(time.read(3000)).toBe(1000 + marginMs);
   });
 });
 
