@@ -30,7 +30,7 @@ export async function callInTurn<Served extends { readonly kind: "answer" | "ope
   const proof = new LeaderProof(search, rounds.confirmLeader);
   // These have waited in vain although the group had a leader.
   const stranded: string[] = [];
-  let prefersLeader = false;
+  let [prefersLeader, lacksLeader] = [false, false];
   for (;;) {
     const failures: Unserved[] = [];
     let rest = [...(await rounds.members())];
@@ -53,7 +53,7 @@ export async function callInTurn<Served extends { readonly kind: "answer" | "ope
         continue;
       }
       // Without a leader a node serves at once or not at all, and the proof may come at any moment.
-      search.isBrief = prefersLeader && proved === undefined && hasWaited(failures.at(-1));
+      search.isBrief = prefersLeader && proved === undefined && lacksLeader;
       const result = await proof.beside(() => rounds.call(member), rounds.needsLeader || search.hasMinIndex);
       if (result.kind === "answer" || result.kind === "open") {
         for (const id of stranded) if (id !== member.id) search.view.stranded(id);
@@ -64,13 +64,13 @@ export async function callInTurn<Served extends { readonly kind: "answer" | "ope
       failures.push(failed);
       search.failedNode(failed);
       called.add(member.id);
-      if (hasWaited(failed) && proof.leader !== undefined) stranded.push(member.id);
+      lacksLeader = code === "timeout" || code === "not_leader";
+      if (code === "timeout" && proof.leader !== undefined) stranded.push(member.id);
       const isLate = rest.length > 0 && search.hasTimedOut;
       if (isLate) await search.findMembers(rest);
       // That node may have waited for a leader that is lost, and so would all others. Or none of them responds.
-      const needsProof = hasWaited(failed)
-        ? hasChoice
-        : isLate && rounds.needsLeader && search.heardAmong(rest).length === 0;
+      const needsProof =
+        code === "timeout" ? hasChoice : isLate && rounds.needsLeader && search.heardAmong(rest).length === 0;
       prefersLeader ||= needsProof;
       if (needsProof) await proof.wait();
       if (idsOf(rounds.known()) !== known) {
@@ -101,10 +101,6 @@ export async function callInTurn<Served extends { readonly kind: "answer" | "ope
     await search.next(false);
     await rounds.prepare();
   }
-}
-
-function hasWaited(failed: Unserved | undefined): boolean {
-  return failed?.kind === "refusal" && failed.refusal.code === "timeout";
 }
 
 function idsOf(members: readonly MemberSpecification[]): string {
