@@ -56,7 +56,12 @@ export async function runCluster(project: Project, options: ClusterSettings): Pr
   const unlockState = lockState(statePath);
   const workers = [worker, ...project.companions];
   const withInspector = options.withInspector === true;
-  const settings = { statePath, onLog, onCrash, withInspector, projectPath: project.path };
+  let failedStart = "";
+  const observe = (line: string): void => {
+    if (line.includes('"event":"start_failed"')) failedStart = `\nA node could not start: ${line}`;
+    onLog(line);
+  };
+  const settings = { statePath, onLog: observe, onCrash, withInspector, projectPath: project.path };
   const miniflare = await startWorkers(workers, settings).catch((error: unknown) => {
     unlockState();
     throw error;
@@ -74,7 +79,7 @@ export async function runCluster(project: Project, options: ClusterSettings): Pr
     },
     addressOf: (workerName = name) => miniflare.unsafeGetDirectURL(workerName),
     inspectorUrl: async () => new URL(`/core:user:${name}`, await miniflare.getInspectorURL()),
-    untilReady: (timeoutMs) => untilReady(url, headers, timeoutMs),
+    untilReady: (timeoutMs) => untilReady(url, headers, timeoutMs, () => failedStart),
     stop: async () => {
       await miniflare.dispose();
       unlockState();
@@ -82,11 +87,16 @@ export async function runCluster(project: Project, options: ClusterSettings): Pr
   };
 }
 
-async function untilReady(url: URL, headers: LocalCluster["headers"], timeoutMs: number): Promise<void> {
+async function untilReady(
+  url: URL,
+  headers: LocalCluster["headers"],
+  timeoutMs: number,
+  cause: () => string,
+): Promise<void> {
   const signal = AbortSignal.timeout(timeoutMs);
   const ask = (): Promise<string> => askReady(url, { headers, signal });
   for (let answer = await ask(); answer !== "ready"; answer = await ask()) {
-    if (signal.aborted) throw new Error(`no leader served within ${timeoutMs / 1000} s: ${answer}`);
+    if (signal.aborted) throw new Error(`no leader served within ${timeoutMs / 1000} s: ${answer}${cause()}`);
     await sleep(50);
   }
 }
