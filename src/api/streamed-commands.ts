@@ -35,7 +35,7 @@ import { jsonWithin } from "./respond.ts";
 const maxAnswerLength = 24 * 1024 * 1024;
 /** With one such character, each character of an answer takes two bytes, in its lines and again when they are joined. */
 const wideCharacter = /[\u0100-\uffff]/;
-const wideBytes = 4;
+const [narrowBytes, wideBytes] = [2, 4];
 /** What an answer may take beyond the budget, for the moment in which it is sent. */
 const unbudgetedBytes = 32 * 1024 * 1024;
 
@@ -295,11 +295,16 @@ class MessageCommands implements StreamedCommands {
     let [length, isWide] = [0, false];
     const texts = answers.map((answer, at) => {
       const line = this.lines[at] as Line;
-      const text = jsonWithin(answerJson(answer, line), maxAnswerLength - length);
-      if (text === undefined) return JSON.stringify(answerJson(tooLong(line), line));
-      const turnsWide = isWide || wideCharacter.test(text);
-      if (turnsWide && !fitsWide(length + text.length)) return JSON.stringify(answerJson(lacksMemory(line), line));
-      [length, isWide] = [length + text.length, turnsWide];
+      const next = { length, isWide };
+      const text = jsonWithin(answerJson(answer, line), (added, part) => {
+        next.length = length + added;
+        next.isWide ||= wideCharacter.test(part);
+        return next.length <= maxAnswerLength && fitsMemory(next.length * (next.isWide ? wideBytes : narrowBytes));
+      });
+      if (text === undefined) {
+        return JSON.stringify(answerJson(next.length > maxAnswerLength ? tooLong(line) : lacksMemory(line), line));
+      }
+      ({ length, isWide } = next);
       return text;
     });
     return texts.join("\n");
@@ -496,8 +501,8 @@ function tooLong({ kind }: Line): ApiError {
   return new ApiError("answer_too_large", message, { ambiguous: kind === "write" });
 }
 
-function fitsWide(length: number): boolean {
-  return wideBytes * length <= Math.max(0, isolate.memory().spareBytes) + unbudgetedBytes;
+function fitsMemory(bytes: number): boolean {
+  return bytes <= Math.max(0, isolate.memory().spareBytes) + unbudgetedBytes;
 }
 
 function lacksMemory({ kind }: Line): ApiError {

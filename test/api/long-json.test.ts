@@ -93,6 +93,7 @@ test.each([
 test("a text with a limit is not written far beyond it", () => {
   let converted = 0;
   const bodyOf = (): unknown => ({ items: jsonList(numbers(10_000), () => (converted += 1) % 10) });
-  expect([jsonWithin(bodyOf(), 100), converted]).toEqual([undefined, 256]);
-  expect([jsonWithin(bodyOf(), 20_011)?.length, jsonWithin(bodyOf(), 20_010)]).toEqual([20_011, undefined]);
+  const within = (most: number) => jsonWithin(bodyOf(), (length) => length <= most);
+  expect([within(100), converted]).toEqual([undefined, 256]);
+  expect([within(20_011)?.length, within(20_010)]).toEqual([20_011, undefined]);
 });

@@ -75,6 +75,21 @@ test.each([
   expect(lines.map((line) => line.includes("does not fit into memory"))).toEqual([false, isRefused]);
 });
 
+test("an answer that does not fit into memory is refused before the rest of it is written", async () => {
+  const share = isolate.memory().share("bodies");
+  share.hold(80 * 1024 * 1024);
+  onTestFinished(() => share.release());
+  const { txn, ...result } = found(new TextEncoder().encode("€".padEnd(1_000_000, "\u0001"))) as Extract<
+    CommandResult,
+    { status: "txn" }
+  >;
+  const results = [{ ...result, txn: { ...txn, results: Array.from({ length: 6 }, () => txn.results[0]!) } }];
+  const commands = new StreamReader("").read(`{"txn":{"then":[${Array(6).fill('{"get":{"key":"a"}}').join()}]}}`)!;
+  await commands.start({ ...idleNode, query: async () => done(encodeAnswer({ status: "reads", revision, results })) });
+  // The whole answer would get the error for its length.
+  expect((await commands.answer()).text).toContain("does not fit into memory");
+});
+
 test.for(["expires_at", "expires\\u005fat"])("a repeated write with %s has the same fingerprint", async (name) => {
   const fingerprintAt = async (now: string): Promise<Uint8Array | undefined> => {
     vi.setSystemTime(now);
