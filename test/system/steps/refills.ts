@@ -28,7 +28,8 @@ function linesFor(key: string, random: Random): readonly Line[] {
 }
 
 async function refill(system: SimulatedSystem, random: Random, client: Client, send: Send): Promise<void> {
-  const key = `refill-${system.mark()}`;
+  // No key may be a prefix of another client's.
+  const key = `refill-${system.mark()}.`;
   const lines = linesFor(key, random);
   // The client acts as if each response were lost, besides those that the faults lose.
   for (let left = 2 + random.below(2); left > 0; left -= 1) {
