@@ -27,11 +27,11 @@ const idleNode: StreamNode = {
   query: async () => done(new Uint8Array(0)),
 };
 
-function found(value: Uint8Array): CommandResult {
+function found(value: Uint8Array, count = 1): CommandResult {
   const key = new TextEncoder().encode("a");
   const revisions = { createRevision: 1, modRevision: 1, version: 1, lease: "0" };
   const item: Item = { key, ...revisions, contentType: "", metadata: "", valueBytes: value.length, value };
-  const range = { kind: "range", items: [item], count: 1, more: false } as const;
+  const range = { kind: "range", items: Array.from({ length: count }, () => item), count, more: false } as const;
   return { status: "txn", revision, txn: { kind: "txn", succeeded: true, results: [range] } };
 }
 
@@ -79,12 +79,8 @@ test("an answer that does not fit into memory is refused before the rest of it i
   const share = isolate.memory().share("bodies");
   share.hold(80 * 1024 * 1024);
   onTestFinished(() => share.release());
-  const { txn, ...result } = found(new TextEncoder().encode("€".padEnd(1_000_000, "\u0001"))) as Extract<
-    CommandResult,
-    { status: "txn" }
-  >;
-  const results = [{ ...result, txn: { ...txn, results: Array.from({ length: 6 }, () => txn.results[0]!) } }];
-  const commands = new StreamReader("").read(`{"txn":{"then":[${Array(6).fill('{"get":{"key":"a"}}').join()}]}}`)!;
+  const results = [found(new TextEncoder().encode("€".padEnd(1_000_000, "\u0001")), 6)];
+  const commands = new StreamReader("").read('{"get":{"prefix":"a"}}')!;
   await commands.start({ ...idleNode, query: async () => done(encodeAnswer({ status: "reads", revision, results })) });
   // The whole answer would get the error for its length.
   expect((await commands.answer()).text).toContain("does not fit into memory");

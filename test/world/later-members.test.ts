@@ -152,7 +152,8 @@ test("a second new member is not refused while the leader promotes the first", a
         ["n5", "weur"],
       ] as const) {
         world.regions.set(id, region);
-        served(await admin.ask("POST", "cluster/members", { body: JSON.stringify({ id, location_hint: region }) }));
+        const body = JSON.stringify({ id, location_hint: region });
+        expect(await admin.ask("POST", "cluster/members", { body })).toMatchObject({ status: 200 });
         await world.sleep(gapMs);
       }
     });
