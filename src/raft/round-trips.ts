@@ -1,7 +1,8 @@
 /** Measures how long a peer takes to reply. */
 
 const sampleCount = 256;
-/** With fewer samples, a single slow reply would decide. */
+/** One in a hundred of those. With fewer samples as many are left out, or a single stall would lengthen all timeouts. */
+const outliers = 2;
 const minSamples = 16;
 /** The percentile is computed once per this many replies, because it needs a sort. */
 const refreshEvery = 16;
@@ -30,6 +31,6 @@ export class RoundTrips {
     this.taken += 1;
     if (this.taken < minSamples || this.taken % refreshEvery !== 0) return;
     const sorted = this.samples.toSorted((left, right) => left - right);
-    this.percentileMs = sorted[Math.ceil(sorted.length * 0.99) - 1] ?? 0;
+    this.percentileMs = sorted.at(-1 - outliers) ?? 0;
   }
 }

@@ -56,6 +56,12 @@ describe("round trips", () => {
     expect(trips.p99Ms).toBe(20);
   });
 
+  test("are not decided by a stall among the first few", () => {
+    const trips = new RoundTrips();
+    for (let count = 0; count < 16; count += 1) trips.add(count < 2 ? 7000 : 50);
+    expect(trips.p99Ms).toBe(50);
+  });
+
   test("have a median that ignores some late replies, and soon follows a lasting change", () => {
     const trips = new RoundTrips();
     expect(trips.medianMs).toBe(0);

@@ -122,6 +122,8 @@ async function serve({ request, path, body, subscribers, commands }: ClientCall,
       if (!headers.has(internalHeader.clock)) node.driver.raft.forgetStoredLeader();
       const suspect = headers.get(internalHeader.suspect);
       if (suspect !== null) node.driver.wakeGroup(suspect === "" ? null : suspect, node.nowMs());
+      // The election timeout of an active follower can be longer than the request.
+      if (suspect !== null && !node.driver.raft.quiescent) void node.leaderProbe.check(suspect);
       const tolerated = headers.get(internalHeader.tolerated);
       if (tolerated !== null) node.leaderPlacement.tolerated(tolerated, headers.get(internalHeader.from));
       const endorsed = headers.get(internalHeader.endorsed);
