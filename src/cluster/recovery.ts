@@ -47,7 +47,10 @@ export async function recoverGroup(
   const proof = read.catch(ignoring("no_leader", "timeout", "unavailable"));
   // A short timeout must not make living nodes look lost.
   const patient = { ...target, timeoutMs: maxStatusMs };
-  const [proved, { recorded, seen, missed }] = await Promise.all([proof, askEveryone(cluster, patient, node, proof)]);
+  const [proved, { recorded, hasRecord, seen, missed }] = await Promise.all([
+    proof,
+    askEveryone(cluster, patient, node, proof),
+  ]);
   const { nodes, statuses: last } = await reportGroup(cluster, patient);
   const latest = new Map([...seen, ...last.map((status) => [status.id, status] as const)]);
   const statuses = nodes.flatMap(({ member }) => latest.get(member.id) ?? []);
@@ -77,6 +80,11 @@ export async function recoverGroup(
     checkNewest(survivor, responding);
     checkStillMember(survivor, responding);
   }
+  // If the group was created again, its nodes would return and replace a recovery that has the epoch of the first one.
+  if (survivor.log.lastIndex === 0 && !hasRecord) {
+    const cause = `${node} has no log, and the record of members that names its group is not responding.`;
+    throw new ApiError("node_unreachable", `${cause} Recover a node with a log, or wait for the record.`);
+  }
   const untold = [...responding.flatMap(({ members }) => members.map(({ id }) => id)), ...recorded];
   const request: RecoverRequest = { node, confirm: recoveryConfirmation, groupId: survivor.groupId, untold };
   const attempt = await cluster.askNode(target, node, internalPath.recover, request);
@@ -92,6 +100,8 @@ export async function recoverGroup(
 
 interface Search {
   readonly recorded: readonly string[];
+  /** Whether the main record has responded. */
+  readonly hasRecord: boolean;
   /** The last status of each node that has responded. */
   readonly seen: ReadonlyMap<string, NodeStatus>;
   /** The nodes that have missed a call. */
@@ -134,19 +144,21 @@ async function askEveryone(
     });
   };
   const recorded: string[] = [];
+  let hasRecord = false;
   // The main record may be incomplete.
   for (const name of [memberRecord.node, ...regionalRecords.map(({ id }) => id)]) {
     start(async () => {
       const record = await readRecord(cluster, { ...target, timeoutMs: maxRecordMs }, name);
       recorded.push(...(record ?? []));
       for (const id of record ?? []) ask(id);
+      hasRecord ||= record !== null && name === memberRecord.node;
       return record !== null;
     });
   }
   for (const { id } of [{ id: survivor }, ...target.members, ...cluster.members(target)]) ask(id);
   // The list grows meanwhile.
   for (const search of searches) await search;
-  return { recorded, seen, missed };
+  return { recorded, hasRecord, seen, missed };
 }
 
 /** A node may have missed its removal, or a recovery. The writes since then are on other nodes, even if none of them responds. */

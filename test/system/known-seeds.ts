@@ -63,4 +63,9 @@ export const knownSeeds: readonly KnownSeed[] = [
     plot: "on-network.0 first-acquire.2805 first-acquire.9078 recover.2451 rush.9043 rest.8184 large-numbers.0",
     says: "a recovery from a deposed leader commits a write whose condition has failed at its successor: the check must allow that",
   },
+  {
+    seed: 8130753,
+    plot: "wipe.4187 recover.6146 large-numbers.0",
+    says: "an emptied node of a group that was created again is recovered without its epoch, and Workers then ignore the nodes that replace it",
+  },
 ];
