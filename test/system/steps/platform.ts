@@ -209,7 +209,7 @@ async function readLong(story: Story): Promise<void> {
 /** As many voters as the group can lose neither respond nor fail. */
 async function hang(story: Story, losesCall = false): Promise<void> {
   const { system, random } = story;
-  const leader = await story.settle();
+  await story.settle();
   // The majority must be whole first: the leader finds a peer that is back when its last call to it times out. The writer must
   // know this leader, because a write without a key can't be repeated after a hanging node has got it.
   const endMs = story.nowMs + callTimeoutMs;
@@ -218,6 +218,8 @@ async function hang(story: Story, losesCall = false): Promise<void> {
     await system.clientOf(0).ask(other, "PUT", "kv/written?timeout=30s", { body: "x" });
     await story.wait(world.heartbeatMs);
   } while (!isLevel(system));
+  // The leader may have handed over meanwhile.
+  const leader = system.leader ?? "n1";
   // A call is replaced once in this time, and the leader's clock says when it is overdue.
   const standsMs = (system.deployment.object(leader).stands.at(-1)?.untilMs ?? 0) - story.nowMs;
   if (losesCall) await story.keepWriting(Math.max(callTimeoutMs, standsMs), 1000);
