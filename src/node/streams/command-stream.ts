@@ -340,6 +340,8 @@ export class CommandStream implements StreamNode {
   private fits(moreBytes: number): boolean {
     const bytes = bytesOf(this.open) + moreBytes;
     if (bytes <= fewBytes) return this.few.fits(bytes);
+    // The two shares would each pass this check.
+    if (isolate.memory().isCrowdedOut("bodies", bytes)) return false;
     return this.share.fits(Math.min(bytes, maxCommandBytes)) && this.excess.fits(bytes - maxCommandBytes);
   }
 
