@@ -206,6 +206,11 @@ async function readLong(story: Story): Promise<void> {
   await Promise.all([story.keepWriting(2000, 20), ...Array.from({ length: 4 }, read)]);
 }
 
+/** Writes wait for an election timeout if the successor hangs. */
+function isHandingOver(system: SimulatedSystem): boolean {
+  return system.node(system.leader ?? "n1")?.driver.raft.leadership?.transferee !== null;
+}
+
 /** As many voters as the group can lose neither respond nor fail. */
 async function hang(story: Story, losesCall = false): Promise<void> {
   const { system, random } = story;
@@ -217,7 +222,7 @@ async function hang(story: Story, losesCall = false): Promise<void> {
     demand(story.nowMs < endMs, "a group recovers from faults", "a member that is back has not caught up");
     await system.clientOf(0).ask(other, "PUT", "kv/written?timeout=30s", { body: "x" });
     await story.wait(world.heartbeatMs);
-  } while (!isLevel(system));
+  } while (!isLevel(system) || isHandingOver(system));
   // The leader may have handed over meanwhile.
   const leader = system.leader ?? "n1";
   // A call is replaced once in this time, and the leader's clock says when it is overdue.
