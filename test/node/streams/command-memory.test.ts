@@ -106,3 +106,12 @@ test("many streams with a few commands each share one part of the memory", async
   await Promise.all(streams.map(({ read }) => read()));
   expect(budget.usedBytes("fewCommands")).toBe(0);
 });
+
+test("a large message is refused beside many watches, like a batch of its size", async () => {
+  const budget = useBudget();
+  expect(budget.watches.enter(60 * mebibyte)).not.toBeNull();
+  const [large, small] = [unreadStream(0, 30 * mebibyte), unreadStream(0, mebibyte)];
+  await large.send(1);
+  await small.send(1);
+  expect([large.seen.closed, small.seen.closed]).toEqual([[{ code: "overloaded", ambiguous: false, answered: 0 }], []]);
+});
