@@ -144,21 +144,21 @@ async function askEveryone(
     });
   };
   const recorded: string[] = [];
-  let hasRecord = false;
+  const readRecords = new Set<string>();
   // The main record may be incomplete.
   for (const name of [memberRecord.node, ...regionalRecords.map(({ id }) => id)]) {
     start(async () => {
       const record = await readRecord(cluster, { ...target, timeoutMs: maxRecordMs }, name);
       recorded.push(...(record ?? []));
       for (const id of record ?? []) ask(id);
-      hasRecord ||= record !== null && name === memberRecord.node;
+      if (record !== null) readRecords.add(name);
       return record !== null;
     });
   }
   for (const { id } of [{ id: survivor }, ...target.members, ...cluster.members(target)]) ask(id);
   // The list grows meanwhile.
   for (const search of searches) await search;
-  return { recorded, hasRecord, seen, missed };
+  return { recorded, hasRecord: readRecords.has(memberRecord.node), seen, missed };
 }
 
 /** A node may have missed its removal, or a recovery. The writes since then are on other nodes, even if none of them responds. */
