@@ -9,11 +9,11 @@ import { inWorld, type World } from "./world.ts";
 /** Only a node that hangs is lost to Workers, too. */
 const faults = ["hangs", "cut off", "deaf", "mute"] as const;
 
-function fail(world: World, failed: ReadonlyMap<string, (typeof faults)[number]>) {
+function fail(world: World, failed: ReadonlyMap<string, (typeof faults)[number]>, group = "default") {
   const isLost = (from: string, to: string) => {
-    const [sender, receiver] = [from, to].map((end) => failed.get(end.replace("default/", "")));
+    const [sender, receiver] = [from, to].map((end) => failed.get(end.replace(`${group}/`, "")));
     if (sender === "hangs" || receiver === "hangs") return true;
-    const arePeers = from.startsWith("default/") && to.startsWith("default/");
+    const arePeers = [from, to].every((end) => end.startsWith(`${group}/`));
     return arePeers && ((sender ?? "deaf") !== "deaf" || (receiver ?? "mute") !== "mute");
   };
   const deliveryOf = world.network.deliveryOf.bind(world.network);
@@ -100,3 +100,26 @@ test.each([34, 39])("a distant read passes a deposed leader that can't make call
     expect(world.nowMs - startMs).toBeLessThan(7000);
   });
 });
+
+test.each(["eu", "as"] as const)(
+  "from %s, the farthest voter is elected if a nearer one has missed the creation",
+  async (place) => {
+    await inWorld(settings, async (world) => {
+      world.timeline.isTracing = false;
+      const admin = new User(world, "eu");
+      const put = (user: User) => user.ask("PUT", "groups/g/kv/k", { body: "1" });
+      served(await put(admin));
+      await world.sleep(3000);
+      const failed = new Map<string, (typeof faults)[number]>([["n3", "hangs"]]);
+      fail(world, failed, "g");
+      await admin.ask("DELETE", "groups/g?confirm=g&timeout=30s");
+      served(await admin.ask("PUT", "groups/g?recreate=true&timeout=30s", { body: "{}" }));
+      expect(await put(admin)).toMatchObject({ status: 201, node: "n1" });
+      await world.sleep(60_000);
+      failed.clear();
+      await world.sleep(15_000);
+      failed.set("n1", "cut off");
+      expect(await put(new User(world, place))).toMatchObject({ status: 200, node: "n2" });
+    });
+  },
+);

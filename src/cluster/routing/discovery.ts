@@ -33,6 +33,8 @@ export interface Discovered {
 interface Inquiry {
   readonly suspect: string | null;
   readonly openCalls: OpenCalls;
+  /** Whether the nearest majority has failed to elect a leader. A farther voter may be the only one that can win. */
+  readonly awaitsAll?: boolean;
   readonly knownLeader: () => MemberSpecification | undefined;
 }
 
@@ -44,7 +46,7 @@ export function askForLeader(
   nodes: NodeClient,
   target: Target,
   timeoutMs: number,
-  { suspect, openCalls, knownLeader }: Inquiry = {
+  { suspect, openCalls, knownLeader, awaitsAll = false }: Inquiry = {
     suspect: null,
     openCalls: new Map(),
     knownLeader: () => nodes.knownLeader(target),
@@ -91,7 +93,8 @@ export function askForLeader(
       const isUseful = leader?.id !== suspect || answered.some((other) => isVoter(other) && other.id !== suspect);
       if (attempt.kind === "refusal" && attempt.refusal.code === "deleted" && members.includes(member)) deletions += 1;
       const isGone = deletions * 2 > members.length;
-      const isOver = (isKnownToNone && !isAwaited) || isGone || unheard.size === 0;
+      const lacksVoter = awaitsAll && voters.some(({ id }) => unheard.has(id) && !doubted.has(id));
+      const isOver = (isKnownToNone && !isAwaited && !lacksVoter) || isGone || unheard.size === 0;
       const haveAllFailed = failed.length === asked.size && !isCutShort && !failed.some(isOfSender);
       // Another request may have found the group meanwhile.
       if ((haveAllFailed && present === members) || isGone) view.forgetMembers();

@@ -214,6 +214,7 @@ export class LeaderSearch {
         suspect: this.suspect,
         openCalls: shared ?? this.openCalls,
         knownLeader: this.knownLeader,
+        awaitsAll: this.electionRequests > 1,
       });
       const { leader, failure, failed } = found;
       if (failure === "group_deleted" && (await this.nodes.hasSuccessor(this.target, this.discoveryMs, failed))) {
