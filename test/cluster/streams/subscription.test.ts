@@ -45,7 +45,7 @@ const text = (from: Uint8Array): string => new TextDecoder().decode(from);
 
 function serve(call: Call): Response {
   // If virtual time jumps during an opening, that is late, and the leader has to prove its majority.
-  if (call.path === internalPath.confirm) return group.respond(call.node, null);
+  if (call.path === internalPath.confirm) return group.respond(call.node, "");
   const body = new ReadableStream<Uint8Array>({
     start: (controller) => {
       streams.push({ call, request: text(call.body), controller, cancelled: false });
