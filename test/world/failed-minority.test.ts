@@ -123,3 +123,19 @@ test.each(["eu", "as"] as const)(
     });
   },
 );
+
+test.each([1, 2])("a group of seven is deleted and created again while three hang, seed %i", async (seed) => {
+  const hints = ["weur", "enam", "eeur", "weur", "enam", "enam", "apac"] as const;
+  const members = hints.map((locationHint, at) => ({ id: `n${at + 1}`, locationHint }));
+  await inWorld({ ...settings, seed, vars: { RAFT_MEMBERS: members } }, async (world) => {
+    world.timeline.isTracing = false;
+    for (const { id, locationHint } of members) world.regions.set(id, locationHint);
+    const admin = new User(world, "eu");
+    served(await admin.ask("PUT", "groups/g/kv/k", { body: "1" }));
+    await world.sleep(3000);
+    for (const group of ["g", "_system"]) fail(world, new Map(["n1", "n5", "n6"].map((id) => [id, "hangs"])), group);
+    served(await admin.ask("PUT", "groups/g/kv/k?timeout=60s", { body: "2" }));
+    await admin.ask("DELETE", "groups/g?confirm=g&timeout=30s");
+    expect(await admin.ask("PUT", "groups/g?recreate=true&timeout=30s", { body: "{}" })).toMatchObject({ status: 200 });
+  });
+});

@@ -35,7 +35,10 @@ export async function deleteGroup(
   for (;;) {
     const entry = await directory.find(target.group);
     if (entry.deleted !== null) return await finishDeletion(cluster, target, directory, entry);
-    const found = await findNodes(cluster, target);
+    const first = await findNodes(cluster, target);
+    // Calls to hanging nodes of the directory may have kept this request from a healthy voter. No repetition corrects the entry.
+    const found =
+      first.voters === null && first.members.length > fewMembers ? await findAgain(cluster, target, first) : first;
     const epoch = Math.max(entry.present?.epoch ?? 0, found.epoch);
     const mayRepeat = entry.present?.awaitsRepetition === true || entry.unfinished !== null;
     if (wanted.epoch === undefined ? mayRepeat : wanted.epoch !== epoch) throw ofSuccessor(epoch);
@@ -62,6 +65,22 @@ export async function deleteGroup(
       throw new ApiError("idempotency_key_reused", "This Idempotency-Key was used to delete an earlier group.");
     }
   }
+}
+
+/** The hanging minorities of two such groups leave a request two of its six calls. */
+const fewMembers = 5;
+
+type FoundNodes = Awaited<ReturnType<typeof findNodes>>;
+
+async function findAgain(cluster: ClusterClient, target: Target, first: FoundNodes): Promise<FoundNodes> {
+  const again = await findNodes(cluster, target);
+  const isBetter = again.voters !== null && again.generation === first.generation && again.index >= first.index;
+  if (!isBetter) return first;
+  return {
+    ...again,
+    nodes: [...new Set([...first.nodes, ...again.nodes])],
+    lastIndex: Math.max(first.lastIndex, again.lastIndex),
+  };
 }
 
 function ofSuccessor(epoch: number): ApiError {
