@@ -132,9 +132,17 @@ test("a node that has applied more than the others can is recovered without a lo
     await copyOften();
   });
   await group.system.pass(20_000);
+  // It meets its own limit only at a commit, which needs a peer between two of its pauses.
+  for (let left = 300; left > 0 && (await nodesOf(["n2"]))[0]?.failed === undefined; left -= 1)
+    await group.system.pass(1000);
   expect(await skipOnward(ids)).toMatchObject({ status: 409, body: { code: "not_skippable" } });
+  // Otherwise chance decides whether it commits the remaining copy before its recovery.
+  for (const id of ["n1", "n3"]) {
+    group.system.network.cut("default/n2", `default/${id}`, true);
+    group.system.network.cut(`default/${id}`, "default/n2", true);
+  }
   expect(await skipOnward(["n2"])).toMatchObject({ status: 200 });
-  await group.until(() => ["n1", "n3"].every((id) => group.system.node(id)?.isPaused === true));
+  for (const id of ["n1", "n3"]) group.stop(id);
   const recovery = { node: "n2", confirm: recoveryConfirmation };
   const recover = () => group.ask("POST", "cluster/recover?force=true&timeout=2s", recovery);
   // The copies that it has yet to apply leave no space for the recovery itself, which names the last of them.
