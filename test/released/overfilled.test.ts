@@ -133,8 +133,9 @@ test("a node that has applied more than the others can is recovered without a lo
   });
   await group.system.pass(20_000);
   // It meets its own limit only at a commit, which needs a peer between two of its pauses.
-  for (let left = 300; left > 0 && (await nodesOf(["n2"]))[0]?.failed === undefined; left -= 1)
+  for (let left = 300; left > 0 && (await nodesOf(["n2"]))[0]?.failed === undefined; left -= 1) {
     await group.system.pass(1000);
+  }
   expect(await skipOnward(ids)).toMatchObject({ status: 409, body: { code: "not_skippable" } });
   // Otherwise chance decides whether it commits the remaining copy before its recovery.
   for (const id of ["n1", "n3"]) {
