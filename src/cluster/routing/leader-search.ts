@@ -214,7 +214,8 @@ export class LeaderSearch {
         suspect: this.suspect,
         openCalls: shared ?? this.openCalls,
         knownLeader: this.knownLeader,
-        awaitsAll: this.electionRequests > 1,
+        // By then a voter that hangs is in doubt, and is not awaited.
+        awaitsAll: this.electionRequests > 1 && this.passedMs >= firstDiscoveryMs,
       });
       const { leader, failure, failed } = found;
       if (failure === "group_deleted" && (await this.nodes.hasSuccessor(this.target, this.discoveryMs, failed))) {
