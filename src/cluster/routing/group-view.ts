@@ -252,9 +252,10 @@ export class GroupView {
   /** Runs the search of a `LeaderProof`, unless another request does. The platform may have dropped that one. */
   async prove(findLeader: () => Promise<string | undefined>): Promise<void> {
     if (Date.now() < this.proofEndsMs) return;
-    this.proofEndsMs = Date.now() + maxDiscoveryMs;
+    const endsMs = Date.now() + maxDiscoveryMs;
+    this.proofEndsMs = endsMs;
     const leader = await findLeader();
-    this.proofEndsMs = Number.NEGATIVE_INFINITY;
+    if (this.proofEndsMs === endsMs) this.proofEndsMs = Number.NEGATIVE_INFINITY;
     if (leader === undefined) return;
     this.proof = { leader };
     this.searches.wake();
