@@ -358,7 +358,9 @@ export class FrameValidator {
 
   private considerGroup(otherId: string, peer: NodeId): void {
     if (!supersedes(otherId, this.identity.groupId)) return;
-    const reason = `the group lost its majority and was recovered without this node, according to ${peer}`;
+    const isSuccessor = epochOf(otherId) > epochOf(this.identity.groupId);
+    const change = isSuccessor ? "was deleted and created again" : "lost its majority and was recovered";
+    const reason = `the group ${change} without this node, according to ${peer}`;
     // The peer belongs to the recovered group, or knows a node that does.
     const members = [{ id: peer, role: "voter", promoting: false }] as const;
     this.membership.retire({ standing: "superseded", reason, leader: null, members, groupId: otherId });
