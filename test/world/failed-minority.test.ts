@@ -101,9 +101,13 @@ test.each([34, 39])("a distant read passes a deposed leader that can't make call
   });
 });
 
-test.each(["eu", "as"] as const)(
-  "from %s, the farthest voter is elected if a nearer one has missed the creation",
-  async (place) => {
+test.each([
+  ["eu", "10s", 1],
+  ["as", "10s", 1],
+  ["eu", "500ms", 20],
+] as const)(
+  "from %s with timeouts of %s, the farthest voter is elected if a nearer one has missed the creation",
+  async (place, timeout, requests) => {
     await inWorld(settings, async (world) => {
       world.timeline.isTracing = false;
       const admin = new User(world, "eu");
@@ -119,7 +123,10 @@ test.each(["eu", "as"] as const)(
       failed.clear();
       await world.sleep(15_000);
       failed.set("n1", "cut off");
-      expect(await put(new User(world, place))).toMatchObject({ status: 200, node: "n2" });
+      const user = new User(world, place);
+      const write = () => user.ask("PUT", `groups/g/kv/k?timeout=${timeout}`, { body: "1" });
+      for (let left = requests; left > 1; left -= 1) await write();
+      expect(await write()).toMatchObject({ status: 200, node: "n2" });
     });
   },
 );

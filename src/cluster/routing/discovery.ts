@@ -16,7 +16,7 @@ export interface Discovered {
   /** Whether the platform has too many calls queued for a node, and did not deliver this one. */
   readonly overloaded: boolean;
   readonly platform: PlatformRefusal | undefined;
-  /** The nodes that responded, first the one that an operator has chosen as leader. */
+  /** The nodes that responded, first the one that an operator has chosen as leader, and last those of an earlier group. */
   readonly answered: readonly MemberSpecification[];
   readonly failed: readonly Unserved[];
   /** The leader that they have named, if it has not responded as leader itself. */
@@ -66,6 +66,11 @@ export function askForLeader(
   const answered: MemberSpecification[] = [];
   const failed: Unserved[] = [];
   const quiescent: MemberSpecification[] = [];
+  const generations = new Map<string, number>();
+  // Such a node has missed a recovery or a new creation, and can't start an election.
+  const isOutdated = ({ id }: MemberSpecification): boolean =>
+    (generations.get(id) ?? Infinity) < (view.position?.generation ?? 0);
+  const rankOf = (member: MemberSpecification): number => (isOutdated(member) ? 2 : Number(member.id !== chosen));
   let [serving, deletions] = [0, 0];
   // The last calls of a request have too little time to show that the members are gone.
   const isCutShort = timeoutMs < Math.min(firstDiscoveryMs, target.timeoutMs / 2);
@@ -75,6 +80,7 @@ export function askForLeader(
       else failed.push(attempt);
       unheard.delete(member.id);
       const status = statusIn(attempt);
+      if (status !== undefined) generations.set(member.id, status.generation);
       if (status?.standing === "member" && isVoter(member)) serving += 1;
       if (status?.quiescent === true && isVoter(member)) quiescent.push(member);
       // A chosen leader that hangs is awaited only once.
@@ -93,7 +99,8 @@ export function askForLeader(
       const isUseful = leader?.id !== suspect || answered.some((other) => isVoter(other) && other.id !== suspect);
       if (attempt.kind === "refusal" && attempt.refusal.code === "deleted" && members.includes(member)) deletions += 1;
       const isGone = deletions * 2 > members.length;
-      const lacksVoter = awaitsAll && voters.some(({ id }) => unheard.has(id) && !doubted.has(id));
+      const lacksVoter =
+        (awaitsAll || voters.some(isOutdated)) && voters.some(({ id }) => unheard.has(id) && !doubted.has(id));
       const isOver = (isKnownToNone && !isAwaited && !lacksVoter) || isGone || unheard.size === 0;
       const haveAllFailed = failed.length === asked.size && !isCutShort && !failed.some(isOfSender);
       // Another request may have found the group meanwhile.
@@ -112,7 +119,7 @@ export function askForLeader(
         overloaded,
         platform,
         failed,
-        answered: answered.toSorted((one, other) => Number(other.id === chosen) - Number(one.id === chosen)),
+        answered: answered.toSorted((one, other) => rankOf(one) - rankOf(other)),
         silent,
         isResting: quiescent.length > 0,
         restarted: quiescent.find(({ id }) => id === silent),
