@@ -1,8 +1,8 @@
 /** Tests the isolate's cache of groups. */
 
-import { GroupView } from "../../../src/cluster/routing/group-view.ts";
+import { GroupView, maxDiscoveryMs } from "../../../src/cluster/routing/group-view.ts";
 
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 
 const at = (term: number, leader: string | null, generation = 0) => ({
   node: "n1",
@@ -54,4 +54,21 @@ describe("a group's view", () => {
     view.forgetLeader("n1");
     expect([view.leader, view.position]).toEqual([null, at(1, "n1")]);
   });
+});
+
+test("the end of an overdue proof lets no further one begin beside its successor", async () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const view = new GroupView();
+  const [first, second] = [Promise.withResolvers<string>(), Promise.withResolvers<string>()];
+  const overdue = view.prove(() => first.promise);
+  vi.advanceTimersByTime(maxDiscoveryMs);
+  const successor = view.prove(() => second.promise);
+  first.resolve("n1");
+  await overdue;
+  await view.prove(() => Promise.resolve("n3"));
+  expect(view.proof).toEqual({ leader: "n1" });
+  second.resolve("n2");
+  await successor;
+  expect(view.proof).toEqual({ leader: "n2" });
 });
