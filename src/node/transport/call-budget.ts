@@ -71,6 +71,7 @@ export class CallBudget {
   /** The present value within `inquiryMs`. */
   private patienceMs: number = inquiryMs.min;
   private inquiryTimer: ReturnType<typeof setTimeout> | null = null;
+  private surplusTimer: ReturnType<typeof setTimeout> | null = null;
   private readonly ownName: string | undefined;
   private readonly ownCalls = new Set<AbortController>();
 
@@ -274,11 +275,25 @@ export class CallBudget {
     const toPeers = [...this.running.keys()].filter(({ abort }) => abort !== undefined);
     if (this.running.size - toPeers.length >= minOtherCalls) return;
     const isFurther = (call: BudgetedCall): boolean => toPeers.find(({ callee }) => callee === call.callee) !== call;
-    toPeers.findLast((call) => isFurther(call) && this.isOverdue(call))?.abort?.();
+    const further = toPeers.filter(isFurther);
+    const overdue = further.findLast((call) => this.isOverdue(call));
+    if (overdue !== undefined || further[0] === undefined) return overdue?.abort?.();
+    // A follower sends no heartbeats, so no other call may begin or end until then.
+    this.surplusTimer ??= setTimeout(
+      () => {
+        this.surplusTimer = null;
+        this.startWaiting();
+      },
+      Math.ceil(this.overdueInMs(further[0])),
+    );
+  }
+
+  private overdueInMs(call: BudgetedCall): number {
+    return (this.running.get(call)?.startedMs ?? Infinity) + this.stallMs - Date.now();
   }
 
   private isOverdue(call: BudgetedCall): boolean {
-    return Date.now() - (this.running.get(call)?.startedMs ?? Infinity) >= this.stallMs;
+    return this.overdueInMs(call) <= 0;
   }
 
   private mayHang(callee: string): boolean {

@@ -230,3 +230,12 @@ test.each([0, 1])(
     expect(reached).toEqual(["a/n4", "b/n4"]);
   },
 );
+
+test("further calls to a hanging peer give way to other work, even if no call begins or ends", async () => {
+  const caller = new Caller(4);
+  for (const callee of ["p0", "p0", "p0", "p1", "other"]) caller.call(callee);
+  await vi.advanceTimersByTimeAsync(stallMs - 1);
+  expect(caller.callees).toEqual(["p0", "p0", "p0", "p1"]);
+  await vi.advanceTimersByTimeAsync(1);
+  expect(caller.callees).toEqual(["p0", "p0", "p1", "other"]);
+});
