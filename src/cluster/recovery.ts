@@ -13,7 +13,7 @@ import { Backoff } from "../support/time.ts";
 import type { ClusterClient, NodeAnswer } from "./cluster-client.ts";
 import { ApiError, ignoring, isMembershipRefusal, notUnderstood, sentenceOf } from "./errors.ts";
 import { readRecord } from "./groups/deletion.ts";
-import { regionalRecords } from "./routing/node-client.ts";
+import { noAnswer, regionalRecords } from "./routing/node-client.ts";
 import { askStatus, maxStatusMs, reportGroup } from "./routing/node-status.ts";
 import { hasWorkingMajority } from "./system-health.ts";
 import type { Target } from "./target.ts";
@@ -51,7 +51,7 @@ export async function recoverGroup(
     proof,
     askEveryone(cluster, patient, node, proof),
   ]);
-  const { nodes, statuses: last } = await reportGroup(cluster, patient);
+  const { nodes, unanswered, statuses: last } = await reportGroup(cluster, patient);
   const latest = new Map([...seen, ...last.map((status) => [status.id, status] as const)]);
   const statuses = nodes.flatMap(({ member }) => latest.get(member.id) ?? []);
   const survivor = statuses.find(({ id }) => id === node);
@@ -74,7 +74,10 @@ export async function recoverGroup(
     const cause = "A majority of this group is responding, but some calls to it fail.";
     throw new ApiError("group_alive", `${cause} Wait for its regions, or use force=true to give it up.`);
   }
-  if (survivor === undefined) throw new ApiError("node_unreachable", `${node} is not responding, or is not a member.`);
+  if (survivor === undefined) {
+    const own = unanswered.filter(({ member }) => member.id === node);
+    throw noAnswer(own, `${node} is not responding, or is not a member.`, "node_unreachable");
+  }
   const responding = [...latest.values()];
   if (!force) {
     checkNewest(survivor, responding);

@@ -11,6 +11,7 @@ import { parseJson } from "../protocol/json.ts";
 import { authorized, requireRole } from "./access/access.ts";
 import type { ClusterClient } from "./cluster-client.ts";
 import { ApiError } from "./errors.ts";
+import { noAnswer } from "./routing/node-client.ts";
 import { idsOf, isMajority, reportGroup } from "./routing/node-status.ts";
 import { type Target, within } from "./target.ts";
 
@@ -100,8 +101,8 @@ interface Answers {
 
 /** Returns the status of the best informed node, and those of the members of its group that respond. */
 async function membersOf(cluster: ClusterClient, target: Target): Promise<[NodeStatus, readonly NodeStatus[]]> {
-  const { statuses, newest } = await reportGroup(cluster, target);
-  if (newest === undefined) throw new ApiError("node_unreachable", "No node of the group is responding.");
+  const { statuses, newest, unanswered } = await reportGroup(cluster, target);
+  if (newest === undefined) throw noAnswer(unanswered, "No node of the group is responding.", "node_unreachable");
   const isMember = ({ groupId, standing }: NodeStatus): boolean =>
     groupId === newest.status.groupId && standing === "member";
   return [newest.status, statuses.filter(isMember)];

@@ -2,6 +2,7 @@
 
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { errors, platformError } from "../../src/emulator/network/rules.ts";
+import { recoveryConfirmation } from "../../src/protocol/membership.ts";
 import { TestClient } from "../api/client.ts";
 
 let logged: string[] = [];
@@ -46,6 +47,14 @@ test.each(["maintenance/status", "cluster/member/list"])("etcd's %s names a refu
   const client = new TestClient();
   refuseAll(client, () => platformError("spendingLimit"));
   expect(await (await client.send("POST", `/v3/${path}`, { body: "{}" })).text()).toContain("spending limit");
+});
+
+test("a recovery names a refusal", async () => {
+  const client = new TestClient();
+  refuseAll(client, () => platformError("spendingLimit"));
+  const body = JSON.stringify({ node: "n1", confirm: recoveryConfirmation });
+  const error = await errorOf(client.send("POST", "/v1/cluster/recover", { body }));
+  expect(error).toMatchObject({ status: 503, code: "node_unreachable", platform: "spending_limit" });
 });
 
 test("a limit of the account ends a request after one call to each node", async () => {

@@ -8,7 +8,7 @@ import { type DeletedRefusal, epochOf, memberRecord, regionalRecord } from "../.
 import { BoundedMap } from "../../support/bounded-map.ts";
 import { Deadline, pause } from "../../support/time.ts";
 import { logAccess } from "../access/log.ts";
-import { ApiError } from "../errors.ts";
+import { ApiError, type ErrorCode } from "../errors.ts";
 import type { Target } from "../target.ts";
 import { Backlog } from "./backlog.ts";
 import { Turns } from "./call-window.ts";
@@ -108,6 +108,12 @@ export class NodeClient {
     const view = this.view(target);
     const { leader } = view;
     return leader === null || view.doubts(leader) ? undefined : this.members(target).find(({ id }) => id === leader);
+  }
+
+  /** If not, the nodes that respond may have missed a change of members, even if they name a leader. */
+  hearsMajority(target: Target): boolean {
+    const voters = this.members(target).filter(({ role }) => role === "voter");
+    return 2 * voters.filter(({ id }) => !this.view(target).doubts(id)).length > voters.length;
   }
 
   /** The leader that only a quiescent follower has named, while its own response may still come in time. */
@@ -407,15 +413,15 @@ function mayHaveMoved(attempts: readonly NodeAttempt[]): boolean {
 }
 
 /** The error for calls that no node has answered. It names a limit of the platform instead, if that is the reason. */
-export function noAnswer(attempts: readonly NodeAttempt[], sentence: string): ApiError {
+export function noAnswer(
+  attempts: readonly NodeAttempt[],
+  sentence: string,
+  code: ErrorCode = "unavailable",
+): ApiError {
   const [platform] = attempts.flatMap(({ attempt }) =>
     attempt.kind === "unreachable" ? (attempt.platform ?? []) : [],
   );
-  return new ApiError(
-    "unavailable",
-    platform?.sentence ?? sentence,
-    platform && { facts: { platform: platform.limit } },
-  );
+  return new ApiError(code, platform?.sentence ?? sentence, platform && { facts: { platform: platform.limit } });
 }
 
 export function nodeCall(

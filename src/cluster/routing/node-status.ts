@@ -19,6 +19,8 @@ export interface MemberReport {
 
 export interface GroupReport {
   readonly nodes: readonly MemberReport[];
+  /** The calls without a response, for `noAnswer`. */
+  readonly unanswered: readonly NodeAttempt[];
   /** Of the nodes that responded. */
   readonly statuses: readonly NodeStatus[];
   /** The status of the best informed node. Undefined if none responded. */
@@ -53,7 +55,8 @@ function groupReportOf(attempts: readonly NodeAttempt[]): GroupReport {
   if (isDeleted && reports.length === 0) throw groupDeleted();
   const statuses = reports.map(({ status }) => status);
   const commitIndex = Math.max(0, ...statuses.map(({ log }) => log.commitIndex));
-  return { nodes, statuses, newest: reports.toSorted(byAuthority)[0], commitIndex };
+  const unanswered = attempts.filter(({ attempt }) => attempt.kind === "unreachable");
+  return { nodes, unanswered, statuses, newest: reports.toSorted(byAuthority)[0], commitIndex };
 }
 
 function reportOf(attempt: CallResult): MemberReport["report"] {
