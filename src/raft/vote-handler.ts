@@ -97,8 +97,10 @@ export class VoteHandler {
       }
       // The leader may have been heard again since the pre-vote, but the candidate's term will depose it in any case.
       const isSupported = !message.preVote && message.term === this.supportedTerm;
+      // An entry of a later term proves that the leader of this one was replaced.
+      const mayHaveLeader = !isSupported && message.lastLogTerm <= term;
       // A node with a leader ignores the request, so that no removed node can depose the leader (thesis, 4.2.3).
-      if (message.term > term && !isSupported && role.refusesVote(message.from, nowMs)) {
+      if (message.term > term && mayHaveLeader && role.refusesVote(message.from, nowMs)) {
         if (message.preVote) this.ignored.set(message.from, { request: message, atMs: nowMs });
         role.onVoteRefused(message.from, nowMs);
         return true;

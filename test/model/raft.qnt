@@ -421,7 +421,8 @@ module raft {
       commit: by.commit, commitTerm: termAt(by.log, by.commit),
     }))
     val isSupported = not(m.preVote) and m.term == node.supported
-    if (m.term > node.term and not(isSupported) and refusesVote(node, m.from)) silent(missedBy(node, m.from))
+    val mayHaveLeader = not(isSupported) and m.lastTerm <= node.term
+    if (m.term > node.term and mayHaveLeader and refusesVote(node, m.from)) silent(missedBy(node, m.from))
     else if (m.term < node.term) { if (m.preVote) reply(node, false, node.term) else silent(node) }
     else {
       val deposed = m.term > node.term and not(m.preVote)

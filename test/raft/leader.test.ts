@@ -298,8 +298,13 @@ describe("check-quorum", () => {
     expect(node.raft.role).toBe("leader");
   });
 
+  test("does not protect a leader from a candidate with an entry of a later term", () => {
+    const request = requestVote({ term: 4, preVote: true, lastLogIndex: 9, lastLogTerm: 3 });
+    expect(leading().receive(request)).toMatchObject([{ granted: true, preVote: true }]);
+  });
+
   test("makes a leader ignore vote requests", () => {
-    const request = requestVote({ term: 9, lastLogIndex: 9, lastLogTerm: 9 });
+    const request = requestVote({ term: 9, lastLogIndex: 9, lastLogTerm: 2 });
     expect(leading().receive(request)).toEqual([]);
     const free = leading({ options: { checkQuorum: false } });
     expect(free.receive(request)).toMatchObject([{ granted: true, term: 9 }]);

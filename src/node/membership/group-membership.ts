@@ -314,13 +314,14 @@ export class FrameValidator {
 
   /**
    * Refuses requests of a removed node, so that it learns of its removal. A node that missed its removal keeps asking
-   * for votes, or as a learner for reads. A quiescent one sends an empty frame to find out. A leader can always tell. For
-   * a follower, an unknown sender may be a newly added member, unless it has committed less than the follower has applied:
-   * a new voter has committed its own addition. A new
-   * member may also be the leader by now, so only requests are refused.
+   * for votes, or as a learner for reads. A quiescent one sends an empty frame to find out. A leader can tell, unless the sender
+   * has an entry of a later term. For a follower, an unknown sender may be a newly added member, unless it has committed less
+   * than the follower has applied: a new voter has committed its own addition. A new member may also be the leader by now,
+   * so only requests are refused.
    */
   private checkAsker({ from, messages }: Frame): void {
-    const { leads, leader, appliedIndex } = this.host.view();
+    const { leads, leader, appliedIndex, term } = this.host.view();
+    if (messages.some((message) => message.type === "requestVote" && message.lastLogTerm > term)) return;
     // A replaced node often returns, and all nodes that it knows may have been replaced as well.
     const isBehind = (message: Message): boolean =>
       message.type === "requestVote" && message.commitIndex < appliedIndex;
