@@ -146,3 +146,34 @@ test.each([1, 2])("a group of seven is deleted and created again while three han
     expect(await admin.ask("PUT", "groups/g?recreate=true&timeout=30s", { body: "{}" })).toMatchObject({ status: 200 });
   });
 });
+
+test.each([1, 2, 3])(
+  "four voters of seven serve although two have missed the growth and their leader's end, seed %i",
+  async (seed) => {
+    const hints = ["weur", "enam", "eeur", "apac", "enam"] as const;
+    const members = hints.map((locationHint, at) => ({ id: `n${at + 1}`, locationHint }));
+    await inWorld({ ...settings, seed, vars: { RAFT_MEMBERS: members } }, async (world) => {
+      world.timeline.isTracing = false;
+      for (const { id, locationHint } of members) world.regions.set(id, locationHint);
+      const admin = await begin(world);
+      await world.sleep(restMs);
+      const leader = world.leader()!;
+      const [follower, ...others] = members.map(({ id }) => id).filter((id) => id !== leader);
+      const failed = new Map([leader, follower!].map((id) => [id, "hangs" as const]));
+      fail(world, failed);
+      for (const id of ["m1", "m2"]) {
+        world.regions.set(id, "weur");
+        const body = JSON.stringify({ id, location_hint: "weur" });
+        served(await admin.ask("POST", "cluster/members?timeout=60s", { body }));
+        await world.sleep(8000);
+      }
+      await world.sleep(60_000);
+      failed.clear();
+      await world.sleep(15_000);
+      for (const id of others) failed.set(id, "hangs");
+      const startMs = world.nowMs;
+      served(await new User(world, "eu").put());
+      expect(world.nowMs - startMs).toBeLessThan(6000);
+    });
+  },
+);

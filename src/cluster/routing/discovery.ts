@@ -1,6 +1,6 @@
 /** Asks the nodes of a group once for their leader. */
 
-import type { MemberSpecification } from "../../protocol/calls.ts";
+import type { MemberSpecification, NodeStatus } from "../../protocol/calls.ts";
 import { Deadline } from "../../support/time.ts";
 import type { Target } from "../target.ts";
 import { firstDiscoveryMs } from "./group-view.ts";
@@ -59,7 +59,7 @@ export function askForLeader(
   const deadline = new Deadline(timeoutMs);
   const [asked, unheard] = [new Set<string>(), new Set<string>()];
   let hasEnded = false;
-  let named: { readonly leader: string; readonly isHearsay: boolean } | null = null;
+  let named: { readonly leader: string; readonly by: NodeStatus; readonly isHearsay: boolean } | null = null;
   let chosen: string | undefined;
   const doubted = new Set(members.map(({ id }) => id).filter((id) => view.doubts(id)));
   const isVoter = ({ role }: MemberSpecification): boolean => role === "voter";
@@ -86,7 +86,13 @@ export function askForLeader(
       // A chosen leader that hangs is awaited only once.
       if (status?.quiescent === true && !doubted.has(status.chosenLeader ?? "")) chosen ??= status.chosenLeader;
       const isOther = typeof status?.leader === "string" && status.leader !== member.id;
-      if (isOther) named = { leader: status.leader, isHearsay: named?.isHearsay === true || status.quiescent };
+      // A node that was away names a former leader, and no other node would act on a report of that one.
+      if (
+        isOther &&
+        (named === null || (status.generation - named.by.generation || status.term - named.by.term) >= 0)
+      ) {
+        named = { leader: status.leader, by: status, isHearsay: named?.isHearsay === true || status.quiescent };
+      }
       const leader = knownLeader();
       const present = nodes.members(target);
       if (!hasEnded && leader === undefined && deadline.remainingMs > 0) ask(present, deadline.timeoutMs);

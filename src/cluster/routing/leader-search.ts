@@ -224,8 +224,8 @@ export class LeaderSearch {
       if (leader !== undefined && leader.id !== this.view.leader) this.witnesses = found.answered;
       // If a leader is named, the reason why the last attempt failed stays the most precise one.
       if (leader === undefined) this.foundNoLeader(found);
-      else if (leader.id !== this.suspect) return leader;
-      if (leader === undefined && this.passedMs >= this.recordsAfterMs(found)) await this.askRecorded(found);
+      if (this.passedMs >= this.recordsAfterMs(found)) await this.askRecorded(found);
+      if (leader !== undefined && leader.id !== this.suspect) return leader;
       // A quiescent leader that has lost its term at a restart gets the first chance to lead again.
       const former = this.electionRequests === 0 && this.suspect === null ? found.restarted : undefined;
       if (former === undefined) this.suspect = found.silent ?? this.suspect;
@@ -281,7 +281,9 @@ export class LeaderSearch {
   }
 
   /** A short request must have time left for the nodes that the records name. */
-  private recordsAfterMs({ answered }: Discovered): number {
+  private recordsAfterMs({ answered, leader }: Discovered): number {
+    if (leader !== undefined)
+      return this.hasFailed && !this.nodes.hearsMajority(this.target) ? maxElectionMs : Infinity;
     const shortenedMs = Math.max(this.target.timeoutMs / 4, firstDiscoveryMs / 2);
     return Math.min(answered.length === 0 ? maxSilenceMs : maxElectionMs, shortenedMs);
   }

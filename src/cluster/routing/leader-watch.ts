@@ -6,7 +6,7 @@ import type { Target } from "../target.ts";
 import { mayShareCalls } from "./first-calls.ts";
 import { firstDiscoveryMs, maxReports, maxSilenceMs, promptMs } from "./group-view.ts";
 import { type CallResult, type NodeCall, timedOut } from "./node-call.ts";
-import { type NodeClient, statusCall } from "./node-client.ts";
+import { type NodeAttempt, type NodeClient, statusCall } from "./node-client.ts";
 
 interface WatchedCall {
   readonly attempt: NodeCall;
@@ -121,7 +121,8 @@ export class LeaderWatch {
     const others = this.witnessesOf(target, leader).filter(({ id, role }) => id !== leader.id && role === "voter");
     // A leader that has lost its peers responds, and only they know its successor.
     const asked = this.nodes.call(leader, call);
-    target.keepAlive?.(this.nodes.callEach(others, { ...call, doubted: leader.id }));
+    const reported = this.nodes.callEach(others, { ...call, doubted: leader.id });
+    target.keepAlive?.(reported.then((attempts) => this.findNewMembers(target, attempts)));
     await asked;
   }
 
@@ -134,18 +135,25 @@ export class LeaderWatch {
       if (!view.doubts(leader.id)) return void (await this.nodes.call(leader, call));
       const reported = this.nodes.callEach(this.witnessesOf(target, leader), { ...call, doubted: leader.id });
       const [asked] = await Promise.all([reported, pause(promptMs)]);
-      // The group may have grown since this isolate learned its members.
-      if (round > 0 && asked.every(({ attempt }) => attempt.kind === "unreachable")) {
-        await this.nodes.askRecorded({ ...target, memory: undefined }, promptMs);
-      }
+      if (round > 0) await this.findNewMembers(target, asked);
     }
+  }
+
+  /** If half of the voters have failed, the group may have grown since this isolate, and the other nodes, learned its members. */
+  private async findNewMembers(target: Target, attempts: readonly NodeAttempt[]): Promise<void> {
+    const failed = attempts.filter(({ attempt }) => attempt.kind === "unreachable").map(({ member }) => member);
+    if (2 * votersOf(failed) < votersOf(this.nodes.members(target))) return;
+    await this.nodes.askRecorded({ ...target, memory: undefined }, promptMs);
   }
 
   /** The leader and the nodes to ask about it. Calls to a silent minority would delay the other calls of their request. */
   private witnessesOf(target: Target, leader: MemberSpecification): readonly MemberSpecification[] {
     const members = this.nodes.members(target);
     const heard = members.filter(({ id }) => id === leader.id || !this.nodes.view(target).doubts(id));
-    const votersOf = (some: typeof members): number => some.filter(({ role }) => role === "voter").length;
     return mayShareCalls(target) && 2 * votersOf(heard) > votersOf(members) ? heard : members;
   }
+}
+
+function votersOf(members: readonly MemberSpecification[]): number {
+  return members.filter(({ role }) => role === "voter").length;
 }
