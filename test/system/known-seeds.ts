@@ -59,6 +59,11 @@ export const knownSeeds: readonly KnownSeed[] = [
     says: "a leader that has lost its storage to another instance takes a step of a repair, and ends: the check must allow that",
   },
   {
+    seed: 8171220,
+    plot: "on-network.0 first-acquire.986 recover.1065 recover.2428 pause.9140 acquire.9483 acquire.2302",
+    says: "a recovery from a deposed leader commits a lease whose id its successor has given away: the check must allow that",
+  },
+  {
     seed: 850153,
     plot: "on-network.0 first-acquire.2805 first-acquire.9078 recover.2451 rush.9043 rest.8184 large-numbers.0",
     says: "a recovery from a deposed leader commits a write whose condition has failed at its successor: the check must allow that",

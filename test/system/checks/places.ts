@@ -13,7 +13,7 @@ export function checkPlaces(record: readonly RecordedRequest[], committed: Commi
   const acquires = requestsOf(record, "acquire");
   for (const asked of acquires) checkAcquire(asked, committed);
   checkTokens(acquires.filter(isDone));
-  checkLeases(record);
+  checkLeases(record, committed);
   for (const asked of requestsOf(record, "release")) checkRelease(asked, committed);
   for (const asked of acquires) checkTurn(asked, record, committed);
 }
@@ -48,14 +48,21 @@ function checkTokens(held: readonly (RequestOf<"acquire"> & { readonly reply: Re
 }
 
 /** No two requests may get the same new lease. */
-function checkLeases(record: readonly RecordedRequest[]): void {
+function checkLeases(record: readonly RecordedRequest[], committed: CommittedHistory): void {
   const given = new Map<unknown, RecordedRequest>();
+  const isOfLostLeader = (asked: RecordedRequest): boolean =>
+    mayBeLost(asked, committed) && (asked.reply?.term ?? 0) > committed.survivingTerm;
   for (const asked of requestsOf(record, "grant", "acquire")) {
     if (!isDone(asked) || (asked.intent.kind === "acquire" && asked.intent.lease !== null)) continue;
     const lease = asked.reply.body[asked.intent.kind === "grant" ? "id" : "lease"];
     const other = given.get(lease);
     const message = (): string => `${describe(asked)}, after ${describe(other ?? asked)}`;
-    demand(other === undefined, "tokens and leases are given once", message);
+    // The survivor of a recovery keeps the ids in its log, and can't know those of a later leader.
+    const isUnknowable =
+      other !== undefined &&
+      isOfLostLeader(asked) !== isOfLostLeader(other) &&
+      asked.reply.generation !== other.reply?.generation;
+    demand(other === undefined || isUnknowable, "tokens and leases are given once", message);
     given.set(lease, asked);
   }
 }
