@@ -14,6 +14,8 @@ import { Watcher } from "./watcher.ts";
 const maxIndexedKeys = 32;
 /** Looking up these keys takes as long as reading this many rows of the history. */
 const lookUpRows = 64;
+/** A new watch with a longer backlog waits for its turn. */
+const maxOpeningRows = 64;
 
 /**
  * A watch is live or behind. Live watches receive changes as they are published. A watch whose reader is too slow falls
@@ -122,8 +124,16 @@ export class WatchHub {
       this.waiting.add(watcher);
     } else {
       this.continueAt(watcher, startRevision, rows);
-      this.catchUp(watcher, this.newBudget());
+      if (!this.awaitsTurn(watcher)) this.catchUp(watcher, this.newBudget());
     }
+  }
+
+  /** A crowd that resumes together would otherwise read its history ahead of all requests and heartbeats. */
+  private awaitsTurn(watcher: Watcher): boolean {
+    const { progress, sink } = watcher;
+    if (progress.kind !== "behind" || sink.onRoom === undefined) return false;
+    const rows = this.published.lastPosition - progress.position.position;
+    return rows > maxOpeningRows && this.hasMissed(watcher, progress.position);
   }
 
   /** The only way from a revision to a position. After a compaction the search would find a later row, and skip changes. */

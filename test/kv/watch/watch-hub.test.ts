@@ -58,6 +58,18 @@ describe("a watch that is behind", () => {
     expect(reader.lines.at(-1)).toBe("put k=live@202");
   });
 
+  test("gets a short history when it opens, and a long one in its turn", () => {
+    const store = new TestStore();
+    for (let value = 0; value < 200; value += 1) store.run(txn([put("k", String(value))]));
+    const from = (startRevision: number) =>
+      new PacedReader(200).begin(store.machine, watchOf("k", "l", { startRevision }));
+    const [near, far] = [from(192), from(2)];
+    for (const reader of [near, far]) reader.take(1_000_000);
+    expect([near.events.length, far.events.length]).toEqual([10, 0]);
+    while (far.step(1_000_000));
+    expect(far.events).toHaveLength(200);
+  });
+
   test("reads little more than it sends", () => {
     const sql = new NodeSql();
     let rows = 0;
