@@ -282,8 +282,8 @@ export class LeaderSearch {
 
   /** A short request must have time left for the nodes that the records name. */
   private recordsAfterMs({ answered, leader }: Discovered): number {
-    if (leader !== undefined)
-      return this.hasFailed && !this.nodes.hearsMajority(this.target) ? maxElectionMs : Infinity;
+    const isStuck = this.hasFailed && !this.nodes.hearsMajority(this.target);
+    if (leader !== undefined) return isStuck ? maxElectionMs : Infinity;
     const shortenedMs = Math.max(this.target.timeoutMs / 4, firstDiscoveryMs / 2);
     return Math.min(answered.length === 0 ? maxSilenceMs : maxElectionMs, shortenedMs);
   }
