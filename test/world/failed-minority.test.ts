@@ -177,3 +177,27 @@ test.each([1, 2, 3])(
     });
   },
 );
+
+test("a stream of etcd's API gets the progress of 32 watches from a distant majority", async () => {
+  const hints = ["weur", "enam", "eeur", "apac", "enam", "weur", "eeur"] as const;
+  const members = hints.map((locationHint, at) => ({ id: `n${at + 1}`, locationHint }));
+  await inWorld({ ...settings, vars: { RAFT_MEMBERS: members } }, async (world) => {
+    world.timeline.isTracing = false;
+    for (const { id, locationHint } of members) world.regions.set(id, locationHint);
+    const admin = await begin(world);
+    served(await admin.ask("POST", "cluster/transfer", { body: '{"to":"n4"}' }));
+    fail(world, new Map(["n1", "n3", "n6"].map((id) => [id, "hangs"])));
+    served(await admin.put());
+    const creations = Array.from({ length: 32 }, (_, at) => ({
+      create_request: { key: btoa(`quiet${at}`), start_revision: 2 },
+    }));
+    const body = [...creations, { progress_request: {} }].map((message) => JSON.stringify(message)).join("\n");
+    const response = await new User(world, "us").client.fetch("POST", "groups/default/v3/watch", { body });
+    let text = "";
+    const read = async () => {
+      for await (const chunk of response.body!) text += new TextDecoder().decode(chunk);
+    };
+    await Promise.race([read(), world.sleep(15_000)]);
+    expect(text).toContain('"watch_id":"-1"');
+  });
+});

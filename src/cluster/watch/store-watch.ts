@@ -96,16 +96,15 @@ export async function openWatch(cluster: ClusterClient, target: Target, options:
 
 /**
  * Returns the revision of the last event that a watch has in `first..last`, 0 if there is none. Throws an `ApiError` as
- * `openWatch` does, and if the signal ends the search.
+ * `open` does, and if the signal ends the search.
  */
 export async function lastEventUpTo(
-  cluster: ClusterClient,
-  target: Target,
+  open: (options: WatchOptions) => Promise<StoreWatch>,
   options: WatchOptions,
   [first, last]: readonly [number, number],
 ): Promise<number> {
   const search = { from: { revision: first, events: 0 }, withPrevious: false, progressMs: promptProgressMs };
-  const watch = await openWatch(cluster, target, { ...options, ...search });
+  const watch = await open({ ...options, ...search });
   try {
     for (let found = 0; ;) {
       const message = await watch.next();

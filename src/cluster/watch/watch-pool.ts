@@ -19,6 +19,13 @@ const feedProgressMs = 5000;
 /** A request waits for six calls at once. The platform would queue further ones while their timeouts run. */
 const maxOpenings = 5;
 
+/** What the searches of all watches for one revision have in common. */
+export interface SearchRound {
+  readonly signal: AbortSignal;
+  /** A recent index of the log. A node that has reached it can search without a round through the leader. */
+  readonly minIndex: number;
+}
+
 export interface PooledWatch {
   /** The store's revision at the start of the watch. */
   readonly revision: number;
@@ -26,15 +33,15 @@ export interface PooledWatch {
   /** As `StoreWatch.next`. */
   next(takeTurn?: () => Promise<void>): Promise<SeenMessage | undefined>;
   /** As `lastEventUpTo`, but it may also return `last` if the watch has a later event. `first` is the first unread revision. */
-  lastEventUpTo(revisions: readonly [first: number, last: number], signal: AbortSignal): Promise<number>;
+  lastEventUpTo(revisions: readonly [first: number, last: number], round: SearchRound): Promise<number>;
   close(): void;
 }
 
 interface SharedFeed {
   readonly options: WatchOptions;
   readonly opened: Promise<WatchFeed>;
-  /** The members of a feed share one search for each signal. */
-  readonly searches: WeakMap<AbortSignal, Promise<boolean>>;
+  /** The members of a feed share one search for each round. */
+  readonly searches: WeakMap<SearchRound, Promise<boolean>>;
   users: number;
 }
 
@@ -94,8 +101,13 @@ export class WatchPool {
   }
 
   /** For `SharedWatch` only. */
-  search(options: WatchOptions, revisions: readonly [number, number], signal: AbortSignal): Promise<number> {
-    return lastEventUpTo(this.store.cluster, this.store.target, { ...options, signal }, revisions);
+  search(
+    options: WatchOptions,
+    revisions: readonly [number, number],
+    { signal, minIndex }: SearchRound,
+  ): Promise<number> {
+    const open = (search: WatchOptions): Promise<StoreWatch> => this.openInLane(search, this.store.target.timeoutMs);
+    return lastEventUpTo(open, { ...options, signal, consistency: "stale", bounds: { minIndex } }, revisions);
   }
 
   private async openOwn(options: WatchOptions, slot: object = {}): Promise<PooledWatch> {
@@ -107,7 +119,7 @@ export class WatchPool {
         return watch.position;
       },
       next: (takeTurn) => watch.next(takeTurn),
-      lastEventUpTo: (revisions, signal) => this.search(options, revisions, signal),
+      lastEventUpTo: (revisions, round) => this.search(options, revisions, round),
       close: () => {
         release();
         watch.close();
@@ -210,14 +222,14 @@ class SharedWatch implements PooledWatch {
     return message;
   }
 
-  async lastEventUpTo([first, last]: readonly [number, number], signal: AbortSignal): Promise<number> {
+  async lastEventUpTo([first, last]: readonly [number, number], round: SearchRound): Promise<number> {
     const { feed, searches } = this.use;
     if (feed.has(this.member)) {
-      const search = searches.get(signal) ?? this.reach(last, signal);
-      searches.set(signal, search);
+      const search = searches.get(round) ?? this.reach(last, round);
+      searches.set(round, search);
       if ((await search) && feed.has(this.member)) return Math.min(this.member.lastRevision, last);
     }
-    return await this.pool.search(this.options, [first, last], signal);
+    return await this.pool.search(this.options, [first, last], round);
   }
 
   close(): void {
@@ -228,10 +240,10 @@ class SharedWatch implements PooledWatch {
   }
 
   /** Resolves with whether the feed has distributed all its events up to this revision. */
-  private async reach(revision: number, signal: AbortSignal): Promise<boolean> {
+  private async reach(revision: number, round: SearchRound): Promise<boolean> {
     const { feed, options } = this.use;
     if (feed.revision >= revision) return true;
-    return await feed.reach(await this.pool.search(options, [feed.revision + 1, revision], signal));
+    return await feed.reach(await this.pool.search(options, [feed.revision + 1, revision], round));
   }
 
   private async openOwn(): Promise<PatientWatch> {

@@ -10,6 +10,8 @@ export const maxRoundMs = 3000;
  */
 export class ProgressRound<Watch extends { readonly revision: number }> {
   readonly revision: number;
+  /** The index of the log when the round began. */
+  readonly minIndex: number;
   /** Resolves with whether all watches have reached the revision in time. */
   readonly outcome: Promise<boolean>;
   /** The watches that are behind, each with the revision of the last event that it may have to send. */
@@ -18,8 +20,9 @@ export class ProgressRound<Watch extends { readonly revision: number }> {
   private readonly resolve: (isReached: boolean) => void;
   private readonly timer = setTimeout(() => this.end(false), maxRoundMs);
 
-  constructor(revision: number, watches: Iterable<Watch>) {
+  constructor(revision: number, minIndex: number, watches: Iterable<Watch>) {
     this.revision = revision;
+    this.minIndex = minIndex;
     ({ promise: this.outcome, resolve: this.resolve } = Promise.withResolvers<boolean>());
     for (const watch of watches) if (watch.revision < revision) this.behind.set(watch, revision);
     if (this.behind.size === 0) this.end(true);

@@ -279,7 +279,7 @@ export class WatchSession {
     const watchers = [...this.watchers.values()];
     // A client would resume such a watch before its start.
     if (watchers.length === 0 || watchers.some(({ start }) => start > revision)) return;
-    const round = (this.round = new ProgressRound(revision, watchers));
+    const round = (this.round = new ProgressRound(revision, Number(position.index), watchers));
     this.probeAll(round);
     const isReached = await round.outcome;
     this.round = null;
@@ -301,7 +301,7 @@ export class WatchSession {
   private async probe(round: ProgressRound<Watcher>, watcher: Watcher): Promise<void> {
     const first = Math.max(watcher.start, watcher.revision + 1);
     try {
-      const last = await watcher.watch.lastEventUpTo([first, round.revision], round.signal);
+      const last = await watcher.watch.lastEventUpTo([first, round.revision], round);
       // Otherwise the next round would read the same history again.
       if (watcher.revision >= last) watcher.revision = Math.max(watcher.revision, round.revision);
       round.expect(watcher, last);
