@@ -382,6 +382,7 @@ export class Leader implements Role {
     if (!this.heartbeatDue && !reading) return false;
     this.reads.startRound(this.hasCommittedInTerm ? this.raft.log.commitIndex : null);
     this.roundTimes.start(this.reads.round, nowMs);
+    this.quiescence.onHeartbeat(nowMs);
     if (this.isIdle(nowMs)) this.quiescence.proposeWhenIdle(this.reads.round, nowMs, this.mayRestEarly(nowMs));
     // Quiescent followers may vote for another leader, so the lease ends before they are asked to become quiescent.
     if (this.quiescence.proposed) this.lease.release();

@@ -26,7 +26,9 @@ const maxBriefHeartbeats = 6;
 export class Quiescence {
   private readonly idleAfterMs: number;
   private readonly silentAfterMs: number;
+  private readonly maxGapMs: number;
   private awakeSinceMs: number;
+  private heartbeatAtMs: number;
   private activeAtMs: number;
   /** Since when requests have come without a pause that was worth a rest. */
   private activeSinceMs: number;
@@ -43,6 +45,8 @@ export class Quiescence {
     this.activeSinceMs = nowMs;
     this.idleAfterMs = idleAfterMs;
     this.silentAfterMs = idleAfterMs + gracePeriodMs;
+    this.maxGapMs = gracePeriodMs / 2;
+    this.heartbeatAtMs = nowMs;
     this.awakeSinceMs = nowMs;
     this.activeAtMs = nowMs;
   }
@@ -67,6 +71,12 @@ export class Quiescence {
     this.quiescentPeers.clear();
     this.entered = false;
     return wasAsking;
+  }
+
+  /** Called at each heartbeat. After a jump of the clock the peers have had no time to respond, nor a repair to examine them. */
+  onHeartbeat(nowMs: number): void {
+    if (nowMs - this.heartbeatAtMs > this.maxGapMs) this.awakeSinceMs = nowMs;
+    this.heartbeatAtMs = nowMs;
   }
 
   /**

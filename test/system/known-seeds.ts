@@ -59,6 +59,11 @@ export const knownSeeds: readonly KnownSeed[] = [
     says: "a leader that has lost its storage to another instance takes a step of a repair, and ends: the check must allow that",
   },
   {
+    seed: 8182538,
+    plot: "on-network.0 repairing.8472 rest.4381 lose-node.8113 ambush.9254 return.9436 wait.4163 cut-off.1368 lose-node.3663 lag.8842 meddle.2187 settle.5215",
+    says: "a leader whose clock jumps after it has woken rests again before it has examined a lost member",
+  },
+  {
     seed: 8171220,
     plot: "on-network.0 first-acquire.986 recover.1065 recover.2428 pause.9140 acquire.9483 acquire.2302",
     says: "a recovery from a deposed leader commits a lease whose id its successor has given away: the check must allow that",
