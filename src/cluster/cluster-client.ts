@@ -283,7 +283,7 @@ export class ClusterClient {
       let opened: Response | undefined;
       const call = readCall(internalPath.stream, body);
       const { position } = await this.askLeader(target, call, async (member, attempt) => {
-        const opening = await this.nodes.open(member, attempt, (sent) => openNodeSocket(member, sent, headers));
+        const opening = await this.nodes.open(target, member, attempt, (sent) => openNodeSocket(member, sent, headers));
         if (opening.kind !== "open") return opening;
         ({ opened } = opening);
         return { kind: "answer", body: new Uint8Array(0), position: opening.position };
@@ -519,7 +519,8 @@ export class ClusterClient {
         return withLast(near, avoid);
       },
       call: async (member) => {
-        const opening = await nodes.open(member, search.nextCall(consistency), (call) => open(member, call, headers));
+        const attempt = search.nextCall(consistency);
+        const opening = await nodes.open(target, member, attempt, (call) => open(member, call, headers));
         // A request that one node cannot read is malformed for all nodes.
         if (opening.kind === "refusal" && isBadRequest(opening)) {
           throw search.error("unavailable", sentenceOf(opening.refusal.message));

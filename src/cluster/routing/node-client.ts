@@ -146,7 +146,7 @@ export class NodeClient {
   }
 
   /**
-   * Called when the nearest node has served a read. Only its status shows whether the group has a nearer member by now, and whether
+   * Called when the nearest node has served a read, or opened a stream late. Only its status shows whether the group has a nearer member by now, and whether
    * a late response was the fault of the node or of the read.
    */
   reconsider(target: Target, member: MemberSpecification, tookMs: number): void {
@@ -250,6 +250,7 @@ export class NodeClient {
 
   /** Makes a call that opens a stream. */
   async open<Stream>(
+    target: Target,
     member: MemberSpecification,
     call: NodeCall,
     open: (call: NodeCall) => Promise<Opening<Stream>>,
@@ -259,6 +260,8 @@ export class NodeClient {
     const opening = await open({ ...call, isUnheard: this.view(call).isUnheard(member.id, startMs) });
     if ("position" in opening) responded();
     this.learn(member.id, opening, call, startMs);
+    const tookMs = Date.now() - startMs;
+    if (opening.kind === "open" && tookMs > maxSilenceMs) this.reconsider(target, member, tookMs);
     return opening;
   }
 
