@@ -428,6 +428,14 @@ describe("a progress request", () => {
     expect(streams.map(({ closed }) => closed)).toEqual([false, false, true, true]);
   });
 
+  test("does not hold up a cancellation, nor wait for that watch", async () => {
+    const { client, streams } = await request(9);
+    client.send({ cancel_request: { watch_id: 1 } });
+    expect(await client.next(1)).toMatchObject([{ watch_id: "1", canceled: true }]);
+    streams[3]!.write({ type: "progress", revision: 9 });
+    expect(await client.next(1)).toEqual([{ revision: 9, watch_id: "-1" }]);
+  });
+
   test("is answered before later events", async () => {
     const { client, streams } = await request(7);
     const [busy, , , quietProbe] = streams;

@@ -247,7 +247,8 @@ export class WatchSession {
   /** An unknown id is ignored, as in etcd. A revision that has begun in fragments is completed first. */
   private async cancel(id: bigint): Promise<void> {
     // Without its last watch, the stream would ignore the progress requests that came before.
-    await this.progressAnswered;
+    // But if it waited ahead of further requests, these would pile up faster than the rounds end.
+    if (this.watchers.size === 1 && this.answers.length === 1) await this.progressAnswered;
     const watcher = this.watchers.get(id);
     if (watcher === undefined) return;
     const canceled = { header: header(this.call, await this.standing()), watch_id: id, canceled: true };
@@ -306,6 +307,7 @@ export class WatchSession {
       if (watcher.revision >= last) watcher.revision = Math.max(watcher.revision, round.revision);
       round.expect(watcher, last);
     } catch (error) {
+      if (!this.has(watcher)) return;
       if (error instanceof ApiError && error.code === "compacted") this.unproven = watcher;
       round.end(false);
     }
