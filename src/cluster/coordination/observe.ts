@@ -1,7 +1,7 @@
 /** Reports the first waiter of a queue, and each change of it or its value. */
 
 import { equalBytes } from "../../bytes/compare.ts";
-import type { KeySpan, WatchEvent } from "../../kv/model.ts";
+import type { Item, KeySpan, WatchEvent } from "../../kv/model.ts";
 import { answerCopies, isolate } from "../../support/memory.ts";
 import { pause } from "../../support/time.ts";
 import { ApiError, hasCode } from "../errors.ts";
@@ -12,6 +12,8 @@ import { waiterOf, type QueueMoment, type Waiter, type WaitQueue } from "./wait-
 export interface Observed extends QueueMoment {
   /** Undefined if the queue is empty. */
   readonly first: Waiter | undefined;
+  /** Its whole key, if an event has brought that. */
+  readonly item?: Item;
 }
 
 /** The pause after a watch has ended. */
@@ -65,7 +67,7 @@ async function* changesOf(queue: WaitQueue, signal: AbortSignal): AsyncGenerator
       if (told !== undefined && !equalBytes(item.key, told.key)) continue;
       if (type === "delete") break;
       told = waiterOf(item);
-      yield { first: told, revision: item.modRevision, position };
+      yield { first: told, item, revision: item.modRevision, position };
     }
   }
 }

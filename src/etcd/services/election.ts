@@ -69,9 +69,9 @@ export async function observeLeaders(
   send: Send<LeaderResponse>,
 ): Promise<void> {
   const queue = new WaitQueue(call.store, name);
-  for await (const { first, revision, position } of observe(queue, call.signal)) {
+  for await (const { first, item: known, revision, position } of observe(queue, call.signal)) {
     if (first === undefined) continue;
-    const item = await itemOf(call, queue, first, revision);
+    const item = known ?? (await itemOf(call, queue, first, revision));
     if (item !== undefined) await send({ header: header(call, { revision, position }), kv: keyValueOf(item) });
   }
 }
