@@ -50,7 +50,7 @@ type Headers = NonNullable<Sent["headers"]>;
 export class User {
   private readonly world: World;
   private readonly isolate: Isolate;
-  private readonly client: Client;
+  readonly client: Client;
   /** As a user of the library has it, without `keepAlive`. */
   private readonly store: StoreClient;
   private readonly carts: ReturnType<typeof replicas<Cart>>;
