@@ -158,11 +158,13 @@ export async function* chunksOf(
 export async function peek<T>(values: AsyncGenerator<T, void>): Promise<[T | undefined, AsyncGenerator<T, void>]> {
   const first = await values.next();
   if (first.done === true) return [undefined, values];
-  const all = async function* (): AsyncGenerator<T, void> {
-    yield first.value;
-    yield* values;
-  };
-  return [first.value, all()];
+  return [first.value, precededBy([first], values)];
+}
+
+/** Not a generator function, whose frame would keep the first value for as long as the others come. */
+function precededBy<T>(ahead: IteratorResult<T, void>[], values: AsyncGenerator<T, void>): AsyncGenerator<T, void> {
+  const next = values.next.bind(values);
+  return Object.assign(values, { next: async () => ahead.pop() ?? (await next()) });
 }
 
 function plainReader(stream: ReadableStream<Uint8Array>): ChunkReader {

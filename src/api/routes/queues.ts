@@ -284,9 +284,11 @@ async function* eventsOf(
   observed: AsyncGenerator<Observed, void>,
   lastId: string | undefined,
 ): AsyncGenerator<readonly ServerSentEvent[], void> {
-  for await (const { first, revision } of observed) {
-    if (first === undefined) yield [{ event: "vacant", id: String(revision), data: { revision } }];
-    else if (String(first.modRevision) === lastId) yield [];
-    else yield [{ event: "leader", id: String(first.modRevision), data: valuedWaiterJson(first) }];
-  }
+  for await (const change of observed) yield eventsOfChange(change, lastId);
+}
+
+function eventsOfChange({ first, revision }: Observed, lastId: string | undefined): readonly ServerSentEvent[] {
+  if (first === undefined) return [{ event: "vacant", id: String(revision), data: { revision } }];
+  const id = String(first.modRevision);
+  return id === lastId ? [] : [{ event: "leader", id, data: valuedWaiterJson(first) }];
 }

@@ -1,12 +1,11 @@
 /** Reports the first waiter of a queue, and each change of it or its value. */
 
 import { equalBytes } from "../../bytes/compare.ts";
-import type { Item, KeySpan, WatchEvent } from "../../kv/model.ts";
-import { answerCopies, isolate } from "../../support/memory.ts";
+import type { Item, WatchEvent } from "../../kv/model.ts";
+import { answerCopies, eventHeapBytes, isolate } from "../../support/memory.ts";
 import { pause } from "../../support/time.ts";
 import { ApiError, hasCode } from "../errors.ts";
-import type { StoreClient } from "../store/store.ts";
-import { enterWatch, openWatch } from "../watch/store-watch.ts";
+import { enterWatch, openWatch, type StoreWatch } from "../watch/store-watch.ts";
 import { waiterOf, type QueueMoment, type Waiter, type WaitQueue } from "./wait-queue.ts";
 
 export interface Observed extends QueueMoment {
@@ -20,6 +19,8 @@ export interface Observed extends QueueMoment {
 const pauseMs = 100;
 /** A value up to this length counts with the watch of its observer. */
 const freeBytes = 1024;
+/** So do the events of a message of this size, which the observers of one election share. */
+const freeMessageBytes = 32 * 1024;
 
 /**
  * Yields the current first waiter, and then every value that it proclaims. First waiters that are replaced at once may be
@@ -32,14 +33,17 @@ export async function* observe(queue: WaitQueue, signal: AbortSignal): AsyncGene
     share.release();
     slot.release();
   };
+  const changes = new Changes(queue, signal);
   try {
-    for await (const observed of changesOf(queue, signal)) {
-      if (signal.aborted) return;
+    while (!changes.isOver) {
+      const observed = await changes.step();
+      if (observed === undefined || signal.aborted) continue;
       const length = observed.first?.value.length ?? 0;
+      const bytes = (length > freeBytes ? answerCopies * length : 0) + changes.pendingBytes;
       share.release();
-      if (length > freeBytes) {
-        if (!share.fits(answerCopies * length)) throw new ApiError("overloaded", tooManyObservers);
-        share.hold(answerCopies * length);
+      if (bytes > 0) {
+        if (!share.fits(bytes)) throw new ApiError("overloaded", tooManyObservers);
+        share.hold(bytes);
         share.keep();
       }
       // A reader that has left may never ask for the next value.
@@ -49,49 +53,92 @@ export async function* observe(queue: WaitQueue, signal: AbortSignal): AsyncGene
     }
   } finally {
     release();
+    await changes.close();
   }
 }
 
 const tooManyObservers = "Other observers of large values are using the memory of this Worker.";
 
-async function* changesOf(queue: WaitQueue, signal: AbortSignal): AsyncGenerator<Observed, void> {
-  let told: Waiter | undefined | null = null;
-  while (!signal.aborted) {
-    const { waiters: found, revision, position } = await queue.first();
-    const [first] = found;
-    if (told === null || told?.modRevision !== first?.modRevision) yield { first, revision, position };
-    told = first;
-    const span = first === undefined ? queue.span : { key: first.key, rangeEnd: null };
-    for await (const { type, item } of eventsFrom(queue.store, span, revision + 1, signal)) {
-      // The first key of an empty queue is its first waiter. Another read would miss the values that it has had meanwhile.
-      if (told !== undefined && !equalBytes(item.key, told.key)) continue;
-      if (type === "delete") break;
-      told = waiterOf(item);
-      yield { first: told, item, revision: item.modRevision, position };
-    }
-  }
-}
+/** Each step is a call of its own, because a loop that waits would keep earlier values in memory. */
+class Changes {
+  private readonly queue: WaitQueue;
+  private readonly signal: AbortSignal;
+  /** The first waiter that was reported last. Null before the first report. */
+  private told: Pick<Waiter, "key" | "modRevision"> | undefined | null = null;
+  /** The last read of the queue. Undefined if it must be read again. */
+  private readAt: QueueMoment | undefined;
+  private watch: StoreWatch | undefined;
+  /** Those that are still to be reported, the next one last. */
+  private events: WatchEvent[] = [];
+  private messageBytes = 0;
 
-/** Yields events until the watch ends, and then pauses. The caller must read the queue again. */
-async function* eventsFrom(
-  store: StoreClient,
-  span: KeySpan,
-  revision: number,
-  signal: AbortSignal,
-): AsyncGenerator<WatchEvent, void> {
-  const options = { ...span, from: { revision, events: 0 }, isCounted: true, signal };
-  const watch = await openWatch(store.cluster, store.target, options).catch((error: unknown) => {
-    // The events were compacted, but the current state can still be read.
-    if (signal.aborted || hasCode(error, "compacted")) return undefined;
-    throw error;
-  });
-  if (watch === undefined) return;
-  try {
-    for (let message = await watch.next(); message?.type === "events"; message = await watch.next()) {
-      yield* message.events;
-    }
-  } finally {
-    await watch.close();
+  constructor(queue: WaitQueue, signal: AbortSignal) {
+    this.queue = queue;
+    this.signal = signal;
   }
-  await pause(pauseMs);
+
+  get isOver(): boolean {
+    return this.signal.aborted;
+  }
+
+  /** The memory of the events that wait for the reader. Any of them keeps its whole message. */
+  get pendingBytes(): number {
+    return this.events.length > 0 && this.messageBytes > freeMessageBytes ? this.messageBytes : 0;
+  }
+
+  /** Returns undefined if the step has found no change. */
+  async step(): Promise<Observed | undefined> {
+    const { readAt, told } = this;
+    if (readAt === undefined) return await this.readQueue();
+    const event = this.events.pop();
+    if (event === undefined) {
+      await this.receive(readAt.revision + 1);
+      return undefined;
+    }
+    // The first key of an empty queue is its first waiter. Another read would miss the values that it has had meanwhile.
+    if (told && !equalBytes(event.item.key, told.key)) return undefined;
+    if (event.type === "delete") {
+      await this.close();
+      return undefined;
+    }
+    const item = { ...event.item, key: event.item.key.slice(), value: event.item.value?.slice() ?? null };
+    this.told = { key: item.key, modRevision: item.modRevision };
+    return { first: waiterOf(item), item, revision: item.modRevision, position: readAt.position };
+  }
+
+  /** A further step begins with the present state. */
+  async close(): Promise<void> {
+    const { watch } = this;
+    [this.watch, this.readAt, this.events] = [undefined, undefined, []];
+    await watch?.close();
+  }
+
+  private async readQueue(): Promise<Observed | undefined> {
+    const { waiters, revision, position } = await this.queue.first();
+    const [first] = waiters;
+    const isNew = this.told === null || this.told?.modRevision !== first?.modRevision;
+    this.told = first && { key: first.key.slice(), modRevision: first.modRevision };
+    this.readAt = { revision, position };
+    return isNew ? { first, revision, position } : undefined;
+  }
+
+  private async receive(startRevision: number): Promise<void> {
+    this.watch ??= await this.open(startRevision);
+    if (this.watch === undefined) return await this.close();
+    const message = await this.watch.next();
+    if (message?.type !== "events") return await this.close().then(() => pause(pauseMs));
+    this.events = message.events.toReversed();
+    this.messageBytes = this.events.reduce((sum, { item }) => sum + eventHeapBytes.event + item.valueBytes, 0);
+  }
+
+  private open(revision: number): Promise<StoreWatch | undefined> {
+    const { queue, told, signal } = this;
+    const span = told ? { key: told.key, rangeEnd: null } : queue.span;
+    const options = { ...span, from: { revision, events: 0 }, isCounted: true, signal };
+    return openWatch(queue.store.cluster, queue.store.target, options).catch((error: unknown) => {
+      // The events were compacted, but the current state can still be read.
+      if (signal.aborted || hasCode(error, "compacted")) return undefined;
+      throw error;
+    });
+  }
 }

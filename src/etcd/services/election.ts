@@ -2,7 +2,7 @@
 
 import type { Item } from "../../kv/model.ts";
 import { rangeOperation } from "../../kv/operations.ts";
-import { observe } from "../../cluster/coordination/observe.ts";
+import { observe, type Observed } from "../../cluster/coordination/observe.ts";
 import { type Waiter, type QueueRank, WaitQueue } from "../../cluster/coordination/wait-queue.ts";
 import { ApiError } from "../../cluster/errors.ts";
 import type { Found } from "../../cluster/store/store.ts";
@@ -69,11 +69,13 @@ export async function observeLeaders(
   send: Send<LeaderResponse>,
 ): Promise<void> {
   const queue = new WaitQueue(call.store, name);
-  for await (const { first, item: known, revision, position } of observe(queue, call.signal)) {
-    if (first === undefined) continue;
+  // Not in the loop, which would keep the value of a leader that has left.
+  const report = async ({ first, item: known, revision, position }: Observed): Promise<void> => {
+    if (first === undefined) return;
     const item = known ?? (await itemOf(call, queue, first, revision));
     if (item !== undefined) await send({ header: header(call, { revision, position }), kv: keyValueOf(item) });
-  }
+  };
+  for await (const change of observe(queue, call.signal)) await report(change);
 }
 
 /** The leader's key as it was at `revision`. Undefined if that was compacted and the key has changed: a later event reports it. */
