@@ -1,10 +1,13 @@
 /** Tests the memory of waiters whose group does not respond. */
 
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { RequestMemory } from "../../src/api/body/request-memory.ts";
 import { observe } from "../../src/cluster/coordination/observe.ts";
 import { OwnLease } from "../../src/cluster/coordination/own-lease.ts";
 import { openWatch } from "../../src/cluster/watch/store-watch.ts";
+import { encodeWatchMessage } from "../../src/kv/watch-codec.ts";
 import { isolate, requestBytes, watchBytes } from "../../src/support/memory.ts";
 
 function begin(waiters: number) {
@@ -58,4 +61,44 @@ test("streamed requests and observers count until their call has ended, even wit
   call.reject(new Error("no leader"));
   await expect(observed).rejects.toThrow("no leader");
   expect([requests.bytes, watches.bytes]).toEqual([0, 0]);
+});
+
+test("an observer keeps neither an earlier value nor the message of its last one", async () => {
+  const buffers: WeakRef<object>[] = [];
+  const tracked = (bytes: Uint8Array) => {
+    buffers.push(new WeakRef(bytes.buffer));
+    return bytes;
+  };
+  const key = Uint8Array.of(1);
+  const put = (modRevision: number, valueBytes: number) => {
+    const fixed = { key, createRevision: 2, version: 1, lease: 0n, contentType: "", metadata: "" };
+    return {
+      type: "put",
+      item: { ...fixed, modRevision, valueBytes, value: new Uint8Array(valueBytes) },
+      previous: null,
+    };
+  };
+  const messages = [
+    { type: "created", revision: 2 },
+    { type: "events", revision: 4, events: [put(3, 100_000), put(4, 1)], fragment: false },
+  ];
+  const stream = {
+    next: () => Promise.resolve({ value: tracked(encodeWatchMessage(messages.shift() as never)) }),
+    takeArrived: () => undefined,
+    return: () => undefined,
+  };
+  const queue = {
+    store: { target: { timeoutMs: 60_000 }, cluster: { subscribe: () => Promise.resolve(stream) } },
+    span: { key },
+    first: () => ({ revision: 2, waiters: [{ key, modRevision: 2, value: tracked(new Uint8Array(100_000)) }] }),
+  };
+  const observed = observe(queue as never, new AbortController().signal);
+  const nextLength = () => observed.next().then(({ value }) => value?.first?.value.length);
+  expect([await nextLength(), await nextLength(), await nextLength()]).toEqual([100_000, 100_000, 1]);
+  await new Promise((resolve) => void setTimeout(resolve, 0));
+  setFlagsFromString("--expose-gc");
+  (runInNewContext("gc") as () => void)();
+  const [firstValue, , message] = buffers;
+  expect([firstValue!.deref(), message!.deref()]).toEqual([undefined, undefined]);
+  await observed.return();
 });
