@@ -201,3 +201,18 @@ test("a stream of etcd's API gets the progress of 32 watches from a distant majo
     expect(text).toContain('"watch_id":"-1"');
   });
 });
+
+test("a serializable read of etcd's API finds a revision that the near node lacks", async () => {
+  await inWorld(settings, async (world) => {
+    const admin = await begin(world);
+    served(await admin.ask("POST", "cluster/transfer", { body: '{"to":"n1"}' }));
+    fail(world, new Map([["n2", "cut off"]]));
+    const { revision } = JSON.parse((await admin.ask("PUT", "kv/new", { body: "1" })).text) as { revision: number };
+    const read = (at: number) => {
+      const body = JSON.stringify({ key: btoa("new"), revision: at, serializable: true });
+      return new User(world, "us").ask("POST", "groups/default/v3/kv/range", { body });
+    };
+    expect(JSON.parse((await read(revision)).text)).toMatchObject({ kvs: [{ value: btoa("1") }] });
+    expect((await read(revision + 1)).text).toContain("future revision");
+  });
+});

@@ -3,7 +3,7 @@
 import { encodeQuery } from "../../kv/query-codec.ts";
 import type { Operation, RangeOperation } from "../../kv/model.ts";
 import { single } from "../../kv/operations.ts";
-import { ApiError, storeRefusal } from "../../cluster/errors.ts";
+import { ApiError, hasCode, storeRefusal } from "../../cluster/errors.ts";
 import { type Found, foundIn } from "../../cluster/store/store.ts";
 import { type Call, header } from "../call.ts";
 import type {
@@ -81,7 +81,13 @@ export async function compact(
 async function rangeAnywhere(call: Call, operation: RangeOperation): Promise<Found<"range">> {
   const { cluster, target } = call;
   const answer = await cluster.queryNodes(target, { query: encodeQuery(operation), consistency: "stale" });
-  return foundIn("range", answer);
+  try {
+    return foundIn("range", answer);
+  } catch (error) {
+    if (!hasCode(error, "future_revision")) throw error;
+    // Unlike an endpoint of etcd, this one may have returned that revision from another node.
+    return await call.store.range(operation);
+  }
 }
 
 async function write(
