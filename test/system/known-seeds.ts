@@ -59,6 +59,11 @@ export const knownSeeds: readonly KnownSeed[] = [
     says: "a leader that has lost its storage to another instance takes a step of a repair, and ends: the check must allow that",
   },
   {
+    seed: 8194880,
+    plot: "tenant-recover.3541 tenant-cut.4681 tenant-delete.4091",
+    says: "a deletion reaches only a node that a recovery has excluded, and needs its repetition: the check must allow that",
+  },
+  {
     seed: 8182538,
     plot: "on-network.0 repairing.8472 rest.4381 lose-node.8113 ambush.9254 return.9436 wait.4163 cut-off.1368 lose-node.3663 lag.8842 meddle.2187 settle.5215",
     says: "a leader whose clock jumps after it has woken rests again before it has examined a lost member",

@@ -35,9 +35,14 @@ export async function checkGroups(system: SimulatedSystem): Promise<void> {
     const isOver = await system.until(begin(ask()), deletedWithinMs);
     demand(isOver, "a deleted group stays deleted", () => describe(system.record.at(-1) as RecordedRequest));
   };
-  // One deleted node is enough. If the deletion reached none, its next attempt does.
+  // One deleted member is enough. If the deletion reached none, its next attempt does. A recovery leaves a single member.
+  const survivors = asked
+    .filter(({ intent }) => intent.action === "recover")
+    .filter(isDone)
+    .map(({ reply }) => reply.body["node"]);
   const hasBegun = deletions.filter(isDone).some(({ reply }) => {
-    return (reply.body["remaining"] as readonly string[]).length < system.settings.members.length;
+    const remaining = reply.body["remaining"] as readonly unknown[];
+    return remaining.length < system.settings.members.length && !remaining.includes(survivors.at(-1));
   });
   if (hasBegun) await until(410, "PUT", "/kv/key?timeout=5s");
   await until(200, "DELETE", `?confirm=${tenant}&timeout=5s`);
