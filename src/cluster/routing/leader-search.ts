@@ -401,6 +401,7 @@ export class LeaderSearch {
     this.hasTimedOut ||= attempt.kind === "unreachable" && attempt.reason === "timeout";
     this.hasTimedOut ||= attempt.kind === "refusal" && attempt.refusal.code === "timeout";
     if (attempt.kind === "unreachable") this.platform = attempt.platform ?? this.platform;
+    if (attempt.kind === "unreachable" && attempt.wasArriving === true) this.attemptLimitMs *= patienceFactor;
     if (attempt.kind !== "refusal") return this.failedAttempt("unavailable", false);
     const { code, message } = attempt.refusal;
     this.position = attempt.position;

@@ -72,6 +72,8 @@ export type CallResult =
       readonly platform?: PlatformRefusal | undefined;
       /** Whether the request that sent it has reached a limit of its own. In a bundle that can be another request. */
       readonly isOfSender?: boolean;
+      /** Whether the time has ended while a large answer was arriving. */
+      readonly wasArriving?: boolean;
     }
   /**
    * The platform has too many calls queued for this object, and did not deliver this one. If it was a retry of its own, an

@@ -51,7 +51,9 @@ export async function callNode(
     return await callNode(member, { ...call, timeoutMs: deadline.remainingMs }, new ShortBodyReaders());
   } catch (error) {
     share?.release();
-    return readError(error);
+    const failed = readError(error);
+    const wasArriving = share !== undefined && failed.kind === "unreachable" && failed.reason === "timeout";
+    return wasArriving ? { ...failed, wasArriving } : failed;
   }
 }
 

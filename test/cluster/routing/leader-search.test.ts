@@ -1,10 +1,11 @@
 /** Tests how long the attempts of a request may take, and how many calls its search keeps open. */
 
 import { expect, test } from "vitest";
+import { ClusterClient } from "../../../src/cluster/cluster-client.ts";
 import { firstDiscoveryMs } from "../../../src/cluster/routing/group-view.ts";
 import { LeaderSearch } from "../../../src/cluster/routing/leader-search.ts";
 import { NodeClient } from "../../../src/cluster/routing/node-client.ts";
-import { internalPath } from "../../../src/protocol/calls.ts";
+import { internalHeader, internalPath, largeAnswerBytes } from "../../../src/protocol/calls.ts";
 import { pause } from "../../../src/support/time.ts";
 import { FakeNamespace } from "../fake-namespace.ts";
 import { faults } from "../faults.ts";
@@ -35,4 +36,19 @@ test("nodes that hang take one of the six calls each, however often a request lo
   await elapse(pause(2 * firstDiscoveryMs));
   await elapse(search.discover());
   expect(asked()).toEqual([...hanging, ...hanging]);
+});
+
+test("a stale read gets more time after a large answer has arrived too slowly", async () => {
+  const nodes = new FakeNamespace();
+  const timeoutsMs: number[] = [];
+  const fetch = (_: unknown, { headers }: { headers: Record<string, string> }) => {
+    timeoutsMs.push(Number(headers[internalHeader.timeoutMs]));
+    if (timeoutsMs.length > 1) return Promise.resolve(nodes.group().respond("n2", "value"));
+    const body = new ReadableStream({ pull: (stream) => stream.error(new DOMException("late", "TimeoutError")) });
+    return Promise.resolve(new Response(body, { headers: { [internalHeader.answerBytes]: String(largeAnswerBytes) } }));
+  };
+  nodes.getByName = () => ({ fetch }) as never;
+  await elapse(new ClusterClient().queryNodes(nodes.target(10_000), { query: Uint8Array.of(1), consistency: "stale" }));
+  expect(timeoutsMs[0]).toBeLessThanOrEqual(2500);
+  expect(timeoutsMs.at(-1)).toBeGreaterThan(7000);
 });
