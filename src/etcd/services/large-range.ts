@@ -36,7 +36,8 @@ export async function largeRange(
   const outline = await read(isByKey ? { ...operation, countOnly: true } : { ...operation, keysOnly: true });
   const pinned = { ...operation, revision: operation.revision || outline.revision };
   // Another node may not have this revision yet.
-  const options: ReadOptions = isSerializable ? { consistency: "stale", node: outline.position.node } : {};
+  const bounds = { minIndex: Number(outline.position.index) };
+  const options: ReadOptions = isSerializable ? { consistency: "stale", bounds } : {};
   const pages = isByKey ? listedPages(call, pinned, options) : sortedPages(call, pinned, packed(outline), options);
   const start = writeMessage(rangeResponse, { header: header(call, outline) }).slice(0, -1);
   const parts = documentOf(start, pages, outline.range.count);
