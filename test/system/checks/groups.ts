@@ -36,13 +36,11 @@ export async function checkGroups(system: SimulatedSystem): Promise<void> {
     demand(isOver, "a deleted group stays deleted", () => describe(system.record.at(-1) as RecordedRequest));
   };
   // One deleted member is enough. If the deletion reached none, its next attempt does. A recovery leaves a single member.
-  const survivors = asked
-    .filter(({ intent }) => intent.action === "recover")
-    .filter(isDone)
-    .map(({ reply }) => reply.body["node"]);
-  const hasBegun = deletions.filter(isDone).some(({ reply }) => {
+  const recoveries = asked.filter(({ intent }) => intent.action === "recover").filter(isDone);
+  const hasBegun = deletions.filter(isDone).some(({ atMs, reply }) => {
+    const survivor = recoveries.findLast((recovery) => recovery.reply.atMs <= atMs)?.reply.body["node"];
     const remaining = reply.body["remaining"] as readonly unknown[];
-    return remaining.length < system.settings.members.length && !remaining.includes(survivors.at(-1));
+    return remaining.length < system.settings.members.length && !remaining.includes(survivor);
   });
   if (hasBegun) await until(410, "PUT", "/kv/key?timeout=5s");
   await until(200, "DELETE", `?confirm=${tenant}&timeout=5s`);
