@@ -87,12 +87,12 @@ async function hasEnded(store: StoreClient, id: LeaseId): Promise<boolean> {
 /** Returns the outcome for an existing waiter. Undefined if the waiter is gone, so that it can be added again. */
 async function settle(
   queue: WaitQueue,
-  { waiter, count, isNew, mayBeOutdated, revision, position }: EnterResult & { readonly waiter: Waiter },
+  { waiter, hasOtherValue, count, isNew, mayBeOutdated, revision, position }: EnterResult & { readonly waiter: Waiter },
   request: AcquireRequest,
 ): Promise<Acquired | undefined> {
   if (mayBeOutdated && (await queue.find({ token: waiter.token })) === undefined) return undefined;
   // An existing waiter gets the value of this request.
-  if (!equalBytes(request.value, waiter.value)) {
+  if (hasOtherValue) {
     const { txn } = await queue.change(waiter, request.value, { idempotencyKey: `value ${crypto.randomUUID()}` });
     if (!txn.succeeded) return undefined;
   }

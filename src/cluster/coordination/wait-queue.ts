@@ -1,5 +1,6 @@
 /** The queue behind a lock or an election: one key for each waiter, under a common prefix, in the order of creation. */
 
+import { equalBytes } from "../../bytes/compare.ts";
 import { concatenate } from "../../bytes/records.ts";
 import { type Access, covers } from "../access/access.ts";
 import { ApiError, inDoubt } from "../errors.ts";
@@ -57,6 +58,8 @@ export interface EnterResult extends QueueMoment {
   readonly isNew: boolean;
   /** Whether this may be the remembered result of an attempt before a forced recovery, which gave the waiter another token. */
   readonly mayBeOutdated: boolean;
+  /** Whether the store still has an earlier value than `waiter`. */
+  readonly hasOtherValue: boolean;
 }
 
 /** The rank of a waiter in the queue. */
@@ -134,9 +137,12 @@ export class WaitQueue {
     const entering = { kind: "txn", compares, success: [put, ...reads], failure: reads } as const;
     const { txn, revision, position, ambiguous } = await this.store.txn(entering, repetition);
     const [own, all] = txn.results.filter((result) => result.kind === "range");
-    const waiter = own?.items.map(waiterOf)[0];
+    const stored = own?.items.map(waiterOf)[0];
+    // The stored key and value would keep the whole answer in memory during the wait.
+    const waiter = stored && { ...stored, key, value };
+    const hasOtherValue = stored !== undefined && !equalBytes(stored.value, value);
     const mayBeOutdated = ambiguous && position.generation > 0;
-    return { waiter, count: all?.count ?? 0, isNew: txn.succeeded, mayBeOutdated, revision, position };
+    return { waiter, hasOtherValue, count: all?.count ?? 0, isNew: txn.succeeded, mayBeOutdated, revision, position };
   }
 
   /** The first waiter, if there is one. */
