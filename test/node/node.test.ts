@@ -64,6 +64,7 @@ beforeEach(() => {
       ask: () => Promise.resolve(null),
       end: () => void (callsEnded += 1),
       reclaimCapacityFor: () => false,
+      delays: () => false,
       rulesOf: (peer) => rulesOfPeers[peer] ?? 0,
       sizes: new PeerSizes(),
     },

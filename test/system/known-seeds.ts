@@ -83,4 +83,9 @@ export const knownSeeds: readonly KnownSeed[] = [
     plot: "wipe.4187 recover.6146 large-numbers.0",
     says: "an emptied node of a group that was created again is recovered without its epoch, and Workers then ignore the nodes that replace it",
   },
+  {
+    seed: 8195904,
+    plot: "on-network.6272 far.7975 nine-voters.585 get.9906 read-behind.5830 hang.5876 hang-and-lose.7642 world-routing.0 keep-leader.0 large-numbers.0",
+    says: "the probes of a follower that was cut off wait behind its lost calls, so it takes over from a healthy leader",
+  },
 ];

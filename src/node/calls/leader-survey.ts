@@ -3,14 +3,17 @@
 import type { NodeId } from "../../raft/entry.ts";
 import { majority } from "../../raft/quorum.ts";
 import type { Timers } from "../timers.ts";
-import type { Peers } from "../transport/peers.ts";
+import type { PeerEnvironment, Peers } from "../transport/peers.ts";
 import type { Driver } from "../turn/driver.ts";
 import { maxPauseMs, probationMs, slowCallMs } from "./leader-health.ts";
 
 export interface LeaderSurveyHost {
   readonly driver: Driver;
   readonly peers: Pick<Peers, "probe" | "askForLeadership" | "callsBack">;
-  readonly environment: { readonly timers: Timers; readonly storage: { readonly transferredMs: number } };
+  readonly environment: Pick<PeerEnvironment, "calls"> & {
+    readonly timers: Timers;
+    readonly storage: { readonly transferredMs: number };
+  };
   nowMs(): number;
 }
 
@@ -118,12 +121,15 @@ export class LeaderSurvey {
     const probeOthers = (): Promise<unknown> =>
       Promise.all(Array.from({ length: repeats }, best).flat().map(probeOther));
     if (others.length < needed) return false;
+    const startMs = Date.now();
     for (let round = 0; round < maxRounds && isCurrent(); round += 1) {
       if (cleanRounds === maxCleanRounds) return false;
       isReversed ||= cleanRounds === roundsOneWay;
       const ofLeader = Promise.all(Array.from({ length: probesPerRound }, () => isWell(leader)));
       const turns = await repeatDuring(ofLeader, probeOthers, isReversed ? 1 : maxTurns);
       const missed = (await ofLeader).filter((isGood) => !isGood).length;
+      // If this node was cut off itself, its probes wait behind its lost calls.
+      if (this.host.environment.calls.delays(leader, startMs)) continue;
       bad.set(leader, badOf(leader) + missed * (turns === maxTurns ? 2 : 1));
       cleanRounds = missed === 0 ? cleanRounds + 1 : 0;
       const score = badOf(leader) - otherWeight * Math.max(...best().map(badOf));

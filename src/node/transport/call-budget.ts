@@ -95,6 +95,12 @@ export class CallBudget {
     return this.maxOtherCalls - 1;
   }
 
+  /** Whether calls to this peer wait for a slot, and none that is under way has left since this time. */
+  delays(peer: string, sinceMs: number): boolean {
+    const hasLeft = [...this.running].some(([{ callee }, { startedMs }]) => callee === peer && startedMs >= sinceMs);
+    return !hasLeft && this.waiting.some(({ callee }) => callee === peer);
+  }
+
   /** Returns whether a further call of the protocol to this peer can start. Aborts its newest one for that, if it is overdue. */
   claimCapacityFor(peer: string): boolean {
     if (this.mayStart({ callee: peer, abort: ignore, start: ignore })) return true;

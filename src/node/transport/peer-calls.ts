@@ -117,6 +117,11 @@ export class PeerCalls {
     return this.budget.reclaimCapacityFor(objectName(this.stored.identity.group, peer));
   }
 
+  /** See `CallBudget.delays`. */
+  delays(peer: NodeId, sinceMs: number): boolean {
+    return this.budget.delays(objectName(this.stored.identity.group, peer), sinceMs);
+  }
+
   /** Sends a page of a snapshot to a peer, and returns its answer. Never throws. */
   async sendPart(to: NodeId, part: SnapshotPage): Promise<PartOutcome> {
     const body = encodeSnapshotPage(this.frame(to, [part.message]), part);

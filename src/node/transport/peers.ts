@@ -20,7 +20,10 @@ import { type CallAnswer, type CallFailure, SparePeers, Transport } from "./tran
 
 export interface PeerEnvironment {
   readonly membership: GroupMembership;
-  readonly calls: Pick<PeerCalls, "ask" | "call" | "sendPart" | "rulesOf" | "sizes" | "reclaimCapacityFor" | "end">;
+  readonly calls: Pick<
+    PeerCalls,
+    "ask" | "call" | "sendPart" | "rulesOf" | "sizes" | "reclaimCapacityFor" | "delays" | "end"
+  >;
   /** See `CallBudget.claimCapacityFor`. */
   claimCapacityFor(peer: NodeId): boolean;
   /** Called when these nodes are the members. */

@@ -96,6 +96,7 @@ class SmallStore {
           ask: () => Promise.resolve(null),
           end: () => {},
           reclaimCapacityFor: () => false,
+          delays: () => false,
           rulesOf: () => newestRules,
           sizes: new PeerSizes(),
         },
