@@ -45,7 +45,7 @@ async function carry(call: PeerCall, caller: Context, depth: number): Promise<Re
   // Half of the failed calls have reached their object.
   const outcome = fails && Math.random() < 0.5 ? platformError("connectionLost") : await deliver(call, depth);
   const arrivalMs = back.send(0);
-  const response = outcome instanceof Response ? delayContent(outcome, back, forth) : undefined;
+  const response = outcome instanceof Response ? delayContent(outcome, back, forth, call.init.signal) : undefined;
   await sleepUntil(arrivalMs);
   const isLost = world.suffers("hanging", ...exposed) || caller.dropsWork() || call.init.signal?.aborted === true;
   const isReset = world.faults.refusal === "memory";

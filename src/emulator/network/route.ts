@@ -38,17 +38,20 @@ export class Route {
   }
 
   /** Waits for the arrival of a message of an open connection. A hanging region holds it, but does not lose it. */
-  async arrival(arrivalMs: number): Promise<void> {
+  async arrival(arrivalMs: number, signal?: RequestInit["signal"]): Promise<void> {
     await sleepUntil(arrivalMs);
-    while (world.suffers("hanging", ...this.exposed)) await sleepUntil(realTime.nowMs() + hangCheckMs);
+    while (signal?.aborted !== true && world.suffers("hanging", ...this.exposed)) {
+      await sleepUntil(realTime.nowMs() + hangCheckMs);
+    }
+    signal?.throwIfAborted();
   }
 }
 
-/** The same response, with a body or a socket whose messages take their time. */
-export function delayContent(response: Response, back: Route, forth: Route): Response {
+/** The same response, with a body or a socket whose messages take their time. The signal of the call ends the body. */
+export function delayContent(response: Response, back: Route, forth: Route, signal: RequestInit["signal"]): Response {
   const { status, headers, webSocket, body } = response;
   if (webSocket) return new Response(null, { status, headers, webSocket: delaySocket(webSocket, back, forth) });
-  return body === null ? response : new Response(delayBody(body as ReadableStream<Uint8Array>, back), response);
+  return body === null ? response : new Response(delayBody(body as ReadableStream<Uint8Array>, back, signal), response);
 }
 
 interface SentChunk {
@@ -57,7 +60,7 @@ interface SentChunk {
   readonly arrivalMs: number;
 }
 
-function delayBody(body: ReadableStream<Uint8Array>, route: Route): ReadableStream {
+function delayBody(body: ReadableStream<Uint8Array>, route: Route, signal: RequestInit["signal"]): ReadableStream {
   const source = body.getReader();
   const sent = new ReadableStream<SentChunk>(
     {
@@ -76,7 +79,7 @@ function delayBody(body: ReadableStream<Uint8Array>, route: Route): ReadableStre
     pull: async (controller) => {
       const { value } = await sent.read();
       if (value === undefined) return;
-      await route.arrival(value.arrivalMs);
+      await route.arrival(value.arrivalMs, signal);
       if (value.chunk !== undefined) return controller.enqueue(value.chunk);
       controller.close();
       controller.byobRequest?.respond(0);
