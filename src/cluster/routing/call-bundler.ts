@@ -34,7 +34,7 @@ import {
   unreachable,
   withNominee,
 } from "./node-call.ts";
-import { callNode, fetchNode, noMemory, shareOfAnswer, withShare } from "./node-fetch.ts";
+import { callNode, fetchNode, noMemory, shareOfAnswer, whileArriving, withShare } from "./node-fetch.ts";
 
 /** The longest time that a call waits for others. */
 const maxWaitMs = 5;
@@ -56,6 +56,8 @@ export interface WaitingCall {
   readonly call: NodeCall;
   readonly deadline: Deadline;
   readonly settle: (attempt: CallResult) => void;
+  /** Whether a large answer of its bundle has begun to arrive. */
+  wasArriving: boolean;
 }
 
 /** The calls of one kind to one object. */
@@ -105,12 +107,13 @@ export class CallBundler {
     }
     const deadline = new Deadline(call.timeoutMs);
     const { answer, settle } = awaitAnswer(call);
-    lane.waiting.push({ call, deadline, settle });
+    const waiting: WaitingCall = { call, deadline, settle, wasArriving: false };
+    lane.waiting.push(waiting);
     // If the sender has not sent by now, the platform has ended its request.
     const hasSender = lane.sender !== null && nowMs - lane.sender.sinceMs < busyMs;
     if (!hasSender) call.keepAlive(this.sendWaiting(lane, member, call));
     const result = await answer;
-    if (!isBadRequest(result)) return result;
+    if (!isBadRequest(result)) return waiting.wasArriving ? whileArriving(result) : result;
     return await callNode(member, { ...call, timeoutMs: deadline.remainingMs }, this.readers);
   }
 
@@ -224,6 +227,7 @@ async function sendBundle(
         share = null;
       }
       if (share !== null || parts.openBytes < largeAnswerBytes) continue;
+      for (const one of calls) one.wasArriving = true;
       share = await shareOfAnswer(parts.openBytes, path, deadline);
       if (share !== null) continue;
       await reader.cancel();

@@ -51,10 +51,13 @@ export async function callNode(
     return await callNode(member, { ...call, timeoutMs: deadline.remainingMs }, new ShortBodyReaders());
   } catch (error) {
     share?.release();
-    const failed = readError(error);
-    const wasArriving = share !== undefined && failed.kind === "unreachable" && failed.reason === "timeout";
-    return wasArriving ? { ...failed, wasArriving } : failed;
+    return share === undefined ? readError(error) : whileArriving(readError(error));
   }
+}
+
+/** Marks a timeout during a large answer. */
+export function whileArriving(result: CallResult): CallResult {
+  return result.kind === "unreachable" && result.reason === "timeout" ? { ...result, wasArriving: true } : result;
 }
 
 export interface NodeRequest extends Pick<RequestInit, "method" | "body" | "signal"> {

@@ -273,3 +273,21 @@ test("a sender that has used up its subrequests ends no other call of its bundle
   const { value } = await elapse(Promise.all(["a", "b", "c"].map((command) => write(command, { repeatable: true }))));
   expect(value).toEqual(["a! 7", "unavailable?", expect.stringMatching(/^c! /)]);
 });
+
+test("a read at a chosen node gets more time after a large answer of its bundle has arrived too slowly", async () => {
+  const timeoutsMs: number[] = [];
+  const whole = answer;
+  answer = (call) => {
+    if (call.path !== internalPath.bundle) return whole(call);
+    timeoutsMs.push(...decodeBundle(call.body).map(({ timeoutMs }) => timeoutMs));
+    if (timeoutsMs.length > 1) return whole(call);
+    const begun = encodeLengthPrefixed(new Uint8Array(1_000_000)).subarray(0, 100);
+    const start = (stream: ReadableStreamDefaultController) => stream.enqueue(begun);
+    const pull = () => pause(2500).then(() => Promise.reject(new DOMException("late", "TimeoutError")));
+    return group.respond(call.node, new ReadableStream({ start, pull }));
+  };
+  const target = { ...nodes.target(10_000), keepAlive: () => {}, hasFewCalls: true };
+  const query = { query: bytes("a"), consistency: "linearizable", members: target.members.slice(0, 1) } as const;
+  expect(text((await elapse(client.queryNodes(target, query))).body)).toBe("a!");
+  expect(timeoutsMs[1]).toBeGreaterThan(5000);
+});
