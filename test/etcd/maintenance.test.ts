@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import type { Authorizer } from "../../src/api/auth/auth.ts";
-import type { ClusterClient } from "../../src/cluster/cluster-client.ts";
+import type { ClusterClient, NodeQuery } from "../../src/cluster/cluster-client.ts";
 import { ApiError } from "../../src/cluster/errors.ts";
 import type { StoreClient } from "../../src/cluster/store/store.ts";
 import { type Call, memberIdOf } from "../../src/etcd/call.ts";
@@ -26,15 +26,31 @@ async function call(
 ): Promise<Json> {
   const log = { firstIndex: 1, lastIndex: 8, lastTerm: 3, commitIndex: 8, appliedIndex: 8 };
   const attempts = Object.entries(stores).map(([id, store]) => {
-    const status = { id, role: "follower", term: 3, leader: "n1", log, members: [], standing: "member", store };
+    const status = {
+      id,
+      role: "follower",
+      term: 3,
+      leader: "n1",
+      log,
+      members: [{ id, role: "voter" }],
+      standing: "member",
+      store,
+    };
     const body = new TextEncoder().encode(JSON.stringify({ ...status, generation: 0 }));
     return { member: { id, role: "voter" }, attempt: { kind: "answer", body, position } };
   });
-  const counts = { revision: 5, compactRevision: 0, keys: 1, leases: 0, sizeBytes: 60 };
+  const counts = { compactRevision: 0, keys: 1, leases: 0, sizeBytes: 60 };
   const cluster = {
     callAll: () => Promise.resolve(attempts),
     members: () => [],
-    queryNodes: () => Promise.resolve({ body: encodeAnswer({ status: "status", ...counts }), position }),
+    // The nearest node is behind.
+    queryNodes: (_: unknown, { members }: NodeQuery) => {
+      const [revision, index] = members === undefined ? [2, "4"] : [5, "8"];
+      return Promise.resolve({
+        body: encodeAnswer({ status: "status", revision, ...counts }),
+        position: { ...position, index },
+      });
+    },
   };
   const made: Call = {
     cluster: cluster as unknown as ClusterClient,
@@ -72,4 +88,8 @@ test("a refused write has etcd's text and code", () => {
       code: 8,
     },
   ]);
+});
+
+test("the status has the revision of the node that reports", async () => {
+  expect(await call("maintenance/status", { n1: roomy })).toMatchObject({ header: { revision: "5" } });
 });

@@ -2,6 +2,7 @@
 
 import { internalPath } from "../../protocol/calls.ts";
 import { encodeQuery } from "../../kv/query-codec.ts";
+import type { NodeQuery } from "../../cluster/cluster-client.ts";
 import { reportGroup } from "../../cluster/routing/node-status.ts";
 import { type Found, foundIn } from "../../cluster/store/store.ts";
 import { type Call, header, memberIdOf } from "../call.ts";
@@ -32,8 +33,11 @@ import type { Send } from "../method.ts";
 
 /** Works without a leader, because that is when operators ask for it. */
 export async function status(call: Call): Promise<Sent<typeof statusResponse>> {
-  const [report, found] = await Promise.all([newestStatus(call), storeStatus(call)]);
+  const [report, near] = await Promise.all([newestStatus(call), storeStatus(call)]);
   const { leader, term, log, members, id, store } = report.status;
+  const reporting = { members: members.filter((member) => member.id === id), once: true };
+  const isBehind = Number(near.position.index) < log.appliedIndex;
+  const found = isBehind ? await storeStatus(call, reporting).catch(() => near) : near;
   // Nodes of earlier releases do not send the size of their storages.
   const dbSize = store?.bytes ?? found.sizeBytes;
   return {
@@ -92,9 +96,9 @@ export async function transferLeadership(
 }
 
 /** From the first node that responds. */
-async function storeStatus({ cluster, target }: Call): Promise<Found<"status">> {
+async function storeStatus({ cluster, target }: Call, nodes: Partial<NodeQuery> = {}): Promise<Found<"status">> {
   const query = encodeQuery({ kind: "status" });
-  return foundIn("status", await cluster.queryNodes(target, { query, consistency: "stale" }));
+  return foundIn("status", await cluster.queryNodes(target, { ...nodes, query, consistency: "stale" }));
 }
 
 /** After a larger page the next one has half as many keys, after a much smaller one twice as many. */
