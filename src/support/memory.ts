@@ -121,9 +121,6 @@ export interface AnswerHolder {
 /** An answer is in the Worker's memory this many times: as bytes, as text, and as JSON. */
 export const answerCopies = 3;
 
-/** The heap of a decoded event, and of its previous item, without keys and values. Measured in Node 24. */
-export const eventHeapBytes = { event: 480, previous: 350 } as const;
-
 /** The reports of the most groups that a survey covers. */
 export const maxSurveyBytes = 16 * mebibyte;
 

@@ -2,9 +2,10 @@
 
 import { equalBytes } from "../../bytes/compare.ts";
 import type { Item, WatchEvent } from "../../kv/model.ts";
-import { answerCopies, eventHeapBytes, isolate } from "../../support/memory.ts";
+import { answerCopies, isolate } from "../../support/memory.ts";
 import { pause } from "../../support/time.ts";
 import { ApiError, hasCode } from "../errors.ts";
+import { memoryOfEvents } from "../watch/event-memory.ts";
 import { enterWatch, openWatch, type StoreWatch } from "../watch/store-watch.ts";
 import { waiterOf, type QueueMoment, type Waiter, type WaitQueue } from "./wait-queue.ts";
 
@@ -128,7 +129,7 @@ class Changes {
     const message = await this.watch.next();
     if (message?.type !== "events") return await this.close().then(() => pause(pauseMs));
     this.events = message.events.toReversed();
-    this.messageBytes = this.events.reduce((sum, { item }) => sum + eventHeapBytes.event + item.valueBytes, 0);
+    this.messageBytes = memoryOfEvents(this.events);
   }
 
   private open(revision: number): Promise<StoreWatch | undefined> {

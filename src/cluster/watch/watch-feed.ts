@@ -3,9 +3,10 @@
 import type { WatchEvent } from "../../kv/model.ts";
 import { isWithin, type KeyRange, type KeyText, latin1FromBytes } from "../../kv/store/key-text.ts";
 import { RangeTree } from "../../kv/watch/range-tree.ts";
-import { eventHeapBytes, isolate } from "../../support/memory.ts";
+import { isolate } from "../../support/memory.ts";
 import type { Position } from "../routing/node-call.ts";
 import type { PatientWatch } from "./patient-watch.ts";
+import { memoryOfEvents } from "./event-memory.ts";
 import type { SeenEvent, SeenMessage } from "./watch-cursor.ts";
 
 /** How far a feed reads ahead of its slowest member. Events are views of their messages, so unwanted ones count too. */
@@ -182,17 +183,16 @@ export class WatchFeed {
 
   private distribute(fresh: readonly SeenEvent[]): void {
     const links: Link[] = [];
-    let bytes = 0;
+    let bytes = memoryOfEvents(fresh);
     for (const event of fresh) {
-      const { item, previous, id } = event;
+      const { item, id } = event;
       const key = latin1FromBytes(item.key);
       const link = { key, event, next: null };
       if (this.last !== null) this.last.next = link;
       this.last = link;
       links.push(link);
       this.tree.match(key, (member) => this.offer(member, link));
-      bytes += eventHeapBytes.event + 2 * key.length + item.valueBytes;
-      if (previous !== null) bytes += eventHeapBytes.previous + previous.valueBytes;
+      bytes += key.length;
       this.seenRevision = item.modRevision;
       this.revision = id.includes(".") ? item.modRevision - 1 : item.modRevision;
     }

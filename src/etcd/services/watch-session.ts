@@ -2,13 +2,14 @@
 
 import type { Position } from "../../cluster/routing/node-call.ts";
 import { maxKeyBytes } from "../../kv/limits.ts";
-import type { Item, WatchEvent } from "../../kv/model.ts";
+import type { WatchEvent } from "../../kv/model.ts";
 import { compareBytes } from "../../bytes/compare.ts";
 import { ApiError, returning } from "../../cluster/errors.ts";
 import type { WatchOptions } from "../../cluster/watch/store-watch.ts";
 import { type PooledWatch, WatchPool } from "../../cluster/watch/watch-pool.ts";
 import type { SeenEvent, SeenMessage } from "../../cluster/watch/watch-cursor.ts";
-import { eventHeapBytes, isolate, type Share } from "../../support/memory.ts";
+import { memoryOfEvents } from "../../cluster/watch/event-memory.ts";
+import { isolate, type Share } from "../../support/memory.ts";
 import { type Call, header } from "../call.ts";
 import type { Send } from "../method.ts";
 import type { event, WatchCreateRequest, WatchRequestMessage, WatchResponse } from "../messages.ts";
@@ -383,7 +384,7 @@ export class WatchSession {
     }
     if (rest.length === 0) return;
     for (const event of rest) watcher.held.push(event);
-    const bytes = heldShare.bytes + sizeOf(rest);
+    const bytes = heldShare.bytes + memoryOfEvents(rest);
     const isTooLarge = bytes > maxHeldBytes || !heldShare.fits(bytes);
     if (heldShare.bytes === 0) heldShare.keep();
     heldShare.hold(bytes);
@@ -485,21 +486,6 @@ function creationOf({ key, range_end: end, filters, ...request }: WatchCreateReq
 /** True for a range that cannot contain a key. One key and an open range are not empty. */
 function isEmptySpan(key: Uint8Array, end: Uint8Array): boolean {
   return end.length > 0 && !(end.length === 1 && end[0] === 0) && compareBytes(end, key) <= 0;
-}
-
-function sizeOf(events: readonly SeenEvent[]): number {
-  return events.reduce(
-    (sum, { item, previous }) =>
-      sum +
-      eventHeapBytes.event +
-      bytesOf(item) +
-      (previous === null ? 0 : eventHeapBytes.previous + bytesOf(previous)),
-    0,
-  );
-}
-
-function bytesOf({ key, valueBytes, contentType, metadata }: Item): number {
-  return key.length + valueBytes + contentType.length + metadata.length;
 }
 
 function eventOf({ type, item, previous }: WatchEvent): Sent<typeof event> {
