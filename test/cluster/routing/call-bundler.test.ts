@@ -288,6 +288,6 @@ test("a read at a chosen node gets more time after a large answer of its bundle 
   };
   const target = { ...nodes.target(10_000), keepAlive: () => {}, hasFewCalls: true };
   const query = { query: bytes("a"), consistency: "linearizable", members: target.members.slice(0, 1) } as const;
-  expect(text((await elapse(client.queryNodes(target, query))).body)).toBe("a!");
+  expect(text((await elapse(client.queryNodes(target, query))).value.body)).toBe("a!");
   expect(timeoutsMs[1]).toBeGreaterThan(5000);
 });
