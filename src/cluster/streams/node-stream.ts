@@ -23,6 +23,8 @@ const checkIntervalMs = 10_000;
 const maxSilentChecks = 3;
 /** The interval for a stream with `internalHeader.lively`. */
 const livelyIntervalMs = 650;
+/** Such a stream may be silent for so many checks within a message, because a chunk of it can take seconds. */
+const maxChecksInMessage = 7;
 
 /** Asks a node for a stream of messages. The call's time limits how long the stream takes to begin. */
 export async function openNodeStream(
@@ -147,13 +149,12 @@ export class NodeStream {
 
   private checkSilence(): void {
     if (this.silentChecks !== null) this.silentChecks += 1;
-    if ((this.silentChecks ?? 0) > maxSilentChecks) this.cancel();
+    const maxChecks = this.isLively && this.parts.openBytes > 0 ? maxChecksInMessage : maxSilentChecks;
+    if ((this.silentChecks ?? 0) > maxChecks) this.cancel();
     else this.timer = this.scheduleCheck();
   }
 
-  /** The rest of a message is read at once, and a large one can take seconds. */
   private scheduleCheck(): ReturnType<typeof setTimeout> {
-    const isLively = this.isLively && this.parts.openBytes === 0;
-    return setTimeout(() => this.checkSilence(), isLively ? livelyIntervalMs : checkIntervalMs);
+    return setTimeout(() => this.checkSilence(), this.isLively ? livelyIntervalMs : checkIntervalMs);
   }
 }

@@ -33,9 +33,18 @@ test.each([
 test("a large message of a lively stream may take long", async () => {
   const { send, outcome } = open(true);
   const part = encodeLengthPrefixed(new Uint8Array(100_000));
-  send(part.subarray(0, 100));
-  await vi.advanceTimersByTimeAsync(20_000);
+  for (let at = 0; at < 100; at += 20) {
+    send(part.subarray(at, at + 20));
+    await vi.advanceTimersByTimeAsync(4000);
+  }
   send(part.subarray(100));
   await vi.advanceTimersByTimeAsync(1);
   expect(outcome.mock.calls).toMatchObject([[{ length: 100_000 }]]);
+});
+
+test("a lively stream that falls silent within a message is broken in seconds", async () => {
+  const { send, outcome } = open(true);
+  send(encodeLengthPrefixed(new Uint8Array(100_000)).subarray(0, 100));
+  await vi.advanceTimersByTimeAsync(5500);
+  expect(outcome).toHaveBeenCalledWith("broken");
 });
