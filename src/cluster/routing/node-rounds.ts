@@ -83,7 +83,8 @@ export async function callInTurn<Served extends { readonly kind: "answer" | "ope
       if (code === "not_leader") rest = search.heardAmong(rest);
       if (rest.length === 0) break;
       // If one node of three hangs, the others are the majority, so a check would only cost time.
-      const isOneOfThree = failed.kind === "unreachable" && failures.length + rest.length <= 3;
+      const isSilent = failed.kind === "unreachable" && failed.wasArriving !== true;
+      const isOneOfThree = isSilent && failures.length + rest.length <= 3;
       if (isOneOfThree || !search.hasTimedOut) continue;
       if (!isChecked) rest = await search.withoutSilent(rest, failures);
       isChecked = true;
