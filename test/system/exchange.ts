@@ -108,7 +108,8 @@ function send(
     const delivery = network.deliveryOf({ from, to, what: "abort", way: "request" });
     if (delivery.kind === "arrives") timeline.after(delivery.afterMs, timeline.self, () => gone.abort());
   });
-  const delivery = network.deliveryOf({ from, to, what, way: "request" });
+  const bytes = init.body instanceof Uint8Array ? init.body.length : 0;
+  const delivery = network.deliveryOf({ from, to, what, way: "request", bytes });
   if (delivery.kind === "arrives") {
     timeline.after(delivery.afterMs, timeline.self, arrive);
     const { givenUpAfterMs = null } = delivery;

@@ -11,6 +11,8 @@ export interface Passage {
   /** The internal path, or the method of a client's request. */
   readonly what: string;
   readonly way: Way;
+  /** The length of a request's binary body. */
+  readonly bytes?: number;
 }
 
 /**

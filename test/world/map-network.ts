@@ -1,6 +1,6 @@
 /** Delivers messages after the distance between their places, behind the output gate of their sender. */
 
-import { distances, sickness } from "../../src/emulator/network/rules.ts";
+import { distances, sickness, transferMs } from "../../src/emulator/network/rules.ts";
 import type { Random } from "../sim/random.ts";
 import { type Delivery, Network, type Passage } from "../system/network.ts";
 import { roundTripMs } from "./map.ts";
@@ -23,6 +23,8 @@ export class MapNetwork extends Network {
   readonly faults = new Map<string, Fault>();
   /** Whether round trips vary as those that were measured on the network. */
   hasTails = false;
+  /** Whether a large request takes longer, as measured on the network. */
+  hasSizes = false;
   /** The share of all calls that fail, wherever they go. */
   failedShare = 0;
   private readonly geography: Geography;
@@ -38,15 +40,16 @@ export class MapNetwork extends Network {
     return this.suffers("hanging", from, to) || this.suffers("down", from, to);
   }
 
-  override deliveryOf({ from, to, what, way }: Passage): Delivery {
+  override deliveryOf({ from, to, what, way, bytes = 0 }: Passage): Delivery {
     if (this.suffers("hanging", from, to)) return { kind: "lost", noticedAfterMs: null };
     const routeMs = this.routeMs(from, to);
     const share = this.suffers("failing", from, to) ? sickness.failedShare.value : this.failedShare;
     const fails = way === "request" && routeMs > 0 && share > 0 && this.chance.chance(share);
     if (fails || this.suffers("down", from, to)) return { kind: "lost", noticedAfterMs: routeMs };
     const addedMs = this.suffers("slow", from, to) ? this.chance.next() * sickness.addedMs.value : 0;
+    const sizeMs = this.hasSizes ? transferMs(bytes, routeMs) : 0;
     const text = way === "answer" ? `${what} answered` : what;
-    return { kind: "arrives", afterMs: this.latencyOf(from, to, text) + addedMs };
+    return { kind: "arrives", afterMs: this.latencyOf(from, to, text) + addedMs + sizeMs };
   }
 
   override latencyOf(from: string, to: string, what = "message"): number {

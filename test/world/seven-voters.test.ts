@@ -97,3 +97,20 @@ test.each([
     });
   },
 );
+
+test("large writes reach a distant majority while three voters hang", async () => {
+  await inWorld({ ...settings, seed: 1 }, async (world) => {
+    world.timeline.isTracing = false;
+    const places: Region[] = ["enam", "apac", "apac", "apac", "weur", "weur", "weur"];
+    for (const [at, place] of places.entries()) world.regions.set(`n${at + 1}`, place);
+    await begin(world);
+    world.network.hasSizes = true;
+    world.network.faults.set("weur", "hanging");
+    const user = new User(world, "us");
+    const put = () => user.ask("PUT", "kv/large", { body: "v".repeat(1_000_000) });
+    for (let burst = 0; burst < 4; burst += 1) {
+      const answers = await Promise.all(Array.from({ length: 6 }, put));
+      expect(answers.filter(({ status }) => status >= 300)).toEqual([]);
+    }
+  });
+});

@@ -29,6 +29,8 @@ type Outcome = "good" | "slow" | "failed";
 interface Link {
   readonly calls: Outcome[];
   quickestMs: number;
+  /** Whether the last call has ended late and without a response. */
+  hangs?: boolean;
 }
 
 export class LeaderHealth {
@@ -57,6 +59,7 @@ export class LeaderHealth {
     const link = this.links.get(peer) ?? { calls: [], quickestMs: Number.POSITIVE_INFINITY };
     this.links.set(peer, link);
     if (hasResponded) link.quickestMs = Math.min(link.quickestMs, tookMs);
+    link.hangs = !hasResponded && tookMs > slowCallMs;
     const outcome = hasResponded ? (tookMs > slowCallMs ? "slow" : "good") : "failed";
     if (link.calls.push(outcome) > rememberedCalls) link.calls.shift();
     if (outcome === "good" || !this.isTroubledBy(["slow", "failed"])) return;
@@ -90,7 +93,10 @@ export class LeaderHealth {
     // If only a minority is sick, with this leader, one of so many followers is healthy.
     const count = voters.length - majority(voters.length);
     const first = (count * Math.floor(this.surveys / 2)) % nearest.length;
-    const chosen = [...nearest.slice(first), ...nearest.slice(0, first)].slice(0, count);
+    const inTurn = [...nearest.slice(first), ...nearest.slice(0, first)];
+    // A request to a follower that hangs would hold one of the six calls.
+    const heard = inTurn.filter((peer) => this.links.get(peer)?.hangs !== true);
+    const chosen = (heard.length > 0 ? heard : inTurn).slice(0, count);
     this.nextSurveyMs = nowMs + Math.min(maxPauseMs, firstPauseMs * 2 ** this.surveys);
     const responses = await Promise.all(chosen.map((follower) => this.host.askForSurvey(follower)));
     if (responses.includes(true)) this.surveys += 1;

@@ -14,6 +14,8 @@ const maxRemembered = 256;
 const replaceEveryMs = 10_000;
 /** The time of an inquiry before it gives way: a round trip around the world, and more while responses are slower. */
 const inquiryMs = { min: 400, max: 2500 } as const;
+/** A call of `min` bytes or more is overdue later: by `stallMs` for each `perStall`, which is about a second for a megabyte between regions. */
+export const largeCallBytes = { min: 64 * 1024, perStall: 1_250_000, max: 5_000_000 } as const;
 
 /** `silent`: the caller has given up. Any response or error is `answered`. */
 export type CallEnd = "answered" | "silent";
@@ -25,6 +27,8 @@ export interface BudgetedCall {
   readonly abort?: () => void;
   /** The same for an inquiry (`internalHeader.inquiry`). */
   readonly giveWay?: (() => void) | undefined;
+  /** The length of its body, if that can be long. */
+  readonly bytes?: number;
   /** Makes the call. */
   start(): void;
 }
@@ -209,14 +213,15 @@ export class CallBudget {
   private abortOverdue(peer: string, lastMs: BoundedMap<string, number>): boolean {
     const calls = [...this.running].filter(([{ callee, abort }]) => callee === peer && abort !== undefined);
     const nowMs = Date.now();
-    if (nowMs < (calls.at(-1)?.[1].startedMs ?? Infinity) + this.stallMs) return false;
+    const [newest] = calls.at(-1) ?? [];
+    if (newest === undefined || !this.isOverdue(newest)) return false;
     if (nowMs < (lastMs.get(peer) ?? -Infinity) + replaceEveryMs) return false;
     lastMs.set(peer, nowMs);
     this.replacedMs.set(peer, nowMs);
     // The next call counts as the first to a responding peer, so no other takes the slot.
     this.silent.delete(peer);
     for (const [, progress] of calls) progress.isSuperseded = true;
-    calls.at(-1)?.[0].abort?.();
+    newest.abort?.();
     return true;
   }
 
@@ -227,7 +232,7 @@ export class CallBudget {
       this.silentIds.delete(idOf(call.callee));
       for (const [earlier, progress] of this.running) {
         if (earlier === call) break;
-        progress.isSuperseded ||= earlier.callee === call.callee;
+        progress.isSuperseded ||= earlier.callee === call.callee && !this.mayBeSending(earlier);
       }
     } else if (this.running.get(call)?.isSuperseded === false) {
       this.silent.set(call.callee, (this.failures += 1));
@@ -295,7 +300,14 @@ export class CallBudget {
   }
 
   private overdueInMs(call: BudgetedCall): number {
-    return (this.running.get(call)?.startedMs ?? Infinity) + this.stallMs - Date.now();
+    const bytes = isLarge(call) ? Math.min(call.bytes ?? 0, largeCallBytes.max) : 0;
+    const allowedMs = this.stallMs * (1 + bytes / largeCallBytes.perStall);
+    return (this.running.get(call)?.startedMs ?? Infinity) + allowedMs - Date.now();
+  }
+
+  /** Short calls overtake such a call, which does not show that it is lost. */
+  private mayBeSending(call: BudgetedCall): boolean {
+    return isLarge(call) && !this.isOverdue(call);
   }
 
   private isOverdue(call: BudgetedCall): boolean {
@@ -367,7 +379,10 @@ export class CallBudget {
     this.stallTimer = null;
     if (!this.waiting.some((call) => this.isFirst(call))) return;
     const toPeers = [...this.running.keys()].filter(({ abort }) => abort !== undefined);
-    for (const { abort } of toPeers.slice(0, -maxSilentCalls)) abort?.();
+    for (const call of toPeers.slice(0, -maxSilentCalls)) {
+      if (this.mayBeSending(call)) this.stallTimer ??= setTimeout(this.stalled, this.stallMs);
+      else call.abort?.();
+    }
   };
 }
 
@@ -380,6 +395,10 @@ function asInquiry(init: RequestInit = {}): readonly [RequestInit, () => void] {
 
 function withSignal(init: RequestInit, signal: AbortSignal): RequestInit {
   return { ...init, signal: init.signal ? AbortSignal.any([init.signal, signal]) : signal };
+}
+
+function isLarge({ bytes = 0 }: BudgetedCall): boolean {
+  return bytes >= largeCallBytes.min;
 }
 
 function idOf(objectName: string): string {

@@ -300,6 +300,7 @@ export async function callObject(
   let hasStarted = budget === undefined;
   const call = {
     callee,
+    bytes: body instanceof Uint8Array ? body.length : 0,
     start: (): void => {
       hasStarted = true;
       turn.resolve();

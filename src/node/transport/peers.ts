@@ -2,7 +2,7 @@
 
 import { internalPath } from "../../protocol/calls.ts";
 import { isVoter, members } from "../../raft/configuration.ts";
-import { firstGuardedRules, type NodeId } from "../../raft/entry.ts";
+import { entryBytes, firstGuardedRules, type NodeId } from "../../raft/entry.ts";
 import { majorityReached } from "../../raft/quorum.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { Message } from "../../raft/message.ts";
@@ -15,6 +15,7 @@ import type { NodeEvents, NodeMetrics } from "../metrics/node-metrics.ts";
 import type { SnapshotPage } from "../snapshot/snapshot-page.ts";
 import type { Scheduler } from "../turn/scheduler.ts";
 import { CodeMajority } from "./code-majority.ts";
+import { largeCallBytes } from "./call-budget.ts";
 import type { PeerCalls } from "./peer-calls.ts";
 import { type CallAnswer, type CallFailure, SparePeers, Transport } from "./transport.ts";
 
@@ -66,13 +67,14 @@ export class Peers {
       hasJustTakenOver: () => host.leaderSurvey.hasJustTakenOver,
       nowMs: () => host.nowMs(),
     });
-    const observers = [health, host.leaderPlacement];
     this.transport = new Transport({
       call: async (to, messages) => {
         const startMs = host.nowMs();
         if (!this.awaitedSinceMs.has(to)) this.awaitedSinceMs.set(to, startMs);
         const answer = await host.environment.calls.call(to, messages);
-        for (const observer of observers) {
+        // The time of a large call says nothing about the health of either end.
+        const isMeasure = answer.result !== "ok" || bytesOfEntries(messages) < largeCallBytes.min;
+        for (const observer of isMeasure ? [health, host.leaderPlacement] : [host.leaderPlacement]) {
           if (host.driver.isActive) observer.called(to, answer.result === "ok", host.nowMs() - startMs);
         }
         if (answer.result !== "ok") void host.probes.searchForRecovery();
@@ -179,6 +181,14 @@ export class Peers {
       driver.dependOnMemory(this.host.nowMs());
     }
   }
+}
+
+function bytesOfEntries(messages: readonly Message[]): number {
+  let bytes = 0;
+  for (const message of messages) {
+    if (message.type === "appendEntries") for (const entry of message.entries) bytes += entryBytes(entry);
+  }
+  return bytes;
 }
 
 /** Whether a log begins at the first entry of its group, and no command is in it yet. */
