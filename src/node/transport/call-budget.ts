@@ -45,7 +45,7 @@ interface Progress {
  *
  * - effects, and commands of the object itself
  * - silent peers, in turn and with one call each: two at a time, or more if most peers are silent
- * - further calls to a peer, which keep a long connection busy
+ * - further calls to a peer, which keep a long connection busy; with an overdue one it gets at most half of all
  *
  * With more than four peers, the first two take turns with the responding peers. Peers that have just stopped responding can
  * then hold all calls. If a responding peer waits for too long, the budget aborts the oldest of these calls.
@@ -108,7 +108,10 @@ export class CallBudget {
   /** Returns whether a further call of the protocol to this peer can start. Aborts its newest one for that, if it is overdue. */
   claimCapacityFor(peer: string): boolean {
     if (this.mayStart({ callee: peer, abort: ignore, start: ignore })) return true;
-    return this.responds(peer) && this.abortOverdue(peer, this.replacedMs);
+    if (!this.responds(peer)) return false;
+    // A peer that has begun to hang can hold all spare slots. The next messages get this one.
+    this.furtherCalls.findLast((call) => call.callee !== peer && this.seemsLost(call))?.abort?.();
+    return this.abortOverdue(peer, this.replacedMs);
   }
 
   /**
@@ -285,8 +288,7 @@ export class CallBudget {
   private abortSurplus(): void {
     const toPeers = [...this.running.keys()].filter(({ abort }) => abort !== undefined);
     if (this.running.size - toPeers.length >= minOtherCalls) return;
-    const isFurther = (call: BudgetedCall): boolean => toPeers.find(({ callee }) => callee === call.callee) !== call;
-    const further = toPeers.filter(isFurther);
+    const further = this.furtherCalls;
     const overdue = further.findLast((call) => this.isOverdue(call));
     if (overdue !== undefined || further[0] === undefined) return overdue?.abort?.();
     // A follower sends no heartbeats, so no other call may begin or end until then.
@@ -299,10 +301,20 @@ export class CallBudget {
     );
   }
 
+  /** The running calls of the protocol that are not the oldest to their peer. */
+  private get furtherCalls(): BudgetedCall[] {
+    const toPeers = [...this.running.keys()].filter(({ abort }) => abort !== undefined);
+    return toPeers.filter((call) => toPeers.find(({ callee }) => callee === call.callee) !== call);
+  }
+
   private overdueInMs(call: BudgetedCall): number {
     const bytes = isLarge(call) ? Math.min(call.bytes ?? 0, largeCallBytes.max) : 0;
     const allowedMs = this.stallMs * (1 + bytes / largeCallBytes.perStall);
     return (this.running.get(call)?.startedMs ?? Infinity) + allowedMs - Date.now();
+  }
+
+  private seemsLost(call: BudgetedCall): boolean {
+    return this.isOverdue(call) && (!this.responds(call.callee) || this.running.get(call)?.isSuperseded === true);
   }
 
   /** Short calls overtake such a call, which does not show that it is lost. */
@@ -355,7 +367,10 @@ export class CallBudget {
     const toSilent = count(({ callee, abort }) => abort !== undefined && !this.responds(callee));
     // A follower does not learn that a silent peer is back. It needs that vote when its calls to the leader begin to hang.
     const forSilent = Math.max(0, Math.min(maxSilentCalls, this.peers.length - responding.length) - toSilent);
-    if (this.responds(call.callee)) return spare > forSilent;
+    if (this.responds(call.callee)) {
+      const hasHalf = 2 * count(({ callee }) => callee === call.callee) >= maxCalls;
+      return spare > forSilent && !(hasHalf && responding.length > 1 && this.mayHang(call.callee));
+    }
     // Without a majority, nothing is more urgent than to find the peers that are back. The others share one slot.
     const isNeeded = (isSpare || toSilent < maxCalls - 1) && 2 * responding.length < this.peers.length;
     return (isNeeded || (getsTurn && toSilent < maxSilentCalls)) && !this.isCalling(call.callee);
