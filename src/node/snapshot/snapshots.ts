@@ -183,7 +183,7 @@ export class Snapshots {
     else this.refused.delete(to);
     const state = this.raft.leadership?.peers.get(to)?.state;
     const wanted = state === "snapshot" || (state !== undefined && this.isDivergent(to));
-    const sending = this.sender.answered(part, answer, wanted, nowMs);
+    const sending = this.sender.answered(part, answer, wanted && !this.blocksMajority(to, nowMs), nowMs);
     if (sending === "sending" || sending === "over") return;
     this.raft.reportSnapshot(to, sending === "delivered");
     if (sending !== "waiting") this.host.observer.snapshotSent(to, sending === "delivered");
@@ -251,6 +251,13 @@ export class Snapshots {
     if (last === null) return true;
     if (last.isFailing) return last.peer !== peer;
     return last.peer === peer || (isVoter(configuration, peer) && !isVoter(configuration, last.peer));
+  }
+
+  /** Whether it is a learner, and commits seem to wait for a voter that waits for its turn. */
+  private blocksMajority(peer: NodeId, nowMs: number): boolean {
+    const { configuration, log, timing } = this.raft;
+    const isStuck = this.idle.isLong && log.commitIndex < log.lastIndex;
+    return isStuck && !isVoter(configuration, peer) && nowMs - this.voterWaitedMs < timing.electionMinMs;
   }
 
   private cutFits(): boolean {

@@ -538,3 +538,25 @@ describe("the log", () => {
     expect(stored.running.raft.log.firstIndex).toBeGreaterThan(280);
   });
 });
+
+test("the transfer to a learner yields to a voter that the majority needs", () => {
+  const group = new SnapshotGroup(["l1", "n1", "n2", "n3"], {}, { learners: ["l1"] });
+  group.elect("n1");
+  group.pass(100);
+  for (const id of ["l1", "n3"]) group.node(id).crash();
+  group.write("n1", ...words("a", 100));
+  group.pass(400);
+  group.write("n1", ...words("b", 20));
+  const held: Event[] = [];
+  group.delivery = (event) => (event.type === "part" && held.push(event) > 0 ? "held" : undefined);
+  group.node("l1").start();
+  group.pass(60);
+  group.node("n3").start();
+  group.node("n2").crash();
+  group.write("n1", "c");
+  for (let round = 0; round < 200; round += 1) {
+    group.pass(100);
+    for (const event of held.splice(0)) group.arrive(event);
+  }
+  expect(group.arrived.filter(({ page }) => page.done).map(({ message }) => message.to)).toEqual(["n3", "l1"]);
+});
