@@ -7,6 +7,7 @@ import { bodyCopies, outOfMemory, RequestMemory } from "../api/body/request-memo
 import { JsonSplitter } from "../bytes/json-splitter.ts";
 import { jsonMistake } from "../support/json-mistake.ts";
 import { isolate, smallBytes } from "../support/memory.ts";
+import { pause, YieldPoints } from "../support/time.ts";
 import { invalidArgument, statusOf } from "./status.ts";
 
 /** etcd takes 1.5 MiB, which is 2 MiB in base64. The rest is for the names of fields. */
@@ -118,6 +119,8 @@ const maxShownLength = 1000;
 
 /** Short, because the documents of a piece take many times its length. */
 const pieceLength = 512;
+/** The work for a document beside its text, in characters. */
+const documentWork = 32;
 
 const openingBrace = 0x7b;
 /** Space, tab, line feed, carriage return, and the byte order mark. */
@@ -138,6 +141,9 @@ export class DocumentReader extends JsonSplitter {
   private readonly maxBytes: number;
   private readonly decoder = new TextDecoder();
   private readonly documents: string[] = [];
+  private readonly yields = new YieldPoints();
+  /** Since the last document. */
+  private blankLength = 0;
 
   constructor(maxBytes: number) {
     super();
@@ -157,7 +163,10 @@ export class DocumentReader extends JsonSplitter {
     // Like the last request, the last chunk stays in memory while the stream waits.
     this.kept.holdUnparsed(2 * (chunk.length + Math.min(this.openLength, smallBytes)));
     for (let at = 0; at < chunk.length; at += pieceLength) {
-      for (const text of this.take(chunk.slice(at, at + pieceLength))) yield this.kept.parse(text);
+      const texts = this.take(chunk.slice(at, at + pieceLength));
+      for (const text of texts) yield this.kept.parse(text);
+      // Much may have arrived, and not every message waits for a response.
+      if (this.yields.areDueAfter(Math.min(pieceLength, chunk.length) + documentWork * texts.length)) await pause(0);
       if (this.openLength > smallBytes) await memory.reserve(bodyCopies * this.openLength);
       else memory.releaseBody();
     }
@@ -171,11 +180,13 @@ export class DocumentReader extends JsonSplitter {
   protected override visit(code: number): void {
     if (!this.isOpen) {
       if (code === openingBrace) this.begin();
-      else if (!blanks.includes(code)) throw notAnObject(this.unread);
+      else if (blanks.includes(code)) this.checkSize((this.blankLength += 1));
+      else throw notAnObject(this.unread);
     } else if (this.depth === 0) {
       const document = this.cut() + String.fromCharCode(code);
       this.checkSize(encoder.encode(document).length);
       this.documents.push(document);
+      this.blankLength = 0;
     }
   }
 

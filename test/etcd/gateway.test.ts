@@ -288,3 +288,8 @@ describe("maintenance", () => {
     expect(codes(await app.call("maintenance/hashkv", { revision: 9 }))).toEqual([400, 11]);
   });
 });
+
+test("a watch stream refuses a long file without requests before its end", async () => {
+  const response = await new EtcdApp().fetch("/v3/watch", '{"key":"a"}\n'.repeat(20_000));
+  expect(await response.text()).toContain("10000 messages in a row");
+});

@@ -2,6 +2,7 @@
 
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
+import { RequestMemory } from "../../src/api/body/request-memory.ts";
 import { DocumentReader, parseJson } from "../../src/etcd/request-body.ts";
 
 describe("a whole number beyond 2^53", () => {
@@ -93,4 +94,20 @@ describe("a stream of documents", () => {
     reader.take(new TextEncoder().encode('{"a":"1'));
     expect(() => reader.take(new TextEncoder().encode("2345"))).toThrow("too large");
   });
+});
+
+test("other events get turns between the documents of a chunk", async () => {
+  const reader = new DocumentReader(100);
+  const documents: unknown[] = [];
+  const before = new Promise((resolve) => setTimeout(() => resolve(documents.length), 0));
+  for await (const document of reader.parse("{}".repeat(20_000), new RequestMemory())) documents.push(document);
+  reader.kept.release();
+  expect(documents).toHaveLength(20_000);
+  expect(await before).toBeLessThan(4000);
+});
+
+test("the blanks between two documents have the limit of a document", () => {
+  const reader = new DocumentReader(100);
+  expect(reader.take("{}".padEnd(100).repeat(3))).toHaveLength(3);
+  expect(() => reader.take("\n".repeat(100))).toThrow("too large");
 });

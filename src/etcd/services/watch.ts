@@ -8,6 +8,9 @@ import { WatchSession } from "./watch-session.ts";
 
 /** Keeps a timer running, because the platform can treat a request without pending work as hung. */
 const aliveMs = 60_000;
+/** etcd ignores a message without a request. So many in a row are a file that was meant for another route. */
+const maxEmptyMessages = 10_000;
+const onlyEmptyMessages = `etcdserver: ${maxEmptyMessages} messages in a row have no create_request, cancel_request or progress_request`;
 
 /** Stays open until the client disconnects, even after the last request and without watches. */
 export async function watch(
@@ -27,10 +30,13 @@ export async function watch(
 }
 
 async function serve(call: Call, requests: AsyncIterable<WatchRequestMessage>, session: WatchSession): Promise<void> {
-  let created = false;
+  let [created, ignored] = [false, 0];
   try {
     for await (const request of requests) {
       created ||= request.create_request !== null;
+      const isEmpty = (request.create_request ?? request.cancel_request ?? request.progress_request) === null;
+      ignored = isEmpty ? ignored + 1 : 0;
+      if (ignored > maxEmptyMessages) throw invalidArgument(onlyEmptyMessages);
       await session.take(request);
     }
   } finally {
