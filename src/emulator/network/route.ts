@@ -40,7 +40,8 @@ export class Route {
   /** Waits for the arrival of a message of an open connection. A hanging region holds it, but does not lose it. */
   async arrival(arrivalMs: number, signal?: RequestInit["signal"]): Promise<void> {
     await sleepUntil(arrivalMs);
-    while (signal?.aborted !== true && world.suffers("hanging", ...this.exposed)) {
+    while (world.suffers("hanging", ...this.exposed)) {
+      signal?.throwIfAborted();
       await sleepUntil(realTime.nowMs() + hangCheckMs);
     }
     signal?.throwIfAborted();
