@@ -1,5 +1,6 @@
 /** Lets a follower compare its leader with the other voters, and ask for the leadership if only the leader is sick. */
 
+import { members } from "../../raft/configuration.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import { majority } from "../../raft/quorum.ts";
 import type { Timers } from "../timers.ts";
@@ -23,6 +24,7 @@ const sickScore = 10;
 const otherWeight = 3;
 const maxRounds = 40;
 const probesPerRound = 2;
+const maxMembersWithSpareCall = 6;
 /** If the others are probed so often during a call to the leader, chance hits that call half as often, so it counts twice. */
 const maxTurns = 3;
 /** If no call to the leader is bad in so many rounds in a row, the further ones test the voters' own commits and calls. */
@@ -120,12 +122,17 @@ export class LeaderSurvey {
     };
     const probeOthers = (): Promise<unknown> =>
       Promise.all(Array.from({ length: repeats }, best).flat().map(probeOther));
+    // In a large group a second probe has no slot, and would seem slow from a distance.
+    const probeLeader = async (): Promise<boolean[]> =>
+      members(configuration).length > maxMembersWithSpareCall
+        ? [await isWell(leader), await isWell(leader)]
+        : await Promise.all([isWell(leader), isWell(leader)]);
     if (others.length < needed) return false;
     const startMs = Date.now();
     for (let round = 0; round < maxRounds && isCurrent(); round += 1) {
       if (cleanRounds === maxCleanRounds) return false;
       isReversed ||= cleanRounds === roundsOneWay;
-      const ofLeader = Promise.all(Array.from({ length: probesPerRound }, () => isWell(leader)));
+      const ofLeader = probeLeader();
       const turns = await repeatDuring(ofLeader, probeOthers, isReversed ? 1 : maxTurns);
       const missed = (await ofLeader).filter((isGood) => !isGood).length;
       // If this node was cut off itself, its probes wait behind its lost calls.
