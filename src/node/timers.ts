@@ -30,6 +30,11 @@ export class MonotonicClock {
     this.reachedMs = Math.max(this.reachedMs, timeMs);
   }
 
+  /** How far the system's clock is behind a time of this clock. */
+  lagMs(timeMs: number): number {
+    return Math.max(0, Math.ceil(this.toSystemMs(timeMs) - this.read()));
+  }
+
   /** Converts a time of the system's clock to this clock. */
   fromSystemMs(systemMs: number): number {
     return systemMs + this.aheadMs;

@@ -88,4 +88,9 @@ export const knownSeeds: readonly KnownSeed[] = [
     plot: "on-network.6272 far.7975 nine-voters.585 get.9906 read-behind.5830 hang.5876 hang-and-lose.7642 world-routing.0 keep-leader.0 large-numbers.0",
     says: "the probes of a follower that was cut off wait behind its lost calls, so it takes over from a healthy leader",
   },
+  {
+    seed: 8240312,
+    plot: "far.1338 slow-steps.2101 lag.632 replace.1093 read-long.3517 keep-leader.0",
+    says: "followers whose clocks lag give their probes no time, so a long read costs a healthy leader its term",
+  },
 ];

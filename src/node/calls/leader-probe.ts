@@ -2,16 +2,17 @@
 
 import type { NodeId } from "../../raft/entry.ts";
 import type { Raft } from "../../raft/raft.ts";
-import type { Timers } from "../timers.ts";
+import type { MonotonicClock, Timers } from "../timers.ts";
 import type { Peers } from "../transport/peers.ts";
 import type { Driver } from "../turn/driver.ts";
 
 export interface LeaderProbeHost {
   readonly driver: Driver;
   readonly peers: Pick<Peers, "probe" | "callsBack">;
-  readonly environment: { readonly timers: Timers };
+  readonly environment: { readonly timers: Timers; readonly clock: MonotonicClock };
   readonly leaderPlacement: { transferred(): void };
   nowMs(): number;
+  latestMs(): number;
 }
 
 /** More than a round trip around the world with a commit. */
@@ -118,7 +119,7 @@ export class LeaderProbe {
    * If only the former leader did, a sick one would win again and again.
    */
   roleChanged({ role, term }: Pick<Raft, "role" | "term">): void {
-    const { driver, environment } = this.host;
+    const { driver } = this.host;
     const hasLearnedTerm = role === "follower" && term > this.lastTerm;
     this.lastTerm = term;
     const hasNoSuccessor = (): boolean =>
@@ -128,7 +129,7 @@ export class LeaderProbe {
       const nowMs = this.host.nowMs();
       if (hasNoSuccessor()) driver.turn(nowMs, () => driver.raft.leaderFailed(nowMs));
     };
-    environment.timers.start(campaign, Math.max(minPatienceMs, driver.raft.timing.heartbeatMs));
+    this.after(campaign, Math.max(minPatienceMs, driver.raft.timing.heartbeatMs));
   }
 
   /** Called before a read that needs the leader. No node has watched the leader of a quiescent group. */
@@ -150,7 +151,7 @@ export class LeaderProbe {
       !quiescent && lastContactMs !== null && this.host.nowMs() - lastContactMs > overdueShare * usualMs;
     const patienceMs = isOverdue ? overdueShare * usualMs : usualMs;
     const silence = Promise.withResolvers<false>();
-    const cancel = this.host.environment.timers.start(() => silence.resolve(false), patienceMs);
+    const cancel = this.after(() => silence.resolve(false), patienceMs);
     const responds = await Promise.race([
       this.responds(suspect, quiescent ? attemptsAtRest : attempts),
       silence.promise,
@@ -167,6 +168,12 @@ export class LeaderProbe {
     if (responds) this.host.leaderPlacement.transferred();
     const nowMs = this.host.nowMs();
     driver.turn(nowMs, () => driver.raft.leaderFailed(nowMs));
+  }
+
+  /** A timer counts from the system's clock. If that lags, it would fire before any call could return. */
+  private after(work: () => void, afterMs: number): () => void {
+    const { timers, clock } = this.host.environment;
+    return timers.start(work, afterMs + clock.lagMs(this.host.latestMs()));
   }
 
   private async responds(leader: NodeId, most: number): Promise<boolean> {
