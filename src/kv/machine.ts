@@ -62,7 +62,7 @@ export interface StoreOptions {
   /** How long after its time the leader ends a lease (`RaftOptions.clockMarginMs`). Default: 0. */
   readonly graceMs?: number;
   /** The limits of this node's watches. */
-  readonly watch?: WatchLimits;
+  readonly watch?: Partial<WatchLimits>;
   /** How much a read does before others may come in between: about this many keys. */
   readonly stepWork?: number;
 }
@@ -143,7 +143,7 @@ export class KeyValueMachine implements StateMachine {
     this.growth = new Growth(this.parts, this.commands);
     this.spareData = new SpareData(this.parts, this.compaction, this.deduplicator, this.sessions);
     this.queries = new Queries(this.parts, this.sessions, this.maxAnswerBytes, options.stepWork);
-    this.watches = new WatchHub(this.parts, options.watch ?? defaultWatchLimits);
+    this.watches = new WatchHub(this.parts, { ...defaultWatchLimits, ...options.watch });
   }
 
   apply(commands: readonly CommittedCommand[], finishLater?: FinishLater): Uint8Array[] {

@@ -88,7 +88,8 @@ export interface LiveFeedHost {
 /**
  * Sends all live watches the changes between two extents. It encodes each message once for all watches that want it.
  * Watches fall behind at a revision with more changes than one read returns. So do most of many streams that get a large
- * message: the Worker converts it for each of them, and no other request would run until it had finished.
+ * message: the Worker converts it for each of them, and no other request would run until it had finished. So do
+ * the groups that come after `liveEvents` or `liveBytes`.
  */
 export function sendLive(
   history: History,
@@ -98,6 +99,7 @@ export function sendLive(
   host: LiveFeedHost,
 ): void {
   let { lastPosition, revision } = before;
+  const budget = new SendBudget(host.limits.liveEvents, host.limits.liveBytes);
   while (lastPosition < extent.lastPosition && !groups.isEmpty) {
     const read = history.changes(lastPosition, extent.lastPosition, host.limits.windowRows);
     // A revision without changes takes one position, and has no row.
@@ -109,8 +111,12 @@ export function sendLive(
       for (const watcher of groups.watchers()) host.fallBehind(watcher, start);
       return;
     }
-    for (const [group, matching] of changesByGroup(groups, changes)) {
-      sendToGroup(history, group, matching, { start, extent }, host);
+    const defer = ({ watchers }: WatcherGroup): void => {
+      for (const watcher of watchers) host.fallBehind(watcher, start, true);
+    };
+    for (const [group, matching] of changesByGroup(groups, changes, host.limits.liveEvents, defer)) {
+      if (budget.isSpent) defer(group);
+      else sendToGroup(history, group, matching, { start, extent, budget }, host);
     }
     ({ position: lastPosition, modRevision: revision } = last.state);
   }
@@ -130,15 +136,32 @@ function wholeRevisions(changes: readonly Change[], extent: Extent): readonly Ch
   return changes.filter(({ state }) => state.modRevision !== last.modRevision);
 }
 
-function changesByGroup(groups: WatcherGroups, changes: readonly Change[]): Map<WatcherGroup, Change[]> {
+/** Overlapping ranges multiply the changes. So whenever they are more than `maxEvents`, it defers the groups with the most. */
+function changesByGroup(
+  groups: WatcherGroups,
+  changes: readonly Change[],
+  maxEvents: number,
+  defer: (group: WatcherGroup) => void,
+): Map<WatcherGroup, Change[]> {
   const matching = new Map<WatcherGroup, Change[]>();
+  let events = 0;
   for (const change of changes) {
     groups.match(change.state.key, (group) => {
       if (!isWanted(change, group.request)) return;
       const known = matching.get(group);
       if (known === undefined) matching.set(group, [change]);
       else known.push(change);
+      events += 1;
     });
+    if (events <= maxEvents) continue;
+    // At most half of them stay, so this is rarely repeated.
+    const maxEach = maxEvents / 2 / matching.size;
+    for (const [group, { length }] of matching) {
+      if (length <= maxEach) continue;
+      events -= length;
+      matching.delete(group);
+      defer(group);
+    }
   }
   return matching;
 }
@@ -149,7 +172,7 @@ function sendToGroup(
   history: History,
   { request, watchers }: WatcherGroup,
   changes: readonly Change[],
-  { start, extent }: { readonly start: HistoryPosition; readonly extent: Extent },
+  { start, extent, budget }: { readonly start: HistoryPosition; readonly extent: Extent; readonly budget: SendBudget },
   host: LiveFeedHost,
 ): void {
   let sentPosition: number | null = null;
@@ -157,6 +180,7 @@ function sendToGroup(
     sentPosition === null ? start : positionAt(history, sentPosition + 1, extent);
   for (const { message, lastPosition } of eventMessages(history, changes, request, host.limits)) {
     const encoded = encodeMessage(message, request.format);
+    budget.spend(message.events.length, encoded.length);
     const largeBytes = request.format === "binary" && encoded.length > largeMessageBytes ? encoded.length : 0;
     for (const watcher of watchers) {
       if (host.isFull(watcher)) host.fallBehind(watcher, position());

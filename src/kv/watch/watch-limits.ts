@@ -31,6 +31,9 @@ export interface WatchLimits {
   readonly turnRows: number;
   /** Also limits the large messages that live streams get at once. */
   readonly turnBytes: number;
+  /** How much is encoded for live watches at once. An event counts again for each different request that wants it. */
+  readonly liveEvents: number;
+  readonly liveBytes: number;
 }
 
 export const defaultWatchLimits: WatchLimits = {
@@ -48,4 +51,6 @@ export const defaultWatchLimits: WatchLimits = {
   rowsPerEvent: 16,
   turnRows: 65_536,
   turnBytes: 4 * 1024 * 1024,
+  liveEvents: 32_768,
+  liveBytes: 16 * 1024 * 1024,
 };

@@ -26,6 +26,8 @@ const watchLimits = {
   rowsPerEvent: 1,
   turnRows: 20,
   turnBytes: 900,
+  liveEvents: 5,
+  liveBytes: 900,
 };
 
 const request: fc.Arbitrary<WatchRequest> = fc

@@ -159,6 +159,21 @@ test("many streams get a large message in turns, which may take longer than `max
   expect(readers.map(({ events, ended }) => [events.length, ended])).toEqual(readers.map(() => [1, false]));
 });
 
+test.each([{ liveEvents: 100 }, { liveBytes: 2000 }])(
+  "overlapping ranges get their events in turns beyond %j",
+  (limit) => {
+    const store = new TestStore({ watch: { ...defaultWatchLimits, ...limit } });
+    const readers = Array.from({ length: 20 }, (_, at) =>
+      new PacedReader(0).begin(store.machine, watchOf("k", `l${at}`)),
+    );
+    for (const reader of readers) reader.take();
+    store.run(txn(Array.from({ length: 50 }, (_, at) => put(`k${at}`, "x"))));
+    expect(readers.flatMap(({ events }) => events).length).toBeLessThanOrEqual(100);
+    while (readers.some((reader) => reader.step(Number.POSITIVE_INFINITY)));
+    expect(readers.map(({ events, ended }) => [events.length, ended])).toEqual(readers.map(() => [50, false]));
+  },
+);
+
 describe("a revision with very many events", () => {
   const keys = 5000;
 
