@@ -5,6 +5,7 @@ import type { Sink, Subscription } from "../../state-machine.ts";
 import { decodeLiveRequest, encodeLiveRequest, type LiveRequest } from "./live-request.ts";
 import type { Messages, SentMessage } from "./messages.ts";
 import { maxPresenceBytes, presenceBytesOf, type PresentConnections } from "./presence.ts";
+import { SharedReads } from "./shared-reads.ts";
 import { thrownText } from "../thrown-text.ts";
 
 export interface LiveHost {
@@ -46,6 +47,11 @@ export class Live {
   private readonly messages: Messages;
   private readonly host: LiveHost;
   private readonly viewers = new Set<Viewer>();
+  /** How many of them have each topic. */
+  private readonly audiences = new Map<string, number>();
+  /** After a gap in the messages, all of them need these at once. */
+  private readonly states = new SharedReads((method) => this.host.read(method));
+  private readonly connected = new SharedReads((topic) => this.presence.jsonOf(topic));
   /** Those that get nothing before they have read what they have. */
   private readonly waiting = new Set<Viewer>();
   /** Those that wait for the tables, with the index of the command that updates them. */
@@ -155,6 +161,7 @@ export class Live {
       return;
     }
     this.viewers.add(viewer);
+    this.countAudiences(viewer, 1);
     this.presenceBytes += presenceBytesOf(viewer.request);
     this.check();
     this.proceed(viewer);
@@ -186,9 +193,19 @@ export class Live {
   private remove(viewer: Viewer): void {
     this.early.delete(viewer);
     this.waiting.delete(viewer);
-    if (!this.viewers.delete(viewer) || !viewer.request.isPresent) return;
+    if (!this.viewers.delete(viewer)) return;
+    this.countAudiences(viewer, -1);
+    if (!viewer.request.isPresent) return;
     this.presenceBytes -= presenceBytesOf(viewer.request);
     this.host.changed(this, true);
+  }
+
+  private countAudiences({ topics }: Viewer, change: 1 | -1): void {
+    for (const topic of topics) {
+      const count = (this.audiences.get(topic) ?? 0) + change;
+      if (count === 0) this.audiences.delete(topic);
+      else this.audiences.set(topic, count);
+    }
   }
 
   /** Sends the state, unless the client goes on from one that it has. */
@@ -205,10 +222,11 @@ export class Live {
   private sendState(viewer: Viewer, hasMissed: boolean): void {
     const { id, topics, state } = viewer.request;
     const { last } = this.messages;
-    const connected = topics.map((topic) => `${JSON.stringify(topic)}:${this.presence.jsonOf(topic)}`);
+    const index = this.host.appliedIndex();
+    const connected = topics.map((topic) => `${JSON.stringify(topic)}:${this.connected.get(topic, index)}`);
     const head = JSON.stringify({ type: "state", number: last, missed: hasMissed, id }).slice(0, -1);
     const opening = `${head},"connected":{${connected.join(",")}}`;
-    viewer.sink.write(state === null ? `${opening}}` : `${opening},"state":${this.host.read(state)}}`);
+    viewer.sink.write(state === null ? `${opening}}` : `${opening},"state":${this.states.get(state, index)}}`);
     viewer.position = last;
   }
 
@@ -268,13 +286,15 @@ export class Live {
     if (this.lastRead?.after === after) return this.lastRead.frames;
     if (!this.messages.hasAllAfter(after)) return null;
     const frames: Frame[] = [];
-    const most = maxEventMessages / this.viewers.size;
-    let chars = 0;
-    for (let position = after; position < this.last && frames.length < most && chars < maxEventChars;) {
+    let [deliveries, chars] = [0, 0];
+    for (let position = after; position < this.last && deliveries < maxEventMessages && chars < maxEventChars;) {
       const batch = this.messages.after(position, batchMessages).map(frameOf);
       frames.push(...batch);
       position = batch.at(-1)?.number ?? this.last;
-      for (const { text } of batch) chars += text.length;
+      for (const { text, topic } of batch) {
+        chars += text.length;
+        deliveries += this.audiences.get(topic) ?? 1;
+      }
     }
     this.lastRead = { after, frames };
     if (chars > maxKeptChars) queueMicrotask(() => (this.lastRead = null));

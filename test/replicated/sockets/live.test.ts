@@ -120,6 +120,7 @@ test("long messages are read once for all readers, and do not stay in memory", a
 
 test("the results of a full connection wait until it has room", () => {
   const host = {
+    appliedIndex: () => 0,
     resultOf: () => new Uint8Array(0),
     receive: (live: Live, viewer: Viewer) => live.await(viewer, "call", () => '{"type":"result"}'),
   };
@@ -254,4 +255,23 @@ test("no state is sent while the isolate has no memory for unread messages", () 
   const reader = Object.assign(new Reader(), { pendingBytes: 2_000_000 });
   newNode().machine.subscribe(encodeLiveRequest(request), reader);
   expect([reader.frames, reader.isOver]).toEqual([[], true]);
+});
+
+test("clients that have missed messages together share one read of the state", () => {
+  const node = newNode();
+  const readers = Array.from({ length: 20 }, () => open(node).reader);
+  const count = vi.spyOn(Feed.prototype, "count");
+  onTestFinished(() => count.mockRestore());
+  for (let at = 0; at < 1100; at += 1) node.apply(write("post", "x"));
+  post(node, 1);
+  for (const { frames } of readers) expect(frames.at(-1)).toMatchObject({ type: "state", missed: true, state: 1101 });
+  expect(count).toHaveBeenCalledOnce();
+});
+
+test("messages to single clients reach a crowd in one event", () => {
+  const node = newNode();
+  const readers = Array.from({ length: 300 }, (_, at) => open(node, { topics: [`u${at}`] }).reader);
+  for (const at of readers.keys()) node.apply(write("post", "x", `u${at}`));
+  post(node, 1);
+  expect(readers.map(({ posts }) => posts)).toEqual(readers.map(() => ["x"]));
 });

@@ -1,0 +1,31 @@
+/** Shares the result of a read among the connections that need it in the same event. */
+
+export class SharedReads {
+  private readonly outcomes = new Map<string, { readonly text: string } | { readonly error: unknown }>();
+  private readonly read: (name: string) => string;
+  private index = Number.NaN;
+
+  constructor(read: (name: string) => string) {
+    this.read = read;
+  }
+
+  /**
+   * Throws what the read has thrown.
+   *
+   * @param index of the last applied entry
+   */
+  get(name: string, index: number): string {
+    if (index !== this.index) this.outcomes.clear();
+    this.index = index;
+    if (this.outcomes.size === 0) queueMicrotask(() => this.outcomes.clear());
+    let outcome = this.outcomes.get(name);
+    try {
+      outcome ??= { text: this.read(name) };
+    } catch (error) {
+      outcome = { error };
+    }
+    this.outcomes.set(name, outcome);
+    if ("error" in outcome) throw outcome.error;
+    return outcome.text;
+  }
+}
