@@ -145,14 +145,15 @@ function changesByGroup(
 ): Map<WatcherGroup, Change[]> {
   const matching = new Map<WatcherGroup, Change[]>();
   let events = 0;
+  const add = (group: WatcherGroup, change: Change): void => {
+    if (!isWanted(change, group.request)) return;
+    const known = matching.get(group);
+    if (known === undefined) matching.set(group, [change]);
+    else known.push(change);
+    events += 1;
+  };
   for (const change of changes) {
-    groups.match(change.state.key, (group) => {
-      if (!isWanted(change, group.request)) return;
-      const known = matching.get(group);
-      if (known === undefined) matching.set(group, [change]);
-      else known.push(change);
-      events += 1;
-    });
+    groups.match(change.state.key, (group) => add(group, change));
     if (events <= maxEvents) continue;
     // At most half of them stay, so this is rarely repeated.
     const maxEach = maxEvents / 2 / matching.size;
