@@ -59,7 +59,8 @@ export class Live {
   /** The number of the newest message, as it was looked up last. */
   private last = 0;
   /** The messages that were read last: most connections need the same ones. */
-  private lastRead: { readonly after: number; readonly frames: readonly Frame[] } | null = null;
+  private lastRead: { readonly after: number; readonly isAlone: boolean; readonly frames: readonly Frame[] } | null =
+    null;
   /** What the connections that end here count towards `maxPresenceBytes`. They are reported only later. */
   private presenceBytes = 0;
   /** The same for all nodes, as of a message. Each change of it sends one. */
@@ -230,10 +231,10 @@ export class Live {
     viewer.position = last;
   }
 
-  /** Sends what the connection has space for. */
-  private proceed(viewer: Viewer): void {
+  /** Sends what the connection has space for. In an event of its own it `isAlone`, and gets more, or it might never catch up. */
+  private proceed(viewer: Viewer, isAlone = false): void {
     if (this.waiting.has(viewer) || !this.viewers.has(viewer)) return;
-    if (viewer.position < this.last) this.sendMessages(viewer);
+    if (viewer.position < this.last) this.sendMessages(viewer, isAlone);
     if (viewer.position < this.last) return this.wait(viewer);
     for (const [call, answer] of viewer.awaited) {
       const result = this.host.resultOf(call);
@@ -245,10 +246,10 @@ export class Live {
     }
   }
 
-  private sendMessages(viewer: Viewer): void {
+  private sendMessages(viewer: Viewer, isAlone = false): void {
     const { sink, topics } = viewer;
     if (sink.pendingBytes > maxPendingBytes) return;
-    const frames = this.framesAfter(viewer.position);
+    const frames = this.framesAfter(viewer.position, isAlone);
     if (frames === null) return this.sendStateAgain(viewer);
     const own = frames.filter(({ topic }) => topics.has(topic));
     viewer.fullSinceMs = null;
@@ -277,13 +278,13 @@ export class Live {
     sink.onRoom(() => {
       this.waiting.delete(viewer);
       this.check();
-      this.proceed(viewer);
+      this.proceed(viewer, true);
     });
   }
 
   /** Returns null if some of them were deleted. */
-  private framesAfter(after: number): readonly Frame[] | null {
-    if (this.lastRead?.after === after) return this.lastRead.frames;
+  private framesAfter(after: number, isAlone: boolean): readonly Frame[] | null {
+    if (this.lastRead?.after === after && this.lastRead.isAlone === isAlone) return this.lastRead.frames;
     if (!this.messages.hasAllAfter(after)) return null;
     const frames: Frame[] = [];
     let [deliveries, chars] = [0, 0];
@@ -293,10 +294,10 @@ export class Live {
       position = batch.at(-1)?.number ?? this.last;
       for (const { text, topic } of batch) {
         chars += text.length;
-        deliveries += this.audiences.get(topic) ?? 1;
+        deliveries += isAlone ? 1 : (this.audiences.get(topic) ?? 1);
       }
     }
-    this.lastRead = { after, frames };
+    this.lastRead = { after, isAlone, frames };
     if (chars > maxKeptChars) queueMicrotask(() => (this.lastRead = null));
     return frames;
   }

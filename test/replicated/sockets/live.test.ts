@@ -275,3 +275,12 @@ test("messages to single clients reach a crowd in one event", () => {
   post(node, 1);
   expect(readers.map(({ posts }) => posts)).toEqual(readers.map(() => ["x"]));
 });
+
+test("a client of a crowd that is behind catches up in one event of its own", () => {
+  const node = newNode();
+  const [reader] = Array.from({ length: 300 }, () => open(node, { takesLines: true }).reader);
+  for (let at = 0; at < 299; at += 1) node.apply(write("post", "x"));
+  post(node, 1);
+  reader?.read();
+  expect(reader?.lines).toEqual([1, 64, 236]);
+});
