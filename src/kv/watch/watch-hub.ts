@@ -39,6 +39,8 @@ export class WatchHub {
   private published: Extent;
   /** Messages about changes that are not stored yet. */
   private held: { readonly watcher: Watcher; readonly message: Uint8Array | string }[] = [];
+  /** Their length. No sink counts it, so beyond `turnBytes` all watches count as full. */
+  private heldBytes = 0;
   /** Watches `withIndex` that have events since the last publication. */
   private readonly awaitingIndex = new Set<Watcher>();
   private totalPendingBytes = 0;
@@ -73,7 +75,10 @@ export class WatchHub {
 
   /** Called before history is deleted in the same turn that wrote it. Keeps the messages for live watches. */
   hold(): void {
-    this.sendLive((watcher, message) => this.held.push({ watcher, message }), Number.POSITIVE_INFINITY);
+    this.sendLive((watcher, message) => {
+      this.held.push({ watcher, message });
+      this.heldBytes += message.length;
+    }, Number.POSITIVE_INFINITY);
   }
 
   publish(): void {
@@ -91,7 +96,7 @@ export class WatchHub {
 
   private sendHeld(): void {
     const { held } = this;
-    this.held = [];
+    [this.held, this.heldBytes] = [[], 0];
     for (const { watcher, message } of held) if (watcher.progress.kind !== "ended") watcher.write(message);
   }
 
@@ -105,7 +110,7 @@ export class WatchHub {
         write(watcher, message);
         if (watcher.request.withIndex) this.awaitingIndex.add(watcher);
       },
-      isFull: (watcher) => this.isFull(watcher),
+      isFull: (watcher) => this.heldBytes > this.limits.turnBytes || this.isFull(watcher),
       fallBehind: (watcher, position, isDeferred) => this.fallBehind(watcher, position, isDeferred),
     });
     this.published = extent;
