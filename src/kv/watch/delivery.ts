@@ -80,7 +80,7 @@ export interface LiveFeedHost {
   /** How many bytes of large messages it may still send to streams. */
   largeBytes: number;
   write(watcher: Watcher, message: Uint8Array | string): void;
-  isFull(watcher: Watcher): boolean;
+  isFull(watcher: Watcher, nextBytes: number): boolean;
   /** The watch is not live any more, and continues from this position. */
   fallBehind(watcher: Watcher, position: HistoryPosition, isDeferred?: boolean): void;
 }
@@ -184,7 +184,7 @@ function sendToGroup(
     budget.spend(message.events.length, encoded.length);
     const largeBytes = request.format === "binary" && encoded.length > largeMessageBytes ? encoded.length : 0;
     for (const watcher of watchers) {
-      if (host.isFull(watcher)) host.fallBehind(watcher, position());
+      if (host.isFull(watcher, encoded.length)) host.fallBehind(watcher, position());
       else if (largeBytes > 0 && host.largeBytes <= 0) host.fallBehind(watcher, position(), true);
       else {
         host.largeBytes -= largeBytes;

@@ -39,7 +39,7 @@ export class WatchHub {
   private published: Extent;
   /** Messages about changes that are not stored yet. */
   private held: { readonly watcher: Watcher; readonly message: Uint8Array | string }[] = [];
-  /** Their length. No sink counts it, so beyond `turnBytes` all watches count as full. */
+  /** Their length. No sink counts it, so a watch counts as full if its message would exceed `turnBytes`. */
   private heldBytes = 0;
   /** Watches `withIndex` that have events since the last publication. */
   private readonly awaitingIndex = new Set<Watcher>();
@@ -73,17 +73,18 @@ export class WatchHub {
     return this.behind.size > 0;
   }
 
-  /** Called before history is deleted in the same turn that wrote it. Keeps the messages for live watches. */
+  /** Called before history is deleted. Keeps the messages for live watches if it may have changes that they have not received. */
   hold(): void {
+    if (this.parts.meta.compactRevision <= this.published.revision) return;
     this.sendLive((watcher, message) => {
       this.held.push({ watcher, message });
       this.heldBytes += message.length;
-    }, Number.POSITIVE_INFINITY);
+    }, true);
   }
 
   publish(): void {
     this.sendHeld();
-    this.sendLive((watcher, message) => watcher.write(message), this.limits.turnBytes);
+    this.sendLive((watcher, message) => watcher.write(message), false);
     for (const watcher of this.awaitingIndex) if (watcher.progress.kind === "live") this.sendIndex(watcher);
     this.awaitingIndex.clear();
     for (const watcher of this.waiting) {
@@ -100,17 +101,17 @@ export class WatchHub {
     for (const { watcher, message } of held) if (watcher.progress.kind !== "ended") watcher.write(message);
   }
 
-  private sendLive(write: (watcher: Watcher, message: Uint8Array | string) => void, largeBytes: number): void {
+  private sendLive(write: (watcher: Watcher, message: Uint8Array | string) => void, isHeld: boolean): void {
     const extent = extentOf(this.parts);
     const { history } = this.parts;
     sendLive(history, this.groups, this.published, extent, {
       limits: this.limits,
-      largeBytes,
+      largeBytes: isHeld ? Number.POSITIVE_INFINITY : this.limits.turnBytes,
       write: (watcher, message) => {
         write(watcher, message);
         if (watcher.request.withIndex) this.awaitingIndex.add(watcher);
       },
-      isFull: (watcher) => this.heldBytes > this.limits.turnBytes || this.isFull(watcher),
+      isFull: (watcher, bytes) => (isHeld && this.heldBytes + bytes > this.limits.turnBytes) || this.isFull(watcher),
       fallBehind: (watcher, position, isDeferred) => this.fallBehind(watcher, position, isDeferred),
     });
     this.published = extent;

@@ -137,21 +137,27 @@ describe("compaction", () => {
     expect(reader.lines).toEqual(["created 6", "delete b@5 (1)", "put a=3@6 (2)"]);
   });
 
-  test("in the same batch as large events keeps only some of them, and the rest follows from the history", () => {
-    const limits = { maxPendingBytes: 2000, messageBytes: 500, turnBytes: 2000 };
-    const store = new TestStore({ index: tinyIndex, watch: limits });
-    write(store, "a=1", "a=2", "a=3");
-    const reader = new Reader(false).begin(store.machine, watchOf("", "\0"));
-    const puts = Array.from({ length: 50 }, (_, at) => txn([put(`k${at}`, "x".repeat(1000))]));
-    const bodies = [...puts, { kind: "compact" as const, revision: 4 }];
-    store.apply(bodies.map((body) => ({ command: { body, idempotency: null }, timeMs: 1 })));
-    expect(reader.pendingBytes).toBeLessThan(4000);
-    for (let nowMs = 1; nowMs <= puts.length; nowMs += 1) {
-      reader.take();
-      reader.tick(nowMs);
-    }
-    expect(reader.events).toHaveLength(puts.length);
-  });
+  test.each([
+    [4, 1_000_000],
+    [5, 2000],
+  ])(
+    "to %i in the same batch as large events keeps few of them, and the rest follows from the history",
+    (revision, turnBytes) => {
+      const limits = { maxPendingBytes: 2000, messageBytes: 500, turnBytes };
+      const store = new TestStore({ index: tinyIndex, watch: limits });
+      write(store, "a=1", "a=2", "a=3");
+      const reader = new Reader(false).begin(store.machine, watchOf("", "\0"));
+      const puts = Array.from({ length: 50 }, (_, at) => txn([put(`k${at}`, "x".repeat(1000))]));
+      const bodies = [...puts, { kind: "compact" as const, revision }];
+      store.apply(bodies.map((body) => ({ command: { body, idempotency: null }, timeMs: 1 })));
+      expect(reader.pendingBytes).toBeLessThan(4000);
+      for (let nowMs = 1; nowMs <= puts.length; nowMs += 1) {
+        reader.take();
+        reader.tick(nowMs);
+      }
+      expect(reader.events).toHaveLength(puts.length);
+    },
+  );
 
   test("in the same batch as the events loses none of them for live watches", () => {
     const store = new TestStore({ index: tinyIndex });
