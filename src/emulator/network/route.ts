@@ -99,6 +99,9 @@ function delaySocket(far: WebSocket, back: Route, forth: Route): WebSocket {
 /** These codes only report how a socket has ended, and cannot be sent. */
 const unsendableCodes: ReadonlySet<number> = new Set([1005, 1006]);
 
+const maxHeapLength = 16 * 1024;
+const decoder = new TextDecoder("utf-8", { fatal: false, ignoreBOM: true });
+
 function relay(from: WebSocket, to: WebSocket, route: Route): void {
   // These messages share the heap of the Worker, so they wait without promises of their own.
   const queue: { readonly arrivalMs: number; readonly deliver: () => void }[] = [];
@@ -117,7 +120,10 @@ function relay(from: WebSocket, to: WebSocket, route: Route): void {
   };
   from.binaryType = "arraybuffer";
   from.addEventListener("message", ({ data }: { data: string | ArrayBuffer }) => {
-    pass(typeof data === "string" ? data.length : data.byteLength, () => to.send(data));
+    const length = typeof data === "string" ? data.length : data.byteLength;
+    // A real network keeps a long text outside the heap.
+    const kept = typeof data === "string" && length > maxHeapLength ? new TextEncoder().encode(data) : data;
+    pass(length, () => to.send(kept instanceof Uint8Array ? decoder.decode(kept) : kept));
   });
   from.addEventListener("close", ({ code, reason }) => {
     pass(0, () => to.close(unsendableCodes.has(code) ? 1001 : code, reason));
