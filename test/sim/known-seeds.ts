@@ -74,7 +74,7 @@ export const knownSeeds: Readonly<Record<string, number>> = {
   "a watch loses the changes of a turn that compacts the history": 28,
   "a watch follows the state machine that a snapshot has replaced": 28,
   "a watch receives changes before they are stored": 11,
-  "a request travels in the response to a call and reaches a replaced instance": 31823,
+  "a request travels in the response to a call and reaches a replaced instance": 38,
   "a quiescent node serves watches without confirming that it is up to date": 207,
   "a quiescent group does not contact a learner that waits for its promotion": 452,
   "the only voter bootstraps its group again after it lost its storage": 3,
