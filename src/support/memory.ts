@@ -84,6 +84,8 @@ const maxParts = {
   backlogs: 0.3,
   /** Messages of streams that a node has sent, and that the Worker or the client has not read. */
   unread: 0.5,
+  /** Messages of watches whose changes a compaction deletes before they are sent. They never wait: the watch falls behind. */
+  heldEvents: 0.15,
   /** Recent messages of WebSockets whose clients can't prove that they read. */
   paced: 0.3,
   /** Entries that leaders have in flight. They never wait: each leader sends fewer at a time. */

@@ -2,6 +2,7 @@
 
 import type { WatchRequest } from "../model.ts";
 import type { Change, History } from "../store/history.ts";
+import { exists } from "../store/key-state.ts";
 import type { KeyRange, KeyText } from "../store/key-text.ts";
 import { eventMessages, isWanted } from "./events.ts";
 import { encodeMessage } from "./messages.ts";
@@ -21,7 +22,8 @@ export interface WatcherGroup {
 export class WatcherGroups {
   private readonly all = new Map<string, WatcherGroup>();
   private readonly ofKeys = new Map<KeyText, Set<WatcherGroup>>();
-  private readonly ofRanges = new RangeTree<WatcherGroup>();
+  /** Apart, because a range that is found in vain counts towards no budget. */
+  private readonly ofRanges = { puts: new RangeTree<WatcherGroup>(), deletes: new RangeTree<WatcherGroup>() };
 
   get isEmpty(): boolean {
     return this.all.size === 0;
@@ -38,7 +40,7 @@ export class WatcherGroups {
     const group = this.all.get(name);
     if (group?.watchers.delete(watcher) !== true || group.watchers.size > 0) return;
     this.all.delete(name);
-    if (group.request.rangeEnd !== null) this.ofRanges.delete(group);
+    if (group.request.rangeEnd !== null) for (const tree of Object.values(this.ofRanges)) tree.delete(group);
     else {
       const ofKey = this.ofKeys.get(group.range.from);
       ofKey?.delete(group);
@@ -46,10 +48,11 @@ export class WatcherGroups {
     }
   }
 
-  /** Calls `found` for each group that wants changes of this key. */
-  match(key: KeyText, found: (group: WatcherGroup) => void): void {
-    for (const group of this.ofKeys.get(key) ?? []) found(group);
-    this.ofRanges.match(key, found);
+  /** Calls `found` for each group that wants this change. */
+  match(change: Change, found: (group: WatcherGroup) => void): void {
+    const { key } = change.state;
+    for (const group of this.ofKeys.get(key) ?? []) if (isWanted(change, group.request)) found(group);
+    this.ofRanges[exists(change.state) ? "puts" : "deletes"].match(key, found);
   }
 
   watchers(): Watcher[] {
@@ -59,8 +62,10 @@ export class WatcherGroups {
   private add(name: string, { request, range }: Watcher): WatcherGroup {
     const group: WatcherGroup = { request, range, watchers: new Set() };
     this.all.set(name, group);
-    if (request.rangeEnd !== null) this.ofRanges.add(group);
-    else {
+    if (request.rangeEnd !== null) {
+      if (!request.noPut) this.ofRanges.puts.add(group);
+      if (!request.noDelete) this.ofRanges.deletes.add(group);
+    } else {
       const ofKey = this.ofKeys.get(range.from);
       if (ofKey === undefined) this.ofKeys.set(range.from, new Set([group]));
       else ofKey.add(group);
@@ -146,14 +151,13 @@ function changesByGroup(
   const matching = new Map<WatcherGroup, Change[]>();
   let events = 0;
   const add = (group: WatcherGroup, change: Change): void => {
-    if (!isWanted(change, group.request)) return;
     const known = matching.get(group);
     if (known === undefined) matching.set(group, [change]);
     else known.push(change);
     events += 1;
   };
   for (const change of changes) {
-    groups.match(change.state.key, (group) => add(group, change));
+    groups.match(change, (group) => add(group, change));
     if (events <= maxEvents) continue;
     // At most half of them stay, so this is rarely repeated.
     const maxEach = maxEvents / 2 / matching.size;

@@ -4,6 +4,7 @@ import type { Sink, Subscription } from "../../state-machine.ts";
 import type { StoreParts } from "../store/store-parts.ts";
 import { ReadyWatches } from "./ready-watches.ts";
 import { sendBacklog, SendBudget, sendLive, WatcherGroups } from "./delivery.ts";
+import { HeldMessages } from "./held-messages.ts";
 import { encodeMessage } from "./messages.ts";
 import { type Extent, type HistoryPosition, positionOf } from "./history-position.ts";
 import { decodeWatchStart, encodeResumption } from "../watch-codec.ts";
@@ -37,10 +38,7 @@ export class WatchHub {
   private readonly waiting = new Set<Watcher>();
   /** The part of the history that live watches have received. */
   private published: Extent;
-  /** Messages about changes that are not stored yet. */
-  private held: { readonly watcher: Watcher; readonly message: Uint8Array | string }[] = [];
-  /** Their length. No sink counts it, so a watch counts as full if its message would exceed `turnBytes`. */
-  private heldBytes = 0;
+  private readonly held: HeldMessages;
   /** Watches `withIndex` that have events since the last publication. */
   private readonly awaitingIndex = new Set<Watcher>();
   private totalPendingBytes = 0;
@@ -50,6 +48,7 @@ export class WatchHub {
     this.parts = parts;
     this.limits = limits;
     this.published = extentOf(parts);
+    this.held = new HeldMessages(limits.turnBytes);
   }
 
   subscribe(bytes: Uint8Array, sink: Sink): Subscription {
@@ -76,14 +75,11 @@ export class WatchHub {
   /** Called before history is deleted. Keeps the messages for live watches if it may have changes that they have not received. */
   hold(): void {
     if (this.parts.meta.compactRevision <= this.published.revision) return;
-    this.sendLive((watcher, message) => {
-      this.held.push({ watcher, message });
-      this.heldBytes += message.length;
-    }, true);
+    this.sendLive((watcher, message) => this.held.add(watcher, message), true);
   }
 
   publish(): void {
-    this.sendHeld();
+    this.held.send();
     this.sendLive((watcher, message) => watcher.write(message), false);
     for (const watcher of this.awaitingIndex) if (watcher.progress.kind === "live") this.sendIndex(watcher);
     this.awaitingIndex.clear();
@@ -93,12 +89,6 @@ export class WatchHub {
       this.continueAt(watcher, progress.revision, progress.rows);
     }
     this.catchUpAll();
-  }
-
-  private sendHeld(): void {
-    const { held } = this;
-    [this.held, this.heldBytes] = [[], 0];
-    for (const { watcher, message } of held) if (watcher.progress.kind !== "ended") watcher.write(message);
   }
 
   private sendLive(write: (watcher: Watcher, message: Uint8Array | string) => void, isHeld: boolean): void {
@@ -111,7 +101,7 @@ export class WatchHub {
         write(watcher, message);
         if (watcher.request.withIndex) this.awaitingIndex.add(watcher);
       },
-      isFull: (watcher, bytes) => (isHeld && this.heldBytes + bytes > this.limits.turnBytes) || this.isFull(watcher),
+      isFull: (watcher, bytes) => (isHeld && !this.held.fits(bytes)) || this.isFull(watcher),
       fallBehind: (watcher, position, isDeferred) => this.fallBehind(watcher, position, isDeferred),
     });
     this.published = extent;
@@ -233,7 +223,7 @@ export class WatchHub {
 
   /** Continues as many of these watches as one budget allows. */
   private catchUpReady(watchers: Iterable<Watcher>): void {
-    this.sendHeld();
+    this.held.send();
     const budget = this.newBudget();
     for (const watcher of watchers) {
       this.catchUp(watcher, budget);
@@ -306,7 +296,7 @@ export class WatchHub {
   }
 
   private resumption(watcher: Watcher): Uint8Array {
-    this.sendHeld();
+    this.held.send();
     const { revision, rows } = this.nextOf(watcher);
     return encodeResumption({ ...watcher.request, startRevision: revision }, rows);
   }

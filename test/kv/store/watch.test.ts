@@ -3,6 +3,7 @@
 import { describe, expect, test } from "vitest";
 import type { WatchRequest } from "../../../src/kv/model.ts";
 import { defaultWatchLimits } from "../../../src/kv/watch/watch-limits.ts";
+import { useBudget } from "../../support/use-budget.ts";
 import { TestStore, tinyIndex } from "./harness.ts";
 import { bytes, put, remove, txn, watchOf } from "./requests.ts";
 import { Reader } from "./watching.ts";
@@ -158,6 +159,22 @@ describe("compaction", () => {
       expect(reader.events).toHaveLength(puts.length);
     },
   );
+
+  test.each([
+    [0, "x".repeat(50_000), 2],
+    [12 * 1024 * 1024, "x".repeat(50_000), 0],
+    [12 * 1024 * 1024, "x", 2],
+  ])("keeps long events only while other nodes, with %i bytes, leave memory for them (%#)", (taken, value, events) => {
+    const budget = useBudget();
+    budget.share("heldEvents").hold(taken);
+    const store = new TestStore({ index: tinyIndex });
+    const reader = watching(store, "a");
+    const bodies = [txn([put("a", value)]), txn([put("a", value)]), { kind: "compact" as const, revision: 3 }];
+    store.apply(bodies.map((body) => ({ command: { body, idempotency: null }, timeMs: 1 })));
+    expect(reader.events).toHaveLength(events);
+    expect(reader.last).toMatchObject(events === 0 ? { reason: "compacted" } : { type: "events" });
+    expect(budget.usedBytes("heldEvents")).toBe(taken);
+  });
 
   test("in the same batch as the events loses none of them for live watches", () => {
     const store = new TestStore({ index: tinyIndex });
