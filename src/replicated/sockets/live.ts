@@ -41,6 +41,8 @@ const maxHurried = 8;
 const maxKeptChars = 32 * 1024;
 /** Frames are joined up to this length. */
 const maxJoinedChars = 32 * 1024;
+/** After reading the connections of so many topics, an event sends no further client its state again. */
+const maxEventTopics = 4096;
 
 export class Live {
   readonly presence: PresentConnections;
@@ -212,8 +214,13 @@ export class Live {
   /** Sends the state, unless the client goes on from one that it has. */
   private begin(viewer: Viewer): void {
     const { after } = viewer.request;
-    if (this.canContinue(viewer.request)) viewer.position = after ?? 0;
+    const isDeferred = after !== null && this.defersState(viewer) && after < this.messages.last;
+    if (isDeferred || this.canContinue(viewer.request)) viewer.position = after ?? 0;
     else this.sendState(viewer, after !== null);
+  }
+
+  private defersState({ sink }: Viewer): boolean {
+    return sink.onRoom !== undefined && this.connected.size >= maxEventTopics;
   }
 
   private canContinue({ after }: LiveRequest): boolean {
@@ -263,6 +270,7 @@ export class Live {
 
   /** Messages were deleted while the connection was full. */
   private sendStateAgain(viewer: Viewer): void {
+    if (this.defersState(viewer)) return;
     try {
       this.sendState(viewer, true);
     } catch (error) {

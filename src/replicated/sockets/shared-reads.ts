@@ -9,6 +9,11 @@ export class SharedReads {
     this.read = read;
   }
 
+  /** How many different reads this event has made. */
+  get size(): number {
+    return this.outcomes.size;
+  }
+
   /**
    * Throws what the read has thrown.
    *

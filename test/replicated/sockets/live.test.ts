@@ -284,3 +284,18 @@ test("a client of a crowd that is behind catches up in one event of its own", ()
   reader?.read();
   expect(reader?.lines).toEqual([1, 64, 236]);
 });
+
+test.each(["stay", "return"])("clients with many topics that %s over a gap get their states in turns", async (way) => {
+  const node = newNode();
+  const topicsOf = (client: number) => Array.from({ length: 1500 }, (_, at) => `${client}/${at}`);
+  const openAll = () => Array.from({ length: 8 }, (_, at) => open(node, { topics: topicsOf(at), after: 0 }).reader);
+  const readers = way === "stay" ? openAll() : [];
+  post(node, 1100);
+  if (way === "return") readers.push(...openAll());
+  expect(readers.filter(({ frames }) => frames.length > 0)).toHaveLength(3);
+  for (const reader of readers) {
+    await Promise.resolve();
+    reader.read();
+    expect(reader.frames).toMatchObject([{ type: "state", missed: true, state: 1100 }]);
+  }
+});
