@@ -406,12 +406,17 @@ const maxCallTimeoutMs = 10_000;
 class NodeTables {
   private readonly storage: DurableObjectStorage;
   private tables: Tables | null = null;
-  /** The last epoch of this object's group that was deleted here, or null. An object with a node has none. */
-  deletedEpoch: number | null;
+  private deleted: { readonly epoch: number | null } | undefined;
 
+  /** Reads nothing: if the constructor of an object throws, the message of a WebSocket is lost, and no handler can close it. */
   constructor(storage: DurableObjectStorage) {
     this.storage = storage;
-    this.deletedEpoch = (this.readView("raft_state", "deleted_epoch") ?? null) as number | null;
+  }
+
+  /** The last epoch of this object's group that was deleted here, or null. An object with a node has none. */
+  get deletedEpoch(): number | null {
+    this.deleted ??= { epoch: (this.readView("raft_state", "deleted_epoch") ?? null) as number | null };
+    return this.deleted.epoch;
   }
 
   /** Creates missing tables. An object without a node needs none. */
@@ -464,7 +469,7 @@ class NodeTables {
   async clear(): Promise<void> {
     const hint = this.firstHint();
     this.tables = null;
-    this.deletedEpoch = null;
+    this.deleted = { epoch: null };
     // No other event reaches this object until then: its input gate is closed while storage operations run.
     const deleted = this.storage.deleteAll();
     if (hint !== undefined) this.keepFirstHint(hint);
@@ -482,7 +487,7 @@ class NodeTables {
     // The platform commits both together, because no other event comes between them. The statement of a view takes no parameters.
     const columns = `${Math.trunc(epoch)} AS deleted_epoch, ${last === null ? "NULL" : literal(last)} AS last_members`;
     this.storage.sql.exec(`CREATE VIEW raft_state AS SELECT ${columns}`);
-    this.deletedEpoch = epoch;
+    this.deleted = { epoch };
     await cleared;
   }
 

@@ -136,6 +136,7 @@ export abstract class ReplicatedObject extends DurableObject<Env> {
       this.lifecycle.resume()?.node.monitoring.called(messageRequests);
     } catch (error) {
       this.commands.messageLost(socket);
+      this.subscribers.messageLost(socket);
       throw error;
     }
     await (this.commands.message(socket, message) ?? this.subscribers.message(socket, message));

@@ -18,6 +18,8 @@ class Faults {
   readonly starts = new Map<string, number>();
   /** The state machines of these objects always throw after they have written. */
   readonly broken = new Set<string>();
+  /** Objects that start while the platform refuses all their statements. */
+  readonly overQuota = new Set<string>();
   /** Every state machine throws at a command that contains this text. */
   poison: string | null = null;
   /** Replaces members of the state machines of numbers that start. */
@@ -103,6 +105,7 @@ class Faults {
     this.budgets.clear();
     this.starts.clear();
     this.broken.clear();
+    this.overQuota.clear();
     this.refusesSnapshots.clear();
     this.poison = null;
     this.members = {};

@@ -15,6 +15,7 @@ export class KeyValueNode extends ShippedNode {
   constructor(ctx: DurableObjectState, env: Env) {
     const name = ctx.id.name ?? "";
     countAlarms(ctx.storage, name);
+    if (faults.overQuota.has(name)) refuseStatements(ctx.storage, name);
     faults.starts.set(name, (faults.starts.get(name) ?? 0) + 1);
     super(ctx, { ...env, ...faults.variablesOf(name), RAFT_NODE: faultyNetwork(env.RAFT_NODE, name) });
   }
@@ -62,6 +63,14 @@ export function faultyNetwork(namespace: Env["RAFT_NODE"], from: string): Env["R
     await response.arrayBuffer();
     return await lostCall(call);
   });
+}
+
+function refuseStatements({ sql }: DurableObjectStorage, object: string): void {
+  const exec = sql.exec.bind(sql);
+  sql.exec = (query, ...bindings: unknown[]) => {
+    if (faults.overQuota.has(object)) throw new Error("the quota is used up");
+    return exec(query, ...bindings);
+  };
 }
 
 function countAlarms(storage: DurableObjectStorage, object: string): void {

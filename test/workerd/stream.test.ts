@@ -163,14 +163,15 @@ describe("a stream ends", () => {
     expect(linesOf((await second.read(1))[0])).toMatchObject([{ id: 1, increment: { value: "1" } }]);
   });
 
-  test("with 1012 when its node cannot start for a message", async () => {
+  test.each(["settings", "quota"])("with 1012 when its node cannot start for a message: %s", async (cause) => {
     const { group: nodes, client } = await group({ ...calm, idleAfterMs: 900 });
     const socket = await openStream(client);
     const { id } = await nodes.leader();
     await eventually("all nodes to be quiescent", async () => {
       return (await nodes.statuses()).every(({ quiescent }) => quiescent) ? true : null;
     });
-    faults.configure(`${nodes.name}/${id}`, { RAFT_MEMBERS: [] });
+    if (cause === "quota") faults.overQuota.add(`${nodes.name}/${id}`);
+    else faults.configure(`${nodes.name}/${id}`, { RAFT_MEMBERS: [] });
     await evictDurableObject(nodes.stub(id));
     socket.send('{"increment":{"key":"n"}}');
     expect(await socket.end()).toBe(1012);

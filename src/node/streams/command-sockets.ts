@@ -83,7 +83,11 @@ export class CommandSockets {
 
   /** Called when no node could start for a message. The client would take the next answer for that to this message. */
   messageLost(socket: WebSocket): void {
-    if (this.host.ctx.getTags(socket).includes(commandTag)) endRestarted(socket);
+    if (!this.host.ctx.getTags(socket).includes(commandTag)) return;
+    // Further messages can be under way, so no later node may resume it.
+    socket.serializeAttachment(null);
+    endRestarted(socket);
+    this.streams.get(socket)?.leave();
   }
 
   /** Called when a client has closed its end, which must be answered, or the connection has failed. */

@@ -117,6 +117,15 @@ export class Subscribers {
     return undefined;
   }
 
+  /** Called when no node could start for a message. Later ones must not pass it. */
+  messageLost(socket: WebSocket): void {
+    if (this.ctx.getTags(socket).includes(commandTag)) return;
+    this.gone(socket);
+    // No later node resumes it.
+    socket.serializeAttachment(null);
+    socket.close(closeCodes.failed, "the stream could not be resumed");
+  }
+
   /** Called when a client has closed its end, which must be answered, or the connection has failed. */
   closed(socket: WebSocket): void {
     this.sockets.get(socket)?.connection.close(closeCodes.ended, "");

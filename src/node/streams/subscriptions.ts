@@ -73,7 +73,7 @@ export class Subscriptions {
     this.saveResumptions();
   };
   /** Also after the last subscriber has left: a state machine does more than to send them messages. */
-  private readonly publishLater = (): void => this.guard(this.publish);
+  private readonly publishOutsideTurn = (): void => this.guard(this.publish);
   private readonly guard: Guard;
 
   /** @param guard runs work that is not part of a turn unless the node has stopped, and handles its exceptions as those of a turn */
@@ -128,7 +128,7 @@ export class Subscriptions {
     // Without subscribers nothing has updated this time.
     if (this.all.size === 0) this.outOfTouchSinceMs = null;
     // A new subscriber must not be notified of earlier changes.
-    this.publish();
+    this.publishOutsideTurn();
     this.pacer = connection.pacer;
     if (subscriber.begin(this.machine, request)) {
       this.all.add(subscriber);
@@ -147,7 +147,7 @@ export class Subscriptions {
     this.outdated = true;
     this.isUnpublished = true;
     // Callers receive their results first. Changes that follow soon are published together.
-    if (this.all.size > 0 && this.pacer !== undefined) this.pacer.add(this.publishLater);
+    if (this.all.size > 0 && this.pacer !== undefined) this.pacer.add(this.publishOutsideTurn);
     else this.publish();
   }
 
