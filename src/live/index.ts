@@ -170,9 +170,14 @@ export class LiveConnection {
     if (oldest === undefined || this.socket?.readyState !== 1) return;
     const last = Math.min(this.sent, oldest + maxUnanswered - 1);
     for (let id = Math.max(oldest, this.written + 1); id <= last; id += 1) {
-      this.written = id;
       const message = this.pending.get(id);
-      if (message !== undefined) this.socket.send(message.text);
+      if (message === undefined) continue;
+      // So the node notices if it has missed the message before.
+      const text = this.pending.has(this.written) ? `{"after":${this.written},${message.text.slice(1)}` : message.text;
+      // Then it waits for the answer to that one.
+      if (text.length > maxMessageLength) return;
+      this.written = id;
+      this.socket.send(text);
     }
   }
 

@@ -98,3 +98,16 @@ test("after a long sleep of its machine it repeats no message", async () => {
   expect(sockets.map(({ ids }) => ids)).toEqual([[1], []]);
   await expect(sent).rejects.toThrow("may have taken effect");
 });
+
+test("a message names the unanswered one before it, or waits for the answer if it has no space for that", () => {
+  const room = live("http://localhost");
+  const send = vi.spyOn(sockets[0]!, "send");
+  sockets[0]?.open();
+  for (const message of ["a", "b", "x".repeat(65_515), "d"]) void room.send(message);
+  expect(sockets[0]?.ids).toEqual([1, 2]);
+  for (const id of [1, 2]) {
+    sockets[0]?.dispatchEvent(new MessageEvent("message", { data: JSON.stringify({ type: "result", id }) }));
+  }
+  const texts = send.mock.calls.flat().filter((text) => text !== "ping");
+  expect(texts.map((text) => (JSON.parse(text) as { after?: number }).after)).toEqual([undefined, 1, undefined, 3]);
+});

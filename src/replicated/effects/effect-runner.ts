@@ -30,6 +30,7 @@ const maxCountedBytes = 16_000_000;
 const effectCopies = 3;
 /** Twice the longest try. The platform can end an object without running its callbacks. */
 const maxHeldMs = 60_000;
+const retryMs = 1000;
 
 export class EffectRunner {
   private readonly host: EffectHost;
@@ -43,6 +44,7 @@ export class EffectRunner {
   private readonly results = isolate.memory().share("effectResults");
   /** Counts how often results were lost. */
   private losses = 0;
+  private retry: ReturnType<typeof setTimeout> | null = null;
 
   constructor(host: EffectHost) {
     this.host = host;
@@ -52,7 +54,7 @@ export class EffectRunner {
   check(queue = this.queue): void {
     this.queue = queue;
     if (queue === null || !this.host.leads()) return;
-    for (const target of queue.targets()) {
+    for (const target of this.read(() => queue.targets()) ?? []) {
       if (this.busy.size >= this.host.maxTargets()) return;
       if (!this.busy.has(target)) this.proceed(target);
     }
@@ -61,7 +63,7 @@ export class EffectRunner {
   /** The next effect for a target begins when the one before has worked, and not only when the log says so. */
   private proceed(target: string, share = isolate.memory().share("effects")): void {
     const mayBegin = this.host.leads() && !this.isFull;
-    const next = mayBegin ? this.queue?.next(target, this.made.get(target) ?? 0) : null;
+    const next = mayBegin ? this.read(() => this.queue?.next(target, this.made.get(target) ?? 0)) : null;
     if (!next) {
       share.release();
       this.busy.delete(target);
@@ -82,6 +84,19 @@ export class EffectRunner {
       else this.busy.delete(target);
       if (!this.busy.has(target)) this.check();
     });
+  }
+
+  /** Returns null if the platform refuses the read. Outside of a turn that does not end the instance, so it checks again later. */
+  private read<Result>(work: () => Result): Result | null {
+    try {
+      return work();
+    } catch {
+      this.retry ??= setTimeout(() => {
+        this.retry = null;
+        this.check();
+      }, retryMs);
+      return null;
+    }
   }
 
   /** The effect stays in its table meanwhile. */

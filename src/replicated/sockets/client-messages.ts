@@ -36,6 +36,8 @@ const overheadLength = 1024;
 
 interface ClientMessage {
   readonly id: number;
+  /** The id of the message before it on its connection, if the client had no answer to that. Earlier clients never send it. */
+  readonly after: number | undefined;
   /** JSON. Parsed, it can take twenty times the memory. */
   readonly text: string;
   readonly sinceMs: number;
@@ -49,6 +51,8 @@ interface Inbox {
   done: Promise<void> | null;
   /** Whether a call has failed, or a message has found no memory. What comes later must not pass it: the client sends everything again. */
   hasFailed: boolean;
+  /** The id of the last accepted message. */
+  lastId?: number;
   /** What the client is told after the answers to the accepted messages. Without these it would send as many again. */
   refusal?: string;
 }
@@ -92,8 +96,11 @@ export class ClientCalls {
       live.end(viewer);
       return Promise.resolve();
     }
+    // A connection outlives a message whose object has failed to start.
+    const hasGap = read.after !== undefined && read.after !== inbox.lastId;
     // The results of a client that does not read stay awaited.
-    if (viewer.awaited.size > maxOpenMessages || isolate.memory().load("arguments") >= maxLoadFor(inbox, read)) {
+    const isFull = viewer.awaited.size > maxOpenMessages;
+    if (hasGap || isFull || isolate.memory().load("arguments") >= maxLoadFor(inbox, read)) {
       inbox.hasFailed = true;
       if (inbox.done === null) live.end(viewer);
       return Promise.resolve();
@@ -104,17 +111,27 @@ export class ClientCalls {
       return Promise.resolve();
     }
     inbox.waiting.push(read);
+    inbox.lastId = read.id;
     this.count(inbox, read.text.length + overheadLength);
-    const { key } = viewer.request;
-    this.busy.set(key, live);
-    inbox.done ??= this.empty(inbox, live, viewer).finally(() => {
+    this.busy.set(viewer.request.key, live);
+    inbox.done ??= this.serve(inbox, live, viewer);
+    return inbox.done;
+  }
+
+  private async serve(inbox: Inbox, live: Live, viewer: Viewer): Promise<void> {
+    try {
+      await this.empty(inbox, live, viewer);
+    } catch (error) {
+      // The platform can refuse even a read, and later allow the next one.
+      inbox.hasFailed = true;
+      throw error;
+    } finally {
       inbox.done = null;
-      this.busy.delete(key);
+      this.busy.delete(viewer.request.key);
       this.count(inbox, -inbox.length);
       if (inbox.refusal !== undefined) live.refuse(viewer, inbox.refusal);
       else if (inbox.hasFailed) live.end(viewer);
-    });
-    return inbox.done;
+    }
   }
 
   /** While some calls are made, further messages gather for the next ones. */
@@ -193,8 +210,10 @@ function sizeOfBatch(waiting: readonly ClientMessage[]): number {
 
 function readMessage(text: string): ClientMessage | undefined {
   try {
-    const { id } = JSON.parse(text) as { readonly id?: unknown };
-    return typeof id === "number" ? { id, text, sinceMs: Date.now() } : undefined;
+    const { id, after } = JSON.parse(text) as { readonly id?: unknown; readonly after?: unknown };
+    return typeof id === "number"
+      ? { id, after: typeof after === "number" ? after : undefined, text, sinceMs: Date.now() }
+      : undefined;
   } catch {
     return undefined;
   }

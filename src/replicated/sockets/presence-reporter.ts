@@ -62,7 +62,10 @@ export class PresenceReporter {
       // An earlier look was scheduled in the meantime.
       if (this.nextMs !== atMs) return;
       this.nextMs = Number.POSITIVE_INFINITY;
-      void this.check();
+      this.check().catch(() => {
+        // The platform has refused a read. Connections that have ended leave without a report, too.
+        if (this.attended?.present().length !== 0) this.checkAfter(retryMs);
+      });
     }, afterMs);
   }
 

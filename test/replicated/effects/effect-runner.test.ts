@@ -1,6 +1,6 @@
 /** Tests the order in which a leader makes effects, and what it reports. */
 
-import { beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { EffectRunner } from "../../../src/replicated/effects/effect-runner.ts";
 import type { Attempt, DueEffect, EffectQueue } from "../../../src/replicated/effects/effects.ts";
 import { isolate, memoryLimitBytes } from "../../../src/support/memory.ts";
@@ -175,4 +175,20 @@ test("while results fill the memory, the next effect waits until a large result 
   world.store();
   expect(world.called).toEqual([2]);
   expect(isolate.memory().usedBytes("effectResults")).toBe(memoryLimitBytes);
+});
+
+test("effects go on after the platform has refused reads", () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  world.add("a", 1, 2);
+  const reads = (["next", "targets"] as const).map((name) =>
+    vi.spyOn(world, name).mockImplementation(() => {
+      throw new Error("quota");
+    }),
+  );
+  world.answer();
+  expect([world.store(), world.called]).toEqual([[1], []]);
+  for (const read of reads) read.mockRestore();
+  vi.advanceTimersByTime(1000);
+  expect(world.called).toEqual([2]);
 });

@@ -158,3 +158,29 @@ test("a message that has waited for minutes is not called", async () => {
   await Promise.all([1, 2].map((id) => calls.receive(live, viewer, JSON.stringify({ id, message: id }))));
   expect(events).toEqual([1, "end"]);
 });
+
+function connection() {
+  const called: unknown[] = [];
+  const calls = new ClientCalls({ callAll: async (made) => made.map(({ args }) => called.push(args[1]) > 0) });
+  const live = { await: vi.fn<() => void>(), end: () => called.push("end") };
+  const viewer = new Viewer(request, { pendingBytes: 0, write: () => {}, end: () => {} });
+  const send = (id: number, after?: number) =>
+    calls.receive(live as unknown as Live, viewer, JSON.stringify({ id, after, message: id }));
+  return { called, live, send };
+}
+
+test("no message passes one for which the platform has refused a read", async () => {
+  const { called, live, send } = connection();
+  live.await.mockImplementationOnce(() => {
+    throw new Error("quota");
+  });
+  await expect(send(1)).rejects.toThrow("quota");
+  await send(2);
+  expect(called).toEqual(["end"]);
+});
+
+test("no message passes one that has never arrived", async () => {
+  const [first, later] = [connection(), connection()];
+  await Promise.all([first.send(2, 1), later.send(1), later.send(3, 1), later.send(5, 4), later.send(6, 5)]);
+  expect([first.called, later.called]).toEqual([["end"], [1, 3, "end"]]);
+});

@@ -1,6 +1,6 @@
 /** Tests when a node reports its connections. */
 
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { ByteReader } from "../../../src/bytes/records.ts";
 import { PresenceReporter, type Attended } from "../../../src/replicated/sockets/presence-reporter.ts";
 import type { LiveRequest } from "../../../src/replicated/sockets/live-request.ts";
@@ -99,4 +99,14 @@ test("a report that may have failed is repeated", async () => {
   await node.pass(1000);
   expect(node.reports).toHaveLength(4);
   expect(node.presence.in("room")).toHaveLength(1);
+});
+
+test("a node reports again after the platform has refused a read", async () => {
+  const node = new TestNode();
+  vi.spyOn(node.presence, "of").mockImplementationOnce(() => {
+    throw new Error("quota");
+  });
+  node.connect("a");
+  await node.pass(2000);
+  expect(node.presence.in("room")).toEqual([{ id: "a", data: null }]);
 });
