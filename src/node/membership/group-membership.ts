@@ -145,8 +145,8 @@ export class GroupMembership {
     const known = this.storageOf(id);
     if (known !== null) return known === storageId;
     if (isMember(this.configuration, id)) {
-      this.seen.set(id, storageId);
       this.storage.savePeer(id, storageId);
+      this.seen.set(id, storageId);
     }
     return true;
   }
@@ -165,15 +165,15 @@ export class GroupMembership {
    */
   askedAgain({ appliedIndex }: JoinRequest): void {
     if (appliedIndex <= Math.max(this.absentIndex, 0)) return;
-    this.absentIndex = appliedIndex;
     this.storage.saveAbsentIndex(appliedIndex);
+    this.absentIndex = appliedIndex;
   }
 
   /** Ends the membership for good. The first retirement counts; later ones are ignored. */
   retire(retirement: Retirement): void {
     if (this.retirement !== null) return;
-    this.retirement = retirement;
     this.storage.saveRetirement(retirement);
+    this.retirement = retirement;
     this.host.onRetired(retirement);
   }
 

@@ -105,7 +105,7 @@ export class PeerCalls {
 
   /** Sends messages to a peer, and returns its replies. Never throws. */
   async call(to: NodeId, messages: readonly Message[]): Promise<CallAnswer> {
-    const body = encodeFrame(this.frame(to, messages));
+    const body = (): BodyInit => encodeFrame(this.frame(to, messages));
     return await this.exchange(to, internalPath.raft, body, (answer) => {
       const frame = this.accept(decode(answer, decodeFrame), to);
       return { result: "ok", messages: frame.messages };
@@ -124,7 +124,7 @@ export class PeerCalls {
 
   /** Sends a page of a snapshot to a peer, and returns its answer. Never throws. */
   async sendPart(to: NodeId, part: SnapshotPage): Promise<PartOutcome> {
-    const body = encodeSnapshotPage(this.frame(to, [part.message]), part);
+    const body = (): BodyInit => encodeSnapshotPage(this.frame(to, [part.message]), part);
     return await this.exchange(to, internalPath.snapshot, body, (bytes) => {
       const { frame, answer } = decode(bytes, decodePageAnswer);
       this.accept(frame, to);
@@ -216,15 +216,16 @@ export class PeerCalls {
     this.sizes.failed(peer, Date.now());
   }
 
+  /** @param request can throw, because the first frame of an instance needs a write */
   private async exchange<Answer extends CallAnswer | PartOutcome>(
     to: NodeId,
     path: string,
-    request: BodyInit,
+    request: () => BodyInit,
     read: (answer: Uint8Array) => Answer,
   ): Promise<Answer | CallFailure> {
     let answered: { readonly answer: Answer; readonly headers: Headers };
     try {
-      const { status, by, headers, body } = await this.post(to, path, request);
+      const { status, by, headers, body } = await this.post(to, path, request());
       if (this.ended) return stopped;
       // A local cluster responds for an object that it can't find, and so may any proxy.
       if (by !== to) return { result: "unreachable", detail: `HTTP ${status}` };
@@ -234,15 +235,15 @@ export class PeerCalls {
         return this.refused(refusal);
       }
       answered = { answer: read(body), headers };
+      // Only now is the response known to come from a member. This note needs a write, which the platform can refuse.
+      this.notes?.choice.heard(headers.get(internalHeader.choice));
     } catch (error) {
       if (error instanceof FrameRefusedError) return { result: "malformed", detail: error.message };
       const result = error instanceof CallTimeoutError ? "timeout" : "unreachable";
       const isOverloaded = error instanceof Error && "overloaded" in error && error.overloaded === true;
       return { result, detail: messageOf(error), ...(isOverloaded && { isOverloaded }) };
     }
-    // Only now is the response known to come from a member.
     this.notes?.observeClock(answered.headers.get(internalHeader.clock));
-    this.notes?.choice.heard(answered.headers.get(internalHeader.choice));
     this.notes?.heard(to, answered.headers.get(internalHeader.note));
     if (answered.headers.has(internalHeader.missed)) this.notes?.missed(to);
     return answered.answer;

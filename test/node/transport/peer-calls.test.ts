@@ -288,3 +288,11 @@ describe("a frame that arrives", () => {
     expect(() => calls.read(bytes)).toThrow(reason);
   });
 });
+
+test("a call fails without throwing if the write before its frame is refused", async () => {
+  const calls = callsOf(nodeOf("n1"));
+  calls.beforeFrame = () => {
+    throw new Error("quota");
+  };
+  expect([await calls.call("n2", []), requests]).toEqual([{ result: "unreachable", detail: "quota" }, []]);
+});
