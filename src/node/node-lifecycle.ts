@@ -311,7 +311,8 @@ export class NodeLifecycle {
       version: versionOf(env.RAFT_VERSION),
       notifyMonitor: () => notifyMonitor(this.limitedEnv, stored.identity.group),
       abort: (reason, entry) => {
-        crashes.record(name, reason, Date.now(), entry);
+        // Work that was already queued can fail after it, which is no further crash.
+        if (!this.hasEnded) crashes.record(name, reason, Date.now(), entry);
         this.hasEnded = true;
         ctx.abort(reason);
       },

@@ -361,7 +361,7 @@ export class ClassMachine implements StateMachine {
   /** Returns null for a method that awaits, which only a command can run. */
   private read(method: string, args: readonly unknown[]): Uint8Array | null {
     try {
-      const result = this.runner.now(this.methods.read(method, args, this.state.now()));
+      const result = this.runner.now(this.methods.query(method, args, this.state.now()));
       this.make(this.methods.deferred);
       return result;
     } catch (error) {

@@ -105,6 +105,14 @@ export class Methods {
     );
   }
 
+  /** The same outside the log. Throws if the storage has failed, whatever the method has made of that. */
+  *query(method: string, args: readonly unknown[], moment: Moment): Steps<Uint8Array> {
+    this.host.sql.forget();
+    const result = yield* this.read(method, args, moment);
+    this.host.sql.throwIfAny();
+    return result;
+  }
+
   /** Returns the encoded result, or the error of a method that threw and therefore has no effect. */
   *run(
     method: string,

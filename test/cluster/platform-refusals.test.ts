@@ -2,6 +2,8 @@
 
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { errors, platformError } from "../../src/emulator/network/rules.ts";
+import { refuse } from "../../src/node/calls/answers.ts";
+import { failedRead } from "../../src/node/refusals.ts";
 import { recoveryConfirmation } from "../../src/protocol/membership.ts";
 import { TestClient } from "../api/client.ts";
 
@@ -90,4 +92,14 @@ test("any other error is logged once, and its text reaches no client", async () 
   refuseAll(client, () => new Error(`internal error; reference = r${(count += 1)}`));
   expect(JSON.stringify(await errorOf(client.get("/v1/kv/a?timeout=100ms")))).not.toMatch(/reference|platform/);
   expect(logged).toEqual([expect.stringContaining('"reason":"internal error; reference = r1","platform":null')]);
+});
+
+test("a quota that meets a read inside its node is named too", async () => {
+  const client = new TestClient();
+  await client.put("/v1/kv/a", "1");
+  client.group.faults.set("n1", (_, proceed) => {
+    const { body, status } = refuse(failedRead(platformError("quota")), null);
+    return new Response(body, { status, headers: proceed().headers });
+  });
+  expect(await errorOf(client.get("/v1/kv/a"))).toMatchObject({ status: 503, code: "unavailable", platform: "quota" });
 });

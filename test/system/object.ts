@@ -1,6 +1,6 @@
 /** A Durable Object with its storage, its alarm, and one instance after another. */
 
-import { limits } from "../../src/emulator/network/rules.ts";
+import { limits, platformError } from "../../src/emulator/network/rules.ts";
 import type { Env } from "../../src/env.ts";
 import { KeyValueNode } from "../../src/kv-node.ts";
 import type { Node } from "../../src/node/node.ts";
@@ -56,8 +56,11 @@ class Instance implements Server {
   async receive(socket: ObjectSocket, message: string | ArrayBuffer): Promise<void> {
     const answering = (): void => undefined;
     this.onEnd.add(answering);
-    await this.object.webSocketMessage(socket as unknown as WebSocket, message);
-    this.onEnd.delete(answering);
+    try {
+      await this.object.webSocketMessage(socket as unknown as WebSocket, message);
+    } finally {
+      this.onEnd.delete(answering);
+    }
   }
 
   closed(socket: ObjectSocket): void {
@@ -77,6 +80,8 @@ export class StoredObject implements Callee {
   readonly name: string;
   /** Whether all calls fail. */
   isDown = false;
+  /** Whether the platform refuses all statements. */
+  isOverQuota = false;
   /** The delay of alarms. */
   alarmLagMs = 0;
   /** How far the clock of the next instances is ahead. */
@@ -215,7 +220,10 @@ export class StoredObject implements Callee {
         sql: inheriting({
           databaseSize: 0,
           exec: <Row extends SqlRow>(text: string, ...values: (SqlValue | Uint8Array)[]) =>
-            held(() => this.sql.exec<Row>(text, ...values)),
+            held(() => {
+              if (this.isOverQuota) throw platformError("quota");
+              return this.sql.exec<Row>(text, ...values);
+            }),
         }),
         setAlarm: (atMs: number) => Promise.resolve(held(() => this.setAlarm(atMs - epochMs - instance.actor.skewMs))),
         transactionSync: <Result>(body: () => Result) => held(() => this.sql.transaction(body)),
@@ -224,8 +232,8 @@ export class StoredObject implements Callee {
         deleteAll: () => Promise.resolve(held(() => this.forget())),
       }),
       abort: (reason: string) => {
-        // A replicated class restarts on purpose after a deletion.
-        if (reason.includes("needs a new instance")) {
+        // A replicated class restarts on purpose after a deletion, and any node after a refused turn.
+        if (reason.includes("needs a new instance") || this.isOverQuota) {
           if (this.instance === instance) this.crash();
           throw new PlatformError(reason);
         }

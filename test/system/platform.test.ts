@@ -1,9 +1,10 @@
 /** Tests the whole product under the rules of Cloudflare's network, and those rules themselves. */
 
 import { expect, test } from "vitest";
+import { Random } from "../sim/random.ts";
 import { Invocation } from "./invocation.ts";
-import { parsePlot } from "./plot.ts";
-import { run } from "./run.ts";
+import { parsePlot, withQuotas } from "./plot.ts";
+import { drawPlotOf, run } from "./run.ts";
 import { Timeline } from "./timeline.ts";
 
 /** `platform-mutants.ts` shows that these stories can fail. Seed 15 has the jump before the commit. */
@@ -62,4 +63,17 @@ test("the timers of a request end with it", async () => {
   });
   await timeline.run(60_000);
   expect(fired).toEqual([12_000, 24_000]);
+});
+
+test("all promises hold while a quota refuses statements again and again", { timeout: 180_000 }, async () => {
+  let aborts = 0;
+  const listener = (_atMs: number, _actor: string, what: string) => void (aborts += Number(what.includes('"abort"')));
+  // At 403 one instance fails nine times.
+  for (const seed of [1, 2, 3, 4, 5, 6, 7, 8, 403]) {
+    const plot = withQuotas(drawPlotOf(seed, 1), new Random(seed, "quotas"));
+    // The stories of distant groups demand that each write succeeds.
+    if (plot.some(({ kind }) => kind.name === "far")) continue;
+    expect(await run(seed, { plot, listener })).toMatchObject({ seed, failure: null });
+  }
+  expect(aborts).toBeGreaterThan(10);
 });

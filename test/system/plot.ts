@@ -131,6 +131,11 @@ export function onNetwork(plot: Plot, random: Random): Plot {
   return [stepOf("on-network", 0), ...lagging];
 }
 
+/** Lets the same steps happen while the platform refuses statements again and again. */
+export function withQuotas(plot: Plot, random: Random): Plot {
+  return plot.flatMap((step) => (random.chance(0.4) ? [stepOf("quota", random.below(choices)), step] : [step]));
+}
+
 /** Lets the same steps happen to a group whose numbers have 16 digits. */
 export function withLargeNumbers(plot: Plot): Plot {
   return [...plot, stepOf("large-numbers", 0)];

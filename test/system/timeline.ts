@@ -1,5 +1,6 @@
 /** Virtual time, in which one event happens after another, each with all of its promises. */
 
+import { isAccountLimit, platformRefusalOf } from "../../src/protocol/platform-refusals.ts";
 import { AsyncLocalStorage } from "node:async_hooks";
 import { type Event, EventQueue } from "../sim/event-queue.ts";
 import type { Invocation } from "./invocation.ts";
@@ -164,7 +165,8 @@ export class Timeline {
 
   /** Ends the run for an uncaught error, unless its program has ended. */
   caught(error: unknown): void {
-    if (this.current.alive) this.fail(error);
+    // The platform only logs a refusal of its own that nobody has caught.
+    if (this.current.alive && !isAccountLimit(platformRefusalOf(String(error)))) this.fail(error);
   }
 
   private happen({ run }: Event): void {

@@ -6,7 +6,7 @@ import type { Target } from "../target.ts";
 import { firstDiscoveryMs } from "./group-view.ts";
 import { type CallResult, isOfSender, statusIn, type Unserved } from "./node-call.ts";
 import { type NodeClient, type OpenCalls, statusCall } from "./node-client.ts";
-import type { PlatformRefusal } from "./platform-refusals.ts";
+import type { PlatformRefusal } from "../../protocol/platform-refusals.ts";
 import type { Failure } from "./refusals.ts";
 
 /** The leader, or the reason why none was found. */

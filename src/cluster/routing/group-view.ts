@@ -6,7 +6,7 @@ import { CallBundler } from "./call-bundler.ts";
 import { CallWindow } from "./call-window.ts";
 import { FirstCalls } from "./first-calls.ts";
 import type { CallResult, Position } from "./node-call.ts";
-import type { PlatformRefusal } from "./platform-refusals.ts";
+import type { PlatformRefusal } from "../../protocol/platform-refusals.ts";
 import type { Failure } from "./refusals.ts";
 import { Waiters } from "./waiters.ts";
 

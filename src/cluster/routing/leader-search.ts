@@ -29,7 +29,7 @@ import {
   type Unserved,
 } from "./node-call.ts";
 import { nodeCall, type NodeClient, type OpenCalls, statusCall } from "./node-client.ts";
-import { isOwnLimit, type PlatformRefusal } from "./platform-refusals.ts";
+import { isOwnLimit, type PlatformRefusal } from "../../protocol/platform-refusals.ts";
 import { type Failure, failureMessages, type FinalError, handlingOf, overloadedSentence } from "./refusals.ts";
 import { SearchPauses } from "./search-pauses.ts";
 import { readingPaths } from "./sent-writes.ts";
@@ -497,8 +497,9 @@ export class LeaderSearch {
     keepAlive(askMonitor(env, { kind: "woke", group }));
   }
 
-  private finalError({ code, message }: FinalError): ApiError {
+  private finalError({ code, message, facts }: FinalError): ApiError {
     const { target, position } = this;
+    if (facts !== undefined) return leaderError(this.call, code, message, { ambiguous: false, position, facts });
     if (code === "quota_exceeded") {
       target.rate?.giveBack();
       return target.access ? rateExceeded(target.access.quotas.requestsPerSecond, position) : this.exhausted();

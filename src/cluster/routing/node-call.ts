@@ -15,7 +15,7 @@ import {
 import type { Location } from "../../support/distances.ts";
 import { parseJson } from "../../protocol/json.ts";
 import type { DeletedRefusal, memberRecord } from "../../protocol/membership.ts";
-import { isOwnLimit, type PlatformRefusal, platformRefusalOf } from "./platform-refusals.ts";
+import { isOwnLimit, type PlatformRefusal, platformRefusalOf } from "../../protocol/platform-refusals.ts";
 import type { AnswerHolder, Share } from "../../support/memory.ts";
 
 /** Keeps work alive that the platform would end with the request which has begun it. */

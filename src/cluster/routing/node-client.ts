@@ -25,7 +25,7 @@ import {
   timedOut,
 } from "./node-call.ts";
 import { probeNominee } from "./nominee-probe.ts";
-import { isOwnLimit } from "./platform-refusals.ts";
+import { isOwnLimit } from "../../protocol/platform-refusals.ts";
 import { CallerTurns } from "./inquiry-turns.ts";
 
 /**

@@ -1,6 +1,7 @@
 /** Maps the refusal of a node to the next step of the Worker and the error for the client. */
 
 import type { Refusal, RefusalCode } from "../../protocol/calls.ts";
+import { isAccountLimit, platformRefusalOf } from "../../protocol/platform-refusals.ts";
 import { type ErrorCode, isMembershipRefusal, sentenceOf } from "../errors.ts";
 
 /** The reason for a failed attempt that may be retried. */
@@ -34,6 +35,7 @@ export interface Handling {
 export interface FinalError {
   readonly code: ErrorCode;
   readonly message: string;
+  readonly facts?: Readonly<Record<string, unknown>>;
 }
 
 const failure = "unavailable";
@@ -66,10 +68,16 @@ const handlings: Readonly<Partial<Record<RefusalCode, Handling>>> = {
   },
   outcome_unknown: { failure, final: () => ({ code: failure, message: "The leader's response was lost." }) },
   store_full: passedOn("store_full"),
-  read_failed: passedOn("read_failed"),
+  read_failed: { failure, final: failedRead },
   future_index: passedOn("future_index"),
   quota_exceeded: passedOn("quota_exceeded"),
 };
+
+function failedRead(reason: string): FinalError {
+  const platform = platformRefusalOf(reason);
+  if (platform === undefined || !isAccountLimit(platform)) return { code: "read_failed", message: sentenceOf(reason) };
+  return { code: failure, message: platform.sentence, facts: { platform: platform.limit } };
+}
 
 /** A newer node may refuse with a code that is unknown here. Such a call is retried. */
 export function handlingOf(code: RefusalCode): Handling {

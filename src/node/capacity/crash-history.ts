@@ -1,5 +1,6 @@
 /** Remembers which nodes have ended themselves, so that the next instance does not fail in the same way at once. */
 
+import { isAccountLimit, platformRefusalOf } from "../../protocol/platform-refusals.ts";
 import type { SnapshotPoint, StoredLog } from "../../raft/log.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
 import type { SnapshotStore } from "../snapshot/snapshot-store.ts";
@@ -45,13 +46,15 @@ export class CrashHistory {
 
   /** Called when an instance of an object ends itself. */
   record(object: string, reason: string, nowMs: number, entry: Crash["entry"] | null = null): void {
-    const before = this.of(object, nowMs);
+    // Neither the node nor the entry is at fault then, and a pause would outlast the limit.
+    const isOwn = !isAccountLimit(platformRefusalOf(reason));
+    const before = isOwn ? this.of(object, nowMs) : null;
     this.crashes.set(object, {
       count: (before?.count ?? 0) + 1,
       atMs: nowMs,
       reason,
       isFull: isStorageFull(reason),
-      ...(entry !== null && { entry }),
+      ...(isOwn && entry !== null && { entry }),
     });
     if (isStorageFull(reason)) this.caps.set(object, { bytes: null, atMs: nowMs });
   }

@@ -57,3 +57,10 @@ test.each([
   expect(startAfter({ count: 1, atMs: 0, reason, isFull: false }, storage, snapshots, log)).toBe(log);
   expect(snapshots.cut() !== null).toBe(remains);
 });
+
+test("limits of the account cause no pause, and blame no entry", () => {
+  const crashes = new CrashHistory();
+  const reason = "Error: Exceeded allowed rows read in Durable Objects free tier.";
+  for (const nowMs of [0, 1, 2]) crashes.record("g/n1", reason, nowMs, { index: 5, term: 1 });
+  expect(crashes.of("g/n1", 2)).toEqual({ count: 1, atMs: 2, reason, isFull: false });
+});

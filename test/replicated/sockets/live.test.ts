@@ -299,3 +299,14 @@ test.each(["stay", "return"])("clients with many topics that %s over a gap get t
     expect(reader.frames).toMatchObject([{ type: "state", missed: true, state: 1100 }]);
   }
 });
+
+test("a quota that meets a read is no result of its method", () => {
+  const node = newNode();
+  post(node, 1);
+  const exec = node.sql.exec.bind(node.sql);
+  vi.spyOn(node.sql, "exec").mockImplementation((statement, ...values) => {
+    if (statement.includes("count(*)")) throw new Error("Exceeded allowed rows read in Durable Objects free tier.");
+    return exec(statement, ...values);
+  });
+  expect(() => node.read("count")).toThrow("free tier");
+});

@@ -125,6 +125,17 @@ function lagAll(system: SimulatedSystem, random: Random): Done {
   return atOnce;
 }
 
+/** Soon the platform refuses all statements for a while, so that the next steps meet the beginning or the end of that. */
+function exceedQuota({ timeline, deployment }: SimulatedSystem, random: Random): Done {
+  const set = (isOverQuota: boolean) => (): void => {
+    for (const object of deployment.objects.values()) object.isOverQuota = isOverQuota;
+  };
+  const afterMs = random.below(random.pick([1, 50, 500]));
+  timeline.after(afterMs, timeline.self, set(true));
+  timeline.after(afterMs + random.pick([5, 50, 300, 2000]), timeline.self, set(false));
+  return atOnce;
+}
+
 /** A key gets a lifetime while the leader's clock stands. It must be there until that has passed, and go soon after. */
 async function outlive(story: Story): Promise<void> {
   const { system, random } = story;
@@ -299,6 +310,7 @@ export const platformSteps: readonly StepKind[] = [
     },
   }),
   { name: "lag", phase: "time", weight: 0, act: lagAll },
+  { name: "quota", phase: "time", weight: 0, act: exceedQuota },
   storyStep("outlive", outlive),
   storyStep("read-behind", readBehind),
   storyStep("stand-still", standStill),

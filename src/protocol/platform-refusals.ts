@@ -32,3 +32,8 @@ export function platformRefusalOf(message: string): PlatformRefusal | undefined 
 export function isOwnLimit(refusal: PlatformRefusal | undefined): boolean {
   return refusal?.limit === "subrequests" || refusal?.limit === "depth";
 }
+
+/** Whether it is a limit of the account, which also refuses the statements of running objects. */
+export function isAccountLimit(refusal: PlatformRefusal | undefined): boolean {
+  return refusal?.limit === "spending_limit" || refusal?.limit === "quota";
+}
