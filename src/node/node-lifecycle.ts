@@ -4,6 +4,7 @@ import { clockMarginMsOf, type Env, readLogLimits, readMembers, readStoreLimit, 
 import { objectName } from "../protocol/calls.ts";
 import { epochOf, type GroupSettings } from "../protocol/membership.ts";
 import { type MonitorCall, monitorObject } from "../protocol/monitor.ts";
+import { isAccountLimit, platformRefusalOf } from "../protocol/platform-refusals.ts";
 import { versionOf } from "../protocol/version.ts";
 import { type Configuration, isJoint, isMember, members } from "../raft/configuration.ts";
 import { defaultOptions, type RaftOptions } from "../raft/options.ts";
@@ -97,13 +98,16 @@ export class NodeLifecycle {
     if (this.running !== null) return this.running;
     if (this.hasEnded) throw new Error("this instance has ended");
     if (this.tables.deletedEpoch !== null) return null;
+    let stored: StoredNode | null = null;
     try {
-      const stored = this.tables.existing()?.storage.open(crashes.of(this.name, Date.now()) === null) ?? null;
+      stored = this.tables.existing()?.storage.open(crashes.of(this.name, Date.now()) === null) ?? null;
       if (stored !== null) this.start(stored, hasPaused);
     } catch (error) {
       const reason = messageOf(error);
       if (isStorageFull(reason)) crashes.record(this.name, reason, Date.now());
       this.failedToStart(reason);
+      // A limit can begin between two statements of a state machine that creates or migrates its tables.
+      if (stored !== null && !this.hasEnded && isAccountLimit(platformRefusalOf(reason))) this.host.ctx.abort(reason);
       throw error;
     }
     return this.running;
@@ -118,20 +122,20 @@ export class NodeLifecycle {
   /** Deletes the node with all its data, so that another one can be created. */
   async clear(): Promise<void> {
     this.stop();
-    await this.tables.clear();
+    await this.rewrite(() => this.tables.clear());
   }
 
   /** Deletes the node because its group is deleted. No node of the group begins here again, up to this epoch. */
   async erase({ group, node }: NodeName, epoch: number): Promise<void> {
     this.leaveGroup();
     log({ event: "deleted", group, node });
-    await this.tables.erase(epoch);
+    await this.rewrite(() => this.tables.erase(epoch));
   }
 
   /** Deletes all that is left of a deleted group, and writes the beginning of the next one. */
   async replaceGroup(write: () => void): Promise<void> {
     this.leaveGroup();
-    const cleared = this.tables.clear();
+    const cleared = this.rewrite(() => this.tables.clear());
     // The platform commits both together. An empty object would begin the first group of its name again.
     this.rewrite(write);
     await cleared;
@@ -467,14 +471,14 @@ class NodeTables {
   }
 
   /** Deletes everything, the alarm included, except the hint: the object stays where it is. The node must have stopped. */
-  async clear(): Promise<void> {
+  clear(): Promise<void> {
     const hint = this.firstHint();
     this.tables = null;
     this.deleted = { epoch: null };
     // No other event reaches this object until then: its input gate is closed while storage operations run.
     const deleted = this.storage.deleteAll();
     if (hint !== undefined) this.keepFirstHint(hint);
-    await deleted;
+    return deleted;
   }
 
   /**
@@ -482,14 +486,14 @@ class NodeTables {
    * needs no page of its own. It has the name of the table that every node has, so an earlier release, which does not know the
    * mark, fails to start a node here.
    */
-  async erase(epoch: number): Promise<void> {
+  erase(epoch: number): Promise<void> {
     const last = this.existing() !== null && this.epoch() === epoch ? this.describeMembers() : null;
     const cleared = this.clear();
     // The platform commits both together, because no other event comes between them. The statement of a view takes no parameters.
     const columns = `${Math.trunc(epoch)} AS deleted_epoch, ${last === null ? "NULL" : literal(last)} AS last_members`;
     this.storage.sql.exec(`CREATE VIEW raft_state AS SELECT ${columns}`);
     this.deleted = { epoch };
-    await cleared;
+    return cleared;
   }
 
   /** The members that the deleted node knew last, as JSON. The deletion goes on with them, because the group may have moved. */

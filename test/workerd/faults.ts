@@ -18,8 +18,8 @@ class Faults {
   readonly starts = new Map<string, number>();
   /** The state machines of these objects always throw after they have written. */
   readonly broken = new Set<string>();
-  /** Objects that start while the platform refuses all their statements. */
-  readonly overQuota = new Set<string>();
+  /** The statements that the platform refuses in the next instances of an object. */
+  readonly overQuota = new Map<string, RegExp>();
   /** Every state machine throws at a command that contains this text. */
   poison: string | null = null;
   /** Replaces members of the state machines of numbers that start. */

@@ -1,6 +1,7 @@
 /** The shipped node with variables, a network and a state machine that apply the test's faults. */
 
 import { AsyncLocalStorage } from "node:async_hooks";
+import { platformError } from "../../src/emulator/network/rules.ts";
 import { lostCall, networkOver } from "../../src/emulator/node-network.ts";
 import type { Env } from "../../src/env.ts";
 import { KeyValueNode as ShippedNode } from "../../src/kv-node.ts";
@@ -68,7 +69,7 @@ export function faultyNetwork(namespace: Env["RAFT_NODE"], from: string): Env["R
 function refuseStatements({ sql }: DurableObjectStorage, object: string): void {
   const exec = sql.exec.bind(sql);
   sql.exec = (query, ...bindings: unknown[]) => {
-    if (faults.overQuota.has(object)) throw new Error("the quota is used up");
+    if (faults.overQuota.get(object)?.test(query) === true) throw platformError("quota");
     return exec(query, ...bindings);
   };
 }

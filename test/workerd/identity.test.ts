@@ -275,3 +275,11 @@ describe("the only initial voter of a group", () => {
     expect(await call("GET", "kv/a")).toBe(200);
   });
 });
+
+test.each([/INTO raft_membership/, /INTO kv_meta/])("a node is whole after a quota that began at %s", async (at) => {
+  const group = new TestGroup();
+  faults.overQuota.set(group.object("n1"), at);
+  await expect(group.status("n1")).rejects.toThrow("free tier");
+  faults.overQuota.clear();
+  expect(await group.status("n1")).toMatchObject({ standing: "member" });
+});

@@ -170,7 +170,7 @@ describe("a stream ends", () => {
     await eventually("all nodes to be quiescent", async () => {
       return (await nodes.statuses()).every(({ quiescent }) => quiescent) ? true : null;
     });
-    if (cause === "quota") faults.overQuota.add(`${nodes.name}/${id}`);
+    if (cause === "quota") faults.overQuota.set(`${nodes.name}/${id}`, /./);
     else faults.configure(`${nodes.name}/${id}`, { RAFT_MEMBERS: [] });
     await evictDurableObject(nodes.stub(id));
     socket.send('{"increment":{"key":"n"}}');

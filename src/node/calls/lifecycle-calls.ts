@@ -60,7 +60,7 @@ export class LifecycleCalls {
     if (running !== null) return running;
     if (typeof existing === "string") return existing;
     if (lifecycle.tables.deletedEpoch !== null) return "The group was deleted.";
-    bootstrap(lifecycle.tables.open(), env, { group, node }, existing);
+    lifecycle.rewrite(() => bootstrap(lifecycle.tables.open(), env, { group, node }, existing));
     return lifecycle.resume() ?? "The node could not be created.";
   }
 
@@ -97,9 +97,11 @@ export class LifecycleCalls {
     if (decision === "keep") before?.membership.askedAgain(request);
     if (decision === "replace") {
       if (before !== null) await lifecycle.clear();
-      const tables = lifecycle.tables.open();
-      join(tables, { group, node }, request);
-      tables.membership.saveRecovery({ made: null, untold: readUntold(parseJson(body)) });
+      lifecycle.rewrite(() => {
+        const tables = lifecycle.tables.open();
+        join(tables, { group, node }, request);
+        tables.membership.saveRecovery({ made: null, untold: readUntold(parseJson(body)) });
+      });
     }
     const hint = typeof locationHint === "string" && { locationHint };
     return this.answerStarted(({ stored }): JoinAnswer => ({ storageId: stored.identity.storageId, ...hint }));
@@ -194,7 +196,7 @@ export class LifecycleCalls {
       return answer(null, nodeless(memberRecord.node));
     }
     const epoch = Number(headers.get(internalHeader.epoch) ?? 0);
-    const before = record?.add(ids, epoch, headers.get(internalHeader.storage)) ?? [];
+    const before = this.lifecycle.rewrite(() => record?.add(ids, epoch, headers.get(internalHeader.storage))) ?? [];
     const own = { [internalHeader.node]: memberRecord.node, [internalHeader.generation]: String(record?.epoch ?? 0) };
     return Response.json(before, { headers: own });
   }
