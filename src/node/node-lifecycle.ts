@@ -24,6 +24,7 @@ import { messageOf } from "./refusals.ts";
 import { pageBytesFor } from "./snapshot/snapshot-transfer.ts";
 import { defaultSnapshotLimits } from "./snapshot/snapshots.ts";
 import { SqlNodeStorage } from "./storage/sql-storage.ts";
+import { StatementCache } from "./storage/statement-cache.ts";
 import type { CallBudget } from "./transport/call-budget.ts";
 import { callObject, PeerCalls } from "./transport/peer-calls.ts";
 import type { EntryId } from "./turn/applier.ts";
@@ -217,7 +218,8 @@ export class NodeLifecycle {
     const { env, ctx, budget } = host;
     const { storage } = ctx;
     const { storage: sqlStorage, membership: memberships } = this.tables.open();
-    const sql = sqlStorage.counted(storage.sql);
+    const statements = new StatementCache(storage.sql);
+    const sql = sqlStorage.counted(statements);
     const deploymentBytes = readStoreLimit(env);
     const size = storeSizeOf(name, storage.sql, () => {
       // The group's limit must not keep a node from its snapshot: it may have missed a raise, or the state may exceed it.
@@ -277,6 +279,7 @@ export class NodeLifecycle {
     const node: Node = new Node(stored, optionsOf(name, { ...timing, keepLeader }), {
       storage: sqlStorage,
       replicaStorage: sqlStorage,
+      statements,
       snapshots,
       limits: { ...defaultSnapshotLimits, maxPageBytes: pageBytesFor(timing), ...readLogLimits(env) },
       machine,

@@ -39,6 +39,8 @@ export interface NodeEnvironment
     PeerEnvironment,
     Pick<DriverHost, "snapshots" | "limits" | "machine" | "renewMachine" | "random" | "replicaStorage"> {
   readonly storage: SqlNodeStorage;
+  /** What the runtime keeps of the state machine's statements. Missing: nothing. */
+  readonly statements?: Cache;
   readonly clock: MonotonicClock;
   readonly timer: AlarmTimer;
   readonly timers: Timers;
@@ -196,7 +198,10 @@ export class Node implements Cache {
   /** Called after the events that fill caches. */
   limitCaches(): void {
     const { isActive, raft, applier } = this.driver;
-    if (isActive) this.cacheLimit.enforce([this, this.requests, applier.recentResults, raft.log], this.nowMs());
+    const caches = [this, this.requests, applier.recentResults, this.environment.statements, raft.log].filter(
+      (cache) => cache !== undefined,
+    );
+    if (isActive) this.cacheLimit.enforce(caches, this.nowMs());
   }
 
   /** The memory that the state machine caches. */
