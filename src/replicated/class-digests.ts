@@ -5,11 +5,15 @@ import { isOwnName } from "../node/snapshot/own-names.ts";
 import { digestShapes, readExactShape, readShapes, type Shape, versionOf } from "../sql/digest-tables.ts";
 import { RowHash } from "../sql/row-hash.ts";
 import type { DigestPart, Sql } from "../state-machine.ts";
+import { BoundedMap } from "../support/bounded-map.ts";
 import type { ClassState } from "./class-state.ts";
 import { isPartTable } from "./part-tables.ts";
 import { earlierValuesTable } from "./tables/earlier-values.ts";
 import type { RowCapture } from "./tables/row-capture.ts";
 import type { WatchedSchema } from "./tables/watched-schema.ts";
+
+/** The objects of a class have the same ones, and each takes some kilobytes. */
+const knownShapes = new BoundedMap<string, Shape>(1000);
 
 /** Valid until a definition changes. */
 export class ClassDigests {
@@ -51,5 +55,6 @@ function shapesOf(sql: Sql, { tables }: WatchedSchema, hasLeftovers: boolean): r
       // The migration that takes over leftovers makes the rowids equal, and waits for this comparison.
       const byKey = hasLeftovers ? readExactShape(sql, name, undefined) : undefined;
       return byKey ?? readExactShape(sql, name, own.hasHiddenKey ? own.key[0] : undefined) ?? [];
-    });
+    })
+    .map((shape) => knownShapes.ensure(JSON.stringify(shape), () => shape));
 }
