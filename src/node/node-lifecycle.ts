@@ -108,7 +108,7 @@ export class NodeLifecycle {
       if (isStorageFull(reason)) crashes.record(this.name, reason, Date.now());
       this.failedToStart(reason);
       // A limit can begin between two statements of a state machine that creates or migrates its tables.
-      if (stored !== null && !this.hasEnded && isAccountLimit(platformRefusalOf(reason))) this.host.ctx.abort(reason);
+      if (stored !== null && isAccountLimit(platformRefusalOf(reason))) this.host.ctx.abort(reason);
       throw error;
     }
     return this.running;

@@ -39,8 +39,9 @@ export class StatementCache implements Sql, Cache {
     this.texts.clear();
     this.length = 0;
     try {
-      for (let at = 0; at < fillers; at += 1)
+      for (let at = 0; at < fillers; at += 1) {
         this.sql.exec(`SELECT ${at} WHERE 0;`.padEnd(maxKeptLength / fillers)).toArray();
+      }
     } catch {
       // No result depends on it, and the next turn notices a storage that has failed.
     }
