@@ -99,7 +99,7 @@ export class Node implements Cache {
     this.stored = stored;
     this.environment = environment;
     this.scheduler = new Scheduler(runtimeTimers(environment.timers, () => this.nowMs()));
-    this.cacheLimit = new CacheLimit(this.object);
+    this.cacheLimit = new CacheLimit(this.object, () => this.dropCaches());
     this.membership = environment.membership;
     this.leaderChoice = new LeaderChoice(environment.storage);
     this.events = new NodeEvents(this.metrics, stored.identity);
@@ -198,10 +198,21 @@ export class Node implements Cache {
   /** Called after the events that fill caches. */
   limitCaches(): void {
     const { isActive, raft, applier } = this.driver;
-    const caches = [this, this.requests, applier.recentResults, this.environment.statements, raft.log].filter(
-      (cache) => cache !== undefined,
+    const { statements } = this.environment;
+    if (!isActive) return;
+    // Only this object can drop them, and it may have no further event.
+    if (raft.quiescent && statements !== undefined && statements.cachedBytes > maxRestingBytes) statements.trimCache(0);
+    const caches = [this, this.requests, applier.recentResults, statements, raft.log];
+    this.cacheLimit.enforce(
+      caches.filter((cache) => cache !== undefined),
+      this.nowMs(),
     );
-    if (isActive) this.cacheLimit.enforce(caches, this.nowMs());
+  }
+
+  /** Called from any event of the isolate. An awake node is only late, and may be within a turn. */
+  private dropCaches(): void {
+    const { raft, applier } = this.driver;
+    if (raft.quiescent) for (const cache of [this.requests, applier.recentResults, raft.log]) cache.trimCache(0);
   }
 
   /** The memory that the state machine caches. */
@@ -445,6 +456,8 @@ export class Node implements Cache {
   }
 }
 
+/** What a quiescent node keeps of its statements. */
+const maxRestingBytes = 128 * 1024;
 /** How long the leader waits for a command that frees space, before it proposes another one. */
 const spaceTimeoutMs = 10_000;
 /** How much of the log a new leader reads to count what its predecessors have proposed. */

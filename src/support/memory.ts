@@ -269,6 +269,8 @@ export class Share {
   readonly owner: string | undefined;
   /** What the owner holds. */
   bytes = 0;
+  /** Runs in the event of whoever finds that this share has lapsed. */
+  onLapse: (() => void) | null = null;
   private readonly budget: MemoryBudget;
   private readonly use: MemoryUse;
   private readonly pool: Pool;
@@ -403,6 +405,7 @@ export class Share {
     if (this.keeper !== null && nowMs - (this.overdueAtMs ??= nowMs) < renewalMs) return;
     this.stopWaiting();
     this.count(0);
+    this.onLapse?.();
   }
 
   /** Keeps this share among those that wait. Returns how many are before it. */
@@ -448,8 +451,10 @@ export class CacheLimit {
   private readonly share: Share;
   private checked = { bytes: 0, atMs: Number.NEGATIVE_INFINITY };
 
-  constructor(object: string) {
+  /** @param onLapse drops what needs no storage for that, because a timer or a stream of its class can keep the object in memory */
+  constructor(object: string, onLapse: () => void) {
     this.share = isolate.memory().share("caches", object);
+    this.share.onLapse = onLapse;
   }
 
   /** Call it between turns. @param caches the most valuable first */
