@@ -1,15 +1,15 @@
 /** Tests the whole product in one isolate whose budget of memory is far too small. */
 
 import { afterEach, expect, test } from "vitest";
-import { isolate, MemoryBudget } from "../../src/support/memory.ts";
+import { isolate, MemoryBudget, memoryLimitBytes } from "../../src/support/memory.ts";
 import { ids, SmallGroup } from "./small-group.ts";
 import { begin } from "./steps/step-kind.ts";
 
 let group: SmallGroup;
 
-function start(): MemoryBudget {
+function start(limitBytes = 100_000): MemoryBudget {
   group = new SmallGroup(1_000_000_000);
-  const budget = new MemoryBudget(100_000);
+  const budget = new MemoryBudget(limitBytes);
   isolate.memory = () => budget;
   return budget;
 }
@@ -67,4 +67,13 @@ test("nodes without memory for caches hold little after an import, and lose noth
     `{"then":[{"get":{"prefix":"k","count_only":true}},{"get":{"key":"k7"}}]}`,
   );
   expect(text).toMatch(/"count":1200.*"value":"v1207"/);
+});
+
+test("a quiescent node that stays in memory loses its caches when they count no more", async () => {
+  const budget = start(memoryLimitBytes);
+  await group.ask("PUT", "kv/k", "x".repeat(500_000));
+  const cores = ids.map((id) => group.object(id).node!.driver.raft);
+  await group.system.pass(60_000);
+  expect(budget.usedBytes("caches")).toBe(0);
+  expect(cores.map(({ quiescent, log }) => [quiescent, log.cachedBytes])).toEqual(ids.map(() => [true, 0]));
 });
