@@ -26,3 +26,16 @@ test("members wait for turns while the copies of others fill the memory, and the
   turn.resolve();
   expect(await taken.at(-1)).toMatchObject({ events: events.filter((_, at) => at % 2 === 0) });
 });
+
+test("a thousand feeds keep few recent events beyond their part of the memory", async () => {
+  const budget = useBudget(1_000_000);
+  const events = Array.from({ length: 40 }, (_, at) => ({ ...putEvent("a", at + 2), id: `${at + 2}` }));
+  for (let count = 0; count < 1000; count += 1) {
+    const messages = [{ type: "events", revision: 41, events }];
+    const next = async () => messages.shift() ?? (await Promise.withResolvers().promise);
+    const feed = new WatchFeed({ revision: 1, next, close: () => {} } as unknown as PatientWatch, 5000);
+    onTestFinished(() => feed.close());
+    await new Promise(setImmediate);
+  }
+  expect(budget.usedBytes("backlogs")).toBeLessThan(1_000_000);
+});

@@ -13,8 +13,9 @@ import type { SeenEvent, SeenMessage } from "./watch-cursor.ts";
 export const maxLagBytes = 4 * 1024 * 1024;
 /** How much of its latest events a feed keeps, for members that start a moment ago. */
 const maxRecentBytes = 1024 * 1024;
-/** Each of the two is at least this, however many feeds share the memory. */
-const minBytes = 32 * 1024;
+/** What each of the two is at least. An isolate can have thousands of feeds, one for each permission of each client. */
+const minLagBytes = 32 * 1024;
+const minRecentBytes = 2 * 1024;
 /** An event that a member has taken, until its response is written. */
 const copyBytes = 320;
 
@@ -199,7 +200,7 @@ export class WatchFeed {
     this.readBytes += bytes;
     this.recentBytes += bytes;
     this.recent.push({ links, bytes });
-    const keptBytes = this.limit(maxRecentBytes);
+    const keptBytes = this.limit(maxRecentBytes, minRecentBytes);
     while (this.recentBytes > keptBytes) {
       const oldest = this.recent.shift();
       this.recentBytes -= oldest?.bytes ?? 0;
@@ -271,7 +272,7 @@ export class WatchFeed {
   }
 
   /** The recent events and the untaken ones overlap, so each may have the whole allowance. */
-  private limit(maxBytes: number): number {
+  private limit(maxBytes: number, minBytes = minLagBytes): number {
     return Math.max(minBytes, Math.min(maxBytes, this.share.allowanceBytes));
   }
 
