@@ -269,7 +269,7 @@ export class Share {
   readonly owner: string | undefined;
   /** What the owner holds. */
   bytes = 0;
-  /** Runs in the event of whoever finds that this share has lapsed. */
+  /** Runs in any event that finds that this share has lapsed. */
   onLapse: (() => void) | null = null;
   private readonly budget: MemoryBudget;
   private readonly use: MemoryUse;
