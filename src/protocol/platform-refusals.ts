@@ -9,7 +9,12 @@ export interface PlatformRefusal {
 }
 
 const refusals: readonly (readonly [RegExp, PlatformRefusal["limit"], string, boolean])[] = [
-  [/spending cap/i, "spending_limit", "the account has reached its spending limit for Durable Objects", true],
+  [
+    /spending cap for Durable Objects/i,
+    "spending_limit",
+    "the account has reached its spending limit for Durable Objects",
+    true,
+  ],
   [/Durable Objects free tier/i, "quota", "the account has used up a daily quota of the Free plan", true],
   [
     /too many (?:subrequests|API requests)/i,

@@ -165,7 +165,7 @@ export class Timeline {
 
   /** Ends the run for an uncaught error, unless its program has ended. */
   caught(error: unknown): void {
-    // The platform only logs a refusal of its own that nobody has caught.
+    // The platform only logs an uncaught refusal of its own.
     if (this.current.alive && !isAccountLimit(platformRefusalOf(String(error)))) this.fail(error);
   }
 

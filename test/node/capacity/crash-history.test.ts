@@ -64,3 +64,11 @@ test("limits of the account cause no pause, and blame no entry", () => {
   for (const nowMs of [0, 1, 2]) crashes.record("g/n1", reason, nowMs, { index: 5, term: 1 });
   expect(crashes.of("g/n1", 2)).toEqual({ count: 1, atMs: 2, reason, isFull: false });
 });
+
+test("an error of a state machine about a spending cap is no limit of the account", () => {
+  const crashes = new CrashHistory();
+  for (const nowMs of [0, 1]) {
+    crashes.record("g/n1", "Error: Exceeded your spending cap.", nowMs, { index: 5, term: 1 });
+  }
+  expect(crashes.of("g/n1", 1)).toMatchObject({ count: 2, entry: { index: 5 } });
+});
