@@ -75,6 +75,19 @@ export class ReadCursor<Row extends SqlRow> implements SqlStorageCursor<Row> {
     };
   }
 
+  /** Discards the rows that the class has not taken. */
+  close(): void {
+    for (const row of this.rows.splice(0)) this.unread.bytes -= bytesOf(row);
+    if (this.rest === null) return;
+    this.cursor.close();
+    this.rest = null;
+    this.onEnd?.();
+  }
+
+  [Symbol.dispose](): void {
+    this.close();
+  }
+
   next(): IteratorResult<Row, undefined> {
     const row = this.take();
     return row === undefined ? { done: true, value: undefined } : { done: false, value: this.named(row) };
