@@ -7,7 +7,7 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 
 export { maxCommandBytes } from "./node/calls/client-requests.ts";
-export type { ReplicaOptions } from "./replicated/stub.ts";
+export type { ReplicaOptions } from "./replicated/caller/stub.ts";
 export type {
   CommittedCommand,
   DigestPart,
@@ -50,10 +50,10 @@ export type {
   QueueEffect,
   ServiceEffect,
 } from "./replicated/effects/effect.ts";
-export type { ObjectAdmin, ObjectNode, ObjectStatus } from "./replicated/admin.ts";
+export type { ObjectAdmin, ObjectNode, ObjectStatus } from "./replicated/caller/admin.ts";
 export { moveTables } from "./replicated/transfer/move.ts";
 export { guardMove, hasMoved, movedTo } from "./replicated/transfer/moved-object.ts";
-export { type Replica, type Replicas, replicas } from "./replicated/replicas.ts";
+export { type Replica, type Replicas, replicas } from "./replicated/caller/replicas.ts";
 export type { ConnectOptions } from "./replicated/sockets/connect.ts";
 export type { Connection } from "./replicated/sockets/presence.ts";
 

@@ -1,7 +1,7 @@
 /** The store, and beside it a replicated object that sends messages on demand. */
 
 import type { Env } from "../../src/env.ts";
-import { replicas } from "../../src/replicated/replicas.ts";
+import { replicas } from "../../src/replicated/caller/replicas.ts";
 import { Replicated } from "../../src/replicated/replicated.ts";
 import store from "../../src/worker.ts";
 

@@ -2,7 +2,7 @@
 
 import { DurableObject } from "cloudflare:workers";
 import { Replicated } from "../../src/replicated/replicated.ts";
-import { replicas } from "../../src/replicated/replicas.ts";
+import { replicas } from "../../src/replicated/caller/replicas.ts";
 import type { Sql } from "../../src/state-machine.ts";
 
 export { KeyValueNode } from "../../src/kv-node.ts";

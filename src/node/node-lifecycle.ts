@@ -34,7 +34,7 @@ import { log } from "./metrics/log-lines.ts";
 import { Node } from "./node.ts";
 import { type Crash, crashes, isStorageFull, pauseMsAfter, startAfter, storeSizeOf } from "./capacity/crash-history.ts";
 import type { SnapshotStore } from "./snapshot/snapshot-store.ts";
-import { literal } from "./snapshot/table-shape.ts";
+import { literal } from "../sql/table-shape.ts";
 import type { Identity, NodeName, StoredNode } from "./storage/storage.ts";
 import { closeCodes } from "./streams/socket-connection.ts";
 

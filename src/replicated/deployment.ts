@@ -1,7 +1,7 @@
 /** Finds what the nodes of a replicated class need in the environment, with defaults for what wrangler.toml leaves out. */
 
 import type { Env } from "../env.ts";
-import { type Circumstances, seedBytes } from "./call-codec.ts";
+import { type Circumstances, seedBytes } from "./codec/call-codec.ts";
 
 const defaults = {
   RAFT_MEMBERS: [

@@ -4,14 +4,14 @@ import { DurableObject, env as workerEnv } from "cloudflare:workers";
 import type { Env } from "../env.ts";
 import type { SqlValue } from "../state-machine.ts";
 import { log } from "../node/metrics/log-lines.ts";
-import { hasTable } from "../node/snapshot/definitions.ts";
+import { hasTable } from "../sql/definitions.ts";
 import { afterTimer } from "../support/time.ts";
-import { hasAsyncCode, loadAsyncNote, noteAsyncCode, storeAsyncNote } from "./async-code.ts";
-import { ClassMachine } from "./class-machine.ts";
-import { isAsync, isCallable, keepHandler, taken } from "./class-members.ts";
+import { hasAsyncCode, loadAsyncNote, noteAsyncCode, storeAsyncNote } from "./sandbox/async-code.ts";
+import { ClassMachine } from "./machine/class-machine.ts";
+import { isAsync, isCallable, keepHandler, taken } from "./instance/class-members.ts";
 import { ClassObject } from "./class-object.ts";
-import { classStorage } from "./class-storage.ts";
-import { ConstructorSetup } from "./constructor-setup.ts";
+import { classStorage } from "./instance/class-storage.ts";
+import { ConstructorSetup } from "./instance/constructor-setup.ts";
 import {
   afterCall,
   deferCalls,
@@ -20,20 +20,20 @@ import {
   replaceBindings,
   shutOutLateCode,
   watchLateCode,
-} from "./deferred-calls.ts";
+} from "./sandbox/deferred-calls.ts";
 import { checksMethods, circumstances, nodeEnvironment } from "./deployment.ts";
 import type { Effect } from "./effects/effect.ts";
-import { LeaderCheck, leaderCheckUrl } from "./leader-check.ts";
+import { LeaderCheck, leaderCheckUrl } from "./caller/leader-check.ts";
 import { groupTarget } from "../cluster/target.ts";
-import { LeftCalls } from "./left-calls.ts";
-import { loopBreaker } from "./loop-breaker.ts";
+import { LeftCalls } from "./sandbox/deferred-call-queue.ts";
+import { loopBreaker } from "./sandbox/loop-breaker.ts";
 import { effectHost } from "./effects/effect-host.ts";
 import { EffectRunner } from "./effects/effect-runner.ts";
-import { forwardedHeader } from "./forward.ts";
-import { guardContext } from "./guarded-context.ts";
-import { isInRun, presentState, runAs } from "./late-code.ts";
+import { forwardedHeader } from "./caller/forward.ts";
+import { guardContext } from "./instance/guarded-context.ts";
+import { isInRun, presentState, runAs } from "./sandbox/late-code.ts";
 import { liveClients } from "./sockets/live-host.ts";
-import type { CommandContext } from "./parts.ts";
+import type { CommandContext } from "./machine/parts.ts";
 import type { Connection } from "./sockets/presence.ts";
 import {
   type Clients,
@@ -42,15 +42,15 @@ import {
   type ReplicatedClass,
   type Scope,
   tableVersionIn,
-} from "./replicated-class.ts";
-import { alarmMethod } from "./schedules.ts";
-import { stubOf } from "./stub.ts";
+} from "./machine/replicated-class.ts";
+import { alarmMethod } from "./machine/schedules.ts";
+import { stubOf } from "./caller/stub.ts";
 import { refuseStatistics } from "./tables/fence.ts";
 import { readStatements } from "./tables/statement.ts";
-import { quiet } from "./steps.ts";
-import { thrownText } from "./thrown-text.ts";
-import { inTurn } from "./turns.ts";
-import { actsBeforeSuper, UnguardedWrites } from "./unguarded-writes.ts";
+import { quiet } from "./machine/steps.ts";
+import { thrownText } from "./sandbox/thrown-text.ts";
+import { inTurn } from "./sandbox/turns.ts";
+import { actsBeforeSuper, UnguardedWrites } from "./instance/unguarded-writes.ts";
 
 /** What the static members of a subclass say. */
 interface ClassOptions {

@@ -1,7 +1,7 @@
 /** Plain objects that call a replicated one while their input gates are closed. */
 
 import { DurableObject } from "cloudflare:workers";
-import { replicas } from "../../src/replicated/replicas.ts";
+import { replicas } from "../../src/replicated/caller/replicas.ts";
 import { Replicated } from "../../src/replicated/replicated.ts";
 
 export { KeyValueNode } from "../../src/kv-node.ts";

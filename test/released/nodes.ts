@@ -7,7 +7,7 @@ import { pathToFileURL } from "node:url";
 import { brotliDecompressSync } from "node:zlib";
 import type { createApp } from "../../src/app.ts";
 import type { KeyValueNode } from "../../src/kv-node.ts";
-import type { replicas } from "../../src/replicated/replicas.ts";
+import type { replicas } from "../../src/replicated/caller/replicas.ts";
 import type { Replicated } from "../../src/replicated/replicated.ts";
 import { projectPath } from "../support/source-tree.ts";
 

@@ -7,11 +7,11 @@ import {
   encodeCall,
   encodeWrite,
   seedBytes,
-} from "../../src/replicated/call-codec.ts";
-import { ClassMachine } from "../../src/replicated/class-machine.ts";
-import type { Instance, ReplicatedClass, Scope } from "../../src/replicated/replicated-class.ts";
+} from "../../src/replicated/codec/call-codec.ts";
+import { ClassMachine } from "../../src/replicated/machine/class-machine.ts";
+import type { Instance, ReplicatedClass, Scope } from "../../src/replicated/machine/replicated-class.ts";
 import type { Effects } from "../../src/replicated/effects/effects.ts";
-import { thrownText } from "../../src/replicated/thrown-text.ts";
+import { thrownText } from "../../src/replicated/sandbox/thrown-text.ts";
 import type { CommittedCommand, FreeSpace, Sql } from "../../src/state-machine.ts";
 import { NodeSql } from "../support/node-sql.ts";
 

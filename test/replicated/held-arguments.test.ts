@@ -1,7 +1,7 @@
 /** Tests that a call which is held back gets its arguments as they were. */
 
 import { expect, test } from "vitest";
-import { deferCalls, type DeferredCall } from "../../src/replicated/deferred-calls.ts";
+import { deferCalls, type DeferredCall } from "../../src/replicated/sandbox/deferred-calls.ts";
 
 class Queue {
   readonly sent: unknown[] = [];

@@ -1,9 +1,9 @@
 /** Tests arguments that would fill the memory when they are encoded or decoded. */
 
 import { expect, test } from "vitest";
-import { encodeArguments, encodeResult } from "../../src/replicated/call-codec.ts";
+import { encodeArguments, encodeResult } from "../../src/replicated/codec/call-codec.ts";
 import { tryEffect } from "../../src/replicated/effects/effect-maker.ts";
-import { decodeValue, encodeForPut } from "../../src/replicated/values.ts";
+import { decodeValue, encodeForPut } from "../../src/replicated/codec/values.ts";
 import { useBudget } from "../support/use-budget.ts";
 import { ClassNode, TestClass, write } from "./class-node.ts";
 

@@ -1,7 +1,7 @@
 /** Tests the memory of methods that write or read much. */
 
 import { expect, test } from "vitest";
-import { RunLock } from "../../src/replicated/run-lock.ts";
+import { RunLock } from "../../src/replicated/sandbox/run-lock.ts";
 import { useBudget } from "../support/use-budget.ts";
 import { ClassNode, TestClass, write } from "./class-node.ts";
 

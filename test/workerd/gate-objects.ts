@@ -3,7 +3,7 @@
 import { DurableObject, env as workerEnv, WorkerEntrypoint } from "cloudflare:workers";
 import { keepAliveOf } from "../../src/api/group-request.ts";
 import { callContext } from "../../src/support/call-context.ts";
-import { type Replica, replicas } from "../../src/replicated/replicas.ts";
+import { type Replica, replicas } from "../../src/replicated/caller/replicas.ts";
 import type { Cart } from "./cart.ts";
 
 /** All callers of an isolate share the bundles of one binding. */

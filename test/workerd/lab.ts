@@ -1,7 +1,7 @@
 /** A replicated class whose tables and methods each test provides. */
 
 import { env as bindings } from "cloudflare:workers";
-import { type Replica, replicas } from "../../src/replicated/replicas.ts";
+import { type Replica, replicas } from "../../src/replicated/caller/replicas.ts";
 import { Replicated } from "../../src/replicated/replicated.ts";
 
 /** What the class has kept from its constructor. */

@@ -5,7 +5,7 @@ import { env } from "cloudflare:workers";
 import { afterEach, expect, test } from "vitest";
 import type { ConnectOptions } from "../../src/replicated/sockets/connect.ts";
 import { liveModule } from "../../src/replicated/sockets/live-module.ts";
-import { replicas } from "../../src/replicated/replicas.ts";
+import { replicas } from "../../src/replicated/caller/replicas.ts";
 import { isLong } from "../support/extent.ts";
 import type { Room } from "./room.ts";
 import { eventually } from "./test-group.ts";

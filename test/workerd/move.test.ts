@@ -7,7 +7,7 @@ import { DODialect } from "kysely-do";
 import { afterEach, expect, test, vi } from "vitest";
 import { moveTables } from "../../src/replicated/transfer/move.ts";
 import { guardMove, hasMoved } from "../../src/replicated/transfer/moved-object.ts";
-import { replicas } from "../../src/replicated/replicas.ts";
+import { replicas } from "../../src/replicated/caller/replicas.ts";
 import type { Cart } from "./cart.ts";
 import type { Sink } from "./gate-objects.ts";
 import { LAB, lab } from "./lab.ts";

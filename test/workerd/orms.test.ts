@@ -3,7 +3,7 @@
 import { reset, runInDurableObject } from "cloudflare:test";
 import { env } from "cloudflare:workers";
 import { afterEach, expect, test } from "vitest";
-import { replicas } from "../../src/replicated/replicas.ts";
+import { replicas } from "../../src/replicated/caller/replicas.ts";
 import { exactRows } from "../replicated/copies.ts";
 import { drawStatement, ordinarySchema } from "../replicated/ordinary-sql.ts";
 import { Random } from "../sim/random.ts";

@@ -3,9 +3,9 @@
 import { reset, runInDurableObject } from "cloudflare:test";
 import { env } from "cloudflare:workers";
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
-import { type DeferredCall, deferCalls } from "../../src/replicated/deferred-calls.ts";
-import { LeftCalls } from "../../src/replicated/left-calls.ts";
-import { replicas } from "../../src/replicated/replicas.ts";
+import { type DeferredCall, deferCalls } from "../../src/replicated/sandbox/deferred-calls.ts";
+import { LeftCalls } from "../../src/replicated/sandbox/deferred-call-queue.ts";
+import { replicas } from "../../src/replicated/caller/replicas.ts";
 import { isolate, MemoryBudget } from "../../src/support/memory.ts";
 import type { Cart } from "./cart.ts";
 import { rowsOf } from "./node-rows.ts";

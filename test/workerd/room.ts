@@ -2,7 +2,7 @@
 
 import type { Connection } from "../../src/replicated/sockets/presence.ts";
 import { Replicated } from "../../src/replicated/replicated.ts";
-import type { Replica } from "../../src/replicated/replicas.ts";
+import type { Replica } from "../../src/replicated/caller/replicas.ts";
 
 interface User {
   readonly name: string;

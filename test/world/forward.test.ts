@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { groupTarget } from "../../src/cluster/target.ts";
-import { forward } from "../../src/replicated/forward.ts";
+import { forward } from "../../src/replicated/caller/forward.ts";
 import { begin } from "./scenes.ts";
 import { cartClass } from "./user.ts";
 import { inWorld, type World } from "./world.ts";

@@ -2,9 +2,9 @@
 
 import { expect, test } from "vitest";
 import { CallBudget } from "../../src/node/transport/call-budget.ts";
-import { replicas } from "../../src/replicated/replicas.ts";
+import { replicas } from "../../src/replicated/caller/replicas.ts";
 import { Replicated } from "../../src/replicated/replicated.ts";
-import { stubOf } from "../../src/replicated/stub.ts";
+import { stubOf } from "../../src/replicated/caller/stub.ts";
 import { begin, restMs } from "./scenes.ts";
 import { cartClass, User } from "./user.ts";
 import { inWorld } from "./world.ts";

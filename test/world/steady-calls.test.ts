@@ -1,8 +1,8 @@
 /** Tests steady calls of replicated objects while a region begins to hang. */
 
 import { expect, test, vi } from "vitest";
-import { ClassMachine } from "../../src/replicated/class-machine.ts";
-import type { ReplicatedClass } from "../../src/replicated/replicated-class.ts";
+import { ClassMachine } from "../../src/replicated/machine/class-machine.ts";
+import type { ReplicatedClass } from "../../src/replicated/machine/replicated-class.ts";
 import { callContext } from "../../src/support/call-context.ts";
 import { Invocation } from "../system/invocation.ts";
 import { begin } from "./scenes.ts";

@@ -5,7 +5,7 @@ import { StoreClient } from "../../src/cluster/store/store.ts";
 import { groupTarget } from "../../src/cluster/target.ts";
 import type { KeyValueNode } from "../../src/kv-node.ts";
 import { putOperation, single } from "../../src/kv/operations.ts";
-import { replicas } from "../../src/replicated/replicas.ts";
+import { replicas } from "../../src/replicated/caller/replicas.ts";
 import { Replicated } from "../../src/replicated/replicated.ts";
 import { pause } from "../../src/support/time.ts";
 import { Client, type Sent } from "../system/client.ts";

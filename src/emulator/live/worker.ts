@@ -10,7 +10,7 @@ import { objectName } from "../../protocol/calls.ts";
 import { parseJson } from "../../protocol/json.ts";
 import { monitorObject } from "../../protocol/monitor.ts";
 import { groupEnvironment } from "../../replicated/deployment.ts";
-import { groupOf } from "../../replicated/object-names.ts";
+import { groupOf } from "../../replicated/caller/object-names.ts";
 import { type Handlers, handlersOf, nodeBindings, type Subject } from "../emulation.ts";
 import { crashAddress } from "./node.ts";
 import { regionDelays } from "./regions.ts";

@@ -11,9 +11,9 @@ import {
   backwardKeys,
   withKeyIndexes,
   withoutForeignKeyChecks,
-} from "./definitions.ts";
-import { creatingNotes } from "./own-names.ts";
-import { decodePage, encodePage, type RowBlock } from "./page-codec.ts";
+} from "../../sql/definitions.ts";
+import { creatingNotes } from "../../sql/own-names.ts";
+import { decodePage, encodePage, type RowBlock } from "../../sql/page-codec.ts";
 import {
   ForeignPageError,
   type OutgoingSnapshot,
@@ -22,7 +22,7 @@ import {
   type Staging,
 } from "./snapshot-store.ts";
 import { SqlSnapshots } from "./sql-snapshots.ts";
-import { dropAll, quoted, readSchema, type SchemaEntry } from "./table-shape.ts";
+import { dropAll, quoted, readSchema, type SchemaEntry } from "../../sql/table-shape.ts";
 import { hasForeignKeys, stagedPrefix, TableStaging } from "./table-staging.ts";
 
 /** The first table of each snapshot. */

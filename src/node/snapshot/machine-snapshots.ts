@@ -6,11 +6,11 @@ import { folded, type Token, tokensOf } from "../../sql/tokens.ts";
 import type { Sql, SqlCursor, SqlRow, SqlValue, StateMachine } from "../../state-machine.ts";
 import { messageOf } from "../refusals.ts";
 import { DefinedSnapshots, definitionsTable } from "./defined-snapshots.ts";
-import { countingTables, isVirtual, machineTables, optionOf, readDefinitions } from "./definitions.ts";
-import { refuseHidingNames } from "./own-names.ts";
-import { decodePage } from "./page-codec.ts";
+import { countingTables, isVirtual, machineTables, optionOf, readDefinitions } from "../../sql/definitions.ts";
+import { refuseHidingNames } from "../../sql/own-names.ts";
+import { decodePage } from "../../sql/page-codec.ts";
 import type { Page } from "./snapshot-store.ts";
-import { quoted, readSchema, readShape, type SchemaEntry } from "./table-shape.ts";
+import { quoted, readSchema, readShape, type SchemaEntry } from "../../sql/table-shape.ts";
 import { hasForeignKeys } from "./table-staging.ts";
 
 type Values = readonly (SqlValue | Uint8Array)[];

@@ -4,7 +4,7 @@ import type { Exact } from "../../sql/exact.ts";
 import type { Sql, SqlRow } from "../../state-machine.ts";
 import { assert } from "../../raft/assert.ts";
 import type { Snapshot } from "../../raft/message.ts";
-import { decodePage, encodePage, type RowBlock } from "./page-codec.ts";
+import { decodePage, encodePage, type RowBlock } from "../../sql/page-codec.ts";
 import {
   maxUnsavedPages,
   type OutgoingSnapshot,
@@ -13,7 +13,7 @@ import {
   type Staging,
 } from "./snapshot-store.ts";
 import { cutPrefixes, TableCut } from "./table-cut.ts";
-import { quoted, dropAll, readShape } from "./table-shape.ts";
+import { quoted, dropAll, readShape } from "../../sql/table-shape.ts";
 import { TableStaging } from "./table-staging.ts";
 
 interface SnapshotRow extends SqlRow {

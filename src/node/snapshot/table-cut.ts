@@ -3,8 +3,8 @@
 import { type Exact, insertExact, joined, maxValues, readExact } from "../../sql/exact.ts";
 import type { Value } from "../../sql/insert-rows.ts";
 import type { Sql } from "../../state-machine.ts";
-import { notesTable } from "./own-names.ts";
-import { compareKey, differs, listed, mentionOfRow, quoted, type TableShape, toRead } from "./table-shape.ts";
+import { notesTable } from "../../sql/own-names.ts";
+import { compareKey, differs, listed, mentionOfRow, quoted, type TableShape, toRead } from "../../sql/table-shape.ts";
 
 export interface CutRows {
   readonly rows: readonly (readonly Exact[])[];

@@ -3,9 +3,9 @@
 import { insertExact, maxValues } from "../../sql/exact.ts";
 import { folded, tokensOf } from "../../sql/tokens.ts";
 import type { Sql } from "../../state-machine.ts";
-import type { RowBlock } from "./page-codec.ts";
+import type { RowBlock } from "../../sql/page-codec.ts";
 import { ForeignPageError, UnfitRowError } from "./snapshot-store.ts";
-import { listed, moveIndexes, quoted, readSchema, readShape, type TableShape } from "./table-shape.ts";
+import { listed, moveIndexes, quoted, readSchema, readShape, type TableShape } from "../../sql/table-shape.ts";
 
 export const stagedPrefix = "raft_staged_";
 

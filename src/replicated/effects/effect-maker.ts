@@ -4,16 +4,16 @@ import { ApiError } from "../../cluster/errors.ts";
 import { groupTarget } from "../../cluster/target.ts";
 import { answerCopies, isolate, type Share } from "../../support/memory.ts";
 import { measure } from "../../support/size.ts";
-import { maxJsonLength } from "../bounded-json.ts";
-import { needsDeploy } from "../call-codec.ts";
+import { maxJsonLength } from "../codec/bounded-json.ts";
+import { needsDeploy } from "../codec/call-codec.ts";
 import { effectHosts, groupEnvironment } from "../deployment.ts";
 import type { FetchAnswer, FetchEffect, ObjectEffect, QueueEffect, ServiceEffect } from "./effect.ts";
 import { hostRefusal } from "./allowed-hosts.ts";
 import type { Attempt, DueEffect } from "./effects.ts";
-import { write } from "../object-calls.ts";
-import { groupOf } from "../object-names.ts";
-import { encodeUpTo, encodeValue } from "../values.ts";
-import { thrownText } from "../thrown-text.ts";
+import { write } from "../caller/object-calls.ts";
+import { groupOf } from "../caller/object-names.ts";
+import { encodeUpTo, encodeValue } from "../codec/values.ts";
+import { thrownText } from "../sandbox/thrown-text.ts";
 
 type Outcome = { readonly kind: Attempt["kind"]; readonly value: unknown };
 

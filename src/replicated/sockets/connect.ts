@@ -3,11 +3,11 @@
 import { encodeHex, sha256 } from "../../bytes/digest.ts";
 import { ApiError } from "../../cluster/errors.ts";
 import type { Target } from "../../cluster/target.ts";
-import { jsonUpTo } from "../bounded-json.ts";
+import { jsonUpTo } from "../codec/bounded-json.ts";
 import { encodeLiveRequest, type LiveRequest } from "./live-request.ts";
 import { liveModule } from "./live-module.ts";
 import { checkTopic } from "./messages.ts";
-import { clientOf } from "../object-calls.ts";
+import { clientOf } from "../caller/object-calls.ts";
 
 export interface ConnectOptions {
   /** The topics whose messages the client gets. */

@@ -2,7 +2,7 @@
 
 import { numbersPerMs } from "../../protocol/membership.ts";
 import type { Sql } from "../../state-machine.ts";
-import { jsonUpTo } from "../bounded-json.ts";
+import { jsonUpTo } from "../codec/bounded-json.ts";
 
 /** `message` was sent by a method, the others tell who is connected. */
 export type MessageEvent = "message" | "joined" | "left";

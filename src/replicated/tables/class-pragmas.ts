@@ -1,7 +1,7 @@
 /** Keeps the pragmas that a class sets to its call: on the node's connection they would stay, and reach no other node. */
 
-import { keyIndexes } from "../../node/snapshot/definitions.ts";
-import { mentionOfRow, quoted } from "../../node/snapshot/table-shape.ts";
+import { keyIndexes } from "../../sql/definitions.ts";
+import { mentionOfRow, quoted } from "../../sql/table-shape.ts";
 import { folded } from "../../sql/tokens.ts";
 import type { Sql } from "../../state-machine.ts";
 import { actingParents } from "./reach.ts";

@@ -1,24 +1,24 @@
 /** The database as the code of a class sees it during one call. */
 
-import { hasSequences } from "../../node/snapshot/definitions.ts";
-import { isOwnName } from "../../node/snapshot/own-names.ts";
-import { quoted } from "../../node/snapshot/table-shape.ts";
+import { hasSequences } from "../../sql/definitions.ts";
+import { isOwnName } from "../../sql/own-names.ts";
+import { quoted } from "../../sql/table-shape.ts";
 import type { Value } from "../../sql/insert-rows.ts";
 import { folded } from "../../sql/tokens.ts";
 import type { Sql, SqlRow } from "../../state-machine.ts";
 import { ClassPragmas } from "./class-pragmas.ts";
-import type { DeferredCall } from "../deferred-calls.ts";
+import type { DeferredCall } from "../sandbox/deferred-calls.ts";
 import { compileChecks, withinFence } from "./fence.ts";
 import { countOrphans, noOrphans, type Orphans } from "./orphans.ts";
 import { ReadCursor, type UnreadRows } from "./read-cursor.ts";
 import { hasActions, mayHaveFailedInAction, readsSearch, withViews } from "./reach.ts";
 import { bytesPerChange, type Change, changeOf } from "./recorder.ts";
-import { failureOf, isStorageFailure, lacksOfRowids, type Scope, StorageFailure } from "../replicated-class.ts";
+import { failureOf, isStorageFailure, lacksOfRowids, type Scope, StorageFailure } from "../machine/replicated-class.ts";
 import type { RowCapture } from "./row-capture.ts";
 import { createsFromSelect, mayVary, readStatements, replaces, type Statement, tableAfter } from "./statement.ts";
-import type { Runner } from "../steps.ts";
+import type { Runner } from "../machine/steps.ts";
 import { requireChecks, requireSameTable, tableWithNewMeaning } from "./table-rules.ts";
-import { thrownText } from "../thrown-text.ts";
+import { thrownText } from "../sandbox/thrown-text.ts";
 import type { WatchedSchema, WatchedTable } from "./watched-schema.ts";
 
 /** Only the end of its rows or an error closes a cursor. One with more unread rows than these is made to fail. */

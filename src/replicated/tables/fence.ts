@@ -1,7 +1,7 @@
 /** Keeps the SQL of a class away from its node, which shares a database and a transaction with it. */
 
-import { isOwnName } from "../../node/snapshot/own-names.ts";
-import { literal } from "../../node/snapshot/table-shape.ts";
+import { isOwnName } from "../../sql/own-names.ts";
+import { literal } from "../../sql/table-shape.ts";
 import { type Token, tokensOf } from "../../sql/tokens.ts";
 import type { Sql } from "../../state-machine.ts";
 import { withClassTablesOnly } from "./own-schema.ts";

@@ -1,7 +1,7 @@
 /** Reads the rows whose keys the triggers have noted, as edits for the other nodes. */
 
-import { notesTable } from "../../node/snapshot/own-names.ts";
-import { compareKey, listed, quoted, toRead } from "../../node/snapshot/table-shape.ts";
+import { notesTable } from "../../sql/own-names.ts";
+import { compareKey, listed, quoted, toRead } from "../../sql/table-shape.ts";
 import { type Exact, joined, maxValues, readExact, streamExact, sizeOf } from "../../sql/exact.ts";
 import type { Value } from "../../sql/insert-rows.ts";
 import type { Sql } from "../../state-machine.ts";

@@ -1,6 +1,6 @@
 /** Checks deferred foreign keys at the end of a call, and like SQLite tolerates the violations that were there before. */
 
-import { quoted } from "../../node/snapshot/table-shape.ts";
+import { quoted } from "../../sql/table-shape.ts";
 import type { Sql } from "../../state-machine.ts";
 
 /** How many rows lack their parents, for the tables that have such rows. */

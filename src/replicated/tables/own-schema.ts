@@ -1,7 +1,7 @@
 /** Hides the tables of the library and the platform from code that lists all tables, to empty or to compare them. */
 
-import { isOwnNameIn } from "../../node/snapshot/own-names.ts";
-import { literal } from "../../node/snapshot/table-shape.ts";
+import { isOwnNameIn } from "../../sql/own-names.ts";
+import { literal } from "../../sql/table-shape.ts";
 import { type Token, tokensOf } from "../../sql/tokens.ts";
 import type { Statement } from "./statement.ts";
 

@@ -1,7 +1,7 @@
 /** Tells from its text what a statement may reach through views, triggers and foreign keys, erring on the side of more. */
 
-import { shadowEnds } from "../../node/snapshot/definitions.ts";
-import type { SchemaEntry } from "../../node/snapshot/table-shape.ts";
+import { shadowEnds } from "../../sql/definitions.ts";
+import type { SchemaEntry } from "../../sql/table-shape.ts";
 import { folded, type Token, tokensOf } from "../../sql/tokens.ts";
 import { beginOf, makesJson, replaces, type Statement } from "./statement.ts";
 import { childrenOf, isReal, type WatchedSchema, type WatchedTable } from "./watched-schema.ts";

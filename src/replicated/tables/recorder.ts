@@ -4,10 +4,10 @@ import { equalBytes } from "../../bytes/compare.ts";
 import { utf8Bytes } from "../../bytes/records.ts";
 import type { Value } from "../../sql/insert-rows.ts";
 import type { Sql, SqlCursor, SqlRow } from "../../state-machine.ts";
-import { failureOf } from "../replicated-class.ts";
+import { failureOf } from "../machine/replicated-class.ts";
 import { clockMark, readStatements } from "./statement.ts";
 import { skipRows } from "./read-cursor.ts";
-import { decodeValue, encodeValue } from "../values.ts";
+import { decodeValue, encodeValue } from "../codec/values.ts";
 
 export interface Change {
   readonly statement: string;

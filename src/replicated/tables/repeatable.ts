@@ -1,6 +1,6 @@
 /** Decides whether the log may have the statements of a class in place of the rows that they have changed. */
 
-import { rebuilding } from "../../node/snapshot/definitions.ts";
+import { rebuilding } from "../../sql/definitions.ts";
 import { folded, tokensOf } from "../../sql/tokens.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
 import { changedBy, mayCascadeInOtherOrder, mayPassUnstored, readsSearch, replacedUnseen } from "./reach.ts";

@@ -1,9 +1,9 @@
 /** Finds the rows that statements change, whatever computes them, and records them for the other nodes. */
 
-import { keyIndexes, readSequences, rebuilding, settingSequence } from "../../node/snapshot/definitions.ts";
-import { creatingNotes, notesTable, triggerPrefix } from "../../node/snapshot/own-names.ts";
+import { keyIndexes, readSequences, rebuilding, settingSequence } from "../../sql/definitions.ts";
+import { creatingNotes, notesTable, triggerPrefix } from "../../sql/own-names.ts";
 import { cutPrefixes } from "../../node/snapshot/table-cut.ts";
-import { listed, quoted } from "../../node/snapshot/table-shape.ts";
+import { listed, quoted } from "../../sql/table-shape.ts";
 import type { Value } from "../../sql/insert-rows.ts";
 import type { Sql } from "../../state-machine.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";

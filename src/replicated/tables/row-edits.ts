@@ -1,7 +1,7 @@
 /** Turns changed rows into statements that store exactly these rows on every node, and nothing else. */
 
-import { parentsFirst } from "../../node/snapshot/definitions.ts";
-import { compareKey, listed, quoted } from "../../node/snapshot/table-shape.ts";
+import { parentsFirst } from "../../sql/definitions.ts";
+import { compareKey, listed, quoted } from "../../sql/table-shape.ts";
 import { type Exact, insertExact, maxValues, placeholderOf } from "../../sql/exact.ts";
 import type { Value } from "../../sql/insert-rows.ts";
 import type { Sql, SqlCursor, SqlRow } from "../../state-machine.ts";

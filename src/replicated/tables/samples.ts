@@ -1,7 +1,7 @@
 /** Lets the leader find out whether statements store the same rows when they are repeated. */
 
-import { notesTable } from "../../node/snapshot/own-names.ts";
-import { compareKey, quoted, toRead } from "../../node/snapshot/table-shape.ts";
+import { notesTable } from "../../sql/own-names.ts";
+import { compareKey, quoted, toRead } from "../../sql/table-shape.ts";
 import { type Exact, joined, readExact } from "../../sql/exact.ts";
 import type { Value } from "../../sql/insert-rows.ts";
 import type { Sql } from "../../state-machine.ts";

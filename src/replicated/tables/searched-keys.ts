@@ -1,7 +1,7 @@
 /** Finds the foreign keys by which SQLite searches children while a node deletes or inserts their parents. */
 
-import { type ForeignKey, foreignKeysOf, withKeyIndexes } from "../../node/snapshot/definitions.ts";
-import { quoted } from "../../node/snapshot/table-shape.ts";
+import { type ForeignKey, foreignKeysOf, withKeyIndexes } from "../../sql/definitions.ts";
+import { quoted } from "../../sql/table-shape.ts";
 import { folded } from "../../sql/tokens.ts";
 import type { Sql } from "../../state-machine.ts";
 import { convertedKeys, readKeyTypes } from "./converted-keys.ts";

@@ -1,6 +1,6 @@
 /** Divides the SQL of a class into statements, and tells their kinds apart. */
 
-import { isOwnName } from "../../node/snapshot/own-names.ts";
+import { isOwnName } from "../../sql/own-names.ts";
 import { type Token, tokensOf } from "../../sql/tokens.ts";
 import { ownText } from "../../support/own-text.ts";
 

@@ -1,10 +1,10 @@
 /** Keeps the keys and values of `ctx.storage.put` in a table, so that every node has them. */
 
-import { hasTable } from "../../node/snapshot/definitions.ts";
+import { hasTable } from "../../sql/definitions.ts";
 import { compareBytes } from "../../bytes/compare.ts";
 import type { Sql, SqlRow } from "../../state-machine.ts";
-import { decodeValue, encodeForPut } from "../values.ts";
-import { earlierValuesTable, hasEarlierValues, takeEarlierValues } from "./earlier-values.ts";
+import { decodeValue, encodeForPut } from "../codec/values.ts";
+import { earlierValuesTable, hasEarlierValues, takeEarlierValues } from "../compat/earlier-values.ts";
 import { openIterator } from "./open-iterator.ts";
 
 export const valuesTable = "replicated_values";

@@ -1,26 +1,19 @@
 /** Refuses tables that not every node could keep, before they reach the log. */
 
 import { DefinedSnapshots, definitionsTable } from "../../node/snapshot/defined-snapshots.ts";
-import { dropDependents, isVirtual, machineTables, optionOf } from "../../node/snapshot/definitions.ts";
-import { refuseHidingNames } from "../../node/snapshot/own-names.ts";
-import { decodePage } from "../../node/snapshot/page-codec.ts";
+import { dropDependents, isVirtual, machineTables, optionOf } from "../../sql/definitions.ts";
+import { refuseHidingNames } from "../../sql/own-names.ts";
+import { decodePage } from "../../sql/page-codec.ts";
 import { TableCut } from "../../node/snapshot/table-cut.ts";
-import {
-  listed,
-  quoted,
-  readSchema,
-  readShape,
-  type SchemaEntry,
-  type TableShape,
-} from "../../node/snapshot/table-shape.ts";
+import { listed, quoted, readSchema, readShape, type SchemaEntry, type TableShape } from "../../sql/table-shape.ts";
 import { simpleConfiguration } from "../../raft/configuration.ts";
 import { folded, tokensOf } from "../../sql/tokens.ts";
 import type { Sql } from "../../state-machine.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
-import { failureOf, isStorageFailure } from "../replicated-class.ts";
+import { failureOf, isStorageFailure } from "../machine/replicated-class.ts";
 import type { RowCapture } from "./row-capture.ts";
 import { createsFromSelect, type Statement, tableAfter } from "./statement.ts";
-import type { Runner } from "../steps.ts";
+import type { Runner } from "../machine/steps.ts";
 import {
   asLargeAsCopy,
   expressionsOf,

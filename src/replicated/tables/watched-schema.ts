@@ -1,7 +1,7 @@
 /** Reads the tables of a class, and derives the triggers with which a node notes and repeats changes of their rows. */
 
-import { countingTables, isVirtual, machineTables, optionOf, parentsOf } from "../../node/snapshot/definitions.ts";
-import { isOwnName, notesTable, triggerPrefix } from "../../node/snapshot/own-names.ts";
+import { countingTables, isVirtual, machineTables, optionOf, parentsOf } from "../../sql/definitions.ts";
+import { isOwnName, notesTable, triggerPrefix } from "../../sql/own-names.ts";
 import {
   differs,
   listed,
@@ -11,7 +11,7 @@ import {
   readShape,
   type SchemaEntry,
   type TableShape,
-} from "../../node/snapshot/table-shape.ts";
+} from "../../sql/table-shape.ts";
 import { joined } from "../../sql/exact.ts";
 import { folded, type Token, tokensOf } from "../../sql/tokens.ts";
 import type { Sql } from "../../state-machine.ts";

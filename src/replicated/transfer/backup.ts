@@ -4,14 +4,14 @@ import { equalBytes } from "../../bytes/compare.ts";
 import { sha256 } from "../../bytes/digest.ts";
 import { ByteWriter } from "../../bytes/records.ts";
 import type { Target } from "../../cluster/target.ts";
-import { encodeTimer } from "../call-codec.ts";
-import { propose, read } from "../object-calls.ts";
+import { encodeTimer } from "../codec/call-codec.ts";
+import { propose, read } from "../caller/object-calls.ts";
 import { maxChangeBytes } from "../tables/recorder.ts";
 import { nextCopy, sendPages } from "./page-calls.ts";
 import { type ExportAnswer, exportMethod, type ExportRange } from "./table-export.ts";
 import { exportedParts } from "./table-import.ts";
 import { type Page, pageOf } from "./table-pages.ts";
-import { decodeValue, encodeValue } from "../values.ts";
+import { decodeValue, encodeValue } from "../codec/values.ts";
 
 /** What an export holds. It begins with the number of its format, and the SHA-256 of the rest. */
 interface Content {

@@ -1,6 +1,6 @@
 /** Reads the rows of a table from one key to another, a few at a time. */
 
-import { compareKey, quoted, type TableShape } from "../../node/snapshot/table-shape.ts";
+import { compareKey, quoted, type TableShape } from "../../sql/table-shape.ts";
 import { affinityOf, type Exact, joined, type ReadColumn, readExact } from "../../sql/exact.ts";
 import type { Value } from "../../sql/insert-rows.ts";
 import { tokensOf } from "../../sql/tokens.ts";

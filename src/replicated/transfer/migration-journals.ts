@@ -1,10 +1,10 @@
 /** Keeps a move or a restore from making a migrator repeat or skip migrations. */
 
-import { quoted, type TableShape } from "../../node/snapshot/table-shape.ts";
+import { quoted, type TableShape } from "../../sql/table-shape.ts";
 import type { Exact } from "../../sql/exact.ts";
 import { tokensOf } from "../../sql/tokens.ts";
 import type { Sql } from "../../state-machine.ts";
-import { marksAfter, readMark, writeMark } from "../marks.ts";
+import { marksAfter, readMark, writeMark } from "../machine/marks.ts";
 import { StoredValues, valuesTable } from "../tables/stored-values.ts";
 
 /** Describes a page of the source's journal. */

@@ -1,10 +1,10 @@
 /** Remembers which tables each plain object has sent, so that a move neither replaces newer rows nor leaves deleted ones. */
 
-import { machineTables } from "../../node/snapshot/definitions.ts";
+import { machineTables } from "../../sql/definitions.ts";
 import type { Sql } from "../../state-machine.ts";
-import { deleteMarks, marksAfter, readMark, writeMark } from "../marks.ts";
-import type { Clock } from "../parts.ts";
-import { holdEndsMs } from "../schedules.ts";
+import { deleteMarks, marksAfter, readMark, writeMark } from "../machine/marks.ts";
+import type { Clock } from "../machine/parts.ts";
+import { holdEndsMs } from "../machine/schedules.ts";
 import { valuesTable } from "../tables/stored-values.ts";
 
 /** Precedes and follows the pages of each attempt to move. */

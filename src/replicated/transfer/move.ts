@@ -3,7 +3,7 @@
 import { env as workerEnvironment } from "cloudflare:workers";
 import { groupTarget, type Target } from "../../cluster/target.ts";
 import { groupEnvironment } from "../deployment.ts";
-import { groupOf } from "../object-names.ts";
+import { groupOf } from "../caller/object-names.ts";
 import { changeMarkOf, hasMoved, isGuarded, markAsMoved, movedKey, movedTo } from "./moved-object.ts";
 import { endMove, nextCopy, sendCheck, sendPages } from "./page-calls.ts";
 import type { Replicated } from "../replicated.ts";

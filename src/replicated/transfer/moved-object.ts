@@ -1,12 +1,12 @@
 /** Keeps a plain object that has moved from taking writes again. */
 
 import { logAccess } from "../../cluster/access/log.ts";
-import { machineTables } from "../../node/snapshot/definitions.ts";
-import { quoted } from "../../node/snapshot/table-shape.ts";
+import { machineTables } from "../../sql/definitions.ts";
+import { quoted } from "../../sql/table-shape.ts";
 import { openIterator } from "../tables/open-iterator.ts";
 import { withClassTablesOnly } from "../tables/own-schema.ts";
 import { readStatements } from "../tables/statement.ts";
-import { thrownText } from "../thrown-text.ts";
+import { thrownText } from "../sandbox/thrown-text.ts";
 
 /** Begins the keys that the library stores in a plain object. */
 export const movedKey = "durable-raft:moved";

@@ -1,11 +1,11 @@
 /** Sends pages of tables to a replicated object, in calls that its log can take. */
 
 import type { Target } from "../../cluster/target.ts";
-import { callIdBytes } from "../call-codec.ts";
-import { write } from "../object-calls.ts";
+import { callIdBytes } from "../codec/call-codec.ts";
+import { write } from "../caller/object-calls.ts";
 import type { MoveCheck } from "./move-marks.ts";
 import { importMethod, type ImportStep, type TablePage } from "./table-import.ts";
-import { encodeValue } from "../values.ts";
+import { encodeValue } from "../codec/values.ts";
 
 const callBytes = 1_000_000;
 const keptMs = 5 * 60_000;

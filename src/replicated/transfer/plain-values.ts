@@ -1,10 +1,10 @@
 /** Reads what a plain object has stored with `put`, as pages of the table in which a replicated object keeps it. */
 
-import { encodeStored } from "../values.ts";
+import { encodeStored } from "../codec/values.ts";
 import { valuesTable } from "../tables/stored-values.ts";
 import { sliceBytes, sliceRows } from "./key-ranges.ts";
 import { type Page, pageOf, type Row } from "./table-pages.ts";
-import type { TableShape } from "../../node/snapshot/table-shape.ts";
+import type { TableShape } from "../../sql/table-shape.ts";
 
 export const valuesShape: TableShape = {
   name: valuesTable,

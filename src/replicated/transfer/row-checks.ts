@@ -1,11 +1,11 @@
 /** Refuses the rows of a move or a restore that a table would not store as they are, on every node. */
 
 import { equalBytes } from "../../bytes/compare.ts";
-import { listed, quoted, toRead } from "../../node/snapshot/table-shape.ts";
+import { listed, quoted, toRead } from "../../sql/table-shape.ts";
 import { type Exact, RawText, readExact } from "../../sql/exact.ts";
 import { folded, tokensOf } from "../../sql/tokens.ts";
 import type { Sql } from "../../state-machine.ts";
-import { failureOf } from "../replicated-class.ts";
+import { failureOf } from "../machine/replicated-class.ts";
 import { makesJson } from "../tables/statement.ts";
 import { asLargeAsCopy, type WatchedTable } from "../tables/watched-schema.ts";
 import { nullKey, orderedBy, orderOf, rangeOf, refuseNullKeys, typesOf } from "./key-ranges.ts";

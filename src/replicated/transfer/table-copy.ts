@@ -1,9 +1,9 @@
 /** Copies the tables of a plain object while it serves, range by range, and then again what has changed. */
 
 import { afterTimer, pause } from "../../support/time.ts";
-import { isVirtual, machineTables, optionOf, parentsFirst } from "../../node/snapshot/definitions.ts";
-import { isOwnName, isPlatformName } from "../../node/snapshot/own-names.ts";
-import { readSchema, readShape, type TableShape } from "../../node/snapshot/table-shape.ts";
+import { isVirtual, machineTables, optionOf, parentsFirst } from "../../sql/definitions.ts";
+import { isOwnName, isPlatformName } from "../../sql/own-names.ts";
+import { readSchema, readShape, type TableShape } from "../../sql/table-shape.ts";
 import type { Sql } from "../../state-machine.ts";
 import { orderedBy } from "./key-ranges.ts";
 import { hasValues, readValues, valuesShape } from "./plain-values.ts";

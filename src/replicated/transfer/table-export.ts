@@ -1,10 +1,10 @@
 /** Reads the rows of a replicated object for an export, some megabytes at a time. */
 
-import { machineTables, parentsFirst } from "../../node/snapshot/definitions.ts";
-import { isOwnName } from "../../node/snapshot/own-names.ts";
-import { readShape } from "../../node/snapshot/table-shape.ts";
+import { machineTables, parentsFirst } from "../../sql/definitions.ts";
+import { isOwnName } from "../../sql/own-names.ts";
+import { readShape } from "../../sql/table-shape.ts";
 import type { Sql } from "../../state-machine.ts";
-import { tableVersionIn } from "../replicated-class.ts";
+import { tableVersionIn } from "../machine/replicated-class.ts";
 import { contentOf, exportedParts } from "./table-import.ts";
 import { digestOf, type Page, pageOf, readPage } from "./table-pages.ts";
 

@@ -1,14 +1,14 @@
 /** Takes rows of another object's tables into a replicated one, a range of keys at a time. */
 
 import { ByteWriter } from "../../bytes/records.ts";
-import { settingSequence, withKeyIndexes } from "../../node/snapshot/definitions.ts";
-import { decodePage } from "../../node/snapshot/page-codec.ts";
-import { quoted, readShape, toRead } from "../../node/snapshot/table-shape.ts";
+import { settingSequence, withKeyIndexes } from "../../sql/definitions.ts";
+import { decodePage } from "../../sql/page-codec.ts";
+import { quoted, readShape, toRead } from "../../sql/table-shape.ts";
 import { type Exact, insertExact } from "../../sql/exact.ts";
 import type { Sql } from "../../state-machine.ts";
 import { countStep, requireEarlierSteps } from "./copy-steps.ts";
 import { orderedBy, rangeOf, readFirstRows } from "./key-ranges.ts";
-import { isHalfRestored, latestCopy } from "../marks.ts";
+import { isHalfRestored, latestCopy } from "../machine/marks.ts";
 import {
   isJournal,
   type JournalPage,
@@ -36,12 +36,12 @@ import {
   tooLarge,
   tryingRows,
 } from "./row-checks.ts";
-import type { Clock } from "../parts.ts";
+import type { Clock } from "../machine/parts.ts";
 import { type Change, changeOf, maxChangeBytes, recordBytesOf, type Recorder } from "../tables/recorder.ts";
-import { failureOf, isStorageFailure, tableVersionIn } from "../replicated-class.ts";
+import { failureOf, isStorageFailure, tableVersionIn } from "../machine/replicated-class.ts";
 import type { RowCapture } from "../tables/row-capture.ts";
 import { withoutChecks, withoutTriggers } from "../tables/row-edits.ts";
-import type { Runner } from "../steps.ts";
+import type { Runner } from "../machine/steps.ts";
 import { createValues } from "../tables/stored-values.ts";
 import { keysToIndex, minIndexedRows } from "../tables/searched-keys.ts";
 import type { WatchedTable } from "../tables/watched-schema.ts";

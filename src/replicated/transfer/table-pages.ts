@@ -1,8 +1,8 @@
 /** Reads a table as pages, each with the rows from one key to another. */
 
-import { countingTables, readSequences } from "../../node/snapshot/definitions.ts";
-import { encodePage } from "../../node/snapshot/page-codec.ts";
-import { readSchema, type TableShape, toRead } from "../../node/snapshot/table-shape.ts";
+import { countingTables, readSequences } from "../../sql/definitions.ts";
+import { encodePage } from "../../sql/page-codec.ts";
+import { readSchema, type TableShape, toRead } from "../../sql/table-shape.ts";
 import type { Exact } from "../../sql/exact.ts";
 import type { Sql } from "../../state-machine.ts";
 import { readFirstRows, refuseNullKeys, typesOf } from "./key-ranges.ts";

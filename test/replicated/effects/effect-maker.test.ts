@@ -3,7 +3,7 @@
 import { afterEach, expect, test, vi } from "vitest";
 import type { Effect } from "../../../src/replicated/effects/effect.ts";
 import { tryEffect } from "../../../src/replicated/effects/effect-maker.ts";
-import { decodeValue } from "../../../src/replicated/values.ts";
+import { decodeValue } from "../../../src/replicated/codec/values.ts";
 
 afterEach(() => vi.unstubAllGlobals());
 

@@ -2,9 +2,9 @@
 
 import { expect, test, vi } from "vitest";
 import { ByteReader } from "../../../src/bytes/records.ts";
-import { encodePartCommand, encodeResult } from "../../../src/replicated/call-codec.ts";
-import { partNumbers } from "../../../src/replicated/class-machine.ts";
-import { Context } from "../../../src/replicated/command-context.ts";
+import { encodePartCommand, encodeResult } from "../../../src/replicated/codec/call-codec.ts";
+import { partNumbers } from "../../../src/replicated/machine/class-machine.ts";
+import { Context } from "../../../src/replicated/machine/command-context.ts";
 import type { Effect, EffectResult } from "../../../src/replicated/effects/effect.ts";
 import {
   type Attempt,
@@ -12,8 +12,8 @@ import {
   type EffectQueue,
   encodeAttempts,
 } from "../../../src/replicated/effects/effects.ts";
-import { Runner } from "../../../src/replicated/steps.ts";
-import { encodeValue } from "../../../src/replicated/values.ts";
+import { Runner } from "../../../src/replicated/machine/steps.ts";
+import { encodeValue } from "../../../src/replicated/codec/values.ts";
 import { ClassNode, TestClass, write } from "../class-node.ts";
 
 const minuteMs = 60_000;

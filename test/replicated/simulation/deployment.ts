@@ -3,7 +3,7 @@
 import type { KeyValueNode } from "../../../src/kv-node.ts";
 import { crashes } from "../../../src/node/capacity/crash-history.ts";
 import { internalOrigin } from "../../../src/protocol/calls.ts";
-import { type Replicas, replicas } from "../../../src/replicated/replicas.ts";
+import { type Replicas, replicas } from "../../../src/replicated/caller/replicas.ts";
 import { Random } from "../../sim/random.ts";
 import { exchange, type Runtime } from "../../system/exchange.ts";
 import type { VirtualResponse } from "../../system/http.ts";

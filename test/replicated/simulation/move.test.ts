@@ -2,8 +2,8 @@
 
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { recoveryConfirmation } from "../../../src/protocol/membership.ts";
-import { isHalfRestored } from "../../../src/replicated/marks.ts";
-import { type Replica, replicas } from "../../../src/replicated/replicas.ts";
+import { isHalfRestored } from "../../../src/replicated/machine/marks.ts";
+import { type Replica, replicas } from "../../../src/replicated/caller/replicas.ts";
 import { Replicated } from "../../../src/replicated/replicated.ts";
 import { moveTables } from "../../../src/replicated/transfer/move.ts";
 import { hasMoved } from "../../../src/replicated/transfer/moved-object.ts";

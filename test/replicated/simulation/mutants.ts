@@ -1,11 +1,11 @@
 /** Deliberate bugs of replicated objects that their simulation must find. */
 
 import { Preparation } from "../../../src/node/turn/preparation.ts";
-import { CommandRunner } from "../../../src/replicated/command-runner.ts";
+import { CommandRunner } from "../../../src/replicated/machine/command-runner.ts";
 import { EffectRunner } from "../../../src/replicated/effects/effect-runner.ts";
 import { type EffectQueue, Effects } from "../../../src/replicated/effects/effects.ts";
 import { Live } from "../../../src/replicated/sockets/live.ts";
-import { Schedules } from "../../../src/replicated/schedules.ts";
+import { Schedules } from "../../../src/replicated/machine/schedules.ts";
 import type { Sql } from "../../../src/state-machine.ts";
 import { patchGetter, patchMethod } from "../../sim/patch.ts";
 

@@ -2,7 +2,7 @@
 
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { recoveryConfirmation } from "../../../src/protocol/membership.ts";
-import { type Replica, replicas } from "../../../src/replicated/replicas.ts";
+import { type Replica, replicas } from "../../../src/replicated/caller/replicas.ts";
 import { Replicated } from "../../../src/replicated/replicated.ts";
 import { loadReplicated } from "../../released/nodes.ts";
 import { Random } from "../../sim/random.ts";

@@ -1,7 +1,7 @@
 /** Tests the order in which the messages of a client become calls. */
 
 import { expect, onTestFinished, test, vi } from "vitest";
-import { encodeResult, type WriteCall } from "../../../src/replicated/call-codec.ts";
+import { encodeResult, type WriteCall } from "../../../src/replicated/codec/call-codec.ts";
 import { ClientCalls } from "../../../src/replicated/sockets/client-messages.ts";
 import { type Live, Viewer } from "../../../src/replicated/sockets/live.ts";
 import { useBudget } from "../../support/use-budget.ts";

@@ -3,7 +3,7 @@
 import { expect, test, vi } from "vitest";
 import { DefinedSnapshots } from "../../../src/node/snapshot/defined-snapshots.ts";
 import { simpleConfiguration } from "../../../src/raft/configuration.ts";
-import { shareRowids } from "../../../src/replicated/tables/common-rowids.ts";
+import { shareRowids } from "../../../src/replicated/compat/common-rowids.ts";
 import { readWatchedSchema } from "../../../src/replicated/tables/watched-schema.ts";
 import { exportRanges } from "../../../src/replicated/transfer/table-export.ts";
 import type { Sql } from "../../../src/state-machine.ts";

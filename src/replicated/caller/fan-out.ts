@@ -1,0 +1,113 @@
+/** Keeps calls to a region that hangs from filling the six calls of a request that reaches many objects. */
+
+import { firstDiscoveryMs, maxDiscoveryMs } from "../../cluster/routing/group-view.ts";
+import type { Target } from "../../cluster/target.ts";
+import { internalOrigin } from "../../protocol/calls.ts";
+import { BoundedMap } from "../../support/bounded-map.ts";
+import { pause } from "../../support/time.ts";
+
+/** Calls of objects with so many nodes in total, such as six of three, save the round trip of a probe. */
+const maxDirectNodes = 18;
+const firstPollMs = 5;
+const maxPollMs = 50;
+
+/** The name of a group, or the promise of its hash. */
+type Group = string | Promise<string>;
+
+const bindings = new WeakMap<object, DurableObjectNamespace>();
+/** The nodes that have left a probe unanswered. Later probes prefer others. */
+const silent = new BoundedMap<string, true>(256);
+let present: FanOut | null = null;
+
+/** The platform does not tell which request is running. But calls that begin without an `await` between them belong to one. */
+export function joinFanOut(namespace: object, group: Group): FanOut {
+  // Each call asks for that, because an object that ends can lose its microtasks.
+  void Promise.resolve().then(() => (present = null));
+  present ??= new FanOut();
+  present.add(namespace, group);
+  return present;
+}
+
+/** The namespace of a target as the isolate knows it, whichever request calls. */
+export function namespaceOf({ env }: Target): DurableObjectNamespace {
+  return bindings.get(env.RAFT_NODE) ?? env.RAFT_NODE;
+}
+
+/** Resolves when the object has responded, which needs no other node. */
+export async function probe(stub: Pick<DurableObjectStub, "fetch">, timeoutMs: number): Promise<void> {
+  const response = await stub.fetch(`${internalOrigin}/`, { signal: AbortSignal.timeout(timeoutMs) });
+  await response.body?.cancel();
+}
+
+/** What it learns ends with its calls, so objects that hang hold up no other request. */
+export class FanOut {
+  private objects = 0;
+  private readonly groups = new Map<object, Set<Group>>();
+  private readonly routes = new Map<string, Route>();
+
+  add(namespace: object, group: Group): void {
+    const groups = this.groups.get(namespace) ?? new Set<Group>();
+    if (!groups.has(group)) this.objects += 1;
+    this.groups.set(namespace, groups.add(group));
+  }
+
+  /** Returns a target whose calls wait outside of the platform's queue until a node in their place has answered a probe. */
+  guard(target: Target): Target {
+    if (this.objects < 2 || this.objects * target.members.length <= maxDirectNodes) return target;
+    const namespace = target.env.RAFT_NODE;
+    const getByName = (name: string, options?: DurableObjectNamespaceGetDurableObjectOptions): object => {
+      const key = `${options?.locationHint} ${name.slice(name.indexOf("/"))}`;
+      const route = this.routes.get(key) ?? new Route();
+      this.routes.set(key, route);
+      const stub = (): DurableObjectStub => namespace.getByName(name, options);
+      const fetch = async (...args: [RequestInfo, RequestInit?]): Promise<Response> => {
+        const signal = args[1]?.signal;
+        if (signal) await route.open(name, stub, signal);
+        return await stub().fetch(...args);
+      };
+      return { fetch };
+    };
+    const jurisdiction = (name: DurableObjectJurisdiction): DurableObjectNamespace => namespace.jurisdiction(name);
+    const guarded = { getByName, jurisdiction } as DurableObjectNamespace;
+    bindings.set(guarded, namespace);
+    return { ...target, env: { ...target.env, RAFT_NODE: guarded } };
+  }
+}
+
+/** The way to the nodes with one id and region. While they hang, it holds one call. */
+class Route {
+  private isOpen = false;
+  private isProbing = false;
+  /** It doubles, in case the region is only slow. */
+  private probeMs = firstDiscoveryMs;
+  private readonly stubs = new Map<string, () => DurableObjectStub>();
+
+  /** Throws the reason of the signal if that comes first. */
+  async open(name: string, stub: () => DurableObjectStub, signal: AbortSignal): Promise<void> {
+    this.stubs.set(name, stub);
+    for (let pollMs = firstPollMs; !this.isOpen; pollMs = Math.min(pollMs + firstPollMs, maxPollMs)) {
+      // The other nodes are known after the first pause.
+      if (!this.isProbing && (pollMs > firstPollMs || !silent.has(name))) void this.probeNext(name, stub);
+      await pause(pollMs);
+      signal.throwIfAborted();
+    }
+  }
+
+  /** Single objects can hang, too, so each probe goes to another one. */
+  private async probeNext(...own: [string, () => DurableObjectStub]): Promise<void> {
+    const fresh = [...this.stubs].filter(([one]) => !silent.has(one));
+    const [name, stub] = fresh[Math.floor(fresh.length / 2)] ?? own;
+    this.isProbing = true;
+    try {
+      await probe(stub(), this.probeMs);
+      this.isOpen = true;
+      silent.delete(name);
+    } catch (error) {
+      // Calls that fail do not stay open, and their callers need the error.
+      this.isOpen = !(error instanceof Error && error.name === "TimeoutError");
+      if (!this.isOpen) silent.set(name, true);
+    }
+    this.isProbing = false;
+    this.probeMs = Math.min(2 * this.probeMs, maxDiscoveryMs);
+  }
+}

@@ -1,0 +1,65 @@
+/** Lets a node of an object answer a request with `onRequest`. */
+
+import { ApiError } from "../../cluster/errors.ts";
+import type { Target } from "../../cluster/target.ts";
+import { internalPath, objectName } from "../../protocol/calls.ts";
+import { confirmedLeader, greeting, reachesLeader } from "./leader-check.ts";
+import { clientOf } from "./object-calls.ts";
+
+/** Marks requests of the Worker's clients, which may not reach what only nodes and this library call. */
+export const forwardedHeader = "x-replicated-request";
+
+const attempts = 3;
+/** Enough for an election. */
+const maxSearchMs = 8000;
+const minPatienceMs = 5000;
+const maxPatienceMs = 3_600_000;
+/** As long as the try of an effect. */
+const maxLeftMs = 30_000;
+
+/** @param isLeft whether a method has left the request, which then holds one of its node's six calls */
+export async function forward(target: Target, request: Request, isLeft = false): Promise<Response> {
+  clientOf(target).locate(request);
+  const isRepeatable = request.method === "GET" || request.method === "HEAD";
+  for (let attempt = 1; ; attempt += 1) {
+    const node = await chooseNode(target);
+    const forwarded = new Request(request);
+    forwarded.headers.set(forwardedHeader, "1");
+    try {
+      const stub = target.env.RAFT_NODE.getByName(objectName(target.group, node));
+      return await (isLeft ? inTime(stub, forwarded) : whileResponding(target, node, stub.fetch(forwarded)));
+    } catch (error) {
+      if (!isRepeatable || isLeft || attempt === attempts) throw error;
+    }
+  }
+}
+
+/** The nearest node, unless it is cut off from a leader that serves. Without a majority `onRequest` may still have an answer. */
+async function chooseNode(target: Target): Promise<string> {
+  const cluster = clientOf(target);
+  const { node } = (await cluster.queryNodes(target, { query: greeting, consistency: "stale" })).position;
+  if (await reachesLeader(target, node)) return node;
+  return (await confirmedLeader(target, Math.min(target.timeoutMs, maxSearchMs))) ?? node;
+}
+
+async function inTime(stub: Pick<DurableObjectStub, "fetch">, request: Request): Promise<Response> {
+  const call = new AbortController();
+  const message = `The request of a method had no response within ${maxLeftMs} ms. It may still take effect.`;
+  const timer = setTimeout(() => call.abort(new ApiError("timeout", message, { ambiguous: true })), maxLeftMs);
+  return await stub.fetch(request, { signal: call.signal }).finally(() => clearTimeout(timer));
+}
+
+/** `onRequest` may take any time, so only a node that also leaves another call unanswered counts as hanging. */
+async function whileResponding(target: Target, id: string, sent: Promise<Response>): Promise<Response> {
+  const { promise, resolve, reject } = Promise.withResolvers<Response>();
+  const patienceMs = Math.min(Math.max(Math.ceil(target.timeoutMs / 2), minPatienceMs), maxPatienceMs);
+  const check = async (): Promise<void> => {
+    const result = await clientOf(target).askNode({ ...target, timeoutMs: patienceMs }, id, internalPath.status, null);
+    if (result.kind !== "unreachable" || result.reason !== "timeout") return;
+    const message = `The node ${id} has stopped responding. The request may still take effect.`;
+    reject(new ApiError("timeout", message, { ambiguous: true }));
+  };
+  const timer = setInterval(() => void check(), patienceMs);
+  sent.then(resolve, reject);
+  return await promise.finally(() => clearInterval(timer));
+}

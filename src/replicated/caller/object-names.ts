@@ -1,0 +1,19 @@
+/** Finds the group of a replicated object, whose name can be any text. */
+
+import { encodeHex, sha256 } from "../../bytes/digest.ts";
+import { isIdentifier } from "../../env.ts";
+import { ownText } from "../../support/own-text.ts";
+
+const prefix = "sha256.";
+/** A name of this form is hashed like others, or it would reach the object of the name whose hash it is. */
+const hashed = /^sha256\.[\da-f]{56}$/;
+
+/** Returns null if the name can't be that of the group itself. */
+export function plainGroupOf(name: string): string | null {
+  return isIdentifier(name) && !hashed.test(name) ? ownText(name) : null;
+}
+
+export async function groupOf(name: string): Promise<string> {
+  // JSON keeps texts apart that UTF-8 would not.
+  return plainGroupOf(name) ?? prefix + encodeHex((await sha256(JSON.stringify(name))).subarray(0, 28));
+}

@@ -1,0 +1,90 @@
+/** Tells a caller why the constructor of a class throws, whose nodes would otherwise merely seem unreachable. */
+
+import { Waiters } from "../../cluster/routing/waiters.ts";
+import type { Target } from "../../cluster/target.ts";
+import { objectName } from "../../protocol/calls.ts";
+import { BoundedMap } from "../../support/bounded-map.ts";
+import { namespaceOf, probe } from "./fan-out.ts";
+import { clientOf } from "./object-calls.ts";
+
+interface Check {
+  reason: string | null;
+  readonly waiters: Waiters;
+  readonly untilMs: number;
+}
+
+/** The running ones, by class and group. */
+const checks = new WeakMap<object, BoundedMap<string, Check>>();
+const maxChecks = 64;
+/** The classes of which an object has answered in this isolate. */
+const working = new WeakSet<object>();
+/** Nearly all calls end sooner. */
+const patienceMs = 1000;
+/** A probe of a node that hangs holds one of its caller's six calls for so long. */
+const probeMs = 3000;
+
+/** Returns the result of the call, or throws the error with which every node fails to start. The call then has no effect. */
+export async function unlessBroken<Result>(target: Target, call: (target: Target) => Promise<Result>): Promise<Result> {
+  const namespace = namespaceOf(target);
+  if (working.has(namespace)) return await call(target);
+  const { promise: broken, reject } = Promise.withResolvers<never>();
+  let failure: Error | null = null;
+  // The search goes on after that error, and the next deploy can give it a leader.
+  const checkAgain = (): Promise<void> => (failure === null ? Promise.resolve() : Promise.reject(failure));
+  const hasAnswered = (): boolean =>
+    working.has(namespace) || clientOf(target).lastPosition(target.group) !== undefined;
+  const check = async (): Promise<void> => {
+    if (hasAnswered()) return;
+    const reason = await sharedFailureOf(target);
+    if (reason !== null && !hasAnswered()) {
+      failure = new Error(`No node of this object starts. ${reason}`);
+      reject(failure);
+    }
+  };
+  const timer = setTimeout(() => void check(), Math.min(patienceMs, target.timeoutMs / 2));
+  try {
+    const result = await Promise.race([call({ ...target, checkAgain }), broken]);
+    working.add(namespace);
+    return result;
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+/** Concurrent calls share their probes. */
+async function sharedFailureOf(target: Target): Promise<string | null> {
+  const ofClass = checks.get(namespaceOf(target)) ?? new BoundedMap<string, Check>(maxChecks);
+  const running = ofClass.get(target.group);
+  if (running !== undefined && Date.now() < running.untilMs) {
+    await running.waiters.wait(target, 2 * probeMs);
+    return running.reason;
+  }
+  const check: Check = { reason: null, waiters: new Waiters(), untilMs: Date.now() + probeMs };
+  ofClass.set(target.group, check);
+  checks.set(namespaceOf(target), ofClass);
+  // Nodes that end at the same moment, as in a deploy, start again at the second request.
+  const first = await failureOf(target);
+  if (first !== null && first === (await failureOf(target))) check.reason = first;
+  ofClass.delete(target.group);
+  check.waiters.wake();
+  return check.reason;
+}
+
+/** Returns the error that the code of all nodes throws; null if one of them does something else. */
+async function failureOf({ env, group, members }: Target): Promise<string | null> {
+  const reasons = await Promise.all(
+    members.map(async ({ id, locationHint }) => {
+      try {
+        const options = {
+          ...(locationHint !== undefined && { locationHint: locationHint as DurableObjectLocationHint }),
+        };
+        await probe(env.RAFT_NODE.getByName(objectName(group, id), options), probeMs);
+        return null;
+      } catch (error) {
+        const { remote, retryable, overloaded } = error as Readonly<Record<string, unknown>>;
+        return remote === true && retryable !== true && overloaded !== true ? String(error) : null;
+      }
+    }),
+  );
+  return new Set(reasons).size === 1 ? (reasons[0] ?? null) : null;
+}

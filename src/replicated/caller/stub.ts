@@ -1,0 +1,184 @@
+/** Builds the stub through which callers reach the group of one replicated object. */
+
+import { waitUntil } from "cloudflare:workers";
+import { ApiError } from "../../cluster/errors.ts";
+import { countdown, groupTarget, type Target } from "../../cluster/target.ts";
+import type { Env } from "../../env.ts";
+import { isolate, type Share, smallBytes } from "../../support/memory.ts";
+import { adminOf, type ObjectAdmin } from "./admin.ts";
+import { type CallResult, callIdBytes, encodeArguments } from "../codec/call-codec.ts";
+import { fromAnyContext } from "../../support/call-context.ts";
+import { type ConnectOptions, connectTo } from "../sockets/connect.ts";
+import { afterCall } from "../sandbox/deferred-calls.ts";
+import { groupEnvironment } from "../deployment.ts";
+import { joinFanOut } from "./fan-out.ts";
+import { forward } from "./forward.ts";
+import { clientOf, read, reworded, write } from "./object-calls.ts";
+import { unlessBroken } from "./start-failure.ts";
+
+export interface ReplicaConnections {
+  /** Operates the object as a whole. The name is one that the methods of a class are unlikely to have. */
+  readonly $admin: ObjectAdmin;
+  /**
+   * Connects a client to the nearest copy of the object. The client opens the connection with `durable-raft/live`. Return the
+   * response as it is: to other requests than those for a WebSocket, it is that module for pages without a bundler.
+   */
+  connect(request: Request, options: ConnectOptions): Promise<Response>;
+  /** Lets a node of the object answer the request with `onRequest` of its class. */
+  fetch(request: Request): Promise<Response>;
+}
+
+export interface ReplicaOptions {
+  /** How long a call may take. Default 10,000, and 30,000 in a replicated method. */
+  readonly timeoutMs?: number;
+  /** `stale`: reads come from any node, and may be behind. Default `linearizable`. */
+  readonly consistency?: "linearizable" | "stale";
+}
+
+/** What all stubs of one namespace share. */
+interface Binding {
+  /** From which `environment` was made. An isolate receives the same one with each request. */
+  readonly env: object;
+  readonly environment: Env;
+  /** The names of methods that are no reads. */
+  readonly writes: Set<string>;
+}
+
+const defaultTimeoutMs = 10_000;
+/** A node searches a leader with one or two calls at a time. So its calls have as long as the try of an effect. */
+const nodeTimeoutMs = 30_000;
+/** A Worker may take the names of methods from its requests. */
+const maxKnownWrites = 1024;
+const maxKnownLength = 256;
+/** The platform can end a request without running its `finally`. */
+const maxHeldMs = 60_000;
+/** What an open call takes beside its arguments. */
+const callBytes = 8 * 1024;
+const maxKeptMs = 7 * 86_400_000;
+/** For how long the object keeps the result of a call after the caller has stopped to repeat it. Clocks differ. */
+const keptLongerMs = 5 * 60_000;
+const bindings = new WeakMap<object, Binding>();
+
+/** Calls of several requests travel together, so none may end before its answer. */
+const keepAlive = Object.assign((work: Promise<unknown>): void => waitUntil(work), fromAnyContext);
+
+/** A plain stub has an `id` and a `name`. Ported code would store the source of a function in their place. */
+const noText = {
+  toString(): never {
+    throw new TypeError("A stub of replicas() has no id or name. Use the name that you have passed to get().");
+  },
+};
+
+/** Any other property of the stub calls the method of that name. */
+export function stubOf(
+  namespace: DurableObjectNamespace,
+  env: object,
+  group: string | Promise<string>,
+  { timeoutMs: givenMs, consistency = "linearizable" }: ReplicaOptions = {},
+  { hasFewCalls = false } = {},
+): ReplicaConnections {
+  const timeoutMs = givenMs ?? (hasFewCalls ? nodeTimeoutMs : defaultTimeoutMs);
+  const { environment, writes: known } = bindingOf(namespace, env);
+  const targetOf = (name: string): Target => ({ ...groupTarget(environment, name, timeoutMs, keepAlive), hasFewCalls });
+  const found = typeof group === "string" ? targetOf(group) : group.then(targetOf);
+  const using = <Result>(
+    work: (target: Target, isLeft: boolean) => Promise<Result>,
+    argumentBytes = 0,
+  ): Promise<Result> => {
+    const fanOut = joinFanOut(namespace, group);
+    return afterCall(async (limit) => {
+      const share = limit === undefined ? shareOf(argumentBytes, timeoutMs) : null;
+      try {
+        const target = await found;
+        const chosen =
+          limit === undefined
+            ? fanOut.guard(target)
+            : {
+                ...target,
+                env: { ...environment, RAFT_NODE: limit(namespace) },
+                hasFewCalls: true,
+                timeoutMs: givenMs ?? nodeTimeoutMs,
+              };
+        return await work(chosen, limit !== undefined).catch(withOwnAdvice);
+      } finally {
+        share?.release();
+      }
+    }, callBytes + argumentBytes);
+  };
+  const call = async (target: Target, method: string, args: Uint8Array): Promise<CallResult> => {
+    const left = countdown(target);
+    if (!known.has(method) && (consistency === "stale" || (await clientOf(target).mayBeRead(target, method)))) {
+      const result = await read(left(), { method, args }, consistency);
+      if (result.kind !== "notARead") return result;
+      if (result.needsLog !== true && known.size < maxKnownWrites && method.length <= maxKnownLength) known.add(method);
+    }
+    const id = crypto.getRandomValues(new Uint8Array(callIdBytes));
+    const keptMs = Math.ceil(Math.min(target.timeoutMs, maxKeptMs)) + keptLongerMs;
+    return await write(left(), { method, args, id, keptMs });
+  };
+  const connections: Omit<ReplicaConnections, "$admin"> = {
+    connect: (request, options) => using((target) => connectTo(target, requestForConnect(request), options)),
+    fetch: (request) => using((target, isLeft) => forward(target, request, isLeft)),
+  };
+  return new Proxy(connections as ReplicaConnections, {
+    get: (own, method) => {
+      // An object with a method `then` would count as a promise.
+      if (typeof method !== "string" || method === "then") return undefined;
+      if (method === "$admin") return adminOf(using);
+      if (Object.hasOwn(own, method)) return own[method as keyof ReplicaConnections];
+      const invoke = (...given: unknown[]): Promise<unknown> => {
+        // The caller can change the arguments afterwards, and as objects they take many times their size.
+        let args: Uint8Array;
+        try {
+          args = encodeArguments({ method, args: given });
+        } catch (error) {
+          return using(() => Promise.reject(error as Error));
+        }
+        return using(async (target) => {
+          const send = (to: Target): Promise<CallResult> => call(to, method, args);
+          // A node has no calls to spare for probes.
+          return valueOf(await (target.hasFewCalls === true ? send(target) : unlessBroken(target, send)));
+        }, args.length);
+      };
+      return method === "id" || method === "name" ? Object.assign(invoke, noText) : invoke;
+    },
+  });
+}
+
+/** The caller may have meant a method of the class. */
+function requestForConnect(request: Request): Request {
+  if ("headers" in Object(request)) return request;
+  throw new TypeError("connect() belongs to the stub, and takes a Request. Give a method of the class another name.");
+}
+
+function bindingOf(namespace: DurableObjectNamespace, env: object): Binding {
+  const known = bindings.get(namespace);
+  if (known?.env === env) return known;
+  const binding = { env, environment: groupEnvironment(namespace, env), writes: known?.writes ?? new Set<string>() };
+  bindings.set(namespace, binding);
+  return binding;
+}
+
+/** A call keeps its arguments for its repetitions. They exist already, so waiting for memory would not help. */
+function shareOf(size: number, timeoutMs: number): Share {
+  const bytes = callBytes + size;
+  const share = isolate.memory().share(size <= smallBytes ? "shortCalls" : "calls");
+  if (!share.fits(bytes)) {
+    throw new ApiError(
+      "overloaded",
+      "Other calls of replicated objects fill the memory of this Worker. Call again later.",
+    );
+  }
+  share.hold(bytes, Math.min(timeoutMs, maxHeldMs));
+  return share;
+}
+
+/** The client of a group advises an `Idempotency-Key`. A stub takes none: each of its calls is a new one. */
+const withOwnAdvice = reworded(/[^.]*Idempotency-Key[^.]*\.$/, " Read the state before you call again.");
+
+function valueOf(result: CallResult): unknown {
+  if (result.kind === "returned") return result.value;
+  // The error is the one that the method has thrown, whatever that is.
+  if (result.kind === "threw") throw result.error;
+  throw new Error("The object runs another version of its class.");
+}

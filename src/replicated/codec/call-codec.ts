@@ -1,0 +1,187 @@
+/** The calls of replicated objects as commands and queries, and their results. */
+
+import { ByteReader, ByteWriter, MalformedError } from "../../bytes/records.ts";
+import { ApiError } from "../../cluster/errors.ts";
+import { decodeValue, encodeUpTo, encodeValue } from "./values.ts";
+
+/** The first byte of each record. */
+const formatVersion = 1;
+export const seedBytes = 32;
+export const callIdBytes = 16;
+
+export interface Call {
+  readonly method: string;
+  readonly args: readonly unknown[];
+}
+
+/** What differs from node to node, and is the leader's for each command. */
+export interface Circumstances {
+  /** The time on the leader's clock. */
+  readonly timeMs: number;
+  /** 32 random bytes. */
+  readonly seed: Uint8Array;
+  /** The hosts that effects may call. */
+  readonly hosts: readonly string[];
+}
+
+/** A call that may change the object. */
+export interface WriteCall extends Call {
+  /** Calls with the same id take effect once. */
+  readonly id: Uint8Array;
+  /** For how long the result is kept for repetitions. */
+  readonly keptMs: number;
+}
+
+/** The name of a call in the tables, by its id. */
+export function nameOfCall(id: Uint8Array): string {
+  return Array.from(id, (byte) => byte.toString(16).padStart(2, "0")).join("");
+}
+
+export type Command =
+  | { readonly kind: "timer" }
+  | { readonly kind: "call"; readonly call: WriteCall }
+  /** A command of one of the object's parts, which reads the rest itself. */
+  | { readonly kind: "part"; readonly part: number; readonly rest: ByteReader };
+
+const commandKinds = ["timer", "call", "part"] as const;
+
+export type CallResult =
+  | { readonly kind: "returned"; readonly value: unknown }
+  | { readonly kind: "threw"; readonly error: unknown }
+  /**
+   * A query named a method that is not among the class's `reads`. With `needsLog` it is, but only a command can run it at present.
+   * Earlier releases ignore the difference.
+   */
+  | { readonly kind: "notARead"; readonly needsLog?: true };
+
+const kinds = ["returned", "threw", "notARead"] as const;
+
+/** The limit of reads. A node has a lower one for writes. */
+const maxEncodedBytes = 8_000_000;
+
+/** Throws a `TypeError` for arguments that can't be copied, and `too_large` beyond `maxEncodedBytes`. */
+export function encodeArguments({ method, args }: Call): Uint8Array {
+  const what = `The arguments of ${method}()`;
+  const excess = (): Error =>
+    new ApiError("too_large", `${what} are too large. Send them in parts of about a megabyte.`);
+  return encodeUpTo(args, `${what} contain`, maxEncodedBytes, excess);
+}
+
+/** A call whose arguments may be those of `encodeArguments`. */
+export type Sent<Of extends Call> = Omit<Of, "args"> & { readonly args: Call["args"] | Uint8Array };
+
+/** Throws a `TypeError` for arguments that can't be copied. */
+export function encodeCall({ method, args }: Sent<Call>): Uint8Array<ArrayBuffer> {
+  if (typeof method !== "string") throw new TypeError("The name of a method is a string.");
+  const values = args instanceof Uint8Array ? args : encodeValue(args, `The arguments of ${method}() contain`);
+  return new ByteWriter(values.length + 32).u8(formatVersion).text(method).raw(values).finish();
+}
+
+/** Throws a `TypeError` for arguments that can't be copied. */
+export function encodeWrite({ id, keptMs, ...call }: Sent<WriteCall>): Uint8Array<ArrayBuffer> {
+  const rest = encodeCall(call);
+  return begin("call", rest.length + callIdBytes + 8)
+    .raw(id)
+    .u53(keptMs)
+    .raw(rest)
+    .finish();
+}
+
+/** Tells the object that time has passed. */
+export function encodeTimer(): Uint8Array<ArrayBuffer> {
+  return begin("timer").finish();
+}
+
+/** @param part its position among the parts of the object */
+export function encodePartCommand(part: number, rest: Uint8Array): Uint8Array<ArrayBuffer> {
+  return begin("part", rest.length + 1)
+    .u8(part)
+    .raw(rest)
+    .finish();
+}
+
+function begin(kind: (typeof commandKinds)[number], restBytes = 0): ByteWriter {
+  return new ByteWriter(restBytes + 2).u8(formatVersion).u8(commandKinds.indexOf(kind));
+}
+
+/** Undefined for bytes that are not a call. */
+export function decodeCall(bytes: Uint8Array): Call | undefined {
+  return decoded(bytes, readCall);
+}
+
+/** Whether a command is a call, without the work of decoding its arguments. */
+export function isCall(command: Uint8Array): boolean {
+  return command[0] === formatVersion && commandKinds[command[1] ?? 0] === "call";
+}
+
+/** Undefined for bytes that are not a command. */
+export function decodeCommand(bytes: Uint8Array): Command | undefined {
+  return decoded(bytes, (reader): Command => {
+    if (reader.u8() !== formatVersion) throw new MalformedError("unknown version");
+    const kind = reader.choice(commandKinds);
+    switch (kind) {
+      case "timer":
+        return { kind };
+      case "call":
+        return { kind, call: readWrite(reader) };
+      case "part":
+        return { kind, part: reader.u8(), rest: reader };
+    }
+  });
+}
+
+/** Throws a `TypeError` for a value that can't be copied, and a `RangeError` for one beyond `maxBytes`. */
+export function encodeResult(
+  result: CallResult,
+  method: string,
+  maxBytes = Number.POSITIVE_INFINITY,
+): Uint8Array<ArrayBuffer> {
+  const writer = new ByteWriter().u8(formatVersion).u8(kinds.indexOf(result.kind));
+  if (result.kind === "notARead") return (result.needsLog === true ? writer.flag(true) : writer).finish();
+  const what = `${method}() ${result.kind}`;
+  const excess = (): Error => new RangeError(`${what} more than ${maxBytes} bytes.`);
+  const value = result.kind === "returned" ? result.value : result.error;
+  return writer.raw(encodeUpTo(value, what, maxBytes - writer.length, excess)).finish();
+}
+
+/** Marks the error of an object that runs no method until its code is corrected. Earlier releases pass the field on. */
+export function asNeedingDeploy(error: Error): Error {
+  return Object.assign(error, { needsDeploy: true });
+}
+
+export function needsDeploy(error: unknown): boolean {
+  return error instanceof Error && "needsDeploy" in error;
+}
+
+/** Throws a `MalformedError` for other bytes. */
+export function decodeResult(bytes: Uint8Array): CallResult {
+  const reader = new ByteReader(bytes);
+  if (reader.u8() !== formatVersion) throw new MalformedError("unknown version");
+  const kind = reader.choice(kinds);
+  if (kind === "notARead") return reader.remaining > 0 ? { kind, needsLog: true } : { kind };
+  const value = decodeValue(reader.raw(reader.remaining));
+  return kind === "returned" ? { kind, value } : { kind, error: value };
+}
+
+function readWrite(reader: ByteReader): WriteCall {
+  const id = new Uint8Array(reader.raw(callIdBytes));
+  return { id, keptMs: reader.u53(), ...readCall(reader) };
+}
+
+function readCall(reader: ByteReader): Call {
+  if (reader.u8() !== formatVersion) throw new MalformedError("unknown version");
+  const method = reader.text();
+  const args = decodeValue(reader.raw(reader.remaining));
+  if (!Array.isArray(args)) throw new MalformedError("arguments that are not a list");
+  return { method, args };
+}
+
+function decoded<Value>(bytes: Uint8Array, read: (reader: ByteReader) => Value): Value | undefined {
+  try {
+    return read(new ByteReader(bytes));
+  } catch (error) {
+    const isMalformed = [MalformedError, SyntaxError, RangeError].some((kind) => error instanceof kind);
+    if (isMalformed) return undefined;
+    throw error;
+  }
+}

@@ -1,0 +1,138 @@
+/** The log's record of a replicated object's command: its changes, which every node repeats. */
+
+import { ByteReader, ByteWriter, MalformedError } from "../../bytes/records.ts";
+import type { Change } from "../tables/recorder.ts";
+
+/** The first byte of each record. Those of callers begin with 1. */
+const formatVersion = 3;
+/** Its commands can still be read. In its migrations each node ran the code of its class. */
+const earlierVersion = 2;
+/** SQLite's rows have at most 2 MB, and each entry of the log is one. */
+const maxPieceBytes = 1_700_000;
+
+export type LogRecord =
+  | WholeRecord
+  | Piece
+  /** The tables can't have a newer version yet. */
+  | { readonly kind: "noMigration" };
+
+export type WholeRecord = CommandRecord | MigrationRecord;
+
+/** A part of a long record. The last one completes it. */
+export interface Piece {
+  readonly kind: "piece";
+  readonly of: WholeRecord["kind"];
+  readonly position: number;
+  readonly count: number;
+  readonly bytes: Uint8Array;
+}
+
+/** Changes the tables of the class. */
+export interface MigrationRecord {
+  readonly kind: "migration";
+  /** The version of the tables behind it. */
+  readonly version: number;
+  readonly changes: readonly Change[];
+}
+
+export interface CommandRecord {
+  readonly kind: "command";
+  /** The object's time behind the command. */
+  readonly timeMs: number;
+  /** The encoded result. */
+  readonly result: Uint8Array;
+  /** The call whose repetitions get the same result, and until when. Null if nothing can repeat it. */
+  readonly kept: { readonly call: string; readonly untilMs: number } | null;
+  readonly changes: readonly Change[];
+}
+
+const kinds = ["command", "piece", "migration", "noMigration"] as const;
+const wholeKinds = ["command", "migration"] as const;
+
+/** Returns the entries for the log, of which only a long record needs several. */
+export function encodeRecord(record: WholeRecord): readonly Uint8Array[] {
+  const writer = begin(record.kind);
+  if (record.kind === "migration") writer.u8(record.version);
+  else {
+    const { timeMs, result, kept } = record;
+    writer.u53(timeMs).bytes(result);
+    writer.flag(kept !== null);
+    if (kept !== null) writer.text(kept.call).u53(kept.untilMs);
+  }
+  writeChanges(writer, record.changes);
+  const whole = writer.finish();
+  if (whole.length <= maxPieceBytes) return [whole];
+  const count = Math.ceil(whole.length / maxPieceBytes);
+  return Array.from({ length: count }, (_, position) => {
+    const bytes = whole.subarray(position * maxPieceBytes, (position + 1) * maxPieceBytes);
+    const piece = begin("piece", bytes.length).u8(wholeKinds.indexOf(record.kind));
+    return piece.u32(position).u32(count).raw(bytes).finish();
+  });
+}
+
+export function encodeNoMigration(): Uint8Array {
+  return begin("noMigration").finish();
+}
+
+/** Whether this is a migration, or a piece of one. Reads its first bytes only. */
+export function isOfMigration([version = 0, kind = 0, of = 0]: Uint8Array): boolean {
+  if (version !== formatVersion) return false;
+  return kinds[kind] === "migration" || (kinds[kind] === "piece" && wholeKinds[of] === "migration");
+}
+
+/** Throws a `MalformedError` for other bytes. */
+export function decodeRecord(bytes: Uint8Array): LogRecord {
+  const reader = new ByteReader(bytes);
+  const version = reader.u8();
+  const isEarlier = version === earlierVersion;
+  if (version !== formatVersion && !isEarlier) throw new MalformedError("unknown version");
+  const kind = reader.choice(kinds);
+  // The leader makes the migration again.
+  if (kind === "noMigration" || (kind === "migration" && isEarlier)) return { kind: "noMigration" };
+  if (kind === "migration") return { kind, version: reader.u8(), changes: readChanges(reader) };
+  if (kind === "piece") {
+    const of = isEarlier ? "command" : reader.choice(wholeKinds);
+    return { kind, of, position: reader.u32(), count: reader.u32(), bytes: reader.raw(reader.remaining) };
+  }
+  const [timeMs, result] = [reader.u53(), new Uint8Array(reader.bytes())];
+  const kept = reader.flag() ? { call: reader.text(), untilMs: reader.u53() } : null;
+  return { kind, timeMs, result, kept, changes: readChanges(reader, isEarlier) };
+}
+
+/** Changes that wait for longer. As objects they take several times the memory. */
+export function packChanges(changes: readonly Change[]): Uint8Array {
+  const writer = new ByteWriter();
+  writeChanges(writer, changes);
+  return writer.finish().slice();
+}
+
+export function unpackChanges(bytes: Uint8Array): readonly Change[] {
+  return readChanges(new ByteReader(bytes));
+}
+
+function writeChanges(writer: ByteWriter, changes: readonly Change[]): void {
+  const statements = [...new Set(changes.map(({ statement }) => statement))];
+  const positions = new Map(statements.map((statement, position) => [statement, position]));
+  writer.list(statements, (list, statement) => list.text(statement));
+  writer.list(changes, (list, { statement, bindings, failure }) => {
+    list
+      .u32(positions.get(statement) ?? 0)
+      .bytes(bindings)
+      .text(failure ?? "");
+  });
+}
+
+function readChanges(reader: ByteReader, isEarlier = false): readonly Change[] {
+  const statements = reader.list(() => reader.text());
+  return reader.list(() => {
+    const statement = reader.choice(statements, reader.u32());
+    const bindings = reader.bytes();
+    if (!isEarlier) return { statement, bindings, failure: reader.text() || null };
+    if (reader.flag()) throw new MalformedError("a statement that failed, without its error");
+    return { statement, bindings, failure: null };
+  });
+}
+
+function begin(kind: (typeof kinds)[number], restBytes = 256): ByteWriter {
+  return new ByteWriter(restBytes + 16).u8(formatVersion).u8(kinds.indexOf(kind));
+}

@@ -1,0 +1,403 @@
+/** Encodes arguments and results: the values that the platform's RPC copies between Workers, except streams and stubs. */
+
+import { ByteReader, ByteWriter, MalformedError } from "../../bytes/records.ts";
+import { contentLength } from "../../support/size.ts";
+
+// Tags never change: they are stored in logs.
+const tag = {
+  undefined: 0,
+  null: 1,
+  false: 2,
+  true: 3,
+  number: 4,
+  bigint: 5,
+  text: 6,
+  date: 7,
+  bytes: 8,
+  buffer: 9,
+  array: 10,
+  object: 11,
+  map: 12,
+  set: 13,
+  error: 14,
+  regExp: 15,
+  view: 16,
+  seen: 17,
+} as const;
+
+const views = [
+  ...([Int8Array, Uint8ClampedArray, Int16Array, Uint16Array, Int32Array, Uint32Array] as const),
+  ...([Float32Array, Float64Array, BigInt64Array, BigUint64Array, DataView] as const),
+];
+const errors = [Error, TypeError, RangeError, SyntaxError, ReferenceError, EvalError, URIError];
+const errorFields = ["message", "name", "cause", "stack"];
+
+/** Values that are deeper than this are refused: a node must not run out of stack. */
+const maxDepth = 200;
+
+/** Throws a `TypeError` for a value that can't be copied. Its message begins with `what`. */
+export function encodeValue(value: unknown, what: string): Uint8Array<ArrayBuffer> {
+  const encoder = new ValueEncoder(what);
+  encoder.write(value, 0);
+  return encoder.writer.finish();
+}
+
+const unused = new ByteWriter(0);
+
+/**
+ * The same, but it stops with the error of `excess` beyond `maxBytes`. A list can repeat a text without taking its memory.
+ *
+ * @param depth the levels that will be around it later
+ */
+export function encodeUpTo(value: unknown, what: string, maxBytes: number, excess: () => Error, depth = 0): Uint8Array {
+  const encoder = new ValueEncoder(what, { maxBytes, excess });
+  try {
+    encoder.write(value, depth);
+    if (encoder.writer.length > maxBytes) throw excess();
+    return encoder.writer.finish();
+  } finally {
+    // The stack of an error refers to the encoder.
+    encoder.seen.clear();
+    encoder.writer = unused;
+  }
+}
+
+/** Well above what a row takes, which SQLite checks. */
+const maxStoredBytes = 8_000_000;
+const minObjectBytes = 5;
+
+class TooLargeToStore extends RangeError {
+  constructor(what: string) {
+    super(`${what} more bytes than a row can have: SQLITE_TOOBIG`);
+  }
+}
+
+/** The same for a value that is stored. It refuses what the platform would store in another way. */
+export function encodeStored(value: unknown, what: string): Uint8Array<ArrayBuffer> {
+  const excess = (): Error => new TooLargeToStore(what);
+  const encoder = new ValueEncoder(what, { maxBytes: maxStoredBytes, excess });
+  encoder.write(value, 0);
+  for (const one of encoder.seen.keys()) {
+    if (hasNames(one)) throw encoder.refusal("an array with named properties");
+    const isOfSubclass = [Map, Set, Date].some((kind) => one instanceof kind && one.constructor !== kind);
+    if (isOfSubclass) throw encoder.refusal(`an object of the class ${one.constructor.name}`);
+  }
+  return encoder.writer.finish();
+}
+
+/** Names follow the indexes. A number such as a timestamp is a name too. */
+function hasNames(value: object): boolean {
+  if (!Array.isArray(value)) return false;
+  const last = Object.keys(value).at(-1);
+  return last !== undefined && (String(Number(last) >>> 0) !== last || Number(last) >= value.length);
+}
+
+/** Like the platform, a clone keeps the fields of an object and drops its class. It can take far more memory than its original. */
+export function encodeForPut(value: unknown): Uint8Array {
+  try {
+    return encodeStored(value, "The value contains");
+  } catch (error) {
+    if (error instanceof TooLargeToStore || hasLargeClone(value)) {
+      throw new TooLargeToStore("The value contains");
+    }
+    return encodeStored(structuredClone(value), "The value contains");
+  }
+}
+
+/** A clone has each object once, but each text as often as it occurs. */
+function hasLargeClone(value: unknown): boolean {
+  const objects = new Set<object>([[value]]);
+  let length = 0;
+  for (const one of objects) {
+    const items: Iterable<unknown> = one instanceof Map || one instanceof Set ? one : Object.values(one);
+    for (const item of items) {
+      if (typeof item === "string") length += item.length;
+      else if (typeof item === "object" && item !== null && !ArrayBuffer.isView(item)) objects.add(item);
+    }
+    if (length + minObjectBytes * objects.size > maxStoredBytes) return true;
+  }
+  return false;
+}
+
+/** Throws a `MalformedError` for other bytes. */
+export function decodeValue(bytes: Uint8Array): unknown {
+  const decoder = new ValueDecoder(bytes);
+  const value = decoder.read(0);
+  decoder.reader.end();
+  return value;
+}
+
+interface Limit {
+  readonly maxBytes: number;
+  excess(): Error;
+}
+
+class ValueEncoder {
+  writer = new ByteWriter();
+  private readonly limit: Limit | undefined;
+  private readonly what: string;
+  /** Objects by the order in which they were first written, for those that appear several times or contain themselves. */
+  readonly seen = new Map<object, number>();
+
+  constructor(what: string, limit?: Limit) {
+    this.limit = limit;
+    this.what = what;
+  }
+
+  write(value: unknown, depth: number): void {
+    const { writer, limit } = this;
+    const isSeen = typeof value === "object" && value !== null && this.seen.has(value);
+    const length = isSeen ? 0 : (contentLength(value) ?? 0);
+    if (limit !== undefined && writer.length + length > limit.maxBytes) throw limit.excess();
+    switch (typeof value) {
+      case "undefined":
+        writer.u8(tag.undefined);
+        return;
+      case "boolean":
+        writer.u8(value ? tag.true : tag.false);
+        return;
+      case "number":
+        writer.u8(tag.number).f64(value);
+        return;
+      case "bigint":
+        writer.u8(tag.bigint).text(String(value));
+        return;
+      case "string":
+        this.text(value);
+        return;
+      case "object":
+        if (value === null) writer.u8(tag.null);
+        else this.object(value, depth);
+        return;
+      case "function":
+      case "symbol":
+        throw this.refusal(`a ${typeof value}`);
+    }
+  }
+
+  /** Text can have lone surrogates, which UTF-8 can't. */
+  private text(text: string): void {
+    if (text.isWellFormed()) this.writer.u8(tag.text).flag(true).text(text);
+    else {
+      this.writer.u8(tag.text).flag(false).u32(text.length);
+      for (let at = 0; at < text.length; at += 1) this.writer.u16(text.charCodeAt(at));
+    }
+  }
+
+  private object(value: object, depth: number): void {
+    const { writer, seen } = this;
+    const number = seen.get(value);
+    if (number !== undefined) {
+      writer.u8(tag.seen).u32(number);
+      return;
+    }
+    if (depth >= maxDepth) throw this.refusal(`a value of more than ${maxDepth} levels`);
+    seen.set(value, seen.size);
+    // A subclass can iterate over other items than it counts, and a getter can change a collection meanwhile.
+    if (Array.isArray(value)) {
+      const { length } = value;
+      writer.u8(tag.array).u32(length);
+      for (let at = 0; at < length; at += 1) this.write(value[at], depth + 1);
+    } else if (value instanceof Date) writer.u8(tag.date).f64(value.getTime());
+    else if (value instanceof Uint8Array) writer.u8(tag.bytes).bytes(value);
+    else if (value instanceof ArrayBuffer) writer.u8(tag.buffer).bytes(new Uint8Array(value));
+    else if (ArrayBuffer.isView(value)) this.view(value);
+    else if (value instanceof Map) {
+      const entries = [...(value as Map<unknown, unknown>)];
+      writer.u8(tag.map).u32(entries.length);
+      for (const [key, item] of entries) {
+        this.write(key, depth + 1);
+        this.write(item, depth + 1);
+      }
+    } else if (value instanceof Set) {
+      const items = [...(value as Set<unknown>)];
+      writer.u8(tag.set).u32(items.length);
+      for (const item of items) this.write(item, depth + 1);
+    } else if (value instanceof RegExp) this.regExp(new RegExp(value));
+    else if (value instanceof Error) this.error(value, depth);
+    else this.plain(value, depth);
+  }
+
+  /** UTF-8 would change a lone surrogate, and the changed pattern can be invalid. */
+  private regExp({ source, flags }: RegExp): void {
+    if (!source.isWellFormed()) throw this.refusal("a regular expression with a lone surrogate");
+    this.writer.u8(tag.regExp).text(source).text(flags);
+  }
+
+  private view(value: ArrayBufferView): void {
+    const kind = views.findIndex((view) => value instanceof view);
+    if (kind < 0) throw this.refusal(`an object of the class ${value.constructor.name}`);
+    const { buffer, byteOffset, byteLength } = value;
+    this.writer
+      .u8(tag.view)
+      .u8(kind)
+      .bytes(new Uint8Array(buffer, byteOffset, byteLength));
+  }
+
+  /** Its stack stays where it was thrown. */
+  private error(value: Error, depth: number): void {
+    const fields = Object.entries(value).filter(([name]) => !errorFields.includes(name));
+    const all = { ...Object.fromEntries(fields), ...(value.cause !== undefined && { cause: value.cause }) };
+    this.writer.u8(tag.error).text(value.name.toWellFormed()).text(value.message.toWellFormed());
+    this.fields(all, depth);
+  }
+
+  private plain(value: object, depth: number): void {
+    const prototype: unknown = Object.getPrototypeOf(value);
+    const isPlain = prototype === null || Object.getPrototypeOf(prototype) === null;
+    if (!isPlain) throw this.refusal(`an object of the class ${value.constructor.name}`);
+    this.writer.u8(tag.object);
+    this.fields(value, depth);
+  }
+
+  private fields(value: object, depth: number): void {
+    const entries = Object.entries(value);
+    this.writer.u32(entries.length);
+    for (const [name, item] of entries) {
+      this.text(name);
+      this.write(item, depth + 1);
+    }
+  }
+
+  refusal(found: string): TypeError {
+    return new TypeError(`${this.what} ${found}, which can't be copied to other nodes.`);
+  }
+}
+
+class ValueDecoder {
+  readonly reader: ByteReader;
+  private readonly seen: object[] = [];
+
+  constructor(bytes: Uint8Array) {
+    this.reader = new ByteReader(bytes);
+  }
+
+  read(depth: number): unknown {
+    const { reader } = this;
+    if (depth > maxDepth) throw new MalformedError("a value with too many levels");
+    switch (reader.u8()) {
+      case tag.undefined:
+        return undefined;
+      case tag.null:
+        return null;
+      case tag.false:
+        return false;
+      case tag.true:
+        return true;
+      case tag.number:
+        return reader.f64();
+      case tag.bigint:
+        return this.bigint();
+      case tag.text:
+        return this.text();
+      case tag.date:
+        return this.keep(new Date(reader.f64()));
+      case tag.bytes:
+        return this.keep(new Uint8Array(reader.bytes()));
+      case tag.buffer:
+        return this.keep(new Uint8Array(reader.bytes()).buffer);
+      case tag.view:
+        return this.view();
+      case tag.array:
+        return this.array(depth);
+      case tag.object:
+        return this.fields(this.keep({}), depth);
+      case tag.map:
+        return this.map(depth);
+      case tag.set:
+        return this.set(depth);
+      case tag.regExp:
+        return this.keep(new RegExp(reader.text(), reader.text()));
+      case tag.error:
+        return this.error(depth);
+      case tag.seen:
+        return this.earlier();
+      default:
+        throw new MalformedError("unknown kind of value");
+    }
+  }
+
+  private keep<Value extends object>(value: Value): Value {
+    this.seen.push(value);
+    return value;
+  }
+
+  private earlier(): object {
+    const value = this.seen[this.reader.u32()];
+    if (value === undefined) throw new MalformedError("a value that was not written before");
+    return value;
+  }
+
+  private bigint(): bigint {
+    const digits = this.reader.text();
+    if (!/^-?\d+$/.test(digits)) throw new MalformedError("not a whole number");
+    return BigInt(digits);
+  }
+
+  private text(): string {
+    const { reader } = this;
+    if (reader.flag()) return reader.text();
+    return reader.list(() => String.fromCharCode(reader.u16()), reader.u32(), 2).join("");
+  }
+
+  private view(): unknown {
+    const kind = this.reader.choice(views) as new (buffer: ArrayBuffer) => ArrayBufferView;
+    const bytes = new Uint8Array(this.reader.bytes());
+    const unit = "BYTES_PER_ELEMENT" in kind ? Number(kind.BYTES_PER_ELEMENT) : 1;
+    if (bytes.length % unit !== 0) throw new MalformedError("a view with a part of an element");
+    return this.keep(new kind(bytes.buffer));
+  }
+
+  private array(depth: number): unknown[] {
+    const { reader } = this;
+    const length = reader.u32();
+    if (length > reader.remaining) throw new MalformedError("more items than bytes");
+    // A list that grows has space for 17 items at least.
+    const items = this.keep(Array<unknown>(Math.min(length, 16)));
+    for (let at = 0; at < length; at += 1) items[at] = this.read(depth + 1);
+    return items;
+  }
+
+  private map(depth: number): Map<unknown, unknown> {
+    const map = this.keep(new Map<unknown, unknown>());
+    for (let left = this.reader.u32(); left > 0; left -= 1) {
+      const key = this.read(depth + 1);
+      map.set(key, this.read(depth + 1));
+    }
+    return map;
+  }
+
+  private set(depth: number): Set<unknown> {
+    const set = this.keep(new Set());
+    for (let left = this.reader.u32(); left > 0; left -= 1) set.add(this.read(depth + 1));
+    return set;
+  }
+
+  /** An error of a class that exists everywhere is of that class again. Others keep their names. */
+  private error(depth: number): Error {
+    const [name, message] = [this.reader.text(), this.reader.text()];
+    const known = errors.find((one) => one.name === name) ?? Error;
+    const error = this.keep(new known(message));
+    if (error.name !== name) Object.defineProperty(error, "name", { value: name, configurable: true, writable: true });
+    return this.fields(error, depth);
+  }
+
+  private fields<Value extends object>(value: Value, depth: number): Value {
+    let isSparse = false;
+    for (let left = this.reader.u32(); left > 0; left -= 1) {
+      if (this.reader.u8() !== tag.text) throw new MalformedError("a field without a name");
+      const name = this.text();
+      if (!isSparse && !Array.isArray(value) && /^\d{2,4}$/.test(name)) isSparse = makeSparse(value);
+      // `__proto__` is a field like any other here.
+      const field = { value: this.read(depth + 1), enumerable: true, configurable: true, writable: true };
+      Object.defineProperty(value, name, field);
+    }
+    return value;
+  }
+}
+
+/** V8 would allocate 12 kB for a field named "1000". An object that has had a very large index keeps its numbered fields in a table. */
+function makeSparse(value: object): boolean {
+  const index = 2 ** 30;
+  return Object.hasOwn(value, index) || (Reflect.set(value, index, 0) && Reflect.deleteProperty(value, index));
+}

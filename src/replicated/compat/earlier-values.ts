@@ -1,0 +1,71 @@
+/** Brings the values that a constructor has put past the log, as it could in 75fb1e0, to all nodes. */
+
+import { hasTable } from "../../sql/definitions.ts";
+import type { Sql } from "../../state-machine.ts";
+import { readMark, writeMark } from "../machine/marks.ts";
+import { encodeForPut } from "../codec/values.ts";
+
+/**
+ * A migrator can have its journal among these values, and would begin again without it. So snapshots carry them with the tables
+ * that they describe. Digests leave them out, because each node can have drawn its own.
+ */
+export const earlierValuesTable = "replicated_earlier_values";
+const mark = "earlier values";
+/** The node's own values at its last start. They change if a deploy goes back to 75fb1e0. */
+const seenTable = "raft_watch_values";
+const columns = "(key TEXT PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID";
+
+interface Owner {
+  readonly earlierValues?: () => Iterable<[string, unknown]>;
+  failed(what: string, error: unknown): void;
+}
+
+/**
+ * Call it when a node starts. The values of a snapshot take precedence over those that it had before.
+ *
+ * @param sql is not recorded
+ */
+export function keepEarlierValues(sql: Sql, object: Owner): void {
+  if (readMark(sql, mark) !== undefined) return;
+  const own = ownRows(object);
+  if (own.length === 0) return;
+  const isKept = hasTable(sql, earlierValuesTable);
+  sql.exec(`CREATE TABLE IF NOT EXISTS replicated_earlier_values ${columns}`);
+  sql.exec(`CREATE TABLE IF NOT EXISTS ${seenTable} ${columns}`);
+  for (const row of own) {
+    const seen = sql.exec(`SELECT 1 FROM ${seenTable} WHERE key = ? AND value = ?`, ...row).toArray();
+    if (isKept && seen.length > 0) continue;
+    sql.exec(`INSERT OR REPLACE INTO ${earlierValuesTable} VALUES (?, ?)`, ...row);
+    sql.exec(`INSERT OR REPLACE INTO ${seenTable} VALUES (?, ?)`, ...row);
+  }
+}
+
+export function hasEarlierValues(sql: Sql): boolean {
+  return hasTable(sql, earlierValuesTable) && readMark(sql, mark) === undefined;
+}
+
+/** Returns them once in the life of an object. @param sql is recorded */
+export function takeEarlierValues(sql: Sql): readonly { readonly key: string; readonly value: ArrayBuffer }[] {
+  if (!hasEarlierValues(sql)) return [];
+  writeMark(sql, mark, 1);
+  return sql.exec<{ key: string; value: ArrayBuffer }>(`SELECT key, value FROM ${earlierValuesTable}`).toArray();
+}
+
+/** Only a migration can drop a table. @param sql is recorded */
+export function dropEarlierValues(sql: Sql): void {
+  if (!hasTable(sql, earlierValuesTable)) return;
+  sql.exec(`DROP TABLE IF EXISTS ${earlierValuesTable}`);
+  writeMark(sql, mark, 1);
+}
+
+/** It reads all, because an unfinished list would keep SQLite from dropping any table. */
+function ownRows(object: Owner): readonly (readonly [string, Uint8Array])[] {
+  return [...(object.earlierValues?.() ?? [])].flatMap(([key, value]) => {
+    try {
+      return [[key, encodeForPut(value)] as const];
+    } catch (error) {
+      object.failed(`the copy of the stored value ${JSON.stringify(key)}`, error);
+      return [];
+    }
+  });
+}

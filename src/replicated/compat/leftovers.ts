@@ -1,0 +1,50 @@
+/** Takes over what a constructor has created past the log and past all checks, as it could in 75fb1e0. */
+
+import { isVirtual } from "../../sql/definitions.ts";
+import { quoted, type SchemaEntry } from "../../sql/table-shape.ts";
+import type { Sql } from "../../state-machine.ts";
+import { readMark, writeMark } from "../machine/marks.ts";
+import { keyedTables, shareRowids } from "./common-rowids.ts";
+import { modeTable, withQuietTrigger } from "../tables/fence.ts";
+import type { Recorder } from "../tables/recorder.ts";
+import type { RowCapture } from "../tables/row-capture.ts";
+import { readStatements } from "../tables/statement.ts";
+import type { WatchedSchema } from "../tables/watched-schema.ts";
+
+/** Says that the rowids and definitions have come through a migration of this release, or a later one. */
+const mark = "rowids";
+
+/** Nothing notes the writes to a virtual table with rows of its own, so a migration must check each one. */
+export function mayHaveLeftovers(sql: Sql, read: () => WatchedSchema): boolean {
+  if (readMark(sql, mark) !== undefined) return false;
+  const schema = read();
+  return schema.entries.some((entry) => isVirtual(entry) || runsTwice(entry)) || keyedTables(sql, schema).length > 0;
+}
+
+/**
+ * Call it after each migration.
+ *
+ * @param sql is recorded
+ */
+export function markMigrated(sql: Sql, schema: WatchedSchema): void {
+  if (mayHaveLeftovers(sql, () => schema)) writeMark(sql, mark, 1);
+}
+
+/** Call it before the code of a migration. @param sql is not recorded */
+export function takeOverLeftovers(sql: Sql, capture: RowCapture, recorder: Recorder): void {
+  const define = (text: string): void => {
+    for (const one of readStatements(text)) {
+      capture.define(one, [], { before: [], after: [] }, () => sql.exec(one.text));
+    }
+  };
+  const triggers = capture.watch().entries.filter(runsTwice);
+  // They must not see the rowids change.
+  for (const { name } of triggers) define(`DROP TRIGGER IF EXISTS ${quoted(name)}`);
+  shareRowids(recorder.watch(sql), capture.watch());
+  for (const trigger of triggers.flatMap((entry) => readStatements(entry.sql))) define(withQuietTrigger(trigger));
+}
+
+/** Whether it is a trigger that would run again when a node repeats the changed rows. */
+function runsTwice({ type, sql }: SchemaEntry): boolean {
+  return type === "trigger" && !sql.includes(modeTable);
+}

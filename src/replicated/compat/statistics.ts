@@ -1,0 +1,13 @@
+/** Deletes what `ANALYZE` has stored in 75fb1e0, because a node that got a snapshot lacks it and would choose other plans. */
+
+import type { Sql } from "../../state-machine.ts";
+import type { Runner } from "../machine/steps.ts";
+
+/** Call it outside of a transaction that is undone. */
+export function forgetStatistics(sql: Sql, runner: Runner): void {
+  const select = "SELECT name FROM sqlite_schema WHERE name GLOB 'sqlite_stat[14]'";
+  const tables = sql.exec<{ name: string }>(select).toArray();
+  if (!tables.map(({ name }) => sql.exec(`DELETE FROM ${name}`).rowsWritten).some((count) => count > 0)) return;
+  // SQLite keeps them in memory until it reads the schema again, as it does when it undoes a definition.
+  runner.undone(() => sql.exec("CREATE VIEW raft_watch_abort AS SELECT 1"));
+}

@@ -1,0 +1,112 @@
+/** The `ctx.storage` of a replicated class: the platform's interface over the tables of the present call. */
+
+import type { GuardedStorage } from "./guarded-context.ts";
+import type { Scope } from "../machine/replicated-class.ts";
+import type { KeyRange } from "../tables/stored-values.ts";
+import { inTurn } from "../sandbox/turns.ts";
+
+type ListOptions = { readonly [Name in keyof SyncKvListOptions]?: unknown } | null;
+
+/**
+ * Each method has done its work when it returns, also one that returns a promise. It throws its errors at once, so that a write
+ * that is not awaited can't fail unseen. Arguments are converted as workerd converts them (2026-12).
+ *
+ * @param present returns the scope of the present call, or throws an error
+ */
+export function classStorage(sql: GuardedStorage["sql"], present: () => Scope): GuardedStorage {
+  const writing = (): Scope => {
+    const scope = present();
+    return scope.changes === "nothing" ? scope.refuseWrite() : scope;
+  };
+  const promise = <Value>(value: Value): Promise<Value> => {
+    present().promised();
+    return Promise.resolve(value);
+  };
+  const kv = {
+    get: (key: unknown) => present().parts.values.get(textOf(key)),
+    put: (key: unknown, value: unknown) => writing().parts.values.put([[textOf(key), value]]),
+    delete: (key: unknown) => writing().parts.values.delete(textOf(key)),
+    list: (options?: ListOptions) => present().parts.values.list(rangeOf(options)),
+  };
+  const storage = {
+    sql,
+    kv,
+    transactionSync: <Result>(work: () => Result) => present().attempt(work),
+    transaction: async (work: (transaction: object) => unknown): Promise<unknown> => {
+      present().promised();
+      return await inTurn(present(), async () => {
+        const rollback = present().begin();
+        try {
+          return await work(transactionOf(sql, present, rollback));
+        } catch (error) {
+          rollback();
+          throw error;
+        }
+      });
+    },
+    sync: () => Promise.resolve(),
+    get: (keys: unknown) =>
+      promise(Array.isArray(keys) ? present().parts.values.getAll(keys.map(textOf)) : kv.get(keys)),
+    put: (keys: unknown, value?: unknown) => promise(writing().parts.values.put(entriesOf(keys, value))),
+    delete: (keys: unknown) =>
+      promise(Array.isArray(keys) ? keys.map(textOf).filter(kv.delete).length : kv.delete(keys)),
+    list: (options?: ListOptions) => promise(new Map(kv.list(options))),
+    getAlarm: () => promise(present().parts.schedules.alarmMs),
+    setAlarm: (time: unknown) => {
+      if (typeof time !== "number" && !(time instanceof Date)) {
+        throw new TypeError("setAlarm() takes a valid Date, or a time in milliseconds.");
+      }
+      const { parts, clock } = writing();
+      if (clock === undefined) throw new Error("setAlarm() can only be used during a replicated call.");
+      return promise(parts.schedules.setAlarm(Number(time), clock));
+    },
+    deleteAlarm: () => promise(writing().parts.schedules.deleteAlarm()),
+  };
+  // The platform's types let the caller choose those of the values.
+  return storage as unknown as GuardedStorage;
+}
+
+function transactionOf(sql: GuardedStorage["sql"], present: () => Scope, undo: () => void): object {
+  let isRolledBack = false;
+  const storage = classStorage(sql, () => {
+    if (isRolledBack) throw new Error("The transaction was rolled back, so it can't be used.");
+    return present();
+  });
+  const rollback = (): void => {
+    isRolledBack = true;
+    undo();
+  };
+  return { ...storage, rollback };
+}
+
+function textOf(key: unknown): string {
+  if (typeof key === "symbol") throw new TypeError("Cannot convert a Symbol value to a string");
+  return String(key);
+}
+
+/** Reads the arguments of `put`: a key with its value, or an object of them with options. */
+function entriesOf(keys: unknown, value: unknown): readonly (readonly [string, unknown])[] {
+  if (Object(keys) !== keys || Array.isArray(keys)) return [[textOf(keys), value]];
+  if (value !== undefined && typeof value !== "object") {
+    throw new TypeError("put() takes a key and its value, or an object of keys and values. An object is not a key.");
+  }
+  return Object.entries(keys as object).filter(([, one]) => one !== undefined);
+}
+
+function rangeOf(options: ListOptions = null): KeyRange {
+  const { start, startAfter, end, prefix = "", reverse, limit } = options ?? {};
+  if (start !== undefined && startAfter !== undefined) {
+    throw new TypeError("list() cannot be called with both start and startAfter values.");
+  }
+  const most = limit === undefined ? null : Number(limit) | 0;
+  if (most !== null && most <= 0) throw new TypeError("List limit must be positive.");
+  const bound = (key: unknown): string | null => (key === undefined ? null : textOf(key));
+  return {
+    start: bound(start),
+    startAfter: bound(startAfter),
+    end: bound(end),
+    prefix: textOf(prefix),
+    reverse: Boolean(reverse),
+    limit: most,
+  };
+}

@@ -1,0 +1,60 @@
+/** Computes the digests by which the nodes of a replicated object compare their rows and definitions. */
+
+import { machineTables } from "../../sql/definitions.ts";
+import { isOwnName } from "../../sql/own-names.ts";
+import { digestShapes, readExactShape, readShapes, type Shape, versionOf } from "../../sql/digest-tables.ts";
+import { RowHash } from "../../sql/row-hash.ts";
+import type { DigestPart, Sql } from "../../state-machine.ts";
+import { BoundedMap } from "../../support/bounded-map.ts";
+import type { ClassState } from "./class-state.ts";
+import { isPartTable } from "./part-tables.ts";
+import { earlierValuesTable } from "../compat/earlier-values.ts";
+import type { RowCapture } from "../tables/row-capture.ts";
+import type { WatchedSchema } from "../tables/watched-schema.ts";
+
+/** The objects of a class have the same ones, and each takes some kilobytes. */
+const knownShapes = new BoundedMap<string, Shape>(1000);
+
+/** Valid until a definition changes. */
+export class ClassDigests {
+  private readonly sql: Sql;
+  /** Those of all tables but the parts'. A node that has lost all rows of a part must have the same version, or it would not be compared. */
+  private readonly shapes: readonly Shape[];
+  private readonly version: string;
+  /** They come with the log, so a node with other ones differs. In 75fb1e0 a constructor could add some past the log. */
+  private readonly definitions: string;
+
+  constructor(sql: Sql, capture: RowCapture, state: Pick<ClassState, "version" | "hasLeftovers">) {
+    const schema = state.version === 0 ? null : capture.watch();
+    this.sql = sql;
+    this.shapes = schema === null ? [] : shapesOf(sql, schema, state.hasLeftovers);
+    this.version = versionOf(this.shapes.filter(({ table }) => isOwnName(table)));
+    // A snapshot changes the order and the spelling of definitions.
+    const names = schema?.entries.map(({ type, name }) => `${type} ${name}`).toSorted();
+    this.definitions = JSON.stringify([versionOf(this.shapes), names]);
+  }
+
+  /** @param partTables those that have rows */
+  of(from: string, work: number, partTables: readonly string[]): DigestPart {
+    const shapes = [...this.shapes, ...readShapes(this.sql, partTables)];
+    const sorted = shapes.toSorted((one, other) => (one.table < other.table ? -1 : 1));
+    const rows = digestShapes(this.sql, sorted, from, work);
+    const hash = new RowHash();
+    hash.add(this.definitions + rows.value);
+    return { ...rows, version: this.version, value: hash.value };
+  }
+}
+
+/** Snapshots of 75fb1e0 have changed the types and rowids of a class, which can tell. The library can't in its own tables. */
+function shapesOf(sql: Sql, { tables }: WatchedSchema, hasLeftovers: boolean): readonly Shape[] {
+  return machineTables(sql)
+    .filter((name) => !isPartTable(name) && name !== earlierValuesTable)
+    .flatMap((name) => {
+      const own = tables.find((table) => table.name === name);
+      if (own === undefined) return readShapes(sql, [name]);
+      // The migration that takes over leftovers makes the rowids equal, and waits for this comparison.
+      const byKey = hasLeftovers ? readExactShape(sql, name, undefined) : undefined;
+      return byKey ?? readExactShape(sql, name, own.hasHiddenKey ? own.key[0] : undefined) ?? [];
+    })
+    .map((shape) => knownShapes.ensure(JSON.stringify(shape), () => shape));
+}

@@ -1,0 +1,471 @@
+/** Replicates the calls of a class: the leader runs the methods, and every node repeats what they have changed. */
+
+import { equalBytes } from "../../bytes/compare.ts";
+import { MalformedError } from "../../bytes/records.ts";
+import { machineTables } from "../../sql/definitions.ts";
+import type {
+  CommittedCommand,
+  DigestPart,
+  NextEntry,
+  Sink,
+  Sql,
+  StateMachine,
+  Subscription,
+} from "../../state-machine.ts";
+import { decodeCall, decodeCommand, decodeResult, encodeResult, encodeTimer } from "../codec/call-codec.ts";
+import { jsonUpTo, maxJsonLength } from "../codec/bounded-json.ts";
+import { ClassDigests } from "./class-digests.ts";
+import { ClassState, hasEarlierRelease } from "./class-state.ts";
+import { CommandPreparer, type Prepared } from "./command-preparer.ts";
+import { CommandRunner } from "./command-runner.ts";
+import type { DeferredCall } from "../sandbox/deferred-calls.ts";
+import { Effects } from "../effects/effects.ts";
+import { FatalTimers } from "./fatal-timers.ts";
+import { KeptResults } from "./kept-results.ts";
+import { isHalfRestored, namesMarks } from "./marks.ts";
+import { Live } from "../sockets/live.ts";
+import { type CommandRecord, decodeRecord, isOfMigration, type LogRecord } from "../codec/log-record.ts";
+import { Messages } from "../sockets/messages.ts";
+import { Methods } from "../sandbox/methods.ts";
+import type { Part } from "./parts.ts";
+import { namesPartTable, PartTables } from "./part-tables.ts";
+import { Pieces } from "./pieces.ts";
+import { PresentConnections } from "../sockets/presence.ts";
+import { StorageFaults } from "../sandbox/storage-faults.ts";
+import { changeOf, Recorder } from "../tables/recorder.ts";
+import type { Parts, ReplicatedClass } from "./replicated-class.ts";
+import { RowCapture } from "../tables/row-capture.ts";
+import { Schedules } from "./schedules.ts";
+import { MustAwait, Runner } from "./steps.ts";
+import { thrownText } from "../sandbox/thrown-text.ts";
+import { withQuietTrigger } from "../tables/fence.ts";
+import { readStatements } from "../tables/statement.ts";
+import { forgetStatistics } from "../compat/statistics.ts";
+import { StoredValues } from "../tables/stored-values.ts";
+import { exportMethod, exportRanges, type ExportRequest } from "../transfer/table-export.ts";
+import { createImports, halfRestored } from "../transfer/table-import.ts";
+
+/** The numbers of the parts in commands, which never change. */
+export const partNumbers = { schedules: 0, effects: 1, presence: 2 } as const;
+
+const defines = /\b(?:CREATE|ALTER|DROP)\b/i;
+const lacksDefinition = /no such (?:table|column)|has no column named|columns but \d+ values/;
+const nothing = encodeResult({ kind: "returned", value: undefined }, "");
+
+export class ClassMachine implements StateMachine {
+  private readonly sql: Sql;
+  private readonly object: ReplicatedClass;
+  readonly parts: Parts;
+  private readonly partTables: PartTables;
+  /** By the numbers with which commands name them. */
+  private readonly inOrder: readonly Part[];
+  private readonly methods: Methods;
+  private readonly preparer: CommandPreparer;
+  private readonly runner: Runner;
+  private readonly capture: RowCapture;
+  private readonly results: KeptResults;
+  private readonly pieces: Pieces;
+  private readonly state: ClassState;
+  private readonly live: Live;
+  private readonly fatalTimers: FatalTimers;
+  /** The last entry of the log that this instance has applied. */
+  private appliedIndex = 0;
+  /** Whether this node has prepared commands on tables of newer code, which shows that a majority has gone back. */
+  private hasGoneBack = false;
+  private mayHaveStatistics = true;
+  private isFromSnapshot: boolean | null = null;
+  /** When a part has something to do. Null if their tables have changed since. Most calls leave them alone. */
+  private partsDueMs: number | null = null;
+  /** Null if the definitions may have changed since. */
+  private digests: ClassDigests | null = null;
+  /** The commands that this node has proposed and that call bindings, in a deploy all, by the index of their last entry. */
+  private readonly proposed = new Map<number, Prepared>();
+  /** The entries that this node has prepared and not applied yet, by their index. */
+  private ownEntries = new Map<number, Uint8Array>();
+  /** The calls of bindings whose commands are applied. */
+  private readonly due: DeferredCall[] = [];
+
+  /** Creates the tables on a new node. */
+  constructor(database: Sql, object: ReplicatedClass) {
+    const given = new StorageFaults(database);
+    const recorder = new Recorder();
+    const sql = recorder.watch(given);
+    this.sql = sql;
+    this.object = object;
+    // An instance gets another machine with a snapshot.
+    this.outdateInstance();
+    const partTables = new PartTables(given, sql);
+    this.partTables = partTables;
+    createImports(partTables);
+    const schedules = new Schedules(partTables, object.deletes);
+    const effects = new Effects(
+      partTables,
+      schedules,
+      (queue) =>
+        object.makeEffects({
+          targets: () => (this.makesEffects ? queue.targets() : []),
+          next: (target, after) => queue.next(target, after),
+        }),
+      (id, reason) => object.effectGivenUp(id, reason),
+    );
+    const messages = new Messages(partTables);
+    const presence = new PresentConnections(partTables, messages);
+    this.parts = { schedules, effects, messages, presence, values: new StoredValues(sql) };
+    this.inOrder = [schedules, effects, presence];
+    this.capture = new RowCapture(given, recorder);
+    this.runner = new Runner(
+      object,
+      () => this.save(),
+      () => this.capture.hasHadSearches,
+    );
+    const { capture, runner } = this;
+    const host = { sql: given, object, parts: this.parts, partTables, recorder, capture, runner };
+    this.methods = new Methods(host);
+    this.results = new KeptResults(sql);
+    this.pieces = new Pieces(partTables);
+    this.fatalTimers = new FatalTimers(given);
+    this.state = new ClassState(host, this.methods);
+    const { methods, results, state, inOrder: parts } = this;
+    const commands = new CommandRunner({ sql, object, methods, recorder, runner, results, messages, parts, state });
+    this.preparer = new CommandPreparer({
+      object,
+      methods,
+      runner,
+      capture,
+      commands,
+      state,
+      parts: this.parts,
+      effectsPart: partNumbers.effects,
+      fatalTimers: this.fatalTimers,
+      appliedIndex: () => this.appliedIndex,
+      finish: (record, index) => this.finish(record, index),
+    });
+    this.live = new Live(messages, presence, {
+      ...object.clients,
+      appliedIndex: () => this.appliedIndex,
+      isBehind: () => this.state.isBehind,
+      resultOf: (call) => this.results.find(call),
+      read: (method) => this.readJson(method),
+    });
+  }
+
+  /** Calls take effect by the tables of this version as soon as every member has code for it. */
+  get rules(): number {
+    return this.state.rules;
+  }
+
+  /** Calls wait for the tables, so a node that is away must not hold them up. It gets them as rows, whatever its code. */
+  get needsRules(): boolean {
+    return this.state.isBehind || this.state.isAhead;
+  }
+
+  get needsEveryVoter(): boolean {
+    return this.state.needsEveryVoter;
+  }
+
+  get dividingRules(): number | null {
+    return this.state.dividingRules;
+  }
+
+  /** Snapshots of 75fb1e0 have changed values. Each snapshot renames its tables at its end, and SQLite then quotes their names. */
+  mayDiffer(): boolean {
+    const select = `SELECT 1 FROM sqlite_schema WHERE name = 'replicated_state' AND sql LIKE 'CREATE TABLE "%'`;
+    this.isFromSnapshot ??= this.sql.exec(select).toArray().length > 0;
+    return this.isFromSnapshot;
+  }
+
+  get readMethods(): readonly string[] {
+    return this.object.reads;
+  }
+
+  /** All tables but those of the node. */
+  get tables(): readonly string[] {
+    return machineTables(this.sql);
+  }
+
+  changesTables(commands: readonly CommittedCommand[]): boolean {
+    return commands.some(({ command }) => isOfMigration(command));
+  }
+
+  /** Runs the commands one after the other, and undoes what they have changed. Returns nothing while their code may go on. */
+  prepare(commands: readonly Uint8Array[], next: NextEntry): readonly (readonly Uint8Array[])[] {
+    if (this.preparer.isWaiting) return [];
+    this.hasGoneBack = this.state.isAhead;
+    // Until the new triggers are committed, a rollback of the class would abort its cursors.
+    if (this.capture.startNoting() && !this.state.isBehind) this.preparer.awaitsCommit = true;
+    this.capture.isInDeploy = hasEarlierRelease(next.rules);
+    this.planAlike(next.rules);
+    if (this.partTables.areNeeded) this.partTables.create();
+    const prepared = this.preparer.prepare(commands, next);
+    let index = next.index - 1;
+    this.proposed.clear();
+    for (const one of prepared) {
+      if (one.entries.length === 0) break;
+      index += one.entries.length;
+      if (one.deferred.length > 0 || this.capture.isInDeploy) this.proposed.set(index, one);
+    }
+    const all = prepared.map(({ entries }) => entries);
+    this.ownEntries = new Map(all.flat().map((entry, at) => [next.index + at, entry]));
+    return all;
+  }
+
+  apply(commands: readonly CommittedCommand[]): Uint8Array[] {
+    const results = commands.map((committed) => {
+      this.appliedIndex = committed.index;
+      this.preparer.forget();
+      this.fatalTimers.pass(committed.timeMs);
+      this.planAlike(committed.rules ?? this.rules);
+      const expected = this.ownEntries.get(committed.index);
+      this.ownEntries.delete(committed.index);
+      if (expected === undefined || !equalBytes(expected, committed.command)) this.outdateInstance();
+      const own = this.proposed.get(committed.index);
+      // Another leader can have replaced the entry.
+      if (own !== undefined && equalBytes(own.entries.at(-1) ?? nothing, committed.command)) {
+        this.due.push(...own.deferred);
+      } else if (hasEarlierRelease(committed.rules ?? this.rules)) this.capture.stopNoting();
+      this.proposed.delete(committed.index);
+      const record = recordIn(committed.command);
+      return record === undefined ? nothing : this.applyRecord(record, committed);
+    });
+    // Another node can have become the leader before this one has run its watched timer.
+    this.fatalTimers.end();
+    this.state.write();
+    return results;
+  }
+
+  /** The record has its result. One that starts anything else, such as an effect, is applied at once. */
+  predictResult({ index, command }: CommittedCommand): Uint8Array | null {
+    const record = this.proposed.has(index) ? undefined : recordIn(command);
+    if (record?.kind !== "command") return null;
+    return record.changes.some((change) => namesPartTable(change) || namesMarks(change)) ? null : record.result;
+  }
+
+  predictAfter(_earlier: readonly CommittedCommand[], command: CommittedCommand): Uint8Array | null {
+    const result = this.predictResult(command);
+    // No message leaves until these calls are applied durably, so the next batch loses nothing by waiting, and takes in more calls.
+    this.preparer.awaitsCommit = result !== null;
+    return result;
+  }
+
+  query(query: Uint8Array): Uint8Array {
+    const call = decodeCall(query);
+    if (call === undefined) return encodeResult({ kind: "threw", error: unknownCall() }, "");
+    const { method, args } = call;
+    if (method === exportMethod) {
+      if (isHalfRestored(this.partTables)) return encodeResult({ kind: "threw", error: halfRestored() }, method);
+      return encodeResult({ kind: "returned", value: exportRanges(this.sql, args[0] as ExportRequest) }, method);
+    }
+    if (!this.object.reads.includes(method)) return encodeResult({ kind: "notARead" }, method);
+    const needsLog =
+      this.state.isBehind ||
+      (this.state.isAhead && !this.hasGoneBack) ||
+      this.object.mistake() !== null ||
+      (this.state.refusal !== null && this.state.version < this.object.version) ||
+      this.object.instance?.isOutdated === true;
+    const result = needsLog ? null : this.read(method, args);
+    return result ?? encodeResult({ kind: "notARead", needsLog: true }, method);
+  }
+
+  digest(from: string, work: number): DigestPart {
+    this.digests ??= new ClassDigests(this.sql, this.capture, this.state);
+    return this.digests.of(from, work, this.partTables.filled());
+  }
+
+  /** Timers, results of effects, and connections that end must go on, or nothing would ever free space again. See `SpaceCheck`. */
+  grows(bytes: Uint8Array): boolean {
+    const command = decodeCommand(bytes);
+    if (command?.kind !== "call") return false;
+    return !this.object.deletes.includes(command.call.method) && !this.object.reads.includes(command.call.method);
+  }
+
+  /** Calls delete old results and messages, and a full object refuses calls. */
+  spaceCommand(): Uint8Array | null {
+    if (this.refusal !== null) return null;
+    const { timeMs } = this.object.circumstances();
+    return this.results.hasOld(timeMs) || this.parts.messages.hasOld(timeMs) ? encodeTimer() : null;
+  }
+
+  /** An idle object migrates, too, because a new member needs the same tables. */
+  nextTimerMs(): number | null {
+    const nextMs = Math.min(this.state.nextMigrationMs, this.nextLeaseEndMs() ?? Infinity);
+    return nextMs === Infinity ? null : nextMs;
+  }
+
+  /** Any schedule can end something that a caller would have renewed. */
+  nextLeaseEndMs(): number | null {
+    this.partsDueMs ??= Math.min(...this.inOrder.map((part) => part.nextTimerMs?.() ?? Infinity));
+    if (this.partsDueMs === Infinity) return null;
+    return Math.max(this.partsDueMs, this.fatalTimers.pauseEndsMs, this.refusal === null ? 0 : this.state.nextLookMs);
+  }
+
+  timerCommand(): Uint8Array {
+    return encodeTimer();
+  }
+
+  publish(): void {
+    // Each waiting effect has a time at which it is due.
+    if (this.partsDueMs !== Infinity) for (const part of this.inOrder) part.publish?.();
+    this.live.publish();
+    this.make(this.due);
+  }
+
+  subscribe(request: Uint8Array, sink: Sink): Subscription {
+    return this.live.subscribe(request, sink);
+  }
+
+  hasPendingMessages(): boolean {
+    return this.live.hasPendingMessages;
+  }
+
+  recovered(): void {
+    this.preparer.forget();
+    this.parts.messages.recovered();
+  }
+
+  /** Why no code of the class can run. Schedules and the alarm then wait for a deploy that mends it. */
+  private get refusal(): Error | null {
+    return this.object.mistake() ?? this.state.refusal;
+  }
+
+  /** Without code that can run or space, no result is stored, and each effect would be made again at once. */
+  private get makesEffects(): boolean {
+    return this.refusal === null && !this.fatalTimers.pausesEffects && !this.methods.space.isInReserve;
+  }
+
+  /** Others do not restart, because one that answers stale reads would do so at each write. */
+  private outdateInstance(): void {
+    const { instance } = this.object;
+    if (instance?.hasLed === true) instance.isOutdated = true;
+  }
+
+  /** Nodes of an earlier release keep their statistics, so all others do while there are any. */
+  private planAlike(rules: number): void {
+    if (!this.mayHaveStatistics || hasEarlierRelease(rules)) return;
+    forgetStatistics(this.sql, this.runner);
+    this.mayHaveStatistics = false;
+  }
+
+  private readJson(method: string): string {
+    const { object, state } = this;
+    if (!object.reads.includes(method)) throw new TypeError(`${method}() is not among the class's reads.`);
+    if (state.version === 0) {
+      throw state.failure ?? new Error("onCreate() failed. Call any method of the object to see the error.");
+    }
+    const encoded = this.read(method, []);
+    if (encoded === null) throw new TypeError(`${method}() is async, so it can't be the state of a connection.`);
+    const result = decodeResult(encoded);
+    if (result.kind !== "returned") throw result.kind === "threw" ? result.error : unknownCall();
+    return jsonUpTo(result.value, maxJsonLength, `The state from ${method}()`) ?? "null";
+  }
+
+  /** Returns null for a method that awaits, which only a command can run. */
+  private read(method: string, args: readonly unknown[]): Uint8Array | null {
+    try {
+      const result = this.runner.now(this.methods.query(method, args, this.state.now()));
+      this.make(this.methods.deferred);
+      return result;
+    } catch (error) {
+      if (!(error instanceof MustAwait)) throw error;
+      // The rest of its code fails now, which is not a mistake of the class.
+      void this.object.hasGoneOn?.();
+      return null;
+    }
+  }
+
+  private make(calls: DeferredCall[]): void {
+    const errors = new Map<string, unknown>();
+    for (const call of calls.splice(0)) {
+      try {
+        call.make(this.object.callQueue?.());
+      } catch (error) {
+        errors.set(thrownText(error), error);
+        call.refuse(error as Error);
+      }
+    }
+    for (const error of errors.values()) this.object.failed("a call of a binding", error);
+  }
+
+  private applyRecord(record: LogRecord, committed: CommittedCommand): Uint8Array {
+    if ("changes" in record && record.changes.some(namesPartTable)) {
+      this.partTables.create();
+      this.partsDueMs = null;
+    }
+    const hasMarks = "changes" in record && record.changes.some(namesMarks);
+    // A mark holds the schedules.
+    if (hasMarks) this.partsDueMs = null;
+    switch (record.kind) {
+      case "noMigration":
+        this.state.postponeMigration(committed.timeMs);
+        return nothing;
+      case "migration":
+        this.digests = null;
+        this.repeat(() => this.state.migrate(record, committed.timeMs));
+        return nothing;
+      case "piece": {
+        const whole = this.pieces.add(record);
+        return whole === null ? nothing : this.applyRecord(whole, committed);
+      }
+      case "command":
+        // SQLite defers the checks of foreign keys only within a transaction, which the platform may not have begun yet.
+        if (this.capture.watch().hasForeignKeys || this.setupStatements.length > 0) {
+          this.repeat(() => this.capture.repeat(record.changes));
+        } else this.capture.repeat(record.changes);
+        // Some tables of the library are created when they are first needed.
+        if (record.changes.some(({ statement }) => defines.test(statement))) this.digests = null;
+        if (hasMarks) this.state.readMarks();
+        this.finish(record, committed.index);
+        this.state.changed();
+        return record.result;
+    }
+  }
+
+  private get setupStatements(): readonly string[] {
+    return this.object.setupStatements?.() ?? [];
+  }
+
+  /** In 75fb1e0 the constructor created tables and columns on each node and past the log. A node that was away then still lacks them. */
+  private repeat(changes: () => void): void {
+    try {
+      this.runner.attempt(changes);
+    } catch (error) {
+      if (!lacksDefinition.test(String(error))) throw error;
+      const statements = this.setupStatements.flatMap(readStatements);
+      this.capture.repeatMigration(statements.map((statement) => changeOf(withQuietTrigger(statement))));
+      this.digests = null;
+      this.state.checkLeftovers();
+      this.runner.attempt(changes);
+    }
+  }
+
+  /** Returns the function that takes back what is in memory, for a transaction that is undone. */
+  private save(): () => void {
+    const { timeMs, version, hasLeftovers } = this.state;
+    const { exist } = this.partTables;
+    const restore = this.capture.save();
+    return () => {
+      this.partTables.exist = exist;
+      this.parts.values.changed();
+      Object.assign(this.state, { timeMs, version, hasLeftovers });
+      restore();
+    };
+  }
+
+  private finish({ timeMs, kept, result }: CommandRecord, index: number): void {
+    if (kept !== null) this.results.add(kept.call, result, index, kept.untilMs);
+    this.state.timeMs = timeMs;
+  }
+}
+
+/** Undefined for what this version of the library has not written. */
+function recordIn(command: Uint8Array): LogRecord | undefined {
+  try {
+    return decodeRecord(command);
+  } catch (error) {
+    if (error instanceof MalformedError) return undefined;
+    throw error;
+  }
+}
+
+function unknownCall(): Error {
+  return new Error("The call is from another version of this library.");
+}

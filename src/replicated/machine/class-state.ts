@@ -1,0 +1,305 @@
+/** The version of a class's tables, which all nodes change at one place of the log, and the object's time. */
+
+import { numbersPerMs } from "../../protocol/membership.ts";
+import type { NextEntry, Sql } from "../../state-machine.ts";
+import type { DeferredCall } from "../sandbox/deferred-calls.ts";
+import { highestVersion } from "./highest-version.ts";
+import { type MigrationRecord, packChanges, unpackChanges } from "../codec/log-record.ts";
+import { deleteMarks, isHalfRestored, readMark, writeMark } from "./marks.ts";
+import type { Methods, MethodsHost } from "../sandbox/methods.ts";
+import { namesPartTable } from "./part-tables.ts";
+import { dropEarlierValues, hasEarlierValues, keepEarlierValues } from "../compat/earlier-values.ts";
+import { markMigrated, mayHaveLeftovers, takeOverLeftovers } from "../compat/leftovers.ts";
+import { type Change, maxChangeBytes } from "../tables/recorder.ts";
+import { isStorageFailure } from "./replicated-class.ts";
+import type { Moment } from "../sandbox/deterministic-globals.ts";
+import type { Statement } from "../tables/statement.ts";
+import { MustAwait, NeedsNewInstance, type Steps, undone } from "./steps.ts";
+import { requireContent, requireCopies, requirePortable, withoutRowids } from "../tables/table-rules.ts";
+import { readWatchedSchema } from "../tables/watched-schema.ts";
+import { thrownText } from "../sandbox/thrown-text.ts";
+
+/** Each entry of the log names the version in one byte. */
+const maxVersion = 255;
+/**
+ * A node's rules (`StateMachine.rules`) are the version of its class plus this. Earlier releases name the version alone, and refuse
+ * entries whose rules are higher than this. So they never get tables that they can't keep.
+ */
+const rulesBefore = 5;
+/** How long the leader waits until it tries a migration again that not all members can make yet. It doubles each time. */
+const firstPauseMs = 1000;
+const maxPauseMs = 60_000;
+/** The version of the tables, if older code has run the last command on them. */
+const goneBackMark = "gone back";
+
+/** @param rules those that every member knows */
+export function hasEarlierRelease(rules: number): boolean {
+  return rules <= rulesBefore;
+}
+
+export class ClassState {
+  /** The time of the last call. */
+  timeMs = 0;
+  /** The version of the tables. 0: the object has none yet, and gets them with its first command. */
+  version = 0;
+  /** Whether a constructor of 75fb1e0 may have left definitions. Then no call may write until a migration has taken them over. */
+  hasLeftovers = false;
+  /** When the leader tries the next migration. Infinite if there is none. */
+  nextMigrationMs: number;
+  /** When overdue timers next look for code that can run, because a deploy wakes no object. */
+  nextLookMs = 0;
+  /** Why this node's class can't bring the tables to its version. */
+  failure: Error | null = null;
+  /** Whether nodes of earlier releases were members when that failed. It is tried again without them. */
+  private hasFailedInDeploy = false;
+  private pauseMs = firstPauseMs;
+  /** The last migration that this node has prepared, until anything else changes the tables. */
+  private prepared: { readonly version: number; readonly changes: Uint8Array } | null = null;
+  private preparedIndex = 0;
+  /** The calls of bindings that its code has left. */
+  private preparedCalls: readonly DeferredCall[] = [];
+  private highestVersion: number;
+  /** The applied value of `goneBackMark`. */
+  private goneBackFrom: number | undefined;
+  private readonly sql: Sql;
+  private readonly host: MethodsHost;
+  private readonly methods: Methods;
+
+  constructor(host: MethodsHost, methods: Methods) {
+    const { sql, object } = host;
+    if (!Number.isInteger(object.version) || object.version < 1 || object.version > maxVersion) {
+      throw new RangeError(`The version of a class is a whole number from 1 to ${maxVersion}, not ${object.version}.`);
+    }
+    this.sql = sql;
+    this.host = host;
+    this.methods = methods;
+    sql.exec(`CREATE TABLE IF NOT EXISTS replicated_state
+      (id INTEGER PRIMARY KEY CHECK (id = 1), version INTEGER NOT NULL, time_ms INTEGER NOT NULL)`);
+    const select = "SELECT version, time_ms FROM replicated_state";
+    const [row] = sql.exec<{ version: number; time_ms: number }>(select).toArray();
+    if (row === undefined) sql.exec("INSERT INTO replicated_state VALUES (1, 0, 0)");
+    else [this.version, this.timeMs] = [row.version, row.time_ms];
+    this.highestVersion = highestVersion(sql, Math.min(object.version, this.version));
+    this.readMarks();
+    keepEarlierValues(sql, object);
+    this.checkLeftovers();
+    this.nextMigrationMs = this.isOld ? 0 : Number.POSITIVE_INFINITY;
+  }
+
+  get rules(): number {
+    return Math.min(rulesBefore + this.host.object.version, maxVersion);
+  }
+
+  /** Whether newer code than this node's has made the tables. */
+  get isAhead(): boolean {
+    return this.version > this.host.object.version;
+  }
+
+  /**
+   * Old code could write where new code no longer looks, and a migration could overwrite what new code has written before it. So new
+   * code waits until a majority has it, and then migrates first. Older code runs on such tables only when a majority has gone back.
+   */
+  get dividingRules(): number | null {
+    if (this.isAhead) return Math.min(rulesBefore + this.version, maxVersion);
+    return this.host.object.version > Math.max(1, this.version) ? this.rules : null;
+  }
+
+  /** Whether neither this node's past nor the log shows a rollback. A majority of such nodes may be new, and still await the deploy. */
+  get needsEveryVoter(): boolean {
+    return this.highestVersion < this.version && this.goneBackFrom !== this.version;
+  }
+
+  /** Adds to the record of a command whether older code has run it, unless the nodes know that. */
+  recordRollback(): void {
+    if (this.goneBackFrom === (this.isAhead ? this.version : undefined)) return;
+    const sql = this.host.recorder.watch(this.sql);
+    if (this.isAhead) writeMark(sql, goneBackMark, this.version);
+    else deleteMarks(sql, goneBackMark);
+  }
+
+  /** Call it when a command of the log has changed a mark. */
+  readMarks(): void {
+    this.goneBackFrom = readMark(this.sql, goneBackMark);
+  }
+
+  /** The time and fresh random numbers, for code that runs outside of a command. */
+  now(): Moment {
+    const { timeMs, seed } = this.host.object.circumstances();
+    return { timeMs: Math.max(timeMs, this.timeMs), seed };
+  }
+
+  /**
+   * Whether the next command may create or migrate the tables. A read has to follow that command: values that `onCreate` draws
+   * exist only once they are in the log.
+   */
+  get isBehind(): boolean {
+    return this.version === 0 || (this.isOld && this.failure === null);
+  }
+
+  /** The error of each call; null if calls can run. Beside earlier releases they run on the old tables until all nodes can have the new ones. */
+  get refusal(): Error | null {
+    return this.hasFailedInDeploy && this.version > 0 && !this.hasLeftovers ? null : this.failure;
+  }
+
+  /**
+   * Creates the first tables in the version of the class, or brings them to it. Returns
+   * null if they have it, or if the class can't. Call it in a transaction that is undone.
+   *
+   * A migration of large tables can take longer than an election. Then this node leads no more, and need not make it again when
+   * it does.
+   */
+  *advance(next: NextEntry): Steps<MigrationRecord | null> {
+    const { partTables } = this.host;
+    const isInDeploy = hasEarlierRelease(next.rules);
+    const to = Math.max(this.version, this.versionUnder(next.rules));
+    if (this.hasFailedInDeploy && !isInDeploy) [this.failure, this.hasFailedInDeploy] = [null, false];
+    if ((to === this.version && !this.hasLeftovers) || this.failure !== null || isHalfRestored(partTables)) return null;
+    let record: MigrationRecord | null =
+      this.prepared?.version === to
+        ? { kind: "migration", version: to, changes: unpackChanges(this.prepared.changes) }
+        : null;
+    const { deferred } = this.methods;
+    if (record === null) {
+      record = yield* this.prepareOnce(to, isInDeploy, next);
+      this.preparedCalls = deferred.splice(0);
+      this.preparedIndex = next.index;
+    } else {
+      // Its entry was lost. Each call would repeat it, and lose the next one too. What a timer has prepared is kept.
+      if (this.version === 0 && next.index > this.preparedIndex) this.nextMigrationMs = 0;
+      this.repeat(record.changes);
+    }
+    if (record === null) return null;
+    deferred.push(...this.preparedCalls);
+    this.version = to;
+    this.hasLeftovers = false;
+    this.write();
+    this.prepared = { version: to, changes: packChanges(record.changes) };
+    return record;
+  }
+
+  /** @param clusterMs the time of the migration in the log */
+  migrate({ version, changes }: MigrationRecord, clusterMs: number): void {
+    this.host.capture.repeatMigration(changes);
+    this.version = version;
+    this.highestVersion = highestVersion(this.sql, Math.min(this.host.object.version, version));
+    this.checkLeftovers();
+    this.failure = null;
+    this.postponeMigration(clusterMs);
+    this.changed();
+  }
+
+  postponeMigration(clusterMs: number): void {
+    const isPossible = this.isOld && (this.failure === null || this.hasFailedInDeploy);
+    this.nextMigrationMs = isPossible ? clusterMs + this.pauseMs : Number.POSITIVE_INFINITY;
+    this.nextLookMs = clusterMs + maxPauseMs;
+    this.pauseMs = Math.min(2 * this.pauseMs, maxPauseMs);
+  }
+
+  /** Lets the migration run again. */
+  forgetAttempt(): void {
+    this.prepared = null;
+    this.failure = null;
+  }
+
+  /** Call it when an entry of the log has changed the tables. */
+  changed(): void {
+    this.prepared = null;
+    this.preparedCalls = [];
+  }
+
+  write(): void {
+    this.sql.exec("UPDATE replicated_state SET version = ?, time_ms = ?", this.version, this.timeMs);
+  }
+
+  /** Call it when the class may have got tables from a node of an earlier release. */
+  checkLeftovers(): void {
+    this.hasLeftovers = this.version > 0 && mayHaveLeftovers(this.sql, () => readWatchedSchema(this.sql));
+  }
+
+  /**
+   * The version that the tables get while all members know these rules. A migrator runs all its migrations at once, so it can't
+   * stop at a version in between. Earlier releases take no higher one than theirs, so it waits for the end of their upgrade.
+   */
+  private versionUnder(rules: number): number {
+    const { version: own, migratesAtOnce = false } = this.host.object;
+    if (this.version === 0 || !hasEarlierRelease(rules)) return own;
+    return rules < own && migratesAtOnce ? this.version : Math.min(rules, own);
+  }
+
+  private get isOld(): boolean {
+    return this.hasLeftovers || (this.version > 0 && this.version < this.host.object.version);
+  }
+
+  private repeat(changes: readonly Change[]): void {
+    if (changes.some(namesPartTable)) this.host.partTables.create();
+    this.host.capture.repeatMigration(changes);
+  }
+
+  /** A migrator can remember that it is done. After its writes were lost or refused, it would leave the tables as they are. */
+  private *prepareOnce(to: number, isInDeploy: boolean, next: NextEntry): Steps<MigrationRecord | null> {
+    const instance = to > this.version ? this.host.object.instance : undefined;
+    if (instance?.hasMigrated === true) throw new NeedsNewInstance("A migration has to run again");
+    const { runs } = this.methods.counts;
+    let hasEnded = false;
+    try {
+      const record = yield* this.prepare(to, isInDeploy, next);
+      hasEnded = true;
+      return record;
+    } finally {
+      // The code has turned out to await, which the next instance has to know beforehand.
+      if (!hasEnded && this.methods.counts.runs > runs) this.host.object.noteAsync?.();
+    }
+  }
+
+  /** Runs the code of the class, undoes it, and repeats its record as the other nodes will. */
+  private *prepare(to: number, isInDeploy: boolean, next: NextEntry): Steps<MigrationRecord | null> {
+    const { sql, capture, runner } = this.host;
+    const progress = { from: this.version };
+    try {
+      const changes = yield* undone(this.change(progress, to, isInDeploy, next));
+      runner.attempt(() => {
+        this.repeat(changes);
+        requireCopies(sql, capture, runner);
+        if (isInDeploy) requirePortable(capture.watch());
+      });
+      return { kind: "migration", version: to, changes };
+    } catch (error) {
+      if (isStorageFailure(error) || error instanceof MustAwait) throw error;
+      const name = progress.from === 0 ? "onCreate()" : `onMigrate(${progress.from})`;
+      this.failure = new Error(`${name} failed: ${thrownText(error)}`);
+      this.hasFailedInDeploy = isInDeploy;
+      return null;
+    }
+  }
+
+  private *change(
+    progress: { from: number },
+    to: number,
+    isInDeploy: boolean,
+    { index, timeMs: clusterMs }: NextEntry,
+  ): Steps<readonly Change[]> {
+    const { sql, object, recorder, runner } = this.host;
+    const rewrite = isInDeploy ? (statement: Statement): Statement => withoutRowids(statement, sql, runner) : undefined;
+    const changes = recorder.begin();
+    try {
+      if (this.hasLeftovers) takeOverLeftovers(sql, this.host.capture, recorder);
+      const isNew = this.version === 0 && this.host.capture.watch().tables.length === 0;
+      if (!isNew && hasEarlierValues(sql)) this.host.parts.values.create();
+      dropEarlierValues(recorder.watch(sql));
+      for (let { from } = progress; from < to; from += 1) {
+        progress.from = from;
+        yield* this.methods.changeTables(object.migration(from), { ...this.now(), clusterMs }, rewrite);
+        const mistake = object.mistake();
+        if (mistake !== null) throw mistake;
+        if (recorder.bytes > maxChangeBytes) throw new RangeError(`It wrote more than ${maxChangeBytes} bytes.`);
+      }
+      requireContent(this.host.capture.watch());
+      markMigrated(recorder.watch(sql), this.host.capture.watch());
+      // The log of an object that replaces a deleted one begins at such an index.
+      if (this.version === 0 && index >= numbersPerMs) this.host.parts.messages.restart(this.now());
+      return changes;
+    } finally {
+      recorder.end();
+    }
+  }
+}

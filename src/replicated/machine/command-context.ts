@@ -1,0 +1,149 @@
+/** The context of a command, for the methods and the parts that it runs. */
+
+import { type Circumstances, decodeResult } from "../codec/call-codec.ts";
+import { hasEarlierRelease } from "./class-state.ts";
+import { readMark, writeMark } from "./marks.ts";
+import type { CommandContext, Retry } from "./parts.ts";
+import type { Moment } from "../sandbox/deterministic-globals.ts";
+import { isLongFor } from "./space-check.ts";
+import type { Runner, Steps } from "./steps.ts";
+import type { NextEntry, Sql } from "../../state-machine.ts";
+
+/** So many numbers belong to each entry of the log. */
+const numbersPerEntry = 0x1_0000;
+/** A recovery raises the index to 16 digits, which leaves no space for so many. From here on a stored counter provides the numbers. */
+const firstCounted = 2 ** 50;
+
+/** Each method can write twice as much. All changes of a command are in the log at once. */
+const maxBytesBefore = 4_000_000;
+/** The methods of a command share its numbers, and each must find nearly all of them. */
+const maxNumbersBefore = 5535;
+
+/** A method that waits for the outside is retried until it is so late. If it hangs for good, each try can cost a restart. */
+const maxWaitingMs = 60_000;
+
+/** The object's methods. */
+export interface ContextHost {
+  /** Recorded. */
+  readonly sql: Sql;
+  /** About how many bytes the command has in the log so far. */
+  changedBytes(): number;
+  readonly runner: Runner;
+  hasMethod(method: string): boolean;
+  hasOldTables(): boolean;
+  /** How many runs have failed because they waited for the outside. */
+  waits(): number;
+  /** How many runs have failed because their writes did not fit. */
+  spaceRefusals(): number;
+  /** Drops what the method returns. */
+  run(method: string, args: readonly unknown[], moment: Moment, command: CommandContext): Steps<Uint8Array>;
+  failed(method: string, error: unknown): void;
+}
+
+export class Context implements CommandContext {
+  timeMs: number;
+  readonly clusterMs: number;
+  readonly hosts: readonly string[];
+  private readonly host: ContextHost;
+  private readonly circumstances: Circumstances;
+  private readonly next: NextEntry;
+  private numbers = 0;
+  private runs = 0;
+  /** The methods that parts have asked for in a command that may await. Parts can't wait for them. */
+  private readonly postponed: Steps<void>[] = [];
+
+  /** @param objectMs the object's time. The leaders' clocks differ, but time never goes back. */
+  constructor(host: ContextHost, circumstances: Circumstances, next: NextEntry, objectMs: number) {
+    this.host = host;
+    this.circumstances = circumstances;
+    this.next = next;
+    this.timeMs = Math.max(objectMs, circumstances.timeMs);
+    this.clusterMs = next.timeMs;
+    this.hosts = circumstances.hosts;
+  }
+
+  /** The time and the random numbers of the next method. */
+  get moment(): Moment {
+    return { timeMs: this.timeMs, seed: nextSeed(this.circumstances.seed, this.runs) };
+  }
+
+  get isInDeploy(): boolean {
+    return hasEarlierRelease(this.next.rules);
+  }
+
+  get isFull(): boolean {
+    return this.host.changedBytes() > maxBytesBefore || this.numbers > maxNumbersBefore;
+  }
+
+  get mayGoOn(): boolean {
+    if (isLongFor(this.next.space, this.host.changedBytes()) && this.runs > 0) return false;
+    return this.runs < this.next.most && this.postponed.length === 0;
+  }
+
+  copy(): Context {
+    const copy = new Context(this.host, this.circumstances, this.next, this.timeMs);
+    copy.numbers = this.numbers;
+    copy.runs = this.runs;
+    return copy;
+  }
+
+  nextNumber(): number {
+    this.numbers += 1;
+    if (this.numbers >= numbersPerEntry) {
+      throw new RangeError(`One call can request at most ${numbersPerEntry - 1} schedules, effects and messages.`);
+    }
+    const { index } = this.next;
+    if (index * numbersPerEntry < firstCounted) return index * numbersPerEntry + this.numbers;
+    // The index skips the numbers that lost nodes have handed out.
+    const number = Math.max(firstCounted + index, (readMark(this.host.sql, "number") ?? 0) + 1);
+    writeMark(this.host.sql, "number", number);
+    return number;
+  }
+
+  hasMethod(method: string): boolean {
+    return this.host.hasMethod(method);
+  }
+
+  run(method: string, args: readonly unknown[], atLeastMs = 0, retry?: Retry): void {
+    const { runner } = this.host;
+    const steps = this.stepsOf(method, args, atLeastMs, retry);
+    if (runner.canAwait) this.postponed.push(steps);
+    else runner.now(steps);
+  }
+
+  inTurn(work: () => void): void {
+    if (this.postponed.length === 0) work();
+    else this.postponed.push(this.stepsWith(work));
+  }
+
+  /** Call it when the parts have done their work. */
+  *finish(): Steps<void> {
+    for (const steps of this.postponed.splice(0)) yield* steps;
+  }
+
+  private *stepsWith(work: () => void): Steps<void> {
+    work();
+    yield* this.finish();
+  }
+
+  private *stepsOf(method: string, args: readonly unknown[], atLeastMs: number, retry?: Retry): Steps<void> {
+    this.timeMs = Math.max(this.timeMs, atLeastMs);
+    this.runs += 1;
+    const [waits, spaceRefusals] = [this.host.waits(), this.host.spaceRefusals()];
+    const result = decodeResult(yield* this.host.run(method, args, this.moment, this));
+    if (result.kind !== "threw") return;
+    this.host.failed(method, result.error);
+    // It may have waited for something that passes, such as a lock or the first import of a module.
+    const isRecent = atLeastMs === 0 || this.timeMs - atLeastMs < maxWaitingMs;
+    if (this.host.spaceRefusals() > spaceRefusals) retry?.("space");
+    else if ((this.host.waits() > waits && isRecent) || this.host.hasOldTables()) retry?.("time");
+  }
+}
+
+/** Gives each method of one command random numbers of its own. */
+function nextSeed(seed: Uint8Array, count: number): Uint8Array {
+  const next = new Uint8Array(seed);
+  const view = new DataView(next.buffer);
+  view.setUint32(0, (view.getUint32(0) + count) >>> 0);
+  return next;
+}

@@ -1,0 +1,283 @@
+/** Turns a batch of commands into entries at the leader: runs them, also across turns if they await, and undoes their changes. */
+
+import { equalBytes } from "../../bytes/compare.ts";
+import { isStorageFull } from "../../node/capacity/crash-history.ts";
+import { type NextEntry, noSpace } from "../../state-machine.ts";
+import { asNeedingDeploy, decodeCommand, encodeResult, encodeTimer, isCall } from "../codec/call-codec.ts";
+import { DecodedMemory } from "./decoded-memory.ts";
+import type { ClassState } from "./class-state.ts";
+import type { CommandRunner } from "./command-runner.ts";
+import type { DeferredCall } from "../sandbox/deferred-calls.ts";
+import type { FatalTimers } from "./fatal-timers.ts";
+import { type CommandRecord, encodeNoMigration, encodeRecord } from "../codec/log-record.ts";
+import type { Methods } from "../sandbox/methods.ts";
+import type { Parts, ReplicatedClass } from "./replicated-class.ts";
+import { isLongFor } from "./space-check.ts";
+import { MustAwait, NeedsNewInstance, quiet, type Runner, type Steps, undone } from "./steps.ts";
+import type { RowCapture } from "../tables/row-capture.ts";
+
+/** The entries and the held calls of one batch have about so many bytes at most, unless a single command has more. */
+const maxBatchBytes = 4_000_000;
+const timer = encodeTimer();
+const nothing = encodeResult({ kind: "returned", value: undefined }, "");
+
+/** What the leader proposes for a command, and what it calls when that is applied. */
+export interface Prepared {
+  readonly entries: readonly Uint8Array[];
+  readonly deferred: readonly DeferredCall[];
+}
+
+/** Commands whose outcome is known between two turns of the node. The next turn finds it. */
+interface Awaited {
+  readonly commands: readonly Uint8Array[];
+  readonly next: NextEntry;
+  outcome: { readonly prepared: readonly Prepared[] } | { readonly error: unknown } | null;
+}
+
+interface PreparerHost {
+  readonly object: ReplicatedClass;
+  readonly methods: Methods;
+  readonly runner: Runner;
+  readonly capture: RowCapture;
+  readonly commands: CommandRunner;
+  readonly state: ClassState;
+  readonly parts: Parts;
+  /** The number by which commands name the effects. */
+  readonly effectsPart: number;
+  readonly fatalTimers: FatalTimers;
+  appliedIndex(): number;
+  /** Stores the result and the time of a command, as applying it does. */
+  finish(record: CommandRecord, index: number): void;
+}
+
+export class CommandPreparer {
+  /** Whether the next batch waits until the earlier writes are durable. */
+  awaitsCommit = false;
+  private readonly host: PreparerHost;
+  private readonly memory = new DecodedMemory();
+  private awaited: Awaited | null = null;
+  /**
+   * The last timer or report that this node has prepared, until anything changes the tables. Its method can take longer than an
+   * election, and no caller gives up on it. Each leader in turn would run it, and lose its entry.
+   */
+  private unapplied: { readonly command: Uint8Array; readonly rules: number; readonly prepared: Prepared } | null =
+    null;
+
+  constructor(host: PreparerHost) {
+    this.host = host;
+  }
+
+  /** Whether an earlier batch still has no outcome. */
+  get isWaiting(): boolean {
+    return this.awaited?.outcome === null;
+  }
+
+  /** Returns nothing while the code of the commands may go on. */
+  prepare(commands: readonly Uint8Array[], next: NextEntry): readonly Prepared[] {
+    const prepared =
+      this.takeAwaited(commands, next) ?? this.preparedBefore(commands, next) ?? this.prepareNow(commands, next);
+    if (!this.isWaiting) this.memory.release();
+    if (prepared.length > 0) this.host.fatalTimers.end();
+    this.keep(commands, next, prepared);
+    return prepared;
+  }
+
+  /** Called when the tables change. */
+  forget(): void {
+    this.unapplied = null;
+  }
+
+  private keep([command]: readonly Uint8Array[], { rules }: NextEntry, [prepared]: readonly Prepared[]): void {
+    if (command === undefined || prepared === undefined || isCall(command)) return;
+    this.unapplied = { command, rules, prepared };
+  }
+
+  private preparedBefore([command = nothing]: readonly Uint8Array[], { rules }: NextEntry): readonly Prepared[] | null {
+    const { unapplied } = this;
+    return unapplied?.rules === rules && equalBytes(unapplied.command, command) ? [unapplied.prepared] : null;
+  }
+
+  private prepareNow(commands: readonly Uint8Array[], next: NextEntry): readonly Prepared[] {
+    const { runs } = this.host.methods.counts;
+    let first: readonly Prepared[] | null = null;
+    const length = this.decodedLength(commands, next);
+    const waiting = this.memory.waitFor(length);
+    if (waiting !== null) this.postponeUntil(waiting, commands, next);
+    if (waiting !== null || this.awaitStorage(commands, next)) return [];
+    this.memory.hold(length);
+    try {
+      first = this.host.runner.now(undone(this.prepareAll(commands, next)));
+      if (this.host.object.hasGoneOn === undefined || this.host.methods.counts.runs === runs) return first;
+    } catch (error) {
+      if (!(error instanceof MustAwait)) {
+        this.memory.release();
+        throw error;
+      }
+    }
+    const awaited: Awaited = { commands, next, outcome: null };
+    const appliedIndex = this.host.appliedIndex();
+    this.awaited = awaited;
+    const resume = next.postpone?.();
+    void this.prepareLater(awaited, first).then(() => {
+      this.memory.release();
+      // This node may lead no more by its next turn.
+      const outcome = this.host.appliedIndex() === appliedIndex ? awaited.outcome : null;
+      if (outcome !== null && "prepared" in outcome) this.keep(commands, next, outcome.prepared);
+      resume?.();
+    });
+    return [];
+  }
+
+  /** Returns whether the batch waits. A method that may have ended earlier leaders does, until this node has stored that it runs. */
+  private awaitStorage(commands: readonly Uint8Array[], next: NextEntry): boolean {
+    const { sync } = this.host.object;
+    if (sync === undefined || !(this.awaitsCommit || this.needsWatch(commands, next.timeMs))) return false;
+    this.awaitsCommit = false;
+    // The transaction of this turn ends first.
+    this.postponeUntil(Promise.resolve().then(sync), commands, next);
+    return true;
+  }
+
+  /** The encoded length of the arguments that one command of the batch decodes at most. */
+  private decodedLength(commands: readonly Uint8Array[], { timeMs }: NextEntry): number {
+    const hasTimer = commands.some((command) => equalBytes(command, timer));
+    const dueLength = hasTimer ? this.host.parts.schedules.dueLength(timeMs) : 0;
+    return commands.reduce((most, { length }) => Math.max(most, length), dueLength);
+  }
+
+  private postponeUntil(event: Promise<unknown>, commands: readonly Uint8Array[], next: NextEntry): void {
+    this.awaited = { commands, next, outcome: null };
+    const resume = next.postpone?.();
+    void Promise.allSettled([event]).then(() => {
+      this.awaited = null;
+      resume?.();
+    });
+  }
+
+  private needsWatch(commands: readonly Uint8Array[], clusterMs: number): boolean {
+    const { parts, effectsPart, fatalTimers, state } = this.host;
+    const lateMs = (): number => {
+      const { timeMs } = state.now();
+      return Math.max(parts.schedules.lateMs(clusterMs, timeMs), parts.effects.lateMs(clusterMs, timeMs));
+    };
+    if (equalBytes(commands[0] ?? nothing, timer) && fatalTimers.begin(clusterMs, lateMs)) return true;
+    const isInherited = (bytes: Uint8Array): boolean => {
+      const command = isCall(bytes) ? undefined : decodeCommand(bytes);
+      return command?.kind === "part" && command.part === effectsPart && parts.effects.reportsInherited(command.rest);
+    };
+    return commands.some(isInherited) && fatalTimers.beginResults(clusterMs);
+  }
+
+  /**
+   * Only a transaction that awaits can keep what a method leaves to microtasks, and it costs about as much as the rest of a call. So
+   * synchronous code runs without one, and its outcome counts if no code has gone on.
+   *
+   * @param first that outcome; null if the code is known to await
+   */
+  private async prepareLater(awaited: Awaited, first: readonly Prepared[] | null): Promise<void> {
+    try {
+      // The turn of the node ends first, because all that is written from here on is undone. So does what the first run has started.
+      const hasGoneOn = await (this.host.object.hasGoneOn?.() ?? quiet().then(() => false));
+      if (first !== null && !hasGoneOn) {
+        awaited.outcome = { prepared: first };
+        return;
+      }
+      // It may hold a lock of the class, write when the second run wakes it, or have left its error in a field.
+      if ((this.host.object.instance?.cutOff.size ?? 0) > 0) {
+        throw new NeedsNewInstance("A method that is not declared as async has returned a promise");
+      }
+      if (hasGoneOn) this.host.state.forgetAttempt();
+      // Entries of another leader can have come meanwhile.
+      this.host.capture.startNoting();
+      const { lateUses } = this.host.methods.counts;
+      const running = this.host.runner.later(undone(this.prepareAll(awaited.commands, awaited.next)));
+      const prepared = await running.catch((error: unknown) => {
+        // A method that overfills the disk ends each leader.
+        if (!isStorageFull(String(error))) this.host.fatalTimers.end();
+        throw error;
+      });
+      this.host.fatalTimers.end();
+      // The refusal can have stopped a library for good, such as one with a chain of promises. Only a new instance has a new one.
+      if (first !== null && this.host.methods.counts.lateUses === lateUses) {
+        throw new Error("A method has left work to a library, which did not repeat it. Declare the method as async.");
+      }
+      awaited.outcome = { prepared };
+    } catch (error) {
+      this.memory.release();
+      // The node has not failed, so this must not count towards a pause.
+      if (error instanceof NeedsNewInstance) {
+        await this.host.object.instance?.restart(error.message).catch(() => undefined);
+      }
+      awaited.outcome = { error };
+    }
+  }
+
+  /** Returns null if the log or the commands are no longer those that the outcome is for. */
+  private takeAwaited(commands: readonly Uint8Array[], next: NextEntry): readonly Prepared[] | null {
+    const { awaited } = this;
+    this.awaited = null;
+    if (awaited?.outcome === null || awaited?.next.index !== next.index || awaited.next.rules > next.rules) return null;
+    if ("error" in awaited.outcome) throw awaited.outcome.error;
+    const other = awaited.commands.findIndex((command, at) => !equalBytes(command, commands[at] ?? nothing));
+    return other === 0 ? null : awaited.outcome.prepared.slice(0, other < 0 ? undefined : other);
+  }
+
+  private *prepareAll(commands: readonly Uint8Array[], next: NextEntry): Steps<readonly Prepared[]> {
+    if (this.host.object.instance?.isOutdated === true) throw new NeedsNewInstance("Another node has written");
+    const prepared: Prepared[] = [];
+    let [index, logBytes, callBytes] = [next.index, 0, 0];
+    const hanging = (): number => this.host.object.instance?.hanging.size ?? 0;
+    const hangingBefore = hanging();
+    this.host.methods.beginBatch();
+    this.host.methods.space.beginBatch(next.space);
+    try {
+      for (const [at, command] of commands.entries()) {
+        this.host.methods.space.beginCommand(logBytes);
+        const entries = yield* this.prepareNext(command, { ...next, index }, at === commands.length - 1);
+        this.host.methods.lock.release();
+        const deferred = this.host.methods.deferred.splice(0);
+        if (entries === noSpace) return [...prepared, { entries, deferred: [] }];
+        prepared.push({ entries, deferred });
+        callBytes += deferred.reduce((sum, call) => sum + (call.bytes ?? 0), 0);
+        index += entries.length;
+        logBytes += entries.reduce((sum, { length }) => sum + length, 0);
+        if (logBytes + callBytes >= maxBatchBytes || isLongFor(next.space, logBytes)) break;
+        if (hanging() > hangingBefore) break;
+      }
+      return prepared;
+    } finally {
+      this.host.methods.endBatch();
+    }
+  }
+
+  /** A command first creates or migrates the tables, so that it meets those that its code expects. */
+  private *prepareNext(command: Uint8Array, next: NextEntry, isLast: boolean): Steps<readonly Uint8Array[]> {
+    const { state } = this.host;
+    const isTimer = !isCall(command) && decodeCommand(command)?.kind === "timer";
+    const mistake = this.host.object.mistake();
+    const migration = mistake === null ? yield* this.migrate(next) : null;
+    const error = mistake ?? state.refusal;
+    if (isTimer && (error !== null || next.timeMs >= state.nextMigrationMs)) {
+      return migration ?? [encodeNoMigration()];
+    }
+    if (error !== null) {
+      const result =
+        this.host.commands.earlierResult(decodeCommand(command)) ??
+        encodeResult({ kind: "threw", error: asNeedingDeploy(error) }, "");
+      return encodeRecord({ kind: "command", timeMs: state.timeMs, kept: null, result, changes: [] });
+    }
+    const { space } = this.host.methods;
+    const { refusals } = space;
+    const record = yield* this.host.commands.run(command, next, state.timeMs);
+    // A result would be final, also for an effect or a message that can wait.
+    if (space.refusals > refusals && isCall(command)) return noSpace;
+    if (!isLast) this.host.finish(record, next.index);
+    return [...(migration ?? []), ...encodeRecord(record)];
+  }
+
+  /** Only its entries stay in memory while the command awaits. */
+  private *migrate(next: NextEntry): Steps<readonly Uint8Array[] | null> {
+    const record = yield* this.host.state.advance(next);
+    return record && encodeRecord(record);
+  }
+}

@@ -1,0 +1,44 @@
+/** Counts the decoded arguments of a batch, because other objects of the isolate decode theirs while its methods await. */
+
+import { isolate, memoryLimitBytes } from "../../support/memory.ts";
+
+/** Small objects take up to 40 times their encoded length. */
+const copies = 40;
+const freeLength = 4096;
+/** A batch that counts as this much runs without other large ones. */
+const maxBytes = memoryLimitBytes / 4;
+const maxHeldMs = 10_000;
+
+function bytesFor(length: number): number {
+  return length <= freeLength ? 0 : Math.min(copies * length, maxBytes);
+}
+
+export class DecodedMemory {
+  private share = isolate.memory().share("decoded");
+  /** Whether this object has waited since its last batch. */
+  private hasWaited = false;
+
+  /**
+   * Null if arguments of this encoded length fit now. Otherwise ask again after the promise. Nothing is held until then, because
+   * the callers may have given up.
+   */
+  waitFor(length: number): Promise<void> | null {
+    const bytes = bytesFor(length);
+    if (bytes === 0) return null;
+    // Shares wait in the order of their creation.
+    if (!this.hasWaited) this.share = isolate.memory().share("decoded");
+    const { share } = this;
+    if (share.fits(bytes) && (this.hasWaited || !share.isWanted)) return null;
+    this.hasWaited = true;
+    return share.take(bytes, maxHeldMs).then(() => share.release());
+  }
+
+  hold(length: number): void {
+    this.hasWaited = false;
+    if (length > freeLength) this.share.hold(bytesFor(length), maxHeldMs);
+  }
+
+  release(): void {
+    this.share.release();
+  }
+}

@@ -1,0 +1,95 @@
+/** Pauses the timers or effects of a node that a method without a caller has ended, as by exceeding the platform's memory or time. */
+
+import { hasTable } from "../../sql/definitions.ts";
+import type { Sql } from "../../state-machine.ts";
+
+/** Each node has its own. It has a row while a watched method runs, and during the pause after one that has ended the node. */
+const table = "raft_watch_timer";
+/** A method that is so late may have ended earlier leaders. Others are not watched, because that costs two commits. */
+const minLateMs = 2000;
+const minPauseMs = 30_000;
+const maxPauseMs = 600_000;
+/** Nothing tells for how long an effect has been ending leaders. */
+const effectPauseMs = 60_000;
+
+/** The ids of the rows. */
+const timers = 1;
+const effects = 2;
+
+/**
+ * A due timer goes before all calls, and a new leader makes the waiting effects at once. Without a pause each leader would run the
+ * fatal method first, and no call could cancel it.
+ */
+export class FatalTimers {
+  private readonly sql: Sql;
+  /** One timer for each instance is enough: if another one ends the node, it is the first of the next instance. */
+  private hasWatched = false;
+  private watched: number | null = null;
+  private ends: Map<number, number> | null = null;
+
+  /** @param sql is not recorded */
+  constructor(sql: Sql) {
+    this.sql = sql;
+  }
+
+  /** The cluster time before which this node starts no timer. */
+  get pauseEndsMs(): number {
+    return this.pauses.get(timers) ?? 0;
+  }
+
+  /** Whether this node makes no effects. A waiting effect keeps commands coming, of which one ends the pause. */
+  get pausesEffects(): boolean {
+    return this.pauses.has(effects);
+  }
+
+  /** Returns whether the next method is watched. Then it must not run before this write is durable. */
+  begin(clusterMs: number, lateness: () => number): boolean {
+    const lateMs = this.hasWatched ? 0 : lateness();
+    if (lateMs < minLateMs) return false;
+    this.hasWatched = true;
+    this.watch(timers, clusterMs + Math.min(Math.max(lateMs, minPauseMs), maxPauseMs));
+    return true;
+  }
+
+  /** The same for results of effects that an earlier leader may have reported. They come in any order, so all are watched. */
+  beginResults(clusterMs: number): boolean {
+    if (this.watched !== null) return false;
+    this.watch(effects, clusterMs + effectPauseMs);
+    return true;
+  }
+
+  /** Call it when the watched method has ended, in any way. */
+  end(): void {
+    if (this.watched !== null) this.remove(this.watched);
+    this.watched = null;
+  }
+
+  /** Call it with the time of each applied command. */
+  pass(clusterMs: number): void {
+    if (clusterMs >= (this.pauses.get(effects) ?? Infinity)) this.remove(effects);
+  }
+
+  private watch(id: number, endMs: number): void {
+    this.end();
+    this.pauses.delete(id);
+    this.watched = id;
+    this.sql.exec(`CREATE TABLE IF NOT EXISTS ${table} (id INTEGER PRIMARY KEY, end_ms INTEGER NOT NULL)`);
+    this.sql.exec(`INSERT OR REPLACE INTO ${table} VALUES (?, ?)`, id, endMs);
+  }
+
+  private remove(id: number): void {
+    this.pauses.delete(id);
+    this.sql.exec(`DELETE FROM ${table} WHERE id = ?`, id);
+  }
+
+  /** The ends of the pauses that earlier instances have left. */
+  private get pauses(): Map<number, number> {
+    this.ends ??= new Map(this.readPauses().map(({ id, end_ms: endMs }) => [id, endMs]));
+    return this.ends;
+  }
+
+  private readPauses(): readonly { id: number; end_ms: number }[] {
+    if (!hasTable(this.sql, table)) return [];
+    return this.sql.exec<{ id: number; end_ms: number }>(`SELECT id, end_ms FROM ${table}`).toArray();
+  }
+}

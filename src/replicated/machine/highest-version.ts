@@ -1,0 +1,17 @@
+/** Remembers the highest version of its tables for which a node has had the code. */
+
+import { hasTable } from "../../sql/definitions.ts";
+import type { Sql } from "../../state-machine.ts";
+
+/** Each node has its own, from version 2 on. */
+const table = "raft_watch_version";
+
+/** Records the present version, and returns the highest one. @param sql is not recorded */
+export function highestVersion(sql: Sql, present: number): number {
+  const rows = hasTable(sql, table) ? sql.exec<{ version: number }>(`SELECT version FROM ${table}`).toArray() : [];
+  const highest = rows[0]?.version ?? 1;
+  if (present <= highest) return highest;
+  sql.exec(`CREATE TABLE IF NOT EXISTS ${table} (id INTEGER PRIMARY KEY, version INTEGER NOT NULL)`);
+  sql.exec(`INSERT OR REPLACE INTO ${table} VALUES (1, ?)`, present);
+  return present;
+}

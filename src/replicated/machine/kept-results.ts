@@ -1,0 +1,43 @@
+/** The results of calls, kept for their repetitions. */
+
+import type { Sql } from "../../state-machine.ts";
+
+/** So many old results are deleted at most: by each call, and by each timer, which a full object also has for this. */
+const deletedAtOnce = { call: 3, timer: 100 } as const;
+
+export class KeptResults {
+  private readonly sql: Sql;
+
+  constructor(sql: Sql) {
+    this.sql = sql;
+    sql.exec(`CREATE TABLE IF NOT EXISTS replicated_calls
+      (kept_until_ms INTEGER NOT NULL, entry INTEGER NOT NULL, call TEXT NOT NULL UNIQUE, result BLOB NOT NULL,
+        PRIMARY KEY (kept_until_ms, entry)) WITHOUT ROWID`);
+  }
+
+  find(call: string): Uint8Array | undefined {
+    const select = "SELECT result FROM replicated_calls WHERE call = ?";
+    const [known] = this.sql.exec<{ result: ArrayBuffer }>(select, call).toArray();
+    return known && new Uint8Array(known.result);
+  }
+
+  /** @param entry the index of the call in the log */
+  add(call: string, result: Uint8Array, entry: number, untilMs: number): void {
+    this.sql.exec("INSERT INTO replicated_calls VALUES (?, ?, ?, ?)", untilMs, entry, call, result);
+  }
+
+  hasOld(timeMs: number): boolean {
+    return this.sql.exec("SELECT 1 FROM replicated_calls WHERE kept_until_ms < ? LIMIT 1", timeMs).toArray().length > 0;
+  }
+
+  deleteOld(timeMs: number, by: keyof typeof deletedAtOnce): void {
+    // Every node would repeat the deletion. Even one that finds nothing costs more than this look.
+    if (!this.hasOld(timeMs)) return;
+    this.sql.exec(
+      `DELETE FROM replicated_calls WHERE (kept_until_ms, entry) IN
+        (SELECT kept_until_ms, entry FROM replicated_calls WHERE kept_until_ms < ? ORDER BY kept_until_ms LIMIT ?)`,
+      timeMs,
+      deletedAtOnce[by],
+    );
+  }
+}

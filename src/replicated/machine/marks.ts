@@ -1,0 +1,48 @@
+/** Keeps named numbers that only few objects need. */
+
+import { hasTable } from "../../sql/definitions.ts";
+import type { Sql } from "../../state-machine.ts";
+
+export function readMark(sql: Sql, name: string): number | undefined {
+  if (!exists(sql)) return undefined;
+  return sql.exec<{ value: number }>("SELECT value FROM replicated_marks WHERE name = ?", name).toArray()[0]?.value;
+}
+
+/** Returns the rest of each name that begins with `prefix`. */
+export function marksAfter(sql: Sql, prefix: string): readonly string[] {
+  if (!exists(sql)) return [];
+  const found = sql.exec<{ name: string }>("SELECT name FROM replicated_marks WHERE instr(name, ?) = 1", prefix);
+  return found.toArray().map(({ name }) => name.slice(prefix.length));
+}
+
+/** The log creates the table when it is first needed, because nodes of earlier releases don't. */
+export function writeMark(sql: Sql, name: string, value: number): void {
+  if (!exists(sql)) {
+    sql.exec(
+      "CREATE TABLE IF NOT EXISTS replicated_marks (name TEXT PRIMARY KEY, value INTEGER NOT NULL) WITHOUT ROWID",
+    );
+  }
+  sql.exec("INSERT OR REPLACE INTO replicated_marks VALUES (?, ?)", name, value);
+}
+
+/** Deletes each mark whose name begins with `prefix`. */
+export function deleteMarks(sql: Sql, prefix: string): void {
+  if (exists(sql)) sql.exec("DELETE FROM replicated_marks WHERE instr(name, ?) = 1", prefix);
+}
+
+export function namesMarks({ statement }: { readonly statement: string }): boolean {
+  return statement.includes("replicated_marks");
+}
+
+/** Whether a restore has replaced only a part of the rows. No code of the class may see them. */
+export function isHalfRestored(sql: Sql): boolean {
+  return latestCopy(sql) < 0;
+}
+
+export function latestCopy(sql: Sql): number {
+  return sql.exec<{ copy: number }>("SELECT copy FROM replicated_imports").toArray()[0]?.copy ?? 0;
+}
+
+function exists(sql: Sql): boolean {
+  return hasTable(sql, "replicated_marks");
+}

@@ -1,0 +1,57 @@
+/** Creates the tables for schedules, effects, connections, long records and imports when the first of them gets a row. */
+
+import type { Value } from "../../sql/insert-rows.ts";
+import type { Sql, SqlCursor, SqlRow } from "../../state-machine.ts";
+
+const names = ["attendance", "effects", "imports", "messages", "pieces", "presence", "schedules", "targets"].map(
+  (name) => `replicated_${name}`,
+);
+const anyName = new RegExp(names.join("|"));
+
+export function isPartTable(name: string): boolean {
+  return names.includes(name);
+}
+
+export function namesPartTable({ statement }: { readonly statement: string }): boolean {
+  return anyName.test(statement);
+}
+
+/**
+ * The database for statements about these tables alone. Most objects never need them.
+ * Until then each statement finds no rows. The log does not create them, because earlier releases have them from their start. So one
+ * node can have them empty while another has none.
+ */
+export class PartTables implements Sql {
+  /** Its owner restores it when a transaction is undone. */
+  exist: boolean;
+  /** Whether they were created, if only in a transaction that was undone. To undo a definition aborts the cursors of a class. */
+  areNeeded = false;
+  private readonly definitions: string[] = [];
+  private readonly sql: Sql;
+  private readonly recorded: Sql;
+
+  constructor(sql: Sql, recorded: Sql) {
+    this.sql = sql;
+    this.recorded = recorded;
+    this.exist = sql.exec("SELECT 1 FROM sqlite_schema WHERE name = 'replicated_schedules'").toArray().length > 0;
+  }
+
+  exec<Row extends SqlRow>(statement: string, ...values: Value[]): SqlCursor<Row> {
+    if (statement.startsWith("INSERT")) this.create();
+    if (this.exist) return this.recorded.exec(statement, ...values);
+    if (statement.startsWith("CREATE")) this.definitions.push(statement);
+    return Object.assign([], { toArray: () => [], rowsWritten: 0 });
+  }
+
+  create(): void {
+    if (this.exist) return;
+    this.areNeeded = true;
+    for (const definition of this.definitions) this.sql.exec(definition);
+    this.exist = true;
+  }
+
+  /** The names of those that have rows. */
+  filled(): readonly string[] {
+    return names.filter((name) => this.exec(`SELECT 1 FROM ${name} LIMIT 1`).toArray().length > 0);
+  }
+}

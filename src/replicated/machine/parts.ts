@@ -1,0 +1,54 @@
+/** The contract of the parts of a replicated object, each of which keeps in tables of its own what methods ask for. */
+
+import type { ByteReader } from "../../bytes/records.ts";
+
+/** Arranges another run of a method that has failed. */
+export type Retry = (needs: "space" | "time") => void;
+
+/** The command that runs. */
+export interface CommandContext {
+  /** The cluster time, by which the machine's timers run. */
+  readonly clusterMs: number;
+  /** The time that methods see. */
+  readonly timeMs: number;
+  /** The hosts that effects may call, as wrangler.toml lists them. */
+  readonly hosts: readonly string[];
+  /** Whether a member of the group may run an earlier release. */
+  readonly isInDeploy: boolean;
+  /** Returns a number that is larger than all earlier ones of this object. */
+  nextNumber(): number;
+  /** Whether so much was written that no other method may run in this command. */
+  readonly isFull: boolean;
+  /** Whether the leader has the time and the space for another method. */
+  readonly mayGoOn: boolean;
+  /** Returns the same command for a run of a method that is undone. */
+  copy(): CommandContext;
+  /** Whether the code of this node has the method. During a deploy, only other nodes may have it. */
+  hasMethod(method: string): boolean;
+  /**
+   * Runs a method like a call without a caller: if it throws, its effect is undone and the error is logged.
+   *
+   * @param retry called if the cause of its error can pass, such as a deploy or a full storage
+   */
+  run(method: string, args: readonly unknown[], atLeastMs?: number, retry?: Retry): void;
+  /** Does `work` when the methods that `run` was given have run, which is later if they may await. Only then `isFull` counts them. */
+  inTurn(work: () => void): void;
+}
+
+/**
+ * A part creates its tables in its constructor, if they do not exist. What it writes while a method runs is undone if that
+ * method throws, because it is in the same database.
+ */
+export interface Part {
+  /** The cluster time at which `timeHasCome` has something to do; null for never. */
+  nextTimerMs?(): number | null;
+  /** Called with each command of the machine's timer, and does what is due in a bounded number of steps. */
+  timeHasCome?(context: CommandContext): void;
+  /** Applies a command of this part. Throws a `MalformedError` for invalid bytes, before it writes. */
+  apply?(command: ByteReader, context: CommandContext): void;
+  /** Called on each node after commands were applied and stored. */
+  publish?(): void;
+}
+
+/** One moment, by the time of the cluster and by that of the object. */
+export type Clock = Pick<CommandContext, "clusterMs" | "timeMs">;

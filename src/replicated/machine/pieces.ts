@@ -1,0 +1,36 @@
+/** Joins the pieces of a long record, which are separate entries of the log. */
+
+import type { Sql } from "../../state-machine.ts";
+import { decodeRecord, type Piece, type WholeRecord } from "../codec/log-record.ts";
+
+export class Pieces {
+  private readonly sql: Sql;
+
+  constructor(sql: Sql) {
+    this.sql = sql;
+    sql.exec("CREATE TABLE IF NOT EXISTS replicated_pieces (position INTEGER PRIMARY KEY, bytes BLOB NOT NULL)");
+  }
+
+  /** Returns the whole record with its last piece, and null before. */
+  add({ position, count, bytes }: Piece): WholeRecord | null {
+    // The last pieces of an earlier record can be lost with the leader that proposed them.
+    if (position === 0) this.sql.exec("DELETE FROM replicated_pieces");
+    if (position < count - 1) {
+      this.sql.exec("INSERT INTO replicated_pieces VALUES (?, ?)", position, bytes);
+      return null;
+    }
+    const select = "SELECT bytes FROM replicated_pieces ORDER BY position";
+    const earlier = this.sql.exec<{ bytes: ArrayBuffer }>(select).toArray();
+    if (earlier.length !== position) throw new Error(`${earlier.length} of ${position} pieces are here`);
+    this.sql.exec("DELETE FROM replicated_pieces");
+    const whole = new Uint8Array(earlier.reduce((sum, piece) => sum + piece.bytes.byteLength, bytes.length));
+    let at = 0;
+    for (const piece of [...earlier.map((row) => new Uint8Array(row.bytes)), bytes]) {
+      whole.set(piece, at);
+      at += piece.length;
+    }
+    const record = decodeRecord(whole);
+    if (record.kind !== "command" && record.kind !== "migration") throw new Error(`pieces of a ${record.kind}`);
+    return record;
+  }
+}

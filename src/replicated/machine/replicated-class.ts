@@ -1,0 +1,177 @@
+/** The contract between a replicated object and the machine that runs its methods. */
+
+import type { Sql } from "../../state-machine.ts";
+import type { Circumstances } from "../codec/call-codec.ts";
+import type { CallQueue, DeferredCall } from "../sandbox/deferred-calls.ts";
+import type { EffectQueue, Effects } from "../effects/effects.ts";
+import type { MethodRun } from "../sandbox/late-code.ts";
+import type { LiveHost } from "../sockets/live.ts";
+import type { Messages } from "../sockets/messages.ts";
+import type { Clock, CommandContext } from "./parts.ts";
+import type { PresentConnections } from "../sockets/presence.ts";
+import type { Schedules } from "./schedules.ts";
+import type { Transactions } from "./steps.ts";
+import type { StoredValues } from "../tables/stored-values.ts";
+import { thrownText } from "../sandbox/thrown-text.ts";
+
+/** What a method can reach while it runs. */
+export interface Scope {
+  readonly sql: Sql;
+  readonly changes: "rows" | "tables" | "nothing";
+  /** The command that runs the method. Missing: a method that only reads, or changes the tables, records nothing. */
+  readonly command?: CommandContext;
+  /** Missing for a method that only reads. */
+  readonly clock?: Clock;
+  readonly parts: Parts;
+  /** Call it whenever the code reaches for the scope. */
+  readonly used: () => void;
+  /** Call it for each promise that the storage gives to the code. */
+  readonly promised: () => void;
+  /** Takes what the code passes to `ctx.waitUntil`. */
+  readonly unawaited: { add(promise: Promise<unknown>): void };
+  /** Undoes all that `work` writes if it throws. */
+  readonly attempt: ReplicatedClass["attempt"];
+  /** Begins a transaction that awaits. Returns the function that undoes it. */
+  readonly begin: () => () => void;
+  /** Receives the calls of bindings. */
+  readonly deferred: DeferredCall[];
+  readonly run: MethodRun;
+  /** For a read. */
+  refuseWrite(): never;
+}
+
+/** A method of the class. */
+export interface Code {
+  run(...args: readonly unknown[]): unknown;
+  /** Whether it is known to go on after it has returned. Other code can return a promise, too. */
+  readonly isAsync: boolean;
+}
+
+/** One instance of the class. It outlasts the machines of its node, and its fields keep what a transaction has undone. */
+export interface Instance {
+  /** The code that has returned or used a promise before, by its name. The instance after `restart` begins with these. */
+  readonly awaiting: Set<string>;
+  /** The promises of runs that were undone because they turned out to await, unless they have ended without a refusal. */
+  readonly cutOff: Set<Promise<unknown>>;
+  /** How often its code was refused outside of a call. */
+  lateRefusals: number;
+  /** Whether `onCreate` or `onMigrate` has run on it, or a method that may have done their work in vain. */
+  hasMigrated: boolean;
+  /** Whether code of the class has run on it while its node led, and had applied the entries of its predecessors. */
+  hasLed: boolean;
+  /** Whether the tables have changed without it since. A cache in a field or a library would then undo those changes. */
+  isOutdated: boolean;
+  /** The runs that were abandoned and have not ended. Each can hold a lock of a library for good. */
+  readonly hanging: Set<MethodRun>;
+  /** Ends the node like a crash. The next request starts a new instance. */
+  restart(reason: string): Promise<void>;
+}
+
+/** The object whose methods are called. */
+export interface ReplicatedClass extends Transactions {
+  /** The version of its tables. */
+  readonly version: number;
+  /** Undefined for a name that no caller may use. */
+  methodOf(name: string): Code | undefined;
+  readonly reads: readonly string[];
+  /** The methods that may run while the storage is nearly full. */
+  readonly deletes: readonly string[];
+  /** The size of the database, with the writes of an open transaction. */
+  storedBytes(): number;
+  /** The code that brings the tables from this version to the next one, and creates them from 0. */
+  migration(from: number): Code;
+  /** Whether its migration may go past the next version, as a migrator does. */
+  readonly migratesAtOnce?: boolean;
+  /** Missing: no code of the class remembers anything. */
+  readonly instance?: Instance;
+  /** What this node has in the key-value storage of the platform, where a constructor could write in 75fb1e0. */
+  readonly earlierValues?: () => Iterable<[string, unknown]>;
+  /** The definitions that its constructor runs. */
+  readonly setupStatements?: () => readonly string[];
+  /** A mistake in the class that every call reports; null if none is known. */
+  mistake(): Error | null;
+  /** Gives the code access to what is in `scope`. Returns the function that ends it. */
+  enter(scope: Scope): () => void;
+  /**
+   * Gives the storage alone to the code that a method has started, until that has ended or waits for the outside. Other objects can
+   * run meanwhile, so the globals must be the real ones. Missing: no code of the class goes on.
+   */
+  readonly linger?: (scope: Scope) => Promise<void>;
+  /** Yields to the other objects in this isolate, if it has any. */
+  readonly nextEvent?: () => Promise<unknown>;
+  /**
+   * Waits until the code that has just returned is quiet. Returns whether it has reached for the storage meanwhile. From then on all
+   * code of the class counts as async. Missing: no code of the class goes on.
+   */
+  readonly hasGoneOn?: () => Promise<boolean>;
+  /** See `MethodRun.refusedLate`. Missing: no code of the class goes on. */
+  readonly refusedLate?: () => void;
+  /** Lets all code of the class count as async, also on later instances. */
+  readonly noteAsync?: () => void;
+  /** Returns the function that throws an error if code has written past its scope since. Missing: no code can. */
+  readonly watchWrites?: () => () => void;
+  /** Waits until all writes of the node are durable. Missing: no code of the class can end its node. */
+  readonly sync?: () => Promise<void>;
+  /** Whether each method runs twice, and one that differs is refused. */
+  readonly checksMethods: boolean;
+  /** What differs from node to node, for a command that runs now. */
+  circumstances(): Circumstances;
+  /** Reports the error of a method that no caller waits for. */
+  failed(method: string, error: unknown): void;
+  /** Reports an effect that was given up, and that no method waits for. */
+  effectGivenUp(id: string, reason: string): void;
+  /** Called after commands were applied. The leader makes the effects. */
+  makeEffects(queue: EffectQueue): void;
+  /** Takes the calls of replicated objects that methods have left. */
+  callQueue?(): CallQueue;
+  /** Handles the connections of clients that end at this node. */
+  readonly clients: Clients;
+}
+
+export type Clients = Pick<LiveHost, "changed" | "receive" | "updateTables">;
+
+/** What the object has beside the tables of its class. */
+export interface Parts {
+  readonly schedules: Schedules;
+  readonly effects: Effects;
+  readonly messages: Messages;
+  readonly presence: PresentConnections;
+  readonly values: StoredValues;
+}
+
+/** The storage of this node has failed. Other nodes go on, so this is no result of the call. */
+export class StorageFailure extends Error {
+  override readonly name = "StorageFailure";
+}
+
+/** The text before it can have words of the class or its callers. */
+const code = /: (SQLITE_[A-Z]+)(?: \(extended: \w+\))?$/;
+/** They depend on the statement and the tables alone. All others, such as a full disk or a lock, can be this node's own. */
+const sameOnAllNodes = ["ERROR", "AUTH", "CONSTRAINT", "MISMATCH", "TOOBIG", "RANGE"].map((name) => `SQLITE_${name}`);
+
+/** Spending limits and quotas have no code of SQLite (Durable Objects docs and reports, 2026-12). */
+const accountLimit = /^(?:Error: )?Exceeded [^:]*(?:spending cap for Durable Objects|Durable Objects free tier)/;
+
+/** How a statement has failed: SQLite's code, or the text of an error that the platform has made itself. */
+export function failureOf(error: unknown): string {
+  return code.exec(thrownText(error))?.[1] ?? thrownText(error);
+}
+
+/** The errors that look like a full disk, and are the mistake of a class that has used the last rowid. */
+export const lacksOfRowids = new WeakSet<object>();
+
+export function isStorageFailure(error: unknown): boolean {
+  if (lacksOfRowids.has(error as object)) return false;
+  const failure = failureOf(error);
+  if (accountLimit.test(failure)) return true;
+  // A class can misuse its full-text index.
+  if (thrownText(error).includes("SQLITE_CORRUPT_VTAB")) return false;
+  // A statement that compiles to too many steps fails so. If memory really runs out, the platform itself ends the object.
+  if (failure === "SQLITE_NOMEM") return false;
+  return error instanceof StorageFailure || (failure.startsWith("SQLITE_") && !sameOnAllNodes.includes(failure));
+}
+
+/** The version of the tables, which is the same on every node for the same command. */
+export function tableVersionIn({ sql }: Pick<Scope, "sql">): number {
+  return sql.exec<{ version: number }>("SELECT version FROM replicated_state").toArray()[0]?.version ?? 0;
+}

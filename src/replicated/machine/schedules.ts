@@ -1,0 +1,233 @@
+/** Runs methods of a replicated object at a later time, once each. */
+
+import type { Sql } from "../../state-machine.ts";
+import { deleteMarks, isHalfRestored, readMark, writeMark } from "./marks.ts";
+import type { Clock, CommandContext, Part } from "./parts.ts";
+import { decodeValue, encodeUpTo, encodeValue } from "../codec/values.ts";
+
+/** So many methods run in one command of the timer, so that other calls come in between. */
+const methodsPerCommand = 20;
+/** SQLite's rows have at most 2 MB. */
+const maxArgumentBytes = 1_500_000;
+
+/** The name by which the alarm runs. No class can have a method of this name. */
+export const alarmMethod = "#alarm";
+/** The ids of schedules are positive. */
+const alarmId = 0;
+const retryId = -1;
+/** As on the platform (Durable Objects docs, "Alarms"). */
+const alarmRetries = 6;
+const firstRetryMs = 2000;
+/** A method whose code or tables are missing is retried for so long, which is far longer than a deploy. */
+const missingMethodMs = 3_600_000;
+/** Far longer than a move takes from one page to the next. */
+const holdMs = 600_000;
+/**
+ * The cluster time at which a method that has found no space runs again. The later ones wait behind it, unless they delete. The mark
+ * stays until all have run.
+ */
+const spaceMark = "no space";
+const maxSpaceWaitMs = 60_000;
+const yearMs = 365 * 86_400_000;
+
+const insertion = "INSERT INTO replicated_schedules VALUES (?, ?, ?, ?, ?)";
+
+type ScheduleRow = { id: number; due_ms: number; time_ms: number; method: string; args: ArrayBuffer };
+
+export class Schedules implements Part {
+  private readonly sql: Sql;
+  private readonly deletes: readonly string[];
+
+  constructor(sql: Sql, deletes: readonly string[]) {
+    this.sql = sql;
+    this.deletes = deletes;
+    sql.exec(`CREATE TABLE IF NOT EXISTS replicated_schedules (id INTEGER PRIMARY KEY, due_ms INTEGER NOT NULL,
+      time_ms INTEGER NOT NULL, method TEXT NOT NULL, args BLOB NOT NULL)`);
+    sql.exec("CREATE INDEX IF NOT EXISTS replicated_schedules_due ON replicated_schedules (due_ms)");
+  }
+
+  /** Returns the id of the schedule. */
+  add(when: Date | number, method: string, args: readonly unknown[], command: CommandContext): number {
+    const inMs = typeof when === "number" ? when : when.getTime() - command.timeMs;
+    if (!Number.isFinite(inMs)) throw new TypeError("schedule() takes a valid Date, or milliseconds from now.");
+    if (
+      typeof when === "number" &&
+      when > command.timeMs - yearMs &&
+      when < command.timeMs + 10 * yearMs &&
+      when > 30 * yearMs
+    ) {
+      throw new RangeError(
+        "schedule() takes milliseconds from now, and this number looks like a time. Pass new Date(time).",
+      );
+    }
+    const what = `The arguments of ${method}()`;
+    const excess = (): Error => new RangeError(`${what} have more than ${maxArgumentBytes} bytes.`);
+    const encoded = encodeUpTo(args, `${what} contain`, maxArgumentBytes, excess);
+    let id = command.nextNumber();
+    // A restored schedule keeps the id that another log has given it.
+    while (this.sql.exec("SELECT 1 FROM replicated_schedules WHERE id = ?", id).toArray().length > 0) {
+      id = command.nextNumber();
+    }
+    this.insert(id, inMs, method, encoded, command);
+    return id;
+  }
+
+  /** Schedules the method without a delay. Returns false if the arguments can't be stored. */
+  tryToAdd(method: string, args: readonly unknown[], command: CommandContext): boolean {
+    try {
+      this.add(0, method, args, command);
+      return true;
+    } catch (error) {
+      if (error instanceof RangeError || error instanceof TypeError) return false;
+      throw error;
+    }
+  }
+
+  /** Returns whether the method was still to run. */
+  remove(id: number): boolean {
+    return id > 0 && this.sql.exec("DELETE FROM replicated_schedules WHERE id = ?", id).rowsWritten > 0;
+  }
+
+  /** The time of the one alarm; null if it is not set. */
+  get alarmMs(): number | null {
+    const select = "SELECT time_ms FROM replicated_schedules WHERE id = ?";
+    return this.sql.exec<{ time_ms: number }>(select, alarmId).toArray()[0]?.time_ms ?? null;
+  }
+
+  setAlarm(atMs: number, clock: Clock): void {
+    if (!Number.isFinite(atMs)) throw new TypeError("setAlarm() takes a valid Date, or a time in milliseconds.");
+    this.deleteAlarm();
+    this.insert(alarmId, atMs - clock.timeMs, alarmMethod, encodeValue([0], ""), clock);
+  }
+
+  deleteAlarm(): void {
+    this.sql.exec("DELETE FROM replicated_schedules WHERE id <= ?", alarmId);
+  }
+
+  /** Postpones all methods. The hold expires, because a move can be given up without notice. */
+  hold({ clusterMs }: Clock): void {
+    writeMark(this.sql, "held", clusterMs + holdMs);
+  }
+
+  /** Ends a hold. */
+  release(): void {
+    deleteMarks(this.sql, "held");
+  }
+
+  isHeld({ clusterMs }: Clock): boolean {
+    return clusterMs < holdEndsMs(this.sql);
+  }
+
+  /** Call it after scheduling a method that has found no space. */
+  beginBacklog({ clusterMs }: Clock): void {
+    if (!this.hasBacklog) writeMark(this.sql, spaceMark, clusterMs);
+  }
+
+  /** Whether methods that had to wait for space are still to run. */
+  get hasBacklog(): boolean {
+    return readMark(this.sql, spaceMark) !== undefined;
+  }
+
+  nextTimerMs(): number | null {
+    const retryMs = readMark(this.sql, spaceMark);
+    const [first] =
+      retryMs === undefined ? this.dueBy(Number.MAX_SAFE_INTEGER, 1, null) : this.dueBy(retryMs, 1, this.deletes);
+    const nextMs = first?.due_ms ?? retryMs;
+    return nextMs === undefined || isHalfRestored(this.sql) ? null : Math.max(nextMs, holdEndsMs(this.sql));
+  }
+
+  /** By how much the first method that is due is late. Unlike the cluster's time, `timeMs` goes on without a leader. */
+  lateMs(clusterMs: number, timeMs: number): number {
+    const select = "SELECT time_ms FROM replicated_schedules WHERE due_ms <= ? ORDER BY due_ms, id LIMIT 1";
+    return timeMs - (this.sql.exec<{ time_ms: number }>(select, clusterMs).toArray()[0]?.time_ms ?? timeMs);
+  }
+
+  /** The encoded length of the arguments of the methods that a timer would run. */
+  dueLength(clusterMs: number): number {
+    const select =
+      "SELECT length(args) AS length FROM replicated_schedules WHERE due_ms <= ? ORDER BY due_ms, id LIMIT ?";
+    const rows = this.sql.exec<{ length: number }>(select, clusterMs, methodsPerCommand).toArray();
+    return rows.reduce((sum, { length }) => sum + length, 0);
+  }
+
+  timeHasCome(command: CommandContext): void {
+    if (isHalfRestored(this.sql) || this.isHeld(command)) return;
+    const retryMs = readMark(this.sql, spaceMark);
+    const isWaiting = retryMs !== undefined && command.clusterMs < retryMs;
+    const due = this.dueBy(command.clusterMs, methodsPerCommand, isWaiting ? this.deletes : null);
+    if (retryMs !== undefined && !isWaiting && due.length === 0) deleteMarks(this.sql, spaceMark);
+    for (const { id } of due) {
+      // The timer is due again at once for the others.
+      if (command.isFull || !command.mayGoOn || readMark(this.sql, spaceMark) !== retryMs) return;
+      this.run(id, command);
+    }
+  }
+
+  /** @param methods null for all */
+  private dueBy(
+    clusterMs: number,
+    count: number,
+    methods: readonly string[] | null,
+  ): readonly { id: number; due_ms: number }[] {
+    const select = `SELECT id, due_ms FROM replicated_schedules
+      WHERE due_ms <= ?1 AND (?2 IS NULL OR method IN (SELECT value FROM json_each(?2))) ORDER BY due_ms, id LIMIT ?3`;
+    const only = methods && JSON.stringify(methods);
+    return this.sql.exec<{ id: number; due_ms: number }>(select, clusterMs, only, count).toArray();
+  }
+
+  private run(id: number, command: CommandContext): void {
+    // An earlier one of this command may have removed it, or moved the alarm.
+    const take =
+      "DELETE FROM replicated_schedules WHERE id = ? AND due_ms <= ? RETURNING id, due_ms, time_ms, method, args";
+    const [row] = this.sql.exec<ScheduleRow>(take, id, command.clusterMs).toArray();
+    if (row === undefined) return;
+    const args = decodeValue(new Uint8Array(row.args)) as readonly unknown[];
+    const retries = row.method === alarmMethod ? Number(args[0]) : alarmRetries;
+    let retry: (() => void) | undefined;
+    if (!command.hasMethod(row.method)) this.postpone(row, command);
+    else if (retries < alarmRetries) {
+      // The alarm's method deletes this first, which is undone if it throws.
+      this.insert(retryId, firstRetryMs * 2 ** retries, alarmMethod, encodeValue([retries + 1], ""), command);
+    } else retry = () => this.postpone(row, command);
+    command.run(row.method, args, row.time_ms, (needs) =>
+      needs === "space" ? this.awaitSpace(row, command) : retry?.(),
+    );
+  }
+
+  /** Puts the schedule back, for as long as it takes. */
+  private awaitSpace({ id, due_ms: dueMs, time_ms: timeMs, method, args }: ScheduleRow, clock: Clock): void {
+    const retryMs = clock.clusterMs + Math.min(Math.max(firstRetryMs, clock.timeMs - timeMs), maxSpaceWaitMs);
+    const isDeletion = this.deletes.includes(method);
+    if (method === alarmMethod) this.deleteAlarm();
+    this.sql.exec(insertion, id, isDeletion ? retryMs : dueMs, timeMs, method, new Uint8Array(args));
+    if (!isDeletion) writeMark(this.sql, spaceMark, retryMs);
+  }
+
+  /** The pauses double, so that many schedules of a removed method leave time for calls. */
+  private postpone({ id, time_ms: timeMs, method, args }: ScheduleRow, clock: Clock): void {
+    const lateMs = clock.timeMs - timeMs;
+    if (lateMs >= missingMethodMs) return;
+    this.sql.exec(
+      insertion,
+      id,
+      clock.clusterMs + Math.max(firstRetryMs, lateMs),
+      timeMs,
+      method,
+      new Uint8Array(args),
+    );
+  }
+
+  private insert(id: number, inMs: number, method: string, args: Uint8Array, clock: Clock): void {
+    const waitMs = Math.min(Math.max(0, Math.ceil(inMs)), maxWaitMs);
+    // Timers run by the cluster's time, of which a node's clock knows nothing.
+    this.sql.exec(insertion, id, clock.clusterMs + waitMs, clock.timeMs + waitMs, method, args);
+  }
+}
+
+/** The cluster time until which a move holds the schedules; 0 if none does. */
+export function holdEndsMs(sql: Sql): number {
+  return readMark(sql, "held") ?? 0;
+}
+
+/** A thousand years, far below 2^53 together with any present time. */
+const maxWaitMs = 1000 * yearMs;

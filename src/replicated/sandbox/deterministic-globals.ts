@@ -1,0 +1,95 @@
+/** Runs a method so that it does the same each time: time and chance come from the call, and nothing else gets in. */
+
+import { Chance } from "./chance.ts";
+import { Loan } from "./global-patch.ts";
+import { type RunTimers, takeAllTimers } from "./run-timers.ts";
+
+/** What a call brings with it. */
+export interface Moment {
+  readonly timeMs: number;
+  /** 32 random bytes. */
+  readonly seed: Uint8Array;
+  /** Counts the calls of `new Date()`. That takes another `Date`, which libraries notice, so it is for a run that is undone. */
+  readonly clock?: { reads: number };
+}
+
+export interface WorldObserver {
+  readonly timers: RunTimers;
+  /** Then code gets a promise that never settles in place of each error. */
+  readonly isLooping?: () => boolean;
+  readonly refused: (error: Error, isTimer: boolean) => void;
+}
+
+let present: WorldObserver | undefined;
+
+const noWaiting = "a replicated method ends before anything else happens";
+/** What code must not reach during a call, with what to use in its place. */
+const outside = {
+  fetch: "call other services first, and pass their response as an argument",
+  setInterval: noWaiting,
+  scheduler: noWaiting,
+  caches: "use it before or after the call",
+  WebSocket: "reach clients with this.send()",
+} as const;
+
+/**
+ * Returns the function that ends it. Call that before the next event of the isolate, whose other objects need the real globals.
+ */
+export function enterSameWorld({ timeMs, seed, clock }: Moment, observer: WorldObserver): () => void {
+  present = observer;
+  const chance = new Chance(seed);
+  const loan = new Loan();
+  takeAllTimers(observer.timers);
+  loan.lend(Date, "now", () => timeMs);
+  if (clock !== undefined) loan.replace(globalThis, "Date", countingDate(clock));
+  loan.lend(Math, "random", () => chance.number());
+  loan.lend(crypto, "randomUUID", () => chance.uuid());
+  loan.lend(crypto, "getRandomValues", (view: ArrayBufferView | null) => {
+    if (view !== null) chance.draw(new Uint8Array(view.buffer, view.byteOffset, view.byteLength));
+    return view;
+  });
+  for (const [name, refuse] of refusals) {
+    if (typeof refuse === "function") loan.lend(globalThis, name, refuse as () => never);
+    else loan.replace(globalThis, name, refuse);
+  }
+  return () => {
+    if (!loan.isOpen) return;
+    present = undefined;
+    takeAllTimers(undefined);
+    loan.end();
+  };
+}
+
+export function isInSameWorld(): boolean {
+  return present !== undefined;
+}
+
+export function refuseTimer(name: string, observer: WorldObserver): never {
+  return refuseUse(`${name}()`, noWaiting, observer);
+}
+
+function refuseUse(name: string, advice: string, observer = present): never {
+  const error = new Error(`${name} can't be used in a replicated method: ${advice}.`);
+  observer?.refused(error, advice === noWaiting);
+  throw error;
+}
+
+const never = (): Promise<never> => new Promise(() => {});
+
+const refusals = Object.entries(outside).map(([name, advice]) => {
+  const hasMethods = ["scheduler", "caches"].includes(name);
+  const refuse = function (): unknown {
+    if (present?.isLooping?.() === true) return hasMethods ? never : never();
+    return refuseUse(hasMethods ? name : `${name}()`, advice);
+  };
+  return [name, hasMethods ? new Proxy({}, { get: refuse }) : refuse] as const;
+});
+
+function countingDate(clock: { reads: number }): DateConstructor {
+  return new Proxy(Date, {
+    construct: (real, given: unknown[], made) => {
+      if (given.length === 0) clock.reads += 1;
+      return Reflect.construct(real, given, made) as Date;
+    },
+  });
+}

@@ -1,0 +1,45 @@
+/** Lets one object of the isolate at a time have a method that awaits. */
+
+import { isolate } from "../../support/memory.ts";
+import type { Steps } from "../machine/steps.ts";
+
+/** A method needs a few events to end. If none begins in so many, the holder has been reset. */
+const maxIdleEvents = 200;
+
+interface Lock {
+  holder: RunLock | null;
+  /** How many methods have begun. */
+  runs: number;
+}
+
+const locks = new WeakMap<object, Lock>();
+
+/**
+ * Other objects run between the end of a method and the encoding of its changes and its result, and nothing tells beforehand how much
+ * memory those take. The holder waits only for code, and never for the network. No result depends on this lock.
+ */
+export class RunLock {
+  private readonly lock: Lock;
+
+  constructor() {
+    const memory = isolate.memory();
+    this.lock = locks.get(memory) ?? { holder: null, runs: 0 };
+    locks.set(memory, this.lock);
+  }
+
+  /** It polls, because the holder may be ended before it has woken anything. */
+  *take(nextEvent: () => Promise<unknown>): Steps<void> {
+    const { lock } = this;
+    for (let idle = 0; lock.holder !== null && lock.holder !== this && idle < maxIdleEvents;) {
+      const { runs } = lock;
+      yield { event: nextEvent() };
+      idle = lock.runs === runs ? idle + 1 : 0;
+    }
+    lock.holder = this;
+    lock.runs += 1;
+  }
+
+  release(): void {
+    if (this.lock.holder === this) this.lock.holder = null;
+  }
+}

@@ -1,0 +1,36 @@
+/** Notices when the disk or the account refuses any statement during a method, also if the method catches the error. */
+
+import type { Value } from "../../sql/insert-rows.ts";
+import type { Sql, SqlCursor, SqlRow } from "../../state-machine.ts";
+import { failureOf, isStorageFailure, StorageFailure } from "../machine/replicated-class.ts";
+
+/** A class may be able to cause other codes in the library's statements, and would then end every node. */
+const otherCode = /^SQLITE_(?!FULL|IOERR)/;
+
+export class StorageFaults implements Sql {
+  private readonly sql: Sql;
+  private first: unknown;
+
+  constructor(sql: Sql) {
+    this.sql = sql;
+  }
+
+  exec<Row extends SqlRow>(statement: string, ...values: Value[]): SqlCursor<Row> {
+    try {
+      return this.sql.exec<Row>(statement, ...values);
+    } catch (error) {
+      if (isStorageFailure(error) && !otherCode.test(failureOf(error))) this.first ??= error;
+      throw error;
+    }
+  }
+
+  forget(): void {
+    this.first = undefined;
+  }
+
+  /** The outcome of the method is then that of this node alone. The error may have turned out to be a lack of rowids since. */
+  throwIfAny(): void {
+    const { first } = this;
+    if (first instanceof Error && isStorageFailure(first)) throw new StorageFailure(String(first), { cause: first });
+  }
+}

@@ -1,0 +1,89 @@
+/** Runs the transactions of a call, and its callbacks of `blockConcurrencyWhile`, one after the other as the platform does. */
+
+import { asyncStorage } from "./late-code.ts";
+import { maxIdleMicrotasks, quietMicrotasks, type Steps, WaitsForOutside } from "../machine/steps.ts";
+
+interface Turn {
+  /** Null when the turn has ended, because the callbacks that it has left keep it. */
+  call: object | null;
+  readonly outer: Turn | undefined;
+}
+
+const present = asyncStorage<Turn>();
+/** Settles when all work has ended that a call or turn has passed. */
+const latest = new WeakMap<object, Promise<unknown>>();
+/** For each call, the functions that start its waiting work. */
+const waiting = new WeakMap<object, Set<() => void>>();
+
+/** Work that is passed from within another is a part of it, and waits only for the earlier parts. */
+export function inTurn<Result>(call: object, work: () => Promise<Result>): Promise<Result> {
+  let outer = present?.getStore();
+  while (outer !== undefined && outer.call !== call) outer = outer.outer;
+  const turn: Turn = { call, outer };
+  const run = async (): Promise<Result> => {
+    try {
+      return await (present === undefined ? work() : present.run(turn, work));
+    } finally {
+      turn.call = null;
+      latest.delete(turn);
+    }
+  };
+  const owner = outer ?? call;
+  const before = latest.get(owner);
+  latest.delete(owner);
+  // Without Node.js compatibility, any work that comes later may be a part of this one.
+  if (present === undefined) void Promise.resolve().then(() => latest.delete(owner));
+  const result = before === undefined ? run() : waitFor(before, call).then(run);
+  latest.set(owner, before === undefined ? result : Promise.allSettled([before, result]));
+  return result;
+}
+
+/**
+ * Call it when the call stands still. A library such as Effect keeps a callback open and works outside of it, so its nested
+ * transaction waits for the outer one. Starts that, unless several wait: then it is unknown which of them is nested.
+ */
+export function startNested(call: object): boolean {
+  const [start, other] = waiting.get(call) ?? [];
+  if (start === undefined || other !== undefined) return false;
+  start();
+  return true;
+}
+
+/** Lets all work start that waits for its turn. Otherwise its writes would be missing, and its library could keep a lock for good. */
+export function* finishTurns(call: object, progress: () => number): Steps<void> {
+  for (let idle = 0; isWaiting(call);) {
+    const before = progress();
+    yield { progress };
+    idle = progress() === before ? idle + quietMicrotasks : 0;
+    if (idle < maxIdleMicrotasks) continue;
+    if (!startNested(call)) return;
+    idle = 0;
+    yield { progress };
+  }
+}
+
+export function refuseWaitingTurns(call: object): void {
+  if (isWaiting(call)) throw new WaitsForOutside("Transactions that the method does not await have not ended.");
+}
+
+function isWaiting(call: object): boolean {
+  return (waiting.get(call)?.size ?? 0) > 0;
+}
+
+/** Starts all waiting work of a call that has failed. Its order no longer matters, and its library releases its locks. */
+export function dropTurns(call: object): void {
+  for (const start of waiting.get(call) ?? []) start();
+}
+
+function waitFor(before: Promise<unknown>, call: object): Promise<void> {
+  const starts = waiting.get(call) ?? new Set();
+  waiting.set(call, starts);
+  return new Promise((resolve) => {
+    const start = (): void => {
+      starts.delete(start);
+      resolve();
+    };
+    starts.add(start);
+    before.then(start, start);
+  });
+}

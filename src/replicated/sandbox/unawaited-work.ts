@@ -1,0 +1,71 @@
+/** Notices when work that a method does not await is cut short, because its writes would be missing without an error. */
+
+import type { DeferredCall } from "./deferred-calls.ts";
+import { maxIdleMicrotasks, quietMicrotasks, type Steps, WaitsForOutside } from "../machine/steps.ts";
+
+const maxRefusals = 100;
+/** Node has none. */
+const events = globalThis as Partial<Pick<EventTarget, "addEventListener" | "removeEventListener">>;
+
+export class UnawaitedWork {
+  /** The first refusal of the run. */
+  refusal: Error | null = null;
+  hasRefusedTimer = false;
+  private refusals = 0;
+  /** The promises of `ctx.waitUntil` that have not settled. */
+  readonly open = new Set<Promise<unknown>>();
+  private hasRejection = false;
+  private readonly deferred: readonly DeferredCall[];
+
+  constructor(deferred: readonly DeferredCall[]) {
+    this.deferred = deferred;
+  }
+
+  readonly refused = (error: Error, isTimer: boolean): void => {
+    if (this.refusal === null) events.addEventListener?.("unhandledrejection", this.rejected);
+    this.refusal ??= error;
+    this.refusals += 1;
+    this.hasRefusedTimer ||= isTimer;
+  };
+
+  /** Whether a loop seems to catch each refusal. It must neither keep the call open nor the next event from coming. */
+  readonly isLooping = (): boolean => this.refusals >= maxRefusals;
+
+  /** Takes a promise of `ctx.waitUntil`. */
+  add(promise: Promise<unknown>): void {
+    this.open.add(promise);
+    void promise.catch(this.rejected).then(() => this.open.delete(promise));
+  }
+
+  /** Gives those promises as many microtasks as one that is awaited. */
+  *settle(progress: () => number): Steps<void> {
+    for (let idle = 0; this.isOpen && idle < maxIdleMicrotasks;) {
+      const before = progress();
+      yield { progress };
+      idle = progress() === before ? idle + quietMicrotasks : 0;
+    }
+  }
+
+  /** @param isAsync false for a method that 75fb1e0 could run, whose work may reach the outside after the call */
+  throwIfCutShort(isAsync: boolean): void {
+    if (this.refusal !== null && this.hasRejection && (isAsync || this.hasRefusedTimer)) throw this.refusal;
+    if (!isAsync || !this.isOpen) return;
+    throw new WaitsForOutside(
+      "Work in ctx.waitUntil() can only await the storage and bindings. Call other services with this.after().",
+    );
+  }
+
+  end(): void {
+    if (this.refusal !== null) events.removeEventListener?.("unhandledrejection", this.rejected);
+  }
+
+  /** Work that waits for a binding can only go on after the call. */
+  private get isOpen(): boolean {
+    return this.open.size > 0 && this.deferred.length === 0;
+  }
+
+  /** A library can have replaced the error of the refusal. */
+  private readonly rejected = (): void => {
+    this.hasRejection ||= this.refusal !== null;
+  };
+}

@@ -1,0 +1,260 @@
+/** Describes all that a state machine has defined in its database, and removes it. */
+
+import { folded, tokensOf } from "./tokens.ts";
+import type { Sql } from "../state-machine.ts";
+import { deleteWithoutActions } from "./forced-deletion.ts";
+import { isLocalName, triggerPrefix } from "./own-names.ts";
+import {
+  dropAll,
+  listed,
+  literal,
+  mentionOfRow,
+  quoted,
+  readSchema,
+  readShape,
+  type SchemaEntry,
+} from "./table-shape.ts";
+
+export interface Definition {
+  readonly table: string;
+  /** The text after the name in `CREATE TABLE`. */
+  readonly definition: string;
+  /** The statements to run when all tables have their rows. They create its indexes, and for the last table all the rest. */
+  readonly indexes: readonly string[];
+}
+
+export interface ForeignKey {
+  readonly child: string;
+  /** As SQLite compares names. */
+  readonly parent: string;
+  readonly from: readonly string[];
+  /** Empty for the primary key. */
+  readonly to: readonly string[];
+}
+
+/** How the names of a virtual table's own tables end. `pragma_table_list` would compile all views, which can fail the transaction. */
+export const shadowEnds = new Map([
+  ["fts5", ["config", "content", "data", "docsize", "idx"]],
+  ["rtree", ["node", "parent", "rowid"]],
+  ["rtree_i32", ["node", "parent", "rowid"]],
+]);
+
+/** The ordinary tables of the state machine: all but those of the node. */
+export function machineTables(sql: Sql): readonly string[] {
+  const select =
+    "SELECT name, iif(rootpage = 0, sql, '') AS text FROM sqlite_schema WHERE type = 'table' ORDER BY name";
+  const all = sql.exec<{ name: string; text: string }>(select).toArray();
+  const shadows = all.flatMap(({ name, text }) => {
+    const kind = tokensOf(text).find((_, at, tokens) => tokens[at - 1]?.key === "using");
+    return (shadowEnds.get(kind?.value ?? "") ?? []).map((end) => folded(`${name}_${end}`));
+  });
+  const ordinary = all.filter(({ name, text }) => text === "" && !shadows.includes(folded(name)));
+  return ordinary.map(({ name }) => name).filter((name) => !isLocalName(name) && !name.startsWith("sqlite_"));
+}
+
+export function isVirtual({ type, sql }: SchemaEntry): boolean {
+  return type === "table" && sql.startsWith("CREATE VIRTUAL");
+}
+
+/** FTS5 takes the beginning of an option's name for the first one that begins so. */
+const options = ["content", "content_rowid", "columnsize"] as const;
+
+/** Returns the value of an option of a virtual table, as SQLite compares names. */
+export function optionOf({ sql }: SchemaEntry, option: (typeof options)[number]): string | undefined {
+  const tokens = tokensOf(sql);
+  const isOption = (key = ""): boolean => key !== "" && options.find((name) => name.startsWith(key)) === option;
+  return tokens.find((_, at) => tokens[at - 1]?.key === "=" && isOption(tokens[at - 2]?.key))?.value;
+}
+
+/** A virtual table is a full-text index of an ordinary one, so each node can build it. */
+export function rebuilding(name: string): string {
+  return `INSERT INTO ${quoted(name)} (${quoted(name)}) VALUES ('rebuild')`;
+}
+
+const creatingSequences = [
+  'CREATE TABLE "raft_staged_ (counter)" (id INTEGER PRIMARY KEY AUTOINCREMENT)',
+  'DROP TABLE "raft_staged_ (counter)"',
+];
+
+export function readDefinitions(sql: Sql, tables: readonly string[], schema = readSchema(sql)): readonly Definition[] {
+  const rest = [
+    ...["view", "trigger"].flatMap((kind) => schema.filter(({ type }) => type === kind).map((entry) => entry.sql)),
+    // Once a full-text index `x` exists, SQLite refuses a view or trigger with a name such as `x_content`.
+    ...schema.filter(isVirtual).flatMap((entry) => [entry.sql, rebuilding(entry.name)]),
+    ...(hasSequences(sql) && countingTables(schema).length === 0 ? creatingSequences : []),
+    ...[...readSequences(sql, countingTables(schema))].flatMap(([table, last]) => settingSequence(table, last)),
+  ];
+  return tables.map((table, at) => {
+    const { definition, indexes } = readShape(sql, table);
+    return { table, definition, indexes: at === tables.length - 1 ? [...indexes, ...rest] : indexes };
+  });
+}
+
+export function hasTable(sql: Sql, name: string): boolean {
+  return sql.exec("SELECT 1 FROM pragma_table_info(?) LIMIT 1", name).toArray().length > 0;
+}
+
+/** Whether there is `sqlite_sequence`. It outlasts the last table with `AUTOINCREMENT`, and triggers and views can still use it. */
+export function hasSequences(sql: Sql): boolean {
+  return sql.exec("SELECT 1 FROM sqlite_schema WHERE name = 'sqlite_sequence'").toArray().length > 0;
+}
+
+/** The tables with `AUTOINCREMENT`. */
+export function countingTables(schema: readonly SchemaEntry[]): readonly string[] {
+  const counts = ({ sql }: SchemaEntry): boolean =>
+    /autoincrement/i.test(sql) && tokensOf(sql).some(({ key }) => key === "autoincrement");
+  return schema.filter((entry) => entry.type === "table" && counts(entry)).map(({ name }) => name);
+}
+
+/** Returns the digits of the last rowid that each of these tables has handed out, or null. */
+export function readSequences(sql: Sql, tables: readonly string[]): ReadonlyMap<string, string | null> {
+  if (tables.length === 0) return new Map();
+  const select = "SELECT name, CAST(CAST(seq AS INTEGER) AS TEXT) AS last FROM sqlite_sequence";
+  const rows = sql.exec<{ name: string; last: string | null }>(select).toArray();
+  return new Map(tables.map((table) => [table, rows.find(({ name }) => name === table)?.last ?? null]));
+}
+
+export function settingSequence(table: string, last: string | null): readonly string[] {
+  const remove = `DELETE FROM sqlite_sequence WHERE name = ${literal(table)}`;
+  return last === null ? [remove] : [remove, `INSERT INTO sqlite_sequence VALUES (${literal(table)}, ${last})`];
+}
+
+/** The tables to which the foreign keys of this definition refer, as SQLite compares names. */
+export function parentsOf(definition: string): readonly string[] {
+  const tokens = tokensOf(definition);
+  return tokens.filter((_, at) => tokens[at - 1]?.key === "references").map(({ value }) => value);
+}
+
+/** Orders tables so that each follows those it refers to, as far as cycles allow. Then SQLite need not search for children. */
+export function parentsFirst<Table extends Omit<Definition, "indexes">>(tables: readonly Table[]): readonly Table[] {
+  const unseen = new Map(tables.map((table) => [folded(table.table), table]));
+  const visit = (name: string): readonly Table[] => {
+    const table = unseen.get(name);
+    unseen.delete(name);
+    return table === undefined ? [] : [...parentsOf(table.definition).flatMap(visit), table];
+  };
+  return [...unseen.keys()].flatMap(visit);
+}
+
+export function foreignKeysOf(sql: Sql, table: string): readonly ForeignKey[] {
+  const select = `SELECT id, "table" AS parent, "from" AS source, "to" AS target FROM pragma_foreign_key_list(?) ORDER BY id, seq`;
+  const parts = sql
+    .exec<{ id: number; parent: string; source: string; target: string | null }>(select, table)
+    .toArray();
+  return Array.from(Map.groupBy(parts, ({ id }) => id).values(), (ofKey) => ({
+    child: table,
+    parent: folded(ofKey[0]?.parent ?? ""),
+    from: ofKey.map(({ source }) => source),
+    to: ofKey.flatMap(({ target }) => (target === null ? [] : folded(target))),
+  }));
+}
+
+/** Returns the foreign keys that refer to their own table, or to a later one of this order. */
+export function backwardKeys(sql: Sql, ordered: readonly { readonly table: string }[]): readonly ForeignKey[] {
+  const names = ordered.map(({ table }) => folded(table));
+  return ordered.flatMap(({ table }, at) =>
+    foreignKeysOf(sql, table).filter(({ parent }) => names.includes(parent, at)),
+  );
+}
+
+/** Runs `work`, which fills or empties the parents of these keys. For each row SQLite searches the children, so they have an index meanwhile. */
+export function withKeyIndexes<Result>(sql: Sql, keys: readonly ForeignKey[], work: () => Result): Result {
+  const { before, after } = keyIndexes(sql, keys);
+  for (const statement of before) sql.exec(statement);
+  const result = work();
+  for (const statement of after) sql.exec(statement);
+  return result;
+}
+
+/** Returns the statements that create and drop these indexes. */
+export function keyIndexes(
+  sql: Sql,
+  keys: readonly ForeignKey[],
+): { readonly before: readonly string[]; readonly after: readonly string[] } {
+  const select = `SELECT 1 FROM pragma_index_list(?1) AS i, pragma_index_info(i.name) AS c
+    WHERE NOT i.partial AND c.seqno < ?2 AND c.name IN (SELECT value FROM json_each(?3)) GROUP BY i.name HAVING count(*) = ?2`;
+  const missing = keys.filter(
+    ({ child, from }) => sql.exec(select, child, from.length, JSON.stringify(from)).toArray().length === 0,
+  );
+  const name = (at: number): string => quoted(`raft_staged_ (key ${at})`);
+  return {
+    before: missing.map(({ child, from }, at) => `CREATE INDEX ${name(at)} ON ${quoted(child)} (${listed(from)})`),
+    after: missing.map((_, at) => `DROP INDEX IF EXISTS ${name(at)}`),
+  };
+}
+
+/** Runs `work`, between whose statements foreign keys may be violated. */
+export function withoutForeignKeyChecks(sql: Sql, work: () => void): void {
+  sql.exec("PRAGMA defer_foreign_keys = ON");
+  try {
+    work();
+  } finally {
+    // This also resets SQLite's count of violations.
+    sql.exec("PRAGMA defer_foreign_keys = OFF");
+  }
+}
+
+/** Drops the triggers, views and virtual tables of the state machine. */
+export function dropDependents(sql: Sql, schema: readonly SchemaEntry[]): void {
+  dropAll(sql, [triggerPrefix]);
+  for (const entry of schema.toReversed()) {
+    if (["trigger", "view"].includes(entry.type) || isVirtual(entry)) {
+      sql.exec(`DROP ${entry.type} IF EXISTS ${quoted(entry.name)}`);
+    }
+  }
+}
+
+/** Drops all tables, views and triggers of the state machine. Foreign keys must not be checked meanwhile. */
+export function dropDefinitions(sql: Sql, schema = readSchema(sql)): void {
+  dropDependents(sql, schema);
+  const names = new Set(machineTables(sql));
+  const tables = schema.filter(({ type, name }) => type === "table" && names.has(name));
+  const ordered = parentsFirst(tables.map(({ name, sql: definition }) => ({ table: name, definition })));
+  // To drop a table deletes its rows, and the actions of foreign keys can fail or nest too deeply.
+  for (const { table } of ordered.filter(({ definition }) => parentsOf(definition).length > 0)) {
+    for (const event of ["UPDATE", "DELETE"]) {
+      const body = `SELECT RAISE(IGNORE);${event === "UPDATE" ? mentionOfRow(sql, table) : ""}`;
+      sql.exec(`CREATE TRIGGER ${skipping(table, event)} BEFORE ${event} ON ${quoted(table)} BEGIN ${body} END`);
+    }
+  }
+  const keys = backwardKeys(sql, ordered);
+  withKeyIndexes(sql, keys, () => {
+    const standIns: string[] = [];
+    for (const { table } of ordered.toReversed()) {
+      const toTable = keys.filter(({ parent }) => parent === folded(table));
+      dropTable(sql, table, toTable);
+      // SQLite can't compile the actions on a table whose parent is missing.
+      const referring = toTable.filter(({ child }) => child !== table);
+      if (referring.length === 0) continue;
+      sql.exec(`CREATE TABLE ${quoted(table)} (${standInFor(referring)})`);
+      standIns.push(table);
+    }
+    for (const table of standIns) sql.exec(`DROP TABLE ${quoted(table)}`);
+  });
+}
+
+/** The trigger that keeps the actions of foreign keys away from the rows of a table. */
+function skipping(table: string, event: string): string {
+  return quoted(`raft_staged_${table}_${event}`);
+}
+
+/** @param keys those that still refer to the table. SQLite computes the new row of `SET NULL` before a trigger can skip it */
+function dropTable(sql: Sql, table: string, keys: readonly ForeignKey[]): void {
+  try {
+    sql.exec(`DROP TABLE ${quoted(table)}`);
+  } catch (error) {
+    // Other errors may have ended the transaction.
+    if (keys.length === 0 || !/\bSQLITE_(?:ERROR|CONSTRAINT|MISMATCH|TOOBIG)/.test(String(error))) throw error;
+    sql.exec(`DROP TRIGGER IF EXISTS ${skipping(table, "DELETE")}`);
+    for (const { to } of keys) deleteWithoutActions(sql, table, to);
+    sql.exec(`DROP TABLE ${quoted(table)}`);
+  }
+}
+
+/** Defines a table to which these keys can refer, and which refers to none. */
+function standInFor(keys: readonly ForeignKey[]): string {
+  const primary = keys.find(({ to }) => to.length === 0)?.from.map((_, at) => `raft_key_${at}`) ?? ["raft_key"];
+  const unique = keys.flatMap(({ to }) => (to.length === 0 ? [] : `UNIQUE (${listed(to)})`));
+  const columns = new Set([...primary, ...keys.flatMap(({ to }) => to)]);
+  return [listed([...columns]), `PRIMARY KEY (${listed(primary)})`, ...unique].join(", ");
+}

@@ -1,0 +1,34 @@
+/** Deletes rows without the actions of foreign keys, which no pragma can switch off within a transaction. */
+
+import type { Sql } from "../state-machine.ts";
+import { listed, quoted } from "./table-shape.ts";
+
+const child = quoted("raft_staged_ (child)");
+const mark = "raft_skips_the_actions";
+
+/**
+ * SQLite deletes a row before it runs the actions, and begins with those of the newest table. `RAISE(FAIL)` there ends the statement
+ * and keeps the deletion. That takes two statements for each row. Foreign keys must not be checked meanwhile.
+ *
+ * @param to the columns to which a foreign key refers, or none for the primary key. Rows with a null there have no children, and stay
+ */
+export function deleteWithoutActions(sql: Sql, table: string, to: readonly string[]): void {
+  const select = "SELECT name FROM pragma_table_info(?) WHERE pk > 0 ORDER BY pk";
+  const primary = sql.exec<{ name: string }>(select, table).toArray();
+  const key = to.length > 0 ? to : primary.map(({ name }) => name);
+  const [parent, own] = [quoted(table), listed(key.map((_, at) => `k${at}`))];
+  const target = to.length > 0 ? `${parent} (${listed(to)})` : parent;
+  sql.exec(`CREATE TABLE ${child} (${own}, FOREIGN KEY (${own}) REFERENCES ${target} ON DELETE SET NULL)`);
+  sql.exec(`CREATE TRIGGER "raft_staged_ (stop)" BEFORE UPDATE ON ${child} BEGIN SELECT RAISE(FAIL, '${mark}'); END`);
+  const rows = `FROM ${parent} WHERE ${key.map((column) => `${quoted(column)} IS NOT NULL`).join(" AND ")}`;
+  const count = sql.exec<{ count: number }>(`SELECT count(*) AS count ${rows}`).toArray()[0]?.count ?? 0;
+  for (let left = count; left > 0; left -= 1) {
+    sql.exec(`REPLACE INTO ${child} (rowid, ${own}) SELECT 1, ${listed(key)} ${rows} LIMIT 1`);
+    try {
+      sql.exec(`DELETE FROM ${parent} WHERE (${listed(key)}) = (SELECT ${own} FROM ${child})`);
+    } catch (error) {
+      if (!String(error).includes(mark)) throw error;
+    }
+  }
+  sql.exec(`DROP TABLE ${child}`);
+}
