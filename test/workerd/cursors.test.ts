@@ -59,6 +59,27 @@ test.each<[string, (kept: Kept) => Iterable<unknown>]>([
   expect(lengths).toEqual([2, 2, 1, 0]);
 });
 
+test.each([
+  ["the platform's cursor", "SELECT id FROM jobs", 0, 5],
+  ["a cursor after many reads", "SELECT id FROM jobs", 1100, 5],
+  ["a cursor of RETURNING", "DELETE FROM jobs RETURNING id", 0, 0],
+])("%s has no more rows once it is closed", async (_, statement, readsBefore, jobsLeft) => {
+  for (const close of ["close", Symbol.dispose] as const) {
+    const object = lab(crypto.randomUUID(), tables);
+    const seen = await object.run(({ sql }) => {
+      for (let read = 0; read < readsBefore; read += 1) sql.exec("SELECT 1");
+      const cursor = sql.exec(statement);
+      const [first, raw] = [cursor.next().value, cursor.raw()];
+      cursor[close]();
+      cursor[close]();
+      expect(() => cursor.one()).toThrow("no results");
+      return [first, cursor.next().done, cursor.toArray(), [...raw], cursor.columnNames];
+    });
+    expect(seen).toEqual([{ id: 1 }, true, [], [], ["id"]]);
+    expect(await object.exec("SELECT count(*) FROM jobs")).toEqual([[jobsLeft]]);
+  }
+});
+
 const megabytes =
   "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 20) SELECT zeroblob(1000000) FROM n";
 
@@ -84,7 +105,8 @@ test("values are listed in pages, in both directions", async () => {
 });
 
 test("a check of too many tables fails its statement, and leaves the node's transaction intact", async () => {
-  const columns = Array.from({ length: 60 }, (_, at) => `c${at} TEXT NOT NULL`).join();
+  // Each table adds 15,000 steps to the check.
+  const columns = `c CHECK (c IN (${Array(5000).fill(1).join()}))`;
   const object = lab(crypto.randomUUID(), ({ sql }) => {
     for (let at = 0; at < 40; at += 1) {
       sql.exec(`CREATE TABLE w${at} (${columns})`);
@@ -100,7 +122,7 @@ test("a view that is too large to compile leaves the node's transaction intact",
   const object = lab(crypto.randomUUID(), ({ sql }) => {
     sql.exec(`CREATE TABLE v0 (${Array.from({ length: 50 }, (_, at) => `c${at}`).join()})`);
     sql.exec("CREATE VIRTUAL TABLE f USING fts5(c0, content = 'v0')");
-    for (let at = 0; at < 4; at += 1) {
+    for (let at = 0; at < 6; at += 1) {
       sql.exec(
         `CREATE VIEW v${at + 1} AS ${Array.from({ length: 5 }, () => `SELECT * FROM v${at}`).join(" UNION ALL ")}`,
       );

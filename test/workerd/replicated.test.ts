@@ -38,8 +38,15 @@ test("a statement can return rows that its method does not read", async () => {
 
 test("a statement that is too long for the platform is its caller's error", async () => {
   const cart = replicas(CART, brisk).get("u7");
-  const numbers = Array.from({ length: 12_000 }, (_, at) => at).join();
-  expect(await cart.first(`SELECT 1 WHERE 5 IN (${numbers})`).then(String, String)).toContain("SQLITE_NOMEM");
+  // It compiles to more than 800,000 steps. The platform's limit is undocumented, and has grown before.
+  const wide = `v0 AS NOT MATERIALIZED (SELECT ${Array(50).fill("count").join()} FROM items)`;
+  const views = Array.from(
+    { length: 6 },
+    (_, at) => `v${at + 1} AS NOT MATERIALIZED (${Array(5).fill(`SELECT * FROM v${at}`).join(" UNION ALL ")})`,
+  );
+  expect(await cart.first(`WITH ${wide}, ${views.join()} SELECT * FROM v6`).then(String, String)).toContain(
+    "SQLITE_NOMEM",
+  );
   expect(await cart.add("book")).toMatchObject({ total: 1 });
 });
 
@@ -48,8 +55,7 @@ test("a statement ends with its call, however many rows are unread, because it w
   await cart.add("book");
   const endless = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT i FROM n CROSS JOIN items";
   expect(await cart.first(endless)).toEqual({ i: 1 });
-  // The platform has no values for a statement that was aborted.
-  expect(await cart.next()).toEqual({ i: null });
+  expect(await cart.next()).toBeUndefined();
 });
 
 test("all nodes have the same rows, and an object without its leader goes on", async () => {

@@ -10,7 +10,7 @@ import { ClassPragmas } from "./class-pragmas.ts";
 import type { DeferredCall } from "../sandbox/deferred-calls.ts";
 import { compileChecks, withinFence } from "./fence.ts";
 import { countOrphans, noOrphans, type Orphans } from "./orphans.ts";
-import { ReadCursor, type UnreadRows } from "./read-cursor.ts";
+import { ReadCursor, tryClose, type UnreadRows } from "./read-cursor.ts";
 import { hasActions, mayHaveFailedInAction, readsSearch, withViews } from "./reach.ts";
 import { bytesPerChange, type Change, changeOf } from "./recorder.ts";
 import { failureOf, isStorageFailure, lacksOfRowids, type Scope, StorageFailure } from "../machine/replicated-class.ts";
@@ -21,7 +21,7 @@ import { requireChecks, requireSameTable, tableWithNewMeaning } from "./table-ru
 import { thrownText } from "../sandbox/thrown-text.ts";
 import type { WatchedSchema, WatchedTable } from "./watched-schema.ts";
 
-/** Only the end of its rows or an error closes a cursor. One with more unread rows than these is made to fail. */
+/** Without `close`, only the end of its rows or an error closes a cursor. One with more unread rows than these is made to fail. */
 const manyUnreadRows = 10_000;
 /** One that reads no table any more can't fail, and may have no end. */
 const maxUnreadRows = 1_000_000;
@@ -363,7 +363,9 @@ export class ClassSql implements Sql {
   /** An open cursor would keep the node from dropping tables, as snapshots and migrations do. */
   private closeCursors(): void {
     for (const cursor of this.unfinished.splice(0)) cursor.abandon();
-    const long = [...this.cursors].filter((cursor) => endsWithin(cursor, manyUnreadRows) === false);
+    const long = [...this.cursors].filter(
+      (cursor) => !tryClose(cursor) && endsWithin(cursor, manyUnreadRows) === false,
+    );
     this.cursors.clear();
     if (long.length === 0) return;
     // When SQLite undoes a definition, it aborts all statements that read tables.

@@ -28,6 +28,12 @@ export function skipRows(cursor: Iterable<unknown>): void {
   while (rows.next().done !== true);
 }
 
+/** Returns false in a runtime whose cursors have no `close`, such as workerd 1.20261023. */
+export function tryClose(cursor: Iterable<unknown> & { close?(): void }): boolean {
+  cursor.close?.();
+  return cursor.close !== undefined;
+}
+
 export class ReadCursor<Row extends SqlRow> implements SqlStorageCursor<Row> {
   readonly columnNames: string[];
   rowsWritten: number;
@@ -79,9 +85,9 @@ export class ReadCursor<Row extends SqlRow> implements SqlStorageCursor<Row> {
   close(): void {
     for (const row of this.rows.splice(0)) this.unread.bytes -= bytesOf(row);
     if (this.rest === null) return;
-    this.cursor.close();
     this.rest = null;
-    this.onEnd?.();
+    // Otherwise the end of the call ends the statement.
+    if (tryClose(this.cursor)) this.onEnd?.();
   }
 
   [Symbol.dispose](): void {

@@ -2,6 +2,7 @@
 
 import { expect, test } from "vitest";
 import { ClassNode, TestClass, write } from "../class-node.ts";
+import { ReadCursor } from "../../../src/replicated/tables/read-cursor.ts";
 
 class Files extends TestClass {
   create() {
@@ -34,4 +35,14 @@ test("a row beyond the limit throws, and a method that reads fewer has its whole
 test("the statements of a call share the limit until their rows are read", () => {
   const node = new ClassNode(new Files());
   expect([false, true].map((reads) => node.apply(write("twice", reads)).kind)).toEqual(["threw", "returned"]);
+});
+
+test("close() frees the unread rows, and leaves a cursor of an older runtime to the end of the call", () => {
+  const older = { columnNames: ["id"], rowsWritten: 0, raw: () => [[1], [2], [3]].values() };
+  const unread = { bytes: 0 };
+  const cursor = new ReadCursor(older as never, unread, 1);
+  cursor.onEnd = () => expect.unreachable("the statement is still open");
+  expect(unread.bytes).toBeGreaterThan(0);
+  cursor.close();
+  expect([cursor.toArray(), unread.bytes]).toEqual([[], 0]);
 });
