@@ -228,7 +228,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
     const namespace = this.#node.namespace;
     const self = stubOf(namespace, this.#nodeEnv, group, {}, { hasFewCalls: true });
     // Requests to a node would hold all its calls, and wait for one.
-    self.fetch = (next) => afterCall(() => this.#answer(next));
+    self.fetch = (input, init) => afterCall(() => this.#answer(new Request(input, init)));
     return await runAs({ state: "valid" }, () => this.onRequest?.(request, self as never) as Promise<Response>);
   }
 

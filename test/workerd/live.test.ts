@@ -179,6 +179,26 @@ test("a request is answered by a method that may wait and call others", async ()
   expect(await rooms.get("r7").lines()).toEqual(["hi"]);
 });
 
+test("fetch takes a URL or a request with options, and refuses what fetch refuses", async () => {
+  const [room, url] = [rooms.get("options"), "http://example.com/said"];
+  for (const [at, input] of [url, new URL(url), new Request(url)].entries()) {
+    await (await room.fetch(input, { method: "POST", body: `line ${at}` })).json();
+  }
+  expect(await room.fetch("no URL").catch(String)).toContain("Invalid URL");
+  expect(await room.fetch(url, { signal: AbortSignal.abort() }).catch(String)).toContain("AbortError");
+  expect(await room.lines()).toEqual(["line 0", "line 1", "line 2"]);
+});
+
+test("a GET whose handler throws runs once", async () => {
+  expect(await rooms.get("once").fetch("http://example.com/missing").catch(String)).toContain("No page for visit 1.");
+  expect(await rooms.get("once").lines()).toEqual(["visit"]);
+});
+
+test("a property that is awaited fails with its name", async () => {
+  const read = Promise.resolve(Reflect.get(rooms.get("getter"), "colour"));
+  await expect(read).rejects.toThrow("can't read the property colour");
+});
+
 test("a request can be passed on more often than a node has calls", async () => {
   const request = new Request(`http://example.com/said${"/again".repeat(20)}`, { method: "POST", body: "hi" });
   expect(await (await rooms.get("passed-on").fetch(request)).json()).toEqual({ path: "/said", said: 1 });

@@ -21,8 +21,9 @@ export class Room extends Replicated {
 
   protected override async onRequest(request: Request, self: Replica<Room>): Promise<Response> {
     if (request.url.endsWith("/again")) {
-      return await self.fetch(new Request(request.url.slice(0, -"/again".length), request));
+      return await self.fetch(request.url.slice(0, -"/again".length), request);
     }
+    if (request.url.endsWith("/missing")) throw new Error(`No page for visit ${await self.say("visit")}.`);
     return Response.json({ path: new URL(request.url).pathname, said: await self.say(await request.text()) });
   }
 

@@ -29,7 +29,8 @@ export async function forward(target: Target, request: Request, isLeft = false):
       const stub = target.env.RAFT_NODE.getByName(objectName(target.group, node));
       return await (isLeft ? inTime(stub, forwarded) : whileResponding(target, node, stub.fetch(forwarded)));
     } catch (error) {
-      if (!isRepeatable || isLeft || attempt === attempts) throw error;
+      // Only `whileResponding` finds that a node hangs. Any other error may come from `onRequest`, which has run then.
+      if (!(error instanceof ApiError) || !isRepeatable || isLeft || attempt === attempts) throw error;
     }
   }
 }
@@ -46,7 +47,8 @@ async function inTime(stub: Pick<DurableObjectStub, "fetch">, request: Request):
   const call = new AbortController();
   const message = `The request of a method had no response within ${maxLeftMs} ms. It may still take effect.`;
   const timer = setTimeout(() => call.abort(new ApiError("timeout", message, { ambiguous: true })), maxLeftMs);
-  return await stub.fetch(request, { signal: call.signal }).finally(() => clearTimeout(timer));
+  const signal = AbortSignal.any([call.signal, request.signal]);
+  return await stub.fetch(request, { signal }).finally(() => clearTimeout(timer));
 }
 
 /** `onRequest` may take any time, so only a node that also leaves another call unanswered counts as hanging. */

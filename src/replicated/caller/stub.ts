@@ -24,8 +24,8 @@ export interface ReplicaConnections {
    * response as it is: to other requests than those for a WebSocket, it is that module for pages without a bundler.
    */
   connect(request: Request, options: ConnectOptions): Promise<Response>;
-  /** Lets a node of the object answer the request with `onRequest` of its class. */
-  fetch(request: Request): Promise<Response>;
+  /** Lets a node of the object answer the request with `onRequest` of its class. It takes the arguments of `fetch`. */
+  fetch(input: RequestInfo | URL, init?: RequestInit): Promise<Response>;
 }
 
 export interface ReplicaOptions {
@@ -118,7 +118,16 @@ export function stubOf(
   };
   const connections: Omit<ReplicaConnections, "$admin"> = {
     connect: (request, options) => using((target) => connectTo(target, requestForConnect(request), options)),
-    fetch: (request) => using((target, isLeft) => forward(target, request, isLeft)),
+    fetch: (input, init) => {
+      // The caller can change `init` afterwards.
+      let request: Request;
+      try {
+        request = new Request(input, init);
+      } catch (error) {
+        return using(() => Promise.reject(error as Error));
+      }
+      return using((target, isLeft) => forward(target, request, isLeft));
+    },
   };
   return new Proxy(connections as ReplicaConnections, {
     get: (own, method) => {
@@ -140,9 +149,18 @@ export function stubOf(
           return valueOf(await (target.hasFewCalls === true ? send(target) : unlessBroken(target, send)));
         }, args.length);
       };
+      // oxlint-disable-next-line unicorn/no-thenable
+      invoke.then = (onValue?: () => unknown, onError?: () => unknown) => refuseProperty(method).then(onValue, onError);
       return method === "id" || method === "name" ? Object.assign(invoke, noText) : invoke;
     },
   });
+}
+
+/** A plain stub returns the value of a getter that is awaited. Ported code would take a function for that value. */
+function refuseProperty(name: string): Promise<never> {
+  return Promise.reject(
+    new TypeError(`A stub of replicas() can't read the property ${name}. Make it a method, and call ${name}().`),
+  );
 }
 
 /** The caller may have meant a method of the class. */
