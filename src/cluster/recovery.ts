@@ -9,7 +9,7 @@ import {
   recoveryConfirmation,
   type RecoverRequest,
 } from "../protocol/membership.ts";
-import { Backoff } from "../support/time.ts";
+import { Backoff, awaitUpTo } from "../support/time.ts";
 import type { ClusterClient, NodeAnswer } from "./cluster-client.ts";
 import { ApiError, ignoring, isMembershipRefusal, notUnderstood, sentenceOf } from "./errors.ts";
 import { readRecord } from "./groups/deletion.ts";
@@ -126,7 +126,7 @@ async function askEveryone(
   const ended = Promise.allSettled([end]).then(() => true);
   const repeat = async (attempt: () => Promise<boolean>): Promise<void> => {
     const backoff = new Backoff(firstPauseMs, maxPauseMs);
-    while (!(await attempt())) if (await Promise.race([ended, backoff.wait()])) return;
+    while (!(await attempt())) if ((await awaitUpTo(ended, backoff.nextMs())) === true) return;
   };
   const searches: Promise<void>[] = [];
   const start = (attempt: () => Promise<boolean>): void => {

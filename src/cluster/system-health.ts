@@ -9,6 +9,7 @@ import { fetchNode } from "./routing/node-fetch.ts";
 import { askUntil, idsOf, isMajority, maxStatusMs } from "./routing/node-status.ts";
 import { StoreClient } from "./store/store.ts";
 import { type Target, within } from "./target.ts";
+import { withTimeout } from "../support/time.ts";
 
 /** Throws an `ApiError` that names the system group, unless it has a working majority. */
 export async function requireSystemGroup(cluster: ClusterClient, target: Target): Promise<void> {
@@ -64,10 +65,12 @@ export function isWorking(node: NodeStatus, other: NodeStatus): boolean {
  */
 async function refusesGroupName({ env, group, members, timeoutMs }: Target): Promise<boolean> {
   const call: NodeCall = { env, group, path: internalPath.status, body: null, consistency: "stale", timeoutMs };
-  const asked = members.map(async (member) => {
-    const response = await fetchNode(member, call);
-    const text = await response.text();
-    return response.status === refusalStatus && text.includes("A group's name is needed.");
-  });
+  const asked = members.map((member) =>
+    withTimeout(timeoutMs, async (signal) => {
+      const response = await fetchNode(member, call, { signal });
+      const text = await response.text();
+      return response.status === refusalStatus && text.includes("A group's name is needed.");
+    }),
+  );
   return (await Promise.allSettled(asked)).some((one) => one.status === "fulfilled" && one.value);
 }

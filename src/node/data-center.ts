@@ -1,6 +1,6 @@
 /** Finds the data center of this isolate's objects, which Cloudflare reveals only to a request for `/cdn-cgi/trace`. */
 
-import { pause } from "../support/time.ts";
+import { awaitUpTo, withTimeout } from "../support/time.ts";
 
 /** The data center answers that request itself. A later answer serves the next status. */
 const patienceMs = 250;
@@ -19,12 +19,12 @@ export class DataCenter {
   /** Never throws. */
   async find(traceUrl: string): Promise<void> {
     this.nextTryMs = Date.now() + retryMs;
-    const ask = async (): Promise<void> => {
-      const response = await fetch(traceUrl, { signal: AbortSignal.timeout(timeoutMs) });
+    const ask = async (signal: AbortSignal): Promise<void> => {
+      const response = await fetch(traceUrl, { signal });
       this.name = /^colo=(\w{1,8})$/m.exec(await response.text())?.[1];
     };
     // After an error the status has no data center.
-    await Promise.race([ask().catch(() => undefined), pause(patienceMs)]);
+    await awaitUpTo(withTimeout(timeoutMs, ask), patienceMs).catch(() => undefined);
   }
 }
 

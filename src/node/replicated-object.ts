@@ -163,7 +163,7 @@ export abstract class ReplicatedObject extends DurableObject<Env> {
     // Frames and snapshots never wait for memory: the group would stop.
     const bytes = commandPaths.has(path) ? Number(request.headers.get("content-length")) : 0;
     if (bytes <= smallBytes) return await this.#serve(request, path);
-    const share = isolate.memory().share("commands", this.lifecycle.name);
+    const share = isolate.memory().share("commands", this.lifecycle.name).withinObject();
     try {
       // The caller's timeout is already running.
       const waitMs = Number(request.headers.get(internalHeader.timeoutMs)) / 2;

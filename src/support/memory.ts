@@ -231,7 +231,7 @@ export class MemoryBudget {
 
   /** Called when an object starts. Its last instance may have ended without releasing anything. */
   dropAll(owner: string): void {
-    for (const share of this.all()) if (share.owner === owner) share.release();
+    for (const share of this.all()) if (share.owner === owner) share.drop();
   }
 
   /** For `Share` only. */
@@ -282,6 +282,8 @@ export class Share {
   private overdueAtMs: number | null = null;
   /** Identifies the chain of timers that renews this share. A timer can't be canceled from another request. */
   private keeper: object | null = null;
+  private timer: ReturnType<typeof setTimeout> | undefined;
+  private isOfObject = false;
   private isWaiting = false;
 
   constructor(budget: MemoryBudget, use: MemoryUse, number: number, owner: string | undefined) {
@@ -310,10 +312,16 @@ export class Share {
     const renew = (): void => {
       if (this.keeper !== keeper) return;
       this.hold(this.bytes);
-      setTimeout(renew, renewalMs);
+      this.timer = setTimeout(renew, renewalMs);
       onRenewal?.();
     };
-    setTimeout(renew, renewalMs);
+    this.timer = setTimeout(renew, renewalMs);
+  }
+
+  /** Declares that one object keeps and releases this share. Its requests share their timers, so `release` cancels the billed one. */
+  withinObject(): this {
+    this.isOfObject = true;
+    return this;
   }
 
   /** Holds and keeps this amount, or nothing while it is within what is free. */
@@ -369,6 +377,13 @@ export class Share {
   }
 
   release(): void {
+    if (this.isOfObject && this.timer !== undefined) clearTimeout(this.timer);
+    this.drop();
+  }
+
+  /** For `MemoryBudget` only. The timer may be that of another instance. */
+  drop(): void {
+    this.timer = undefined;
     this.keeper = null;
     this.bytes = 0;
     this.count(0);

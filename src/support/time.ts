@@ -14,6 +14,36 @@ export function afterTimer(): Promise<unknown> {
   return new Blob(["."]).stream().getReader().read();
 }
 
+/** Waits for `work`, but no longer than this. Returns undefined then. It leaves no timer, for the reason of `withTimeout`. */
+export async function awaitUpTo<Result>(work: Promise<Result>, durationMs: number): Promise<Result | undefined> {
+  const { promise: late, resolve } = Promise.withResolvers<undefined>();
+  const timer = setTimeout(() => resolve(undefined), durationMs);
+  try {
+    return await Promise.race([work, late]);
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+/**
+ * Like `AbortSignal.timeout`, whose timer can't be canceled. An object is billed while it has a timer (Durable Objects docs,
+ * lifecycle, 2026-12). The timeout ends with `work`, which therefore has to read the body of a response.
+ */
+export async function withTimeout<Result>(
+  timeoutMs: number,
+  work: (signal: AbortSignal) => Promise<Result>,
+): Promise<Result> {
+  const controller = new AbortController();
+  const abort = (): void =>
+    controller.abort(new DOMException("The operation was aborted due to timeout", "TimeoutError"));
+  const timer = setTimeout(abort, Math.max(1, timeoutMs));
+  try {
+    return await work(controller.signal);
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
 /** The end of a timeout that starts now, for a request of several steps. */
 export class Deadline {
   private readonly endMs: number;

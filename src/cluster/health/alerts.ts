@@ -2,7 +2,7 @@
 
 import { type Env, readTiming } from "../../env.ts";
 import { isolate, maxSurveyBytes } from "../../support/memory.ts";
-import { pause } from "../../support/time.ts";
+import { pause, withTimeout } from "../../support/time.ts";
 import { logAccess } from "../access/log.ts";
 import { ClusterClient } from "../cluster-client.ts";
 import { type Finding, type HealthLevel, worstLevel } from "./findings.ts";
@@ -83,8 +83,8 @@ async function post(url: URL, changes: readonly Change[]): Promise<void> {
   const body = JSON.stringify({ text, content: text, time: new Date().toISOString(), changes: listed });
   const headers = { "content-type": "application/json" };
   // A redirect would turn the post into a GET. The message of an error may contain the URL.
-  const init = { method: "POST", headers, body, redirect: "manual", signal: AbortSignal.timeout(postMs) } as const;
-  const response = await fetch(url, init).catch(() => null);
+  const init = { method: "POST", headers, body, redirect: "manual" } as const;
+  const response = await withTimeout(postMs, (signal) => fetch(url, { ...init, signal })).catch(() => null);
   await response?.body?.cancel().catch(() => undefined);
   if (response === null) throw failure("the webhook does not respond");
   if (!response.ok) throw failure(`the webhook has answered with the status ${response.status}`);

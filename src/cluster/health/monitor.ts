@@ -3,6 +3,7 @@
 import { type Env, inJurisdiction, readMembers } from "../../env.ts";
 import { internalHeader, internalOrigin, objectName } from "../../protocol/calls.ts";
 import { type MonitorCall, monitorObject } from "../../protocol/monitor.ts";
+import { withTimeout } from "../../support/time.ts";
 
 const defaultTimeoutMs = 2000;
 
@@ -16,15 +17,17 @@ export async function askMonitor<Result = null>(
   try {
     const locationHint = readMembers(env)[0]?.locationHint as DurableObjectLocationHint | undefined;
     const stub = inJurisdiction(env).RAFT_NODE.getByName(objectName(group, node), locationHint && { locationHint });
-    const response = await stub.fetch(internalOrigin + path, {
-      method: "POST",
-      headers: { [internalHeader.group]: group, [internalHeader.node]: node },
-      body: JSON.stringify(call),
-      signal: AbortSignal.timeout(timeoutMs),
+    return await withTimeout(timeoutMs, async (signal) => {
+      const response = await stub.fetch(internalOrigin + path, {
+        method: "POST",
+        headers: { [internalHeader.group]: group, [internalHeader.node]: node },
+        body: JSON.stringify(call),
+        signal,
+      });
+      const text = await response.text();
+      // Only `MonitorStore` writes this response.
+      return response.status === 200 ? (JSON.parse(text) as Result) : undefined;
     });
-    const text = await response.text();
-    // Only `MonitorStore` writes this response.
-    return response.status === 200 ? (JSON.parse(text) as Result) : undefined;
   } catch {
     return undefined;
   }

@@ -20,7 +20,7 @@ import { ShortBodyReaders } from "../../protocol/short-body.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
 import type { Share } from "../../support/memory.ts";
 import { splitBySize } from "../../support/split.ts";
-import { Deadline, pause } from "../../support/time.ts";
+import { Deadline, pause, awaitUpTo, withTimeout } from "../../support/time.ts";
 import { chunkReader } from "../streams/chunk-reader.ts";
 import {
   type CallResult,
@@ -135,11 +135,9 @@ export class CallBundler {
     const own = { sinceMs: Date.now(), wake: resolve };
     lane.sender = own;
     if (call.hasFewCalls === true) {
-      const timer = setTimeout(resolve, maxAttemptMs);
-      if (lane.latest !== null) await promise;
-      clearTimeout(timer);
+      if (lane.latest !== null) await awaitUpTo(promise, maxAttemptMs);
     } else {
-      await Promise.race([promise, pause(maxWaitMs)]);
+      await awaitUpTo(promise, maxWaitMs);
       // The clients that have just received a response send their next requests, which join this bundle. They arrive in one turn,
       // and read their bodies in the next.
       await pause(0);
@@ -154,7 +152,10 @@ export class CallBundler {
   }
 
   private async send(member: MemberSpecification, call: NodeCall, calls: readonly WaitingCall[]): Promise<void> {
-    const unanswered = await sendBundle(member, call, calls);
+    const timeoutMs = Math.max(...calls.map(({ deadline }) => deadline.remainingMs));
+    const unanswered = await withTimeout(timeoutMs, (signal) =>
+      sendBundle(member, { ...call, timeoutMs }, calls, signal),
+    );
     if (isBadRequest(unanswered)) this.unsupported.set(member.id, Date.now() + unsupportedMs);
     const forOthers = isOfSender(unanswered) ? { ...unreachable, isOfSender: true } : unanswered;
     for (const one of calls) one.settle(one.call === call ? unanswered : forOthers);
@@ -199,10 +200,10 @@ function isBundled({
 /** Settles each call with its answer. Returns the outcome of those without one. */
 async function sendBundle(
   member: MemberSpecification,
-  { env, group, path, from = null, isUnheard = false, isLossy = false, keepAlive }: NodeCall,
+  { env, group, path, timeoutMs, from = null, isUnheard = false, isLossy = false, keepAlive }: NodeCall,
   calls: readonly WaitingCall[],
+  signal: AbortSignal,
 ): Promise<CallResult> {
-  const timeoutMs = Math.max(...calls.map(({ deadline }) => deadline.remainingMs));
   const caller = { from, isUnheard, isLossy, keepAlive };
   const request: NodeCall = { env, group, path, body: null, consistency: "linearizable", timeoutMs, ...caller };
   const deadline = new Deadline(timeoutMs);
@@ -210,7 +211,7 @@ async function sendBundle(
   let share: Share | null = null;
   try {
     const bundle = encodeBundle(calls.map(toBundled));
-    const response = await fetchNode(member, request, { path: internalPath.bundle, body: bundle });
+    const response = await fetchNode(member, request, { path: internalPath.bundle, body: bundle, signal });
     const { status, headers, body } = response;
     if (status !== 200 || headers.get(internalHeader.node) === null || body === null) {
       const refused = readAnswer(status, headers, new Uint8Array(await response.arrayBuffer()));

@@ -14,7 +14,7 @@ import {
 import { encodeLocation } from "../../support/distances.ts";
 import { readBody, requestParts, ShortBodyReaders } from "../../protocol/short-body.ts";
 import { answerCopies, isolate, type Share } from "../../support/memory.ts";
-import { Deadline } from "../../support/time.ts";
+import { Deadline, withTimeout } from "../../support/time.ts";
 import {
   type CallResult,
   isBadRequest,
@@ -26,7 +26,12 @@ import {
   readPosition,
 } from "./node-call.ts";
 
-export async function callNode(
+export function callNode(member: MemberSpecification, call: NodeCall, readers: ShortBodyReaders): Promise<CallResult> {
+  return withTimeout(call.timeoutMs, (signal) => callUntil(signal, member, call, readers));
+}
+
+async function callUntil(
+  signal: AbortSignal,
   member: MemberSpecification,
   call: NodeCall,
   readers: ShortBodyReaders,
@@ -36,7 +41,7 @@ export async function callNode(
   const deadline = new Deadline(call.timeoutMs);
   let share: Share | null | undefined;
   try {
-    const response = await fetchNode(member, call, request);
+    const response = await fetchNode(member, call, { ...request, signal });
     readers.responded(object, response.headers);
     const bytes = Number(response.headers.get(internalHeader.answerBytes));
     if (bytes >= largeAnswerBytes) share = await shareOfAnswer(bytes, call.path, deadline);
@@ -48,7 +53,7 @@ export async function callNode(
     if (share !== undefined) return withShare(result, share);
     // An object that runs an earlier release again has refused the call because of its method.
     if (request.method === "POST" || !isBadRequest(result)) return result;
-    return await callNode(member, { ...call, timeoutMs: deadline.remainingMs }, new ShortBodyReaders());
+    return await callUntil(signal, member, { ...call, timeoutMs: deadline.remainingMs }, new ShortBodyReaders());
   } catch (error) {
     share?.release();
     return share === undefined ? readError(error) : whileArriving(readError(error));
@@ -60,7 +65,9 @@ export function whileArriving(result: CallResult): CallResult {
   return result.kind === "unreachable" && result.reason === "timeout" ? { ...result, wasArriving: true } : result;
 }
 
-export interface NodeRequest extends Pick<RequestInit, "method" | "body" | "signal"> {
+export interface NodeRequest extends Pick<RequestInit, "method" | "body"> {
+  /** Ends the request at its timeout. */
+  readonly signal: AbortSignal;
   /** Added to the headers of the call. */
   readonly headers?: Readonly<Record<string, string>>;
   /** Missing: the path of the call. */
@@ -68,11 +75,11 @@ export interface NodeRequest extends Pick<RequestInit, "method" | "body" | "sign
 }
 
 /**
- * Sends a request to a node's object, by default a POST that ends with the call's timeout. Each request needs a new stub, because
+ * Sends a request to a node's object, by default a POST. Each request needs a new stub, because
  * a stub that has failed once may keep failing. Without the platform's retries an error comes at once, and the caller can ask
  * another node.
  */
-export function fetchNode(member: MemberSpecification, call: NodeCall, request: NodeRequest = {}): Promise<Response> {
+export function fetchNode(member: MemberSpecification, call: NodeCall, request: NodeRequest): Promise<Response> {
   const options: DurableObjectNamespaceGetDurableObjectOptions = isRetried(call.path)
     ? {}
     : { retry: { maxRetries: 0 } };
@@ -80,8 +87,7 @@ export function fetchNode(member: MemberSpecification, call: NodeCall, request: 
   if (member.locationHint !== undefined) options.locationHint = member.locationHint as DurableObjectLocationHint;
   const stub = inJurisdiction(call.env).RAFT_NODE.getByName(objectName(call.group, member.id), options);
   const ownPath = call.sinceIndex === undefined ? call.path : internalPath.proposeAgain;
-  const { path = ownPath, method = "POST", headers, body = null } = request;
-  const timeout = request.signal ?? AbortSignal.timeout(Math.max(1, call.timeoutMs));
+  const { path = ownPath, method = "POST", headers, body = null, signal: timeout } = request;
   const signal = call.signal === undefined ? timeout : AbortSignal.any([timeout, call.signal]);
   const { maxStalenessMs, minIndex } = call.bounds ?? {};
   const all: Record<string, string> = {};

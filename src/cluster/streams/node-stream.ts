@@ -63,7 +63,7 @@ export async function openNodeSocket(
 async function open<Stream>(
   member: MemberSpecification,
   call: NodeCall,
-  request: NodeRequest,
+  request: Omit<NodeRequest, "signal">,
   take: (response: Response, controller: AbortController) => Stream | null,
 ): Promise<Opening<Stream>> {
   const controller = new AbortController();

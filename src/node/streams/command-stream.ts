@@ -94,9 +94,9 @@ export class CommandStream implements StreamNode {
   private end: End | null = null;
   private isClosed = false;
   /** The memory of the open messages. */
-  private readonly share = isolate.memory().share("commands");
+  private readonly share = isolate.memory().share("commands").withinObject();
   /** See `maxCommandBytes`. */
-  private readonly excess = isolate.memory().share("bodies");
+  private readonly excess = isolate.memory().share("bodies").withinObject();
   /** See `fewBytes`. It needs no timer, because it lapses after its commands have timed out. */
   private readonly few = isolate.memory().share("fewCommands");
   /** Ends the wait for the client. */
@@ -288,7 +288,7 @@ export class CommandStream implements StreamNode {
     const { connection } = this.host;
     if (this.isClosed || connection.pendingBytes <= maxUnreadBytes) return true;
     const memory = isolate.memory();
-    const share = memory.share("answers");
+    const share = memory.share("answers").withinObject();
     const { promise, resolve } = Promise.withResolvers<boolean>();
     const sinceMs = Date.now();
     share.hold(length > smallBytes ? length : 0);

@@ -4,7 +4,7 @@ import { firstDiscoveryMs, maxDiscoveryMs } from "../../cluster/routing/group-vi
 import type { Target } from "../../cluster/target.ts";
 import { internalOrigin } from "../../protocol/calls.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
-import { pause } from "../../support/time.ts";
+import { pause, withTimeout } from "../../support/time.ts";
 
 /** Calls of objects with so many nodes in total, such as six of three, save the round trip of a probe. */
 const maxDirectNodes = 18;
@@ -35,7 +35,7 @@ export function namespaceOf({ env }: Target): DurableObjectNamespace {
 
 /** Resolves when the object has responded, which needs no other node. */
 export async function probe(stub: Pick<DurableObjectStub, "fetch">, timeoutMs: number): Promise<void> {
-  const response = await stub.fetch(`${internalOrigin}/`, { signal: AbortSignal.timeout(timeoutMs) });
+  const response = await withTimeout(timeoutMs, (signal) => stub.fetch(`${internalOrigin}/`, { signal }));
   await response.body?.cancel();
 }
 

@@ -4,6 +4,7 @@ import type { Target } from "../../cluster/target.ts";
 import { internalOrigin, objectName } from "../../protocol/calls.ts";
 import { encodeCall } from "../codec/call-codec.ts";
 import { clientOf } from "./object-calls.ts";
+import { withTimeout } from "../../support/time.ts";
 
 export const leaderCheckUrl = `${internalOrigin}/reaches-leader`;
 /** Any read does: it only finds a node that serves. */
@@ -25,11 +26,13 @@ export async function confirmedLeader(target: Target, timeoutMs: number): Promis
     );
 }
 
-/** A node of an earlier release refuses the question, which counts as yes. */
+/** A node of 75fb1e0 refuses the question, which counts as yes. */
 export async function reachesLeader({ env, group }: Target, node: string): Promise<boolean> {
   try {
-    const init = { method: "POST", headers: {}, signal: AbortSignal.timeout(checkMs + roundTripMs) };
-    const response = await env.RAFT_NODE.getByName(objectName(group, node)).fetch(leaderCheckUrl, init);
+    const stub = env.RAFT_NODE.getByName(objectName(group, node));
+    const response = await withTimeout(checkMs + roundTripMs, (signal) =>
+      stub.fetch(leaderCheckUrl, { method: "POST", headers: {}, signal }),
+    );
     await response.body?.cancel();
     return response.status !== cutOff;
   } catch {

@@ -14,6 +14,7 @@ import { write } from "../caller/object-calls.ts";
 import { groupOf } from "../caller/object-names.ts";
 import { encodeUpTo, encodeValue } from "../codec/values.ts";
 import { thrownText } from "../sandbox/thrown-text.ts";
+import { withTimeout } from "../../support/time.ts";
 
 type Outcome = { readonly kind: Attempt["kind"]; readonly value: unknown };
 
@@ -63,7 +64,12 @@ async function request(effect: FetchEffect, id: string, tries: number, env: obje
   const init = initOf(effect, id, env);
   // The error would show the secret.
   if (init === null) return impossible("the request has an invalid method, header or body");
-  const response = await fetch(effect.fetch, { ...init, signal: AbortSignal.timeout(timeoutMs) });
+  return await withTimeout(timeoutMs, async (signal) =>
+    readOutcome(await fetch(effect.fetch, { ...init, signal }), tries),
+  );
+}
+
+async function readOutcome(response: Response, tries: number): Promise<Outcome> {
   if (isTemporary(response.status, tries)) {
     await response.body?.cancel();
     return { kind: "failed", value: `the server responded with status ${response.status}` };

@@ -9,7 +9,7 @@ const maxBytes = 1.25 * maxDeferredBytes;
 export class LeftCalls implements CallQueue {
   private readonly limit: LimitCalls;
   private readonly maxRunning: () => number;
-  private readonly share = isolate.memory().share("leftCalls");
+  private readonly share = isolate.memory().share("leftCalls").withinObject();
   private readonly waiting: (() => void)[] = [];
   private running = 0;
 

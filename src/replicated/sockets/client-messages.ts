@@ -72,7 +72,7 @@ export class ClientCalls {
   private readonly inboxes = new WeakMap<Viewer, Inbox>();
   /** Where messages of clients wait for answers, by the keys of the clients. */
   private readonly busy = new Map<string, Live>();
-  private readonly share = isolate.memory().share("arguments");
+  private readonly share = isolate.memory().share("arguments").withinObject();
   /** The sum over all inboxes. */
   private length = 0;
 

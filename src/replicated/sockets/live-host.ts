@@ -25,7 +25,10 @@ export function liveClients(env: Env, object: string): Clients {
   const reporter = new PresenceReporter({
     node,
     report: (attendance) => propose(encodePartCommand(partNumbers.presence, encodeAttendance(attendance))),
-    schedule: (work, afterMs) => void setTimeout(work, afterMs),
+    schedule: (work, afterMs) => {
+      const timer = setTimeout(work, afterMs);
+      return () => clearTimeout(timer);
+    },
     nowMs: () => Date.now(),
   });
   return {

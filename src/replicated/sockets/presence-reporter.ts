@@ -7,7 +7,8 @@ export interface PresenceReporterHost {
   readonly node: string;
   /** Replicates it, and returns the entry of the log. Null if that may have failed. */
   report(attendance: Attendance): Promise<number | null>;
-  schedule(work: () => void, afterMs: number): void;
+  /** Returns a function that cancels the timer. */
+  schedule(work: () => void, afterMs: number): () => void;
   nowMs(): number;
 }
 
@@ -40,6 +41,7 @@ export class PresenceReporter {
   private reportedMs = Number.NEGATIVE_INFINITY;
   private reportedIndex = 0;
   private isReporting = false;
+  private cancelCheck: (() => void) | undefined;
   private nextMs = Number.POSITIVE_INFINITY;
 
   constructor(host: PresenceReporterHost) {
@@ -58,9 +60,8 @@ export class PresenceReporter {
     const atMs = this.host.nowMs() + afterMs;
     if (atMs >= this.nextMs) return;
     this.nextMs = atMs;
-    this.host.schedule(() => {
-      // An earlier look was scheduled in the meantime.
-      if (this.nextMs !== atMs) return;
+    this.cancelCheck?.();
+    this.cancelCheck = this.host.schedule(() => {
       this.nextMs = Number.POSITIVE_INFINITY;
       this.check().catch(() => {
         // The platform has refused a read. Connections that have ended leave without a report, too.

@@ -1,12 +1,12 @@
 /** Tests deploys from the former release, and the operations on a whole object, in virtual time. */
 
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { recoveryConfirmation } from "../../../src/protocol/membership.ts";
 import { type Replica, replicas } from "../../../src/replicated/caller/replicas.ts";
 import { Replicated } from "../../../src/replicated/replicated.ts";
 import { loadReplicated } from "../../released/nodes.ts";
 import { Random } from "../../sim/random.ts";
-import { Actor } from "../../system/timeline.ts";
+import { Actor, Timeline } from "../../system/timeline.ts";
 import { TraceHash } from "../../system/trace-hash.ts";
 import { exactRows } from "../copies.ts";
 import { Deployment, nodes } from "./deployment.ts";
@@ -270,6 +270,34 @@ test("an export has one moment's rows, and restores them into another object and
   await use((stub) => stub.$admin.delete());
   await use((stub) => Promise.all([stub.$admin.create(), stub.$admin.create()]));
   expect(await use((stub) => stub.count())).toBe(0);
+});
+
+test("calls and effects leave no timer behind, for which an object would be billed", async () => {
+  deployment.firstClass = class extends Ledger {
+    override later(): void {
+      this.after({ fetch: serviceUrl, then: "answered" });
+      this.after({ object: "GENERATED", name: "b", call: "add", args: [1] });
+    }
+
+    answered(): void {
+      this.add(100);
+    }
+  };
+  deployment.heal();
+  for (const name of ["a", "b"]) await use((stub) => stub.count(), name);
+  await pass(5000);
+  const started = vi.spyOn(deployment.timeline, "startTimer");
+  const actors = new Set<Actor>();
+  started.mockImplementation((...timer) => {
+    actors.add(deployment.timeline.current);
+    return Timeline.prototype.startTimer.apply(deployment.timeline, timer);
+  });
+  await use((stub) => stub.later("large".repeat(100_000) as never));
+  await pass(200);
+  expect([await use((stub) => stub.count()), await use((stub) => stub.count(), "b")]).toEqual([1, 1]);
+  expect(actors.size).toBeGreaterThan(2);
+  const { timeline } = deployment;
+  expect(await timeline.run(timeline.nowMs + 100, () => [...actors].every(({ timers }) => timers === 0))).toBe(true);
 });
 
 /** A class whose one method runs SQL. */

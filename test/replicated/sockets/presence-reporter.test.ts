@@ -31,7 +31,11 @@ class TestNode implements Attended {
         this.presence.apply(new ByteReader(encodeAttendance(attendance)), context);
         return this.reports.length;
       },
-      schedule: (work, afterMs) => void this.timers.push({ atMs: this.nowMs + afterMs, work }),
+      schedule: (work, afterMs) => {
+        const timer = { atMs: this.nowMs + afterMs, work };
+        this.timers.push(timer);
+        return () => void (timer.work = () => undefined);
+      },
       nowMs: () => this.nowMs,
     });
   }
