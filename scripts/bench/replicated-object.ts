@@ -56,9 +56,9 @@ interface Environment {
 
 export default {
   /** The path is `/KIND/NAME`. A PUT adds an item. */
-  async fetch({ method, url }: Request, { REPLICATED, PLAIN }: Environment): Promise<Response> {
+  async fetch({ method, url }: Request, { REPLICATED, PLAIN }: Environment, ctx: ExecutionContext): Promise<Response> {
     const [, kind, name = ""] = new URL(url).pathname.split("/");
-    const cart = kind === "plain" ? PLAIN.getByName(name) : replicas(REPLICATED).get(name, { timeoutMs: 60_000 });
+    const cart = kind === "plain" ? PLAIN.getByName(name) : replicas(REPLICATED).get(name, { timeoutMs: 60_000, ctx });
     return Response.json(method === "PUT" ? await cart.add(`sku-${Date.now() % 10}`) : await cart.total());
   },
 };

@@ -21,6 +21,8 @@ export interface NodeMeasures {
   /** How many of `concurrentCalls` were open at the node together. */
   readonly callsAtOnce: number;
   readonly hasTimerFired: boolean;
+  /** Null: the node runs 0.3.0. */
+  readonly blockEndsLater: boolean | null;
 }
 
 type TimedAnswer = DiagnosisAnswer & { readonly sentMs: number; readonly receivedMs: number };
@@ -56,7 +58,7 @@ export class NodeDiagnosis {
     }
     const large = await this.require({ step: "echo", padding: randomText(largeCallBytes) });
     const held = await Promise.all(Array.from({ length: concurrentCalls }, () => this.require({ step: "hold" })));
-    const { hasTimerFired = false } = await this.require({ step: "timers" });
+    const { hasTimerFired = false, blockEndsLater = null } = await this.require({ step: "timers" });
     return {
       roundTripMs: medianMs(echoes),
       commitMs: Math.max(0, medianMs(commits) - medianMs(echoes)),
@@ -65,6 +67,7 @@ export class NodeDiagnosis {
       clockMarginMs,
       callsAtOnce: Math.max(...held.map(({ openCalls = 0 }) => openCalls)),
       hasTimerFired,
+      blockEndsLater,
     };
   }
 

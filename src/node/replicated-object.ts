@@ -50,7 +50,7 @@ export const hasTakenOver = Symbol("hasTakenOver");
 export abstract class ReplicatedObject extends DurableObject<Env> {
   /** All calls that this object makes. */
   protected readonly callBudget: CallBudget;
-  readonly #timers = new ObjectTimers();
+  readonly #timers: ObjectTimers;
   readonly #diagnosis: DiagnosisCalls;
   private readonly lifecycle: NodeLifecycle;
   private readonly lifecycleCalls: LifecycleCalls;
@@ -62,7 +62,8 @@ export abstract class ReplicatedObject extends DurableObject<Env> {
     super(given, env);
     this.ctx = ctx as typeof this.ctx;
     this.callBudget = new CallBudget(ctx.id.name);
-    const timers = this.#timers;
+    const timers = new ObjectTimers(ctx);
+    this.#timers = timers;
     this.lifecycle = new NodeLifecycle({
       ctx,
       env: inJurisdiction(env),

@@ -1,6 +1,6 @@
 /** The time of an object: a clock that never goes back, its alarm, and short timers that leave the clock running. */
 
-import { afterTimer } from "../support/time.ts";
+import { nextEvent, type ObjectEvents } from "../support/observed.ts";
 
 /**
  * The wall clock, in milliseconds since the epoch. When the system's clock is set back, this clock continues and stays
@@ -104,7 +104,7 @@ export interface Timers {
 }
 
 /**
- * Work in steps sets one timer after another, which stops the clock (`afterTimer`). Two such chains stop it even if each waits
+ * Work in steps sets one timer after another, which stops the clock (`nextEvent`). Two such chains stop it even if each waits
  * for another event, because one of their timers is always pending. On a busy node, timers of a few milliseconds are such chains
  * too. So from the first timer that fires, all new timers of the object wait for another event at which no timer is due.
  */
@@ -114,6 +114,11 @@ export class ObjectTimers implements Timers {
   /** When each started timer is due. */
   private readonly dueMs = new Map<() => void, number>();
   private isReleasing = false;
+  private readonly ctx: ObjectEvents;
+
+  constructor(ctx: ObjectEvents) {
+    this.ctx = ctx;
+  }
 
   start(work: () => void, afterMs: number): () => void {
     let timer: ReturnType<typeof setTimeout> | undefined;
@@ -153,7 +158,7 @@ export class ObjectTimers implements Timers {
   }
 
   private nextEvent(): Promise<unknown> {
-    return afterTimer();
+    return nextEvent(this.ctx);
   }
 
   private releaseIfDone(): void {

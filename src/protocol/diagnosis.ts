@@ -7,7 +7,7 @@ export type DiagnosisRequest =
   | { readonly step: "commit" }
   /** Responds after a pause, with the number of such calls that were open when it arrived. */
   | { readonly step: "hold" }
-  /** Responds with whether a timer has fired during a chain of other timers. */
+  /** Responds with whether a timer has fired during a chain of other timers, and whether `blockEndsLater`. */
   | { readonly step: "timers" }
   /** Ends the instance without a response if it has this incarnation, so a late call restarts no later one. */
   | { readonly step: "restart"; readonly incarnation: number };
@@ -21,4 +21,5 @@ export interface DiagnosisAnswer {
   readonly clockMarginMs: number;
   readonly openCalls?: number;
   readonly hasTimerFired?: boolean;
+  readonly blockEndsLater?: boolean;
 }

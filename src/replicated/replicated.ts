@@ -5,7 +5,7 @@ import type { Env } from "../env.ts";
 import type { SqlValue } from "../state-machine.ts";
 import { log } from "../node/metrics/log-lines.ts";
 import { hasTable } from "../sql/definitions.ts";
-import { afterTimer } from "../support/time.ts";
+import { nextEvent } from "../support/observed.ts";
 import { hasAsyncCode, loadAsyncNote, noteAsyncCode, storeAsyncNote } from "./sandbox/async-code.ts";
 import { ClassMachine } from "./machine/class-machine.ts";
 import { isAsync, isCallable, keepHandler, taken } from "./instance/class-members.ts";
@@ -98,6 +98,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
   #past: "none" | "used" | "erased" = "none";
   readonly #instance: Instance;
   readonly #refusedLate: () => void;
+  readonly #nextEvent: () => Promise<void>;
   /** How often code has reached for the storage outside of a call, and how many runs are watching for that. */
   readonly #strays = { count: 0, watchers: 0, reportedAtMs: 0 };
 
@@ -118,6 +119,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
       () => this.#node.budget.cancelOwnCalls(),
     );
     this.#storage = own.storage;
+    this.#nextEvent = () => nextEvent(own);
     const breakLoop = loopBreaker((reason) => {
       this.#report("method_failed", { method: "", reason });
       own.abort(reason);
@@ -406,7 +408,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
   async #hasGoneOn(): Promise<boolean> {
     const { count } = this.#strays;
     this.#strays.watchers += 1;
-    await afterTimer();
+    await this.#nextEvent();
     this.#strays.watchers -= 1;
     if (this.#strays.count === count) return false;
     noteAsyncCode(this.constructor);
@@ -418,7 +420,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
     [this.#access, this.#isLingering] = [scope, true];
     watchLateCode(this.env as object, this);
     scope.run.deferred = scope.deferred;
-    await afterTimer();
+    await this.#nextEvent();
     scope.run.deferred = undefined;
     [this.#access, this.#isLingering] = [null, false];
   }
@@ -520,7 +522,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
       },
       refusedLate: this.#refusedLate,
       linger: (scope) => this.#linger(scope),
-      nextEvent: afterTimer,
+      nextEvent: this.#nextEvent,
       noteAsync: () => noteAsyncCode(this.constructor),
       hasGoneOn: () => this.#hasGoneOn(),
       sync: () => this.#storage.sync(),

@@ -4,14 +4,13 @@ export function pause(durationMs: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, durationMs));
 }
 
-/**
- * Resolves in a later event that is not a timer. On Cloudflare's network the clock never passes the earliest pending timer, and a
- * new timer counts from that clock (workerd, `IoContext::now`, 2026). So a timer that sets the next one stops the clock and all
- * later timers, unless it waits for this first. Unlike `storage.sync()`, a read does not wait for a commit.
- * `Blob.arrayBuffer` does not help, because it resolves within the same event (seen in workerd 1.20260205).
- */
-export function afterTimer(): Promise<unknown> {
-  return new Blob(["."]).stream().getReader().read();
+/** Whether a promise settles without another event. One of the runtime takes a few microtasks for that. */
+export async function settlesAtOnce(promise: Promise<unknown>, microtasks = 64): Promise<boolean> {
+  const state = { isSettled: false };
+  const settle = (): boolean => (state.isSettled = true);
+  promise.then(settle, settle);
+  for (let count = 0; count < microtasks && !state.isSettled; count += 1) await Promise.resolve();
+  return state.isSettled;
 }
 
 /** Waits for `work`, but no longer than this. Returns undefined then. It leaves no timer, for the reason of `withTimeout`. */

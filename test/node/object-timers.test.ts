@@ -11,7 +11,7 @@ let timers: ObjectTimers;
 beforeEach(() => {
   vi.useFakeTimers();
   events = [];
-  timers = new ObjectTimers();
+  timers = new ObjectTimers({} as never);
   timers["nextEvent"] = () => new Promise<void>((end) => events.push(end));
 });
 

@@ -61,6 +61,6 @@ export class Isolate implements Callee, Server {
 
 /** Work continues after its request, until its isolate ends or the rules of the network end it. */
 const ownContext = { waitUntil: () => {}, passThroughOnException: () => {} } as unknown as ExecutionContext;
-const platformContext = Object.create(ownContext, {
+export const platformContext = Object.create(ownContext, {
   [Symbol.toStringTag]: { value: "ExecutionContext" },
 }) as ExecutionContext;

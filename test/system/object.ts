@@ -231,6 +231,8 @@ export class StoredObject implements Callee {
         sync: () => Promise.resolve(),
         deleteAll: () => Promise.resolve(held(() => this.forget())),
       }),
+      // A tick comes after all microtasks, and before the next event of the timeline.
+      blockConcurrencyWhile: (work: () => unknown) => new Promise((end) => process.nextTick(end)).then(work),
       abort: (reason: string) => {
         // A replicated class restarts on purpose after a deletion, and any node after a refused turn.
         if (reason.includes("needs a new instance") || this.isOverQuota) {

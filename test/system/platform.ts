@@ -2,7 +2,7 @@
 
 import { createHash, pbkdf2Sync } from "node:crypto";
 import { jsonBody } from "../../src/api/respond.ts";
-import { callContext } from "../../src/support/call-context.ts";
+import { callContext } from "../../src/support/observed.ts";
 import { ObjectTimers } from "../../src/node/timers.ts";
 import { isolate, MemoryBudget } from "../../src/support/memory.ts";
 import type { Random } from "../sim/random.ts";
@@ -79,7 +79,6 @@ export function installPlatform(
   replace(globalThis, "WebSocketRequestResponsePair", Object);
   // Node.js has no such class. A `TransformStream` behaves the same here, because nothing waits for the output gate.
   replace(globalThis, "IdentityTransformStream", TransformStream);
-  replace(callContext, "mayBeObject", () => Promise.resolve(false));
   replace(callContext, "remember", () => {
     const present = (): unknown =>
       timeline.current.network?.invocation ?? timeline.request.getStore() ?? timeline.current;

@@ -71,7 +71,7 @@ describe("a deleted node", () => {
     }
   });
 
-  test("is either whole or deleted after a crash at any point", async () => {
+  test("is whole or has no data after a crash at any point, and its group stays deleted", async () => {
     for (const steps of [0, 1, 2, 3, 5, 8]) {
       const group = new TestGroup();
       const { id } = await group.leader();
@@ -87,8 +87,11 @@ describe("a deleted node", () => {
       await crash.catch(() => undefined);
       const { tables } = (await contents(group, id)) as { tables: readonly { readonly name: string }[] };
       const isWhole = tables.some(({ name }) => name === "kv_revisions");
-      expect(isWhole || (await isDeleted(group, id))).toBe(true);
-      await remove(group, id);
+      // Local workerd does not undo `deleteAll`, so the mark can be missing. The node then learns of the deletion from its peers.
+      expect(isWhole || tables.every(({ name }) => name === "raft_state")).toBe(true);
+      for (const peer of group.ids) if (peer !== id) await remove(group, peer);
+      faults.clear();
+      await allDeleted(group);
       expect(await contents(group, id)).toEqual(nothing);
     }
   });

@@ -2,35 +2,40 @@
 
 import { DurableObject, env as workerEnv, WorkerEntrypoint } from "cloudflare:workers";
 import { keepAliveOf } from "../../src/api/group-request.ts";
-import { callContext } from "../../src/support/call-context.ts";
+import { type ChunkWriter, GatedStreams } from "../../src/node/streams/gated-streams.ts";
+import { callContext, tellsCallersApart } from "../../src/support/observed.ts";
 import { type Replica, replicas } from "../../src/replicated/caller/replicas.ts";
 import type { Cart } from "./cart.ts";
 
+type Context = Pick<ExecutionContext, "waitUntil">;
+
 /** All callers of an isolate share the bundles of one binding. */
-export function cartOf(name: string): Replica<Cart> {
-  return replicas((workerEnv as unknown as GateEnv).CART).get(name);
+export function cartOf(name: string, ctx?: Context): Replica<Cart> {
+  return replicas((workerEnv as unknown as GateEnv).CART).get(name, ctx && { ctx });
 }
 
 let isRemembered = (): boolean => false;
 
 export class Gateless extends WorkerEntrypoint {
-  mayBeObject(): Promise<boolean> {
-    return callContext.mayBeObject();
+  /** Sends calls that travel in bundles. */
+  async addOften(cart: string, name: string): Promise<void> {
+    await Promise.all(Array.from({ length: 8 }, () => cartOf(cart, this.ctx).add(name, 0)));
   }
 
-  appVerdicts(): Promise<string[]> {
+  tellsCallersApart(): boolean | null {
+    return tellsCallersApart();
+  }
+
+  appVerdicts(): Record<string, string> {
     return verdictsOn(this.ctx);
   }
 }
 
 /** How the HTTP app sends the calls of a request with this context, and with a copy of it. */
-function verdictsOn(own: Pick<ExecutionContext, "waitUntil">): Promise<string[]> {
-  const verdicts = [own, { waitUntil: own.waitUntil.bind(own) }].map(async (executionCtx) => {
-    const keepAlive = keepAliveOf({ executionCtx } as never);
-    if (keepAlive?.mayBeObject === undefined) return keepAlive === undefined ? "alone" : "together";
-    return (await keepAlive.mayBeObject()) ? "tested, alone" : "tested, together";
-  });
-  return Promise.all(verdicts);
+function verdictsOn(own: Context): Record<string, string> {
+  const verdictOn = (executionCtx: Context): string =>
+    keepAliveOf({ executionCtx } as never)?.isWorker === true ? "together" : "alone";
+  return { own: verdictOn(own), copy: verdictOn({ waitUntil: own.waitUntil.bind(own) }) };
 }
 
 /** Records the names of received messages. */
@@ -81,11 +86,7 @@ export class Gate extends DurableObject<GateEnv> {
       name TEXT, parent INTEGER REFERENCES parents (id) DEFERRABLE INITIALLY DEFERRED)`);
   }
 
-  mayBeObject(): Promise<boolean> {
-    return callContext.mayBeObject();
-  }
-
-  appVerdicts(): Promise<string[]> {
+  appVerdicts(): Record<string, string> {
     return verdictsOn(this.ctx);
   }
 
@@ -119,9 +120,13 @@ export class Gate extends DurableObject<GateEnv> {
 
   /** Runs the steps without interruption except for `turns`. Responds after the last one, unless a step is a `chunk`. */
   override async fetch(request: Request): Promise<Response> {
+    if (request.headers.has("upgrade")) {
+      const { 0: client, 1: server } = new WebSocketPair();
+      this.ctx.acceptWebSocket(server);
+      return new Response(null, { status: 101, webSocket: client });
+    }
     const { sink, steps } = await request.json<{ readonly sink: string; readonly steps: readonly Step[] }>();
-    const { readable, writable } = new IdentityTransformStream();
-    const writer = writable.getWriter();
+    const { readable, writer } = new GatedStreams(this.ctx.storage).open();
     if (!steps.some(({ kind }) => kind === "chunk")) {
       await this.run(steps, sink, writer);
       return new Response("done");
@@ -133,14 +138,21 @@ export class Gate extends DurableObject<GateEnv> {
     return new Response(readable);
   }
 
-  private async run(steps: readonly Step[], sink: string, writer: WritableStreamDefaultWriter): Promise<void> {
+  /** Runs the steps of a message. Each `chunk` is a message in return. */
+  override async webSocketMessage(socket: WebSocket, steps: string): Promise<void> {
+    const write = async (chunk: Uint8Array): Promise<void> => socket.send(new TextDecoder().decode(chunk));
+    await this.run(JSON.parse(steps) as Step[], "", { write });
+    socket.close(1000);
+  }
+
+  private async run(steps: readonly Step[], sink: string, writer: Pick<ChunkWriter, "write">): Promise<void> {
     for (const step of steps) {
       if (step.kind === "turns") await this.turns(step.count);
       else this.take(step, sink, writer);
     }
   }
 
-  private take(step: Exclude<Step, { kind: "turns" }>, sink: string, writer: WritableStreamDefaultWriter): void {
+  private take(step: Exclude<Step, { kind: "turns" }>, sink: string, writer: Pick<ChunkWriter, "write">): void {
     switch (step.kind) {
       case "write":
         this.write(step.name, null);
@@ -155,7 +167,7 @@ export class Gate extends DurableObject<GateEnv> {
         writer.write(new TextEncoder().encode(step.name)).catch(() => {});
         break;
       case "add":
-        cartOf(step.cart)
+        cartOf(step.cart, this.ctx)
           .add(step.name, 0)
           .catch(() => {});
         break;

@@ -14,6 +14,7 @@ import { expect, test } from "vitest";
 import { cartOf, type GateEnv, type Gateless, type Step } from "./gate-objects.ts";
 
 const { GATE, SINK } = env as unknown as GateEnv;
+const worker = Reflect.get(exports, "Gateless") as Service<Gateless>;
 
 const write = (name: string): Step => ({ kind: "write", name });
 const spoil = (name: string): Step => ({ kind: "spoil", name });
@@ -116,15 +117,15 @@ test("a call of a replicated object stays behind its caller's gate, also while o
   const add = (name: string): Step => ({ kind: "add", cart: "gate", name });
   await cart.add("other", 0);
   const others = { goOn: true };
-  const busy = Array.from({ length: 8 }, async () => {
+  const busy = (async () => {
     // Calls that follow each other without a timer can keep those of the test from firing.
-    while (others.goOn) await cart.add("other", 0).then(() => scheduler.wait(1));
-  });
+    while (others.goOn) await worker.addOften("gate", "other").then(() => scheduler.wait(1));
+  })();
   for (let round = 0; round < 5; round += 1) {
     expect(await run([spoil("x"), add("lost")])).toMatchObject({ answers: ["reset"], written: [[]] });
   }
   others.goOn = false;
-  await Promise.all(busy);
+  await busy;
   await run([write("x"), add("kept"), turns(5)]);
   await expect.poll(async () => [...(await cart.items()).keys()], { timeout: 20_000 }).toEqual(["kept", "other"]);
 });
@@ -143,19 +144,20 @@ test("objects that wait for the search of another stay within their blockConcurr
   expect(await cartOf(cart).total()).toBe(6);
 });
 
-test("an object is recognized in its later events, and no other is taken for it", async () => {
-  const [one, other] = [GATE.getByName("remembered"), GATE.getByName("stranger")];
-  await one.remember();
-  expect([await one.isRemembered(), await other.isRemembered()]).toEqual([true, false]);
-});
-
-test("only a Worker is known not to be an object", async () => {
-  const worker = Reflect.get(exports, "Gateless") as Service<Gateless>;
-  expect([await worker.mayBeObject(), await GATE.getByName("known").mayBeObject()]).toEqual([false, true]);
-});
-
-test("the HTTP app knows an object whatever context it passes", async () => {
-  const worker = Reflect.get(exports, "Gateless") as Service<Gateless>;
-  expect(await worker.appVerdicts()).toEqual(["together", "tested, together"]);
-  expect(await GATE.getByName("app").appVerdicts()).toEqual(["alone", "tested, alone"]);
+test("a message of a WebSocket leaves only after a durable write", async () => {
+  const received = async (...steps: Step[]): Promise<string[]> => {
+    const headers = { upgrade: "websocket" };
+    const socket = (await GATE.getByName(crypto.randomUUID()).fetch("https://gate.test/", { headers })).webSocket!;
+    const messages: string[] = [];
+    socket.accept();
+    socket.addEventListener("message", ({ data }) => void messages.push(String(data)));
+    socket.send(JSON.stringify(steps));
+    await new Promise((resolve) => {
+      socket.addEventListener("close", resolve);
+      socket.addEventListener("error", resolve);
+    });
+    return messages;
+  };
+  expect(await received(write("x"), chunk("m"))).toEqual(["m"]);
+  expect(await received(chunk("m"), turns(5), spoil("x"), chunk("n"))).toEqual(["m"]);
 });

@@ -5,7 +5,6 @@
 import { abortAllDurableObjects, reset } from "cloudflare:test";
 import { afterEach, describe, expect, test } from "vitest";
 import type { NodeStatus } from "../../src/protocol/calls.ts";
-import { afterTimer } from "../../src/support/time.ts";
 import { faults } from "./faults.ts";
 import { type Ring, TimerGroup } from "./timer-node.ts";
 import { brisk, eventually } from "./test-group.ts";
@@ -137,12 +136,4 @@ test("a timer is neither lost nor repeated when leaders end at about its time", 
   const rings = await rang(group);
   expect(rings.flatMap((ring) => ring.timers)).toEqual(timers);
   for (const { timeMs, timers: due } of rings) for (const dueMs of due) expect(timeMs).toBeGreaterThanOrEqual(dueMs);
-});
-
-test("the wait between two steps ends in another event, as the clock of the network needs", async () => {
-  let hasEnded = false;
-  const waited = afterTimer().then(() => (hasEnded = true));
-  for (let microtasks = 0; microtasks < 1000; microtasks += 1) await Promise.resolve();
-  expect(hasEnded).toBe(false);
-  await waited;
 });

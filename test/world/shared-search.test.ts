@@ -2,7 +2,6 @@
 
 import { describe, expect, test } from "vitest";
 import { minRequests } from "../../src/node/turn/admission.ts";
-import { callContext } from "../../src/support/call-context.ts";
 import { begin, restMs } from "./scenes.ts";
 import { cartClass, User } from "./user.ts";
 import { inWorld, type World } from "./world.ts";
@@ -38,16 +37,14 @@ function withSeven<Result>(
   });
 }
 
+const withContext = (user: User): User => Object.assign(user, { passesContext: () => true });
+
 const crowds: Record<string, (user: User) => Promise<unknown[]>> = {
-  "twenty calls that begin together": (user) => user.addToEach(1, 20),
-  "as many calls as a leader always admits": (user) => user.addToEach(1, minRequests),
+  "twenty calls that begin together": (user) => withContext(user).addToEach(1, 20),
+  "as many calls as a leader always admits": (user) => withContext(user).addToEach(1, minRequests),
   "calls with an await between them": (user) => user.callOften("write"),
   "stale reads": (user) => user.callOften("stale read"),
-  "ten calls of a Durable Object, which travel alone,": (user) => {
-    // The world restores it.
-    callContext.mayBeObject = () => Promise.resolve(true);
-    return user.callOften("write", 10);
-  },
+  "ten calls of a Durable Object, which travel alone,": (user) => user.callOften("write", 10),
 };
 
 describe.each([1, 2, 5])("the leader and two others of seven voters hang, seed %i", (seed) => {

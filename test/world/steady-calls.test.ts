@@ -3,7 +3,6 @@
 import { expect, test, vi } from "vitest";
 import { ClassMachine } from "../../src/replicated/machine/class-machine.ts";
 import type { ReplicatedClass } from "../../src/replicated/machine/replicated-class.ts";
-import { callContext } from "../../src/support/call-context.ts";
 import { Invocation } from "../system/invocation.ts";
 import { begin } from "./scenes.ts";
 import { cartClass, User } from "./user.ts";
@@ -19,8 +18,6 @@ test(
       await begin(world);
       world.timeline.isTracing = false;
       const [user, object] = [new User(world, "as"), new Invocation()];
-      // The world restores it.
-      callContext.mayBeObject = () => Promise.resolve(true);
       for (let cart = 0; cart < 10; cart += 1) await user.callFrom(object, cart, "write");
       world.network.faults.set(world.regions.get(world.leader("cart0")!)!, "hanging");
       const open = new Set<number>();
@@ -61,7 +58,7 @@ test.each([true, false])(
       await begin(world);
       world.timeline.isTracing = false;
       const [user, busy] = [new User(world, "us"), new Invocation()];
-      callContext.mayBeObject = () => Promise.resolve(isObject && world.timeline.request.getStore() === busy);
+      user.passesContext = (caller) => !isObject || caller !== busy;
       await user.callFrom(busy, 0, "write");
       for (let call = 0; call < 6; call += 1) void busy.call(() => new Promise(() => {}));
       const others = [];

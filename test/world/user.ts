@@ -10,7 +10,7 @@ import { Replicated } from "../../src/replicated/replicated.ts";
 import { pause } from "../../src/support/time.ts";
 import { Client, type Sent } from "../system/client.ts";
 import { Invocation } from "../system/invocation.ts";
-import { Isolate } from "../system/isolate.ts";
+import { Isolate, platformContext } from "../system/isolate.ts";
 import { callers, type Place } from "./map.ts";
 import type { Chain } from "./traced-timeline.ts";
 import type { World } from "./world.ts";
@@ -48,6 +48,8 @@ export interface Watch extends Answer {
 type Headers = NonNullable<Sent["headers"]>;
 
 export class User {
+  /** Whether this caller of a replicated object proves to be a Worker. */
+  passesContext = (_caller: unknown): boolean => false;
   private readonly world: World;
   private readonly isolate: Isolate;
   readonly client: Client;
@@ -63,7 +65,9 @@ export class User {
     this.isolate.cf = callers[place];
     this.client = new Client(`${place}.client`, this.isolate, world.runtime, []);
     this.store = new StoreClient(new ClusterClient(), groupTarget(env, "default"));
-    this.carts = replicas(env.RAFT_NODE as unknown as DurableObjectNamespace<Cart>, env);
+    const carts = replicas(env.RAFT_NODE as unknown as DurableObjectNamespace<Cart>, env);
+    const proof = () => this.passesContext(world.timeline.request.getStore()) && { ctx: platformContext };
+    this.carts = { get: (cart, options) => carts.get(cart, { ...options, ...proof() }) };
   }
 
   ask(method: string, path: string, sent: Sent = {}): Promise<Answer> {
@@ -124,9 +128,9 @@ export class User {
   async callFrom(caller: Invocation, cart: number, kind: "write" | "stale read"): Promise<boolean> {
     const { timeline } = this.world;
     timeline.current = this.isolate.actor;
-    const stub = this.carts.get(`cart${cart}`, kind === "write" ? {} : { consistency: "stale" });
+    const stub = () => this.carts.get(`cart${cart}`, kind === "write" ? {} : { consistency: "stale" });
     const [{ status }] = await Promise.allSettled([
-      timeline.request.run(caller, () => (kind === "write" ? stub.add(1) : stub.size())),
+      timeline.request.run(caller, () => (kind === "write" ? stub().add(1) : stub().size())),
     ]);
     return status === "fulfilled";
   }

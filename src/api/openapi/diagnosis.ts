@@ -2,6 +2,7 @@
 
 import { described, objectOf, ok, type ResourceDescription, text, truth, whole } from "./schema.ts";
 
+const probed = { type: ["boolean", "null"] } as const;
 const errors = ["invalid_body", "unknown_node", "node_unreachable"] as const;
 
 export const diagnosisDescription: ResourceDescription = {
@@ -18,6 +19,10 @@ export const diagnosisDescription: ResourceDescription = {
       clock_margin_ms: described({ type: "number" }, "The error of a clock that leases allow for."),
       calls_at_once: described(whole, "How many of eight concurrent calls were open at the node together."),
       timer_fired: described(truth, "Whether a timer fired while the node was working in steps."),
+      runtime: described(
+        objectOf({ next_event: probed, worker_context: truth, callers_apart: probed }),
+        "Whether each undocumented behaviour of the runtime holds. Null: this request could not tell.",
+      ),
     }),
   },
   operations: {

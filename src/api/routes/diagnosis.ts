@@ -5,6 +5,7 @@ import { permitWhole } from "../../cluster/access/guard.ts";
 import { largeCallBytes, NodeDiagnosis } from "../../cluster/diagnosis.ts";
 import { ApiError } from "../../cluster/errors.ts";
 import { readNewestStatus } from "../../cluster/routing/node-status.ts";
+import { tellsCallersApart } from "../../support/observed.ts";
 import { refuseFields } from "../body/body.ts";
 import { bodyCopies, memoryOf } from "../body/request-memory.ts";
 import type { GroupRequest } from "../group-request.ts";
@@ -30,6 +31,11 @@ async function probe(call: GroupRequest): Promise<Response> {
     clock_margin_ms: measures.clockMarginMs,
     calls_at_once: measures.callsAtOnce,
     timer_fired: measures.hasTimerFired,
+    runtime: {
+      next_event: measures.blockEndsLater,
+      worker_context: call.target.keepAlive?.isWorker === true,
+      callers_apart: tellsCallersApart(),
+    },
   };
   return jsonResponse(200, body, undefined);
 }

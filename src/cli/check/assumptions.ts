@@ -32,6 +32,26 @@ export function assessTimers({ probes }: NodeSurvey): Outcome {
   return failed(`Work in steps stops the timers of ${stopped.join(", ")}.`, platformChanged);
 }
 
+/** The cost of a change in each behaviour of `src/support/observed.ts`. */
+const runtimeChanges = {
+  next_event: "Long work and asynchronous methods now wait for a commit at each step.",
+  worker_context: "The API gets no ExecutionContext, so each call to a node travels alone.",
+  callers_apart: "The requests of an isolate now take turns in their search for a lost leader.",
+};
+
+export function assessRuntime({ probes }: NodeSurvey): Outcome {
+  const found = (holds: boolean): string[] =>
+    Object.entries(runtimeChanges).flatMap(([name, cost]) =>
+      probes.some(({ runtime }) => runtime?.[name] === holds) ? [cost] : [],
+    );
+  const [changed, held] = [found(false), found(true)];
+  if (changed.length > 0) return warned(`${changed.join(" ")} That costs speed, but no write.`, platformChanged);
+  if (held.length === 0) return notProbed;
+  return passed(
+    `${held.length} of ${Object.keys(runtimeChanges).length} undocumented behaviours could be probed, and hold.`,
+  );
+}
+
 export function assessCalls({ probes }: NodeSurvey): Outcome {
   if (probes.length === 0) return notProbed;
   const calls = Math.max(...probes.map((one) => one.calls_at_once));

@@ -17,6 +17,8 @@ export interface NodeProbe {
   readonly clock_margin_ms: number;
   readonly calls_at_once: number;
   readonly timer_fired: boolean;
+  /** Missing: the deployment runs 0.3.0. */
+  readonly runtime?: Readonly<Record<string, boolean | null>>;
 }
 
 /** `GET /cluster` has more fields than the client's type. */

@@ -118,6 +118,7 @@ class CheckRun {
       await this.step("data_centers", () => assessDataCenters(this.survey, scratch.isLocal));
       await this.step("clocks", () => assumptions.assessClocks(this.survey, scratch.isLocal));
       await this.step("timers", () => assumptions.assessTimers(this.survey));
+      await this.step("runtime", () => assumptions.assessRuntime(this.survey));
       await this.step("calls", () => assumptions.assessCalls(this.survey));
     }
     await this.step("alarms", () => assumptions.checkAlarms(scratch));

@@ -22,6 +22,7 @@ export const verdictTitles = {
   latency: "Writes and reads",
   clocks: "Clocks",
   timers: "Timers in a busy node",
+  runtime: "Runtime behaviour",
   calls: "Calls at once",
   alarms: "Heartbeats from alarms",
   disconnects: "Clients that leave",

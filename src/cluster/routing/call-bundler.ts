@@ -76,8 +76,9 @@ interface Lane {
  * The platform cancels the work of a request when its client disconnects. So the caller that sends the others' calls is kept
  * alive, and each caller has its own timer. If a bundle is lost, each caller gets `unreachable`, as for a lost call.
  *
- * The calls of a Durable Object go alone. In a bundle they would pass its output gate, and their answers its input gate. A node has
- * a bundler to itself, and only a few calls. So it sends one request of a lane at a time.
+ * Calls go alone unless their caller has proved to be a Worker. In a bundle those of a Durable Object would pass its output gate, and
+ * their answers its input gate. A node has a bundler to itself, and only a few calls.
+ * So it sends one request of a lane at a time.
  */
 export class CallBundler {
   private readonly lanes = new BoundedMap<string, Lane>(maxLanes);
@@ -85,12 +86,8 @@ export class CallBundler {
   private readonly unsupported = new Map<string, number>();
   private readonly readers = new ShortBodyReaders();
 
-  async call(
-    member: MemberSpecification,
-    call: NodeCall,
-    mayShare = call.keepAlive?.mayBeObject === undefined || call.hasFewCalls === true,
-  ): Promise<CallResult> {
-    if (call.keepAlive === undefined || !isBundled(call) || Date.now() < (this.unsupported.get(member.id) ?? 0)) {
+  async call(member: MemberSpecification, call: NodeCall): Promise<CallResult> {
+    if (!isBundled(call) || Date.now() < (this.unsupported.get(member.id) ?? 0)) {
       return callNode(member, call, this.readers);
     }
     const lane = this.lanes.ensure(`${call.path} ${member.id}`, () => ({ latest: null, waiting: [], sender: null }));
@@ -101,17 +98,13 @@ export class CallBundler {
     if (!isBusy && lane.waiting.length === 0 && call.hasFewCalls !== true) {
       return await this.occupy(lane, () => callNode(member, call, this.readers));
     }
-    if (!mayShare) {
-      const isAlone = (await call.keepAlive.mayBeObject?.()) === true;
-      return await (isAlone ? callNode(member, call, this.readers) : this.call(member, call, true));
-    }
     const deadline = new Deadline(call.timeoutMs);
     const { answer, settle } = awaitAnswer(call);
     const waiting: WaitingCall = { call, deadline, settle, wasArriving: false };
     lane.waiting.push(waiting);
     // If the sender has not sent by now, the platform has ended its request.
     const hasSender = lane.sender !== null && nowMs - lane.sender.sinceMs < busyMs;
-    if (!hasSender) call.keepAlive(this.sendWaiting(lane, member, call));
+    if (!hasSender) call.keepAlive?.(this.sendWaiting(lane, member, call));
     const result = await answer;
     if (!isBadRequest(result)) return waiting.wasArriving ? whileArriving(result) : result;
     return await callNode(member, { ...call, timeoutMs: deadline.remainingMs }, this.readers);
@@ -175,12 +168,11 @@ function awaitAnswer({ timeoutMs }: NodeCall): Pick<WaitingCall, "settle"> & { a
 }
 
 /** Whether this call to a leader would travel with those that begin at the same time. */
-export async function wouldBundle(
+export function wouldBundle(
   { path, body }: Pick<NodeCall, "path" | "body">,
   keepAlive: NodeCall["keepAlive"],
-): Promise<boolean> {
-  const isEligible = keepAlive !== undefined && isBundled({ path, body, consistency: "linearizable", timeoutMs: 0 });
-  return isEligible && (await keepAlive.mayBeObject?.()) !== true;
+): boolean {
+  return isBundled({ path, body, keepAlive, consistency: "linearizable", timeoutMs: 0 });
 }
 
 function isBundled({
@@ -190,8 +182,10 @@ function isBundled({
   timeoutMs,
   sinceIndex,
   hasFewCalls,
+  keepAlive,
 }: Omit<NodeCall, "env" | "group">): boolean {
-  if (sinceIndex !== undefined) return false;
+  if (sinceIndex !== undefined || keepAlive === undefined) return false;
+  if (keepAlive.isWorker !== true && hasFewCalls !== true) return false;
   const isKnown = path === internalPath.propose || (path === internalPath.query && consistency === "linearizable");
   const maxBytes = hasFewCalls === true ? maxBatchBytes : maxBundledBytes;
   return isKnown && body !== null && body.length <= maxBytes && timeoutMs <= maxBundledMs;

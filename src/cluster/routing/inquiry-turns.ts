@@ -1,7 +1,7 @@
 /** Limits the questions about leaders that one request or object asks at a time, over all groups. */
 
 import { BoundedMap } from "../../support/bounded-map.ts";
-import { callContext } from "../../support/call-context.ts";
+import { callContext } from "../../support/observed.ts";
 import type { Target } from "../target.ts";
 import { ageOf, mayShareCalls } from "./first-calls.ts";
 import { firstDiscoveryMs, maxDiscoveryMs, maxReports, promptMs } from "./group-view.ts";

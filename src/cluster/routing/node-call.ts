@@ -21,8 +21,8 @@ import type { AnswerHolder, Share } from "../../support/memory.ts";
 /** Keeps work alive that the platform would end with the request which has begun it. */
 export interface KeepAlive {
   (work: Promise<unknown>): void;
-  /** Whether the caller may run in a Durable Object. Missing: it runs in a Worker. */
-  readonly mayBeObject?: () => Promise<boolean>;
+  /** Whether the caller has proved to be a Worker. Only then may another request send its calls, since it has no gates to pass. */
+  readonly isWorker?: boolean;
   /** Whether the caller has the six calls of its request to itself, as a request to the HTTP API has. */
   readonly isSoleCaller?: boolean;
 }

@@ -61,7 +61,7 @@ export class SearchPauses {
 
   async awaitLeader(leader: MemberSpecification, call: Pick<NodeCall, "path" | "body">): Promise<void> {
     const isTogether = (this.heldForMs(leader, 2) ?? 0) <= togetherMs;
-    this.joinsBundle = isTogether && (await wouldBundle(call, this.target.keepAlive));
+    this.joinsBundle = isTogether && wouldBundle(call, this.target.keepAlive);
     if (!this.joinsBundle) await this.awaitNode(leader, 2);
   }
 

@@ -13,6 +13,7 @@ import {
 import type { ResponseParts } from "../../protocol/short-body.ts";
 import { isolate } from "../../support/memory.ts";
 import type { NodeName } from "../storage/storage.ts";
+import type { ChunkWriter } from "../streams/gated-streams.ts";
 import type { FrameRefusal } from "../transport/frame.ts";
 
 /** The state of the responding node, which every response carries. */
@@ -75,13 +76,13 @@ export function headersOf({ node, term, index, leader, generation }: AnsweredBy)
 
 /** Streams the outcomes of the calls of a bundle. */
 export class AnswerStream {
-  private readonly writer: WritableStreamDefaultWriter<Uint8Array>;
+  private readonly writer: ChunkWriter;
   private readonly node: Responder;
   private open: number;
   private parts: Uint8Array[] = [];
   private isSending = false;
 
-  constructor(writer: WritableStreamDefaultWriter<Uint8Array>, calls: number, node: Responder) {
+  constructor(writer: ChunkWriter, calls: number, node: Responder) {
     this.writer = writer;
     this.node = node;
     this.open = calls;
@@ -118,8 +119,8 @@ export class AnswerStream {
 const maxUnsentMs = 60_000;
 
 /**
- * Returns the body of a result with its headers. A large one is a stream, which shows when the caller has taken it. Like a whole
- * body, it waits for the output gate.
+ * Returns the body of a result with its headers. A large one is a stream, which shows when the caller has taken it. Its only
+ * chunk is older than the response, which waits for the output gate.
  */
 export function resultParts(bytes: Uint8Array, object: string): ResponseParts {
   if (bytes.length < largeAnswerBytes) return { body: bytes as Uint8Array<ArrayBuffer>, headers: {} };
@@ -131,7 +132,7 @@ export function resultParts(bytes: Uint8Array, object: string): ResponseParts {
 }
 
 /** Large answers count in the isolate's memory until their caller has taken them, or has left. */
-function writeCounted(writer: WritableStreamDefaultWriter<Uint8Array>, bytes: Uint8Array, object: string): void {
+function writeCounted(writer: ChunkWriter, bytes: Uint8Array, object: string): void {
   const share = bytes.length < largeAnswerBytes ? null : isolate.memory().share("answers", object);
   share?.hold(bytes.length, maxUnsentMs);
   const release = (): void => share?.release();

@@ -21,6 +21,7 @@ import type { Freshness } from "./client-requests.ts";
 import type { Node } from "../node.ts";
 import { notLeader, refusal } from "../refusals.ts";
 import type { CommandSockets } from "../streams/command-sockets.ts";
+import type { GatedStreams } from "../streams/gated-streams.ts";
 import type { Subscribers } from "../streams/subscribers.ts";
 
 export interface ClientCall {
@@ -93,7 +94,7 @@ async function serve({ request, path, body, subscribers, commands }: ClientCall,
       return respond(earlier ?? (await propose(body, node, timeoutMs, attempt)), node, headers);
     }
     case internalPath.bundle:
-      return answerBundle(body, node, (one) => answerBundled(one, node, from));
+      return answerBundle(body, node, subscribers.gated, (one) => answerBundled(one, node, from));
     case internalPath.proposeAll:
       return await takeBatch(body, node, timeoutMs, headers, attempt?.write);
     case internalPath.subscribe:
@@ -249,12 +250,13 @@ const batchTooLarge = refusal(
 export function answerBundle(
   body: Uint8Array,
   node: Node,
+  streams: GatedStreams,
   answerCall: (call: BundledCall) => Promise<CallOutcome>,
 ): Response {
   const calls = unlessMalformed(() => decodeBundle(body)) ?? [];
   if (calls.length === 0) return badRequest("The body is not a valid bundle of calls.", node.answeredBy());
-  const { readable, writable } = new IdentityTransformStream();
-  const answers = new AnswerStream(writable.getWriter(), calls.length, node);
+  const { readable, writer } = streams.open();
+  const answers = new AnswerStream(writer, calls.length, node);
   for (const [callIndex, call] of calls.entries()) {
     answerCall(call).then(
       (outcome) => answers.add(callIndex, outcome),

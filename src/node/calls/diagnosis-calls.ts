@@ -2,6 +2,7 @@
 
 import type { DiagnosisAnswer } from "../../protocol/diagnosis.ts";
 import { fieldsIn } from "../../protocol/json.ts";
+import { blockEndsLater } from "../../support/observed.ts";
 import type { Node } from "../node.ts";
 import type { NodeLifecycle } from "../node-lifecycle.ts";
 import type { Timers } from "../timers.ts";
@@ -39,7 +40,10 @@ export class DiagnosisCalls {
       case "hold":
         return respond({ openCalls: await this.hold(node.environment.timers) });
       case "timers":
-        return respond({ hasTimerFired: await firesDuringChain(node.environment.timers) });
+        return respond({
+          hasTimerFired: await firesDuringChain(node.environment.timers),
+          blockEndsLater: await blockEndsLater(this.ctx, maxChainSteps),
+        });
       case "restart":
         if (named === incarnation) this.restart();
         return respond();

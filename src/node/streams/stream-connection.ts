@@ -2,6 +2,7 @@
 
 import { encodeLengthPrefixed, endOfParts } from "../../bytes/parts.ts";
 import { concatenate } from "../../bytes/records.ts";
+import type { ChunkWriter } from "./gated-streams.ts";
 import type { Pacer } from "./pacer.ts";
 import type { SocketHost } from "./socket-connection.ts";
 import type { Connection } from "./subscriptions.ts";
@@ -26,7 +27,7 @@ export class StreamConnection implements Connection {
   private isGone = false;
   /** Whether the last message was large. Such streams leave the last of the memory to others, such as waiters of locks. */
   private wasLarge = false;
-  private readonly writer: WritableStreamDefaultWriter<Uint8Array>;
+  private readonly writer: ChunkWriter;
   /** What waits for the reader to take the last chunk. */
   private waiting: Uint8Array[] = [];
   private isWriting = false;
@@ -35,7 +36,7 @@ export class StreamConnection implements Connection {
   private silentSinceMs: number;
   private silent = true;
 
-  constructor(writer: WritableStreamDefaultWriter<Uint8Array>, nowMs: number, host: StreamHost) {
+  constructor(writer: ChunkWriter, nowMs: number, host: StreamHost) {
     this.writer = writer;
     this.host = host;
     this.pacer = host.drain.pacer;

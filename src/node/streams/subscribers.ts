@@ -18,6 +18,7 @@ import {
   SocketConnection,
 } from "./socket-connection.ts";
 import { SocketDrain } from "./socket-drain.ts";
+import { GatedStreams } from "./gated-streams.ts";
 import { OpeningSocket } from "./opening-socket.ts";
 import { Pacer, type PacerClock } from "./pacer.ts";
 import { StreamConnection } from "./stream-connection.ts";
@@ -49,6 +50,8 @@ const noSocketMemory = refusal("overloaded", "Other WebSockets are using the mem
 
 export class Subscribers {
   readonly memory: SubscriberMemory;
+  /** Opens all streamed responses of this object. */
+  readonly gated: GatedStreams;
   private readonly ctx: DurableObjectState;
   private readonly running: () => Node | null;
   private readonly sockets = new Map<
@@ -66,6 +69,7 @@ export class Subscribers {
   /** @param running returns the node of this object, if there is one */
   constructor(ctx: DurableObjectState, timers: Timers, running: () => Node | null) {
     this.ctx = ctx;
+    this.gated = new GatedStreams(ctx.storage);
     this.running = running;
     this.memory = new SubscriberMemory(ctx.id.name ?? String(ctx.id));
     const clock: PacerClock = {
@@ -159,9 +163,7 @@ export class Subscribers {
   };
 
   private openStream(request: Uint8Array, node: Node, { signal, headers }: Request): Response {
-    // The writes of this kind of stream wait for the output gate. Those of a `ReadableStream` created here do not
-    // (workerd 1.20261023).
-    const { readable, writable } = new IdentityTransformStream();
+    const { readable, writer } = this.gated.open();
     let leave = (): void => undefined;
     const gone = (): void => {
       this.streams.delete(connection);
@@ -169,7 +171,7 @@ export class Subscribers {
       connection.release();
       leave();
     };
-    const connection = new StreamConnection(writable.getWriter(), node.nowMs(), {
+    const connection = new StreamConnection(writer, node.nowMs(), {
       onGone: gone,
       drain: this.drain,
       unread: this.unread,

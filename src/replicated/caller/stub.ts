@@ -7,7 +7,7 @@ import type { Env } from "../../env.ts";
 import { isolate, type Share, smallBytes } from "../../support/memory.ts";
 import { adminOf, type ObjectAdmin } from "./admin.ts";
 import { type CallResult, callIdBytes, encodeArguments } from "../codec/call-codec.ts";
-import { fromAnyContext } from "../../support/call-context.ts";
+import { isWorkerContext } from "../../support/observed.ts";
 import { type ConnectOptions, connectTo } from "../sockets/connect.ts";
 import { afterCall } from "../sandbox/deferred-calls.ts";
 import { groupEnvironment } from "../deployment.ts";
@@ -33,6 +33,11 @@ export interface ReplicaOptions {
   readonly timeoutMs?: number;
   /** `stale`: reads come from any node, and may be behind. Default `linearizable`. */
   readonly consistency?: "linearizable" | "stale";
+  /**
+   * The context of the Worker's present request. With it, concurrent calls of an isolate to one object share requests, so a busy
+   * object serves more of them. The context of a Durable Object has no effect.
+   */
+  readonly ctx?: Pick<ExecutionContext, "waitUntil">;
 }
 
 /** What all stubs of one namespace share. */
@@ -60,7 +65,7 @@ const keptLongerMs = 5 * 60_000;
 const bindings = new WeakMap<object, Binding>();
 
 /** Calls of several requests travel together, so none may end before its answer. */
-const keepAlive = Object.assign((work: Promise<unknown>): void => waitUntil(work), fromAnyContext);
+const keepWorkerAlive = Object.assign((work: Promise<unknown>): void => waitUntil(work), { isWorker: true });
 
 /** A plain stub has an `id` and a `name`. Ported code would store the source of a function in their place. */
 const noText = {
@@ -74,11 +79,12 @@ export function stubOf(
   namespace: DurableObjectNamespace,
   env: object,
   group: string | Promise<string>,
-  { timeoutMs: givenMs, consistency = "linearizable" }: ReplicaOptions = {},
+  { timeoutMs: givenMs, consistency = "linearizable", ctx }: ReplicaOptions = {},
   { hasFewCalls = false } = {},
 ): ReplicaConnections {
   const timeoutMs = givenMs ?? (hasFewCalls ? nodeTimeoutMs : defaultTimeoutMs);
   const { environment, writes: known } = bindingOf(namespace, env);
+  const keepAlive = isWorkerContext(ctx) ? keepWorkerAlive : (work: Promise<unknown>): void => waitUntil(work);
   const targetOf = (name: string): Target => ({ ...groupTarget(environment, name, timeoutMs, keepAlive), hasFewCalls });
   const found = typeof group === "string" ? targetOf(group) : group.then(targetOf);
   const using = <Result>(

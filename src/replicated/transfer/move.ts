@@ -2,6 +2,7 @@
 
 import { env as workerEnvironment } from "cloudflare:workers";
 import { groupTarget, type Target } from "../../cluster/target.ts";
+import { nextEvent } from "../../support/observed.ts";
 import { groupEnvironment } from "../deployment.ts";
 import { groupOf } from "../caller/object-names.ts";
 import { changeMarkOf, hasMoved, isGuarded, markAsMoved, movedKey, movedTo } from "./moved-object.ts";
@@ -63,7 +64,7 @@ async function copyTables(ctx: DurableObjectState, target: Target, name: string)
     attempt.step += 1;
   };
   // Programs of earlier releases have no guard, and may leave values behind on purpose. The guard also hides the marks of a move.
-  const copy = new TableCopy(sql, attempt.copy, send, isGuarded(ctx) ? kv : undefined);
+  const copy = new TableCopy(sql, attempt.copy, send, isGuarded(ctx) ? kv : undefined, () => nextEvent(ctx));
   const check = (): Promise<void> =>
     sendCheck(target, { ...attempt, tables: copy.tables().map((table) => table.name) });
   await check();

@@ -1,6 +1,6 @@
 /** Copies the tables of a plain object while it serves, range by range, and then again what has changed. */
 
-import { afterTimer, pause } from "../../support/time.ts";
+import { pause } from "../../support/time.ts";
 import { isVirtual, machineTables, optionOf, parentsFirst } from "../../sql/definitions.ts";
 import { isOwnName, isPlatformName } from "../../sql/own-names.ts";
 import { readSchema, readShape, type TableShape } from "../../sql/table-shape.ts";
@@ -30,14 +30,23 @@ export class TableCopy {
   private readonly copy: number;
   private readonly send: (page: TablePage) => Promise<void>;
   private readonly kv: SyncKvStorage | undefined;
+  private readonly nextEvent: (() => Promise<void>) | undefined;
   private ranges: readonly Range[];
 
   /**
    * @param copy a number that is larger than that of all earlier copies
    * @param send returns when the page has taken effect
    * @param kv its values are copied, too
+   * @param nextEvent lets the clock of the object run between two breaks
    */
-  constructor(sql: Sql, copy: number, send: (page: TablePage) => Promise<void>, kv?: SyncKvStorage) {
+  constructor(
+    sql: Sql,
+    copy: number,
+    send: (page: TablePage) => Promise<void>,
+    kv?: SyncKvStorage,
+    nextEvent?: () => Promise<void>,
+  ) {
+    this.nextEvent = nextEvent;
     this.kv = kv;
     this.sql = sql;
     this.copy = copy;
@@ -102,7 +111,7 @@ export class TableCopy {
         readBytes += page.exact.length;
         if (readBytes < breakAfterBytes) continue;
         readBytes = 0;
-        await pause(0).then(afterTimer);
+        await pause(0).then(this.nextEvent);
       }
     }
     this.ranges = ranges;

@@ -69,7 +69,7 @@ beforeEach(() => {
 
 /** The result of a write, or the code of its error with a mark for an unknown outcome. */
 async function write(command: string, { timeoutMs = 10_000, repeatable = false } = {}): Promise<string> {
-  const target = { ...nodes.target(timeoutMs), keepAlive: () => {} };
+  const target = { ...nodes.target(timeoutMs), keepAlive: Object.assign(() => {}, { isWorker: true }) };
   try {
     const { body, position } = await client.propose(target, bytes(command), repeatable);
     return `${text(body)} ${position.index}`;
@@ -80,7 +80,7 @@ async function write(command: string, { timeoutMs = 10_000, repeatable = false }
 }
 
 async function read(query: string): Promise<string> {
-  const target = { ...nodes.target(), keepAlive: () => {} };
+  const target = { ...nodes.target(), keepAlive: Object.assign(() => {}, { isWorker: true }) };
   return text((await client.query(target, bytes(query))).body);
 }
 
@@ -108,7 +108,7 @@ describe("calls to the same leader", () => {
       },
     });
     answer = (call) => (call.path === internalPath.bundle ? group.respond(call.node, open) : first(call));
-    const target = { ...nodes.target(), keepAlive: () => {} };
+    const target = { ...nodes.target(), keepAlive: Object.assign(() => {}, { isWorker: true }) };
     const weakly = () => client.propose(target, bytes("b"), false).then(({ body }) => new WeakRef(body));
     const [, answered, unanswered] = [write("a"), weakly(), write("c"), write("d")];
     const { value } = await elapse(answered);

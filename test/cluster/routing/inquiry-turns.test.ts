@@ -2,7 +2,7 @@
 
 import { expect, test, vi } from "vitest";
 import { CallerTurns, InquiryTurns } from "../../../src/cluster/routing/inquiry-turns.ts";
-import { callContext } from "../../../src/support/call-context.ts";
+import { callContext } from "../../../src/support/observed.ts";
 import { FakeNamespace } from "../fake-namespace.ts";
 import { useVirtualTime } from "../virtual-time.ts";
 

@@ -4,6 +4,7 @@ import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { PartsReader } from "../../../src/bytes/parts.ts";
 import { answerBundle } from "../../../src/node/calls/client-calls.ts";
 import type { Node } from "../../../src/node/node.ts";
+import { GatedStreams } from "../../../src/node/streams/gated-streams.ts";
 import { type BundledAnswer, decodeBundledAnswer, encodeBundle } from "../../../src/protocol/bundle.ts";
 import type { CallOutcome } from "../../../src/protocol/calls.ts";
 
@@ -24,7 +25,9 @@ async function answers(
     const body = new TextEncoder().encode(text);
     return { kind: "propose", body, timeoutMs: 1, attempt: null, minIndex: 0, rate: "" } as const;
   });
-  const response = answerBundle(encodeBundle(calls), node, ({ body }) => answerCall(new TextDecoder().decode(body)));
+  const response = answerBundle(encodeBundle(calls), node, new GatedStreams({ sync: async () => {} }), ({ body }) =>
+    answerCall(new TextDecoder().decode(body)),
+  );
   const reader = new PartsReader(1000);
   const arrived = reader.take(new Uint8Array(await response.arrayBuffer())).map(decodeBundledAnswer);
   return { arrived, isWhole: reader.ended };

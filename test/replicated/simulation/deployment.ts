@@ -9,6 +9,7 @@ import { exchange, type Runtime } from "../../system/exchange.ts";
 import type { VirtualResponse } from "../../system/http.ts";
 import { Network } from "../../system/network.ts";
 import { StoredObject } from "../../system/object.ts";
+import { platformContext } from "../../system/isolate.ts";
 import { installPlatform } from "../../system/platform.ts";
 import { Actor, Timeline } from "../../system/timeline.ts";
 import type { TraceHash } from "../../system/trace-hash.ts";
@@ -86,7 +87,10 @@ export class Deployment {
     this.undo.push(() => Object.assign(globalThis, { fetch }));
     this.isolates = ["worker1", "worker2"].map((name) => {
       const env = this.envOf(name);
-      const objects = replicas(env["GENERATED"] as never, env) as unknown as Replicas<Generated>;
+      const all = replicas(env["GENERATED"] as never, env) as unknown as Replicas<Generated>;
+      // The calls of one isolate travel in bundles, and those of the other alone.
+      const proof = name === "worker1" && { ctx: platformContext };
+      const objects: Replicas<Generated> = { get: (object, options) => all.get(object, { ...options, ...proof }) };
       return { actor: new Actor(name), env: { ...env, RAFT_NODE: env["GENERATED"] }, objects };
     });
     // Earlier runs have used the same memory.

@@ -1,0 +1,43 @@
+/** Opens streamed responses whose chunks leave only when the writes before them are durable. */
+
+export interface ChunkWriter extends Pick<WritableStreamDefaultWriter<Uint8Array>, "close" | "closed"> {
+  /** Resolves when the reader has taken the chunk. */
+  write(chunk: Uint8Array): Promise<void>;
+}
+
+/**
+ * The output gate holds the start of a response. The platform does not promise that for its later chunks, and some of its streams
+ * pass the gate. A leader counts its own entry before the commit, so such a chunk could acknowledge a write that is then lost.
+ */
+export class GatedStreams {
+  private readonly storage: Pick<DurableObjectStorage, "sync">;
+  /** The `sync` that has yet to begin. One serves all chunks of a turn. */
+  private nextSync: Promise<void> | null = null;
+
+  constructor(storage: Pick<DurableObjectStorage, "sync">) {
+    this.storage = storage;
+  }
+
+  open(): { readonly readable: ReadableStream; readonly writer: ChunkWriter } {
+    const { readable, writable } = new IdentityTransformStream();
+    const writer = writable.getWriter();
+    // Each chunk also waits for the `sync` of those before it, which keeps their order.
+    let confirmed = Promise.resolve();
+    const fail = (error: unknown): never => {
+      writer.abort(error).catch(() => undefined);
+      throw error;
+    };
+    const write = (chunk: Uint8Array): Promise<void> => {
+      confirmed = Promise.all([confirmed, this.sync()]).then(() => undefined, fail);
+      return confirmed.then(() => writer.write(chunk));
+    };
+    return { readable, writer: { write, close: () => confirmed.then(() => writer.close()), closed: writer.closed } };
+  }
+
+  private sync(): Promise<void> {
+    return (this.nextSync ??= Promise.resolve().then(() => {
+      this.nextSync = null;
+      return this.storage.sync();
+    }));
+  }
+}

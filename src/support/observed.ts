@@ -1,0 +1,77 @@
+/**
+ * The behaviour of the runtime that this library uses although the platform does not document it.
+ *
+ * Cloudflare updates the runtime under running Workers. So each use here may only buy speed, and says what a change would cost.
+ * `test/workerd/observed.test.ts` tests each, and `raftctl check` probes them in a deployment.
+ */
+
+import { settlesAtOnce } from "./time.ts";
+
+export type ObjectEvents = Pick<DurableObjectState, "blockConcurrencyWhile"> & {
+  readonly storage: Pick<DurableObjectStorage, "sync">;
+};
+
+/** The methods of replicated classes run with other timers. */
+const platformTimeout = setTimeout;
+
+/**
+ * Resolves in a later event of this object, and so after all microtasks, however many they become.
+ *
+ * Only a timer is specified to do that, but it is the last choice. On Cloudflare's network the clock never passes the earliest
+ * pending timer, and a new timer counts from that clock (workerd, `IoContext::now`). So a chain of timers stops the clock.
+ * Each call checks that the faster waits have not ended within the event. If the first one does, each call waits for a commit.
+ */
+export async function nextEvent(ctx: ObjectEvents): Promise<void> {
+  if (await blockEndsLater(ctx)) return;
+  if (await endsLater(ctx.storage.sync())) return;
+  await new Promise((resolve) => platformTimeout(resolve, 0));
+}
+
+/** Waits for an empty `blockConcurrencyWhile`. Returns whether that has taken another event, as it does in workerd (2026-12). */
+export function blockEndsLater(ctx: ObjectEvents, microtasks?: number): Promise<boolean> {
+  return endsLater(
+    ctx.blockConcurrencyWhile(() => Promise.resolve()),
+    microtasks,
+  );
+}
+
+async function endsLater(wait: Promise<unknown>, microtasks?: number): Promise<boolean> {
+  const isLater = !(await settlesAtOnce(wait, microtasks));
+  await wait;
+  return isLater;
+}
+
+/**
+ * Whether this is the context that the platform gives to a Worker, and never to a Durable Object. If the runtime renames the class,
+ * no caller counts as a Worker, and all calls travel alone.
+ */
+export function isWorkerContext(context: unknown): boolean {
+  return Object.prototype.toString.call(context) === "[object ExecutionContext]";
+}
+
+/** An object, so that a simulator can replace its function. */
+export const callContext = {
+  /**
+   * Returns a test whether later code runs in the same request or object as the present code. The state of a WebSocket throws in
+   * any other (workerd, 2026-12). If that changes, all callers of an isolate take turns in their search for a lost leader.
+   */
+  remember(): () => boolean {
+    const socket = "WebSocketPair" in globalThis ? new WebSocketPair()[0] : undefined;
+    return () => {
+      try {
+        return socket === undefined || Number.isInteger(socket.readyState);
+      } catch {
+        return false;
+      }
+    };
+  },
+};
+
+let isLastProber: (() => boolean) | undefined;
+
+/** Whether `callContext` tells this request from the last one that has asked. Null for the first request of an isolate. */
+export function tellsCallersApart(): boolean | null {
+  const isOther = isLastProber;
+  isLastProber = callContext.remember();
+  return isLastProber() && (isOther === undefined ? null : !isOther());
+}
