@@ -332,10 +332,11 @@ export class ClassMachine implements StateMachine {
     return this.refusal === null && !this.fatalTimers.pausesEffects && !this.methods.space.isInReserve;
   }
 
-  /** Others do not restart, because one that answers stale reads would do so at each write. */
+  /** Others restart only when they lead, because one that answers stale reads would do so at each write. */
   private outdateInstance(): void {
     const { instance } = this.object;
     if (instance?.hasLed === true) instance.isOutdated = true;
+    if (instance?.hasMigrated === true) instance.hasMissedWrites = true;
   }
 
   /** Nodes of an earlier release keep their statistics, so all others do while there are any. */

@@ -223,7 +223,8 @@ export class CommandPreparer {
   }
 
   private *prepareAll(commands: readonly Uint8Array[], next: NextEntry): Steps<readonly Prepared[]> {
-    if (this.host.object.instance?.isOutdated === true) throw new NeedsNewInstance("Another node has written");
+    const { isOutdated = false, hasMissedWrites = false } = this.host.object.instance ?? {};
+    if (isOutdated || hasMissedWrites) throw new NeedsNewInstance("Another node has written");
     const prepared: Prepared[] = [];
     let [index, logBytes, callBytes] = [next.index, 0, 0];
     const hanging = (): number => this.host.object.instance?.hanging.size ?? 0;

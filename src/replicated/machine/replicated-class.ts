@@ -61,6 +61,8 @@ export interface Instance {
   hasLed: boolean;
   /** Whether the tables have changed without it since. A cache in a field or a library would then undo those changes. */
   isOutdated: boolean;
+  /** Whether the tables have changed without it since any of its code has run. It then must not write. */
+  hasMissedWrites?: boolean;
   /** The runs that were abandoned and have not ended. Each can hold a lock of a library for good. */
   readonly hanging: Set<MethodRun>;
   /** Ends the node like a crash. The next request starts a new instance. */

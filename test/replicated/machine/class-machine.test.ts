@@ -299,7 +299,7 @@ test.each(["a call on the old tables", "a read of them", "a run that has turned 
 
 test.each(["log", "snapshot"])("a former leader runs no code after the writes of another came by %s", async (way) => {
   const instance = newInstance();
-  const [node, other] = [new ClassNode(new Stock(), { instance }), new Node()];
+  const [node, other] = [new ClassNode(new Stock(), { sql: new Node().sql, instance }), new Node()];
   other.apply(write("add", "a", 1), {}, [node]);
   instance.hasLed = true;
   node.apply(write("add", "b", 1), {}, [other]);
@@ -307,6 +307,15 @@ test.each(["log", "snapshot"])("a former leader runs no code after the writes of
   if (way === "log") other.apply(write("add", "c", 1), {}, [node]);
   const { machine } = way === "log" ? node : new ClassNode(new Stock(), { sql: node.sql, instance });
   expect(machine.prepare([write("add", "d", 1)], { index: node.index + 1, timeMs: 0, most: 1, rules: 6 })).toEqual([]);
+  await vi.waitFor(() => expect(instance.restart).toHaveBeenCalledOnce());
+});
+
+test("a follower that has read runs no write on that instance after the writes of another node", async () => {
+  const instance = newInstance();
+  const [node, other] = [new ClassNode(new Stock(), { sql: new Node().sql, instance, reads: ["count"] }), new Node()];
+  node.read("count", "a");
+  other.apply(write("add", "a", 1), {}, [node]);
+  expect(node.machine.prepare([write("add", "d", 1)], { index: 3, timeMs: 0, most: 1, rules: 6 })).toEqual([]);
   await vi.waitFor(() => expect(instance.restart).toHaveBeenCalledOnce());
 });
 
