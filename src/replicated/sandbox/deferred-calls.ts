@@ -1,6 +1,7 @@
 /** Holds back what a method calls on the Worker's bindings until its call has taken effect. */
 
 import { hasOwnGetter, hideFromLateCode, presentRun, presentState, refuseLateCode } from "./late-code.ts";
+import { endLostRun } from "./lost-run.ts";
 
 /** Returns a namespace whose calls count towards those that a node may make at once. */
 export type LimitCalls = (namespace: DurableObjectNamespace) => DurableObjectNamespace;
@@ -54,6 +55,7 @@ export function deferCalls(list: DeferredCall[], env: object, holder: object): (
 
 /** The same without a list. Stand-ins pass on their calls at once while no method runs. */
 export function replaceBindings(env: object, holder: object): () => void {
+  endLostRun();
   const undo = bindingsIn(env, holder).map(({ owner, name }) => {
     const value = heldIn(owner, name);
     const replacement = standIn(() => value, value);
@@ -152,6 +154,7 @@ export function real<Value>(value: Value): Value {
 
 /** Throws an error for code whose call has failed. A library that began its loop in such a call can serve later ones. */
 function presentList(): DeferredCall[] | null {
+  endLostRun();
   const state = presentState();
   if (state === "abandoned" || (state === "failed" && current === null)) refuseLateCode();
   return current ?? (presentRun()?.deferred as DeferredCall[] | undefined) ?? null;

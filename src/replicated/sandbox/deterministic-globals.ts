@@ -49,7 +49,7 @@ export function enterSameWorld({ timeMs, seed, clock }: Moment, observer: WorldO
     return view;
   });
   for (const [name, refuse] of refusals) {
-    if (typeof refuse === "function") loan.lend(globalThis, name, refuse as () => never);
+    if (typeof refuse === "function" && name !== "WebSocket") loan.lend(globalThis, name, refuse as () => never);
     else loan.replace(globalThis, name, refuse);
   }
   return () => {

@@ -19,6 +19,7 @@ import {
   StorageFailure,
 } from "../machine/replicated-class.ts";
 import type { RowCapture } from "../tables/row-capture.ts";
+import { openRun } from "./lost-run.ts";
 import { RunLock } from "./run-lock.ts";
 import { RunTimers } from "./run-timers.ts";
 import { enterSameWorld, type Moment, refuseTimer } from "./deterministic-globals.ts";
@@ -399,14 +400,18 @@ export class Methods {
       ...(command && { command }),
     };
     const refuseOtherWrites = object.watchWrites?.();
+    const restore = (): void => {
+      leaveWorld();
+      leaveScope();
+    };
+    const leave = openRun({ run, useStorage: () => object.storedBytes(), restore });
     const leaveScope = object.enter(scope);
     const leaveWorld = enterSameWorld(moment, observer);
     // Only the next event shows that the code has come to its end.
     function* linger(): Steps<void> {
       if (changes === "nothing" && awaited === undefined && run.state === "valid") return;
       if (object.linger === undefined) return void (yield { progress });
-      leaveWorld();
-      leaveScope();
+      leave();
       yield { event: object.linger(scope) };
     }
     try {
@@ -479,8 +484,7 @@ export class Methods {
       // Other code has ended.
       if (runner.canAwait || this.awaiting.has(method)) run.state = ending;
       if (!runner.canAwait && run.state !== "valid") runAs(run, () => dropCalls(sql.deferred));
-      leaveWorld();
-      leaveScope();
+      leave();
       unawaited.end();
       // Any method can run a migrator, which may not learn that its writes are refused or undone.
       if (object.instance !== undefined) object.instance.hasMigrated = true;

@@ -1,6 +1,7 @@
 /** Fires the timers without a delay that a run of a method starts between its microtasks, so that all its code ends before the next event. */
 
 import { presentRun } from "./late-code.ts";
+import { endLostRun } from "./lost-run.ts";
 import { quiet, quietMicrotasks } from "../machine/steps.ts";
 
 /** Code that polls for the outside would never end. */
@@ -75,8 +76,10 @@ const wrappers = new WeakSet<object>();
 export function takeAllTimers(timers: RunTimers | undefined): void {
   taker = timers;
   if (wrappers.has(setTimeout)) return;
-  const start = (name: string, callback: unknown, delayMs: unknown, args: unknown[]): object | undefined =>
-    (taker ?? presentRun()?.timers)?.start(name, () => (callback as Callback)(...args), Number(delayMs));
+  const start = (name: string, callback: unknown, delayMs: unknown, args: unknown[]): object | undefined => {
+    endLostRun();
+    return (taker ?? presentRun()?.timers)?.start(name, () => (callback as Callback)(...args), Number(delayMs));
+  };
   wrap("setTimeout", (real, [callback, delayMs, ...args]) => start("setTimeout", callback, delayMs, args) ?? real());
   wrap("setImmediate", (real, [callback, ...args]) => start("setImmediate", callback, 0, args) ?? real());
   for (const name of ["clearTimeout", "clearInterval", "clearImmediate"]) {
