@@ -12,7 +12,7 @@ import {
   type SnapshotStore,
   type Staging,
 } from "./snapshot-store.ts";
-import { cutPrefixes, TableCut } from "./table-cut.ts";
+import { cutPrefixes, TableCut } from "../../sql/table-cut.ts";
 import { quoted, dropAll, readShape } from "../../sql/table-shape.ts";
 import { TableStaging } from "./table-staging.ts";
 
@@ -62,7 +62,7 @@ export class SqlSnapshots implements SnapshotStore {
     sql.exec(`CREATE TABLE IF NOT EXISTS raft_cut (${columns}, peer TEXT NOT NULL, position INTEGER NOT NULL)`);
     sql.exec(`CREATE TABLE IF NOT EXISTS raft_staging (${columns}, complete INTEGER NOT NULL)`);
     const row = this.cutRow();
-    // The transfer of an earlier release begins anew.
+    // The transfer of a release up to 75fb1e0 begins anew.
     const unsent = row === null ? [] : tablesOf(row).slice(row.position);
     if (!unsent.every((table) => this.tableCut(table).fits)) this.closeCut();
   }

@@ -15,9 +15,11 @@ import { isStorageFailure } from "./replicated-class.ts";
 import type { Moment } from "../sandbox/deterministic-globals.ts";
 import type { Statement } from "../tables/statement.ts";
 import { MustAwait, NeedsNewInstance, type Steps, undone } from "./steps.ts";
-import { requireContent, requireCopies, requirePortable, withoutRowids } from "../tables/table-rules.ts";
+import { requireContent, requireCopies } from "../tables/table-rules.ts";
 import { readWatchedSchema } from "../tables/watched-schema.ts";
 import { thrownText } from "../sandbox/thrown-text.ts";
+import { requirePortable, withoutRowids } from "../compat/portable-tables.ts";
+import { rehearseSnapshot } from "../transfer/snapshot-rehearsal.ts";
 
 /** Each entry of the log names the version in one byte. */
 const maxVersion = 255;
@@ -259,7 +261,7 @@ export class ClassState {
       const changes = yield* undone(this.change(progress, to, isInDeploy, next));
       runner.attempt(() => {
         this.repeat(changes);
-        requireCopies(sql, capture, runner);
+        requireCopies(sql, capture, runner, rehearseSnapshot);
         if (isInDeploy) requirePortable(capture.watch());
       });
       return { kind: "migration", version: to, changes };

@@ -2,7 +2,7 @@
 
 import { keyIndexes, readSequences, rebuilding, settingSequence } from "../../sql/definitions.ts";
 import { creatingNotes, notesTable, triggerPrefix } from "../../sql/own-names.ts";
-import { cutPrefixes } from "../../node/snapshot/table-cut.ts";
+import { cutPrefixes } from "../../sql/table-cut.ts";
 import { listed, quoted } from "../../sql/table-shape.ts";
 import type { Value } from "../../sql/insert-rows.ts";
 import type { Sql } from "../../state-machine.ts";
@@ -70,7 +70,7 @@ export class RowCapture {
   hasHadSearches = false;
   /** How many records have statements in place of rows. The leader must repeat such a record before it proposes it. */
   statementRecords = 0;
-  /** Whether a member may run an earlier release. It has no triggers, so it could plan statements differently. */
+  /** Whether a member may run 75fb1e0. It has no triggers, so it could plan statements differently. */
   isInDeploy = false;
   readonly lastWrite: LastWrite;
   private readonly sql: Sql;
@@ -108,7 +108,7 @@ export class RowCapture {
     return countDefinitions() !== before;
   }
 
-  /** Call it before the statements of a leader of an earlier release, outside of a transaction that is undone. */
+  /** Call it before the statements of a leader of 75fb1e0, outside of a transaction that is undone. */
   stopNoting(): void {
     if (this.isNoting === false) return;
     this.isNoting = false;

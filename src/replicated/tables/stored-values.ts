@@ -9,7 +9,7 @@ import { openIterator } from "./open-iterator.ts";
 
 export const valuesTable = "replicated_values";
 
-/** The log creates the table when it is first needed, because nodes of earlier releases don't. */
+/** The log creates the table when it is first needed, because nodes of 75fb1e0 don't. */
 export function createValues(sql: Sql): void {
   sql.exec("CREATE TABLE IF NOT EXISTS replicated_values (key TEXT PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID");
 }

@@ -1,12 +1,8 @@
 /** Refuses tables that not every node could keep, before they reach the log. */
 
-import { DefinedSnapshots, definitionsTable } from "../../node/snapshot/defined-snapshots.ts";
-import { dropDependents, isVirtual, machineTables, optionOf } from "../../sql/definitions.ts";
+import { isVirtual, optionOf } from "../../sql/definitions.ts";
 import { refuseHidingNames } from "../../sql/own-names.ts";
-import { decodePage } from "../../sql/page-codec.ts";
-import { TableCut } from "../../node/snapshot/table-cut.ts";
-import { listed, quoted, readSchema, readShape, type SchemaEntry, type TableShape } from "../../sql/table-shape.ts";
-import { simpleConfiguration } from "../../raft/configuration.ts";
+import { quoted, readSchema, readShape, type SchemaEntry, type TableShape } from "../../sql/table-shape.ts";
 import { folded, tokensOf } from "../../sql/tokens.ts";
 import type { Sql } from "../../state-machine.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
@@ -25,15 +21,18 @@ import {
 
 /** All objects of a class have the same definitions, so an isolate rehearses them once. */
 const rehearsed = new BoundedMap<string, true>(100);
-/** Of larger tables only the first rows are copied. */
-const rehearsedBytes = 1_000_000;
 /** The defaults of a table fit into the margin of its rows up to this size. */
 const shortDefaultsBytes = 500;
 /** In an expression, these mean something else unless the table has such a column. */
 const ambiguousName = /^(?:true|false|rowid|oid|_rowid_)$/;
 
 /** Call it after the class has created or changed its tables. Throws an error that says what to change. */
-export function requireCopies(sql: Sql, capture: RowCapture, runner: Runner): void {
+export function requireCopies(
+  sql: Sql,
+  capture: RowCapture,
+  runner: Runner,
+  rehearse: (sql: Sql, schema: WatchedSchema) => void,
+): void {
   const schema = capture.watch();
   for (const table of schema.tables) {
     requireGeneratedValues(sql, table);
@@ -79,54 +78,6 @@ function refuseDrawnNames({ name, columns }: TableShape): void {
   throw new Error(
     `The table ${name} has more than five columns ${repeated}, which each node would name differently. Name them with AS.`,
   );
-}
-
-/** Sends a real snapshot from this node to itself, and installs it. It ends with the first page that has rows. */
-function rehearse(sql: Sql, schema: WatchedSchema): void {
-  const { tables } = schema;
-  const store = new DefinedSnapshots(sql);
-  const snapshot = { index: 0, term: 0, timeMs: 0, configuration: simpleConfiguration([]) };
-  store.openCut(
-    "",
-    "",
-    snapshot,
-    tables.map(({ name }) => name),
-  );
-  // That has left out the empty tables.
-  for (const table of tables) {
-    if (sql.exec(`SELECT 1 FROM ${quoted(table.name)} LIMIT 1`).toArray().length > 0) continue;
-    const cut = new TableCut(sql, table);
-    cut.open();
-    cut.read(rehearsedBytes);
-  }
-  // SQLite compiles triggers and foreign keys only with a statement that needs them.
-  for (const { name, key, columns } of tables) {
-    const [table, column] = [quoted(name), listed(columns.slice(-1))];
-    sql.exec(`INSERT INTO ${table} (${column}) SELECT NULL WHERE 0`);
-    sql.exec(`UPDATE ${table} SET (${listed(key)}) = (${listed(key)}) WHERE 0`);
-    sql.exec(`DELETE FROM ${table} WHERE 0`);
-  }
-  store.beginStaging("", snapshot);
-  let page = store.readCut(rehearsedBytes);
-  while (!page.done && decodePage(page.bytes).every(({ table }) => table === definitionsTable)) {
-    store.stage(page, 0);
-    store.advanceCut(0);
-    page = store.readCut(rehearsedBytes);
-  }
-  store.stage({ bytes: page.bytes, done: true }, 0);
-  store.closeCut();
-  if (!page.done) setRowsAside(sql, schema);
-  store.installStaging();
-}
-
-/** Puts empty tables in the place of the class's. To drop many rows can take long, above all if they refer to each other. */
-function setRowsAside(sql: Sql, { entries, tables }: WatchedSchema): void {
-  dropDependents(sql, entries);
-  for (const { type, name } of entries) if (type === "index") sql.exec(`DROP INDEX ${quoted(name)}`);
-  for (const { name, number } of tables) sql.exec(`ALTER TABLE ${quoted(name)} RENAME TO raft_watch_aside_${number}`);
-  for (const { name, definition, indexes } of tables) {
-    for (const statement of [`CREATE TABLE ${quoted(name)} ${definition}`, ...indexes]) sql.exec(statement);
-  }
 }
 
 /** Throws an error for a virtual table that a node could not derive from an ordinary one. */
@@ -310,42 +261,4 @@ function refuseVaryingChecks({ name, definition }: TableShape): void {
       );
     }
   }
-}
-
-/**
- * Changes a definition for a group in which nodes of earlier releases remain. Their snapshots have no rowids, so a table with a
- * primary key of its own gets none.
- */
-export function withoutRowids(statement: Statement, sql: Sql, runner: Runner): Statement {
-  const { text, tokens } = statement;
-  const options = tokens.slice(tokens.findLastIndex(({ key }) => key === ")") + 1);
-  if (tokens[0]?.key !== "create" || tokens[1]?.key !== "table" || options.some(({ key }) => key === "without")) {
-    return statement;
-  }
-  // The platform refuses pragmas about its own tables.
-  const select = "SELECT 1 FROM pragma_index_list(?) WHERE origin = 'pk'";
-  const count = (): number => machineTables(sql).filter((name) => sql.exec(select, name).toArray().length > 0).length;
-  const before = count();
-  const hasOwnKey = runner.undone(() => {
-    sql.exec(text);
-    return count() > before;
-  });
-  return hasOwnKey ? { ...statement, text: `${text}${options.length > 0 ? "," : ""} WITHOUT ROWID` } : statement;
-}
-
-/** Throws an error for tables that nodes of earlier releases can't keep. */
-export function requirePortable({ tables, entries, hasReactions, counting }: WatchedSchema): void {
-  const isPortable = (table: WatchedTable): boolean =>
-    !table.hasHiddenKey &&
-    table.varyingDefaults.length === 0 &&
-    table.conflicts.every((conflict) => !/\(SELECT |COLLATE "(?!BINARY)/.test(conflict));
-  if (
-    !hasReactions &&
-    counting.length === 0 &&
-    entries.every(({ type }) => type !== "view") &&
-    tables.every(isPortable)
-  ) {
-    return;
-  }
-  throw new Error("These tables need this release of durable-raft on every node. Call again when the deploy is over.");
 }

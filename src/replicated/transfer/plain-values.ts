@@ -2,7 +2,7 @@
 
 import { encodeStored } from "../codec/values.ts";
 import { valuesTable } from "../tables/stored-values.ts";
-import { sliceBytes, sliceRows } from "./key-ranges.ts";
+import { sliceBytes, sliceRows } from "../../sql/key-ranges.ts";
 import { type Page, pageOf, type Row } from "./table-pages.ts";
 import type { TableShape } from "../../sql/table-shape.ts";
 

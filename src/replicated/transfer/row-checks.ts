@@ -8,7 +8,7 @@ import type { Sql } from "../../state-machine.ts";
 import { failureOf } from "../machine/replicated-class.ts";
 import { makesJson } from "../tables/statement.ts";
 import { asLargeAsCopy, type WatchedTable } from "../tables/watched-schema.ts";
-import { nullKey, orderedBy, orderOf, rangeOf, refuseNullKeys, typesOf } from "./key-ranges.ts";
+import { nullKey, orderedBy, orderOf, rangeOf, refuseNullKeys, typesOf } from "../../sql/key-ranges.ts";
 
 type Row = readonly Exact[];
 
@@ -16,7 +16,7 @@ export interface SourceColumns {
   /** The columns by which the rows are ordered. */
   readonly key: readonly string[];
   readonly columns: readonly string[];
-  /** Those of the columns, by `typesOf`. Earlier releases send none. */
+  /** Those of the columns, by `typesOf`. 75fb1e0 sends none. */
   readonly types?: readonly string[];
   /** The columns that the source computes. The rows have no values for them. */
   readonly generated?: readonly string[];

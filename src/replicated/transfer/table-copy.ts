@@ -5,7 +5,7 @@ import { isVirtual, machineTables, optionOf, parentsFirst } from "../../sql/defi
 import { isOwnName, isPlatformName } from "../../sql/own-names.ts";
 import { readSchema, readShape, type TableShape } from "../../sql/table-shape.ts";
 import type { Sql } from "../../state-machine.ts";
-import { orderedBy } from "./key-ranges.ts";
+import { byPrimaryKey } from "../compat/portable-tables.ts";
 import { hasValues, readValues, valuesShape } from "./plain-values.ts";
 import type { TablePage } from "./table-import.ts";
 import { digestOf, type Page, pageOf, readPage, type Row } from "./table-pages.ts";
@@ -151,19 +151,4 @@ function tablesOf(sql: Sql): readonly TableShape[] {
     throw new Error(`A replicated object reserves the name ${reserved.name}. Rename that table before the move.`);
   }
   return parentsFirst(machineTables(sql).map((name) => ({ ...readShape(sql, name), table: name })));
-}
-
-/** For a table that an earlier release has created without rowids. Throws `error` if it has no primary key. */
-function byPrimaryKey(sql: Sql, table: TableShape, error: unknown): TableShape {
-  const select = "SELECT name FROM pragma_table_info(?) WHERE pk > 0 ORDER BY pk";
-  const key = sql
-    .exec<{ name: string }>(select, table.name)
-    .toArray()
-    .map(({ name }) => name);
-  if (key.length === 0) throw error;
-  return {
-    ...orderedBy(sql, table, key),
-    hasHiddenKey: false,
-    columns: [...new Set([...key, ...table.columns.slice(1)])],
-  };
 }

@@ -5,7 +5,7 @@ import { encodePage } from "../../sql/page-codec.ts";
 import { readSchema, type TableShape, toRead } from "../../sql/table-shape.ts";
 import type { Exact } from "../../sql/exact.ts";
 import type { Sql } from "../../state-machine.ts";
-import { readFirstRows, refuseNullKeys, typesOf } from "./key-ranges.ts";
+import { readFirstRows, refuseNullKeys, typesOf } from "../../sql/key-ranges.ts";
 import type { TablePage } from "./table-import.ts";
 
 export type Row = readonly Exact[];

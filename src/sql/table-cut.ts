@@ -1,10 +1,11 @@
 /** Reads one table as it was at a certain moment, in the order of its key, while it continues to change. */
 
-import { type Exact, insertExact, joined, maxValues, readExact } from "../../sql/exact.ts";
-import type { Value } from "../../sql/insert-rows.ts";
-import type { Sql } from "../../state-machine.ts";
-import { notesTable } from "../../sql/own-names.ts";
-import { compareKey, differs, listed, mentionOfRow, quoted, type TableShape, toRead } from "../../sql/table-shape.ts";
+import { type Exact, insertExact, joined, maxValues, readExact } from "./exact.ts";
+import type { Value } from "./insert-rows.ts";
+import type { Sql } from "../state-machine.ts";
+import { notesTable } from "./own-names.ts";
+import { compareKey, differs, listed, mentionOfRow, quoted, type TableShape, toRead } from "./table-shape.ts";
+import { fittingRows, readSizes, sizeOfRow } from "./key-ranges.ts";
 
 export interface CutRows {
   readonly rows: readonly (readonly Exact[])[];
@@ -63,7 +64,7 @@ export class TableCut {
     this.cursor = quoted(`raft_cursor_${name}`);
   }
 
-  /** Whether the open cut has this shape. Earlier releases cut each table by its primary key, and into one side table. */
+  /** Whether the open cut has this shape. Releases up to 75fb1e0 cut each table by its primary key, and into one side table. */
   get fits(): boolean {
     const { name, columns } = this.shape;
     const select = "SELECT name FROM pragma_table_info(?) WHERE name <> 'raft_absent'";
@@ -150,29 +151,19 @@ export class TableCut {
   /** How many of the next rows fit, and their size. */
   private measure(maxBytes: number): { count: number; bytes: number; done: boolean } {
     const sizes = this.sizes(this.likelyRows);
-    let [count, bytes] = [0, 0];
-    for (const size of sizes) {
-      if (count > 0 && bytes + size > maxBytes) return { count, bytes, done: false };
-      count += 1;
-      bytes += size;
-    }
+    const { count, bytes } = fittingRows(sizes, maxBytes);
+    if (count < sizes.length) return { count, bytes, done: false };
     if (count < this.likelyRows) return { count, bytes, done: true };
     if (count === maxRows) return { count, bytes, done: false };
     this.likelyRows = maxRows;
     return this.measure(maxBytes);
   }
 
-  /** The sizes of the next rows. SQLite returns them as one text, because many rows would take longer. */
+  /** The sizes of the next rows. */
   private sizes(limit: number): readonly number[] {
     const ofSides = this.sides.map((side) => {
-      const weights = side.columns.map((column) => `ifnull(octet_length(t.${quoted(column)}), 0)`);
-      const { statement, values } = this.selection(
-        side,
-        `${joined(weights, "+")} + ${5 * weights.length} AS raft_bytes`,
-      );
-      const list = `SELECT json_group_array(raft_bytes) AS sizes FROM (${statement})`;
-      const [row] = this.sql.exec<{ sizes: string }>(list, ...values, limit).toArray();
-      return JSON.parse(row?.sizes ?? "[]") as readonly number[];
+      const { statement, values } = this.selection(side, sizeOfRow(side.columns, "t."));
+      return readSizes(this.sql, statement, [...values, limit]);
     });
     return ofSides.reduce((sums, sizes) => sums.map((sum, at) => sum + (sizes[at] ?? 0)));
   }

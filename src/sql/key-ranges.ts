@@ -1,14 +1,14 @@
 /** Reads the rows of a table from one key to another, a few at a time. */
 
-import { compareKey, quoted, type TableShape } from "../../sql/table-shape.ts";
-import { affinityOf, type Exact, joined, type ReadColumn, readExact } from "../../sql/exact.ts";
-import type { Value } from "../../sql/insert-rows.ts";
-import { tokensOf } from "../../sql/tokens.ts";
-import type { Sql } from "../../state-machine.ts";
+import { compareKey, quoted, type TableShape } from "./table-shape.ts";
+import { affinityOf, type Exact, joined, type ReadColumn, readExact } from "./exact.ts";
+import type { Value } from "./insert-rows.ts";
+import { tokensOf } from "./tokens.ts";
+import type { Sql } from "../state-machine.ts";
 
 type Row = readonly Exact[];
 
-/** The last row can exceed this, and a row has 2 MB at most. */
+/** A single row can exceed this, and a row has 2 MB at most. */
 export const sliceBytes = 200_000;
 export const sliceRows = 5000;
 
@@ -23,16 +23,35 @@ export function readFirstRows(
   const { name, columns } = table;
   const { condition, values } = rangeOf(table, after, upTo);
   const source = `FROM ${quoted(name)} ${condition} ORDER BY ${orderOf(table)} LIMIT ?`;
-  const size = joined(
-    columns.map((column) => `ifnull(octet_length(${quoted(column)}), 0)`),
-    "+",
-  );
-  const sizes = sql.exec<{ size: number }>(`SELECT ${size} AS size ${source}`, ...values, sliceRows + 1).toArray();
-  let [count, bytes] = [0, 0];
-  for (; count < Math.min(sizes.length, sliceRows) && bytes < sliceBytes; count += 1) {
-    bytes += (sizes[count]?.size ?? 0) + 5 * columns.length;
-  }
+  const sizes = readSizes(sql, `SELECT ${sizeOfRow(columns)} ${source}`, [...values, sliceRows + 1]);
+  const { count, bytes } = fittingRows(sizes.slice(0, sliceRows), sliceBytes);
   return { rows: readExact(sql, wanted, source, [...values, count]), bytes, hasMore: count < sizes.length };
+}
+
+/** The result column for `readSizes`: about how many bytes these columns take on a page. */
+export function sizeOfRow(columns: readonly string[], prefix = ""): string {
+  const lengths = columns.map((column) => `ifnull(octet_length(${prefix}${quoted(column)}), 0)`);
+  return `${joined(lengths, "+")} + ${5 * columns.length} AS raft_bytes`;
+}
+
+/** Measures rows before they are read. SQLite returns the sizes as one text, because many rows would take longer. */
+export function readSizes(sql: Sql, select: string, values: readonly Value[]): readonly number[] {
+  const list = `SELECT json_group_array(raft_bytes) AS sizes FROM (${select})`;
+  return JSON.parse(sql.exec<{ sizes: string }>(list, ...values).toArray()[0]?.sizes ?? "[]") as readonly number[];
+}
+
+/** Returns how many of the first rows fit into `maxBytes`, and their size. The first one always counts. */
+export function fittingRows(
+  sizes: readonly number[],
+  maxBytes: number,
+): { readonly count: number; readonly bytes: number } {
+  let [count, bytes] = [0, 0];
+  for (const size of sizes) {
+    if (count > 0 && bytes + size > maxBytes) break;
+    count += 1;
+    bytes += size;
+  }
+  return { count, bytes };
 }
 
 /** Without its table, a name in `ORDER BY` first means a column of the result. */

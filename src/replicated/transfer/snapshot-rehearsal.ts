@@ -1,0 +1,61 @@
+/** Tries whether a snapshot can copy the tables of a class. */
+
+import { DefinedSnapshots, definitionsTable } from "../../node/snapshot/defined-snapshots.ts";
+import { simpleConfiguration } from "../../raft/configuration.ts";
+import { dropDependents } from "../../sql/definitions.ts";
+import { decodePage } from "../../sql/page-codec.ts";
+import { TableCut } from "../../sql/table-cut.ts";
+import { listed, quoted } from "../../sql/table-shape.ts";
+import type { Sql } from "../../state-machine.ts";
+import type { WatchedSchema } from "../tables/watched-schema.ts";
+
+/** Of larger tables only the first rows are copied. */
+const rehearsedBytes = 1_000_000;
+
+/** Sends a real snapshot from this node to itself, and installs it. It ends with the first page that has rows. */
+export function rehearseSnapshot(sql: Sql, schema: WatchedSchema): void {
+  const { tables } = schema;
+  const store = new DefinedSnapshots(sql);
+  const snapshot = { index: 0, term: 0, timeMs: 0, configuration: simpleConfiguration([]) };
+  store.openCut(
+    "",
+    "",
+    snapshot,
+    tables.map(({ name }) => name),
+  );
+  // That has left out the empty tables.
+  for (const table of tables) {
+    if (sql.exec(`SELECT 1 FROM ${quoted(table.name)} LIMIT 1`).toArray().length > 0) continue;
+    const cut = new TableCut(sql, table);
+    cut.open();
+    cut.read(rehearsedBytes);
+  }
+  // SQLite compiles triggers and foreign keys only with a statement that needs them.
+  for (const { name, key, columns } of tables) {
+    const [table, column] = [quoted(name), listed(columns.slice(-1))];
+    sql.exec(`INSERT INTO ${table} (${column}) SELECT NULL WHERE 0`);
+    sql.exec(`UPDATE ${table} SET (${listed(key)}) = (${listed(key)}) WHERE 0`);
+    sql.exec(`DELETE FROM ${table} WHERE 0`);
+  }
+  store.beginStaging("", snapshot);
+  let page = store.readCut(rehearsedBytes);
+  while (!page.done && decodePage(page.bytes).every(({ table }) => table === definitionsTable)) {
+    store.stage(page, 0);
+    store.advanceCut(0);
+    page = store.readCut(rehearsedBytes);
+  }
+  store.stage({ bytes: page.bytes, done: true }, 0);
+  store.closeCut();
+  if (!page.done) setRowsAside(sql, schema);
+  store.installStaging();
+}
+
+/** Puts empty tables in the place of the class's. To drop many rows can take long, above all if they refer to each other. */
+function setRowsAside(sql: Sql, { entries, tables }: WatchedSchema): void {
+  dropDependents(sql, entries);
+  for (const { type, name } of entries) if (type === "index") sql.exec(`DROP INDEX ${quoted(name)}`);
+  for (const { name, number } of tables) sql.exec(`ALTER TABLE ${quoted(name)} RENAME TO raft_watch_aside_${number}`);
+  for (const { name, definition, indexes } of tables) {
+    for (const statement of [`CREATE TABLE ${quoted(name)} ${definition}`, ...indexes]) sql.exec(statement);
+  }
+}
