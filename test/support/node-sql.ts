@@ -133,7 +133,8 @@ export class NodeSql implements Sql {
       throw new Error(`only one statement at a time: ${text}`);
     }
     const statement = this.database.prepare(text);
-    this.statements.set(text, statement);
+    // After a change of the schema, Node 24.18 returns the former number of columns for a `*`.
+    if (!/(?:SELECT|RETURNING|DISTINCT|[,.])\s*\*/i.test(text)) this.statements.set(text, statement);
     return statement;
   }
 }
