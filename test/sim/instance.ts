@@ -135,6 +135,16 @@ export class Instance {
     return this.alive;
   }
 
+  /** Writes outside of a turn, where no driver ends the instance at a crash. Returns whether the instance is still alive. */
+  write(work: () => void): boolean {
+    try {
+      work();
+    } catch (error) {
+      this.abort(error);
+    }
+    return this.alive;
+  }
+
   /** Handles the alarm. */
   alarm(): boolean {
     return this.enter((driver) => {

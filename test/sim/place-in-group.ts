@@ -113,7 +113,7 @@ export class PlaceInGroup {
       say(instance, { code: "node_in_use", message: joinRefusal(claim, node.id) });
       return;
     }
-    if (claim === "keep") this.belonging.askedAgain(request);
+    if (claim === "keep" && !instance.write(() => this.belonging.askedAgain(request))) return;
     const joined = claim === "keep" ? instance : node.join(request);
     say(joined, { storageId: joined.stored.identity.storageId });
   }
