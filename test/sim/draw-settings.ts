@@ -19,7 +19,7 @@ import {
   type Settings,
 } from "./settings.ts";
 
-/** Mutants adjust the worlds up to this seed, some of them for lease reads, which rule out `keepLeader`. */
+/** Mutants adjust the worlds up to this seed, and most need clients that do not pause. */
 const maxMutantSeed = 100_000;
 const mebibyte = 1024 * 1024;
 const smallIndex: IndexLimits = { maxRecentKeys: 3, mergedKeys: 2, maxRecentRows: 6, eraRows: 4, deletedRows: 2 };
@@ -35,11 +35,19 @@ const smallWatchLimits: WatchLimits = {
 };
 
 export function drawSettings(seed: number): Settings {
-  const drawn = drawWorld(seed);
-  const keepsLeader = seed > maxMutantSeed && new Random(seed, "leaders").chance(0.25);
-  const settings = keepsLeader ? withKeptLeaders(drawn) : drawn;
+  const drawn = withProtocol(drawWorld(seed));
+  const hasPauses = seed > maxMutantSeed && new Random(seed, "leaders").chance(0.25);
+  const settings = hasPauses ? withKeptLeaders(drawn) : drawn;
   const random = new Random(seed, "store");
   return settings.storage === "sqlite" && random.chance(0.8) ? withWholeStore(settings, random) : settings;
+}
+
+/** Nearly all worlds without lease reads keep their leaders, as a deployment does. */
+function withProtocol(settings: Settings): Settings {
+  const { seed, options } = settings;
+  if (options.leaseReads || new Random(seed, "protocol").chance(0.05)) return settings;
+  const { idleAfterMs = 60 * options.heartbeatMs } = options;
+  return { ...settings, options: { ...options, idleAfterMs, keepLeader: true } };
 }
 
 /** A world whose clients use the whole key-value store, with limits so small that they reach each of them. */
@@ -78,7 +86,7 @@ function drawWorld(seed: number): Settings {
   );
   const clocks = { skewMs: random.pick([0, 10, 5000]), driftRate: random.pick([0, 0.0001, 0.05]) };
   // A lease relies on the drift bound, so these worlds never set clocks.
-  const leaseReads = drawn.checkQuorum && faults.weights["clock jump"] === 0 && random.chance(0.5);
+  const leaseReads = drawn.checkQuorum && faults.weights["clock jump"] === 0 && random.chance(0.25);
   const options = { ...drawn, leaseReads, maxClockDriftMs: worstDriftMs(drawn.electionMinMs, clocks.driftRate) };
   return {
     seed,

@@ -43,7 +43,7 @@ export function withLeases(settings: Settings, driftRate: number): Settings {
   const maxClockDriftMs = worstDriftMs(settings.options.electionMinMs, driftRate);
   return {
     ...settings,
-    options: { ...settings.options, checkQuorum: true, leaseReads: true, maxClockDriftMs },
+    options: { ...settings.options, checkQuorum: true, keepLeader: false, leaseReads: true, maxClockDriftMs },
     clocks: { ...settings.clocks, driftRate },
     faults: { ...settings.faults, weights: { ...settings.faults.weights, "clock jump": 0 } },
   };
