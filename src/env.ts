@@ -3,16 +3,14 @@
 import type { Retention } from "./kv/store/compaction.ts";
 import type { MemberSpecification } from "./protocol/calls.ts";
 import { isObject } from "./protocol/json.ts";
+import { refuseUnknown, settingError } from "./settings/mistakes.ts";
+import { readTiming, type TimingVariables } from "./settings/timing.ts";
 
 /** The environment of the Worker and of the nodes. */
-export interface Env {
+export interface Env extends TimingVariables {
   readonly RAFT_NODE: DurableObjectNamespace;
-  /** The nodes of a new group. */
-  readonly RAFT_MEMBERS: unknown;
-  /** The name of the active timing, a key of `RAFT_TIMINGS`. */
-  readonly RAFT_PROFILE: unknown;
-  /** Timings by name. */
-  readonly RAFT_TIMINGS: unknown;
+  /** The nodes of a new group. Missing: voters in `weur`, `enam` and `eeur`. */
+  readonly RAFT_MEMBERS?: unknown;
   /** The jurisdiction to which all nodes are restricted, such as `eu`. Missing: none. */
   readonly RAFT_JURISDICTION?: string | undefined;
   /** How much of the log nodes keep, and how they send snapshots. Missing fields have defaults. */
@@ -45,34 +43,6 @@ export interface Env {
   readonly RAFT_ALERT_WEBHOOK?: string;
   /** `loopback` opens the API without a token to requests for a loopback host name. Only `npm start` sets it. */
   readonly RAFT_OPEN?: string;
-}
-
-/** The timing of a group, in milliseconds. */
-export interface Timing {
-  /** How often an idle leader sends heartbeats. */
-  readonly heartbeatMs: number;
-  /** Election timeouts are drawn evenly from this range (Raft paper, section 5.2). */
-  readonly electionMinMs: number;
-  readonly electionMaxMs: number;
-  /**
-   * The group adapts its election timeouts to measured round trips, and the shortest one grows up to this. Missing: it
-   * does not adapt.
-   */
-  readonly electionLimitMs?: number;
-  /** After this long without a request, the group becomes quiescent: no timers and no heartbeats. Missing: never. */
-  readonly idleAfterMs?: number;
-  /** The leader keeps its term while its group is quiescent, which then begins sooner. Missing: it does not. */
-  readonly keepLeader?: boolean;
-  /** With `keepLeader`, a group becomes quiescent early even if a lease ends soon. An outage can then end that lease. */
-  readonly idleWithLeases?: boolean;
-  /** The Worker reads single keys at the nearest majority, without the leader. Missing: it asks the leader. */
-  readonly quorumReads?: boolean;
-  /** The Worker also repeats a single write without an idempotency key. Missing: its lost call is an ambiguous error. */
-  readonly repeatWrites?: boolean;
-  /** Leaders answer reads by a lease, which trusts the clocks (thesis, section 6.4.1). Missing: never. */
-  readonly leaseReads?: boolean;
-  /** How far clocks may drift apart within `electionMinMs`. Missing: a tenth of it. */
-  readonly maxClockDriftMs?: number;
 }
 
 const idPattern = /^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$/;
@@ -114,29 +84,41 @@ export const regions = [
   "me",
 ] as const;
 
+/** Never change these: a deployment without `RAFT_MEMBERS` finds its groups by them. */
+export const defaultMembers: readonly MemberSpecification[] = [
+  { id: "n1", role: "voter", locationHint: "weur" },
+  { id: "n2", role: "voter", locationHint: "enam" },
+  { id: "n3", role: "voter", locationHint: "eeur" },
+];
+
 /** The nodes of a new group, in the order of wrangler.toml. Throws an `Error` that names the mistake. */
-export function readMembers(env: Pick<Env, "RAFT_MEMBERS">): readonly MemberSpecification[] {
+export function readMembers(env: Pick<Env, "RAFT_MEMBERS" | "RAFT_JURISDICTION">): readonly MemberSpecification[] {
   const list: unknown = env.RAFT_MEMBERS;
-  if (!Array.isArray(list) || list.length === 0) throw new Error("RAFT_MEMBERS must list at least one node");
+  if (list === undefined) {
+    if (env.RAFT_JURISDICTION === undefined) return defaultMembers;
+    throw settingError("RAFT_JURISDICTION needs RAFT_MEMBERS, because the default regions are on two continents");
+  }
+  if (!Array.isArray(list) || list.length === 0) throw settingError("RAFT_MEMBERS must list at least one node");
   const members = list.map((item: unknown, position): MemberSpecification => {
     const { id, role = "voter", locationHint } = isObject(item) ? item : {};
     if (isObject(item)) refuseUnknown(item, ["id", "role", "locationHint"], `RAFT_MEMBERS[${position}]`);
     if (typeof id !== "string" || !isIdentifier(id)) {
-      throw new Error(`RAFT_MEMBERS[${position}].id must be 1 to 64 of letters, digits, "_", "." and "-"`);
+      throw settingError(`RAFT_MEMBERS[${position}].id must be 1 to 64 of letters, digits, "_", "." and "-"`);
     }
     if (role !== "voter" && role !== "learner") {
-      throw new Error(`RAFT_MEMBERS[${position}].role must be "voter" or "learner"`);
+      throw settingError(`RAFT_MEMBERS[${position}].role must be "voter" or "learner"`);
     }
     if (locationHint === undefined) return { id, role };
     if (typeof locationHint !== "string" || !regions.some((region) => region === locationHint)) {
-      throw new Error(`RAFT_MEMBERS[${position}].locationHint must be one of ${regions.join(", ")}`);
+      throw settingError(`RAFT_MEMBERS[${position}].locationHint must be one of ${regions.join(", ")}`);
     }
     return { id, role, locationHint };
   });
   if (new Set(members.map((member) => member.id)).size !== members.length) {
-    throw new Error("RAFT_MEMBERS lists an id twice");
+    throw settingError("RAFT_MEMBERS lists an id twice");
   }
-  if (!members.some((member) => member.role === "voter")) throw new Error("RAFT_MEMBERS must list at least one voter");
+  if (!members.some((member) => member.role === "voter"))
+    throw settingError("RAFT_MEMBERS must list at least one voter");
   return members;
 }
 
@@ -144,105 +126,12 @@ export function readMembers(env: Pick<Env, "RAFT_MEMBERS">): readonly MemberSpec
 export function inJurisdiction(env: Env): Env {
   const name = env.RAFT_JURISDICTION as DurableObjectJurisdiction | undefined;
   if (name === undefined) return env;
-  // Without the variable, a namespace is not restricted twice.
-  return { ...env, RAFT_NODE: env.RAFT_NODE.jurisdiction(name), RAFT_JURISDICTION: undefined };
-}
-
-/** The upper limit of election timeouts, in milliseconds. */
-export const maxElectionMs = 600_000;
-
-/** The settings of a timing that only the Worker uses. */
-const routingNames = ["quorumReads", "repeatWrites"] as const;
-
-/** Does not check the timing, because `readTiming` does. */
-export function routesWith({ RAFT_PROFILE, RAFT_TIMINGS }: Env, name: (typeof routingNames)[number]): boolean {
-  const timing = isObject(RAFT_TIMINGS) ? RAFT_TIMINGS[String(RAFT_PROFILE)] : undefined;
-  return isObject(timing) && timing[name] === true;
-}
-
-const timingNames = [
-  ...routingNames,
-  ...(["heartbeatMs", "electionMinMs", "electionMaxMs", "electionLimitMs"] as const),
-  ...(["idleAfterMs", "keepLeader", "idleWithLeases", "leaseReads", "maxClockDriftMs"] as const),
-] satisfies readonly (keyof Timing)[];
-
-/** The active timing. Throws an `Error` that names the mistake. */
-export function readTiming(env: Pick<Env, "RAFT_PROFILE" | "RAFT_TIMINGS">): Timing {
-  const profile = env.RAFT_PROFILE;
-  const timing = isObject(env.RAFT_TIMINGS) && typeof profile === "string" ? env.RAFT_TIMINGS[profile] : undefined;
-  if (!isObject(timing)) throw new Error(`RAFT_TIMINGS has no timing for RAFT_PROFILE = ${JSON.stringify(profile)}`);
-  refuseUnknown(timing, timingNames, `RAFT_TIMINGS.${String(profile)}`);
-  for (const name of routingNames) {
-    if (typeof (timing[name] ?? false) !== "boolean") throw new Error(`a timing's ${name} must be true or false`);
+  try {
+    // Without the variable, a namespace is not restricted twice.
+    return { ...env, RAFT_NODE: env.RAFT_NODE.jurisdiction(name), RAFT_JURISDICTION: undefined };
+  } catch (error) {
+    throw settingError(`RAFT_JURISDICTION = ${JSON.stringify(name)} was refused by the platform: ${String(error)}`);
   }
-  const { heartbeatMs, electionMinMs, electionMaxMs, electionLimitMs, idleAfterMs } = timing;
-  if (typeof heartbeatMs !== "number" || typeof electionMinMs !== "number" || typeof electionMaxMs !== "number") {
-    throw new Error("a timing needs heartbeatMs, electionMinMs and electionMaxMs, in milliseconds");
-  }
-  if (
-    !(
-      heartbeatMs >= 10 &&
-      electionMinMs >= 2 * heartbeatMs &&
-      electionMaxMs > electionMinMs &&
-      electionMaxMs <= maxElectionMs
-    )
-  ) {
-    throw new Error("a timing needs 10 <= heartbeatMs, 2 * heartbeatMs <= electionMinMs < electionMaxMs <= 600,000");
-  }
-  return {
-    heartbeatMs,
-    electionMinMs,
-    electionMaxMs,
-    ...optional("electionLimitMs", electionLimitMs, electionMinMs),
-    ...optional("idleAfterMs", idleAfterMs, electionMaxMs),
-    ...readKeepLeader(timing),
-    ...readLease(timing, electionMinMs, electionMinMs - heartbeatMs),
-  };
-}
-
-function readKeepLeader(timing: Record<string, unknown>): Partial<Timing> {
-  const { keepLeader = false, idleWithLeases = false, idleAfterMs, leaseReads } = timing;
-  if (typeof keepLeader !== "boolean") throw new Error("a timing's keepLeader must be true or false");
-  if (typeof idleWithLeases !== "boolean") throw new Error("a timing's idleWithLeases must be true or false");
-  if (idleWithLeases && !keepLeader) throw new Error("a timing's idleWithLeases needs keepLeader");
-  if (!keepLeader) return {};
-  if (idleAfterMs !== undefined && leaseReads !== true) {
-    return { keepLeader, ...(idleWithLeases && { idleWithLeases }) };
-  }
-  throw new Error("a timing's keepLeader needs idleAfterMs, and can't be combined with leaseReads");
-}
-
-/** How much later than its time a lease ends, because a clock may have lagged when the lease was renewed. */
-export function clockMarginMsOf({ heartbeatMs }: Timing): number {
-  return Math.ceil(2 * heartbeatMs);
-}
-
-/**
- * Reads the lease settings of a timing. The drift must be less than `below`, so that a lease lasts until the next
- * heartbeat.
- */
-function readLease(
-  { leaseReads = false, maxClockDriftMs }: Record<string, unknown>,
-  electionMinMs: number,
-  below: number,
-): Pick<Timing, "leaseReads" | "maxClockDriftMs"> {
-  if (typeof leaseReads !== "boolean") throw new Error("a timing's leaseReads must be true or false");
-  const drift = maxClockDriftMs ?? electionMinMs / 10;
-  if (typeof drift !== "number" || !(drift >= 0 && drift < below)) {
-    throw new Error(
-      `a timing's maxClockDriftMs must be at least 0 and less than ${below} milliseconds (electionMinMs - heartbeatMs)`,
-    );
-  }
-  return leaseReads ? { leaseReads, maxClockDriftMs: drift } : {};
-}
-
-/** Reads an optional number of a timing. */
-function optional<Name extends string>(name: Name, value: unknown, least: number): { [Key in Name]?: number } {
-  if (value === undefined) return {};
-  if (typeof value !== "number" || !(value >= least)) {
-    throw new Error(`a timing's ${name} must be at least ${least} milliseconds`);
-  }
-  return { [name]: value } as { [Key in Name]?: number };
 }
 
 const logLimits = ["keepEntries", "keepBytes", "maxEntries", "maxBytes", "maxPageBytes", "cutIdleMs"] as const;
@@ -250,13 +139,13 @@ const logLimits = ["keepEntries", "keepBytes", "maxEntries", "maxBytes", "maxPag
 /** The limits of the log in wrangler.toml. Throws an `Error` that names the mistake. */
 export function readLogLimits(env: Pick<Env, "RAFT_LOG">): Partial<Record<(typeof logLimits)[number], number>> {
   const given = env.RAFT_LOG ?? {};
-  if (!isObject(given)) throw new Error("RAFT_LOG must be a table");
+  if (!isObject(given)) throw settingError("RAFT_LOG must be a table");
   const limits: Partial<Record<(typeof logLimits)[number], number>> = {};
   for (const [name, value] of Object.entries(given)) {
     const known = logLimits.find((limit) => limit === name);
-    if (known === undefined) throw new Error(`RAFT_LOG.${name} is unknown. Use ${logLimits.join(", ")}`);
+    if (known === undefined) throw settingError(`RAFT_LOG.${name} is unknown. Use ${logLimits.join(", ")}`);
     if (typeof value !== "number" || !Number.isSafeInteger(value) || value < 1) {
-      throw new Error(`RAFT_LOG.${name} must be a whole number of at least 1`);
+      throw settingError(`RAFT_LOG.${name} must be a whole number of at least 1`);
     }
     limits[known] = value;
   }
@@ -269,16 +158,16 @@ export function readLogLimits(env: Pick<Env, "RAFT_LOG">): Partial<Record<(typeo
  */
 export function readHistoryLimit(env: Pick<Env, "RAFT_HISTORY">): Retention {
   const given = env.RAFT_HISTORY ?? {};
-  if (!isObject(given)) throw new Error("RAFT_HISTORY must be a table");
+  if (!isObject(given)) throw settingError("RAFT_HISTORY must be a table");
   const [entry, ...others] = Object.entries(given);
   if (entry === undefined) return { kind: "forever" };
-  if (others.length > 0) throw new Error("RAFT_HISTORY takes keepRevisions or keepMs, not both");
+  if (others.length > 0) throw settingError("RAFT_HISTORY takes keepRevisions or keepMs, not both");
   const [name, value] = entry;
   if (name !== "keepRevisions" && name !== "keepMs") {
-    throw new Error(`RAFT_HISTORY.${name} is unknown. Use keepRevisions or keepMs`);
+    throw settingError(`RAFT_HISTORY.${name} is unknown. Use keepRevisions or keepMs`);
   }
   if (typeof value !== "number" || !Number.isSafeInteger(value) || value < 1) {
-    throw new Error(`RAFT_HISTORY.${name} must be a whole number of at least 1`);
+    throw settingError(`RAFT_HISTORY.${name} must be a whole number of at least 1`);
   }
   return name === "keepMs" ? { kind: "age", ageMs: value } : { kind: "revisions", revisions: value };
 }
@@ -300,11 +189,11 @@ export const minStoreBytes = 1_000_000;
 /** How many bytes a node may store. Throws an `Error` that names the mistake. */
 export function readStoreLimit(env: Pick<Env, "RAFT_STORE">): number {
   const given = env.RAFT_STORE ?? {};
-  if (!isObject(given)) throw new Error("RAFT_STORE must be a table");
+  if (!isObject(given)) throw settingError("RAFT_STORE must be a table");
   refuseUnknown(given, ["maxBytes"], "RAFT_STORE");
   const { maxBytes = defaultStoreBytes } = given;
   if (typeof maxBytes !== "number" || !Number.isSafeInteger(maxBytes) || maxBytes < minStoreBytes) {
-    throw new Error(`RAFT_STORE.maxBytes must be a whole number of at least ${minStoreBytes}`);
+    throw settingError(`RAFT_STORE.maxBytes must be a whole number of at least ${minStoreBytes}`);
   }
   return maxBytes;
 }
@@ -327,16 +216,16 @@ const jurisdictionRegions = new Map([
 export function readRepair(env: Pick<Env, "RAFT_REPAIR" | "RAFT_JURISDICTION">): Repair | null {
   const { RAFT_REPAIR: given, RAFT_JURISDICTION: jurisdiction = "" } = env;
   if (given === undefined) return null;
-  if (!isObject(given)) throw new Error('RAFT_REPAIR must be a table, such as { spareRegions = ["wnam"] }');
+  if (!isObject(given)) throw settingError('RAFT_REPAIR must be a table, such as { spareRegions = ["wnam"] }');
   refuseUnknown(given, ["afterMs", "spareRegions"], "RAFT_REPAIR");
   const { afterMs = 1_800_000, spareRegions = [] } = given;
   if (typeof afterMs !== "number" || !Number.isSafeInteger(afterMs) || afterMs < 1000) {
-    throw new Error("RAFT_REPAIR.afterMs must be a whole number of at least 1000");
+    throw settingError("RAFT_REPAIR.afterMs must be a whole number of at least 1000");
   }
   const allowed: readonly unknown[] = jurisdictionRegions.get(jurisdiction) ?? regions;
   if (!Array.isArray(spareRegions) || !spareRegions.every((region): region is string => allowed.includes(region))) {
     const because = allowed === regions ? "" : `, because RAFT_JURISDICTION is ${jurisdiction}`;
-    throw new Error(`RAFT_REPAIR.spareRegions must be a list of some of ${allowed.join(", ")}${because}`);
+    throw settingError(`RAFT_REPAIR.spareRegions must be a list of some of ${allowed.join(", ")}${because}`);
   }
   return { afterMs, spareRegions };
 }
@@ -352,16 +241,21 @@ export interface AccessSettings {
 /** Throws an `Error` that names the mistake. */
 export function readAccessSettings(env: Pick<Env, "RAFT_ACCESS">): AccessSettings {
   const given = env.RAFT_ACCESS ?? {};
-  if (!isObject(given)) throw new Error("RAFT_ACCESS must be a table");
+  if (!isObject(given)) throw settingError("RAFT_ACCESS must be a table");
   refuseUnknown(given, ["createGroupsByUse", "origins"], "RAFT_ACCESS");
   const { createGroupsByUse = true, origins = [] } = given;
-  if (typeof createGroupsByUse !== "boolean") throw new Error("RAFT_ACCESS.createGroupsByUse must be true or false");
+  if (typeof createGroupsByUse !== "boolean") throw settingError("RAFT_ACCESS.createGroupsByUse must be true or false");
   const isOrigin = (text: unknown): text is string =>
     typeof text === "string" && !text.includes("*") && URL.parse(text)?.origin === text;
   if (!Array.isArray(origins) || !origins.every(isOrigin)) {
-    throw new Error('RAFT_ACCESS.origins must be a list of origins without a path, such as "http://localhost:3000"');
+    throw settingError('RAFT_ACCESS.origins must be a list of origins without a path, such as "http://localhost:3000"');
   }
   return { createGroupsByUse, origins };
+}
+
+/** Throws an `Error` that names a setting with which no node of any class starts. */
+export function checkNodeSettings(env: Omit<Env, "RAFT_NODE">): void {
+  for (const read of [readMembers, readTiming, readRepair, readLogLimits, readStoreLimit]) read(env);
 }
 
 const tableNames = [
@@ -393,10 +287,4 @@ export function refuseUnknownTables(env: Env): void {
 
 function isData(table: object): boolean {
   return Object.values(table).every((value) => typeof value !== "function");
-}
-
-/** Throws an `Error` that names the first unknown field of a table. */
-export function refuseUnknown(table: object, known: readonly string[], path: string): void {
-  const unknown = Object.keys(table).find((name) => !known.includes(name));
-  if (unknown !== undefined) throw new Error(`${path}.${unknown} is unknown. Use ${known.join(", ")}`);
 }

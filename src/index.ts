@@ -26,7 +26,8 @@ export { noSpace } from "./state-machine.ts";
 export { digestTables } from "./sql/digest-tables.ts";
 export { ReplicatedObject } from "./node/replicated-object.ts";
 
-export { type Env, readMembers, readTiming, type Timing } from "./env.ts";
+export { type Env, readMembers } from "./env.ts";
+export { readTiming, type Timing } from "./settings/timing.ts";
 export type { MemberRole, MemberSpecification, NodeStatus, PeerStatus } from "./protocol/calls.ts";
 export {
   type Consistency,

@@ -1,7 +1,8 @@
 /** The node of the key-value store: a Durable Object that replicates a `KeyValueMachine`. */
 
 import { StreamReader } from "./api/streamed-commands.ts";
-import { clockMarginMsOf, readHistoryLimit, readTiming, retentionOf } from "./env.ts";
+import { clockMarginMsOf, readTiming } from "./settings/timing.ts";
+import { readHistoryLimit, retentionOf } from "./env.ts";
 import { KeyValueMachine } from "./kv/machine.ts";
 import type { MessageReader } from "./protocol/stream.ts";
 import type { Sql, StateMachine } from "./state-machine.ts";

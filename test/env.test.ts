@@ -1,7 +1,8 @@
 /** Validation of the timing, the log limits and the history limit in wrangler.toml. */
 
 import { describe, expect, test } from "vitest";
-import { readHistoryLimit, readLogLimits, readRepair, readTiming } from "../src/env.ts";
+import { readHistoryLimit, readLogLimits, readRepair } from "../src/env.ts";
+import { readTiming } from "../src/settings/timing.ts";
 
 const timing = { heartbeatMs: 50, electionMinMs: 150, electionMaxMs: 300 };
 
@@ -25,7 +26,7 @@ describe("a timing", () => {
   });
 
   test.each<[string, object, string]>([
-    ["no heartbeat", { heartbeatMs: undefined }, "a timing needs heartbeatMs"],
+    ["no heartbeat", { heartbeatMs: undefined }, "RAFT_TIMINGS.test needs heartbeatMs"],
     ["a heartbeat that is too slow", { heartbeatMs: 76 }, "2 * heartbeatMs <= electionMinMs"],
     ["an empty range", { electionMaxMs: 150 }, "electionMinMs < electionMaxMs"],
     ["a limit below the least timeout", { electionLimitMs: 149 }, "electionLimitMs must be at least 150 milliseconds"],
@@ -48,7 +49,7 @@ describe("lease reads", () => {
   });
 
   test.each<[string, object, string]>([
-    ["a word", { leaseReads: "yes" }, "a timing's leaseReads must be true or false"],
+    ["a word", { leaseReads: "yes" }, "RAFT_TIMINGS.test.leaseReads must be true or false"],
     ["a text as the bound", { leaseReads: true, maxClockDriftMs: "5" }, "maxClockDriftMs must be at least 0"],
     ["a bound below 0", { leaseReads: true, maxClockDriftMs: -1 }, "at least 0 and less than 100"],
     ["a bound that leaves no lease", { leaseReads: true, maxClockDriftMs: 100 }, "(electionMinMs - heartbeatMs)"],

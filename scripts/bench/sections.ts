@@ -9,7 +9,7 @@ import { growthSections } from "./sections/growth.ts";
 import { joinSection } from "./sections/joins.ts";
 import { keySections, restartSection } from "./sections/key-counts.ts";
 import { overloadSections } from "./sections/overload.ts";
-import { confirmedReadSections, requestSections } from "./sections/requests.ts";
+import { leaseReadSections, requestSections } from "./sections/requests.ts";
 import { streamSection } from "./sections/stream.ts";
 import { wakingSection } from "./sections/waking.ts";
 import { type Workload, workloadSection } from "./workload.ts";
@@ -20,7 +20,7 @@ export function sectionsOf(
 ): readonly Section[] {
   switch (mode) {
     case "requests":
-      return [...requestSections, ...confirmedReadSections];
+      return [...requestSections, ...leaseReadSections];
     case "quick":
       return requestSections;
     case "workload":
@@ -30,7 +30,7 @@ export function sectionsOf(
     case "all":
       return [
         ...requestSections,
-        ...confirmedReadSections,
+        ...leaseReadSections,
         etcdApiSection,
         batchSection,
         streamSection,

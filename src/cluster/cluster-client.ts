@@ -1,7 +1,7 @@
 /** Client of Raft groups for the Worker: it authorizes each request, and repeats it until a node serves it. */
 
 import { encodeBase64Url } from "../bytes/base64.ts";
-import { routesWith } from "../env.ts";
+import { routesWith } from "../settings/timing.ts";
 import {
   type Consistency,
   internalHeader,

@@ -10,10 +10,10 @@ import {
   readMembers,
   readRepair,
   readStoreLimit,
-  readTiming,
   refuseUnknownTables,
   systemGroup,
 } from "../env.ts";
+import { readTiming } from "../settings/timing.ts";
 import { ownText } from "../support/own-text.ts";
 import type { MemberSpecification } from "../protocol/calls.ts";
 import { type Access, authorized, forbidden, rateOf, RequestRate, requireGroup } from "./access/access.ts";
@@ -99,9 +99,9 @@ const knownSettings = new WeakMap<Env, AccessSettings>();
 export function accessSettingsOf(env: Env): AccessSettings {
   return readOnce(knownSettings, env, () => {
     refuseUnknownTables(env);
-    // Only nodes use these, and a node that fails to start can't name the cause to a caller.
+    // Only nodes use these, but routes that need no leader should name a mistake too.
     for (const read of [readRepair, readLogLimits, readHistoryLimit, readStoreLimit]) read(env);
-    // A Worker whose nodes are in another one needs no timing.
+    // A Worker whose nodes are in another one needs no table for its profile. Nodes report an unknown one themselves.
     if (Object.keys(env.RAFT_TIMINGS ?? {}).length > 0) readTiming(env);
     return readAccessSettings(env);
   });
@@ -133,7 +133,7 @@ export function systemTargetFor(caller: Omit<Target, "members">, permit: (access
 const knownMembers = new WeakMap<object, readonly MemberSpecification[]>();
 
 function membersOf(env: Env): readonly MemberSpecification[] {
-  return readOnce(knownMembers, env.RAFT_MEMBERS as object, () => readMembers(env));
+  return readOnce(knownMembers, env.RAFT_MEMBERS ?? env, () => readMembers(env));
 }
 
 /** @param read throws unless `source` is a valid object */

@@ -1,6 +1,7 @@
 /** Bundles a project's Worker with the wrappers of `src/emulator`, which cause faults and delays. */
 
 import { resolve } from "node:path";
+import { defaultProfile } from "../settings/timing.ts";
 import { bundle } from "./bundle.ts";
 import { type Project, shippedModule } from "./project.ts";
 import { packagePath } from "./tools.ts";
@@ -35,7 +36,7 @@ export function variablesOf({ worker }: Project, { network, regions, token }: Em
     ...(token !== undefined && { API_TOKEN: token }),
     // Between regions, the timing for one machine would depose healthy leaders.
     ...((network || regions === true) && {
-      RAFT_PROFILE: worker.variables?.["RAFT_PROFILE"] ?? "world",
+      RAFT_PROFILE: worker.variables?.["RAFT_PROFILE"] ?? defaultProfile,
       LIVE_REGIONS: !network,
     }),
   };

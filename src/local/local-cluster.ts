@@ -1,6 +1,7 @@
 /** Runs a whole cluster in one workerd process: each node as an object, behind the Worker that serves the API. */
 
 import { setTimeout as sleep } from "node:timers/promises";
+import { checkNodeSettings } from "../env.ts";
 import { type MemberSpecification, objectName } from "../protocol/calls.ts";
 import { type LocalWorker, startWorkers } from "./local-worker.ts";
 import type { Project } from "./project.ts";
@@ -34,14 +35,14 @@ export interface LocalCluster {
   addressOf(worker?: string): Promise<URL>;
   /** The inspector's WebSocket for the isolate of the Worker and its nodes. Throws without `withInspector`. */
   inspectorUrl(): Promise<URL>;
-  /** Waits until a leader serves. Throws after `timeoutMs`. */
+  /** Waits until a leader serves. Throws after `timeoutMs`, and at once for a wrong setting. */
   untilReady(timeoutMs: number): Promise<void>;
   stop(): Promise<void>;
 }
 
 const objectBinding = "RAFT_NODE";
 
-/** Throws a `StateInUseError`, or a `MiniflareError` with the code `ERR_ADDRESS_IN_USE`. */
+/** Throws an `Error` that names a wrong setting, a `StateInUseError`, or a `MiniflareError` with the code `ERR_ADDRESS_IN_USE`. */
 export async function runCluster(project: Project, options: ClusterSettings): Promise<LocalCluster> {
   const { statePath, port = 0, members = project.members, onLog = () => {}, onCrash = () => {} } = options;
   const { name } = project.worker;
@@ -52,6 +53,7 @@ export async function runCluster(project: Project, options: ClusterSettings): Pr
     ...options.variables,
     RAFT_MEMBERS: members,
   };
+  checkNodeSettings(variables);
   const worker: LocalWorker = { ...project.worker, port, variables };
   const unlockState = lockState(statePath);
   const workers = [worker, ...project.companions];
@@ -96,6 +98,7 @@ async function untilReady(
   const signal = AbortSignal.timeout(timeoutMs);
   const ask = (): Promise<string> => askReady(url, { headers, signal });
   for (let answer = await ask(); answer !== "ready"; answer = await ask()) {
+    if (answer.includes('"misconfigured"')) throw new Error((JSON.parse(answer) as { error: Error }).error.message);
     if (signal.aborted) throw new Error(`no leader served within ${timeoutMs / 1000} s: ${answer}${cause()}`);
     await sleep(50);
   }

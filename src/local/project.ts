@@ -5,7 +5,6 @@ import { dirname, extname, join, resolve } from "node:path";
 import type { WorkerOptions } from "miniflare";
 import { readMembers } from "../env.ts";
 import type { MemberSpecification } from "../protocol/calls.ts";
-import { groupEnvironment } from "../replicated/deployment.ts";
 import type { LocalWorker } from "./local-worker.ts";
 import { loadTool, packagePath } from "./tools.ts";
 
@@ -88,7 +87,7 @@ export function readProject(file: string, environment?: string, path = dirname(f
     // The Worker serves the console itself.
     routesAssets: assets !== undefined && assets.binding !== "RAFT_CONSOLE",
   };
-  const members = readMembers(groupEnvironment(undefined as never, variables));
+  const members = readMembers(variables);
   const classes = Object.fromEntries(own.map((binding) => [binding.name, binding.class_name]));
   return { path, worker, companions: [], members, classes, define, files: [file, join(dirname(file), ".dev.vars")] };
 }

@@ -2,6 +2,7 @@
 
 import { mkdirSync, openSync, writeSync } from "node:fs";
 import { dirname, relative, resolve } from "node:path";
+import { isSettingError } from "../settings/mistakes.ts";
 import { readClusterStatus } from "./cluster-status.ts";
 import { servesStore } from "./control.ts";
 import { classesOf, emulate, variablesOf } from "./emulate.ts";
@@ -9,7 +10,7 @@ import { type LocalCluster, runCluster } from "./local-cluster.ts";
 import { parseRoleChange } from "./node-log.ts";
 import type { Project } from "./project.ts";
 import { listenForKeys } from "./start-keys.ts";
-import { describeNodes, messageOf, print, warnOfEvenVoters } from "./start-messages.ts";
+import { describeNodes, messageOf, print, warnOfDeployedTiming, warnOfEvenVoters } from "./start-messages.ts";
 import type { StartOptions } from "./start-options.ts";
 import { claimStateFolder, forgetState } from "./state-folder.ts";
 import { chooseMembers, storeMembers } from "./stored-members.ts";
@@ -51,6 +52,8 @@ export async function serve(
   if (isStore) await untilLed(cluster);
   if (isStore) await printWelcome(cluster, statePath, demo);
   else printAddress(cluster, statePath);
+  const warning = warnOfDeployedTiming(project.worker.variables ?? {});
+  if (warning !== null) print(`  ${warning}\n`);
   if (network) printNetworkHelp(cluster, isStore ? "v1/kv/greeting" : "");
   const ids = cluster.members.map(({ id }) => id);
   if (isStore) listenForKeys(() => cluster, ids);
@@ -80,7 +83,10 @@ async function untilLed(cluster: LocalCluster): Promise<void> {
   for (;;) {
     const isLed = await cluster.untilReady(patienceMs).then(
       () => true,
-      () => false,
+      (error: unknown) => {
+        if (isSettingError(messageOf(error))) throw error;
+        return false;
+      },
     );
     if (isLed) return;
     const nodes = describeNodes(await readClusterStatus(cluster.url, cluster.headers)).join("\n  ");

@@ -1,5 +1,6 @@
 /** Describes a local cluster for the terminal. */
 
+import { readTiming, type TimingVariables } from "../settings/timing.ts";
 import type { ClusterStatus } from "./cluster-status.ts";
 
 /** Returns null unless the group has an even number of voters. */
@@ -9,6 +10,16 @@ export function warnOfEvenVoters({ nodes }: ClusterStatus): string | null {
   const failures = voters / 2 - 1;
   const tolerated = failures === 0 ? "no failure" : failures === 1 ? "1 failure" : `${failures} failures`;
   return `Warning: ${voters} voters tolerate ${tolerated}, the same as ${voters - 1}. Choose an odd number.`;
+}
+
+/** Returns null unless the project's own timing is wrong. A local cluster runs `laptop`, so it would not notice. */
+export function warnOfDeployedTiming(variables: TimingVariables): string | null {
+  try {
+    readTiming(variables);
+    return null;
+  } catch (error) {
+    return `Warning: the nodes of a deployment would not start. ${messageOf(error)}`;
+  }
 }
 
 /** Returns one line for each node of a group without a leader. */

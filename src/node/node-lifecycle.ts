@@ -1,6 +1,7 @@
 /** Starts, stops and deletes the node that a Durable Object stores. */
 
-import { clockMarginMsOf, type Env, readLogLimits, readMembers, readStoreLimit, readTiming } from "../env.ts";
+import { clockMarginMsOf, readTiming } from "../settings/timing.ts";
+import { type Env, readLogLimits, readMembers, readStoreLimit } from "../env.ts";
 import { objectName } from "../protocol/calls.ts";
 import { epochOf, type GroupSettings } from "../protocol/membership.ts";
 import { type MonitorCall, monitorObject } from "../protocol/monitor.ts";

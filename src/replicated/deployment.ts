@@ -1,32 +1,11 @@
-/** Finds what the nodes of a replicated class need in the environment, with defaults for what wrangler.toml leaves out. */
+/** Finds what the nodes of a replicated class need in the environment. */
 
 import type { Env } from "../env.ts";
 import { type Circumstances, seedBytes } from "./codec/call-codec.ts";
 
-const defaults = {
-  RAFT_MEMBERS: [
-    { id: "n1", locationHint: "weur", role: "voter" },
-    { id: "n2", locationHint: "enam", role: "voter" },
-    { id: "n3", locationHint: "eeur", role: "voter" },
-  ],
-  RAFT_PROFILE: "world",
-  RAFT_TIMINGS: {
-    laptop: { heartbeatMs: 50, electionMinMs: 150, electionMaxMs: 300, electionLimitMs: 1000, idleAfterMs: 2000 },
-    world: {
-      heartbeatMs: 500,
-      electionMinMs: 2500,
-      electionMaxMs: 5000,
-      electionLimitMs: 10_000,
-      idleAfterMs: 30_000,
-      repeatWrites: true,
-      keepLeader: true,
-    },
-  },
-};
-
 /** The environment of a group whose nodes are objects of this class. */
 export function groupEnvironment(namespace: DurableObjectNamespace, env: object): Env {
-  return { ...defaults, ...env, RAFT_NODE: namespace };
+  return { ...env, RAFT_NODE: namespace };
 }
 
 /** What a command that runs here and now meets. */

@@ -33,8 +33,9 @@ class Deployment {
   }
 
   /** The calls for records of tokens. */
+  /** A lookup calls all voters, or the leader n1 alone. */
   get lookups(): number {
-    return this.nodes.requests.filter(({ group }) => group === systemGroup).length;
+    return this.nodes.requests.filter(({ group, node }) => group === systemGroup && node === "n1").length;
   }
 }
 

@@ -2,12 +2,14 @@
 
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { type Deployment, generateMembers, readDeployment } from "../../scripts/lib/deployment.ts";
+import { profiles } from "../../src/settings/timing.ts";
+import { generateMembers, readDeployment } from "../../scripts/lib/deployment.ts";
 import type { NodeSettings } from "./node-server.ts";
 import type { Route } from "./routed-namespace.ts";
 
 /** The log is so short that a node needs a snapshot of several pages after a few seconds of absence. */
 export const logLimits = { keepEntries: 50, maxEntries: 100, maxPageBytes: 8192, cutIdleMs: 20_000 };
+/** The group becomes quiescent as soon as its clients pause. */
 const idleAfterMs = 1000;
 
 export interface Place {
@@ -30,7 +32,7 @@ export function settingsOf(count: number, place: Place, more: Readonly<Record<st
     const variables = {
       ...deployment.variables,
       RAFT_PROFILE: "chaos",
-      RAFT_TIMINGS: { chaos: timingOf(deployment) },
+      RAFT_TIMINGS: { chaos: { ...profiles.laptop, idleAfterMs } },
       RAFT_OPEN: "loopback",
       RAFT_MEMBERS: members,
       RAFT_LOG: logLimits,
@@ -42,13 +44,4 @@ export function settingsOf(count: number, place: Place, more: Readonly<Record<st
     mkdirSync(statePath);
     return { node, statePath, deployment, scriptPath, variables };
   });
-}
-
-/**
- * The timings of a laptop, except that the group becomes quiescent as soon as its clients pause, and that reads do not
- * rely on clocks: here a node can be stopped alone.
- */
-function timingOf({ variables }: Deployment): object {
-  const { laptop } = variables["RAFT_TIMINGS"] as { readonly laptop: object };
-  return { ...laptop, leaseReads: false, idleAfterMs };
 }

@@ -12,14 +12,8 @@ import { createProject } from "../../src/cli/init/create.ts";
 import { describeLatency, describeTolerance, jurisdictions, parseLayout } from "../../src/cli/init/layouts.ts";
 import { originOf } from "../../src/cli/init/origin.ts";
 import { Output } from "../../src/cli/terminal/output.ts";
-import {
-  type Env,
-  readAccessSettings,
-  readMembers,
-  readRepair,
-  readTiming,
-  refuseUnknownTables,
-} from "../../src/env.ts";
+import { type Env, readAccessSettings, readMembers, readRepair, refuseUnknownTables } from "../../src/env.ts";
+import { readTiming } from "../../src/settings/timing.ts";
 
 const root = mkdtempSync(join(tmpdir(), "durable-raft-init-"));
 afterAll(() => rmSync(root, { recursive: true }));

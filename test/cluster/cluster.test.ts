@@ -4,7 +4,7 @@ import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { regions, systemGroup } from "../../src/env.ts";
 import { internalHeader, internalPath } from "../../src/protocol/calls.ts";
 import { type ErrorBody, failure, TestClient } from "../api/client.ts";
-import { FakeNamespace, regionOf } from "./fake-namespace.ts";
+import { FakeNamespace, nodesWithout, regionOf } from "./fake-namespace.ts";
 import { type Fault, faults, on, refuse } from "./faults.ts";
 import { elapse, useVirtualTime } from "./virtual-time.ts";
 
@@ -13,8 +13,8 @@ useVirtualTime();
 const repeatable = { "idempotency-key": "k1" };
 
 /** A client that has already found the leader n1. */
-async function settledClient(): Promise<TestClient> {
-  const client = new TestClient();
+async function settledClient(nodes?: FakeNamespace): Promise<TestClient> {
+  const client = new TestClient(nodes);
   await elapse(client.put("/v1/kv/a", "0"));
   client.nodes.calls.length = 0;
   return client;
@@ -178,10 +178,21 @@ describe("each call", () => {
 });
 
 describe("a write without an Idempotency-Key", () => {
-  test.each(["throwing", "losing", "foreign", "impostor", "hanging", "stuck"] as const)(
-    "is not retried when its call ends by %s, as it may have taken effect",
+  test.each(["throwing", "losing", "foreign", "impostor", "stuck"] as const)(
+    "takes effect once when its call ends by %s",
     async (fault) => {
       const client = await settledClient();
+      const { revision } = client.group;
+      client.group.faults.set("n1", on(internalPath.propose, faults[fault]));
+      const { value } = await elapse(client.put("/v1/kv/a", "1"));
+      expect([value.status, client.group.revision]).toEqual([200, revision + 1]);
+    },
+  );
+
+  test.each(["throwing", "losing", "foreign", "impostor", "hanging", "stuck"] as const)(
+    "without repeatWrites is not retried when its call ends by %s, as it may have taken effect",
+    async (fault) => {
+      const client = await settledClient(nodesWithout("repeatWrites"));
       client.group.faults.set("n1", on(internalPath.propose, faults[fault]));
       const { value } = await elapse(client.put("/v1/kv/a?timeout=3s", "1"));
       expect(value.headers.get("retry-after")).toBe("1");
@@ -290,7 +301,7 @@ describe("a linearizable read", () => {
     let lost = 0;
     const loseTwo: Fault = (call, proceed) => ((lost += 1) > 2 ? proceed() : faults.hanging(call));
     client.group.faults.set("n1", on(internalPath.query, loseTwo));
-    const { value, elapsedMs } = await elapse(client.get("/v1/kv/a?timeout=60s"));
+    const { value, elapsedMs } = await elapse(client.get("/v1/kv?timeout=60s"));
     expect([value.status, lost]).toEqual([200, 3]);
     expect(elapsedMs).toBeLessThan(15_000);
   });
@@ -298,15 +309,23 @@ describe("a linearizable read", () => {
   test("that no leader answers in time blames no majority", async () => {
     const client = await settledClient();
     client.group.faults.set("n1", on(internalPath.query, faults.hanging));
-    const { value } = await elapse(client.get("/v1/kv/a?timeout=2s"));
+    const { value } = await elapse(client.get("/v1/kv?timeout=2s"));
     const { error } = await value.json<ErrorBody>();
     expect([value.status, error.code, error.message]).toEqual([503, "timeout", "The leader did not respond in time."]);
   });
 
-  test("is never served by a follower", async () => {
+  test("of a key is served by a majority without the leader, but not by one follower", async () => {
     const client = await settledClient();
     client.group.faults.set("n1", faults.throwing);
-    const { value, elapsedMs } = await elapse(client.get("/v1/kv/a?timeout=2s"));
+    expect(await (await elapse(client.get("/v1/kv/a"))).value.text()).toBe("0");
+    client.group.faults.set("n2", faults.throwing);
+    expect((await elapse(new TestClient(client.nodes).get("/v1/kv/a"))).value.status).toBe(503);
+  });
+
+  test("of a range is never served by a follower", async () => {
+    const client = await settledClient();
+    client.group.faults.set("n1", faults.throwing);
+    const { value, elapsedMs } = await elapse(client.get("/v1/kv?timeout=2s"));
     expect(await failure(value)).toEqual({ status: 503, code: "unavailable", ambiguous: false });
     expect(new Set(client.nodes.asked())).toEqual(new Set(["n1", "_members"]));
     expect(elapsedMs).toBeLessThanOrEqual(2000);
@@ -322,7 +341,7 @@ describe("without a response", () => {
   ])("because %s, a read times out", async (_, arrange, code) => {
     const client = new TestClient();
     arrange(client.nodes);
-    const { value, elapsedMs } = await elapse(client.get("/v1/kv/a?timeout=5s"));
+    const { value, elapsedMs } = await elapse(client.get("/v1/kv?timeout=5s"));
     expect(value.headers.get("retry-after")).toBe("1");
     expect(await failure(value)).toEqual({ status: 503, code, ambiguous: false });
     expect(elapsedMs).toBeGreaterThan(4000);
@@ -365,7 +384,7 @@ describe("an overloaded node", () => {
   });
 
   test("may refuse with an unknown code: a retry is only safe if it says so", async () => {
-    const client = await settledClient();
+    const client = await settledClient(nodesWithout("repeatWrites"));
     const refuseWithoutWord: Fault = (call) => {
       const { headers } = refuse(call, "timeout", true, "n1");
       return new Response('{"code":"shy"}', { status: 421, headers });
@@ -507,7 +526,7 @@ describe("a read's bounds", () => {
     client.nodes.calls.length = 0;
     await elapse(client.get("/v1/kv/a?consistency=stale&max_staleness=5s&node=n3"));
     await elapse(client.get("/v1/kv?consistency=stale&min_index=1&node=n2"));
-    await elapse(client.get("/v1/kv/a?min_index=1"));
+    await elapse(client.get("/v1/kv?min_index=1"));
     expect(boundsTold(client)).toEqual([
       ["n3", "stale", "5000", null],
       ["n2", "stale", null, "1"],

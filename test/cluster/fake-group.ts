@@ -19,6 +19,7 @@ import {
   decodeAttempt,
   internalHeader,
   internalPath,
+  largeAnswerBytes,
   type MemberStatus,
   type NodeStatus,
   type Refusal,
@@ -26,6 +27,7 @@ import {
   refusalStatus,
 } from "../../src/protocol/calls.ts";
 import { memberRecord } from "../../src/protocol/membership.ts";
+import { encodeVoterAnswer } from "../../src/protocol/quorum-read.ts";
 import { withoutCredit } from "../node/streams/without-credit.ts";
 import { NodeSql } from "../support/node-sql.ts";
 import { content } from "../support/store-content.ts";
@@ -71,6 +73,8 @@ export class FakeGroup {
   /** The members that the nodes report. */
   members: readonly MemberStatus[] = [];
   private readonly nodes = new Map<string, FakeNode>();
+  /** The results of single commands, by the id of their request. */
+  private readonly results = new Map<string, Uint8Array>();
   private attempts = { term: 0, late: new LateAttempts() };
 
   constructor(name: string, ids: readonly string[]) {
@@ -203,12 +207,15 @@ export class FakeGroup {
         return this.subscribe(call);
       case internalPath.query:
         return this.query(call, isStale);
+      case internalPath.quorumRead:
+        return this.queryAsVoter(call);
     }
     if (node !== this.leader) return this.refuse(node, "not_leader");
     switch (path) {
       case internalPath.confirm:
         return this.respond(node, "");
       case internalPath.propose:
+      case internalPath.proposeAgain:
       case internalPath.proposeAll:
         return this.propose(call);
       case internalPath.members:
@@ -229,15 +236,37 @@ export class FakeGroup {
     return this.respond(node, this.node(node).machine.query(body) as Uint8Array<ArrayBuffer>);
   }
 
-  private propose({ node, path, headers, body }: Call): Response {
+  /** A voter refuses if it has entries that it has not applied, or if the answer is large. */
+  private queryAsVoter({ node, body }: Call): Response {
+    if (this.lagging.has(node)) return this.refuse(node, "not_leader");
+    const voters =
+      this.members.length === 0 ? this.ids : this.members.filter(({ role }) => role === "voter").map(({ id }) => id);
+    const result = this.node(node).machine.query(body);
+    const answer = encodeVoterAnswer({ groupId: this.groupId, lastIndex: this.index, voters, result });
+    if (answer.length >= largeAnswerBytes) return this.refuse(node, "not_leader");
+    return this.respond(node, answer as Uint8Array<ArrayBuffer>);
+  }
+
+  private propose(call: Call): Response {
+    const { node, path, headers, body } = call;
     const refusal = this.refusalOf(headers);
     if (refusal !== null) {
       return Response.json(refusal, { status: refusalStatus, headers: positionHeaders(node, this) });
     }
-    const result = path === internalPath.proposeAll ? this.applyAll(body, headers.has(linesHeader)) : this.apply(body);
+    const result =
+      path === internalPath.proposeAll ? this.applyAll(body, headers.has(linesHeader)) : this.applyOne(call);
     if (this.losses === 0) return this.respond(node, result as Uint8Array<ArrayBuffer>);
     this.losses -= 1;
     return faults.throwing();
+  }
+
+  /** Only `proposeAgain` looks for an earlier attempt, as on a real leader. */
+  private applyOne({ path, headers, body }: Call): Uint8Array {
+    const request = decodeAttempt(headers.get(internalHeader.attempt))?.request;
+    if (request === undefined) return this.apply(body);
+    const result = (path === internalPath.proposeAgain ? this.results.get(request) : undefined) ?? this.apply(body);
+    this.results.set(request, result);
+    return result;
   }
 
   /** Returns why a leader refuses an attempt, as a real one does. */

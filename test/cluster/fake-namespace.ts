@@ -11,13 +11,20 @@ export function regionOf(id: string): string {
   return regions[Number(id.slice(1))] ?? regions[0];
 }
 
+/** Nodes of a deployment whose own timing lacks a part of the protocol. */
+export function nodesWithout(flag: "quorumReads" | "repeatWrites"): FakeNamespace {
+  return new FakeNamespace(undefined, { RAFT_TIMINGS: { world: { extends: "world", [flag]: false } } });
+}
+
 export class FakeNamespace {
   /** All calls to nodes, in order. */
   readonly calls: Call[] = [];
   readonly ids: readonly string[];
+  private readonly variables: Partial<Env>;
   private readonly groups = new Map<string, FakeGroup>();
 
-  constructor(ids: readonly string[] = ["n1", "n2", "n3"]) {
+  constructor(ids: readonly string[] = ["n1", "n2", "n3"], variables: Partial<Env> = {}) {
+    this.variables = variables;
     this.ids = ids;
   }
 
@@ -32,9 +39,8 @@ export class FakeNamespace {
     return {
       RAFT_NODE: this as unknown as DurableObjectNamespace,
       RAFT_MEMBERS: this.ids.map((id) => ({ id, role: "voter", locationHint: regionOf(id) })),
-      RAFT_PROFILE: "laptop",
-      RAFT_TIMINGS: {},
       RAFT_OPEN: "loopback",
+      ...this.variables,
       ...more,
     };
   }

@@ -80,6 +80,7 @@ test("the headers of internal calls are never copied from the client", async () 
   };
   await client.put("/v1/kv/a", "1", forged);
   await client.get("/v1/kv/a", forged);
+  await client.get("/v1/kv", forged);
   for (const call of client.nodes.calls) {
     expect(call.headers.get(internalHeader.group)).toBe("default");
     expect(call.headers.get(internalHeader.node)).toBe(call.node);

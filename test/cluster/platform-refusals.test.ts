@@ -1,6 +1,7 @@
 /** Tests what clients and operators learn when Cloudflare refuses the calls to nodes, with the platform's own texts. */
 
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { nodesWithout } from "./fake-namespace.ts";
 import { errors, platformError } from "../../src/emulator/network/rules.ts";
 import { refuse } from "../../src/node/calls/answers.ts";
 import { failedRead } from "../../src/node/refusals.ts";
@@ -68,7 +69,7 @@ test("a limit of the account ends a request after one call to each node", async 
 });
 
 test("a reset for memory is no overload: a write may have taken effect, and a read is retried", async () => {
-  const client = new TestClient();
+  const client = new TestClient(nodesWithout("repeatWrites"));
   await client.put("/v1/kv/a", "1");
   const resetOnce = (): unknown =>
     client.group.faults.set("n1", (_, proceed) => {
@@ -97,7 +98,7 @@ test("any other error is logged once, and its text reaches no client", async () 
 test("a quota that meets a read inside its node is named too", async () => {
   const client = new TestClient();
   await client.put("/v1/kv/a", "1");
-  client.group.faults.set("n1", (_, proceed) => {
+  client.group.fail((_, proceed) => {
     const { body, status } = refuse(failedRead(platformError("quota")), null);
     return new Response(body, { status, headers: proceed().headers });
   });

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { build } from "esbuild";
 import { afterAll, beforeAll, describe, expect, test, type TestContext } from "vitest";
-import { type LocalCluster, startLocalCluster } from "../../scripts/lib/local-cluster.ts";
+import { type LocalCluster, startCalmCluster } from "../support/calm-cluster.ts";
 import { CommandError, Project } from "../../scripts/package/project.ts";
 import { exampleHost, patternOf, readBlocks } from "../support/examples.ts";
 import { projectPath } from "../support/source-tree.ts";
@@ -39,7 +39,7 @@ beforeAll(async () => {
     bundle: true,
     format: "esm",
   });
-  cluster = await startLocalCluster({ statePath: join(folder, "state") });
+  cluster = await startCalmCluster({ statePath: join(folder, "state") });
   await cluster.untilReady(30_000);
 }, 300_000);
 

@@ -4,14 +4,14 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { type LocalCluster, startLocalCluster } from "../../scripts/lib/local-cluster.ts";
+import { type LocalCluster, startCalmCluster } from "../support/calm-cluster.ts";
 import { connect, RaftAdmin, type RaftClient } from "../../src/client/index.ts";
 
 const statePath = mkdtempSync(join(tmpdir(), "durable-raft-admin-"));
 let cluster: LocalCluster;
 
 beforeAll(async () => {
-  cluster = await startLocalCluster({ statePath });
+  cluster = await startCalmCluster({ statePath });
   await cluster.untilReady(30_000);
 });
 

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
-import { type LocalCluster, startLocalCluster } from "../../scripts/lib/local-cluster.ts";
+import { type LocalCluster, startCalmCluster } from "../support/calm-cluster.ts";
 
 let statePath: string;
 let cluster: LocalCluster;
@@ -15,7 +15,7 @@ beforeAll(async () => {
   const service = { worker: "durable-raft", exportName: "Raft" };
   const services = { RAFT: service, OTHER: { ...service, props: { group: "other", timeoutMs: 5000 } } };
   const shared = { entry: "test/support/raft-consumer.ts", services };
-  cluster = await startLocalCluster({
+  cluster = await startCalmCluster({
     statePath,
     entry: "test/support/worker.ts",
     companions: [

@@ -4,12 +4,12 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { startLocalCluster } from "../../scripts/lib/local-cluster.ts";
+import { startCalmCluster } from "../support/calm-cluster.ts";
 
 test("objects that call together in blockConcurrencyWhile all get their results", async () => {
   const statePath = mkdtempSync(join(tmpdir(), "durable-raft-blocked-"));
   const objects = { ECHO: "Echo", CALLER: "Caller" };
-  const cluster = await startLocalCluster({ entry: "test/e2e/blocked-callers.ts", objects, statePath });
+  const cluster = await startCalmCluster({ entry: "test/e2e/blocked-callers.ts", objects, statePath });
   onTestFinished(async () => {
     await cluster.stop();
     rmSync(statePath, { recursive: true });

@@ -5,7 +5,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { join, relative, resolve } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { type LocalCluster, startLocalCluster } from "../../scripts/lib/local-cluster.ts";
+import { type LocalCluster, startCalmCluster } from "../support/calm-cluster.ts";
 import { exampleHost, patternOf, readBlocks } from "../support/examples.ts";
 import { projectPath } from "../support/source-tree.ts";
 
@@ -31,7 +31,7 @@ beforeAll(async () => {
   // Inside the project, so that the compiler finds its types.
   mkdirSync(resolve(projectPath, ".wrangler"), { recursive: true });
   folder = mkdtempSync(resolve(projectPath, ".wrangler/client-"));
-  cluster = await startLocalCluster({ statePath: join(folder, "state") });
+  cluster = await startCalmCluster({ statePath: join(folder, "state") });
   await cluster.untilReady(30_000);
 });
 

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { build } from "esbuild";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { findBrowser, launchBrowser } from "../../scripts/lib/browser.ts";
-import { type LocalCluster, startLocalCluster } from "../../scripts/lib/local-cluster.ts";
+import { type LocalCluster, startCalmCluster } from "../support/calm-cluster.ts";
 import { connect, type RaftClient } from "../../src/client/index.ts";
 import { transcript, useClient } from "../support/client-scenario.ts";
 import { projectPath } from "../support/source-tree.ts";
@@ -18,7 +18,7 @@ beforeAll(async () => {
   statePath = mkdtempSync(join(tmpdir(), "durable-raft-client-"));
   const services = { STORE: { worker: "durable-raft" } };
   const entry = "test/support/client-consumer.ts";
-  cluster = await startLocalCluster({
+  cluster = await startCalmCluster({
     statePath,
     entry: "test/support/worker.ts",
     companions: [{ name: "client", entry, services, compatibilityDate: "2026-10-01" }],

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { type Browser, chromium, type Page } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { browserHint, findBrowser } from "../../scripts/lib/browser.ts";
-import { type LocalCluster, startLocalCluster } from "../../scripts/lib/local-cluster.ts";
+import { type LocalCluster, startCalmCluster } from "../support/calm-cluster.ts";
 
 const browserPath = findBrowser();
 if (browserPath === undefined) console.warn(browserHint);
@@ -23,7 +23,7 @@ const complaints: string[] = [];
 
 beforeAll(async () => {
   if (browserPath === undefined) return;
-  cluster = await startLocalCluster({
+  cluster = await startCalmCluster({
     entry: "scripts/live/worker.ts",
     objects: { PLAIN_OBJECT: "PlainObject" },
     withConsole: true,

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { type LocalCluster, startLocalCluster } from "../../scripts/lib/local-cluster.ts";
+import { type LocalCluster, startCalmCluster } from "../support/calm-cluster.ts";
 import { ChunkedRequest } from "./chunks.ts";
 
 type Json = Record<string, unknown>;
@@ -13,7 +13,7 @@ let cluster: LocalCluster;
 const statePath = mkdtempSync(join(tmpdir(), "durable-raft-etcd-"));
 
 beforeAll(async () => {
-  cluster = await startLocalCluster({ statePath });
+  cluster = await startCalmCluster({ statePath });
   await cluster.untilReady(30_000);
 });
 

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { expect, test } from "vitest";
-import { startLocalCluster } from "../../scripts/lib/local-cluster.ts";
+import { startCalmCluster } from "../support/calm-cluster.ts";
 import { projectPath } from "../support/source-tree.ts";
 
 const script = join(projectPath, "test/e2e/etcd3gw-client.py");
@@ -17,7 +17,7 @@ const python = ["python3", "/usr/bin/python3"].find(
 
 test.skipIf(python === undefined)("etcd3gw works as its users expect", async () => {
   const statePath = mkdtempSync(join(tmpdir(), "durable-raft-etcd3gw-"));
-  const cluster = await startLocalCluster({ statePath });
+  const cluster = await startCalmCluster({ statePath });
   try {
     await cluster.untilReady(30_000);
     const { hostname, port } = cluster.url;

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { type LocalCluster, startLocalCluster } from "../../scripts/lib/local-cluster.ts";
+import { type LocalCluster, startCalmCluster } from "../support/calm-cluster.ts";
 
 type Outcome = readonly [string, unknown];
 
@@ -15,7 +15,7 @@ let consumer: URL;
 beforeAll(async () => {
   statePath = mkdtempSync(join(tmpdir(), "durable-raft-kv-"));
   const service = { worker: "durable-raft", exportName: "KvNamespace" };
-  cluster = await startLocalCluster({
+  cluster = await startCalmCluster({
     statePath,
     companions: [
       {

@@ -5,14 +5,14 @@ import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { type LocalCluster, startLocalCluster } from "../../scripts/lib/local-cluster.ts";
+import { type LocalCluster, startCalmCluster } from "../support/calm-cluster.ts";
 
 let statePath: string;
 let cluster: LocalCluster;
 
 beforeAll(async () => {
   statePath = mkdtempSync(join(tmpdir(), "durable-raft-large-"));
-  cluster = await startLocalCluster({ statePath });
+  cluster = await startCalmCluster({ statePath });
   await cluster.untilReady(30_000);
 });
 

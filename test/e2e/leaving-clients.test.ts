@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { type LocalCluster, startLocalCluster } from "../../scripts/lib/local-cluster.ts";
+import { type LocalCluster, startCalmCluster } from "../support/calm-cluster.ts";
 import { Random } from "../sim/random.ts";
 import { patience } from "../support/patience.ts";
 
@@ -15,7 +15,7 @@ let cluster: LocalCluster;
 
 beforeAll(async () => {
   statePath = mkdtempSync(join(tmpdir(), "durable-raft-leaving-"));
-  cluster = await startLocalCluster({ statePath });
+  cluster = await startCalmCluster({ statePath });
   await cluster.untilReady(30_000);
 });
 

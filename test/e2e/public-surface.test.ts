@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { type LocalCluster, startLocalCluster } from "../../scripts/lib/local-cluster.ts";
+import { type LocalCluster, startCalmCluster } from "../support/calm-cluster.ts";
 import { internalHeader, internalPath } from "../../src/protocol/calls.ts";
 
 let statePath: string;
@@ -13,7 +13,7 @@ const logged: string[] = [];
 
 beforeAll(async () => {
   statePath = mkdtempSync(join(tmpdir(), "durable-raft-surface-"));
-  cluster = await startLocalCluster({ statePath, entry: "test/support/worker.ts", onLog: (line) => logged.push(line) });
+  cluster = await startCalmCluster({ statePath, entry: "test/support/worker.ts", onLog: (line) => logged.push(line) });
   await cluster.untilReady(30_000);
 });
 

@@ -8,7 +8,7 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
-import { type LocalCluster, startLocalCluster } from "../../scripts/lib/local-cluster.ts";
+import { type LocalCluster, startCalmCluster } from "../support/calm-cluster.ts";
 import { connect, RaftAdmin, type RaftClient } from "../../src/client/index.ts";
 import { maxKeyBytes } from "../../src/kv/limits.ts";
 import { Raftctl } from "../support/raftctl.ts";
@@ -19,7 +19,7 @@ let raftctl: Raftctl;
 let raft: RaftClient;
 
 beforeAll(async () => {
-  cluster = await startLocalCluster({ statePath: join(folder, "state") });
+  cluster = await startCalmCluster({ statePath: join(folder, "state") });
   raftctl = new Raftctl(folder, cluster.url.origin);
   raft = connect({ url: cluster.url.origin });
   await cluster.untilReady(30_000);

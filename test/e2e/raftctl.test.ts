@@ -9,7 +9,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { type LocalCluster, startLocalCluster } from "../../scripts/lib/local-cluster.ts";
+import { type LocalCluster, startCalmCluster } from "../support/calm-cluster.ts";
 import { type EtcdServer, isInstalled, startEtcd } from "../etcd/compare/etcd-server.ts";
 import { projectPath } from "../support/source-tree.ts";
 
@@ -28,7 +28,7 @@ let etcd: EtcdServer | undefined;
 const buildTimeoutMs = 240_000;
 
 beforeAll(async () => {
-  const started = startLocalCluster({ statePath: join(folder, "state") });
+  const started = startCalmCluster({ statePath: join(folder, "state") });
   const npm = (...words: string[]): Buffer => execFileSync("npm", [...words, "--silent"], { cwd: projectPath });
   npm("run", "build:raftctl");
   const packed = npm("pack", "--ignore-scripts", "--pack-destination", folder);

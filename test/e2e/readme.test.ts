@@ -5,7 +5,7 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, 
 import { dirname, join, relative, resolve } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { type LocalCluster, startLocalCluster } from "../../scripts/lib/local-cluster.ts";
+import { type LocalCluster, startCalmCluster } from "../support/calm-cluster.ts";
 import {
   type Block,
   type Example,
@@ -45,7 +45,7 @@ afterAll(async () => {
 
 async function startCluster(entry?: string, objects: Readonly<Record<string, string>> = {}): Promise<LocalCluster> {
   const statePath = mkdtempSync(join(folder, "state-"));
-  const cluster = await startLocalCluster({ statePath, objects, ...(entry !== undefined && { entry }) });
+  const cluster = await startCalmCluster({ statePath, objects, ...(entry !== undefined && { entry }) });
   await cluster.untilReady(30_000);
   return cluster;
 }

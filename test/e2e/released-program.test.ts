@@ -4,14 +4,14 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { type LocalCluster, startLocalCluster } from "../../scripts/lib/local-cluster.ts";
+import { type LocalCluster, startCalmCluster } from "../support/calm-cluster.ts";
 
 let statePath: string;
 let cluster: LocalCluster;
 
 beforeAll(async () => {
   statePath = mkdtempSync(join(tmpdir(), "durable-raft-released-"));
-  cluster = await startLocalCluster({ statePath, entry: "test/support/released-program.ts" });
+  cluster = await startCalmCluster({ statePath, entry: "test/support/released-program.ts" });
   await cluster.untilReady(30_000);
 });
 

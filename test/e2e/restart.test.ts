@@ -4,11 +4,9 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
-import { readDeployment } from "../../scripts/lib/deployment.ts";
+import { profiles } from "../../src/settings/timing.ts";
 import { type LocalCluster, startLocalCluster } from "../../scripts/lib/local-cluster.ts";
 import { Leaderships } from "../smoke/leaderships.ts";
-
-const { laptop } = readDeployment().variables["RAFT_TIMINGS"] as { laptop: object };
 
 let statePath: string;
 let cluster: LocalCluster;
@@ -20,7 +18,7 @@ beforeAll(async () => {
     statePath,
     entry: "test/support/worker.ts",
     // A group that has become idle before the crash has no alarms, and rightly elects no leader.
-    variables: { RAFT_TIMINGS: { laptop: { ...laptop, idleAfterMs: 600_000 } } },
+    variables: { RAFT_TIMINGS: { laptop: { ...profiles.laptop, keepLeader: false, idleAfterMs: 600_000 } } },
     onLog: (line) => leaderships.see(line),
   });
   await cluster.untilReady(30_000);

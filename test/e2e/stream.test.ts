@@ -7,12 +7,12 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { startLocalCluster } from "../../scripts/lib/local-cluster.ts";
+import { startCalmCluster } from "../support/calm-cluster.ts";
 import { readBlocks } from "../support/examples.ts";
 
 test("the program of docs/stream.md makes each write once while leaders change", async () => {
   const folder = mkdtempSync(join(tmpdir(), "durable-raft-stream-"));
-  const cluster = await startLocalCluster({ statePath: join(folder, "state") });
+  const cluster = await startCalmCluster({ statePath: join(folder, "state") });
   try {
     await cluster.untilReady(30_000);
     const program = readBlocks("docs/stream.md").find(({ language }) => language === "js");

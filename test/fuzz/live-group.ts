@@ -2,6 +2,7 @@
 
 import { AsyncLocalStorage } from "node:async_hooks";
 import { createHash } from "node:crypto";
+import { deployedProtocol } from "../../src/settings/timing.ts";
 import { createApp } from "../../src/app.ts";
 import { decodeParts } from "../../src/bytes/parts.ts";
 import { unlessMalformed } from "../../src/bytes/records.ts";
@@ -17,7 +18,7 @@ import { TraceHash } from "../system/trace-hash.ts";
 import { watchedNode } from "./watched-machine.ts";
 
 const members = ["n1", "n2", "n3"].map((id) => ({ id, role: "voter" }) as const);
-const timing = { heartbeatMs: 100, electionMinMs: 400, electionMaxMs: 800 };
+const timing = { ...deployedProtocol, heartbeatMs: 100, electionMinMs: 400, electionMaxMs: 800, idleAfterMs: 30_000 };
 const network = { latencyMs: 1, jitterMs: 0.1, slowShare: 0 };
 const settleMs = 10_000;
 

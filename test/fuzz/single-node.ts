@@ -1,5 +1,6 @@
 /** A single node in a given role, with simulated peers, which can be reset. */
 
+import { deployedProtocol } from "../../src/settings/timing.ts";
 import { internalPath } from "../../src/protocol/calls.ts";
 import type { Env } from "../../src/env.ts";
 import { encodeFrame } from "../../src/node/transport/frame.ts";
@@ -12,7 +13,13 @@ import { ObjectHost } from "./object-host.ts";
 const silent = { fetch: () => new Promise(() => undefined) };
 const ids = ["n1", "n2", "n3"];
 /** Its timers never fire, so it starts no election by itself. */
-const timing = { heartbeatMs: 50_000, electionMinMs: 200_000, electionMaxMs: 400_000 };
+const timing = {
+  ...deployedProtocol,
+  heartbeatMs: 50_000,
+  electionMinMs: 200_000,
+  electionMaxMs: 400_000,
+  idleAfterMs: 400_000,
+};
 const env = {
   RAFT_NODE: { getByName: () => silent } as unknown as DurableObjectNamespace,
   RAFT_MEMBERS: ids.map((id) => ({ id, role: "voter" })),

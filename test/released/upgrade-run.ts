@@ -1,10 +1,11 @@
 /** One deploy in virtual time: nodes change between a release and today's code under load and faults. */
 
+import { deployedProtocol } from "../../src/settings/timing.ts";
 import { KeyValueNode } from "../../src/kv-node.ts";
 import { Random } from "../sim/random.ts";
 import { checkPromises } from "../system/checks/check-promises.ts";
 import { type Plot, play, type Step } from "../system/plot.ts";
-import { drawSettings } from "../system/settings.ts";
+import { drawSettings, type Settings } from "../system/settings.ts";
 import { SimulatedSystem } from "../system/simulated-system.ts";
 import { type Listener, TraceHash } from "../system/trace-hash.ts";
 import { faultSteps } from "../system/steps/faults.ts";
@@ -59,6 +60,13 @@ export interface UpgradeOptions {
   readonly listener?: Listener | undefined;
 }
 
+/** Every fifth seed has a timing without the protocol's flags, like the wrangler.toml of the first releases. */
+export function drawUpgradeSettings(seed: number): Settings {
+  const drawn = drawSettings(seed);
+  const timing = seed % 5 === 2 ? drawn.timing : { idleAfterMs: 400, ...drawn.timing, ...deployedProtocol };
+  return { ...drawn, timing, members: ids.map((id) => ({ id, role: "voter" }) as const), grown: [] };
+}
+
 /** Deploys today's code node by node, then the release on some nodes, and then today's code on all. */
 export async function upgrade(
   seed: number,
@@ -71,10 +79,7 @@ export async function upgrade(
     if (what.includes('"event":"snapshot"') && what.includes("installed")) snapshots += 1;
     listener?.(atMs, actor, what);
   });
-  const drawn = drawSettings(seed);
-  const keepLeader = seed % 2 === 1 && drawn.timing.idleAfterMs !== undefined && drawn.timing.leaseReads !== true;
-  const timing = { ...drawn.timing, keepLeader, quorumReads: seed % 2 === 1, repeatWrites: seed % 2 === 1 };
-  const settings = { ...drawn, timing, members: ids.map((id) => ({ id, role: "voter" }) as const), grown: [] };
+  const settings = drawUpgradeSettings(seed);
   const system = new SimulatedSystem(settings, trace);
   /** A node may be away for so long that it needs a snapshot from a node of the other release. */
   const deploy = async (id: string, release: NodeClass): Promise<void> => {

@@ -84,7 +84,10 @@ describe("the check fails", () => {
   });
 
   test("with lease reads, without a bucket, and if transfers have no effect or a lock is lost", async () => {
-    const deployment = new CheckedSystem({ RAFT_BACKUPS: undefined } as unknown as Env, { leaseReads: true });
+    const deployment = new CheckedSystem({ RAFT_BACKUPS: undefined } as unknown as Env, {
+      leaseReads: true,
+      keepLeader: false,
+    });
     deployment.proxy = broken.inSeries([
       broken.hidingDepartures,
       ...broken.otherDefects.map(([, , create]) => create()),
@@ -184,7 +187,7 @@ test.runIf(isLong)("an old backup does not prove that the trigger still fires", 
 test.runIf(isLong)(
   "a soak repeats its rounds, and an open cluster on this machine skips what does not apply",
   async () => {
-    const deployment = new CheckedSystem({ API_TOKEN: "" }, { leaseReads: true });
+    const deployment = new CheckedSystem({ API_TOKEN: "" }, { leaseReads: true, keepLeader: false });
     const report = await deployment.check({ soakMs: 6000 }, { url: "http://localhost", token: "" });
     expect([report.result, idsWith(report, "warning")]).toEqual(["passed", []]);
     expect(idsWith(report, "skipped")).toEqual(["closed", "data_centers", "websockets", "trigger"]);

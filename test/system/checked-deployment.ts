@@ -2,6 +2,7 @@
 
 import { gunzipSync, gzipSync } from "node:zlib";
 import { onTestFinished, vi } from "vitest";
+import { deployedProtocol } from "../../src/settings/timing.ts";
 import { runBackups } from "../../src/backup/schedule.ts";
 import { concatenate } from "../../src/bytes/records.ts";
 import { type CheckPlan, runCheck } from "../../src/cli/check/run.ts";
@@ -31,7 +32,14 @@ export class CheckedSystem {
 
   constructor(env: Partial<Env> = {}, timingChange: object = {}) {
     const members = ["n1", "n2", "n3"].map((id) => ({ id, role: "voter" }) as const);
-    const timing = { heartbeatMs: 100, electionMinMs: 400, electionMaxMs: 800, idleAfterMs: 3000, ...timingChange };
+    const timing = {
+      ...deployedProtocol,
+      heartbeatMs: 100,
+      electionMinMs: 400,
+      electionMaxMs: 800,
+      idleAfterMs: 3000,
+      ...timingChange,
+    };
     const network = { latencyMs: 5, jitterMs: 2, slowShare: 0 };
     this.system = new SimulatedSystem({ ...drawSettings(1), members, grown: [], timing, network }, new TraceHash());
     const access = { API_TOKEN: apiToken, RAFT_ACCESS: { createGroupsByUse: false } };

@@ -1,6 +1,7 @@
 /** The deployed product: isolates of the Worker, and the objects of the nodes. */
 
-import type { Env, Repair, Timing } from "../../src/env.ts";
+import type { Env, Repair } from "../../src/env.ts";
+import type { Timing } from "../../src/settings/timing.ts";
 import { KeyValueNode } from "../../src/kv-node.ts";
 import { internalOrigin, type MemberSpecification } from "../../src/protocol/calls.ts";
 import { Breach } from "./breach.ts";

@@ -1,6 +1,7 @@
 /** etcd's users of a deleted group, which isolates remember for a while. */
 
 import { expect, onTestFinished, test } from "vitest";
+import { deployedProtocol } from "../../src/settings/timing.ts";
 import { maxRecordAgeMs } from "../../src/cluster/access/record-cache.ts";
 import { drawSettings } from "./settings.ts";
 import { SimulatedSystem } from "./simulated-system.ts";
@@ -12,7 +13,7 @@ test.each([
   { hasUsers: true, laterMs: maxRecordAgeMs, waits: false },
   { hasUsers: false, laterMs: 0, waits: false },
 ])("a successor begins when no isolate knows them any more: %j", async ({ hasUsers, laterMs, waits }) => {
-  const timing = { heartbeatMs: 50, electionMinMs: 150, electionMaxMs: 300, idleAfterMs: 400 };
+  const timing = { ...deployedProtocol, heartbeatMs: 50, electionMinMs: 150, electionMaxMs: 300, idleAfterMs: 400 };
   const network = { latencyMs: 2, jitterMs: 1, slowShare: 0 };
   const members = [{ id: "n1", role: "voter" }] as const;
   const system = new SimulatedSystem({ ...drawSettings(1), members, timing, network }, new TraceHash());

@@ -1,6 +1,7 @@
 /** Tests the repair of a group in virtual time, with the timing and the half hour of a deployment. */
 
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { deployedProtocol } from "../../src/settings/timing.ts";
 import { recoveryConfirmation } from "../../src/protocol/membership.ts";
 import { Random } from "../sim/random.ts";
 import { extent } from "../support/extent.ts";
@@ -32,7 +33,13 @@ describe("a group of three", { timeout }, () => {
     const nodes = ["weur", "enam", "eeur"].map(
       (locationHint, at) => ({ id: `n${at + 1}`, role: "voter", locationHint }) as const,
     );
-    const timing = { heartbeatMs: 1000, electionMinMs: 2500, electionMaxMs: 5000, idleAfterMs: 5000 };
+    const timing = {
+      ...deployedProtocol,
+      heartbeatMs: 1000,
+      electionMinMs: 2500,
+      electionMaxMs: 5000,
+      idleAfterMs: 5000,
+    };
     const repair = { afterMs: 30 * minuteMs, spareRegions: ["weur", "wnam"] };
     logged = [];
     const trace = new TraceHash((_, __, line) => logged.push(...(/"repair":"(\w+)"/.exec(line)?.slice(1) ?? [])));

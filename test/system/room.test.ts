@@ -254,7 +254,7 @@ test("in the reserve the client is told to delete more at once, and that makes r
 });
 
 test("a leader that leaves memory between writes does not overfill followers with smaller disks", async () => {
-  group = new SmallGroup(4_000_000, { keepLeader: true });
+  group = new SmallGroup(4_000_000);
   await group.ask("PUT", "kv/a", "1");
   const { leader } = group.system;
   for (const id of ids.filter((other) => other !== leader)) group.object(id).resize(1_500_000);

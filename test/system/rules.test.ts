@@ -22,7 +22,7 @@ function hasEmptyLog(id: string): boolean {
 }
 
 test("a recovered node that rests before its first write", async () => {
-  group = new SmallGroup(9_000_000_000, { keepLeader: true });
+  group = new SmallGroup(9_000_000_000);
   await group.ask("PUT", "kv/a", "1");
   for (const id of ids) group.stop(id);
   group.resume("n1");

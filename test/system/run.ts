@@ -81,8 +81,8 @@ export function drawPlotOf(seed: number, networkShare = 0.25): Plot {
   const rules = new Random(seed, "rules");
   const ruled = rules.chance(networkShare) ? onNetwork(drawn, rules) : drawn;
   const routing = new Random(seed, "routing");
-  const routed = routing.chance(0.7) ? withWorldRouting(ruled, routing) : ruled;
-  const plot = new Random(seed, "leader").chance(0.5) ? withKeptLeader(routed) : routed;
+  const routed = routing.chance(0.9) ? withWorldRouting(ruled, routing) : ruled;
+  const plot = new Random(seed, "leader").chance(0.9) ? withKeptLeader(routed) : routed;
   return new Random(seed, "numbers").chance(0.2) ? withLargeNumbers(plot) : plot;
 }
 

@@ -1,5 +1,6 @@
 /** A simulated group of three voters whose disks end at their limits, behind the public API. */
 
+import { deployedProtocol } from "../../src/settings/timing.ts";
 import type { Reply } from "./record.ts";
 import { drawSettings } from "./settings.ts";
 import type { StoredObject } from "./object.ts";
@@ -15,7 +16,14 @@ export class SmallGroup {
 
   constructor(diskBytes: number, more: { readonly keepLeader?: boolean } = {}) {
     const members = ids.map((id) => ({ id, role: "voter" }) as const);
-    const timing = { heartbeatMs: 500, electionMinMs: 1500, electionMaxMs: 3000, idleAfterMs: 5000, ...more };
+    const timing = {
+      ...deployedProtocol,
+      heartbeatMs: 500,
+      electionMinMs: 1500,
+      electionMaxMs: 3000,
+      idleAfterMs: 5000,
+      ...more,
+    };
     const network = { latencyMs: 2, jitterMs: 0.5, slowShare: 0 };
     this.system = new SimulatedSystem({ ...drawSettings(1), members, grown: [], timing, network }, new TraceHash());
     for (const id of [...ids, "n4"]) this.object(id).resize(diskBytes);

@@ -1,6 +1,7 @@
 /** Stories in which a fault, a full store or a pause meets a request at one particular moment. */
 
 import { afterEach, beforeEach, expect, test } from "vitest";
+import { deployedProtocol } from "../../src/settings/timing.ts";
 import { internalPath } from "../../src/protocol/calls.ts";
 import type { Sent } from "./client.ts";
 import type { Passage } from "./network.ts";
@@ -14,7 +15,7 @@ let system: SimulatedSystem;
 
 beforeEach(() => {
   const members = ids.map((id) => ({ id, role: "voter" }) as const);
-  const timing = { heartbeatMs: 50, electionMinMs: 150, electionMaxMs: 300, idleAfterMs: 400 };
+  const timing = { ...deployedProtocol, heartbeatMs: 50, electionMinMs: 150, electionMaxMs: 300, idleAfterMs: 400 };
   const network = { latencyMs: 2, jitterMs: 1, slowShare: 0 };
   system = new SimulatedSystem({ ...drawSettings(1), members, timing, network }, new TraceHash());
 });

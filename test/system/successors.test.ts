@@ -1,6 +1,7 @@
 /** Repeated requests that were meant for a deleted group, and meet its successor. */
 
 import { afterEach, beforeEach, expect, test } from "vitest";
+import { deployedProtocol } from "../../src/settings/timing.ts";
 import { internalPath } from "../../src/protocol/calls.ts";
 import type { Sent } from "./client.ts";
 import { drawSettings } from "./settings.ts";
@@ -12,7 +13,7 @@ let system: SimulatedSystem;
 
 beforeEach(async () => {
   const members = ["n1", "n2", "n3"].map((id) => ({ id, role: "voter" }) as const);
-  const timing = { heartbeatMs: 50, electionMinMs: 150, electionMaxMs: 300, idleAfterMs: 400 };
+  const timing = { ...deployedProtocol, heartbeatMs: 50, electionMinMs: 150, electionMaxMs: 300, idleAfterMs: 400 };
   const network = { latencyMs: 2, jitterMs: 1, slowShare: 0 };
   system = new SimulatedSystem({ ...drawSettings(1), members, timing, network }, new TraceHash());
   await ask("PUT", "/kv/old");

@@ -2,14 +2,14 @@
 
 import { reset } from "cloudflare:test";
 import { afterEach, describe, expect, test } from "vitest";
-import type { Timing } from "../../src/env.ts";
+import type { Timing } from "../../src/settings/timing.ts";
 import type { NodeStatus } from "../../src/protocol/calls.ts";
 import { ApiClient } from "./api-client.ts";
 import { faults } from "./faults.ts";
 import { eventually, TestGroup } from "./test-group.ts";
 
 /** Heartbeats are so rare that few of them fall between the reads of a test. */
-const slow: Timing = { heartbeatMs: 300, electionMinMs: 1000, electionMaxMs: 1500 };
+const slow: Timing = { heartbeatMs: 300, electionMinMs: 1000, electionMaxMs: 1500, keepLeader: false };
 const leased: Timing = { ...slow, leaseReads: true, maxClockDriftMs: 100 };
 const reads = 40;
 

@@ -4,7 +4,7 @@ import { reset } from "cloudflare:test";
 import { afterEach, expect, test } from "vitest";
 import { ApiClient } from "./api-client.ts";
 import { faults } from "./faults.ts";
-import { brisk, eventually, TestGroup } from "./test-group.ts";
+import { eventually, TestGroup } from "./test-group.ts";
 
 afterEach(async () => {
   faults.clear();
@@ -19,7 +19,7 @@ async function waiting(client: ApiClient, count: number): Promise<void> {
 }
 
 test("clients get their turn in order while leaders crash", async () => {
-  const group = new TestGroup(brisk);
+  const group = new TestGroup();
   await group.leader();
   const observer = new ApiClient(group);
   const first = await observer.call("POST", "locks/shared?ttl=60s");
@@ -52,7 +52,7 @@ test("clients get their turn in order while leaders crash", async () => {
 });
 
 test("a holder that stops renewing loses the lock when its lease expires, and not before", async () => {
-  const group = new TestGroup(brisk);
+  const group = new TestGroup();
   await group.leader();
   const client = new ApiClient(group);
   const takenAtMs = Date.now();
@@ -71,7 +71,7 @@ test("a holder that stops renewing loses the lock when its lease expires, and no
 });
 
 test("a waiting client keeps its place longer than its lease by renewing it", async () => {
-  const group = new TestGroup(brisk);
+  const group = new TestGroup();
   await group.leader();
   const client = new ApiClient(group);
   const first = await client.call("POST", "locks/shared?ttl=60s");
@@ -98,7 +98,7 @@ test("a client that disconnects while it waits leaves the queue", async () => {
 });
 
 test("the next candidate of an election leads when the elected client stops renewing", async () => {
-  const group = new TestGroup(brisk);
+  const group = new TestGroup();
   await group.leader();
   const client = new ApiClient(group);
   const one = await client.call("POST", "elections/primary/campaign?ttl=1s", "one");

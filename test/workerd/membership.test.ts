@@ -169,7 +169,9 @@ describe("a removed node", () => {
     expect(refused).toMatchObject({ refused: { code: "removed", ambiguous: false } });
     const members = "refused" in refused ? (refused.refused.members ?? []) : [];
     expect(members.map((member) => member.id)).toEqual(group.ids.filter((other) => other !== id));
-    expect(await group.alarm(id)).toSatisfy((alarm) => alarm === null || Number(alarm) < Date.now() + 1000);
+    expect(await group.alarm(id)).toSatisfy(
+      (alarm) => alarm === null || Number(alarm) <= Date.now() + calm.electionMaxMs,
+    );
     expect((await client.call("POST", "cluster/members", { id })).status).toBe(200);
     await becomes(client, "n1 voter", "n2 voter", "n3 voter");
     const after = await group.status(id);
@@ -233,7 +235,7 @@ describe("a removed node", () => {
 describe("a change whose leader crashes", () => {
   test("in a joint configuration is completed by the next leader", async () => {
     // The leader must get this far before it gives up because it reaches no majority.
-    const group = newGroup({ ...calm, electionMinMs: 2000, electionMaxMs: 3000 });
+    const group = newGroup();
     const client = new ApiClient(group);
     const leader = await group.leader();
     const [gone, stays] = group.followers(leader) as [string, string];

@@ -10,7 +10,7 @@ import { recoveryConfirmation } from "../../src/protocol/membership.ts";
 import { ApiClient } from "./api-client.ts";
 import { faults } from "./faults.ts";
 import { NumberGroup } from "./number-node.ts";
-import { brisk, bytes, eventually, putCommand, TestGroup, text } from "./test-group.ts";
+import { bytes, eventually, putCommand, TestGroup, text } from "./test-group.ts";
 
 afterEach(async () => {
   faults.clear();
@@ -45,7 +45,7 @@ function isolate(group: TestGroup, id: string): void {
 const puts = [putCommand("before", "1"), putCommand("bad", "poison"), putCommand("after", "2")];
 
 test("the store skips exactly that entry, also on a node that is away", async () => {
-  const group = new TestGroup(brisk);
+  const group = new TestGroup();
   const client = new ApiClient(group);
   expect(await client.put("first", "0")).toBe(201);
   const leader = await group.leader();
@@ -109,7 +109,7 @@ test("a forced recovery names the entry at which it fails, and passes it once it
 }, 60_000);
 
 test("another state machine skips it through the library, although its nodes have paused", async () => {
-  const group = new NumberGroup(brisk);
+  const group = new NumberGroup();
   const cluster = new ClusterClient();
   const target = groupTarget(group.env, group.name);
   const leader = await group.leader();

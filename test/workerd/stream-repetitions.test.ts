@@ -124,7 +124,7 @@ test("a batch with an Idempotency-Key stops at a line that the node refuses", as
 
 describe("a read of a stream", () => {
   test("that uses an id again is a new one, also after its node has left memory", async () => {
-    const group = new TestGroup({ ...calm, idleAfterMs: 900 });
+    const group = new TestGroup({ ...calm, idleAfterMs: calm.electionMaxMs });
     const client = new ApiClient(group);
     const socket = await openStream(client, await openSession(client));
     for (const value of ["1", "2", "3"]) {

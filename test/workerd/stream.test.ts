@@ -103,7 +103,7 @@ describe("a stream of commands", () => {
   });
 
   test("continues in a quiescent group whose leader has left memory", async () => {
-    const { group: nodes, client } = await group({ ...calm, idleAfterMs: 900 });
+    const { group: nodes, client } = await group({ ...calm, idleAfterMs: calm.electionMaxMs });
     const socket = await openStream(client);
     for (let round = 1; round <= 3; round += 1) {
       socket.send('{"increment":{"key":"n"}}');
@@ -132,7 +132,7 @@ describe("a stream ends", () => {
   });
 
   test("with 1008 when it has too many unanswered commands, after it has answered the others", async () => {
-    const { group: nodes, client } = await group({ ...calm, electionMinMs: 3000, electionMaxMs: 4000 });
+    const { group: nodes, client } = await group(calm);
     const leader = await nodes.leader();
     const socket = await openStream(client);
     const lines = (count: number): string =>
@@ -164,7 +164,7 @@ describe("a stream ends", () => {
   });
 
   test.each(["settings", "quota"])("with 1012 when its node cannot start for a message: %s", async (cause) => {
-    const { group: nodes, client } = await group({ ...calm, idleAfterMs: 900 });
+    const { group: nodes, client } = await group({ ...calm, idleAfterMs: calm.electionMaxMs });
     const socket = await openStream(client);
     const { id } = await nodes.leader();
     await eventually("all nodes to be quiescent", async () => {

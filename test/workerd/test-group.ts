@@ -2,7 +2,8 @@
 
 import { env } from "cloudflare:workers";
 import { runInDurableObject } from "cloudflare:test";
-import type { Env, Timing } from "../../src/env.ts";
+import type { Env } from "../../src/env.ts";
+import { deployedProtocol, profiles, type Timing } from "../../src/settings/timing.ts";
 import {
   type Consistency,
   internalHeader,
@@ -31,28 +32,34 @@ export interface Answer {
 /** The result of a call. */
 export type Ended<Result> = { readonly done: Result; readonly index: number } | { readonly refused: Refusal };
 
-/** Long timeouts, so that a busy machine causes no unintended elections. */
-export const calm: Timing = { heartbeatMs: 50, electionMinMs: 500, electionMaxMs: 800 };
+/** Long timeouts, so that a busy machine causes no unintended elections. `TestGroup.leader` does not wait for them. */
+export const calm: Timing = { heartbeatMs: 50, electionMinMs: 3000, electionMaxMs: 3500 };
 /** Keeps a leader even if the process stands still for seconds. */
 export const steady: Timing = { heartbeatMs: 50, electionMinMs: 10_000, electionMaxMs: 12_000 };
-/** The timings of `npm start`. */
-export const brisk: Timing = { heartbeatMs: 50, electionMinMs: 150, electionMaxMs: 300 };
+/** For tests of what nodes do by their own timers, without a request. Their leaders are not kept, and can change at any time. */
+export const brisk: Timing = { heartbeatMs: 50, electionMinMs: 150, electionMaxMs: 300, keepLeader: false };
+
+/** One node after another is asked for an election, with time in between, so that their votes do not split. */
+const looksPerRequest = 8;
 
 let groups = 0;
 
 export class TestGroup {
   readonly name: string;
   readonly ids: readonly string[] = ["n1", "n2", "n3"];
+  private readonly keepsLeader: boolean;
 
   constructor(timing = calm) {
+    this.keepsLeader = timing.keepLeader !== false;
     groups += 1;
     this.name = `group-${groups}`;
     for (const id of this.ids) this.time(id, timing);
   }
 
-  /** Changes a node's timings from its next start on. */
+  /** Changes a node's timings from its next start on. It runs the deployed protocol, unless they turn a part of it off. */
   time(id: string, timing: Timing): void {
-    faults.configure(this.object(id), { RAFT_PROFILE: "test", RAFT_TIMINGS: { test: timing } });
+    const test = { ...deployedProtocol, idleAfterMs: profiles.world.idleAfterMs, ...timing };
+    faults.configure(this.object(id), { RAFT_PROFILE: "test", RAFT_TIMINGS: { test } });
   }
 
   /** The name of a node's object. */
@@ -124,12 +131,23 @@ export class TestGroup {
 
   /** Waits until the given nodes agree on a leader among them that has committed an entry of its term. */
   async leader(ids = this.ids): Promise<NodeStatus> {
+    let looks = 0;
     return await eventually(`a leader of ${this.name}`, async () => {
       const statuses = await this.statuses(ids);
       const leader = statuses.find(({ role }) => role === "leader");
       const agreed = statuses.every(({ leader: named, term }) => named === leader?.id && term === leader?.term);
+      if (!agreed && this.keepsLeader && looks % looksPerRequest === 0) {
+        await this.requestElection(statuses[(looks / looksPerRequest) % ids.length]!, leader);
+      }
+      looks += 1;
       return leader !== undefined && agreed && leader.log.commitIndex === leader.log.lastIndex ? leader : null;
     });
+  }
+
+  /** As the Worker does, because a quiescent group does not notice that its leader is gone. */
+  private async requestElection({ id, leader: named }: NodeStatus, found: NodeStatus | undefined): Promise<void> {
+    const suspect = named === null || named === found?.id ? "" : named;
+    await this.call(id, internalPath.status, null, { [internalHeader.suspect]: suspect });
   }
 
   /** The nodes other than the leader. */

@@ -34,7 +34,7 @@ const summary = ({ data }: ServerSentEvent): string =>
 
 describe("a stream", () => {
   test("returns each change once while nodes crash", async () => {
-    const group = new TestGroup(brisk);
+    const group = new TestGroup();
     await group.leader();
     const client = new ApiClient(group);
     const streams = await Promise.all(

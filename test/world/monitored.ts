@@ -1,5 +1,6 @@
 /** A simulated deployment as its operator sees it. */
 
+import { deployedProtocol } from "../../src/settings/timing.ts";
 import type { DeploymentHealth, GroupState } from "../../src/client/index.ts";
 import type { Env } from "../../src/env.ts";
 import { begin, served } from "./scenes.ts";
@@ -52,7 +53,14 @@ export function monitored<Value>(
   keepLeader = false,
 ): Promise<Value> {
   // Heartbeats take most of a test's time.
-  const timing = { heartbeatMs: 1000, electionMinMs: 4000, electionMaxMs: 6000, idleAfterMs: 10_000, keepLeader };
+  const timing = {
+    ...deployedProtocol,
+    heartbeatMs: 1000,
+    electionMinMs: 4000,
+    electionMaxMs: 6000,
+    idleAfterMs: 10_000,
+    keepLeader,
+  };
   const all = { RAFT_TIMINGS: { world: timing }, ...vars };
   const settings = { seed: 1, map: "A", commitMs: 15, keepLeader, mayDiffer: true, vars: all } as const;
   return inWorld(settings, async (world) => {

@@ -3,6 +3,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { parse } from "smol-toml";
+import { profiles } from "../../src/settings/timing.ts";
 import type { Env } from "../../src/env.ts";
 import { KeyValueNode } from "../../src/kv-node.ts";
 import { crashes } from "../../src/node/capacity/crash-history.ts";
@@ -58,10 +59,10 @@ export class World {
     this.settings = settings;
     this.regions = new Map(maps[settings.map].map((region, at) => [`n${at + 1}`, region]));
     const members = [...this.regions].map(([id, locationHint]) => ({ id, locationHint, role: "voter" }));
-    const vars = JSON.parse(shipped) as { readonly RAFT_TIMINGS: { readonly world: object } };
+    const vars = JSON.parse(shipped) as object;
     const { keepLeader, idleWithLeases = false } = settings;
-    Object.assign(vars.RAFT_TIMINGS.world, { keepLeader, idleWithLeases: keepLeader && idleWithLeases });
-    this.vars = { ...vars, RAFT_MEMBERS: members, RAFT_OPEN: "loopback", ...settings.vars };
+    const world = { ...profiles.world, keepLeader, idleWithLeases: keepLeader && idleWithLeases };
+    this.vars = { ...vars, RAFT_TIMINGS: { world }, RAFT_MEMBERS: members, RAFT_OPEN: "loopback", ...settings.vars };
     this.random = new Random(settings.seed, "scene");
     this.network = new MapNetwork(this, new Random(settings.seed, "map"));
     this.runtime = { timeline, network: this.network, note: (_, line) => this.note(line) };

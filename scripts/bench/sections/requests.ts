@@ -1,8 +1,5 @@
 /** Measures single writes and linearizable reads of 100 bytes, beside a plain object, a Worker alone and the rivals. */
 
-import { isObject } from "../../../src/protocol/json.ts";
-import { readDeployment } from "../../lib/deployment.ts";
-import type { LocalClusterOptions } from "../../lib/local-cluster.ts";
 import { type Arena, type Contestant, withArena } from "../contestants.ts";
 import { sendAll } from "../load.ts";
 import type { Cell, Comparison, SectionResult } from "../result.ts";
@@ -13,6 +10,7 @@ import type { Section, Settings } from "../section.ts";
 const valueBytes = 100;
 const keys = 1000;
 const fillConnections = 32;
+const leaseTiming = { extends: "laptop", leaseReads: true, keepLeader: false, quorumReads: false };
 
 type Method = "PUT" | "GET";
 
@@ -23,15 +21,15 @@ export const requestSections: readonly Section[] = [
   requests("GET", 128),
 ];
 
-/** The timing `laptop` has lease reads, and a deployment does not: its leader asks a majority for each round of reads. */
-export const confirmedReadSections: readonly Section[] = [
-  requests("GET", 1, { withoutLease: true }),
-  requests("GET", 128, { withoutLease: true }),
+/** No profile has lease reads. These sections show what they would gain. */
+export const leaseReadSections: readonly Section[] = [
+  requests("GET", 1, { withLease: true }),
+  requests("GET", 128, { withLease: true }),
 ];
 
-function requests(method: Method, connections: number, { withoutLease = false } = {}): Section {
+function requests(method: Method, connections: number, { withLease = false } = {}): Section {
   const clients = `${connections} ${connections === 1 ? "connection" : "connections"}`;
-  const name = `${method}${withoutLease ? " without lease reads" : ""} at ${clients}`;
+  const name = `${method}${withLease ? " with lease reads" : ""} at ${clients}`;
   const measure = async (arena: Arena, rivals: readonly Contestant[], settings: Settings): Promise<SectionResult> => {
     const { raft, plain, worker } = arena;
     const contestants = [raft, plain, worker, ...rivals];
@@ -54,16 +52,9 @@ function requests(method: Method, connections: number, { withoutLease = false } 
           settings.rivals
             ? withRivals("all", (rivals) => measure(arena, rivals, settings))
             : measure(arena, [], settings),
-        withoutLease ? withoutLeaseReads() : {},
+        withLease ? { variables: { RAFT_TIMINGS: { laptop: leaseTiming } } } : {},
       ),
   };
-}
-
-function withoutLeaseReads(): Partial<LocalClusterOptions> {
-  const timings = readDeployment().variables["RAFT_TIMINGS"];
-  const laptop = isObject(timings) ? timings["laptop"] : undefined;
-  if (!isObject(laptop)) throw new Error("wrangler.toml has no timing named laptop");
-  return { variables: { RAFT_TIMINGS: { laptop: { ...laptop, leaseReads: false } } } };
 }
 
 function compareMedians(name: string, cells: readonly Cell[], { raft, plain }: Arena): Comparison[] {

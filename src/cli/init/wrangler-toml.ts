@@ -79,12 +79,6 @@ RAFT_BACKUP_PLAN = { groups = ["default", "*"], copyEveryDays = 1, keepDays = 30
 RAFT_HISTORY = { keepRevisions = 100_000 }
 # For the metrics of requests by status and token. It costs a call in five seconds for each busy isolate.
 RAFT_COUNT_REQUESTS = true
-# Selects one of the timings below. \`npm start\` and tests use "laptop".
-RAFT_PROFILE = "world"
-
-[${prefix}vars.RAFT_TIMINGS]
-world = { heartbeatMs = 500, electionMinMs = 2500, electionMaxMs = 5000, electionLimitMs = 10_000, idleAfterMs = 30_000, quorumReads = true, repeatWrites = true, keepLeader = true }
-laptop = { heartbeatMs = 50, electionMinMs = 150, electionMaxMs = 300, electionLimitMs = 1000, idleAfterMs = 2000 }
 
 # Shows which deploy each node runs.
 [${prefix}version_metadata]

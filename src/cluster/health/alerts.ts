@@ -1,6 +1,7 @@
 /** Posts the changes of a deployment's health to a webhook. */
 
-import { type Env, readTiming } from "../../env.ts";
+import type { Env } from "../../env.ts";
+import { readTiming } from "../../settings/timing.ts";
 import { isolate, maxSurveyBytes } from "../../support/memory.ts";
 import { pause, withTimeout } from "../../support/time.ts";
 import { logAccess } from "../access/log.ts";

@@ -1,6 +1,7 @@
 /** The search of one request for a node that serves it: its discoveries, the failed attempts and the final error. */
 
-import { routesWith } from "../../env.ts";
+import { isSettingError } from "../../settings/mistakes.ts";
+import { routesWith } from "../../settings/timing.ts";
 import { isUrgentCommand, isUrgentQuery } from "../../kv/urgent.ts";
 import {
   type Consistency,
@@ -218,6 +219,7 @@ export class LeaderSearch {
         awaitsAll: this.electionRequests > 1 && this.passedMs >= firstDiscoveryMs,
       });
       const { leader, failure, failed } = found;
+      if (found.answered.length === 0) this.refuseMisconfigured(failed);
       if (failure === "group_deleted" && (await this.nodes.hasSuccessor(this.target, this.discoveryMs, failed))) {
         return undefined;
       }
@@ -408,6 +410,12 @@ export class LeaderSearch {
     const { failure, final, isLocal } = handlingOf(code);
     if (final !== undefined && isLocal !== true) throw this.finalError(final(message));
     this.failedAttempt(failure, false, code === "not_leader" || code === "deleted" ? undefined : sentenceOf(message));
+  }
+
+  /** Throws if a node names a setting with which it can't start. Only for a round in which no node has served. */
+  refuseMisconfigured(failures: readonly Unserved[]): void {
+    const mistake = failures.map((one) => (one.kind === "unreachable" ? one.error : undefined)).find(isSettingError);
+    if (mistake !== undefined) throw this.error("misconfigured", mistake);
   }
 
   heardAmong(members: readonly MemberSpecification[]): MemberSpecification[] {

@@ -98,6 +98,7 @@ export async function callInTurn<Served extends { readonly kind: "answer" | "ope
       continue;
     }
     if (failures.every(isOverloaded)) throw search.error("overloaded", "The nodes have too many streams or requests.");
+    if (failures.every(({ kind }) => kind === "unreachable")) search.refuseMisconfigured(failures);
     if (rounds.isLast?.(failures) === true) throw search.exhausted();
     await search.next(false);
     await rounds.prepare();

@@ -1,6 +1,6 @@
 /** A node's membership in its group: its own state, its peers' identities, and the validation of their frames. */
 
-import { maxElectionMs } from "../../env.ts";
+import { maxElectionMs } from "../../settings/timing.ts";
 import type { MemberStatus } from "../../protocol/calls.ts";
 import {
   epochOf,

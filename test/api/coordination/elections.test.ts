@@ -78,8 +78,8 @@ test("a proclamation takes effect once under its key when its response is lost",
   expect(await shown(app)).toMatchObject({ leader: { value: "due", revision: 4 } });
   app.group.losses = 1;
   expect(await app.call("POST", "elections/primary/proclaim?token=2", "tre")).toMatchObject({
-    status: 503,
-    body: { ambiguous: true },
+    status: 200,
+    body: { value: "tre", revision: 5 },
   });
 });
 

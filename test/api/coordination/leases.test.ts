@@ -84,9 +84,9 @@ test("a grant or a revocation does not fail when its response is lost", async ()
   expect((await app.call("GET", "leases")).body["leases"]).toEqual([{ id: granted.body["id"] }]);
   app.group.losses = 1;
   expect(await app.call("DELETE", `leases/${String(granted.body["id"])}`)).toMatchObject({ status: 200 });
-  // A chosen id is sent once alone, as another client may choose the same.
+  // The repetition gets the first result, not a conflict with its own lease.
   app.group.losses = 1;
-  expect(await app.call("POST", "leases?ttl=60s&id=9")).toMatchObject({ status: 503, body: { ambiguous: true } });
+  expect(await app.call("POST", "leases?ttl=60s&id=9")).toMatchObject({ status: 201, body: { id: "9" } });
   const headers = { "idempotency-key": "grant" };
   app.group.losses = 1;
   const once = await app.call("POST", "leases?ttl=60s&id=10", undefined, { headers });

@@ -116,7 +116,7 @@ describe("calls to the same leader", () => {
     setFlagsFromString("--expose-gc");
     (runInNewContext("gc") as () => void)();
     expect(value.deref()).toBeUndefined();
-    expect((await elapse(unanswered)).value).toBe("timeout?");
+    expect((await elapse(unanswered)).value).toBe("c! 7");
   });
 
   test("do not mix reads with writes, which the platform repeats", async () => {
@@ -208,11 +208,13 @@ test("a call that may outlast the request of its bundle goes alone", async () =>
   expect(requests.toSorted()).toEqual(["a", "b c", "patient"]);
 });
 
-test("a lost bundle leaves the outcome of all its writes open", async () => {
+test("the writes of a lost bundle are repeated as such, because their outcome is open", async () => {
   const first = answer;
   answer = (call) => (call.path === internalPath.bundle ? faults.throwing() : first(call));
   const { value } = await elapse(Promise.all(["a", "b", "c"].map((command) => write(command))));
-  expect(value).toEqual(["a! 7", "unavailable?", "unavailable?"]);
+  expect(value).toEqual(["a! 7", "b! 7", "c! 7"]);
+  const repeated = nodes.calls.filter(({ path }) => path === internalPath.proposeAgain);
+  expect(repeated.map(({ body }) => text(body)).toSorted()).toEqual(["b", "c"]);
 });
 
 test("an object of an earlier release gets single calls", async () => {

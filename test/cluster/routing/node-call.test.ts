@@ -45,15 +45,16 @@ test.for([increment, batch])("POST $path succeeds if its call reaches the node a
 
 test.for([increment, batch])("POST $path takes effect once if the response is lost", async (write) => {
   for (const losses of [["response"], ["request", "response"]] as const) {
-    expect(await send(write, null, [...losses])).toEqual({ ...unknown, count: 1 });
+    expect(await send(write, null, [...losses])).toEqual(write === batch ? { ...unknown, count: 1 } : done);
     // The Worker repeats this one, and the store returns the first result.
     expect(await send(write, "once", [...losses])).toEqual(done);
   }
 });
 
-test("a write is ambiguous if the platform gives up", async () => {
+test("if the platform gives up, the Worker repeats a single write, and a batch is ambiguous", async () => {
   const losses: Loss[] = Array.from({ length: 5 }, () => "request");
-  expect(await send(increment, null, losses)).toEqual({ ...unknown, count: 0 });
+  expect(await send(increment, null, [...losses])).toEqual(done);
+  expect(await send(batch, null, losses)).toEqual({ ...unknown, count: 0 });
 });
 
 test("a read is not retried by the platform but by the Worker, which can ask another node", async () => {

@@ -1,5 +1,6 @@
 /** A deployment with two replicated objects of the generated class, whose nodes run in virtual time. */
 
+import { deployedProtocol, type Timing } from "../../../src/settings/timing.ts";
 import type { KeyValueNode } from "../../../src/kv-node.ts";
 import { crashes } from "../../../src/node/capacity/crash-history.ts";
 import { internalOrigin } from "../../../src/protocol/calls.ts";
@@ -17,7 +18,12 @@ import { Generated, Renewed, serviceUrl } from "./generated.ts";
 import { Service } from "./service.ts";
 
 export const nodes = ["n1", "n2", "n3"];
-const timing = { heartbeatMs: 50, electionMinMs: 150, electionMaxMs: 300, idleAfterMs: 400 };
+const durations = { heartbeatMs: 50, electionMinMs: 150, electionMaxMs: 300, idleAfterMs: 400 };
+
+/** Every fifth seed has a timing without the protocol's flags, as a user's own table can. */
+export function timingOf(seed: number): Timing {
+  return seed % 5 === 0 ? durations : { ...durations, ...deployedProtocol };
+}
 
 const renewed = Renewed as unknown as typeof KeyValueNode;
 
@@ -72,11 +78,13 @@ export class Deployment {
   /** Further variables of the nodes that begin from now on. */
   variables: object = {};
   private readonly undo: (() => void)[] = [];
+  private readonly timing: Timing;
   private readonly random: Random;
   private readonly isolates: readonly Isolate[];
 
   constructor(seed: number, trace: TraceHash, mayDiffer = false) {
     const { timeline } = this;
+    this.timing = timingOf(seed);
     this.random = new Random(seed, "clocks");
     this.network = new Network(new Random(seed, "network"), { latencyMs: 3, jitterMs: 2, slowShare: 0 });
     this.runtime = { timeline, network: this.network, note: (actor, what) => trace.note(timeline.nowMs, actor, what) };
@@ -137,7 +145,7 @@ export class Deployment {
       GENERATED: new DurableObjectNamespace((name) => this.object(name), this.runtime, from),
       RAFT_MEMBERS: nodes.map((id) => ({ id, role: "voter" })),
       RAFT_PROFILE: "simulated",
-      RAFT_TIMINGS: { simulated: timing },
+      RAFT_TIMINGS: { simulated: this.timing },
       // A node that is away for a moment needs a snapshot.
       RAFT_LOG: { keepEntries: 3, maxEntries: 6 },
       RAFT_EFFECT_HOSTS: [new URL(serviceUrl).host],

@@ -1,7 +1,7 @@
 /** Steps under the rules of Cloudflare's network: clocks that lag, long work, and peers that hang. */
 
 import { clock, drawSkewed } from "../../../src/emulator/network/rules.ts";
-import { clockMarginMsOf, readTiming } from "../../../src/env.ts";
+import { clockMarginMsOf, readTiming } from "../../../src/settings/timing.ts";
 import { KeyValueNode } from "../../../src/kv-node.ts";
 import { KeyValueMachine } from "../../../src/kv/machine.ts";
 import { internalPath } from "../../../src/protocol/calls.ts";

@@ -1,0 +1,13 @@
+/** Starts the local cluster of a test, on which a busy machine causes no election. */
+
+import { type LocalCluster, type LocalClusterOptions, startLocalCluster } from "../../scripts/lib/local-cluster.ts";
+import { deployedProtocol } from "../../src/settings/timing.ts";
+
+export type { LocalCluster };
+
+/** A request replaces a failed leader without waiting for these timeouts. */
+const laptop = { ...deployedProtocol, heartbeatMs: 50, electionMinMs: 3000, electionMaxMs: 3500, idleAfterMs: 3500 };
+
+export function startCalmCluster(options: LocalClusterOptions): Promise<LocalCluster> {
+  return startLocalCluster({ ...options, variables: { RAFT_TIMINGS: { laptop }, ...options.variables } });
+}
