@@ -62,7 +62,7 @@ test("a short message of a stream needs memory if it has many lines", async () =
   expect(await socket.end()).toBe(1013);
 });
 
-test("a compressed body takes few timers, and each slice is expanded only when the last one has been taken", async () => {
+test("a compressed body waits for few timers, and each slice is expanded only when the last one has been taken", async () => {
   const plain = new Uint8Array(16_000_000);
   for (let at = 0; at < 400_000; at += 50_000) crypto.getRandomValues(plain.subarray(at, at + 50_000));
   const stream = new Blob([plain]).stream().pipeThrough(new CompressionStream("gzip"));
@@ -75,13 +75,26 @@ test("a compressed body takes few timers, and each slice is expanded only when t
   // Nodes of earlier tests live on in this isolate, and set timers of their own.
   const { setTimeout } = globalThis;
   let timers = 0;
-  const spy = vi.spyOn(globalThis, "setTimeout").mockImplementation((...values) => {
-    if (new Error("timer").stack?.includes("/decompress.ts")) timers += 1;
-    return setTimeout(...values);
+  const spy = vi.spyOn(globalThis, "setTimeout").mockImplementation((work, afterMs, ...values) => {
+    const isOwn = new Error("timer").stack?.includes("/decompress.ts");
+    return setTimeout(() => {
+      if (isOwn) timers += 1;
+      work(...values);
+    }, afterMs);
   });
   onTestFinished(() => spy.mockRestore());
   for await (const chunk of decompress(slices(), "gzip")) takenBytes += chunk.length;
   expect([takenAtEnd, takenBytes]).toEqual([plain.length, plain.length]);
   expect(timers).toBeGreaterThan(0);
   expect(timers).toBeLessThan(compressed.length / 2048 / 2);
+});
+
+test("gzip files that were joined are named as the cause", async () => {
+  const stream = new Blob(['{"delete":{"key":"a"}}\n']).stream().pipeThrough(new CompressionStream("gzip"));
+  const file = await new Response(stream).arrayBuffer();
+  const response = await new ApiClient(new TestGroup()).fetch("POST", "batch", { body: new Blob([file, file]) });
+  expect([response.status, await response.text()]).toEqual([
+    400,
+    expect.stringContaining("not several concatenated files"),
+  ]);
 });

@@ -2,7 +2,6 @@
 
 import { unreadable } from "./body.ts";
 import { chunkReader } from "../../cluster/streams/chunk-reader.ts";
-import { pause } from "../../support/time.ts";
 import type { RequestMemory } from "./request-memory.ts";
 
 export type Compression = "gzip" | "deflate" | "deflate-raw";
@@ -87,5 +86,12 @@ async function* slicesOf(chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array
 async function settlesFirst(read: Promise<unknown>, written: Promise<unknown>, isEmpty: boolean): Promise<boolean> {
   const settled = read.then(() => true);
   if (await Promise.race([settled, written.then(() => false)])) return true;
-  return !isEmpty && (await Promise.race([settled, pause(0).then(() => false)]));
+  // The bytes of a slice can arrive an event after its write has ended, and so tie with the first timer.
+  return !isEmpty && ((await beatsTimer(settled)) || (await beatsTimer(settled)));
+}
+
+function beatsTimer(settled: Promise<boolean>): Promise<boolean> {
+  const fired = Promise.withResolvers<boolean>();
+  const timer = setTimeout(() => fired.resolve(false), 0);
+  return Promise.race([settled, fired.promise]).finally(() => clearTimeout(timer));
 }

@@ -85,15 +85,6 @@ describe.each(addresses)("%s", (path, body) => {
   });
 });
 
-test("gzip files that were joined are named as the cause", async () => {
-  const body = Uint8Array.from([...gzipSync('{"delete":{"key":"a"}}\n'), ...gzipSync('{"delete":{"key":"b"}}\n')]);
-  const response = await new TestClient().send("POST", "/v1/batch", { body });
-  expect([response.status, await response.text()]).toEqual([
-    400,
-    expect.stringContaining("not several concatenated files"),
-  ]);
-});
-
 describe("a stream of requests", () => {
   const path = "/v3/lease/keepalive";
   const body = '{"ID":7}\n{"ID":8}';
