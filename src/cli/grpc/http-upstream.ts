@@ -4,6 +4,7 @@ import { Agent as HttpAgent, type ClientRequest, type IncomingMessage, request a
 import { Agent as HttpsAgent, request as httpsRequest } from "node:https";
 import { Readable } from "node:stream";
 import { WebSocket } from "ws";
+import manifest from "../../../package.json" with { type: "json" };
 import { linesOf } from "../lines.ts";
 import { connectionLost, grpcCode, GrpcError, notConnected } from "./status.ts";
 import type { JsonMessage } from "./transcode.ts";
@@ -88,7 +89,13 @@ export class HttpUpstream implements Upstream {
 
   private optionsOf(caller: Caller, own: Readonly<Record<string, string>>) {
     const token = caller.token ?? this.options.token ?? "";
-    const headers = { ...this.options.headers, ...own, ...(token !== "" && { authorization: `Bearer ${token}` }) };
+    // The Browser Integrity Check of a zone refuses requests without a user agent.
+    const headers = {
+      "user-agent": `raftctl/${manifest.version}`,
+      ...this.options.headers,
+      ...own,
+      ...(token !== "" && { authorization: `Bearer ${token}` }),
+    };
     return { headers, agent: this.agent, signal: caller.signal };
   }
 

@@ -312,6 +312,7 @@ describe("credentials", () => {
     }
     await new Call("Watch/Watch", { token: "own" }).send({ progress_request: {} });
     expect(store.requests.at(-1)?.headers.authorization).toBe("Bearer own");
+    expect(store.requests.at(-1)?.headers["user-agent"]).toMatch(/^raftctl\/\d/);
   });
 
   test("are needed if the proxy has none", async () => {
