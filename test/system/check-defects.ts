@@ -89,6 +89,8 @@ export const hidingDepartures: Proxy = (url, { signal, ...init }, forward) =>
     (url.includes("leaving") ? response.then(buffered) : response).then(resolve, reject);
   });
 
+export const changingRuntime = setting(/\/probe/, "runtime", { next_event: false });
+
 /** No defect hides another one, so a run can have all. They are in the order of the steps. */
 export const defects: readonly Defect[] = [
   ["a proxy adds the token", "closed", () => addingToken],

@@ -90,22 +90,20 @@ describe("the check fails", () => {
     });
     deployment.proxy = broken.inSeries([
       broken.hidingDepartures,
+      broken.changingRuntime,
       ...broken.otherDefects.map(([, , create]) => create()),
     ]);
     const report = await deployment.check();
     expect(idsWith(report, "failed")).toEqual(["clocks", "backup", "faults", "lock"]);
-    expect(idsWith(report, "warning")).toEqual(["data_centers", "disconnects"]);
+    expect(idsWith(report, "warning")).toEqual(["data_centers", "runtime", "disconnects"]);
   });
 
-  test.runIf(isLong).each([...broken.defects, ...broken.otherDefects, broken.failingRestart])(
-    "if %s",
-    async (_, id, create) => {
-      const deployment = new CheckedSystem();
-      deployment.proxy = create();
-      expect(idsWith(await deployment.check(until(id)), "failed")).toEqual([id]);
-      expect(await deployment.leftovers()).toEqual([]);
-    },
-  );
+  test.each([...broken.defects, ...broken.otherDefects, broken.failingRestart])("if %s", async (_, id, create) => {
+    const deployment = new CheckedSystem();
+    deployment.proxy = create();
+    expect(idsWith(await deployment.check(until(id)), "failed")).toEqual([id]);
+    expect(await deployment.leftovers()).toEqual([]);
+  });
 
   test("if a node is down", async () => {
     const deployment = new CheckedSystem();
@@ -173,7 +171,7 @@ describe("the check fails", () => {
   });
 });
 
-test.runIf(isLong)("an old backup does not prove that the trigger still fires", async () => {
+test("an old backup does not prove that the trigger still fires", async () => {
   const deployment = new CheckedSystem();
   await deployment.ask("PUT", "/v1/groups/shop", {});
   await deployment.fireTrigger();
@@ -184,16 +182,13 @@ test.runIf(isLong)("an old backup does not prove that the trigger still fires", 
   expect([first, second].map((report) => verdictOf(report, "trigger")?.status)).toEqual(["warning", "passed"]);
 });
 
-test.runIf(isLong)(
-  "a soak repeats its rounds, and an open cluster on this machine skips what does not apply",
-  async () => {
-    const deployment = new CheckedSystem({ API_TOKEN: "" }, { leaseReads: true, keepLeader: false });
-    const report = await deployment.check({ soakMs: 6000 }, { url: "http://localhost", token: "" });
-    expect([report.result, idsWith(report, "warning")]).toEqual(["passed", []]);
-    expect(idsWith(report, "skipped")).toEqual(["closed", "data_centers", "websockets", "trigger"]);
-    expect(report.faults.length).toBeGreaterThan(5);
-  },
-);
+test("a soak repeats its rounds, and an open cluster on this machine skips what does not apply", async () => {
+  const deployment = new CheckedSystem({ API_TOKEN: "" }, { leaseReads: true, keepLeader: false });
+  const report = await deployment.check({ soakMs: 6000 }, { url: "http://localhost", token: "" });
+  expect([report.result, idsWith(report, "warning")]).toEqual(["passed", []]);
+  expect(idsWith(report, "skipped")).toEqual(["closed", "data_centers", "websockets", "trigger"]);
+  expect(report.faults.length).toBeGreaterThan(5);
+});
 
 test.each(["Scratch group", ...(isLong ? ["Clients that leave", "Backup", "fault 2", "fault 5"] : [])])(
   "an interruption at %j leaves nothing",

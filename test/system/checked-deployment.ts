@@ -9,6 +9,7 @@ import { type CheckPlan, runCheck } from "../../src/cli/check/run.ts";
 import type { CheckReport } from "../../src/cli/check/verdict.ts";
 import type { Fetch } from "../../src/client/index.ts";
 import type { Env } from "../../src/env.ts";
+import { callContext } from "../../src/support/observed.ts";
 import { fakeBucket } from "../backup/fake-bucket.ts";
 import { exchange } from "./exchange.ts";
 import { Isolate } from "./isolate.ts";
@@ -44,6 +45,12 @@ export class CheckedSystem {
     this.system = new SimulatedSystem({ ...drawSettings(1), members, grown: [], timing, network }, new TraceHash());
     const access = { API_TOKEN: apiToken, RAFT_ACCESS: { createGroupsByUse: false } };
     this.env = { ...this.system.deployment.envOf("edge"), ...access, RAFT_BACKUPS: this.bucket, ...env };
+    // Without the rules of the network the simulator has no requests to tell apart. It restores this function.
+    let callers = 0;
+    callContext.remember = () => {
+      const own = (callers += 1);
+      return () => own === callers;
+    };
     this.isolate = new Isolate("edge", this.env, this.system.timeline);
     // Those of Node.js use another thread, and so need real time.
     vi.stubGlobal("CompressionStream", streamClassOf(gzipSync));

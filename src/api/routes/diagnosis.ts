@@ -21,6 +21,7 @@ async function probe(call: GroupRequest): Promise<Response> {
   const node = await memberOf(call);
   await memoryOf(call.request).reserve(bodyCopies * largeCallBytes);
   const measures = await new NodeDiagnosis(call.cluster, call.target, node).measure();
+  const isWorker = call.target.keepAlive?.isWorker === true;
   const body = {
     group: call.target.group,
     node,
@@ -33,8 +34,8 @@ async function probe(call: GroupRequest): Promise<Response> {
     timer_fired: measures.hasTimerFired,
     runtime: {
       next_event: measures.blockEndsLater,
-      worker_context: call.target.keepAlive?.isWorker === true,
-      callers_apart: tellsCallersApart(),
+      worker_context: isWorker,
+      callers_apart: isWorker ? tellsCallersApart() : null,
     },
   };
   return jsonResponse(200, body, undefined);

@@ -23,9 +23,9 @@ export class GatedStreams {
     const writer = writable.getWriter();
     // Each chunk also waits for the `sync` of those before it, which keeps their order.
     let confirmed = Promise.resolve();
-    const fail = (error: unknown): never => {
-      writer.abort(error).catch(() => undefined);
-      throw error;
+    const fail = (reason: unknown): never => {
+      writer.abort(reason).catch(() => undefined);
+      throw reason;
     };
     const write = (chunk: Uint8Array): Promise<void> => {
       confirmed = Promise.all([confirmed, this.sync()]).then(() => undefined, fail);

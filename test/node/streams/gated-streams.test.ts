@@ -17,7 +17,7 @@ afterEach(() => void vi.unstubAllGlobals());
 function open() {
   const { readable, writer } = streams.open();
   const arrived: unknown[] = [];
-  const sink = new WritableStream<Uint8Array>({ write: (chunk) => void arrived.push(...chunk) });
+  const sink = new WritableStream<Uint8Array>({ write: (chunk: Uint8Array) => void arrived.push(...chunk) });
   void readable.pipeTo(sink).then(
     () => arrived.push("end"),
     () => arrived.push("reset"),
