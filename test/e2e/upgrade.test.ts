@@ -15,7 +15,6 @@ import { checkRun, checkLocks, checkWatchers } from "../chaos/verdict.ts";
 import { Watcher } from "../chaos/watchers.ts";
 import { releases } from "../released/nodes.ts";
 import { Random } from "../sim/random.ts";
-import { isLong } from "../support/extent.ts";
 import { CountingClient } from "./counting-client.ts";
 import { MixedCluster, type Release } from "./mixed-cluster.ts";
 
@@ -61,8 +60,7 @@ async function ask(
   return typeof outcome === "object" ? outcome : { status: 0, text: outcome };
 }
 
-// The deploys in virtual time cover every release in each run.
-describe.each(isLong ? releases : releases.slice(-1))("from %s", (commit) => {
+describe.each(releases)("from %s", (commit) => {
   beforeAll(async () => {
     cluster = await MixedCluster.make(commit);
     await cluster.deploy("released", ...all);
@@ -133,12 +131,13 @@ describe.each(isLong ? releases : releases.slice(-1))("from %s", (commit) => {
     await expect.poll(count, { timeout: 60_000 }).toBe("1200");
   });
 
-  test.runIf(isLong)("nodes that go back afterwards lose nothing", { timeout: timeoutMs }, async () => {
+  test("nodes that go back afterwards lose nothing", { timeout: timeoutMs }, async () => {
     const write = async (node: string, value: string): Promise<number> =>
       (await ask(node, "PUT", "kv/value", value)).status;
     const untilWritten = async (node: string, value: string): Promise<void> => {
       await expect.poll(() => write(node, value), { timeout: 60_000 }).toBeOneOf([200, 201]);
     };
+    const expectRefused = async (node: string): Promise<void> => expect(await write(node, "3")).toBeOneOf([0, 503]);
     await untilWritten("n3", "1");
     await cluster.deploy("released", "n1");
     await untilWritten("n3", "2");
@@ -149,7 +148,8 @@ describe.each(isLong ? releases : releases.slice(-1))("from %s", (commit) => {
     await expectRead("n1", "2");
     await cluster.deploy("released", "n2");
     for (const node of all) {
-      expect(await write(node, "3")).toBeOneOf([0, 503]);
+      // Only the latest release reads all that today's code writes.
+      await (commit === releases.at(-1) ? untilWritten(node, "2") : expectRefused(node));
       // A leader may still answer for the rest of its lease.
       await expectRead(node, "2");
     }

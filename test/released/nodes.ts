@@ -12,7 +12,7 @@ import type { Replicated } from "../../src/replicated/replicated.ts";
 import { projectPath } from "../support/source-tree.ts";
 
 /** The commits that `make.sh` has stored here, the oldest first. */
-export const releases = ["1d6e049", "75fb1e0"] as const;
+export const releases = ["1d6e049", "75fb1e0", "05641c9"] as const;
 
 export type Commit = (typeof releases)[number];
 
@@ -27,12 +27,12 @@ export async function loadRelease(commit: Commit, isolate = ""): Promise<Release
   return (await load(commit, isolate)) as Release;
 }
 
-/** What 75fb1e0 exports for replicated classes. */
-export async function loadReplicated(): Promise<{
+/** What a release exports for replicated classes. */
+export async function loadReplicated(commit: Exclude<Commit, "1d6e049"> = "75fb1e0"): Promise<{
   readonly Replicated: typeof Replicated;
   readonly replicas: typeof replicas;
 }> {
-  return (await load("75fb1e0-replicated")) as Awaited<ReturnType<typeof loadReplicated>>;
+  return (await load(`${commit}-replicated`)) as Awaited<ReturnType<typeof loadReplicated>>;
 }
 
 async function load(commit: string, isolate = ""): Promise<unknown> {

@@ -81,8 +81,11 @@ const pass = (ms: number): Promise<unknown> => deployment.timeline.run(deploymen
 const change = (id: string, fields: object): void => Object.assign(deployment.object(`a/${id}`), fields).crash();
 const rowsOf = (object: string): readonly string[] => exactRows(deployment.object(object).sql);
 
-test.each([0, 1, 2])("nodes of both releases lead, follow and send snapshots, from %i new ones on", async (first) => {
-  deployment.firstClass = ledgerOn(former.Replicated);
+const released = { "75fb1e0": former, "05641c9": await loadReplicated("05641c9") };
+const mixtures = (["75fb1e0", "05641c9"] as const).flatMap((commit) => [0, 1, 2].map((at) => [commit, at] as const));
+
+test.each(mixtures)("nodes of %s and from %i new ones on lead, follow and send snapshots", async (commit, first) => {
+  deployment.firstClass = ledgerOn(released[commit].Replicated);
   const last = { cents: 0 };
   const add = (step: number, using = replicas): Promise<number> =>
     use((stub) => stub.add((last.cents += step)), "a", using);
@@ -94,7 +97,7 @@ test.each([0, 1, 2])("nodes of both releases lead, follow and send snapshots, fr
       // The first call is made with all nodes, so that the new ones know of the old ones.
       await add(0);
       change(away, { isDown: true });
-      for (let call = 0; call < 8; call += 1) await add(1, call % 2 === 0 ? replicas : former.replicas);
+      for (let call = 0; call < 8; call += 1) await add(1, call % 2 === 0 ? replicas : released[commit].replicas);
       deployment.heal();
       await add(0);
       await pass(3000);
