@@ -2,9 +2,9 @@
 
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { onOrphaned } from "../src/local/npm-parent.ts";
 import { statuses } from "../test/chaos/http.ts";
 import type { Happened, Nemesis } from "../test/chaos/nemesis.ts";
-import { onOrphaned } from "../test/chaos/parent.ts";
 import { mutants } from "../test/chaos/mutants.ts";
 import { type ChaosOptions, chaosUsage, parseChaosOptions } from "../test/chaos/options.ts";
 import { ChaosRun } from "../test/chaos/run.ts";

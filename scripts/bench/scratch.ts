@@ -3,7 +3,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { onOrphaned } from "../../test/chaos/parent.ts";
+import { onOrphaned } from "../../src/local/npm-parent.ts";
 
 const folders = new Set<string>();
 

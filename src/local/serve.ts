@@ -8,6 +8,7 @@ import { servesStore } from "./control.ts";
 import { classesOf, emulate, variablesOf } from "./emulate.ts";
 import { type LocalCluster, runCluster } from "./local-cluster.ts";
 import { parseRoleChange } from "./node-log.ts";
+import { onOrphaned } from "./npm-parent.ts";
 import type { Project } from "./project.ts";
 import { listenForKeys } from "./start-keys.ts";
 import { describeNodes, messageOf, print, warnOfDeployedTiming, warnOfEvenVoters } from "./start-messages.ts";
@@ -110,11 +111,7 @@ async function untilLed(cluster: LocalCluster): Promise<void> {
  */
 function endWithOthers(): void {
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.once(signal, () => process.exit(0));
-  if (process.env["npm_lifecycle_event"] === undefined) return;
-  const parent = process.ppid;
-  setInterval(() => {
-    if (process.ppid !== parent) process.exit(0);
-  }, 250).unref();
+  onOrphaned(() => process.exit(0));
 }
 
 /** Writes lines to a file. Once the cluster has started, also prints changes of the leader and the application's own lines. */

@@ -1,9 +1,11 @@
 /** Runs a command under a lock, so that none of its processes outlives the lock. */
 
-import { type ChildProcess, spawn } from "node:child_process";
+import type { ChildProcess } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { constants } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
+// On Windows, Node.js itself starts no `.cmd` file, such as npm.
+import spawn from "cross-spawn";
 import { CliError, sentenceOf } from "../exit.ts";
 import type { Output } from "../terminal/output.ts";
 import { type Guard, scanIntervalMs, startGuard } from "./guard.ts";

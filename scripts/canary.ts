@@ -1,0 +1,56 @@
+/** `npm run canary`: runs the workerd tests on the newest published workerd, which it installs outside of the project. */
+
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { createRequire } from "node:module";
+import { tmpdir } from "node:os";
+import { join, resolve } from "node:path";
+import { parseArgs } from "node:util";
+import spawn from "cross-spawn";
+import { projectPath } from "./lib/deployment.ts";
+import { runNode } from "./lib/run-command.ts";
+import { addTallies, formatTally, parseTally, type Tally } from "./lib/tally.ts";
+
+const usage = `npm run canary -- [--workerd VERSION] [WORDS…]
+  --workerd  another version than the newest
+  WORDS      only the test files with these words in their paths
+
+The tests of the gates then run again with all autogates on, because Cloudflare enables those without a compatibility date.`;
+
+const gateTests = ["output-gate", "observed", "streams", "watch", "orms"].map((name) => `workerd/${name}.test`);
+
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
+  options: { workerd: { type: "string", default: "latest" }, help: { type: "boolean", default: false } },
+});
+
+if (values.help) console.log(usage);
+else {
+  const runtime = { MINIFLARE_WORKERD_PATH: install(values.workerd) };
+  const total = addTallies(
+    await runTests(positionals, runtime),
+    await runTests(gateTests, { ...runtime, WORKERD_ALL_AUTOGATES: "1" }),
+  );
+  console.log(formatTally(total));
+  process.exitCode = total.failed === 0 ? 0 : 1;
+}
+
+/** Returns the path of the program. */
+function install(version: string): string {
+  const folder = mkdtempSync(join(tmpdir(), "durable-raft-canary-"));
+  process.on("exit", () => rmSync(folder, { recursive: true, force: true }));
+  for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => process.exit(1));
+  const manifestPath = join(folder, "package.json");
+  writeFileSync(manifestPath, JSON.stringify({ private: true, dependencies: { workerd: version } }));
+  if (spawn.sync("npm", ["install", "--ignore-scripts", "--prefix", folder], { stdio: "inherit" }).status !== 0) {
+    console.error(`npm run canary: workerd@${version} could not be installed.`);
+    process.exit(1);
+  }
+  const workerd = createRequire(manifestPath)("workerd") as { readonly default: string; readonly version: string };
+  console.log(`workerd ${workerd.version}`);
+  return workerd.default;
+}
+
+async function runTests(words: readonly string[], variables: NodeJS.ProcessEnv): Promise<Tally> {
+  const script = resolve(projectPath, "scripts/test.ts");
+  return parseTally((await runNode(script, ["--project=workerd", ...words], undefined, variables)).output);
+}
