@@ -23,12 +23,10 @@ const slow = [
   "test/model/**",
   "test/linearizability/definition.test.ts",
   "test/api/{walk,lost-answers,copy,auth/jwt,coordination/many-waiters}.test.ts",
-  "test/backup/{restore,histories}.test.ts",
+  "test/backup/{restore,histories,archive-memory}.test.ts",
   "test/kv/store/{long-keys,late-results,bounded-commands,large-deletions,watch-model,steps,growth}.test.ts",
   "test/node/capacity/hard-cap.test.ts",
 ];
-/** The beginnings of the paths of simulated and e2e tests that `.ci/run` runs in a step of their own. */
-const postponed = process.env["DURABLE_RAFT_POSTPONED"]?.split(" ") ?? [];
 const isQuick = process.env["DURABLE_RAFT_TESTS"] === "quick";
 
 /** Node.js loads the modules itself. Vite's runner calls a getter for each use of an import, which slows simulators down. */
@@ -64,7 +62,6 @@ export default defineConfig({
           // Requests that tests of other files have left waiting would draw from the chance of a run.
           isolate: true,
           include: simulated,
-          exclude: postponed.map((start) => `${start}*`),
           ...native,
           testTimeout: 30_000,
         },
@@ -123,7 +120,6 @@ export default defineConfig({
           // Miniflare and Wrangler take seconds to load.
           isolate: false,
           include: ["test/e2e/**/*.test.ts"],
-          exclude: postponed.map((start) => `${start}*`),
           ...native,
           testTimeout: 60_000,
           hookTimeout: 60_000,

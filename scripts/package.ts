@@ -10,7 +10,7 @@ import { join, resolve } from "node:path";
 import { type Block, exampleHost, patternOf, readBlocks, readExamples, runExample } from "../test/support/examples.ts";
 import { projectPath } from "./lib/deployment.ts";
 import { formatTally } from "./lib/tally.ts";
-import { CommandError, Project } from "./package/project.ts";
+import { Project } from "./package/project.ts";
 import { tryTemplates } from "./package/templates.ts";
 
 /** What a project installs beside the package. */
@@ -172,30 +172,15 @@ function open(name: string): Project {
   return project;
 }
 
-async function isOnline(project: Project): Promise<boolean> {
-  try {
-    await project.run("npm view hono version --fetch-retries=0", 30_000);
-    return true;
-  } catch (error) {
-    if (error instanceof CommandError) return false;
-    throw error;
-  }
-}
-
 const checkout = new Project(projectPath);
 try {
-  if (await isOnline(checkout)) {
-    const [file] = (await checkout.run(`npm pack --silent --pack-destination '${folder}'`))
-      .trim()
-      .split("\n")
-      .slice(-1);
-    const packed = join(folder, file ?? "");
-    await tryTemplates(`file:${packed}`, open, check);
-    if (!process.argv.includes("--templates")) {
-      await tryIn("packed", packed, oldestTools);
-      await tryIn("from git", `git+file://${projectPath}`, newestTools);
-    }
-  } else console.log("No package registry can be reached, so nothing is installed: skipped.");
+  const [file] = (await checkout.run(`npm pack --silent --pack-destination '${folder}'`)).trim().split("\n").slice(-1);
+  const packed = join(folder, file ?? "");
+  await tryTemplates(`file:${packed}`, open, check);
+  if (!process.argv.includes("--templates")) {
+    await tryIn("packed", packed, oldestTools);
+    await tryIn("from git", `git+file://${projectPath}`, newestTools);
+  }
 } finally {
   for (const project of projects) await project.stop();
   rmSync(folder, { recursive: true, force: true });

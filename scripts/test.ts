@@ -1,6 +1,8 @@
 /**
- * `npm test`: runs the quick tests and the smoke run, and prints one total. `npm test -- words` runs the matching test files,
- * `--all` runs all files, and `--long` each of them at full length.
+ * `npm test`: runs the quick tests and the smoke run, and prints one total.
+ *
+ * `npm test -- words` runs the matching test files, `--all` runs all files, and `--long` each of them at full length.
+ * With `--no-skips` a test fails if it lacks a program.
  */
 
 import { mkdtempSync, rmSync } from "node:fs";
@@ -28,7 +30,7 @@ const quick = {
 const failures: string[] = [];
 
 const given = process.argv.slice(2);
-const words = given.filter((word) => word !== "--all" && word !== "--long");
+const words = given.filter((word) => !["--all", "--long", "--no-skips"].includes(word));
 if (given.includes("--long")) process.env["DURABLE_RAFT_TESTS"] = "long";
 // The tests start hundreds of processes, which load the same modules.
 process.env["NODE_COMPILE_CACHE"] ??= resolve(projectPath, "node_modules/.cache/compiled");
@@ -66,7 +68,7 @@ async function runTests(options: readonly string[]): Promise<Tally> {
   const reporters = ["--reporter=default", "--reporter=json", `--outputFile.json=${reportPath}`];
   const vitest = resolve(projectPath, "node_modules/vitest/vitest.mjs");
   const { exitCode } = await runNode(vitest, ["run", ...reporters, ...options], noise, { TMPDIR: temporaryPath });
-  const { passed, failed, failures: found } = countTests(reportPath, exitCode);
+  const { passed, failed, failures: found } = countTests(reportPath, exitCode, !given.includes("--no-skips"));
   failures.push(...found);
   rmSync(folder, { recursive: true });
   return { passed, failed };

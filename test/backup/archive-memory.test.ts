@@ -2,7 +2,6 @@
 
 import { expect, test, vi } from "vitest";
 import { FakeNamespace } from "../cluster/fake-namespace.ts";
-import { isLong } from "../support/extent.ts";
 import { patience } from "../support/patience.ts";
 import { useBudget } from "../support/use-budget.ts";
 import { BackupClient } from "./backup-client.ts";
@@ -51,7 +50,7 @@ test("a short import waits for memory, too", async () => {
   expect([await waiting, budget.usedBytes("imports")]).toMatchObject([{ created: 200 }, 0]);
 });
 
-test.runIf(isLong)("a dump with more leases than the memory holds is refused", { timeout: 300_000 }, async () => {
+test("a dump with more leases than the memory holds is refused", { timeout: 300_000 }, async () => {
   const kvs = Array.from({ length: 260_000 }, (_, at) => ({ key: btoa(`k${at}`), value: "dg==", lease: at + 1 }));
   const response = await new BackupClient().import(JSON.stringify({ kvs }), "?format=etcd&dry_run=true&lease_ttl=1h");
   expect([response.status, await response.text()]).toEqual([413, expect.stringContaining("more leases")]);

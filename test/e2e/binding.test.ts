@@ -81,6 +81,7 @@ describe.each([
   { face: "the client", worker: "client" },
 ])("$face", ({ worker }) => {
   const isBinding = worker === "consumer";
+  const ofBinding = <const Case>(cases: readonly Case[]): readonly Case[] => (isBinding ? cases : []);
 
   beforeAll(async () => {
     consumer = await cluster.addressOf(worker);
@@ -364,13 +365,15 @@ describe.each([
     expect(((await given("list", { limit: 1 })) as { revision: number }).revision).toBe(before);
   });
 
-  test.runIf(isBinding).each([
-    ["get", ["a", { maxStalenessMs: 5 }], /^maxStalenessMs requires /],
-    ["put", ["a", "1", { ttlMs: -1 }], /^ttlMs must be a whole number from 1 to \d+\.$/],
-    ["txn", [{ success: [{ put: { key: "a" } }] }], /^success\[0\]\.put\.value /],
-    ["txn", [{ unknown: [] }], /^The argument .*\bsuccess, failure\b/],
-    ["lock", ["a", { waitMs: 600_001 }], /^waitMs must be at most 600000\.$/],
-  ] as const)("errors of %s have the names that the caller wrote (%$)", async (method, parameters, expected) => {
+  test.each(
+    ofBinding([
+      ["get", ["a", { maxStalenessMs: 5 }], /^maxStalenessMs requires /],
+      ["put", ["a", "1", { ttlMs: -1 }], /^ttlMs must be a whole number from 1 to \d+\.$/],
+      ["txn", [{ success: [{ put: { key: "a" } }] }], /^success\[0\]\.put\.value /],
+      ["txn", [{ unknown: [] }], /^The argument .*\bsuccess, failure\b/],
+      ["lock", ["a", { waitMs: 600_001 }], /^waitMs must be at most 600000\.$/],
+    ] as const),
+  )("errors of %s have the names that the caller wrote (%$)", async (method, parameters, expected) => {
     const { threw } = await call(method, ...parameters);
     expect(String(threw?.["message"]).replace("invalid_body: ", "")).toMatch(expected);
   });
@@ -398,7 +401,7 @@ describe.each([
       };
     }
 
-    test.runIf(isBinding)("that is forgotten ends with the Worker that opened it", async () => {
+    test.each(ofBinding([worker]))("that is forgotten ends with the Worker that opened it", async () => {
       const streams = async (): Promise<number> => {
         const text = await (await fetch(new URL("/metrics", cluster.url))).text();
         const values = [...text.matchAll(/^durable_raft_subscribers\{[^}]*\} (\d+)$/gm)].map(([, value]) =>

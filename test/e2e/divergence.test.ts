@@ -2,7 +2,6 @@
 
 import { expect, onTestFinished, test } from "vitest";
 import { closeConnections } from "../chaos/http.ts";
-import { isLong } from "../support/extent.ts";
 import { MixedCluster } from "./mixed-cluster.ts";
 
 const all = ["n1", "n2", "n3"];
@@ -32,7 +31,7 @@ function paid(): Promise<string[]> {
   return Promise.all(all.map((id) => send("GET", `kv/paid?node=${id}`)));
 }
 
-test.runIf(isLong)("a write that one node has lost is back after the upgrade", { timeout: timeoutMs }, async () => {
+test("a write that one node has lost is back after the upgrade", { timeout: timeoutMs }, async () => {
   cluster = await MixedCluster.make("75fb1e0");
   onTestFinished(async () => {
     await cluster.stop();

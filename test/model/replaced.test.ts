@@ -4,7 +4,6 @@ import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { afterAll, expect, test } from "vitest";
-import { isLong } from "../support/extent.ts";
 import { modelMutants, mutate } from "./model-mutants.ts";
 import { protocol, replacement, sample } from "./sample.ts";
 
@@ -15,17 +14,13 @@ afterAll(() => rmSync(folder, { recursive: true }));
 const sampling = { steps: 60, folder: null };
 
 /** Quint needs seconds to read a model. A short run does that once, in `replay.test.ts`. */
-test.runIf(isLong)(
-  "a read is linearizable although the leader's old instance continues",
-  { timeout: 120_000 },
-  async () => {
-    const { violated, witnessed } = await sample({ machine: replacement, samples: 12, seed: 2, ...sampling });
-    expect(violated).toEqual([]);
-    expect(witnessed.get("readInThePast")).toBeGreaterThan(0);
-  },
-);
+test("a read is linearizable although the leader's old instance continues", { timeout: 120_000 }, async () => {
+  const { violated, witnessed } = await sample({ machine: replacement, samples: 12, seed: 2, ...sampling });
+  expect(violated).toEqual([]);
+  expect(witnessed.get("readInThePast")).toBeGreaterThan(0);
+});
 
-test.runIf(isLong)("a read is not linearizable if requests travel in responses", { timeout: 120_000 }, async () => {
+test("a read is not linearizable if requests travel in responses", { timeout: 120_000 }, async () => {
   const mutant = modelMutants.find(({ machine }) => machine === replacement)!;
   const path = join(folder, basename(replacement.path));
   copyFileSync(protocol.path, join(folder, basename(protocol.path)));

@@ -32,9 +32,8 @@ describe("every rule holds", () => {
     expect(tally.faults.size).toBeGreaterThan(20);
   });
 
-  test.runIf(isLong)(`in ${freshSeeds} fresh seeds`, { timeout: 180_000 }, async () => {
-    const first = randomInt(2 ** 31);
-    console.log(`simulating seeds ${first} to ${first + freshSeeds - 1}`);
+  const freshStarts = isLong ? [randomInt(2 ** 31)] : [];
+  test.each(freshStarts)(`in ${freshSeeds} fresh seeds from %i on`, { timeout: 180_000 }, async (first) => {
     const tally = await runSeeds(seedsFrom(first, freshSeeds));
     expect(await tellFailures(tally)).toBe("");
   });

@@ -6,7 +6,6 @@ import { afterEach, expect, test } from "vitest";
 import type { ConnectOptions } from "../../src/replicated/sockets/connect.ts";
 import { liveModule } from "../../src/replicated/sockets/live-module.ts";
 import { replicas } from "../../src/replicated/caller/replicas.ts";
-import { isLong } from "../support/extent.ts";
 import type { Room } from "./room.ts";
 import { eventually } from "./test-group.ts";
 import { TestSocket } from "./test-socket.ts";
@@ -161,7 +160,7 @@ test("others see who is connected", async () => {
   expect(ada.socket.closed).toBeNull();
 });
 
-test.runIf(isLong)("the connections of a lost node are gone within seconds", { timeout: 60_000 }, async () => {
+test("the connections of a lost node are gone within seconds", { timeout: 60_000 }, async () => {
   const ada = await connect("r9", { ...lines, data: { name: "Ada" }, present: true });
   await ada.read("joined", 1);
   for (const node of await served("r9")) await abort(`r9/${node}`);

@@ -7,7 +7,6 @@ import { ApiClient } from "./api-client.ts";
 import { faults } from "./faults.ts";
 import { brisk, eventually, TestGroup } from "./test-group.ts";
 import { EventReader } from "../support/event-reader.ts";
-import { isLong } from "../support/extent.ts";
 
 /** A group that becomes quiescent soon, with one value, and its leader. */
 async function idleGroup(): Promise<{ readonly group: TestGroup; readonly leader: NodeStatus }> {
@@ -220,22 +219,18 @@ describe("a watch on a quiescent node", () => {
 });
 
 // The watch above moves to another node in the same way.
-test.runIf(isLong)(
-  "a client gets the lock that it waits for, although its node is isolated",
-  async () => {
-    const group = new TestGroup(quiet);
-    await group.leader();
-    const holder = new ApiClient(group);
-    const first = await holder.call("POST", "locks/shared?ttl=600s");
-    const waiter = new ApiClient(group).call("POST", "locks/shared?ttl=600s&wait=45s");
-    const served = await serving(group);
-    await quiescence(group);
-    cutOff(group, served);
-    expect((await holder.call("DELETE", `locks/shared?token=${Number(first.body["token"])}`)).status).toBe(200);
-    expect(await waiter).toMatchObject({ status: 201 });
-  },
-  60_000,
-);
+test("a client gets the lock that it waits for, although its node is isolated", async () => {
+  const group = new TestGroup(quiet);
+  await group.leader();
+  const holder = new ApiClient(group);
+  const first = await holder.call("POST", "locks/shared?ttl=600s");
+  const waiter = new ApiClient(group).call("POST", "locks/shared?ttl=600s&wait=45s");
+  const served = await serving(group);
+  await quiescence(group);
+  cutOff(group, served);
+  expect((await holder.call("DELETE", `locks/shared?token=${Number(first.body["token"])}`)).status).toBe(200);
+  expect(await waiter).toMatchObject({ status: 201 });
+}, 60_000);
 
 test("a member that was away when its group became quiescent is promoted when it is back", async () => {
   const group = new TestGroup(quiet);

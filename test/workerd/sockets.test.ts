@@ -5,7 +5,6 @@ import { afterEach, describe, expect, test } from "vitest";
 import { encodeBase64Url } from "../../src/bytes/base64.ts";
 import { internalHeader, internalPath, type NodeStatus } from "../../src/protocol/calls.ts";
 import { maxKeptBytes } from "../../src/node/streams/socket-connection.ts";
-import { isLong } from "../support/extent.ts";
 import { numbersRequest } from "../support/number-machine.ts";
 import { faults } from "./faults.ts";
 import { NumberGroup } from "./number-node.ts";
@@ -100,7 +99,7 @@ describe("a WebSocket", () => {
     expect(await socket.read(2)).toEqual(['echo "one"', 'echo "two"']);
   });
 
-  test.runIf(isLong)("keeps no quiescent node in memory, and still delivers the next message", async () => {
+  test("keeps no quiescent node in memory, and still delivers the next message", async () => {
     const { group, leader, follower } = await settledGroup(new NumberGroup({ ...brisk, idleAfterMs: 300 }));
     const socket = await openSocket(group, follower, { from: 1, ticks: true });
     await group.add(leader.id, 1);

@@ -299,7 +299,7 @@ test.each(keepLeaders)("the cost follows the platform's bill across idle periods
   ),
 );
 
-test.runIf(isLong)("a node that stays awake saves its counts by the clock, and keeps them when it restarts", () =>
+test("a node that stays awake saves its counts by the clock, and keeps them when it restarts", () =>
   monitored({}, async (operator) => {
     const { world, user } = operator;
     for (let count = 0; count < 16; count += 1) {
@@ -308,18 +308,16 @@ test.runIf(isLong)("a node that stays awake saves its counts by the clock, and k
     }
     world.object("default/n1").crash();
     expect((await operator.cluster()).cost?.counts.writes).toBeGreaterThanOrEqual(15);
-  }),
-);
+  }));
 
-test.runIf(isLong)("a survey whose time ends names the groups that it has left, and the next ones continue", () =>
+test("a survey whose time ends names the groups that it has left, and the next ones continue", () =>
   monitored({}, async (operator) => {
     await operator.write("shop");
     await operator.world.sleep(restMs);
     const first = await operator.health("?timeout=2ms");
     expect(first.findings).toMatchObject([{ code: "groups_unchecked" }]);
     expect(await operator.health()).toMatchObject({ level: "ok", groups: { length: 3 } });
-  }),
-);
+  }));
 
 test("a fresh survey whose time ends does not rely on earlier reports", () =>
   monitored({}, async (operator) => {
