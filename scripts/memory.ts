@@ -1,4 +1,4 @@
-/** `npm run memory`: measures what an isolate holds after a collection, with many groups, unread watches or large reads. */
+/** `npm run memory`: measures what an isolate holds after a collection, with many groups, unread watches, large reads or a backup. */
 
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -9,12 +9,14 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { heapMeter } from "./lib/heap.ts";
 import { startLocalCluster } from "./lib/local-cluster.ts";
+import { backUpAndRestore, backupWorker } from "./bench/object-backup.ts";
 
-const usage = `npm run memory -- groups|watches|reads [--count N] [--keys N] [--value-bytes N]
+const usage = `npm run memory -- groups|watches|reads|backup [--count N] [--keys N] [--value-bytes N]
   groups   each group imports --keys keys (1000) with values of --value-bytes (300), and its nodes stay in memory
   watches  server-sent watches of one key are never read, while it gets ten values of --value-bytes (1000000)
   reads    transactions at the same time each read seven such values
-  --count  the number of groups, watches or reads (100)`;
+  backup   a replicated object goes to R2 while it takes writes, and is restored and compared
+  --count  the number of groups, watches or reads (100), or the megabytes of that object (200)`;
 
 /** An object without events leaves memory after 10 s. */
 const visitMs = 6000;
@@ -24,10 +26,11 @@ const text = { type: "string" } as const;
 const options = { count: text, keys: text, "value-bytes": text, help: { type: "boolean" } } as const;
 const { values, positionals } = parseArgs({ options, allowPositionals: true });
 const [kind] = positionals;
-const [count, keys] = [Number(values.count ?? 100), Number(values.keys ?? 1000)];
+const [count, keys] = [Number(values.count ?? (kind === "backup" ? 200 : 100)), Number(values.keys ?? 1000)];
 const valueBytes = Number(values["value-bytes"] ?? (kind === "groups" ? 300 : 1e6));
 const isValid =
-  (kind === "groups" || kind === "watches" || kind === "reads") && [count, keys, valueBytes].every(Number.isInteger);
+  (kind === "groups" || kind === "watches" || kind === "reads" || kind === "backup") &&
+  [count, keys, valueBytes].every(Number.isInteger);
 if (values.help === true || !isValid) {
   console.log(usage);
   process.exit(values.help === true ? 0 : 2);
@@ -37,12 +40,17 @@ process.env["MINIFLARE_WORKERD_V8_FLAGS"] ??= "--max-old-space-size=128";
 const statePath = mkdtempSync(join(tmpdir(), "raft-memory-"));
 process.once("exit", () => rmSync(statePath, { recursive: true, force: true }));
 // A collection stops all nodes, which the timing for one machine would take for a failure.
-const cluster = await startLocalCluster({ statePath, withInspector: true, variables: { RAFT_PROFILE: "world" } });
-await cluster.untilReady(30_000);
+const cluster = await startLocalCluster({
+  ...(kind === "backup" && backupWorker),
+  statePath,
+  withInspector: true,
+  variables: { RAFT_PROFILE: "world" },
+});
+if (kind !== "backup") await cluster.untilReady(30_000);
 const liveBytes = await heapMeter(await cluster.inspectorUrl());
 const value = "v".repeat(valueBytes);
 await measure("at the start");
-const heldBytes = await { groups: fillGroups, watches: fillWatches, reads: readAtOnce }[kind]();
+const heldBytes = await { groups: fillGroups, watches: fillWatches, reads: readAtOnce, backup: backUp }[kind]();
 await cluster.stop();
 process.exit(heldBytes <= (kind === "groups" ? 100e6 : 128e6) ? 0 : 1);
 
@@ -67,6 +75,24 @@ async function fillGroups(): Promise<number> {
   const stayed = metrics.join("").match(/^\w+_incarnation\{.*\} 1$/gm)?.length ?? 0;
   console.log(`${stayed} of their ${count * cluster.members.length} nodes have been in memory since their import`);
   return bytes;
+}
+
+async function backUp(): Promise<number> {
+  const peaks: number[] = [];
+  const { bytes, laterWrites } = await backUpAndRestore(cluster.url, count, async (step, work) => {
+    const startMs = performance.now();
+    const ended = work.then(() => true);
+    let peak = 0;
+    for (let sample: number | boolean = 0; typeof sample === "number";) {
+      peak = Math.max(peak, sample);
+      sample = await Promise.race([ended, sleep(500).then(liveBytes)]);
+    }
+    peaks.push(peak);
+    console.log(`${step}: ${Math.round((performance.now() - startMs) / 1000)} s, up to ${Math.round(peak / 1e6)} MB`);
+  });
+  console.log(`The export has ${Math.round(bytes / 1e6)} MB, and none of the ${laterWrites} writes after its start.`);
+  console.log("The restored rows are the same.");
+  return Math.max(...peaks);
 }
 
 async function fillWatches(): Promise<number> {

@@ -52,6 +52,7 @@ export type {
   ServiceEffect,
 } from "./replicated/effects/effect.ts";
 export type { ObjectAdmin, ObjectNode, ObjectStatus } from "./replicated/caller/admin.ts";
+export type { ExportSource } from "./replicated/transfer/restore.ts";
 export { moveTables } from "./replicated/transfer/move.ts";
 export { guardMove, hasMoved, movedTo } from "./replicated/transfer/moved-object.ts";
 export { type Replica, type Replicas, replicas } from "./replicated/caller/replicas.ts";

@@ -46,6 +46,11 @@ const ofParts = new RegExp(`^(?:${partNames.join("|")})$`, "i");
 
 /** The triggers with which a replicated object notes and repeats changes begin with this. */
 export const triggerPrefix = "raft_watch_on_";
+/**
+ * The triggers and tables of an export's cut begin with this. After a rollback, 05641c9 takes these triggers for outdated ones of
+ * its own, and drops them.
+ */
+export const exportPrefix = `${triggerPrefix}export_`;
 /** The keys of the rows that a class has changed. Triggers add to it while it has a first row, in a transaction that is undone. */
 export const notesTable = "raft_watch_notes";
 const noteKeys = Array.from({ length: 32 }, (_, at) => `k${at}`);

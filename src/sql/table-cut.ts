@@ -21,7 +21,7 @@ interface Side {
   readonly columns: readonly string[];
 }
 
-/** The names of all that cuts add to the database begin with these. */
+/** The names of all that the cuts of snapshots add to the database begin with these. */
 export const cutPrefixes = ["raft_cut_", "raft_cursor_"];
 
 /** The most rows on a page. */
@@ -44,13 +44,18 @@ export class TableCut {
   private readonly sides: readonly Side[];
   private readonly cursor: string;
   private readonly isBare: boolean;
+  private readonly prefix: string;
   /** The key of the last row that the peer has. Null: the cursor has it, unless the peer has no row. */
   private received: readonly Exact[] | null = null;
   /** About how many rows to measure for the next page. */
   private likelyRows = maxRows;
 
-  /** @param isBare whether the table stays as it is. Such a cut is only read and advanced, and stores nothing */
-  constructor(sql: Sql, shape: TableShape, isBare = false) {
+  /**
+   * @param isBare whether the table stays as it is. Such a cut is only read and advanced, and stores nothing
+   * @param prefix of the names of all that it adds to the database
+   */
+  constructor(sql: Sql, shape: TableShape, isBare = false, prefix = "raft_") {
+    this.prefix = prefix;
     this.sql = sql;
     this.isBare = isBare;
     this.shape = shape;
@@ -58,18 +63,24 @@ export class TableCut {
     const others = columns.slice(key.length);
     const most = maxValues - 1 - 2 * key.length;
     this.sides = Array.from({ length: Math.max(1, Math.ceil(others.length / most)) }, (_, at) => ({
-      table: quoted(`raft_cut_${name}${at === 0 ? "" : ` (${at})`}`),
+      table: quoted(`${this.prefix}cut_${name}${at === 0 ? "" : ` (${at})`}`),
       columns: [...key, ...others.slice(at * most, (at + 1) * most)],
     }));
-    this.cursor = quoted(`raft_cursor_${name}`);
+    this.cursor = quoted(`${this.prefix}cursor_${name}`);
   }
 
   /** Whether the open cut has this shape. Releases up to 75fb1e0 cut each table by its primary key, and into one side table. */
   get fits(): boolean {
     const { name, columns } = this.shape;
     const select = "SELECT name FROM pragma_table_info(?) WHERE name <> 'raft_absent'";
-    const saved = this.sql.exec<{ name: string }>(select, `raft_cut_${name}`).toArray();
+    const saved = this.sql.exec<{ name: string }>(select, `${this.prefix}cut_${name}`).toArray();
     return saved.length === this.sides[0]?.columns.length && saved.every((column, at) => column.name === columns[at]);
+  }
+
+  /** Whether changed rows are still saved. A migration drops the triggers. */
+  get hasTriggers(): boolean {
+    const select = "SELECT 1 FROM sqlite_schema WHERE type = 'trigger' AND name = ?";
+    return this.sql.exec(select, `${this.prefix}cut_${this.shape.name}_before_delete`).toArray().length > 0;
   }
 
   /** About how much `open` stores: a page for each table, and the text of the triggers in pages that may be half empty. */
@@ -190,7 +201,7 @@ export class TableCut {
 
   private triggers(isOfClass = false): { readonly name: string; readonly when: string; readonly body: string }[] {
     const { shape } = this;
-    const name = (event: string): string => quoted(`raft_cut_${shape.name}_${event}`);
+    const name = (event: string): string => quoted(`${this.prefix}cut_${shape.name}_${event}`);
     // With `OR REPLACE`, a new row may delete others that have an equal unique key.
     const inTheWay = (condition = ""): string =>
       shape.conflicts

@@ -10,9 +10,12 @@ import type { Target } from "../../cluster/target.ts";
 import { readMembers } from "../../env.ts";
 import { internalPath, type MemberSpecification, type NodeStatus } from "../../protocol/calls.ts";
 import { type DeletedRefusal, epochOf, memberRecord, recoveryConfirmation } from "../../protocol/membership.ts";
-import { exportObject, restoreObject } from "../transfer/backup.ts";
+import { exportObject } from "../compat/whole-export.ts";
 import { encodeCall } from "../codec/call-codec.ts";
 import { clientOf, reworded } from "./object-calls.ts";
+import { getStream, putStream } from "../transfer/bucket.ts";
+import { exportStream } from "../transfer/export-stream.ts";
+import { type ExportSource, restoreObject } from "../transfer/restore.ts";
 
 /** A node as `RAFT_MEMBERS` lists it. Its role is `voter` by default. */
 export interface ObjectNode extends Pick<MemberSpecification, "id" | "locationHint"> {
@@ -35,10 +38,19 @@ export interface ObjectStatus {
 export interface ObjectAdmin {
   /** Asks every node, and needs no leader. */
   status(): Promise<ObjectStatus>;
-  /** Returns all rows, stored values, schedules and the alarm as they were at one moment. */
+  /** Returns all rows, stored values, schedules and the alarm as they were at one moment, in up to 32 MB. */
   export(): Promise<Uint8Array>;
-  /** Replaces them with those of an export that has the same version of the tables. It creates a deleted object again. */
-  restore(bytes: Uint8Array): Promise<void>;
+  /** The same for an object of any size. Read the stream to its end, or cancel it. It fails if its node is lost. */
+  exportStream(): Promise<ReadableStream<Uint8Array>>;
+  /** Stores that stream in R2. If it fails, the key keeps its former content. */
+  exportTo(bucket: R2Bucket, key: string): Promise<R2Object>;
+  /**
+   * Replaces the data with that of an export that has the same version of the tables. It creates a deleted object again. A damaged
+   * or incomplete export changes nothing.
+   */
+  restore(source: ExportSource): Promise<void>;
+  /** The same for an export in R2. */
+  restoreFrom(bucket: R2Bucket, key: string): Promise<void>;
   /** Erases the storage of every node. Calls then fail with the code `group_deleted`, until `create` or `restore`. */
   delete(): Promise<void>;
   /** Lets a deleted object begin again without any data. Does nothing to one that exists. */
@@ -62,10 +74,15 @@ const silenceMs = 5000;
 
 /** @param using calls its argument with the object's target */
 export function adminOf(using: <Result>(work: (target: Target) => Promise<Result>) => Promise<Result>): ObjectAdmin {
+  const restore = (source: ExportSource): Promise<void> =>
+    using((target) => restoreObject(target, source, () => create(target)));
   return {
     status: () => using(status),
     export: () => using(exportObject),
-    restore: (bytes) => using((target) => restoreObject(target, bytes, () => create(target))),
+    exportStream: () => using(exportStream),
+    exportTo: (bucket, key) => using((target) => putStream(bucket, key, () => exportStream(target))),
+    restore,
+    restoreFrom: (bucket, key) => restore(() => getStream(bucket, key)),
     delete: () => using(erase),
     create: () => using(create),
     replaceNode: (id, by) => using((target) => replaceNode(target, id, by)),

@@ -44,6 +44,7 @@ import { forgetStatistics } from "../compat/statistics.ts";
 import { StoredValues } from "../tables/stored-values.ts";
 import { exportMethod, exportRanges, type ExportRequest } from "../transfer/table-export.ts";
 import { createImports, halfRestored } from "../transfer/table-import.ts";
+import { cutMethod, type CutRequest, ExportCut } from "../transfer/export-cut.ts";
 
 /** The numbers of the parts in commands, which never change. */
 export const partNumbers = { schedules: 0, effects: 1, presence: 2 } as const;
@@ -65,6 +66,7 @@ export class ClassMachine implements StateMachine {
   private readonly capture: RowCapture;
   private readonly results: KeptResults;
   private readonly pieces: Pieces;
+  private readonly exportCut: ExportCut;
   private readonly state: ClassState;
   private readonly live: Live;
   private readonly fatalTimers: FatalTimers;
@@ -123,6 +125,7 @@ export class ClassMachine implements StateMachine {
     this.methods = new Methods(host);
     this.results = new KeptResults(sql);
     this.pieces = new Pieces(partTables);
+    this.exportCut = new ExportCut(given, runner);
     this.fatalTimers = new FatalTimers(given);
     this.state = new ClassState(host, this.methods);
     const { methods, results, state, inOrder: parts } = this;
@@ -210,6 +213,7 @@ export class ClassMachine implements StateMachine {
   }
 
   apply(commands: readonly CommittedCommand[]): Uint8Array[] {
+    this.exportCut.dropIfAbandoned();
     const results = commands.map((committed) => {
       this.appliedIndex = committed.index;
       this.preparer.forget();
@@ -251,6 +255,7 @@ export class ClassMachine implements StateMachine {
     const call = decodeCall(query);
     if (call === undefined) return encodeResult({ kind: "threw", error: unknownCall() }, "");
     const { method, args } = call;
+    if (method === cutMethod) return encodeResult(this.exportCut.answer(args[0] as CutRequest), method);
     if (method === exportMethod) {
       if (isHalfRestored(this.partTables)) return encodeResult({ kind: "threw", error: halfRestored() }, method);
       return encodeResult({ kind: "returned", value: exportRanges(this.sql, args[0] as ExportRequest) }, method);

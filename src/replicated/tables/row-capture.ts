@@ -1,7 +1,7 @@
 /** Finds the rows that statements change, whatever computes them, and records them for the other nodes. */
 
 import { keyIndexes, readSequences, rebuilding, settingSequence } from "../../sql/definitions.ts";
-import { creatingNotes, notesTable, triggerPrefix } from "../../sql/own-names.ts";
+import { creatingNotes, exportPrefix, notesTable, triggerPrefix } from "../../sql/own-names.ts";
 import { cutPrefixes } from "../../sql/table-cut.ts";
 import { listed, quoted } from "../../sql/table-shape.ts";
 import type { Value } from "../../sql/insert-rows.ts";
@@ -328,10 +328,11 @@ export class RowCapture {
     const all = (notes: boolean): readonly string[] =>
       schema.tables.flatMap((table) => triggersOn(this.sql, table, schema, notes));
     const wanted = all(this.isNoting === true);
-    const present = this.triggers([triggerPrefix]).map(({ text }) => text);
+    const own = this.triggers([triggerPrefix]).filter(({ name }) => !name.startsWith(exportPrefix));
+    const present = own.map(({ text }) => text);
     // A leader that wakes finds its triggers before it knows that it leads.
     if (present.join() !== wanted.join() && (this.isNoting !== null || present.join() !== all(true).join())) {
-      this.dropTriggers([triggerPrefix]);
+      this.dropTriggers(own);
       for (const trigger of wanted) this.sql.exec(trigger);
     }
     this.only = null;
@@ -399,7 +400,7 @@ export class RowCapture {
   private unwatch(): void {
     this.watched = null;
     this.only = [];
-    this.dropTriggers([triggerPrefix, ...cutPrefixes]);
+    this.dropTriggers(this.triggers([triggerPrefix, ...cutPrefixes]));
   }
 
   private triggers(prefixes: readonly string[]): readonly { readonly name: string; readonly text: string }[] {
@@ -408,8 +409,8 @@ export class RowCapture {
     return all.filter(({ name }) => prefixes.some((prefix) => name.startsWith(prefix)));
   }
 
-  private dropTriggers(prefixes: readonly string[]): void {
-    for (const { name } of this.triggers(prefixes)) this.sql.exec(`DROP TRIGGER ${quoted(name)}`);
+  private dropTriggers(triggers: readonly { readonly name: string }[]): void {
+    for (const { name } of triggers) this.sql.exec(`DROP TRIGGER ${quoted(name)}`);
   }
 
   /** An insert moves the counter of its table by itself, and one that was deleted again does not. */

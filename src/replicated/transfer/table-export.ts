@@ -2,10 +2,10 @@
 
 import { machineTables, parentsFirst } from "../../sql/definitions.ts";
 import { isOwnName } from "../../sql/own-names.ts";
-import { readShape } from "../../sql/table-shape.ts";
+import { readShape, type TableShape } from "../../sql/table-shape.ts";
 import type { Sql } from "../../state-machine.ts";
 import { tableVersionIn } from "../machine/replicated-class.ts";
-import { contentOf, exportedParts } from "./table-import.ts";
+import { contentOf, exportedParts, inRestoreOrder } from "./table-import.ts";
 import { digestOf, type Page, pageOf, readPage } from "./table-pages.ts";
 
 /** The name by which an export calls `exportRanges`. No class can have a method of this name. */
@@ -36,16 +36,18 @@ export interface ExportAnswer {
 
 const answerBytes = 4_000_000;
 
+/** A restore empties the tables in reverse order. For each deleted parent, SQLite may read all rows that its children still have. */
+export function exportedTables(sql: Sql): readonly TableShape[] {
+  const tables = machineTables(sql).filter((name) => !isOwnName(name) || exportedParts.includes(name));
+  return inRestoreOrder(parentsFirst(tables.map((table) => ({ ...readShape(sql, table), table }))));
+}
+
 export function exportRanges(sql: Sql, request: ExportRequest): ExportAnswer {
   const version = tableVersionIn({ sql });
   const asked = request.version === version ? request.ranges : [];
   const isNew = (name: string): boolean => request.isAll && !asked.some(({ bounds }) => bounds.table === name);
-  const tables = machineTables(sql).filter((name) => !isOwnName(name) || exportedParts.includes(name));
-  const shapes = new Map(tables.map((name) => [name, readShape(sql, name)]));
-  // A restore empties the tables in reverse order. For each deleted parent, SQLite may read all rows that its children still have.
-  const added = parentsFirst([...shapes.values()].map((shape) => ({ ...shape, table: shape.name }))).filter(
-    ({ name }) => isNew(name),
-  );
+  const shapes = new Map(exportedTables(sql).map((shape) => [shape.name, shape]));
+  const added = [...shapes.values()].filter(({ name }) => isNew(name));
   const rest = [...asked, ...added.map((shape) => ({ bounds: pageOf(shape, null, null, []), digest: null }))];
   const read: ExportAnswer["read"][number][] = [];
   for (let bytes = 0; bytes < answerBytes;) {

@@ -52,6 +52,10 @@ export const importMethod = "#import";
 /** The tables of the library that belong to an export. Schedules come last, so that none runs before its rows are there. */
 export const exportedParts: readonly string[] = ["replicated_values", "replicated_schedules"];
 
+export function inRestoreOrder<Item extends { readonly table: string }>(items: readonly Item[]): readonly Item[] {
+  return items.toSorted((one, other) => exportedParts.indexOf(one.table) - exportedParts.indexOf(other.table));
+}
+
 type Row = readonly Exact[];
 
 /** The present rows of a table, from one key to another. */

@@ -22,10 +22,15 @@ export function readPage(
   if (after === null) refuseNullKeys(sql, table);
   const { rows, hasMore } = readFirstRows(sql, table, after, upTo, toRead(table, columns));
   const last = hasMore ? (rows.at(-1)?.slice(0, key.length) ?? null) : null;
-  const generated = [...table.affinities.keys()].filter((column) => !columns.includes(column));
-  const page = { ...pageOf(table, after, last ?? upTo, rows), types: typesOf(sql, table, columns), generated };
+  const page = { ...pageOf(table, after, last ?? upTo, rows), ...columnsOf(sql, table) };
   if ((last ?? upTo) !== null || countingTables(readSchema(sql, name)).length === 0) return { page, last };
   return { page: { ...page, sequence: readSequences(sql, [name]).get(name) ?? null }, last };
+}
+
+/** What the receiver of a page compares with its own table. */
+export function columnsOf(sql: Sql, table: TableShape): Pick<Page, "types" | "generated"> {
+  const generated = [...table.affinities.keys()].filter((column) => !table.columns.includes(column));
+  return { types: typesOf(sql, table, table.columns), generated };
 }
 
 export function pageOf(

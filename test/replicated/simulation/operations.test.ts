@@ -4,6 +4,7 @@ import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { recoveryConfirmation } from "../../../src/protocol/membership.ts";
 import { type Replica, replicas } from "../../../src/replicated/caller/replicas.ts";
 import { Replicated } from "../../../src/replicated/replicated.ts";
+import type { ExportSource } from "../../../src/replicated/transfer/restore.ts";
 import { loadReplicated } from "../../released/nodes.ts";
 import { Random } from "../../sim/random.ts";
 import { Actor, Timeline } from "../../system/timeline.ts";
@@ -12,8 +13,10 @@ import { exactRows } from "../copies.ts";
 import { Deployment, nodes } from "./deployment.ts";
 import { serviceUrl } from "./generated.ts";
 import { Watcher } from "./watcher.ts";
+import { concatenate } from "../../../src/bytes/records.ts";
 
 const former = await loadReplicated();
+const latest = await loadReplicated("05641c9");
 
 /** A class as 75fb1e0 takes it. */
 function ledgerOn(base: typeof Replicated, version = 1) {
@@ -304,8 +307,8 @@ test("calls and effects leave no timer behind, for which an object would be bill
 });
 
 /** A class whose one method runs SQL. */
-function classWith(definition: string) {
-  return class extends Replicated {
+function classWith(definition: string, base = Replicated) {
+  return class extends base {
     protected override onCreate(): void {
       this.sql.exec(definition);
     }
@@ -332,6 +335,166 @@ test("a restore takes rows that are larger than a call, and replaces more keys t
   await pass(1000);
   expect(rows).toHaveLength(2);
   for (const id of nodes) expect(rowsOf(`a/${id}`)).toEqual(rows);
+});
+
+/** 5 MB in tables whose rows also change by cascades and replacements. */
+async function fillFolders(): Promise<void> {
+  deployment.firstClass = classWith(folders);
+  await exec(`${series(50)} INSERT INTO folders SELECT i, i FROM s`);
+  await exec(`${series(100)} INSERT INTO files SELECT i, i % 50 + 1, i, randomblob(4) || zeroblob(50000) FROM s`);
+  await exec(`${series(50)} INSERT INTO tags SELECT 'tag ' || i, i FROM s`);
+  await pass(1000);
+}
+
+const folders = `CREATE TABLE folders (id INTEGER PRIMARY KEY, name UNIQUE); CREATE TABLE unused (a);
+  CREATE TABLE files (id INTEGER PRIMARY KEY AUTOINCREMENT, folder REFERENCES folders ON DELETE CASCADE, name UNIQUE, bytes);
+  CREATE TABLE tags (tag TEXT COLLATE NOCASE PRIMARY KEY, folder REFERENCES folders ON DELETE SET NULL) WITHOUT ROWID`;
+
+/** Returns a function that reads further chunks, and returns all bytes so far. Every `use` is in the same isolate. */
+async function beginExport(): Promise<(count?: number) => Promise<Uint8Array>> {
+  const reader = (await use((stub) => stub.$admin.exportStream())).getReader();
+  const chunks: Uint8Array[] = [];
+  return (count = Infinity) =>
+    use(async () => {
+      for (let left = count; left > 0; left -= 1) {
+        const { value } = await reader.read();
+        if (value === undefined) break;
+        chunks.push(value);
+      }
+      return concatenate(chunks);
+    });
+}
+
+function streamOf(bytes: Uint8Array, breaksAt = Infinity): ReadableStream<Uint8Array> {
+  let at = 0;
+  return new ReadableStream({
+    pull(controller) {
+      if (at >= breaksAt) throw new Error("connection lost");
+      if (at >= bytes.length) controller.close();
+      else controller.enqueue(bytes.slice(at, (at += 70_001)));
+    },
+  });
+}
+
+const leftOfExports = (type = "%"): readonly unknown[] =>
+  nodes.flatMap((id) =>
+    deployment
+      .object(`a/${id}`)
+      .sql.exec("SELECT name FROM sqlite_schema WHERE name LIKE '%export%' AND type LIKE ?", type)
+      .toArray(),
+  );
+
+test("a streamed export has the rows of its start, through writes, restarts and a snapshot for another node", async () => {
+  await fillFolders();
+  const rows = rowsOf("a/n1");
+  const { leader } = await use((stub) => stub.$admin.status());
+  const read = await beginExport();
+  change(leader === "n3" ? "n2" : "n3", { isDown: true });
+  for (let round = 1; round <= 12; round += 1) {
+    await exec(`DELETE FROM folders WHERE id = ${51 - round}; INSERT INTO unused VALUES (1);
+      REPLACE INTO files (folder, name) VALUES (1, ${60 + round}); UPDATE files SET id = -id WHERE id = ${72 + round};
+      REPLACE INTO tags VALUES ('TAG ${round}', 1)`);
+    if (round === 8) deployment.heal();
+    if (round > 9) change(leader ?? "", {});
+    await pass(1500);
+    await read(2);
+  }
+  const exported = await read();
+  expect(leftOfExports()).toEqual([]);
+  await use((stub) => stub.$admin.restore(() => streamOf(exported)), "b");
+  await pass(1000);
+  expect(rowsOf("b/n2")).toEqual(rows);
+  for (const id of nodes) expect(rowsOf(`a/${id}`)).toEqual(rowsOf("a/n1"));
+});
+
+test("a source that is damaged, truncated or changing leaves the old rows, and one that breaks later is opened again", async () => {
+  await fillFolders();
+  const [exported, other] = [await (await beginExport())(), await (await beginExport())()];
+  await exec("INSERT INTO unused VALUES ('old')", "b");
+  const restore = (source: ExportSource): Promise<void> => use((stub) => stub.$admin.restore(source), "b");
+  const inTurn =
+    (...streams: ReadableStream<Uint8Array>[]): ExportSource =>
+    () =>
+      streams.shift() ?? streamOf(exported);
+  const flipped = exported.with(exported.length - 100, (exported.at(-100) ?? 0) ^ 1);
+  const spliced = concatenate([exported.subarray(0, -36), other.subarray(-36)]);
+  const truncated = [0, 1, 4_500_000, -36, -1].map((end) => exported.subarray(0, end));
+  for (const bytes of [flipped, spliced, concatenate([exported, Uint8Array.of(0)]), ...truncated]) {
+    await expect(restore(() => streamOf(bytes))).rejects.toThrow("not a complete export");
+  }
+  await expect(restore(() => streamOf(exported, 4_500_000))).rejects.toThrow("connection lost");
+  await expect(restore(inTurn(streamOf(exported), streamOf(exported), streamOf(other)))).rejects.toThrow(
+    "another export",
+  );
+  const once = streamOf(exported);
+  for (const source of [once as never, () => once]) {
+    await expect(restore(source)).rejects.toThrow("a new stream each time");
+  }
+  await exec("SELECT 1", "b");
+  expect(rowsOf("b/n1")).toHaveLength(1);
+  await restore(inTurn(streamOf(exported), streamOf(exported), streamOf(exported, 4_500_000)));
+  await pass(1000);
+  expect(rowsOf("b/n1")).toEqual(rowsOf("a/n1"));
+});
+
+test("an export that is canceled, abandoned or overtaken by a migration ends, and leaves nothing behind", async () => {
+  await fillFolders();
+  await use(async (stub) => await (await stub.$admin.exportStream()).cancel());
+  expect(leftOfExports()).toEqual([]);
+  const first = await beginExport();
+  await expect(beginExport()).rejects.toThrow("Another export");
+  await pass(31_000);
+  const second = await beginExport();
+  await expect(first()).rejects.toThrow("Export again");
+  expect(leftOfExports()).not.toEqual([]);
+  await pass(600_000);
+  await exec("DELETE FROM tags");
+  await pass(1000);
+  expect(leftOfExports()).toEqual([]);
+  await expect(second()).rejects.toThrow("Export again");
+  const third = await beginExport();
+  class Migrated extends classWith(folders) {
+    static override readonly version = 2;
+
+    protected override onMigrate(): void {
+      this.sql.exec("ALTER TABLE files DROP COLUMN bytes");
+    }
+  }
+  for (const id of nodes) change(id, { nodeClass: Migrated });
+  await exec("INSERT INTO files VALUES (200, 1, 200)");
+  await pass(1000);
+  await expect(third()).rejects.toThrow("Export again");
+  expect(leftOfExports()).toEqual([]);
+});
+
+test("a small stream stores nothing, and has the values and schedules", async () => {
+  await use((stub) => stub.later(100));
+  const read = await beginExport();
+  expect(leftOfExports()).toEqual([]);
+  const exported = await read();
+  await use((stub) => stub.$admin.restore(exported), "b");
+  await pass(120_000);
+  expect(await use((stub) => stub.count(), "b")).toBe(1);
+  expect(deployment.object("b/n1").sql.exec("SELECT 1 FROM replicated_values").toArray()).toHaveLength(1);
+});
+
+test("05641c9 takes over in the middle of an export, and both releases restore each other's export()", async () => {
+  await fillFolders();
+  const rows = rowsOf("a/n1");
+  const ours = await use((stub) => stub.$admin.export());
+  const read = await beginExport();
+  for (const id of nodes) change(id, { nodeClass: classWith(folders, latest.Replicated) });
+  await exec("DELETE FROM folders");
+  await pass(1000);
+  expect(leftOfExports("trigger")).toEqual([]);
+  await expect(beginExport()).rejects.toThrow("earlier release");
+  await use((stub) => stub.$admin.restore(ours), "a", latest.replicas);
+  const theirs = await use((stub) => stub.$admin.export(), "a", latest.replicas);
+  for (const id of nodes) change(id, { nodeClass: classWith(folders) });
+  await expect(read()).rejects.toThrow("Export again");
+  await use((stub) => stub.$admin.restore(() => streamOf(theirs)), "b");
+  await pass(1000);
+  expect(rowsOf("b/n1")).toEqual(rows);
 });
 
 test("a restore changes nothing if a table refuses one of its last rows", async () => {

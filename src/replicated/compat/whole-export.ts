@@ -1,0 +1,59 @@
+/** Exports a small replicated object in one piece, with the calls and the format of 05641c9. */
+
+import type { Target } from "../../cluster/target.ts";
+import { propose, read } from "../caller/object-calls.ts";
+import { encodeTimer } from "../codec/call-codec.ts";
+import { encodeWhole } from "../transfer/export-format.ts";
+import { type ExportAnswer, exportMethod, type ExportRange } from "../transfer/table-export.ts";
+import type { Page } from "../transfer/table-pages.ts";
+
+/** An isolate has 128 MB, and holds an export up to three times. */
+const maxExportBytes = 32_000_000;
+const maxRounds = 10;
+
+/** Reads all rows, and then again those that have changed, until one read has seen them all at one moment. */
+export async function exportObject(target: Target): Promise<Uint8Array> {
+  // It creates or migrates the tables.
+  await propose(target, encodeTimer());
+  let pages = new Map<string | null, Page>();
+  let [ranges, version]: [readonly ExportRange[], number] = [[], -1];
+  for (let round = 0; round < maxRounds; round += 1) {
+    const answers = await readAll(target, ranges, version);
+    const found = answers.flatMap((answer) => answer.read);
+    const before = pages;
+    pages = new Map(found.map((range) => [nameOf(range), range.page ?? (before.get(nameOf(range)) as Page)]));
+    version = answers[0]?.version ?? 0;
+    if (answers.length === 1) return await encodeWhole({ version, pages: [...pages.values()] });
+    ranges = found.map(({ bounds, digest }) => ({ bounds, digest }));
+  }
+  throw new Error("The object changes faster than it can be exported. Use exportTo() or exportStream().");
+}
+
+function nameOf({ bounds, digest }: ExportRange): string {
+  return `${bounds.table} ${digest}`;
+}
+
+async function readAll(
+  target: Target,
+  ranges: readonly ExportRange[],
+  version: number,
+): Promise<readonly ExportAnswer[]> {
+  const answers: ExportAnswer[] = [];
+  for (let [request, bytes] = [{ ranges, version, isAll: true }, 0]; ;) {
+    const result = await read(target, { method: exportMethod, args: [request] }, "linearizable");
+    if (result.kind === "threw") throw result.error;
+    if (result.kind !== "returned") {
+      throw new Error("The leader of this object runs an earlier release, which can't export.");
+    }
+    const answer = result.value as ExportAnswer;
+    answers.push(answer);
+    bytes += answer.read.reduce((sum, { page }) => sum + (page?.exact.length ?? 0), 0);
+    if (bytes > maxExportBytes) {
+      throw new RangeError(
+        `An export has at most ${maxExportBytes} bytes in one piece. Use exportTo() or exportStream().`,
+      );
+    }
+    if (answer.rest.length === 0) return answers;
+    request = { ranges: answer.rest, version: answer.version, isAll: false };
+  }
+}

@@ -1,0 +1,56 @@
+/** Keeps exports in R2, whose `put` takes no stream of unknown length. */
+
+import { concatenate } from "../../bytes/records.ts";
+
+/** All parts but the last must have one size of at least 5 MiB, and there can be 10,000 (R2 docs, 2026-12). */
+const partBytes = 5 * 1024 * 1024;
+
+/** The key keeps its former content until the stream is complete. */
+export async function putStream(
+  bucket: R2Bucket,
+  key: string,
+  open: () => Promise<ReadableStream<Uint8Array>>,
+): Promise<R2Object> {
+  requireBucket(bucket, key);
+  let upload: R2MultipartUpload | undefined;
+  const parts: R2UploadedPart[] = [];
+  try {
+    for await (const part of inParts(await open())) {
+      // One billed operation instead of three.
+      if (upload === undefined && part.length < partBytes) return await bucket.put(key, part, {});
+      upload ??= await bucket.createMultipartUpload(key);
+      parts.push(await upload.uploadPart(parts.length + 1, part));
+    }
+    return await (upload?.complete(parts) ?? bucket.put(key, null, {}));
+  } catch (error) {
+    // R2 also aborts it after a week.
+    await upload?.abort().catch(() => undefined);
+    throw error;
+  }
+}
+
+export async function getStream(bucket: R2Bucket, key: string): Promise<ReadableStream<Uint8Array>> {
+  requireBucket(bucket, key);
+  const found = await bucket.get(key);
+  if (found === null) throw new Error(`The bucket has no export with the key ${JSON.stringify(key)}.`);
+  return found.body as ReadableStream<Uint8Array>;
+}
+
+function requireBucket(bucket: unknown, key: unknown): void {
+  if ("createMultipartUpload" in Object(bucket) && typeof key === "string") return;
+  throw new TypeError("exportTo() and restoreFrom() take the binding of an R2 bucket and a key.");
+}
+
+async function* inParts(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void> {
+  let [pieces, bytes]: [Uint8Array[], number] = [[], 0];
+  for await (let chunk of chunks) {
+    while (bytes + chunk.length >= partBytes) {
+      const part = concatenate([...pieces, chunk.subarray(0, partBytes - bytes)]);
+      [chunk, pieces, bytes] = [chunk.subarray(partBytes - bytes), [], 0];
+      yield part;
+    }
+    pieces.push(chunk);
+    bytes += chunk.length;
+  }
+  if (bytes > 0) yield concatenate(pieces);
+}

@@ -1,0 +1,63 @@
+/** Exports a replicated object of any size as a stream, from the node that leads at its start. */
+
+import type { Target } from "../../cluster/target.ts";
+import { clientOf } from "../caller/object-calls.ts";
+import { decodeResult, encodeCall, encodeTimer } from "../codec/call-codec.ts";
+import { cutMethod, type CutPages, type CutRequest, type OpenedCut } from "./export-cut.ts";
+import { encodeFrames } from "./export-format.ts";
+import type { Page } from "./table-pages.ts";
+
+type AskNode = (request: CutRequest) => Promise<unknown>;
+
+/** The stream has the rows of a moment before this function returns. It reads them at the pace of its reader. */
+export async function exportStream(target: Target): Promise<ReadableStream<Uint8Array>> {
+  const ask = await chooseNode(target);
+  const owner = crypto.randomUUID();
+  const cut = (await ask({ kind: "open", owner })) as OpenedCut;
+  const frames = encodeFrames({ id: cut.id, version: cut.version }, pagesOf(cut, ask));
+  const close = async (): Promise<void> => {
+    // If this fails, the node drops the cut later.
+    if (cut.tables.some(({ rest }) => rest !== null)) await ask({ kind: "close", owner }).catch(() => undefined);
+  };
+  const pull = async (controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> => {
+    const next = await frames.next().catch(async (error: unknown) => {
+      await close();
+      throw error;
+    });
+    if (next.done !== true) return controller.enqueue(next.value);
+    await close();
+    controller.close();
+  };
+  return new ReadableStream({ pull, cancel: close }, { highWaterMark: 0 });
+}
+
+async function chooseNode(target: Target): Promise<AskNode> {
+  const cluster = clientOf(target);
+  // It creates or migrates the tables. A node that has applied it has all acknowledged writes.
+  const { node, index } = (await cluster.propose(target, encodeTimer(), true)).position;
+  const where = {
+    members: [{ id: node, role: "voter" }],
+    consistency: "stale",
+    bounds: { minIndex: Number(index) },
+  } as const;
+  return async (request) => {
+    const query = encodeCall({ method: cutMethod, args: [request] });
+    const result = decodeResult((await cluster.queryNodes(target, { ...where, query })).body);
+    if (result.kind === "returned") return result.value;
+    if (result.kind === "threw") throw result.error;
+    // Up to 05641c9.
+    throw new Error(
+      `The node ${node} runs an earlier release, which can't stream an export. Call again when the deploy is over.`,
+    );
+  };
+}
+
+async function* pagesOf({ id, tables }: OpenedCut, ask: AskNode): AsyncGenerator<Page, void> {
+  for (let { pages, rest } of tables) {
+    yield* pages;
+    while (rest !== null) {
+      ({ pages, rest } = (await ask({ kind: "read", id, rest })) as CutPages);
+      yield* pages;
+    }
+  }
+}

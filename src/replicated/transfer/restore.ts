@@ -1,0 +1,131 @@
+/** Restores a replicated object from an export of any size. */
+
+import type { Target } from "../../cluster/target.ts";
+import { Backoff } from "../../support/time.ts";
+import { maxChangeBytes } from "../tables/recorder.ts";
+import { decodeExport, type ExportHeader } from "./export-format.ts";
+import { nextCopy, sendPages } from "./page-calls.ts";
+import type { TablePage } from "./table-import.ts";
+import { type Page, pageOf } from "./table-pages.ts";
+
+/** The bytes of an export, or a function that returns a new stream of the same bytes each time. */
+export type ExportSource = Uint8Array | (() => Response["body"] | Promise<Response["body"]>);
+
+/** Only local workerd takes such rows. A step also records its statements, and the keys at the ends of its range. */
+const maxPageBytes = maxChangeBytes - 100_000;
+/** More than a call takes, so that a small restore is one call. */
+const batchBytes = 4_000_000;
+/** How often in a row a stream may break without a new page. */
+const maxBreaks = 5;
+/** An object that has never needed these two exports neither. */
+const libraryTables = [
+  { name: "replicated_values", key: ["key"], columns: ["key"] },
+  { name: "replicated_schedules", key: ["id"], columns: ["id"] },
+];
+
+/**
+ * Reads the export three times: to check its bytes, to let the object try every row, and only then to replace the rows. Neither
+ * the Worker nor a large object has room for a copy.
+ */
+export async function restoreObject(target: Target, source: ExportSource, create: () => Promise<void>): Promise<void> {
+  const reader = new ExportReader(source);
+  const { empty, count } = await survey(reader.read());
+  await create();
+  const restore = { copy: nextCopy(), version: reader.version };
+  await sendAll(target, [], reader.readAgain(), (page) => ({ ...page, ...restore, isCheck: true }));
+  await sendAll(target, empty.toReversed(), reader.readAgain(), (page, step) => ({
+    ...page,
+    ...restore,
+    step,
+    ...(step === 0 && { exported: empty.map(({ table }) => table) }),
+    isLast: step === empty.length + count - 1,
+  }));
+}
+
+/** Returns the number of pages, and for each table a page that empties it. */
+async function survey(
+  pages: AsyncIterable<Page>,
+): Promise<{ readonly empty: readonly Page[]; readonly count: number }> {
+  const empty = new Map(libraryTables.map((table) => [table.name, pageOf(table, null, null, [])]));
+  let count = 0;
+  for await (const { table: name, key, columns, exact } of pages) {
+    if (exact.length > maxPageBytes) {
+      throw new RangeError(`A row of ${name} is too large for a restore. Nothing was changed.`);
+    }
+    empty.set(name, pageOf({ name, key, columns }, null, null, []));
+    count += 1;
+  }
+  return { empty: [...empty.values()], count };
+}
+
+/** Sends nothing before it has read from `pages`, which may turn out to be those of another export. */
+async function sendAll(
+  target: Target,
+  first: readonly Page[],
+  pages: AsyncIterable<Page>,
+  stepOf: (page: Page, step: number) => TablePage,
+): Promise<void> {
+  let [batch, bytes, step] = [first.map(stepOf), 0, first.length];
+  for await (const page of pages) {
+    batch.push(stepOf(page, step));
+    step += 1;
+    bytes += page.exact.length;
+    if (bytes < batchBytes) continue;
+    await sendPages(target, batch);
+    [batch, bytes] = [[], 0];
+  }
+  await sendPages(target, batch);
+}
+
+/** A mistake of the caller, which another attempt would repeat. */
+class WrongSource extends TypeError {}
+
+/** Reads a source several times, and makes sure that it is the same export. */
+class ExportReader {
+  private readonly source: ExportSource;
+  private header: ExportHeader | undefined;
+
+  constructor(source: ExportSource) {
+    this.source = source;
+  }
+
+  /** Known after the first read. */
+  get version(): number {
+    return this.header?.version ?? 0;
+  }
+
+  async *read(): AsyncGenerator<Page, void> {
+    const { source } = this;
+    const opened = typeof source === "function" ? await source() : source;
+    const isNewStream = opened !== source && opened instanceof ReadableStream && !opened.locked;
+    if (!isNewStream && !(opened instanceof Uint8Array)) {
+      throw new WrongSource(
+        "restore() takes a Uint8Array, or a function that returns a new stream each time, because it checks the whole export first. For R2, use restoreFrom(bucket, key).",
+      );
+    }
+    yield* decodeExport(opened, (header) => {
+      if ((this.header ??= header).id === header.id) return;
+      throw new WrongSource("The source of the restore has returned another export than before.");
+    });
+  }
+
+  /** Continues after a stream has broken, because to give up could leave the object half restored. */
+  async *readAgain(): AsyncGenerator<Page, void> {
+    const backoff = new Backoff(200, 5000);
+    for (let [taken, breaks] = [0, 1]; ; breaks += 1) {
+      try {
+        let position = 0;
+        for await (const page of this.read()) {
+          position += 1;
+          if (position <= taken) continue;
+          [taken, breaks] = [position, 0];
+          yield page;
+        }
+        return;
+      } catch (error) {
+        if (error instanceof WrongSource || breaks === maxBreaks) throw error;
+        await backoff.wait();
+      }
+    }
+  }
+}
