@@ -105,12 +105,12 @@ test("values are listed in pages, in both directions", async () => {
 });
 
 test("a check of too many tables fails its statement, and leaves the node's transaction intact", async () => {
-  // Each table adds 15,000 steps to the check.
-  const columns = `c CHECK (c IN (${Array(5000).fill(1).join()}))`;
+  // Each table adds 60,000 steps to the check.
+  const columns = `c CHECK (c IN (${Array(20_000).fill(1).join()}))`;
   const object = lab(crypto.randomUUID(), ({ sql }) => {
-    for (let at = 0; at < 40; at += 1) {
+    for (let at = 0; at < 6; at += 1) {
       sql.exec(`CREATE TABLE w${at} (${columns})`);
-      ignoringErrors(() => at % 39 === 0 && sql.exec("SELECT * FROM pragma_quick_check").toArray());
+      ignoringErrors(() => at % 5 === 0 && sql.exec("SELECT * FROM pragma_quick_check").toArray());
     }
   });
   await expect(object.exec("SELECT * FROM pragma_quick_check()")).rejects.toThrow("SQLITE_NOMEM");

@@ -38,13 +38,13 @@ test("a statement can return rows that its method does not read", async () => {
 
 test("a statement that is too long for the platform is its caller's error", async () => {
   const cart = replicas(CART, brisk).get("u7");
-  // It compiles to more than 800,000 steps. The platform's limit is undocumented, and has grown before.
-  const wide = `v0 AS NOT MATERIALIZED (SELECT ${Array(50).fill("count").join()} FROM items)`;
+  // It compiles to 600,000 steps. The platform's limit is undocumented, and has grown before.
+  const wide = `v0 AS NOT MATERIALIZED (SELECT 1 FROM items WHERE count IN (${Array(8000).fill(1).join()}))`;
   const views = Array.from(
-    { length: 6 },
+    { length: 2 },
     (_, at) => `v${at + 1} AS NOT MATERIALIZED (${Array(5).fill(`SELECT * FROM v${at}`).join(" UNION ALL ")})`,
   );
-  expect(await cart.first(`WITH ${wide}, ${views.join()} SELECT * FROM v6`).then(String, String)).toContain(
+  expect(await cart.first(`WITH ${wide}, ${views.join()} SELECT * FROM v2`).then(String, String)).toContain(
     "SQLITE_NOMEM",
   );
   expect(await cart.add("book")).toMatchObject({ total: 1 });

@@ -574,7 +574,8 @@ test.each([
   const create = () =>
     new Any([`CREATE TABLE t ${definition}`, "INSERT INTO t VALUES ('a', 'a', 'a'), ('b', 'a', 'b')"]);
   const node = new ClassNode(create());
-  const grow = (bytes: number) => `UPDATE t SET ${column} = printf('%.*c', ${bytes}, 'x') WHERE ${column} <> 'a'`;
+  const grow = (bytes: number) =>
+    `UPDATE t SET ${column} = substr(hex(zeroblob(${bytes} / 2 + 1)), 1, ${bytes}) WHERE ${column} <> 'a'`;
   let bytes = 0;
   for (let step = 2 ** 20; step >= 1; step /= 2) {
     const result = node.apply(write("run", grow(bytes + step)));
