@@ -1,6 +1,7 @@
 /** Writes the whole data set with concurrent clients, and crashes the leader several times meanwhile. */
 
 import type { LocalCluster } from "../../scripts/lib/local-cluster.ts";
+import { readClusterStatus } from "../../src/local/cluster-status.ts";
 import { type Acknowledgement, put, withClients } from "./clients.ts";
 import type { Pair } from "./data-set.ts";
 import type { Leaderships } from "./leaderships.ts";
@@ -29,6 +30,8 @@ export async function runLoad(
   pairs: readonly Pair[],
   concurrency: number,
 ): Promise<LoadResult> {
+  // The first stub takes long to make, and the load would run out meanwhile.
+  await Promise.all(cluster.members.map(({ id }) => cluster.object(id)));
   const acknowledgements: Acknowledgement[] = [];
   const crashing: Promise<Crash>[] = [];
   await withClients(cluster.url.origin, concurrency, pairs, async (client, pair) => {
@@ -38,10 +41,19 @@ export async function runLoad(
     acknowledgements.push(await put(client, pair));
     const point = crashPoints[crashing.length];
     if (point !== undefined && acknowledgements.length >= point * pairs.length) {
-      crashing.push(crashLeader(cluster, leaderships));
+      crashing.push(endTerm(cluster, leaderships));
     }
   });
   return { acknowledgements, crashes: await Promise.all(crashing) };
+}
+
+/** If the clients have paused, the group is idle, and its leader keeps its term through a crash. Such a crash does not count. */
+async function endTerm(cluster: LocalCluster, leaderships: Leaderships): Promise<Crash> {
+  for (;;) {
+    const crash = await crashLeader(cluster, leaderships);
+    await cluster.untilReady(30_000);
+    if ((await readClusterStatus(cluster.url)).term !== crash.term) return crash;
+  }
 }
 
 export async function crashLeader(cluster: LocalCluster, leaderships: Leaderships): Promise<Crash> {
