@@ -278,7 +278,8 @@ test.each(keepLeaders)("the cost follows the platform's bill across idle periods
       const [before, billBefore] = [(await operator.cluster()).cost!, world.bill()];
       for (let round = 0; round < 2; round += 1) {
         for (let count = 0; count < 20; count += 1) served(await user.put(`k${count}`));
-        served(await user.get());
+        // Only reads at the leader are counted exactly, and a list is one.
+        served(await user.ask("GET", "kv?limit=1", {}));
         await world.sleep(restMs);
       }
       const [{ counts, spent, month, plain_object_month: plain }, bill] = [
