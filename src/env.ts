@@ -117,8 +117,9 @@ export function readMembers(env: Pick<Env, "RAFT_MEMBERS" | "RAFT_JURISDICTION">
   if (new Set(members.map((member) => member.id)).size !== members.length) {
     throw settingError("RAFT_MEMBERS lists an id twice");
   }
-  if (!members.some((member) => member.role === "voter"))
+  if (!members.some((member) => member.role === "voter")) {
     throw settingError("RAFT_MEMBERS must list at least one voter");
+  }
   return members;
 }
 

@@ -11,7 +11,7 @@ const folder = mkdtempSync(join(tmpdir(), "durable-raft-settings-"));
 const config = join(folder, "wrangler.json");
 const project = {
   name: "bare",
-  main: join(projectPath, "test/e2e/settings-worker.ts"),
+  main: join(projectPath, "test/support/settings-worker.ts"),
   compatibility_date: "2026-10-01",
   durable_objects: {
     bindings: [
@@ -58,8 +58,9 @@ test.each([
   ["GET", "/binding/wrong"],
   ["GET", "/replicas/wrong-6"],
 ])("%s %s names the setting with which its nodes can't start", async (method, path) => {
-  for (let time = 0; time < 2; time += 1)
+  for (let time = 0; time < 2; time += 1) {
     expect(await textOf(path, method)).toMatch(/RAFT_PROFILE = .+wrold.+ Use world, laptop/);
+  }
 });
 
 test.each([
