@@ -244,6 +244,12 @@ export interface StateMachineHooks {
   /** The methods of a replicated class that only read. A caller learns them with the leader, from a node's status. */
   readonly readMethods?: readonly string[];
 
+  /** Whether linearizable reads wait until the prepared entries are applied, because memory has their effects already. */
+  readonly readsAwaitLog?: boolean;
+
+  /** Shown in a node's status. */
+  readonly unseenRefusal?: UnseenRefusal | undefined;
+
   /**
    * Returns what the log stores in place of these commands: one or more entries for each, the last of which has its result, or
    * entries for the first commands only. The leader calls it when it has applied its whole log, and proposes the entries at
@@ -399,4 +405,13 @@ export interface LeaderView {
   readonly rules: number;
   /** For `grows` and `spaceCommand`: whether a member's reserve is at stake, which is for commands that leave nothing behind. */
   readonly isInReserve?: boolean;
+}
+
+/** Something that a replicated class is not allowed to do, and of which no caller got the error. */
+export interface UnseenRefusal {
+  /** Empty for work outside of a call. */
+  readonly method: string;
+  readonly reason: string;
+  /** In milliseconds since 1970. */
+  readonly atMs: number;
 }

@@ -82,7 +82,7 @@ export function readProject(file: string, environment?: string, path = dirname(f
     entry: main,
     compatibilityDate,
     compatibilityFlags,
-    variables: { RAFT_CHECK_METHODS: true, ...variables },
+    variables: { RAFT_STRICT: true, ...variables },
     ...(configured !== undefined && { configured }),
     // The Worker serves the console itself.
     routesAssets: assets !== undefined && assets.binding !== "RAFT_CONSOLE",

@@ -332,7 +332,7 @@ export class Node implements Cache {
     const { firstIndex, lastIndex, lastTerm, commitIndex, appliedIndex } = raft.log;
     const { heartbeatMs, electionMinMs, electionMaxMs } = raft.timing;
     const { leaseReads, maxClockDriftMs } = raft.options;
-    const { readMethods } = driver.machine;
+    const { readMethods, unseenRefusal } = driver.machine;
     const chosenLeader = this.leaderChoice.voter;
     return {
       id: raft.id,
@@ -365,6 +365,7 @@ export class Node implements Cache {
       ...(chosenLeader !== null && raft.configuration.voters.includes(chosenLeader) && { chosenLeader }),
       ...(this.environment.version !== undefined && { version: this.environment.version }),
       ...(readMethods !== undefined && { readMethods }),
+      ...(unseenRefusal !== undefined && { unseenRefusal }),
       usage: this.monitoring.usage,
       ...peerStatus(driver, nowMs),
     };

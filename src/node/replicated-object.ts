@@ -33,7 +33,7 @@ import { CallBudget } from "./transport/call-budget.ts";
 import { encodeFrame, FrameRefusedError } from "./transport/frame.ts";
 
 /** A name could clash with a member of a subclass. */
-export const hasTakenOver = Symbol("hasTakenOver");
+export const applyCommitted = Symbol("applyCommitted");
 
 /**
  * A node of a Raft group. Extend it with the state machine to replicate:
@@ -99,10 +99,11 @@ export abstract class ReplicatedObject extends DurableObject<Env> {
     return this.running?.node.driver.raft.role === "leader";
   }
 
-  /** Whether it also has applied all entries of its predecessors. */
-  protected get [hasTakenOver](): boolean {
-    const raft = this.running?.node.driver.raft;
-    return raft?.role === "leader" && raft.log.term(raft.log.appliedIndex) === raft.term;
+  /** Lets the tables show all commands that this node has acknowledged. Returns whether its log has further entries. */
+  protected [applyCommitted](): boolean {
+    const node = this.lifecycle.resume()?.node;
+    node?.driver.current(node.nowMs());
+    return node?.driver.preparation.isBehind === true;
   }
 
   /** Stores the snapshots of the state machine's tables. */

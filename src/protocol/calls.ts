@@ -398,6 +398,8 @@ export interface NodeStatus {
   readonly chosenLeader?: string;
   /** See `StateMachine.readMethods`. */
   readonly readMethods?: readonly string[];
+  /** See `StateMachine.unseenRefusal`. */
+  readonly unseenRefusal?: { readonly method: string; readonly reason: string; readonly atMs: number };
   /** Both are missing from nodes of earlier releases. */
   readonly version?: string;
   readonly usage?: NodeUsage;

@@ -1,7 +1,7 @@
 /** The node of a replicated class, apart from the class: so a class can have methods with any name. */
 
 import type { CallBudget } from "../node/transport/call-budget.ts";
-import { hasTakenOver, ReplicatedObject } from "../node/replicated-object.ts";
+import { applyCommitted, ReplicatedObject } from "../node/replicated-object.ts";
 import { DefinedSnapshots } from "../node/snapshot/defined-snapshots.ts";
 import type { SnapshotStore } from "../node/snapshot/snapshot-store.ts";
 import type { Env } from "../env.ts";
@@ -29,8 +29,9 @@ export class ClassObject extends ReplicatedObject {
     return this.leads;
   }
 
-  get isSettledLeader(): boolean {
-    return this[hasTakenOver];
+  /** Returns whether the log has further entries. */
+  applyCommitted(): boolean {
+    return this[applyCommitted]();
   }
 
   protected override createStateMachine(sql: Sql): StateMachine {

@@ -13,7 +13,13 @@ export function circumstances(env: object): Circumstances {
   return { timeMs: Date.now(), seed: crypto.getRandomValues(new Uint8Array(seedBytes)), hosts: effectHosts(env) };
 }
 
-/** Whether each method runs twice, to find those that differ. */
+/** Whether a refusal that no caller would see fails a call. By default it does under the profiles for one machine. */
+export function isStrict(env: Env): boolean {
+  if ("RAFT_STRICT" in env) return String(env.RAFT_STRICT) === "true";
+  return env.RAFT_PROFILE === "laptop" || env.RAFT_PROFILE === "test";
+}
+
+/** Whether the log has a line for each error that undoes writes. */
 export function checksMethods(env: object): boolean {
   return "RAFT_CHECK_METHODS" in env && String(env.RAFT_CHECK_METHODS) === "true";
 }

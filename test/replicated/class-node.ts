@@ -9,7 +9,8 @@ import {
   seedBytes,
 } from "../../src/replicated/codec/call-codec.ts";
 import { ClassMachine } from "../../src/replicated/machine/class-machine.ts";
-import type { Instance, ReplicatedClass, Scope } from "../../src/replicated/machine/replicated-class.ts";
+import { Instances } from "../../src/replicated/instance/instances.ts";
+import type { ReplicatedClass, Scope } from "../../src/replicated/machine/replicated-class.ts";
 import type { Effects } from "../../src/replicated/effects/effects.ts";
 import { thrownText } from "../../src/replicated/sandbox/thrown-text.ts";
 import type { CommittedCommand, FreeSpace, Sql } from "../../src/state-machine.ts";
@@ -33,8 +34,6 @@ export interface ClassOptions {
   readonly version?: number;
   readonly reads?: readonly string[];
   readonly deletes?: readonly string[];
-  readonly checksMethods?: boolean;
-  readonly instance?: Instance;
   readonly earlierValues?: Record<string, unknown>;
   /** Leaves it to the log to create the tables of a new node. */
   readonly isEmpty?: boolean;
@@ -57,18 +56,12 @@ export class ClassNode {
   space: FreeSpace | undefined;
 
   constructor(instance: TestClass, options: ClassOptions = {}) {
-    const {
-      version = 1,
-      reads = [],
-      deletes = [],
-      checksMethods = false,
-      isEmpty = false,
-      sql = new NodeSql(),
-    } = options;
+    const { version = 1, reads = [], deletes = [], isEmpty = false, sql = new NodeSql() } = options;
     this.sql = sql;
     this.object = {
       version,
-      checksMethods,
+      isStrict: false,
+      leads: () => false,
       reads,
       deletes,
       storedBytes: () => this.sql.databaseSize,
@@ -78,7 +71,7 @@ export class ClassNode {
         return { run: (...args) => method.apply(instance, args) as unknown, isAsync: false };
       },
       migration: (from) => ({ run: () => (from === 0 ? instance.create() : instance.migrate(from)), isAsync: false }),
-      ...(options.instance && { instance: options.instance }),
+      instances: new Instances(),
       earlierValues: () => Object.entries(options.earlierValues ?? {}),
       mistake: () => null,
       enter: (scope) => {

@@ -36,12 +36,5 @@ test("a node uses the storage of the platform, and not the traced one of a deriv
   const storageOf = (name: string): object => Object.create({ sql, kv, sync: () => name }) as object;
   const traced = { storage: { value: storageOf("traced"), configurable: true } };
   const derived = Object.create({ storage: storageOf("own") }, traced) as never;
-  expect(
-    guardContext(
-      derived,
-      {} as never,
-      () => false,
-      () => {},
-    ).storage.sync(),
-  ).toBe("own");
+  expect(guardContext(derived, {} as never, {} as never).storage.sync()).toBe("own");
 });

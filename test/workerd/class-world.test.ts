@@ -8,6 +8,9 @@ import { type Kept, LAB, type Lab, lab } from "./lab.ts";
 
 const { GATE, D1 } = bindings as unknown as { readonly GATE: DurableObjectNamespace; readonly D1: D1Database };
 
+/** A function that a module takes at its top is the real one, so a method can wait for the outside with it. */
+const realPause = scheduler.wait.bind(scheduler);
+
 afterEach(() => reset());
 
 test("onCreate and reads draw real random values, and see the real time", async () => {
@@ -123,15 +126,14 @@ test("code that goes on after its call has failed reaches neither the outside no
       }
     }
   };
-  const read = (): Promise<string> => new Response("outside").text();
+  const read = (): Promise<void> => realPause(1);
   await expect(object.wait((kept) => goOn(kept, read()))).rejects.toThrow("can only await");
   const fail = (kept: Kept): never => {
     void goOn(kept, read());
     throw new Error("no");
   };
   await expect(object.wait(fail)).rejects.toThrow("no");
-  // The check of methods runs each of the two calls three times.
-  await expect.poll(() => outcomes.length, { timeout: 10_000 }).toBe(6 * ways.length);
+  await expect.poll(() => outcomes.length, { timeout: 10_000 }).toBe(2 * ways.length);
   expect(outcomes.filter((outcome) => !outcome.includes("has failed"))).toEqual([]);
   let wake = (): void => undefined;
   const asleep = async ({ sql }: Kept): Promise<void> => {
@@ -227,8 +229,7 @@ test("transactions can be nested by code that keeps their callbacks open", async
 test("a query that begins when it is awaited can't reach the outside after its call has failed", async () => {
   const outcomes: string[] = [];
   const begin = (): unknown =>
-    new Response("outside")
-      .text()
+    realPause(1)
       .then(() => fetch("data:,"))
       .catch((error: unknown) => error)
       .then((outcome) => outcomes.push(String(outcome)));
@@ -429,7 +430,7 @@ test("a storage that a constructor has taken before it called super is replicate
   });
   expect(await object.exec("SELECT a FROM t")).toEqual([[1], [2]]);
   expect(await object.read(({ storage }) => Object.fromEntries(storage.kv.list()))).toEqual({ a: 1, b: 2 });
-  await expect(object.run(({ early }) => early.storage.deleteAll())).rejects.toThrow("can't be used");
+  await expect(object.run(({ early }) => early.storage.getCurrentBookmark())).rejects.toThrow("can't be used");
 });
 
 test("a method that calls alarm() reaches that of its class, and no handler of the node", async () => {
@@ -680,20 +681,13 @@ test("the transactions of a call follow each other, whenever they begin", async 
   expect(await count).toBe(6);
 });
 
-test("a write with a function that a constructor has bound before it called super fails its call", async () => {
-  const object = lab("bound", "CREATE TABLE t (a); CREATE VIRTUAL TABLE f USING fts5(a, content = 't')");
-  const writes: readonly ((kept: Kept) => unknown)[] = [
-    ({ bound }) => void bound.exec("INSERT INTO t VALUES (1)"),
-    ({ bound }) => void bound.exec("CREATE TABLE other (a)"),
-    ({ bound }) => void bound.exec("ALTER TABLE t ADD b"),
-    ({ bound, storage }) => storage.transactionSync(() => bound.put("a", 1)),
-  ];
-  for (const write of writes) await expect(object.run(write)).rejects.toThrow("Bind the function after super()");
-  await object.run(({ sql, storage }) => {
-    sql.exec("INSERT INTO t VALUES ('a') RETURNING a; INSERT INTO f (rowid, a) VALUES (1, 'a')");
-    storage.transactionSync(() => sql.exec("INSERT INTO t VALUES ('b'); INSERT INTO f (rowid, a) VALUES (2, 'b')"));
-  });
-  expect(await object.exec("SELECT a FROM t")).toEqual([["a"], ["b"]]);
+test("a function that a constructor has bound before it called super is replicated, too", async () => {
+  const object = lab("bound", "CREATE TABLE t (a)");
+  await object.run(({ bound }) => [bound.put("a", 1), void bound.exec("INSERT INTO t VALUES (1)")]);
+  expect([await object.read(({ storage }) => storage.kv.get("a")), await object.exec("SELECT a FROM t")]).toEqual([
+    1,
+    [[1]],
+  ]);
 });
 
 test("a statement of D1 from the constructor or a failed call is held back", async () => {

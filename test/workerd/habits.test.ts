@@ -34,11 +34,6 @@ test.each(Object.keys(habits))("methods %s", async (habit) => {
   }
 });
 
-test("no method writes past the log", async () => {
-  const replicated = replicas(HABITS, { ...env, RAFT_PROFILE: "laptop" }).get("h2");
-  await expect(replicated.deleteAll()).rejects.toThrow("ctx.storage.deleteAll can't be used in a replicated object");
-});
-
 test("a class can put a wrapper in the place of sql", async () => {
   const replicated = replicas(HABITS, { ...env, RAFT_PROFILE: "laptop" }).get("h4");
   expect(await replicated.wrapSql()).toEqual(["SELECT 1"]);

@@ -104,8 +104,4 @@ export class Habits extends Replicated {
   abort(): void {
     this.ctx.abort("done");
   }
-
-  deleteAll(): void {
-    void this.ctx.storage.deleteAll();
-  }
 }

@@ -10,7 +10,7 @@ const { CART } = env as unknown as { readonly CART: DurableObjectNamespace<Cart>
 
 afterEach(() => reset());
 
-test("Miniflare stores the name of an object outside of any call, and nothing else can be written there", async () => {
+test("the statements by which Miniflare names an object pass outside of any call, and no other write does", async () => {
   await runInDurableObject(CART.getByName("wrapped/n1"), (_, { storage: { sql } }) => {
     sql.exec("CREATE TABLE IF NOT EXISTS __miniflare_do_name (id INTEGER PRIMARY KEY, name TEXT)");
     sql.exec("INSERT OR REPLACE INTO __miniflare_do_name (id, name) VALUES (1, ?)", "wrapped/n1");

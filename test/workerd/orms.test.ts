@@ -77,18 +77,10 @@ test("a method that is in the way of the node is named by the first call", async
   await expect(replicas(FETCHING, brisk).get("f").hello()).rejects.toThrow("Leave out fetch() in WithFetch");
 });
 
-test("a constructor can add columns, and what else it would lose is named by the first call", async () => {
+test("a constructor can add columns, read and write", async () => {
   const objects = replicas(Reflect.get(env, "PORTED") as DurableObjectNamespace<Ported>, brisk);
   const names = ["alters", "seeds", "loads", "fills", "starts", "asks", "backfills"];
   const outcomes = [];
   for (const name of names) outcomes.push(await objects.get(name).add().catch(String));
-  expect(outcomes).toEqual([
-    { a: 1, b: 5 },
-    expect.stringContaining("The constructor of Ported runs on every node"),
-    expect.stringContaining("sets the field cache"),
-    expect.stringContaining("sets the field settings"),
-    expect.stringContaining("The constructor of Ported runs on every node"),
-    expect.stringContaining("has caught the refusal of a read"),
-    expect.stringContaining("alters a table outside of its callback"),
-  ]);
+  expect(outcomes).toEqual(names.map((name) => (name === "seeds" ? { a: 1 } : { a: 1, b: 5 })));
 });

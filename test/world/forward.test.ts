@@ -33,8 +33,7 @@ function pass(
 }
 
 test.each([
-  // The next node first waits for a new leader.
-  ["GET", 200, 11],
+  ["GET", 200, 10],
   ["POST", { code: "timeout", ambiguous: true }, 10],
 ])("a %s leaves a node that hangs", async (method, outcome, seconds) => {
   const seen = await pass(method, async (world, node) => {

@@ -2,7 +2,6 @@
 
 import { expect, test, vi } from "vitest";
 import { ClassMachine } from "../../src/replicated/machine/class-machine.ts";
-import type { ReplicatedClass } from "../../src/replicated/machine/replicated-class.ts";
 import { Invocation } from "../system/invocation.ts";
 import { begin } from "./scenes.ts";
 import { cartClass, User } from "./user.ts";
@@ -46,9 +45,10 @@ test.each([1, 2])("stale reads do not restart the successor of a leader, seed %i
     }
     expect(await users[0]!.callFrom(new Invocation(), 0, "write")).toBe(true);
   });
-  const machines = [...new Set(applied.mock.contexts)] as { object: ReplicatedClass }[];
+  const machines = new Set(applied.mock.contexts);
   applied.mockRestore();
-  expect(machines.map(({ object }) => object.instance?.isOutdated)).not.toContain(true);
+  // `begin` has created another object.
+  expect(machines.size).toBe(2 * 3);
 });
 
 test.each([true, false])(

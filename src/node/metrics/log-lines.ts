@@ -19,6 +19,7 @@ export interface LogLine {
     | "deleted"
     | "alarm_failed"
     | "method_failed"
+    | "writes_undone"
     | "effect_failed";
   readonly group: string;
   readonly node: string;

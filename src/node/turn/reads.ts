@@ -94,7 +94,10 @@ export class ReadRequests {
       const read = this.unconfirmed.get(context);
       if (read === undefined) continue;
       this.unconfirmed.delete(context);
-      if (read.minIndex > this.driver.raft.log.appliedIndex) read.settle(futureIndex);
+      const { appliedIndex, lastIndex } = this.driver.raft.log;
+      const awaitsLog = appliedIndex < lastIndex && this.driver.applier.machine.readsAwaitLog === true;
+      if (read.minIndex > appliedIndex) read.settle(futureIndex);
+      else if (awaitsLog) this.behind.set(context, { ...read, minIndex: lastIndex });
       else this.driver.readSteps.serve(read, nowMs);
       this.freshAtMs = Math.max(this.freshAtMs, read.askedAtMs);
     }

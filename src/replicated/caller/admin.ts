@@ -27,6 +27,8 @@ export interface ObjectStatus {
   readonly group: string;
   /** Null if no node that responds is the leader. */
   readonly leader: string | null;
+  /** The last refusal within a week that no caller has seen, such as that of `fetch` in an alarm. Missing if there is none. */
+  readonly refusal?: NonNullable<NodeStatus["unseenRefusal"]>;
   /** Each member with its own status, or with the reason why it has given none. */
   readonly nodes: readonly (MemberSpecification & {
     readonly status: NodeStatus | null;
@@ -108,7 +110,10 @@ async function status(target: Target): Promise<ObjectStatus> {
     "status" in report
       ? { ...member, status: report.status, reason: null }
       : { ...member, status: null, reason: report.reason };
+  const refusals = nodes.flatMap((node) => describe(node).status?.unseenRefusal ?? []);
+  const [refusal] = refusals.toSorted((one, other) => other.atMs - one.atMs);
   return {
+    ...(refusal !== undefined && { refusal }),
     group: target.group,
     leader: newest?.status.role === "leader" ? newest.status.id : null,
     nodes: nodes.map(describe),

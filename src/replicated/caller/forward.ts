@@ -3,12 +3,15 @@
 import { ApiError } from "../../cluster/errors.ts";
 import type { Target } from "../../cluster/target.ts";
 import { internalPath, objectName } from "../../protocol/calls.ts";
-import { confirmedLeader, greeting, reachesLeader } from "./leader-check.ts";
+import { encodeCall } from "../codec/call-codec.ts";
 import { clientOf } from "./object-calls.ts";
+import { unlessBroken } from "./start-failure.ts";
 
 /** Marks requests of the Worker's clients, which may not reach what only nodes and this library call. */
 export const forwardedHeader = "x-replicated-request";
 
+/** Any read does: it only finds a node that serves. */
+const greeting = encodeCall({ method: "", args: [] });
 const attempts = 3;
 /** Enough for an election. */
 const maxSearchMs = 8000;
@@ -22,7 +25,7 @@ export async function forward(target: Target, request: Request, isLeft = false):
   clientOf(target).locate(request);
   const isRepeatable = request.method === "GET" || request.method === "HEAD";
   for (let attempt = 1; ; attempt += 1) {
-    const node = await chooseNode(target);
+    const node = await (target.hasFewCalls === true ? chooseNode(target) : unlessBroken(target, chooseNode));
     const forwarded = new Request(request);
     forwarded.headers.set(forwardedHeader, "1");
     try {
@@ -35,12 +38,13 @@ export async function forward(target: Target, request: Request, isLeft = false):
   }
 }
 
-/** The nearest node, unless it is cut off from a leader that serves. Without a majority `onRequest` may still have an answer. */
+/** The leader, so that all requests meet the same fields and sockets. Without a majority the nearest node may still have an answer. */
 async function chooseNode(target: Target): Promise<string> {
   const cluster = clientOf(target);
-  const { node } = (await cluster.queryNodes(target, { query: greeting, consistency: "stale" })).position;
-  if (await reachesLeader(target, node)) return node;
-  return (await confirmedLeader(target, Math.min(target.timeoutMs, maxSearchMs))) ?? node;
+  const { position } = await cluster
+    .query({ ...target, timeoutMs: Math.min(target.timeoutMs, maxSearchMs) }, greeting)
+    .catch(() => cluster.queryNodes(target, { query: greeting, consistency: "stale" }));
+  return position.node;
 }
 
 async function inTime(stub: Pick<DurableObjectStub, "fetch">, request: Request): Promise<Response> {

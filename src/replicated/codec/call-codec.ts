@@ -50,7 +50,7 @@ export type CallResult =
   | { readonly kind: "threw"; readonly error: unknown }
   /**
    * A query named a method that is not among the class's `reads`. With `needsLog` it is, but only a command can run it at present.
-   * Earlier releases ignore the difference.
+   * 75fb1e0 ignores the difference.
    */
   | { readonly kind: "notARead"; readonly needsLog?: true };
 
@@ -114,6 +114,16 @@ export function isCall(command: Uint8Array): boolean {
   return command[0] === formatVersion && commandKinds[command[1] ?? 0] === "call";
 }
 
+/** The method of a call, without that work. Undefined for other commands. */
+export function methodOfCall(command: Uint8Array): string | undefined {
+  if (!isCall(command)) return undefined;
+  return decoded(command.subarray(2 + callIdBytes), (reader) => {
+    reader.u53();
+    reader.u8();
+    return reader.text();
+  });
+}
+
 /** Undefined for bytes that are not a command. */
 export function decodeCommand(bytes: Uint8Array): Command | undefined {
   return decoded(bytes, (reader): Command => {
@@ -144,7 +154,7 @@ export function encodeResult(
   return writer.raw(encodeUpTo(value, what, maxBytes - writer.length, excess)).finish();
 }
 
-/** Marks the error of an object that runs no method until its code is corrected. Earlier releases pass the field on. */
+/** Marks the error of an object that runs no method until its code is corrected. 75fb1e0 passes the field on. */
 export function asNeedingDeploy(error: Error): Error {
   return Object.assign(error, { needsDeploy: true });
 }

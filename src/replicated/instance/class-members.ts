@@ -42,3 +42,11 @@ export function isCallable(object: object, base: object, name: string): boolean 
 export function isAsync(method: unknown): boolean {
   return Object.prototype.toString.call(method) === "[object AsyncFunction]";
 }
+
+/** Whether the class declares any method as async, which its others can then start. `onRequest` runs outside of calls. */
+export function hasAsyncMethod(object: object, base: object): boolean {
+  const owner = Object.getPrototypeOf(object) as object | null;
+  if (owner === null || owner === base) return false;
+  const members = Object.entries(Object.getOwnPropertyDescriptors(owner));
+  return members.some(([name, { value }]) => name !== "onRequest" && isAsync(value)) || hasAsyncMethod(owner, base);
+}

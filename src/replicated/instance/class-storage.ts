@@ -2,8 +2,19 @@
 
 import type { GuardedStorage } from "./guarded-context.ts";
 import type { Scope } from "../machine/replicated-class.ts";
-import type { KeyRange } from "../tables/stored-values.ts";
+import type { Schedules } from "../machine/schedules.ts";
+import type { KeyRange, StoredValues } from "../tables/stored-values.ts";
 import { inTurn } from "../sandbox/turns.ts";
+
+export interface StorageScope extends Pick<
+  Scope,
+  "sql" | "clock" | "mayWrite" | "promised" | "attempt" | "begin" | "deleteAll"
+> {
+  readonly parts: {
+    readonly values: StoredValues;
+    readonly schedules: Pick<Schedules, "alarmMs" | "setAlarm" | "deleteAlarm">;
+  };
+}
 
 type ListOptions = { readonly [Name in keyof SyncKvListOptions]?: unknown } | null;
 
@@ -13,10 +24,10 @@ type ListOptions = { readonly [Name in keyof SyncKvListOptions]?: unknown } | nu
  *
  * @param present returns the scope of the present call, or throws an error
  */
-export function classStorage(sql: GuardedStorage["sql"], present: () => Scope): GuardedStorage {
-  const writing = (): Scope => {
+export function classStorage(sql: GuardedStorage["sql"], present: () => StorageScope): GuardedStorage {
+  const writing = (): StorageScope | undefined => {
     const scope = present();
-    return scope.changes === "nothing" ? scope.refuseWrite() : scope;
+    return scope.mayWrite() ? scope : undefined;
   };
   const promise = <Value>(value: Value): Promise<Value> => {
     present().promised();
@@ -24,8 +35,8 @@ export function classStorage(sql: GuardedStorage["sql"], present: () => Scope): 
   };
   const kv = {
     get: (key: unknown) => present().parts.values.get(textOf(key)),
-    put: (key: unknown, value: unknown) => writing().parts.values.put([[textOf(key), value]]),
-    delete: (key: unknown) => writing().parts.values.delete(textOf(key)),
+    put: (key: unknown, value: unknown) => writing()?.parts.values.put([[textOf(key), value]]),
+    delete: (key: unknown) => writing()?.parts.values.delete(textOf(key)) ?? false,
     list: (options?: ListOptions) => present().parts.values.list(rangeOf(options)),
   };
   const storage = {
@@ -47,7 +58,7 @@ export function classStorage(sql: GuardedStorage["sql"], present: () => Scope): 
     sync: () => Promise.resolve(),
     get: (keys: unknown) =>
       promise(Array.isArray(keys) ? present().parts.values.getAll(keys.map(textOf)) : kv.get(keys)),
-    put: (keys: unknown, value?: unknown) => promise(writing().parts.values.put(entriesOf(keys, value))),
+    put: (keys: unknown, value?: unknown) => promise(writing()?.parts.values.put(entriesOf(keys, value))),
     delete: (keys: unknown) =>
       promise(Array.isArray(keys) ? keys.map(textOf).filter(kv.delete).length : kv.delete(keys)),
     list: (options?: ListOptions) => promise(new Map(kv.list(options))),
@@ -56,17 +67,19 @@ export function classStorage(sql: GuardedStorage["sql"], present: () => Scope): 
       if (typeof time !== "number" && !(time instanceof Date)) {
         throw new TypeError("setAlarm() takes a valid Date, or a time in milliseconds.");
       }
-      const { parts, clock } = writing();
+      if (writing() === undefined) return promise(undefined);
+      const { parts, clock } = present();
       if (clock === undefined) throw new Error("setAlarm() can only be used during a replicated call.");
       return promise(parts.schedules.setAlarm(Number(time), clock));
     },
-    deleteAlarm: () => promise(writing().parts.schedules.deleteAlarm()),
+    deleteAll: () => promise(writing()?.deleteAll()),
+    deleteAlarm: () => promise(writing()?.parts.schedules.deleteAlarm()),
   };
   // The platform's types let the caller choose those of the values.
   return storage as unknown as GuardedStorage;
 }
 
-function transactionOf(sql: GuardedStorage["sql"], present: () => Scope, undo: () => void): object {
+function transactionOf(sql: GuardedStorage["sql"], present: () => StorageScope, undo: () => void): object {
   let isRolledBack = false;
   const storage = classStorage(sql, () => {
     if (isRolledBack) throw new Error("The transaction was rolled back, so it can't be used.");

@@ -6,6 +6,14 @@ export type GuardedStorage = Partial<Omit<DurableObjectStorage, "sql">> & {
   readonly sql: Pick<SqlStorage, "exec" | "databaseSize">;
 };
 
+interface ContextHost {
+  /** Other code wraps the node, as Sentry does, and can keep notes in the node's own `kv`, which no class sees. */
+  readonly isClassCode: () => boolean;
+  /** Called first by `abort` of the node's context. */
+  readonly beforeAbort: () => void;
+  readonly refused: (error: Error) => void;
+}
+
 const useConnections = "Use connect(), onMessage() and this.send().";
 /** The node's own, and what a class uses in their place. */
 const refused = {
@@ -17,7 +25,6 @@ const refused = {
 } as const;
 
 const advice: Readonly<Record<string, string>> = {
-  deleteAll: "Delete the rows of your tables, or the whole object with $admin.delete() of its stub.",
   getCurrentBookmark: "Use $admin.export() of its stub.",
   getBookmarkForTime: "Use $admin.export() of its stub.",
   onNextSessionRestoreBookmark: "Use $admin.restore() of its stub.",
@@ -26,20 +33,18 @@ const advice: Readonly<Record<string, string>> = {
 /**
  * Changes the context and its storage themselves, because a constructor receives them from the platform and can keep any part, even
  * before it calls `super`. Returns the context as it was, for the node.
- *
- * @param isClassCode whether the present code belongs to the class. Other code wraps the node, as Sentry does, and can keep notes
- * in the node's own `kv`, which no class sees
- * @param beforeAbort called first by `abort` of the result
  */
-export function guardContext(
-  ctx: DurableObjectState,
-  guarded: GuardedStorage,
-  isClassCode: () => boolean,
-  beforeAbort: () => void,
-): DurableObjectState {
+export function guardContext(ctx: DurableObjectState, guarded: GuardedStorage, host: ContextHost): DurableObjectState {
+  const { isClassCode, beforeAbort } = host;
+  const refusal = (name: string, instead: string): Error => {
+    const message = `ctx.${name} can't be used in a replicated object, because other nodes would not have it. ${instead}`;
+    const error = new Error(message);
+    host.refused(error);
+    return error;
+  };
   const real = ofPlatform(ctx).storage;
   const before = new Map(
-    ["blockConcurrencyWhile", "waitUntil", ...Object.keys(refused)].map((name) => [
+    ["id", "blockConcurrencyWhile", "waitUntil", ...Object.keys(refused)].map((name) => [
       name,
       Reflect.get(ctx, name) as unknown,
     ]),
@@ -97,13 +102,7 @@ function divert(real: object, guarded: object, applies = (): boolean => true): o
 }
 
 /** Sentry derives a context from the platform's. Its storage would trace the node's statements, with timers that a call refuses. */
-function ofPlatform(ctx: DurableObjectState): DurableObjectState {
+export function ofPlatform(ctx: DurableObjectState): DurableObjectState {
   const base = Object.getPrototypeOf(ctx) as DurableObjectState | null;
   return base === null || Object.hasOwn(base, "constructor") ? ctx : ofPlatform(base);
-}
-
-function refusal(name: string, instead: string): Error {
-  return new Error(
-    `ctx.${name} can't be used in a replicated object, because other nodes would not have it. ${instead}`,
-  );
 }

@@ -11,11 +11,15 @@ import type {
   Sql,
   StateMachine,
   Subscription,
+  UnseenRefusal,
 } from "../../state-machine.ts";
-import { decodeCall, decodeCommand, decodeResult, encodeResult, encodeTimer } from "../codec/call-codec.ts";
-import { jsonUpTo, maxJsonLength } from "../codec/bounded-json.ts";
+import { type Call, decodeCall, decodeCommand, encodeResult, encodeTimer } from "../codec/call-codec.ts";
+import { hasEarlierRelease } from "../compat/earlier-rules.ts";
+import { lacksDefinition, repeatableDefinitions } from "../compat/missed-definitions.ts";
+import { ClassReads } from "./class-reads.ts";
+import { Refusals } from "./refusals.ts";
 import { ClassDigests } from "./class-digests.ts";
-import { ClassState, hasEarlierRelease } from "./class-state.ts";
+import { ClassState } from "./class-state.ts";
 import { CommandPreparer, type Prepared } from "./command-preparer.ts";
 import { CommandRunner } from "./command-runner.ts";
 import type { DeferredCall } from "../sandbox/deferred-calls.ts";
@@ -32,14 +36,12 @@ import { namesPartTable, PartTables } from "./part-tables.ts";
 import { Pieces } from "./pieces.ts";
 import { PresentConnections } from "../sockets/presence.ts";
 import { StorageFaults } from "../sandbox/storage-faults.ts";
-import { changeOf, Recorder } from "../tables/recorder.ts";
+import { Recorder } from "../tables/recorder.ts";
 import type { Parts, ReplicatedClass } from "./replicated-class.ts";
 import { RowCapture } from "../tables/row-capture.ts";
 import { Schedules } from "./schedules.ts";
-import { MustAwait, Runner } from "./steps.ts";
+import { Runner } from "./steps.ts";
 import { thrownText } from "../sandbox/thrown-text.ts";
-import { withQuietTrigger } from "../tables/fence.ts";
-import { readStatements } from "../tables/statement.ts";
 import { forgetStatistics } from "../compat/statistics.ts";
 import { StoredValues } from "../tables/stored-values.ts";
 import { exportMethod, exportRanges, type ExportRequest } from "../transfer/table-export.ts";
@@ -50,13 +52,16 @@ import { cutMethod, type CutRequest, ExportCut } from "../transfer/export-cut.ts
 export const partNumbers = { schedules: 0, effects: 1, presence: 2 } as const;
 
 const defines = /\b(?:CREATE|ALTER|DROP)\b/i;
-const lacksDefinition = /no such (?:table|column)|has no column named|columns but \d+ values/;
+/** A read goes through the log if the rows have changed so often while it waited for an instance. */
+const maxConstructions = 3;
 const nothing = encodeResult({ kind: "returned", value: undefined }, "");
 
 export class ClassMachine implements StateMachine {
   private readonly sql: Sql;
   private readonly object: ReplicatedClass;
   readonly parts: Parts;
+  readonly reads: ClassReads;
+  readonly refusals: Refusals;
   private readonly partTables: PartTables;
   /** By the numbers with which commands name them. */
   private readonly inOrder: readonly Part[];
@@ -94,25 +99,14 @@ export class ClassMachine implements StateMachine {
     const sql = recorder.watch(given);
     this.sql = sql;
     this.object = object;
-    // An instance gets another machine with a snapshot.
-    this.outdateInstance();
+    // A node gets another machine with a snapshot, and after a deletion.
+    object.instances.rowsChanged("snapshot");
+    this.refusals = new Refusals(given, object);
     const partTables = new PartTables(given, sql);
     this.partTables = partTables;
     createImports(partTables);
-    const schedules = new Schedules(partTables, object.deletes);
-    const effects = new Effects(
-      partTables,
-      schedules,
-      (queue) =>
-        object.makeEffects({
-          targets: () => (this.makesEffects ? queue.targets() : []),
-          next: (target, after) => queue.next(target, after),
-        }),
-      (id, reason) => object.effectGivenUp(id, reason),
-    );
-    const messages = new Messages(partTables);
-    const presence = new PresentConnections(partTables, messages);
-    this.parts = { schedules, effects, messages, presence, values: new StoredValues(sql) };
+    this.parts = this.createParts();
+    const { schedules, effects, messages, presence } = this.parts;
     this.inOrder = [schedules, effects, presence];
     this.capture = new RowCapture(given, recorder);
     this.runner = new Runner(
@@ -120,8 +114,8 @@ export class ClassMachine implements StateMachine {
       () => this.save(),
       () => this.capture.hasHadSearches,
     );
-    const { capture, runner } = this;
-    const host = { sql: given, object, parts: this.parts, partTables, recorder, capture, runner };
+    const { capture, runner, refusals } = this;
+    const host = { sql: given, object, parts: this.parts, partTables, recorder, capture, runner, refusals };
     this.methods = new Methods(host);
     this.results = new KeptResults(sql);
     this.pieces = new Pieces(partTables);
@@ -130,26 +124,39 @@ export class ClassMachine implements StateMachine {
     this.state = new ClassState(host, this.methods);
     const { methods, results, state, inOrder: parts } = this;
     const commands = new CommandRunner({ sql, object, methods, recorder, runner, results, messages, parts, state });
+    const makeCalls = (): void => this.make(methods.deferred);
+    this.reads = new ClassReads({ ...host, methods, state, makeCalls, constructed: () => this.live.publish() });
     this.preparer = new CommandPreparer({
-      object,
+      ...host,
       methods,
-      runner,
-      capture,
       commands,
       state,
-      parts: this.parts,
+      reads: this.reads,
       effectsPart: partNumbers.effects,
       fatalTimers: this.fatalTimers,
       appliedIndex: () => this.appliedIndex,
       finish: (record, index) => this.finish(record, index),
     });
-    this.live = new Live(messages, presence, {
-      ...object.clients,
-      appliedIndex: () => this.appliedIndex,
-      isBehind: () => this.state.isBehind,
-      resultOf: (call) => this.results.find(call),
-      read: (method) => this.readJson(method),
-    });
+    this.live = this.createLive();
+  }
+
+  /** Whether the next command creates or migrates the tables. */
+  get isBehind(): boolean {
+    return this.state.isBehind;
+  }
+
+  get isPreparing(): boolean {
+    return this.preparer.hasBatch;
+  }
+
+  /** The instance has the fields of its last batch, and another one would lack those that no row holds. */
+  get readsAwaitLog(): boolean {
+    const { isAhead, writer } = this.object.instances;
+    return isAhead && writer !== null && this.object.leads();
+  }
+
+  get unseenRefusal(): UnseenRefusal | undefined {
+    return this.refusals.last;
   }
 
   /** Calls take effect by the tables of this version as soon as every member has code for it. */
@@ -219,9 +226,7 @@ export class ClassMachine implements StateMachine {
       this.preparer.forget();
       this.fatalTimers.pass(committed.timeMs);
       this.planAlike(committed.rules ?? this.rules);
-      const expected = this.ownEntries.get(committed.index);
-      this.ownEntries.delete(committed.index);
-      if (expected === undefined || !equalBytes(expected, committed.command)) this.outdateInstance();
+      this.noteEntry(committed);
       const own = this.proposed.get(committed.index);
       // Another leader can have replaced the entry.
       if (own !== undefined && equalBytes(own.entries.at(-1) ?? nothing, committed.command)) {
@@ -234,6 +239,7 @@ export class ClassMachine implements StateMachine {
     // Another node can have become the leader before this one has run its watched timer.
     this.fatalTimers.end();
     this.state.write();
+    this.refusals.store();
     return results;
   }
 
@@ -252,7 +258,21 @@ export class ClassMachine implements StateMachine {
   }
 
   query(query: Uint8Array): Uint8Array {
+    return this.answer(decodeCall(query));
+  }
+
+  /** A read waits for a constructor that awaits. */
+  *queryInSteps(query: Uint8Array): Generator<undefined, Uint8Array, void> {
     const call = decodeCall(query);
+    const isRead = call !== undefined && this.object.reads.includes(call.method);
+    for (let left = isRead ? maxConstructions : 0; left > 0; left -= 1) {
+      if (this.needsLog || this.reads.construct() === null) break;
+      while (this.reads.constructing !== null) yield;
+    }
+    return this.answer(call);
+  }
+
+  private answer(call: Call | undefined): Uint8Array {
     if (call === undefined) return encodeResult({ kind: "threw", error: unknownCall() }, "");
     const { method, args } = call;
     if (method === cutMethod) return encodeResult(this.exportCut.answer(args[0] as CutRequest), method);
@@ -261,13 +281,7 @@ export class ClassMachine implements StateMachine {
       return encodeResult({ kind: "returned", value: exportRanges(this.sql, args[0] as ExportRequest) }, method);
     }
     if (!this.object.reads.includes(method)) return encodeResult({ kind: "notARead" }, method);
-    const needsLog =
-      this.state.isBehind ||
-      (this.state.isAhead && !this.hasGoneBack) ||
-      this.object.mistake() !== null ||
-      (this.state.refusal !== null && this.state.version < this.object.version) ||
-      this.object.instance?.isOutdated === true;
-    const result = needsLog ? null : this.read(method, args);
+    const result = this.needsLog ? null : this.reads.read(method, args);
     return result ?? encodeResult({ kind: "notARead", needsLog: true }, method);
   }
 
@@ -337,45 +351,68 @@ export class ClassMachine implements StateMachine {
     return this.refusal === null && !this.fatalTimers.pausesEffects && !this.methods.space.isInReserve;
   }
 
-  /** Others restart only when they lead, because one that answers stale reads would do so at each write. */
-  private outdateInstance(): void {
-    const { instance } = this.object;
-    if (instance?.hasLed === true) instance.isOutdated = true;
-    if (instance?.hasMigrated === true) instance.hasMissedWrites = true;
+  /** Whether only a command can run a read at present. */
+  private get needsLog(): boolean {
+    const { state, object } = this;
+    return (
+      state.isBehind ||
+      (state.isAhead && !this.hasGoneBack) ||
+      object.mistake() !== null ||
+      (state.refusal !== null && state.version < object.version) ||
+      // The batch that the read would wait for is not in the log.
+      (this.readsAwaitLog && this.ownEntries.size === 0) ||
+      object.instances.failure !== null ||
+      object.instances.forReads?.lacksWrites === true
+    );
   }
 
-  /** Nodes of an earlier release keep their statistics, so all others do while there are any. */
+  private createParts(): Parts {
+    const { partTables, object } = this;
+    const schedules = new Schedules(partTables, object.deletes);
+    const effects = new Effects(
+      partTables,
+      schedules,
+      (queue) =>
+        object.makeEffects({
+          targets: () => (this.makesEffects ? queue.targets() : []),
+          next: (target, after) => queue.next(target, after),
+        }),
+      (id, reason) => object.effectGivenUp(id, reason),
+    );
+    const messages = new Messages(partTables);
+    const presence = new PresentConnections(partTables, messages);
+    return { schedules, effects, messages, presence, values: new StoredValues(this.sql) };
+  }
+
+  private createLive(): Live {
+    return new Live(this.parts.messages, this.parts.presence, {
+      ...this.object.clients,
+      appliedIndex: () => this.appliedIndex,
+      isBehind: () => this.state.isBehind,
+      awaitsInstance: () => this.reads.construct() !== null,
+      resultOf: (call) => this.results.find(call),
+      read: (method) => this.reads.json(method),
+    });
+  }
+
+  private noteEntry({ index, command }: CommittedCommand): void {
+    const [{ ownEntries }, { instances }] = [this, this.object];
+    // Another leader can have replaced the entry, and an operator can have skipped the one before.
+    const [next] = ownEntries;
+    if (next?.[0] === index && equalBytes(next[1], command)) {
+      ownEntries.delete(index);
+      instances.rowsChanged(ownEntries.size === 0 ? "last" : "own");
+    } else {
+      ownEntries.clear();
+      instances.rowsChanged("foreign");
+    }
+  }
+
+  /** Nodes of 75fb1e0 keep their statistics, so all others do while there are any. */
   private planAlike(rules: number): void {
     if (!this.mayHaveStatistics || hasEarlierRelease(rules)) return;
     forgetStatistics(this.sql, this.runner);
     this.mayHaveStatistics = false;
-  }
-
-  private readJson(method: string): string {
-    const { object, state } = this;
-    if (!object.reads.includes(method)) throw new TypeError(`${method}() is not among the class's reads.`);
-    if (state.version === 0) {
-      throw state.failure ?? new Error("onCreate() failed. Call any method of the object to see the error.");
-    }
-    const encoded = this.read(method, []);
-    if (encoded === null) throw new TypeError(`${method}() is async, so it can't be the state of a connection.`);
-    const result = decodeResult(encoded);
-    if (result.kind !== "returned") throw result.kind === "threw" ? result.error : unknownCall();
-    return jsonUpTo(result.value, maxJsonLength, `The state from ${method}()`) ?? "null";
-  }
-
-  /** Returns null for a method that awaits, which only a command can run. */
-  private read(method: string, args: readonly unknown[]): Uint8Array | null {
-    try {
-      const result = this.runner.now(this.methods.query(method, args, this.state.now()));
-      this.make(this.methods.deferred);
-      return result;
-    } catch (error) {
-      if (!(error instanceof MustAwait)) throw error;
-      // The rest of its code fails now, which is not a mistake of the class.
-      void this.object.hasGoneOn?.();
-      return null;
-    }
   }
 
   private make(calls: DeferredCall[]): void {
@@ -413,7 +450,7 @@ export class ClassMachine implements StateMachine {
       }
       case "command":
         // SQLite defers the checks of foreign keys only within a transaction, which the platform may not have begun yet.
-        if (this.capture.watch().hasForeignKeys || this.setupStatements.length > 0) {
+        if (this.capture.watch().hasForeignKeys || (this.object.definitions?.length ?? 0) > 0) {
           this.repeat(() => this.capture.repeat(record.changes));
         } else this.capture.repeat(record.changes);
         // Some tables of the library are created when they are first needed.
@@ -425,18 +462,13 @@ export class ClassMachine implements StateMachine {
     }
   }
 
-  private get setupStatements(): readonly string[] {
-    return this.object.setupStatements?.() ?? [];
-  }
-
-  /** In 75fb1e0 the constructor created tables and columns on each node and past the log. A node that was away then still lacks them. */
+  /** A node can lack what a constructor has created in 75fb1e0. */
   private repeat(changes: () => void): void {
     try {
       this.runner.attempt(changes);
     } catch (error) {
-      if (!lacksDefinition.test(String(error))) throw error;
-      const statements = this.setupStatements.flatMap(readStatements);
-      this.capture.repeatMigration(statements.map((statement) => changeOf(withQuietTrigger(statement))));
+      if (!lacksDefinition(error)) throw error;
+      this.capture.repeatMigration(repeatableDefinitions(this.object.definitions ?? []));
       this.digests = null;
       this.state.checkLeftovers();
       this.runner.attempt(changes);
@@ -445,13 +477,13 @@ export class ClassMachine implements StateMachine {
 
   /** Returns the function that takes back what is in memory, for a transaction that is undone. */
   private save(): () => void {
-    const { timeMs, version, hasLeftovers } = this.state;
+    const { timeMs, version, hasLeftovers, isErased } = this.state;
     const { exist } = this.partTables;
     const restore = this.capture.save();
     return () => {
       this.partTables.exist = exist;
       this.parts.values.changed();
-      Object.assign(this.state, { timeMs, version, hasLeftovers });
+      Object.assign(this.state, { timeMs, version, hasLeftovers, isErased });
       restore();
     };
   }

@@ -3,10 +3,13 @@
 import { numbersPerMs } from "../../protocol/membership.ts";
 import type { NextEntry, Sql } from "../../state-machine.ts";
 import type { DeferredCall } from "../sandbox/deferred-calls.ts";
+import { hasEarlierRelease, rulesBefore } from "../compat/earlier-rules.ts";
+import { dropErasedTables, erasedMark, keepLaterWrites } from "./erasure.ts";
 import { highestVersion } from "./highest-version.ts";
 import { type MigrationRecord, packChanges, unpackChanges } from "../codec/log-record.ts";
 import { deleteMarks, isHalfRestored, readMark, writeMark } from "./marks.ts";
-import type { Methods, MethodsHost } from "../sandbox/methods.ts";
+import type { Methods } from "../sandbox/methods.ts";
+import type { MethodsHost } from "../sandbox/methods-host.ts";
 import { namesPartTable } from "./part-tables.ts";
 import { dropEarlierValues, hasEarlierValues, keepEarlierValues } from "../compat/earlier-values.ts";
 import { markMigrated, mayHaveLeftovers, takeOverLeftovers } from "../compat/leftovers.ts";
@@ -14,7 +17,7 @@ import { type Change, maxChangeBytes } from "../tables/recorder.ts";
 import { isStorageFailure } from "./replicated-class.ts";
 import type { Moment } from "../sandbox/deterministic-globals.ts";
 import type { Statement } from "../tables/statement.ts";
-import { MustAwait, NeedsNewInstance, type Steps, undone } from "./steps.ts";
+import { MustAwait, type Steps, undone } from "./steps.ts";
 import { requireContent, requireCopies } from "../tables/table-rules.ts";
 import { readWatchedSchema } from "../tables/watched-schema.ts";
 import { thrownText } from "../sandbox/thrown-text.ts";
@@ -23,21 +26,11 @@ import { rehearseSnapshot } from "../transfer/snapshot-rehearsal.ts";
 
 /** Each entry of the log names the version in one byte. */
 const maxVersion = 255;
-/**
- * A node's rules (`StateMachine.rules`) are the version of its class plus this. Earlier releases name the version alone, and refuse
- * entries whose rules are higher than this. So they never get tables that they can't keep.
- */
-const rulesBefore = 5;
 /** How long the leader waits until it tries a migration again that not all members can make yet. It doubles each time. */
 const firstPauseMs = 1000;
 const maxPauseMs = 60_000;
 /** The version of the tables, if older code has run the last command on them. */
 const goneBackMark = "gone back";
-
-/** @param rules those that every member knows */
-export function hasEarlierRelease(rules: number): boolean {
-  return rules <= rulesBefore;
-}
 
 export class ClassState {
   /** The time of the last call. */
@@ -46,13 +39,15 @@ export class ClassState {
   version = 0;
   /** Whether a constructor of 75fb1e0 may have left definitions. Then no call may write until a migration has taken them over. */
   hasLeftovers = false;
+  /** Whether `deleteAll` has emptied the tables, which the next command then creates again. */
+  isErased = false;
   /** When the leader tries the next migration. Infinite if there is none. */
   nextMigrationMs: number;
   /** When overdue timers next look for code that can run, because a deploy wakes no object. */
   nextLookMs = 0;
   /** Why this node's class can't bring the tables to its version. */
   failure: Error | null = null;
-  /** Whether nodes of earlier releases were members when that failed. It is tried again without them. */
+  /** Whether nodes of 75fb1e0 were members when that failed. It is tried again without them. */
   private hasFailedInDeploy = false;
   private pauseMs = firstPauseMs;
   /** The last migration that this node has prepared, until anything else changes the tables. */
@@ -122,6 +117,7 @@ export class ClassState {
   /** Call it when a command of the log has changed a mark. */
   readMarks(): void {
     this.goneBackFrom = readMark(this.sql, goneBackMark);
+    this.isErased = readMark(this.sql, erasedMark) !== undefined;
   }
 
   /** The time and fresh random numbers, for code that runs outside of a command. */
@@ -135,10 +131,10 @@ export class ClassState {
    * exist only once they are in the log.
    */
   get isBehind(): boolean {
-    return this.version === 0 || (this.isOld && this.failure === null);
+    return this.version === 0 || ((this.isOld || this.isErased) && this.failure === null);
   }
 
-  /** The error of each call; null if calls can run. Beside earlier releases they run on the old tables until all nodes can have the new ones. */
+  /** The error of each call; null if calls can run. Beside 75fb1e0 they run on the old tables until all nodes can have the new ones. */
   get refusal(): Error | null {
     return this.hasFailedInDeploy && this.version > 0 && !this.hasLeftovers ? null : this.failure;
   }
@@ -151,18 +147,21 @@ export class ClassState {
    * it does.
    */
   *advance(next: NextEntry): Steps<MigrationRecord | null> {
-    const { partTables } = this.host;
+    const [{ partTables }, { instances }] = [this.host, this.host.object];
     const isInDeploy = hasEarlierRelease(next.rules);
     const to = Math.max(this.version, this.versionUnder(next.rules));
     if (this.hasFailedInDeploy && !isInDeploy) [this.failure, this.hasFailedInDeploy] = [null, false];
-    if ((to === this.version && !this.hasLeftovers) || this.failure !== null || isHalfRestored(partTables)) return null;
+    const isCurrent = to === this.version && !this.hasLeftovers && !this.isErased;
+    if (isCurrent || this.failure !== null || isHalfRestored(partTables)) return null;
+    instances.drop("migration");
+    instances.isAhead = true;
     let record: MigrationRecord | null =
       this.prepared?.version === to
         ? { kind: "migration", version: to, changes: unpackChanges(this.prepared.changes) }
         : null;
     const { deferred } = this.methods;
     if (record === null) {
-      record = yield* this.prepareOnce(to, isInDeploy, next);
+      record = yield* this.prepare(to, isInDeploy, next);
       this.preparedCalls = deferred.splice(0);
       this.preparedIndex = next.index;
     } else {
@@ -173,7 +172,7 @@ export class ClassState {
     if (record === null) return null;
     deferred.push(...this.preparedCalls);
     this.version = to;
-    this.hasLeftovers = false;
+    [this.hasLeftovers, this.isErased] = [false, false];
     this.write();
     this.prepared = { version: to, changes: packChanges(record.changes) };
     return record;
@@ -185,6 +184,7 @@ export class ClassState {
     this.version = version;
     this.highestVersion = highestVersion(this.sql, Math.min(this.host.object.version, version));
     this.checkLeftovers();
+    this.readMarks();
     this.failure = null;
     this.postponeMigration(clusterMs);
     this.changed();
@@ -197,12 +197,6 @@ export class ClassState {
     this.pauseMs = Math.min(2 * this.pauseMs, maxPauseMs);
   }
 
-  /** Lets the migration run again. */
-  forgetAttempt(): void {
-    this.prepared = null;
-    this.failure = null;
-  }
-
   /** Call it when an entry of the log has changed the tables. */
   changed(): void {
     this.prepared = null;
@@ -213,14 +207,14 @@ export class ClassState {
     this.sql.exec("UPDATE replicated_state SET version = ?, time_ms = ?", this.version, this.timeMs);
   }
 
-  /** Call it when the class may have got tables from a node of an earlier release. */
+  /** Call it when the class may have got tables from a node of 75fb1e0. */
   checkLeftovers(): void {
     this.hasLeftovers = this.version > 0 && mayHaveLeftovers(this.sql, () => readWatchedSchema(this.sql));
   }
 
   /**
    * The version that the tables get while all members know these rules. A migrator runs all its migrations at once, so it can't
-   * stop at a version in between. Earlier releases take no higher one than theirs, so it waits for the end of their upgrade.
+   * stop at a version in between. 75fb1e0 takes no higher one than its own, so it waits for the end of that upgrade.
    */
   private versionUnder(rules: number): number {
     const { version: own, migratesAtOnce = false } = this.host.object;
@@ -237,22 +231,6 @@ export class ClassState {
     this.host.capture.repeatMigration(changes);
   }
 
-  /** A migrator can remember that it is done. After its writes were lost or refused, it would leave the tables as they are. */
-  private *prepareOnce(to: number, isInDeploy: boolean, next: NextEntry): Steps<MigrationRecord | null> {
-    const instance = to > this.version ? this.host.object.instance : undefined;
-    if (instance?.hasMigrated === true) throw new NeedsNewInstance("A migration has to run again");
-    const { runs } = this.methods.counts;
-    let hasEnded = false;
-    try {
-      const record = yield* this.prepare(to, isInDeploy, next);
-      hasEnded = true;
-      return record;
-    } finally {
-      // The code has turned out to await, which the next instance has to know beforehand.
-      if (!hasEnded && this.methods.counts.runs > runs) this.host.object.noteAsync?.();
-    }
-  }
-
   /** Runs the code of the class, undoes it, and repeats its record as the other nodes will. */
   private *prepare(to: number, isInDeploy: boolean, next: NextEntry): Steps<MigrationRecord | null> {
     const { sql, capture, runner } = this.host;
@@ -267,6 +245,7 @@ export class ClassState {
       return { kind: "migration", version: to, changes };
     } catch (error) {
       if (isStorageFailure(error) || error instanceof MustAwait) throw error;
+      this.host.object.instances.drop("undone");
       const name = progress.from === 0 ? "onCreate()" : `onMigrate(${progress.from})`;
       this.failure = new Error(`${name} failed: ${thrownText(error)}`);
       this.hasFailedInDeploy = isInDeploy;
@@ -280,7 +259,7 @@ export class ClassState {
     isInDeploy: boolean,
     { index, timeMs: clusterMs }: NextEntry,
   ): Steps<readonly Change[]> {
-    const { sql, object, recorder, runner } = this.host;
+    const { sql, recorder, runner } = this.host;
     const rewrite = isInDeploy ? (statement: Statement): Statement => withoutRowids(statement, sql, runner) : undefined;
     const changes = recorder.begin();
     try {
@@ -288,13 +267,17 @@ export class ClassState {
       const isNew = this.version === 0 && this.host.capture.watch().tables.length === 0;
       if (!isNew && hasEarlierValues(sql)) this.host.parts.values.create();
       dropEarlierValues(recorder.watch(sql));
+      if (this.isErased) deleteMarks(recorder.watch(sql), erasedMark);
+      // Older code could not bring the tables back to their version.
+      const beginsAgain = this.isErased && !this.isAhead && dropErasedTables(this.host);
+      const restoreLaterWrites = beginsAgain ? keepLaterWrites(this.host, { ...this.now(), clusterMs }) : null;
+      if (beginsAgain) progress.from = 0;
       for (let { from } = progress; from < to; from += 1) {
         progress.from = from;
-        yield* this.methods.changeTables(object.migration(from), { ...this.now(), clusterMs }, rewrite);
-        const mistake = object.mistake();
-        if (mistake !== null) throw mistake;
+        yield* this.methods.migrate(from, { ...this.now(), clusterMs }, rewrite);
         if (recorder.bytes > maxChangeBytes) throw new RangeError(`It wrote more than ${maxChangeBytes} bytes.`);
       }
+      restoreLaterWrites?.();
       requireContent(this.host.capture.watch());
       markMigrated(recorder.watch(sql), this.host.capture.watch());
       // The log of an object that replaces a deleted one begins at such an index.

@@ -1,7 +1,7 @@
 /** The context of a command, for the methods and the parts that it runs. */
 
 import { type Circumstances, decodeResult } from "../codec/call-codec.ts";
-import { hasEarlierRelease } from "./class-state.ts";
+import { hasEarlierRelease } from "../compat/earlier-rules.ts";
 import { readMark, writeMark } from "./marks.ts";
 import type { CommandContext, Retry } from "./parts.ts";
 import type { Moment } from "../sandbox/deterministic-globals.ts";
@@ -30,7 +30,8 @@ export interface ContextHost {
   changedBytes(): number;
   readonly runner: Runner;
   hasMethod(method: string): boolean;
-  hasOldTables(): boolean;
+  /** Whether the tables are old, or the constructor has failed. */
+  isUnready(): boolean;
   /** How many runs have failed because they waited for the outside. */
   waits(): number;
   /** How many runs have failed because their writes did not fit. */
@@ -78,13 +79,6 @@ export class Context implements CommandContext {
   get mayGoOn(): boolean {
     if (isLongFor(this.next.space, this.host.changedBytes()) && this.runs > 0) return false;
     return this.runs < this.next.most && this.postponed.length === 0;
-  }
-
-  copy(): Context {
-    const copy = new Context(this.host, this.circumstances, this.next, this.timeMs);
-    copy.numbers = this.numbers;
-    copy.runs = this.runs;
-    return copy;
   }
 
   nextNumber(): number {
@@ -136,7 +130,7 @@ export class Context implements CommandContext {
     // It may have waited for something that passes, such as a lock or the first import of a module.
     const isRecent = atLeastMs === 0 || this.timeMs - atLeastMs < maxWaitingMs;
     if (this.host.spaceRefusals() > spaceRefusals) retry?.("space");
-    else if ((this.host.waits() > waits && isRecent) || this.host.hasOldTables()) retry?.("time");
+    else if ((this.host.waits() > waits && isRecent) || this.host.isUnready()) retry?.("time");
   }
 }
 

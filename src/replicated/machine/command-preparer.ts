@@ -3,9 +3,18 @@
 import { equalBytes } from "../../bytes/compare.ts";
 import { isStorageFull } from "../../node/capacity/crash-history.ts";
 import { type NextEntry, noSpace } from "../../state-machine.ts";
-import { asNeedingDeploy, decodeCommand, encodeResult, encodeTimer, isCall } from "../codec/call-codec.ts";
+import {
+  asNeedingDeploy,
+  decodeCommand,
+  encodeResult,
+  encodeTimer,
+  isCall,
+  methodOfCall,
+} from "../codec/call-codec.ts";
+import { pause } from "../../support/time.ts";
 import { DecodedMemory } from "./decoded-memory.ts";
 import type { ClassState } from "./class-state.ts";
+import type { ClassReads } from "./class-reads.ts";
 import type { CommandRunner } from "./command-runner.ts";
 import type { DeferredCall } from "../sandbox/deferred-calls.ts";
 import type { FatalTimers } from "./fatal-timers.ts";
@@ -13,7 +22,7 @@ import { type CommandRecord, encodeNoMigration, encodeRecord } from "../codec/lo
 import type { Methods } from "../sandbox/methods.ts";
 import type { Parts, ReplicatedClass } from "./replicated-class.ts";
 import { isLongFor } from "./space-check.ts";
-import { MustAwait, NeedsNewInstance, quiet, type Runner, type Steps, undone } from "./steps.ts";
+import { MustAwait, quiet, type Runner, type Steps, undone } from "./steps.ts";
 import type { RowCapture } from "../tables/row-capture.ts";
 
 /** The entries and the held calls of one batch have about so many bytes at most, unless a single command has more. */
@@ -41,6 +50,7 @@ interface PreparerHost {
   readonly capture: RowCapture;
   readonly commands: CommandRunner;
   readonly state: ClassState;
+  readonly reads: ClassReads;
   readonly parts: Parts;
   /** The number by which commands name the effects. */
   readonly effectsPart: number;
@@ -72,6 +82,11 @@ export class CommandPreparer {
     return this.awaited?.outcome === null;
   }
 
+  /** Whether a batch runs, or waits to be proposed. */
+  get hasBatch(): boolean {
+    return this.awaited !== null;
+  }
+
   /** Returns nothing while the code of the commands may go on. */
   prepare(commands: readonly Uint8Array[], next: NextEntry): readonly Prepared[] {
     const prepared =
@@ -94,18 +109,24 @@ export class CommandPreparer {
 
   private preparedBefore([command = nothing]: readonly Uint8Array[], { rules }: NextEntry): readonly Prepared[] | null {
     const { unapplied } = this;
-    return unapplied?.rules === rules && equalBytes(unapplied.command, command) ? [unapplied.prepared] : null;
+    if (unapplied?.rules !== rules || !equalBytes(unapplied.command, command)) return null;
+    const { instances } = this.host.object;
+    // Another instance can have run it, or more commands with it.
+    instances.drop("lost");
+    instances.isAhead = true;
+    return [unapplied.prepared];
   }
 
   private prepareNow(commands: readonly Uint8Array[], next: NextEntry): readonly Prepared[] {
     const { runs } = this.host.methods.counts;
     let first: readonly Prepared[] | null = null;
     const length = this.decodedLength(commands, next);
-    const waiting = this.memory.waitFor(length);
+    const waiting = this.constructFirst() ?? this.memory.waitFor(length);
     if (waiting !== null) this.postponeUntil(waiting, commands, next);
     if (waiting !== null || this.awaitStorage(commands, next)) return [];
     this.memory.hold(length);
     try {
+      if (this.mayAwait(commands)) throw new MustAwait();
       first = this.host.runner.now(undone(this.prepareAll(commands, next)));
       if (this.host.object.hasGoneOn === undefined || this.host.methods.counts.runs === runs) return first;
     } catch (error) {
@@ -126,6 +147,26 @@ export class CommandPreparer {
       resume?.();
     });
     return [];
+  }
+
+  /** Only a call shows its method beforehand. */
+  private mayAwait(commands: readonly Uint8Array[]): boolean {
+    const { methods, object } = this.host;
+    return commands.some((command, at) => {
+      const method = methodOfCall(command);
+      return method === undefined ? at > 0 && object.linger !== undefined : methods.mayAwait(method);
+    });
+  }
+
+  /**
+   * A constructor that awaits the outside can take longer than an election, and each leader in turn would lose its instance with
+   * its batch. So it runs before the batch, and the node then handles the messages that have waited.
+   */
+  private constructFirst(): Promise<unknown> | null {
+    const { object, reads, state } = this.host;
+    if (object.code?.hasOnCreate !== true || !object.code.hasCallbacks || state.isBehind) return null;
+    object.instances.beginBatch();
+    return reads.construct()?.then(() => pause(1)) ?? null;
   }
 
   /** Returns whether the batch waits. A method that may have ended earlier leaders does, until this node has stored that it runs. */
@@ -182,14 +223,8 @@ export class CommandPreparer {
         awaited.outcome = { prepared: first };
         return;
       }
-      // It may hold a lock of the class, write when the second run wakes it, or have left its error in a field.
-      if ((this.host.object.instance?.cutOff.size ?? 0) > 0) {
-        throw new NeedsNewInstance("A method that is not declared as async has returned a promise");
-      }
-      if (hasGoneOn) this.host.state.forgetAttempt();
       // Entries of another leader can have come meanwhile.
       this.host.capture.startNoting();
-      const { lateUses } = this.host.methods.counts;
       const running = this.host.runner.later(undone(this.prepareAll(awaited.commands, awaited.next)));
       const prepared = await running.catch((error: unknown) => {
         // A method that overfills the disk ends each leader.
@@ -197,17 +232,9 @@ export class CommandPreparer {
         throw error;
       });
       this.host.fatalTimers.end();
-      // The refusal can have stopped a library for good, such as one with a chain of promises. Only a new instance has a new one.
-      if (first !== null && this.host.methods.counts.lateUses === lateUses) {
-        throw new Error("A method has left work to a library, which did not repeat it. Declare the method as async.");
-      }
       awaited.outcome = { prepared };
     } catch (error) {
       this.memory.release();
-      // The node has not failed, so this must not count towards a pause.
-      if (error instanceof NeedsNewInstance) {
-        await this.host.object.instance?.restart(error.message).catch(() => undefined);
-      }
       awaited.outcome = { error };
     }
   }
@@ -219,16 +246,14 @@ export class CommandPreparer {
     if (awaited?.outcome === null || awaited?.next.index !== next.index || awaited.next.rules > next.rules) return null;
     if ("error" in awaited.outcome) throw awaited.outcome.error;
     const other = awaited.commands.findIndex((command, at) => !equalBytes(command, commands[at] ?? nothing));
+    if (other >= 0 && other < awaited.outcome.prepared.length) this.host.object.instances.drop("lost");
     return other === 0 ? null : awaited.outcome.prepared.slice(0, other < 0 ? undefined : other);
   }
 
   private *prepareAll(commands: readonly Uint8Array[], next: NextEntry): Steps<readonly Prepared[]> {
-    const { isOutdated = false, hasMissedWrites = false } = this.host.object.instance ?? {};
-    if (isOutdated || hasMissedWrites) throw new NeedsNewInstance("Another node has written");
     const prepared: Prepared[] = [];
     let [index, logBytes, callBytes] = [next.index, 0, 0];
-    const hanging = (): number => this.host.object.instance?.hanging.size ?? 0;
-    const hangingBefore = hanging();
+    const { erasures } = this.host.methods.counts;
     this.host.methods.beginBatch();
     this.host.methods.space.beginBatch(next.space);
     try {
@@ -243,7 +268,8 @@ export class CommandPreparer {
         index += entries.length;
         logBytes += entries.reduce((sum, { length }) => sum + length, 0);
         if (logBytes + callBytes >= maxBatchBytes || isLongFor(next.space, logBytes)) break;
-        if (hanging() > hangingBefore) break;
+        // The next command creates the tables again, once this one is applied.
+        if (this.host.methods.counts.erasures > erasures) break;
       }
       return prepared;
     } finally {

@@ -48,13 +48,8 @@ export class CommandRunner {
     const command = decodeCommand(bytes);
     const unchanged = { kind: "command", timeMs: objectMs, kept: null, changes: [] } as const;
     if (command === undefined) return { ...unchanged, result: unknownCommand() };
-    if (command.kind === "call" && this.host.object.reads.includes(command.call.method)) {
-      const { method, args } = command.call;
-      return {
-        ...unchanged,
-        result: yield* this.host.methods.read(method, args, this.contextAt(next, objectMs).moment),
-      };
-    }
+    const isRead = command.kind === "call" && this.host.object.reads.includes(command.call.method);
+    if (isRead) return yield* this.read(command.call, this.contextAt(next, objectMs), objectMs);
     const known = this.earlierResult(command);
     if (known !== undefined) return { ...unchanged, result: known };
     const context = this.contextAt(next, objectMs);
@@ -79,13 +74,24 @@ export class CommandRunner {
       runner,
       changedBytes: () => recorder.bytes,
       hasMethod: (method) => object.methodOf(method) !== undefined,
-      hasOldTables: () => tableVersionIn({ sql }) < object.version,
+      isUnready: () => methods.hasFailedToConstruct || tableVersionIn({ sql }) < object.version,
       waits: () => methods.counts.waits,
       spaceRefusals: () => methods.space.refusals,
       run: (method, args, moment, context) => methods.run(method, args, moment, context, false),
       failed: (method, error) => object.failed(method, error),
     };
     return new Context(host, object.circumstances(), next, objectMs);
+  }
+
+  /** Only the constructor can write. */
+  private *read({ method, args }: WriteCall, context: Context, objectMs: number): Steps<CommandRecord> {
+    const changes = this.host.recorder.begin();
+    try {
+      const result = yield* this.host.methods.read(method, args, context.moment, context);
+      return { kind: "command", timeMs: changes.length > 0 ? context.timeMs : objectMs, kept: null, result, changes };
+    } finally {
+      this.host.recorder.end();
+    }
   }
 
   private *call({ method, args }: WriteCall, context: Context): Steps<Uint8Array> {

@@ -13,7 +13,7 @@ export interface CommandContext {
   readonly timeMs: number;
   /** The hosts that effects may call, as wrangler.toml lists them. */
   readonly hosts: readonly string[];
-  /** Whether a member of the group may run an earlier release. */
+  /** Whether a member of the group may run 75fb1e0. */
   readonly isInDeploy: boolean;
   /** Returns a number that is larger than all earlier ones of this object. */
   nextNumber(): number;
@@ -21,8 +21,6 @@ export interface CommandContext {
   readonly isFull: boolean;
   /** Whether the leader has the time and the space for another method. */
   readonly mayGoOn: boolean;
-  /** Returns the same command for a run of a method that is undone. */
-  copy(): CommandContext;
   /** Whether the code of this node has the method. During a deploy, only other nodes may have it. */
   hasMethod(method: string): boolean;
   /**

@@ -4,6 +4,8 @@ import type { Sql } from "../../state-machine.ts";
 import type { Circumstances } from "../codec/call-codec.ts";
 import type { CallQueue, DeferredCall } from "../sandbox/deferred-calls.ts";
 import type { EffectQueue, Effects } from "../effects/effects.ts";
+import type { Instance, Instances } from "../instance/instances.ts";
+import type { Statement } from "../tables/statement.ts";
 import type { MethodRun } from "../sandbox/late-code.ts";
 import type { LiveHost } from "../sockets/live.ts";
 import type { Messages } from "../sockets/messages.ts";
@@ -16,12 +18,13 @@ import { thrownText } from "../sandbox/thrown-text.ts";
 
 /** What a method can reach while it runs. */
 export interface Scope {
+  readonly instance: Instance;
   readonly sql: Sql;
   readonly changes: "rows" | "tables" | "nothing";
   /** The command that runs the method. Missing: a method that only reads, or changes the tables, records nothing. */
-  readonly command?: CommandContext;
+  readonly command: CommandContext | undefined;
   /** Missing for a method that only reads. */
-  readonly clock?: Clock;
+  readonly clock: Clock | undefined;
   readonly parts: Parts;
   /** Call it whenever the code reaches for the scope. */
   readonly used: () => void;
@@ -33,11 +36,14 @@ export interface Scope {
   readonly attempt: ReplicatedClass["attempt"];
   /** Begins a transaction that awaits. Returns the function that undoes it. */
   readonly begin: () => () => void;
-  /** Receives the calls of bindings. */
-  readonly deferred: DeferredCall[];
+  /** Receives the calls of bindings. Null: they leave at once. */
+  readonly deferred: DeferredCall[] | null;
   readonly run: MethodRun;
-  /** For a read. */
-  refuseWrite(): never;
+  /** Call it before a write past `sql`. Throws for a read, and returns false where a constructor's writes are skipped. */
+  readonly mayWrite: () => boolean;
+  readonly deleteAll: () => void;
+  /** Call it with each error that a plain object would not throw. */
+  readonly refused: (error: Error) => void;
 }
 
 /** A method of the class. */
@@ -45,28 +51,17 @@ export interface Code {
   run(...args: readonly unknown[]): unknown;
   /** Whether it is known to go on after it has returned. Other code can return a promise, too. */
   readonly isAsync: boolean;
+  /** Whether it has the real globals and bindings, and can await anything. Its node does nothing else meanwhile. */
+  readonly reachesOutside?: boolean;
 }
 
-/** One instance of the class. It outlasts the machines of its node, and its fields keep what a transaction has undone. */
-export interface Instance {
-  /** The code that has returned or used a promise before, by its name. The instance after `restart` begins with these. */
-  readonly awaiting: Set<string>;
-  /** The promises of runs that were undone because they turned out to await, unless they have ended without a refusal. */
-  readonly cutOff: Set<Promise<unknown>>;
-  /** How often its code was refused outside of a call. */
-  lateRefusals: number;
-  /** Whether `onCreate` or `onMigrate` has run on it, or a method that may have done their work in vain. */
-  hasMigrated: boolean;
-  /** Whether code of the class has run on it while its node led, and had applied the entries of its predecessors. */
-  hasLed: boolean;
-  /** Whether the tables have changed without it since. A cache in a field or a library would then undo those changes. */
-  isOutdated: boolean;
-  /** Whether the tables have changed without it since any of its code has run. It then must not write. */
-  hasMissedWrites?: boolean;
-  /** The runs that were abandoned and have not ended. Each can hold a lock of a library for good. */
-  readonly hanging: Set<MethodRun>;
-  /** Ends the node like a crash. The next request starts a new instance. */
-  restart(reason: string): Promise<void>;
+export interface ClassConstructor {
+  /** Sets the object of the scope's instance. */
+  readonly construct: Code;
+  readonly hasCallbacks: boolean;
+  /** If so, the constructor's callbacks can await the outside, as they could in 75fb1e0 and 05641c9. */
+  readonly hasOnCreate: boolean;
+  readonly hasOnMigrate: boolean;
 }
 
 /** The object whose methods are called. */
@@ -84,12 +79,15 @@ export interface ReplicatedClass extends Transactions {
   migration(from: number): Code;
   /** Whether its migration may go past the next version, as a migrator does. */
   readonly migratesAtOnce?: boolean;
-  /** Missing: no code of the class remembers anything. */
-  readonly instance?: Instance;
+  /** They outlast the machine, which a snapshot replaces. */
+  readonly instances: Instances;
+  /** Missing: an instance needs no code. */
+  readonly code?: ClassConstructor;
+  readonly leads: () => boolean;
   /** What this node has in the key-value storage of the platform, where a constructor could write in 75fb1e0. */
   readonly earlierValues?: () => Iterable<[string, unknown]>;
   /** The definitions that its constructor runs. */
-  readonly setupStatements?: () => readonly string[];
+  readonly definitions?: readonly Statement[];
   /** A mistake in the class that every call reports; null if none is known. */
   mistake(): Error | null;
   /** Gives the code access to what is in `scope`. Returns the function that ends it. */
@@ -98,7 +96,7 @@ export interface ReplicatedClass extends Transactions {
    * Gives the storage alone to the code that a method has started, until that has ended or waits for the outside. Other objects can
    * run meanwhile, so the globals must be the real ones. Missing: no code of the class goes on.
    */
-  readonly linger?: (scope: Scope) => Promise<void>;
+  readonly linger?: (scope: Scope, until?: Promise<unknown>) => Promise<void>;
   /** Yields to the other objects in this isolate, if it has any. */
   readonly nextEvent?: () => Promise<unknown>;
   /**
@@ -108,14 +106,12 @@ export interface ReplicatedClass extends Transactions {
   readonly hasGoneOn?: () => Promise<boolean>;
   /** See `MethodRun.refusedLate`. Missing: no code of the class goes on. */
   readonly refusedLate?: () => void;
-  /** Lets all code of the class count as async, also on later instances. */
-  readonly noteAsync?: () => void;
-  /** Returns the function that throws an error if code has written past its scope since. Missing: no code can. */
-  readonly watchWrites?: () => () => void;
   /** Waits until all writes of the node are durable. Missing: no code of the class can end its node. */
   readonly sync?: () => Promise<void>;
-  /** Whether each method runs twice, and one that differs is refused. */
-  readonly checksMethods: boolean;
+  /** Whether a refusal fails a call even if the class has caught it, or if no caller has waited for it. */
+  readonly isStrict: boolean;
+  /** Reports that the error of a method has undone its writes. */
+  readonly undone?: (method: string, error: unknown) => void;
   /** What differs from node to node, for a command that runs now. */
   circumstances(): Circumstances;
   /** Reports the error of a method that no caller waits for. */

@@ -31,9 +31,6 @@ export class MustAwait extends Error {
   override readonly name = "MustAwait";
 }
 
-/** Thrown where fields of the class may remember what has not happened. Like its base, it is no result of a call. */
-export class NeedsNewInstance extends MustAwait {}
-
 export class WaitsForOutside extends TypeError {}
 
 /** A library that is asynchronous in form takes some dozens of microtasks from one statement to the next. */
@@ -68,6 +65,7 @@ const undo = new Error("undo");
 export class Runner {
   /** Whether `later` is at work. */
   canAwait = false;
+  private last: Promise<unknown> = Promise.resolve();
   private readonly transactions: Transactions;
   private readonly save: () => () => void;
   private readonly hasSearches: () => boolean;
@@ -125,7 +123,14 @@ export class Runner {
     return next.value;
   }
 
-  async later<Result>(steps: Steps<Result>): Promise<Result> {
+  /** Steps that were passed before end first. */
+  later<Result>(steps: Steps<Result>): Promise<Result> {
+    const result = this.last.then(() => this.take(steps));
+    this.last = Promise.allSettled([result]).then(() => undefined);
+    return result;
+  }
+
+  private async take<Result>(steps: Steps<Result>): Promise<Result> {
     let next = steps.next();
     while (next.done !== true) {
       const step = next.value;
@@ -152,7 +157,7 @@ export class Runner {
       const [restore, { canAwait }] = [this.save(), this];
       this.canAwait = true;
       try {
-        return await this.later(steps);
+        return await this.take(steps);
       } catch (error) {
         this.undoing(restore);
         throw error;

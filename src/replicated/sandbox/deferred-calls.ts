@@ -37,6 +37,8 @@ const maxCopiedDepth = 256;
 const standIns = new WeakMap<object, () => unknown>();
 /** The list of the method that is running in this isolate. */
 let current: DeferredCall[] | null = null;
+/** Whether a stand-in is calling its binding. */
+let isPassing = false;
 /** The prototypes of the Worker's bindings, which proxies around them have too. Empty where its environment can't be imported. */
 const bindingKinds = new Set<unknown>();
 
@@ -46,7 +48,7 @@ const bindingKinds = new Set<unknown>();
  */
 export function deferCalls(list: DeferredCall[], env: object, holder: object): () => void {
   const restore = replaceBindings(env, holder);
-  current = list;
+  [current, isPassing] = [list, false];
   return () => {
     current = null;
     restore();
@@ -184,7 +186,48 @@ function heldIn(owner: object, name: string): unknown {
 /** Call it with the environment of the Worker. A class can add objects of its own to a copy, and those may use its storage. */
 export function knowWorkerEnv(env: object): void {
   for (const value of Object.values<unknown>({ ...env })) {
-    if (isBinding(value)) bindingKinds.add(Object.getPrototypeOf(value));
+    if (!isBinding(value)) continue;
+    bindingKinds.add(Object.getPrototypeOf(value));
+    holdBackMethods(value as object);
+  }
+}
+
+/** A module can have taken a binding before any call, so the binding's own methods turn to a stand-in during one. */
+function holdBackMethods(binding: object): void {
+  const held = standIn(() => binding, binding) as Record<string, (...args: unknown[]) => unknown>;
+  for (const [name, member] of Object.entries(Object.getOwnPropertyDescriptors(Object.getPrototypeOf(binding) ?? {}))) {
+    const method: unknown = member.value;
+    if (name === "constructor" || typeof method !== "function") continue;
+    const value = (...args: unknown[]): unknown =>
+      isHolding() ? held[name]?.(...args) : Reflect.apply(method, binding, args);
+    Reflect.defineProperty(binding, name, { value, configurable: true, writable: true });
+  }
+}
+
+/** Gives methods stand-ins for `ctx.exports`, which the `exports` of `cloudflare:workers` reads too. */
+export function holdBackExports(exports: object | undefined): void {
+  for (const [name, member] of Object.entries(Object.getOwnPropertyDescriptors(exports ?? {}))) {
+    const value: unknown = member.value;
+    if (Object(value) !== value) continue;
+    const get = (): unknown =>
+      isHolding() || presentRun()?.timers !== undefined ? standIn(() => value, value) : value;
+    Reflect.defineProperty(exports as object, name, { get, configurable: true });
+  }
+}
+
+function isHolding(): boolean {
+  endLostRun();
+  return !isPassing && (current !== null || presentState() !== "valid" || presentRun()?.deferred !== undefined);
+}
+
+/** Calls the binding itself. */
+function pass(work: () => unknown): unknown {
+  const before = isPassing;
+  isPassing = true;
+  try {
+    return work();
+  } finally {
+    isPassing = before;
   }
 }
 
@@ -204,9 +247,10 @@ function isBinding(value: unknown): boolean {
 
 function isStub(value: unknown): boolean {
   try {
-    const prototype = isBinding(value) ? (Object.getPrototypeOf(value) as object | null) : null;
-    const isNamed = ["DurableObject", "Fetcher", "LoopbackServiceStub"].includes(prototype?.constructor.name ?? "");
-    return isNamed && String(prototype?.constructor).includes("[native code]");
+    const prototype =
+      isBinding(value) || typeof value === "function" ? (Object.getPrototypeOf(value) as object | null) : null;
+    const tag: unknown = Object.getOwnPropertyDescriptor(prototype ?? {}, Symbol.toStringTag)?.value;
+    return tag === "DurableObject" || tag === "Fetcher" || tag === "LoopbackServiceStub";
   } catch {
     // A field can hold a revoked proxy, such as a draft of Immer.
     return false;
@@ -219,7 +263,7 @@ function isOfD1(value: unknown): boolean {
 }
 
 function isNamespace(value: unknown): boolean {
-  return isBinding(value) && !isStub(value) && typeof Reflect.get(value as object, "idFromName") === "function";
+  return Object(value) === value && !isStub(value) && typeof Reflect.get(value as object, "idFromName") === "function";
 }
 
 function refuseValue(): never {
@@ -230,39 +274,41 @@ function refuseValue(): never {
 
 /** @param known the value, if it exists already */
 function standIn(valueOf: () => unknown, known?: unknown): unknown {
-  const proxy = new Proxy(
-    {},
-    {
-      get: (_, name) => {
-        const member = (): unknown => Reflect.get(valueOf() as object, name);
-        if (known === undefined ? typeof name === "symbol" : typeof member() !== "function") {
-          return known === undefined ? undefined : member();
-        }
-        const call = (args: readonly unknown[]): unknown => {
-          const given = args.map((arg) => (Array.isArray(arg) ? arg.map(real) : real(arg)));
-          return Reflect.apply(member() as () => unknown, valueOf(), given);
-        };
-        const method = (...args: readonly unknown[]): unknown => {
-          const list = presentList();
-          if ((list !== null && addressing.has(name) && isNamespace(known)) || (preparing.has(name) && isOfD1(known))) {
-            const made = call(args);
-            return standIn(() => made, made);
-          }
-          if (list === null || (known !== undefined && pure.has(name))) {
-            const made = call(args);
-            // A class can keep a stub, and call it in a method.
-            return isStub(made) ? standIn(() => made, made) : made;
-          }
-          let result: unknown;
-          const held = asOfNow(args);
-          list.push({ make: () => void (result = call(held)), refuse: (error) => rejectFor(name, args, error) });
-          return standIn(() => result);
-        };
-        // It may be no method, and its source would then be stored as its value.
-        return Object.assign(method, { toString: refuseValue, toJSON: refuseValue });
-      },
+  const proxy = new Proxy(typeof known === "function" ? () => undefined : {}, {
+    // An export takes options, and returns a stub.
+    apply: (_, __, args) => {
+      const made: unknown = Reflect.apply(known as () => unknown, undefined, args);
+      return standIn(() => made, made);
     },
-  );
+    get: (_, name) => {
+      const member = (): unknown => Reflect.get(valueOf() as object, name);
+      if (known === undefined ? typeof name === "symbol" : typeof member() !== "function") {
+        return known === undefined ? undefined : member();
+      }
+      const call = (args: readonly unknown[]): unknown => {
+        const given = args.map((arg) => (Array.isArray(arg) ? arg.map(real) : real(arg)));
+        return pass(() => Reflect.apply(member() as () => unknown, valueOf(), given));
+      };
+      const method = (...args: readonly unknown[]): unknown => {
+        const list = presentList();
+        if ((list !== null && addressing.has(name) && isNamespace(known)) || (preparing.has(name) && isOfD1(known))) {
+          const made = call(args);
+          return standIn(() => made, made);
+        }
+        if (list === null || (known !== undefined && pure.has(name))) {
+          const made = call(args);
+          // A class can keep a stub, and call it in a method.
+          return isStub(made) ? standIn(() => made, made) : made;
+        }
+        let result: unknown;
+        const held = asOfNow(args);
+        list.push({ make: () => void (result = call(held)), refuse: (error) => rejectFor(name, args, error) });
+        return standIn(() => result);
+      };
+      // It may be no method, and its source would then be stored as its value.
+      return Object.assign(method, { toString: refuseValue, toJSON: refuseValue });
+    },
+  });
   standIns.set(proxy, valueOf);
   return proxy;
 }

@@ -9,8 +9,6 @@ export interface Moment {
   readonly timeMs: number;
   /** 32 random bytes. */
   readonly seed: Uint8Array;
-  /** Counts the calls of `new Date()`. That takes another `Date`, which libraries notice, so it is for a run that is undone. */
-  readonly clock?: { reads: number };
 }
 
 export interface WorldObserver {
@@ -35,13 +33,12 @@ const outside = {
 /**
  * Returns the function that ends it. Call that before the next event of the isolate, whose other objects need the real globals.
  */
-export function enterSameWorld({ timeMs, seed, clock }: Moment, observer: WorldObserver): () => void {
+export function enterSameWorld({ timeMs, seed }: Moment, observer: WorldObserver): () => void {
   present = observer;
   const chance = new Chance(seed);
   const loan = new Loan();
   takeAllTimers(observer.timers);
   loan.lend(Date, "now", () => timeMs);
-  if (clock !== undefined) loan.replace(globalThis, "Date", countingDate(clock));
   loan.lend(Math, "random", () => chance.number());
   loan.lend(crypto, "randomUUID", () => chance.uuid());
   loan.lend(crypto, "getRandomValues", (view: ArrayBufferView | null) => {
@@ -84,12 +81,3 @@ const refusals = Object.entries(outside).map(([name, advice]) => {
   };
   return [name, hasMethods ? new Proxy({}, { get: refuse }) : refuse] as const;
 });
-
-function countingDate(clock: { reads: number }): DateConstructor {
-  return new Proxy(Date, {
-    construct: (real, given: unknown[], made) => {
-      if (given.length === 0) clock.reads += 1;
-      return Reflect.construct(real, given, made) as Date;
-    },
-  });
-}

@@ -20,7 +20,8 @@ export class Loan {
   }
 
   /** For an object or a class. */
-  replace(owner: object, name: string, value: unknown): void {
+  replace(owner: object, name: string, during: unknown): void {
+    let value = during;
     const get = (): unknown => {
       endLostRun();
       return this.isOpen ? value : Reflect.get(owner, name);

@@ -1,14 +1,17 @@
 /** Recognizes code of a method that goes on after its call has failed, because JavaScript can't stop it. */
 
+import type { Instance } from "../instance/instances.ts";
+
 /** One run of a method. */
 export interface MethodRun {
   /** `abandoned`: it has failed because it waited for the outside. */
   state: "valid" | "failed" | "abandoned";
+  readonly instance?: Instance | undefined;
   /** Takes its calls of bindings while it waits for the event after its last microtask. */
   deferred?: unknown[] | undefined;
   /** Called each time that its code is refused outside of its call. */
   readonly refusedLate?: (() => void) | undefined;
-  /** See `RunTimers`. */
+  /** See `RunTimers`. Missing for `onRequest`. */
   readonly timers?: { start(name: string, callback: () => unknown, delayMs: number): object | undefined };
 }
 

@@ -13,7 +13,7 @@ export class UnawaitedWork {
   hasRefusedTimer = false;
   private refusals = 0;
   /** The promises of `ctx.waitUntil` that have not settled. */
-  readonly open = new Set<Promise<unknown>>();
+  private readonly open = new Set<Promise<unknown>>();
   private hasRejection = false;
   private readonly deferred: readonly DeferredCall[];
 

@@ -13,6 +13,8 @@ export interface LiveHost {
   isBehind(): boolean;
   /** Replicates a command that does so. `done` gets its index in the log, or null if it has failed. */
   updateTables(done: (index: number | null) => void): Promise<void>;
+  /** Whether `read` has to wait for the constructor of the class. `publish` is called when that has ended. */
+  awaitsInstance(): boolean;
   /** Returns the result of a read method as JSON. Throws what the method throws. */
   read(method: string): string;
   /** The result of a call that has taken effect here, as it is stored. */
@@ -152,7 +154,12 @@ export class Live {
     });
   }
 
+  private awaitsInstance({ request }: Viewer): boolean {
+    return request.state !== null && this.host.awaitsInstance();
+  }
+
   private open(viewer: Viewer): void {
+    if (!this.canContinue(viewer.request) && this.awaitsInstance(viewer)) return void this.early.set(viewer, 0);
     this.early.delete(viewer);
     // The state can be long. A new connection is full while the isolate has no memory for unread messages.
     if (viewer.sink.pendingBytes > maxPendingBytes && !this.canContinue(viewer.request)) return viewer.sink.end();
@@ -270,7 +277,7 @@ export class Live {
 
   /** Messages were deleted while the connection was full. */
   private sendStateAgain(viewer: Viewer): void {
-    if (this.defersState(viewer)) return;
+    if (this.defersState(viewer) || this.awaitsInstance(viewer)) return;
     try {
       this.sendState(viewer, true);
     } catch (error) {

@@ -12,7 +12,7 @@ import { compileChecks, withinFence } from "./fence.ts";
 import { countOrphans, noOrphans, type Orphans } from "./orphans.ts";
 import { ReadCursor, tryClose, type UnreadRows } from "./read-cursor.ts";
 import { hasActions, mayHaveFailedInAction, readsSearch, withViews } from "./reach.ts";
-import { bytesPerChange, type Change, changeOf } from "./recorder.ts";
+import { type Change, changeOf } from "./recorder.ts";
 import { failureOf, isStorageFailure, lacksOfRowids, type Scope, StorageFailure } from "../machine/replicated-class.ts";
 import type { RowCapture } from "./row-capture.ts";
 import { createsFromSelect, mayVary, readStatements, replaces, type Statement, tableAfter } from "./statement.ts";
@@ -31,9 +31,6 @@ const manyCursors = 1000;
 
 /** Each cursor with more rows halves it for the next ones, so all of them together hold twice as much. */
 const maxAheadBytes = 16_000_000;
-
-/** Two runs of a method are compared by so much of their statements, and then by their rows. */
-const maxKeptBytes = 256 * 1024;
 
 export interface SqlHost {
   /** Not recorded. */
@@ -61,12 +58,9 @@ export class ClassSql implements Sql {
   orphans = noOrphans;
   /** The tables that the code may have changed, when it has returned. */
   changed: readonly { readonly name: string }[] = [];
-  /** The first statements that were to change rows. */
-  readonly writes: Change[] = [];
-  private writtenBytes = 0;
+  private hasWritten = false;
   /** What the code has called on bindings. */
   readonly deferred: DeferredCall[] = [];
-  private hasVarying = false;
   private hasReplacing = false;
   private readonly cursors = new Set<Iterable<unknown>>();
   private readonly unfinished: { abandon(): void }[] = [];
@@ -156,20 +150,13 @@ export class ClassSql implements Sql {
     };
   }
 
-  /** Whether SQL may have drawn a value, or read the clock. */
-  get mayHaveVaried(): boolean {
-    const { hasVaryingCode, tables } = this.capture.watch();
-    const hasDefaults = tables.some(({ varyingDefaults }) => varyingDefaults.length > 0);
-    return hasVaryingCode || hasDefaults || this.hasVarying;
-  }
-
   /**
    * Whether a node might fail to store the changed rows: a check may refuse one, or a change may have caused others, by a trigger,
    * a foreign key, or `REPLACE` on a second unique key.
    */
   get mayFailAgain(): boolean {
     const { hasReactions, hasReplacements, mayRefuseRows, tables } = this.capture.watch();
-    if (hasReactions || (mayRefuseRows && this.writes.length > 0)) return true;
+    if (hasReactions || (mayRefuseRows && this.hasWritten)) return true;
     if (tables.every(({ conflicts }) => conflicts.length === 1)) return false;
     return hasReplacements || this.hasReplacing;
   }
@@ -202,10 +189,7 @@ export class ClassSql implements Sql {
     const { kind, text, tokens } = statement;
     const { capture, changes } = this;
     compileChecks(this.sql, statement, bindings ?? []);
-    if (changes !== "nothing") {
-      this.hasVarying ||= mayVary(tokens);
-      this.hasReplacing ||= replaces(tokens);
-    }
+    if (changes !== "nothing") this.hasReplacing ||= replaces(tokens);
     const values = (bindings ?? []).map(valueOf);
     const open = (chosen = text): SqlStorageCursor<Row> => {
       try {
@@ -216,7 +200,7 @@ export class ClassSql implements Sql {
       }
     };
     if (kind === "read") {
-      if (this.writes.length > 0 && (mayVary(tokens) || capture.watch().hasVaryingCode)) {
+      if (this.hasWritten && (mayVary(tokens) || capture.watch().hasVaryingCode)) {
         capture.lastWrite.restore(true);
       }
       const cursor = open();
@@ -254,8 +238,7 @@ export class ClassSql implements Sql {
     this.refuseSearchSettings(statement);
     this.pragmas.allowWrite(statement, capture.watch());
     const change = changeOf(text, values);
-    if (this.writtenBytes < maxKeptBytes) this.writes.push(change);
-    this.writtenBytes += text.length + change.bindings.length + bytesPerChange;
+    this.hasWritten = true;
     try {
       const [cursor, notes] = capture.write(statement, change, () => new ReadCursor(open(), this.unread));
       cursor.rowsWritten -= notes;
@@ -450,9 +433,3 @@ function isStored(value: unknown): value is Value {
 }
 
 const writeInRead = "This method is one of the class's reads, so it may not write.";
-const maxCauses = 8;
-
-export function stemsFromWriteInRead(error: unknown, depth = 0): boolean {
-  if (!(error instanceof Error) || depth === maxCauses) return false;
-  return error.message === writeInRead || stemsFromWriteInRead(error.cause, depth + 1);
-}

@@ -1,6 +1,5 @@
 /** Collects the statements with which every node repeats a command. */
 
-import { equalBytes } from "../../bytes/compare.ts";
 import { utf8Bytes } from "../../bytes/records.ts";
 import type { Value } from "../../sql/insert-rows.ts";
 import type { Sql, SqlCursor, SqlRow } from "../../state-machine.ts";
@@ -153,9 +152,4 @@ export function repeat(changes: readonly Change[], sql: Sql): void {
       cause,
     });
   }
-}
-
-export function isSameChange(one: Change | undefined, other: Change | undefined): boolean {
-  if (one === undefined || other === undefined) return one === other;
-  return one.statement === other.statement && equalBytes(one.bindings, other.bindings);
 }

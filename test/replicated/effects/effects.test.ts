@@ -235,7 +235,7 @@ test("a command whose methods may await takes no further results when it is full
     waits: () => 0,
     spaceRefusals: () => 0,
     hasMethod: () => true,
-    hasOldTables: () => false,
+    isUnready: () => false,
     changedBytes: () => runs * 3_000_000,
     failed: () => {},
   };

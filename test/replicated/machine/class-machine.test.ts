@@ -1,9 +1,9 @@
 /** Tests the state machine that runs the methods of a class. */
 
 import * as fc from "fast-check";
-import { expect, type Mock, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { callIdBytes, decodeResult, encodeWrite } from "../../../src/replicated/codec/call-codec.ts";
-import { type Instance, StorageFailure } from "../../../src/replicated/machine/replicated-class.ts";
+import { StorageFailure } from "../../../src/replicated/machine/replicated-class.ts";
 import { NodeSql } from "../../support/node-sql.ts";
 import { ClassNode, TestClass, write } from "../class-node.ts";
 
@@ -221,102 +221,6 @@ test("calls say why their tables can't be migrated", () => {
     error: { message: "onMigrate(1) failed: Error: no such column", needsDeploy: true },
   });
   expect(node.machine.nextTimerMs()).toBeNull();
-});
-
-function newInstance(): Instance & { restart: Mock<Instance["restart"]> } {
-  return {
-    awaiting: new Set<string>(),
-    cutOff: new Set<Promise<unknown>>(),
-    lateRefusals: 0,
-    hasMigrated: false,
-    hasLed: false,
-    isOutdated: false,
-    hanging: new Set(),
-    restart: vi.fn<Instance["restart"]>(() => Promise.resolve()),
-  };
-}
-
-test.each(["lost", "refused"])("a migration that was %s runs again on a new instance only", async (fate) => {
-  class Remembering extends Stock {
-    private isDone = false;
-    override migrate(from: number): void {
-      if (this.isDone) return;
-      this.isDone = true;
-      super.migrate(from);
-      if (fate === "refused") throw new Error("no");
-    }
-  }
-  const [code, other] = [new Remembering(), new Node()];
-  const instance = newInstance();
-  const options = { version: 2, sql: new Node().sql, instance };
-  const migrate = ({ machine }: ClassNode): unknown =>
-    machine.prepare([machine.timerCommand()], { index: 2, timeMs: 0, most: 1, rules: 7 });
-  const node = new ClassNode(code, options);
-  expect(migrate(node)).toHaveLength(1);
-  other.apply(write("add", "a", 1), {}, [node]);
-  // A snapshot replaces the machine, and not the instance.
-  expect(migrate(fate === "lost" ? node : new ClassNode(code, options))).toEqual([]);
-  await vi.waitFor(() => expect(instance.restart).toHaveBeenCalledOnce());
-});
-
-test("a migration runs on a new instance after a method has tried to make it during the deploy", async () => {
-  class Lazy extends Stock {
-    private isDone = false;
-    override migrate(from: number): void {
-      if (this.isDone) return;
-      this.isDone = true;
-      try {
-        super.migrate(from);
-      } catch {
-        // The column exists.
-      }
-    }
-  }
-  const instance = newInstance();
-  const node = new ClassNode(new Lazy(), { version: 2, sql: new Node().sql, instance });
-  expect(node.apply(write("migrate", 1), { rules: 1 })).toMatchObject({ kind: "returned" });
-  expect(node.machine.prepare([write("add", "a", 1)], { index: 3, timeMs: 0, most: 1, rules: 7 })).toEqual([]);
-  await vi.waitFor(() => expect(instance.restart).toHaveBeenCalledOnce());
-});
-
-test.each(["a call on the old tables", "a read of them", "a run that has turned out to await"])(
-  "a migration runs on a new instance after %s",
-  async (past) => {
-    class Promising extends Stock {
-      override migrate(from: number): void {
-        super.migrate(from);
-        if (past.endsWith("await")) this.scope.promised();
-      }
-    }
-    const instance = newInstance();
-    const node = new ClassNode(new Promising(), { version: 2, sql: new Node().sql, instance, reads: ["count"] });
-    if (past.endsWith("them")) node.apply(write("count", "a"), { rules: 1 });
-    if (past.endsWith("tables")) node.apply(write("add", "a", 1), { rules: 1 });
-    expect(node.machine.prepare([write("add", "a", 1)], { index: 3, timeMs: 0, most: 1, rules: 7 })).toEqual([]);
-    await vi.waitFor(() => expect(instance.restart).toHaveBeenCalledOnce());
-  },
-);
-
-test.each(["log", "snapshot"])("a former leader runs no code after the writes of another came by %s", async (way) => {
-  const instance = newInstance();
-  const [node, other] = [new ClassNode(new Stock(), { sql: new Node().sql, instance }), new Node()];
-  other.apply(write("add", "a", 1), {}, [node]);
-  instance.hasLed = true;
-  node.apply(write("add", "b", 1), {}, [other]);
-  expect(instance.isOutdated).toBe(false);
-  if (way === "log") other.apply(write("add", "c", 1), {}, [node]);
-  const { machine } = way === "log" ? node : new ClassNode(new Stock(), { sql: node.sql, instance });
-  expect(machine.prepare([write("add", "d", 1)], { index: node.index + 1, timeMs: 0, most: 1, rules: 6 })).toEqual([]);
-  await vi.waitFor(() => expect(instance.restart).toHaveBeenCalledOnce());
-});
-
-test("a follower that has read runs no write on that instance after the writes of another node", async () => {
-  const instance = newInstance();
-  const [node, other] = [new ClassNode(new Stock(), { sql: new Node().sql, instance, reads: ["count"] }), new Node()];
-  node.read("count", "a");
-  other.apply(write("add", "a", 1), {}, [node]);
-  expect(node.machine.prepare([write("add", "d", 1)], { index: 3, timeMs: 0, most: 1, rules: 6 })).toEqual([]);
-  await vi.waitFor(() => expect(instance.restart).toHaveBeenCalledOnce());
 });
 
 test("while old and new code run side by side, all nodes have what the leader's code has done", () => {

@@ -23,10 +23,14 @@ export type Cause = "call" | "schedule" | "answer" | "tell";
 export const serviceUrl = "https://service.example.com/";
 
 export class Generated extends Replicated {
-  static override readonly reads = ["positionNow"];
+  static override readonly reads = ["positionNow", "audit"];
 
   /** Each node has counted otherwise. */
   private draws = 0;
+  /** The constructor loads these, and only this instance's own writes change them. */
+  protected loaded = this.load();
+  /** Filled by the first use of each key. */
+  readonly #cache = new Map<string, number>();
 
   protected override onCreate(): void {
     for (const statement of ordinarySchema) this.sql.exec(statement);
@@ -51,7 +55,8 @@ export class Generated extends Replicated {
       dueMs,
     );
     this.send("ran", program.name);
-    const result = [this.positionNow()];
+    this.loaded.position += 1;
+    const result = [this.loaded.position];
     for (const step of program.steps) {
       switch (step.do) {
         case "put":
@@ -59,16 +64,16 @@ export class Generated extends Replicated {
           break;
         case "add":
           sql.exec(
-            `INSERT INTO ${step.table} VALUES (?, ?) ON CONFLICT DO UPDATE SET value = value + excluded.value`,
+            `REPLACE INTO ${step.table} VALUES (?, ?)`,
             step.key,
-            step.value,
+            Math.max(0, this.cached(step.table, step.key)) + step.value,
           );
           break;
         case "delete":
           sql.exec(`DELETE FROM ${step.table} WHERE key = ?`, step.key);
           break;
         case "read":
-          result.push(this.lookUp(step.table, step.key));
+          result.push(this.cached(step.table, step.key));
           break;
         case "sql":
           result.push(...failuresOf(sql, step.statements));
@@ -116,8 +121,21 @@ export class Generated extends Replicated {
           });
           break;
       }
+      if ("table" in step && step.do !== "read") this.#cache.delete(`${step.table} ${step.key}`);
     }
     return result;
+  }
+
+  /** Fills the cache. Returns the names of all that differs between the fields and the rows. */
+  audit(): readonly string[] {
+    const keys = tables.flatMap((table) => [0, 1, 2, 3].map((key) => [table, key] as const));
+    const wrong = keys.filter((key) => this.cached(...key) !== this.lookUp(...key)).map(String);
+    return JSON.stringify(this.loaded) === JSON.stringify(this.load()) ? wrong : [...wrong, "loaded"];
+  }
+
+  protected load(): { position: number; columns: number } {
+    const columns = this.sql.exec("SELECT 1 FROM pragma_table_info('drawn')").toArray().length;
+    return { position: columns === 0 ? 0 : this.positionNow(), columns };
   }
 
   positionNow(): number {
@@ -145,6 +163,12 @@ export class Generated extends Replicated {
     this.sql.exec("INSERT INTO asked VALUES (?, ?)", id, JSON.stringify(program));
   }
 
+  private cached(table: Table, key: number): number {
+    const value = this.#cache.get(`${table} ${key}`) ?? this.lookUp(table, key);
+    this.#cache.set(`${table} ${key}`, value);
+    return value;
+  }
+
   private lookUp(table: Table, key: number): number {
     const row = this.sql.exec<{ value: number }>(`SELECT value FROM ${table} WHERE key = ?`, key).toArray()[0];
     return row?.value ?? -1;
@@ -154,6 +178,12 @@ export class Generated extends Replicated {
 /** The class of the next deploy. */
 export class Renewed extends Generated {
   static override readonly version = 2;
+
+  constructor(ctx: DurableObjectState, env: unknown) {
+    super(ctx, env);
+    this.loaded = { position: -1, columns: -1 };
+    void ctx.blockConcurrencyWhile(async () => void (this.loaded = await Promise.resolve(this.load())));
+  }
 
   protected override onMigrate(): void {
     this.sql.exec("ALTER TABLE drawn ADD COLUMN version INTEGER");

@@ -4,7 +4,10 @@ import { Preparation } from "../../../src/node/turn/preparation.ts";
 import { CommandRunner } from "../../../src/replicated/machine/command-runner.ts";
 import { EffectRunner } from "../../../src/replicated/effects/effect-runner.ts";
 import { type EffectQueue, Effects } from "../../../src/replicated/effects/effects.ts";
+import { type DropReason, Instances } from "../../../src/replicated/instance/instances.ts";
 import { Live } from "../../../src/replicated/sockets/live.ts";
+import { Methods } from "../../../src/replicated/sandbox/methods.ts";
+import type { MethodsHost } from "../../../src/replicated/sandbox/methods-host.ts";
 import { Schedules } from "../../../src/replicated/machine/schedules.ts";
 import type { Sql } from "../../../src/state-machine.ts";
 import { patchGetter, patchMethod } from "../../sim/patch.ts";
@@ -18,7 +21,33 @@ export interface Mutant {
   readonly install: () => () => void;
 }
 
+const drops: Readonly<Record<DropReason, string>> = {
+  undone: "its undone writes",
+  lost: "its lost entry",
+  foreign: "the entry of another leader",
+  snapshot: "a snapshot",
+  restore: "a restore",
+  migration: "a migration",
+};
+
 export const mutants: readonly Mutant[] = [
+  ...Object.entries(drops).map(([reason, what]) => ({
+    name: `an instance outlives ${what}`,
+    withinSeeds: 20,
+    install: () =>
+      patchMethod(Instances.prototype, "drop", (_, inputs, original) => inputs[0] === reason || original(...inputs)),
+  })),
+  {
+    name: "a read meets the fields of a call that is not applied yet",
+    withinSeeds: 20,
+    install: () =>
+      patchMethod(Methods.prototype, "reader", (self, inputs, original) => {
+        const { writer } = (self["host"] as MethodsHost).object.instances;
+        return writer === null
+          ? original(...inputs)
+          : { [Symbol.iterator]: () => ({ next: () => ({ done: true, value: writer }) }) };
+      }),
+  },
   {
     name: "methods see the clock of their node alone, and not the object's time",
     withinSeeds: 20,

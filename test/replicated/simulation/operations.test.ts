@@ -758,3 +758,78 @@ test("a method's name that is not a string is refused before a part of its effec
   };
   await expect(use((stub) => stub.later(1))).rejects.toThrow("The name of a method must be a string.");
 });
+
+test("nodes of 05641c9 apply deleteAll, and what they write after it is kept", async () => {
+  const [Earlier, Erasing] = [
+    ledgerOn(released["05641c9"].Replicated),
+    class extends Ledger {
+      override later(): void {
+        void this.ctx.storage.deleteAll();
+      }
+    },
+  ];
+  deployment.firstClass = Erasing;
+  await use((stub) => stub.add(1));
+  const { leader } = await use((stub) => stub.$admin.status());
+  change(leader === "n3" ? "n2" : "n3", { nodeClass: Earlier });
+  expect(
+    await use((stub) =>
+      stub
+        .later(0)
+        .then(() => stub.add(3))
+        .then(() => stub.count()),
+    ),
+  ).toBe(1);
+  await pass(3000);
+  for (const id of nodes) expect(rowsOf(`a/${id}`)).toEqual(rowsOf("a/n1"));
+  for (const id of nodes) change(id, { nodeClass: Erasing });
+  await use((stub) => stub.later(0));
+  for (const id of nodes) change(id, { nodeClass: Earlier });
+  await use((stub) => stub.add(5));
+  for (const id of nodes) change(id, { nodeClass: Erasing });
+  expect(await use((stub) => stub.count())).toBe(1);
+});
+
+test("onCreate runs again after deleteAll, and replaces no value that was put in between", async () => {
+  deployment.firstClass = class extends Ledger {
+    protected override onCreate(): void {
+      super.onCreate();
+      for (const key of ["a", "b"]) this.ctx.storage.kv.put(key, 1);
+    }
+
+    override later(cents: number): void {
+      void this.ctx.storage.deleteAll();
+      this.ctx.storage.kv.put("a", cents);
+    }
+
+    override count(): number {
+      return Number(this.ctx.storage.kv.get("a")) + Number(this.ctx.storage.kv.get("b"));
+    }
+  };
+  expect(await use((stub) => stub.later(10).then(() => stub.count()))).toBe(11);
+});
+
+test("a migration gets a new instance, although a method has tried to make it during the deploy", async () => {
+  class Lazy extends ledgerOn(Replicated, 2) {
+    private isDone = false;
+
+    protected override onMigrate(): void {
+      if (!this.isDone) super.onMigrate();
+    }
+
+    override add(cents: number): number {
+      this.isDone = true;
+      return super.add(cents);
+    }
+  }
+  deployment.firstClass = ledgerOn(former.Replicated);
+  await use((stub) => stub.add(1));
+  const { leader } = await use((stub) => stub.$admin.status());
+  for (const id of nodes.toSorted((one, other) => Number(other === leader) - Number(one === leader))) {
+    change(id, { nodeClass: Lazy });
+    await use((stub) => stub.add(1));
+  }
+  await pass(70_000);
+  expect(await use((stub) => stub.add(1))).toBe(2);
+  expect(deployment.object("a/n1").sql.exec("SELECT * FROM notes").toArray()).toEqual([]);
+});

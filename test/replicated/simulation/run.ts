@@ -2,6 +2,7 @@
 
 import { Random } from "../../sim/random.ts";
 import { type Listener, TraceHash } from "../../system/trace-hash.ts";
+import { auditSoon, Ending, endings } from "./audits.ts";
 import { type Asked, check } from "./check.ts";
 import { Deployment, nodes } from "./deployment.ts";
 import { drawProgram, type Program } from "./program.ts";
@@ -31,7 +32,7 @@ export async function run(seed: number, listener?: Listener): Promise<RunResult>
       const isolate = deployment.isolate(new Random(seed, watcher.object));
       timeline.after(0, isolate.actor, () => void watcher.listen(isolate));
     }
-    await play(deployment, new Random(seed, "plot"), asked);
+    await play(deployment, new Random(seed, "plot"), new Random(seed, "audits"), asked);
     deployment.heal();
     for (const object of deployment.objects.values()) deployment.deploy(object);
     await timeline.run(timeline.nowMs + quietMs);
@@ -39,6 +40,7 @@ export async function run(seed: number, listener?: Listener): Promise<RunResult>
     for (const name of names) call(deployment, new Random(seed), name, { name: `last ${name}`, steps: [] }, asked);
     await timeline.run(timeline.nowMs + 20_000);
     check(deployment, names, asked, watchers);
+    await new Ending(deployment, new Random(seed, "ending"))[endings[seed % endings.length]!]();
   } catch (error) {
     failure = error instanceof Error ? error : new Error(String(error));
   } finally {
@@ -47,7 +49,7 @@ export async function run(seed: number, listener?: Listener): Promise<RunResult>
   return { failure, calls: asked.length, simulatedMs: timeline.nowMs, hash: trace.value };
 }
 
-async function play(deployment: Deployment, random: Random, asked: Asked[]): Promise<void> {
+async function play(deployment: Deployment, random: Random, audits: Random, asked: Asked[]): Promise<void> {
   const { timeline } = deployment;
   const steps = 10 + random.below(20);
   for (let step = 0; step < steps; step += 1) {
@@ -57,6 +59,7 @@ async function play(deployment: Deployment, random: Random, asked: Asked[]): Pro
     } else {
       disturb(deployment, random);
     }
+    auditSoon(deployment, audits, audits.pick(names));
     await timeline.run(timeline.nowMs + random.pick([0, 1, 10, 10, 100, 1000, 5000]));
   }
 }

@@ -43,7 +43,7 @@ class Looping extends TestClass {
 
 test("the check of methods runs one that writes too much only once", () => {
   const instance = new Looping();
-  const node = new ClassNode(instance, { checksMethods: true });
+  const node = new ClassNode(instance);
   expect(node.apply(write("overflow"))).toMatchObject({
     error: { message: expect.stringContaining("overflow() wrote more than") as unknown },
   });

@@ -101,7 +101,7 @@ test("what SQL draws or reads from the clock is stored as the caller has seen it
     "INSERT INTO t (n) VALUES (random() % 1000000)",
   ];
   const [leader, other] = [
-    new ClassNode(new Any(schema), { isEmpty: true, checksMethods: true }),
+    new ClassNode(new Any(schema), { isEmpty: true }),
     new ClassNode(new Any(schema), { isEmpty: true }),
   ];
   const { value } = leader.apply(write("select", "INSERT INTO t (n) VALUES (random() % 1000000) RETURNING *"), {}, [

@@ -1,0 +1,254 @@
+/** Joins a class with its node, for the life of the Durable Object and through all instances of the class. */
+
+import type { Env } from "../env.ts";
+import { log, type LogLine } from "../node/metrics/log-lines.ts";
+import type { SqlValue } from "../state-machine.ts";
+import { nextEvent } from "../support/observed.ts";
+import { forwardedHeader } from "./caller/forward.ts";
+import { type ReplicaConnections, stubOf } from "./caller/stub.ts";
+import { ClassObject } from "./class-object.ts";
+import { checksMethods, circumstances, isStrict, nodeEnvironment } from "./deployment.ts";
+import { effectHost } from "./effects/effect-host.ts";
+import { EffectRunner } from "./effects/effect-runner.ts";
+import { Access } from "./instance/access.ts";
+import { ClassCode, type ClassDefinition, startMethod } from "./instance/class-code.ts";
+import { classStorage } from "./instance/class-storage.ts";
+import { guardContext, type GuardedStorage, ofPlatform } from "./instance/guarded-context.ts";
+import { type Instance, Instances } from "./instance/instances.ts";
+import { ClassMachine } from "./machine/class-machine.ts";
+import type { ReplicatedClass } from "./machine/replicated-class.ts";
+import { alarmMethod } from "./machine/schedules.ts";
+import { LeftCalls } from "./sandbox/deferred-call-queue.ts";
+import { afterCall, holdBackExports, real } from "./sandbox/deferred-calls.ts";
+import { presentRun, runAs } from "./sandbox/late-code.ts";
+import { loopBreaker } from "./sandbox/loop-breaker.ts";
+import { endLostRun } from "./sandbox/lost-run.ts";
+import { thrownText } from "./sandbox/thrown-text.ts";
+import { inTurn } from "./sandbox/turns.ts";
+import { tiedTo } from "./sockets/accepted-sockets.ts";
+import { liveClients } from "./sockets/live-host.ts";
+
+/** The hosts whose constructor of the class is running, by the platform's context. */
+const constructing = new WeakMap<object, ClassHost>();
+
+/** Each command that a request waits for can be followed by one that drops the instance. */
+const maxStarts = 4;
+
+interface Responder {
+  onRequest?(request: Request, self: ReplicaConnections): Response | Promise<Response>;
+}
+
+export class ClassHost {
+  readonly node: ClassObject;
+  readonly access: Access;
+  readonly code: ClassCode;
+  /** A class can keep it: it always reaches the tables of the present call. */
+  readonly sql: GuardedStorage["sql"];
+  /** The context with the real storage. */
+  readonly own: DurableObjectState;
+  /** What is wrong with the class. If the constructor threw it, callers would only see nodes that do not respond. */
+  mistake: Error | null = null;
+  private readonly definition: ClassDefinition;
+  private readonly env: Env;
+  private readonly group: string;
+  private readonly instances = new Instances();
+  private machine: ClassMachine | null = null;
+  /** How many transactions that await are open. All that is written meanwhile is undone. */
+  private transactions = 0;
+  private hasHadRequests = false;
+  private readonly breakLoop = loopBreaker((reason) => {
+    this.report("method_failed", { method: "", reason });
+    this.own.abort(reason);
+  });
+
+  /** Returns the host that is constructing an instance. Undefined if the platform runs the constructor. */
+  static of(ctx: DurableObjectState): ClassHost | undefined {
+    return constructing.get(ofPlatform(ctx));
+  }
+
+  constructor(ctx: DurableObjectState, env: object, definition: ClassDefinition) {
+    endLostRun();
+    this.definition = definition;
+    this.env = nodeEnvironment(ctx.id, Object.fromEntries(Object.entries(env).map(([name, one]) => [name, real(one)])));
+    this.group = ctx.id.name?.split("/")[0] ?? "";
+    this.sql = this.createSql();
+    const storage = classStorage(this.sql, () => this.access.storage());
+    this.own = guardContext(ctx, storage, {
+      isClassCode: () => !this.access.isBuilt || this.access.isClassCode,
+      beforeAbort: () => this.node.budget.cancelOwnCalls(),
+      refused: (error) => this.access.scope?.refused(error),
+    });
+    this.access = new Access({
+      storage: this.own.storage,
+      env,
+      instances: this.instances,
+      nextEvent: () => nextEvent(this.own),
+      beforeRead: () => void (this.hasHadRequests && this.transactions === 0 && this.node.applyCommitted()),
+      refusedLate: (error, isLost) => this.refusedLate(error, isLost),
+    });
+    this.code = new ClassCode({ ...definition, construct: () => this.construct(ctx) }, this.access);
+    this.adaptContext(ctx);
+    holdBackExports(ctx.exports);
+    this.node = new ClassObject(ctx, this.env, this.own, (sql) => {
+      this.machine = new ClassMachine(sql, { ...object, migratesAtOnce: this.code.migratesAtOnce });
+      return this.machine;
+    });
+    const object = this.asReplicatedClass();
+  }
+
+  fetch(request: Request): Promise<Response> {
+    if (this.access.scope !== null) throw new Error("fetch() belongs to the node, so a method can't call it.");
+    return request.headers.has(forwardedHeader) ? this.answer(request) : this.node.fetch(request);
+  }
+
+  private async answer(request: Request): Promise<Response> {
+    const sample: Responder = this.definition.sample;
+    if (sample.onRequest === undefined) return new Response("This class has no method onRequest().", { status: 501 });
+    this.hasHadRequests = true;
+    const self = stubOf(this.node.namespace, this.env, this.group, {}, { hasFewCalls: true });
+    // Requests to a node would hold all its calls, and wait for one.
+    self.fetch = (input, init) => afterCall(() => this.answer(new Request(input, init)));
+    const instance = await this.instanceForRequest(self);
+    const object: Responder = instance.object;
+    const respond = (): Promise<Response> => object.onRequest?.(request, self) as Promise<Response>;
+    return tiedTo(instance, await runAs({ state: "valid", instance }, respond));
+  }
+
+  /** Only a command can create the tables, or store what the constructor writes. */
+  private async instanceForRequest(self: ReplicaConnections): Promise<Instance> {
+    const { instances, node } = this;
+    for (let tries = 0; tries < maxStarts; tries += 1) {
+      const isUnderWay = node.applyCommitted() || this.machine?.isPreparing === true;
+      if (instances.isAhead && !isUnderWay) instances.drop("lost");
+      const hasTables = this.machine?.isBehind === false;
+      if (instances.writer === null && hasTables) await this.machine?.reads.construct();
+      const instance = instances.writer ?? (node.isLeader && tries === 0 ? null : instances.forReads);
+      if (instance !== null && (hasTables || tries > 0)) return instance;
+      await (Reflect.get(self, startMethod) as () => Promise<void>)();
+    }
+    throw instances.failure ?? new Error("This node is behind its leader, so the request has not run. Send it again.");
+  }
+
+  private construct(ctx: DurableObjectState): object {
+    constructing.set(ofPlatform(ctx), this);
+    try {
+      return this.definition.construct();
+    } finally {
+      constructing.delete(ofPlatform(ctx));
+    }
+  }
+
+  private createSql(): GuardedStorage["sql"] {
+    const exec = (statement: string, ...bindings: SqlValue[]): unknown => this.access.exec(statement, bindings);
+    const size = (): number => this.own.storage.sql.databaseSize;
+    return {
+      exec: exec as SqlStorage["exec"],
+      get databaseSize() {
+        return size();
+      },
+    };
+  }
+
+  private adaptContext(ctx: DurableObjectState): void {
+    const { own, access } = this;
+    const waitUntil = (work: Promise<unknown>): void => {
+      // The query of a library runs each time that its `then` is called.
+      const promise = Promise.resolve(work);
+      access.scope?.unawaited.add(promise);
+      own.waitUntil(promise);
+    };
+    // The next leader would run the same code.
+    const abort = (...args: Parameters<DurableObjectState["abort"]>): void => {
+      if (access.scope === null) return own.abort(...args);
+      throw new Error("ctx.abort() can't be used in a replicated call. Throw an error to undo the call.");
+    };
+    // Classes of 75fb1e0 and 05641c9 expect the name of a node, and have mostly seen this one.
+    const id = this.env.RAFT_NODE.idFromName(`${this.group}/n1`);
+    Object.defineProperties(ctx, {
+      id: { get: () => (access.isClassCode ? id : own.id), configurable: true },
+      waitUntil: { value: waitUntil, configurable: true, writable: true },
+      blockConcurrencyWhile: { value: (work: () => Promise<unknown>) => this.block(ctx, work), configurable: true },
+      abort: { value: abort, configurable: true },
+    });
+  }
+
+  /** The callbacks of a constructor run after it, and never for the platform's object. */
+  private block(ctx: DurableObjectState, callback: () => Promise<unknown>): Promise<unknown> {
+    const { scope, isBuilt } = this.access;
+    if (isBuilt && ClassHost.of(ctx) === undefined) {
+      return scope === null ? this.own.blockConcurrencyWhile(callback) : inTurn(scope, callback);
+    }
+    this.code.hasCallbacks = true;
+    if (scope === null) return this.access.started;
+    // An error fails the construction, and not this promise, which constructors rarely await.
+    return new Promise((resolve) => void scope.instance.callbacks.push(async () => resolve(await callback())));
+  }
+
+  private refusedLate({ message: reason }: Error, isLost: boolean): void {
+    const refusals = this.machine?.refusals;
+    // Code that no method has started, such as `onRequest` or a test, has a caller of its own.
+    const failsCall = isStrict(this.env) && presentRun()?.timers !== undefined;
+    if (isLost && refusals?.add("", reason, failsCall) === true) {
+      this.report("method_failed", { method: "", reason });
+      if (this.transactions === 0) refusals.store();
+    }
+    this.breakLoop();
+  }
+
+  private report(event: LogLine["event"], details: Readonly<Record<string, string>>): void {
+    log({ event, group: this.group, node: this.own.id.name?.split("/")[1] ?? "", ...details });
+  }
+
+  private async transaction<Result>(work: () => Promise<Result>): Promise<Result> {
+    this.transactions += 1;
+    try {
+      return await this.own.storage.transaction(work);
+    } finally {
+      this.transactions -= 1;
+    }
+  }
+
+  private asReplicatedClass(): ReplicatedClass {
+    const { access, code, definition, env, node } = this;
+    const [{ storage }, { budget }] = [this.own, node];
+    const limitedEnv = { ...env, RAFT_NODE: node.namespace };
+    const leads = (): boolean => node.isLeader;
+    const effects = new EffectRunner(effectHost(limitedEnv, this.group, budget, leads));
+    const leftCalls = new LeftCalls(
+      (namespace) => (namespace === env.RAFT_NODE ? limitedEnv.RAFT_NODE : budget.limit(namespace)),
+      () => budget.maxEffects,
+    );
+    const reporter = (event: LogLine["event"]) => (method: string, error: unknown) =>
+      this.report(event, { method, reason: thrownText(error) });
+    return {
+      version: definition.version,
+      reads: definition.reads,
+      deletes: definition.deletes.map((name) => (name === "alarm" ? alarmMethod : name)),
+      code,
+      instances: this.instances,
+      leads,
+      storedBytes: () => storage.sql.databaseSize,
+      methodOf: (name) => code.methodOf(name),
+      migration: (from) => code.migration(from),
+      earlierValues: () => storage.kv.list(),
+      definitions: access.draft?.definitions ?? [],
+      mistake: () => this.mistake,
+      enter: (scope) => access.enter(scope),
+      refusedLate: this.breakLoop,
+      linger: (scope, until) => access.linger(scope, until),
+      nextEvent: () => nextEvent(this.own),
+      hasGoneOn: () => access.hasGoneOn(),
+      sync: () => storage.sync(),
+      attempt: (work) => storage.transactionSync(work),
+      attemptAsync: (work) => this.transaction(work),
+      isStrict: isStrict(env),
+      ...((checksMethods(env) || isStrict(env)) && { undone: reporter("writes_undone") }),
+      clients: liveClients(limitedEnv, this.own.id.name ?? ""),
+      circumstances: () => circumstances(env),
+      failed: reporter("method_failed"),
+      effectGivenUp: (effect, reason) => this.report("effect_failed", { effect, reason }),
+      callQueue: () => leftCalls,
+      makeEffects: (queue) => effects.check(queue),
+    };
+  }
+}

@@ -1,0 +1,21 @@
+/** Supplies the tables and columns that a constructor created on each node in 75fb1e0, past the log, to a node that was away then. */
+
+import { addsColumn } from "../instance/constructor-sql.ts";
+import { withQuietTrigger } from "../tables/fence.ts";
+import { type Change, changeOf } from "../tables/recorder.ts";
+import { type Statement, tableAfter } from "../tables/statement.ts";
+
+export function lacksDefinition(error: unknown): boolean {
+  return /no such (?:table|column)|has no column named|columns but \d+ values/.test(String(error));
+}
+
+/** Returns those of a constructor's definitions that can run twice. It can alter a table before it creates it, so tables go first. */
+export function repeatableDefinitions(statements: readonly Statement[]): readonly Change[] {
+  const ensures = ({ tokens }: Statement): boolean =>
+    tokens[0]?.key === "create" && tokens.slice(0, 6).some(({ key }) => key === "exists");
+  const rank = (statement: Statement): number => Number(tableAfter("create", statement) === undefined);
+  return statements
+    .filter((statement) => ensures(statement) || addsColumn(statement))
+    .toSorted((one, other) => rank(one) - rank(other))
+    .map((statement) => changeOf(withQuietTrigger(statement)));
+}

@@ -1,0 +1,148 @@
+/** Decides what the code of a class reaches when it uses the storage: the present call, a draft, this node's copy, or nothing. */
+
+import type { SqlValue } from "../../state-machine.ts";
+import type { Scope } from "../machine/replicated-class.ts";
+import { quiet } from "../machine/steps.ts";
+import { deferCalls, replaceBindings, shutOutLateCode, watchLateCode } from "../sandbox/deferred-calls.ts";
+import { isInRun, presentRun, presentState } from "../sandbox/late-code.ts";
+import { refuseStatistics } from "../tables/fence.ts";
+import { readStatements } from "../tables/statement.ts";
+import type { StorageScope } from "./class-storage.ts";
+import { noRows } from "./constructor-sql.ts";
+import { Draft } from "./draft.ts";
+import type { Instances } from "./instances.ts";
+
+/** Under `wrangler dev` a subclass stores the object's name through its context, at each start (Miniflare 5, 2026-12). */
+const localName = /^(?:CREATE TABLE IF NOT EXISTS|INSERT OR REPLACE INTO) __miniflare_do_name [^;]*$/;
+
+export interface AccessHost {
+  /** The real storage. */
+  readonly storage: DurableObjectStorage;
+  readonly env: object;
+  readonly instances: Instances;
+  readonly nextEvent: () => Promise<void>;
+  /** Called before code reads this node's copy. */
+  readonly beforeRead: () => void;
+  /** Called for each refusal outside of a call. @param isLost false if its call has failed, or runs again */
+  readonly refusedLate: (error: Error, isLost: boolean) => void;
+}
+
+export class Access {
+  scope: Scope | null = null;
+  /** Whether the platform's run of the constructor has returned. */
+  isBuilt = false;
+  /** Whether such code was seen to use the storage after it had returned. */
+  constructorGoesOn = false;
+  methodsGoOn = false;
+  /** Null when all code has ended that the platform's run of the constructor has started. */
+  draft: Draft | null;
+  /** Resolves then. */
+  readonly started: Promise<void>;
+  private readonly host: AccessHost;
+  /** Whether a call only waits for the rest of the code that it has started. */
+  private isLingering = false;
+  /** How often code has reached for the storage outside of a call, and how many batches are watching for that. */
+  private readonly strays = { count: 0, watchers: 0 };
+
+  constructor(host: AccessHost) {
+    this.host = host;
+    let promises = 0;
+    this.draft = new Draft(host.storage, () => {
+      promises += 1;
+      this.constructorGoesOn = true;
+    });
+    this.started = Promise.resolve().then(async () => {
+      this.isBuilt = true;
+      await quiet(() => promises);
+      this.draft = null;
+    });
+  }
+
+  get isClassCode(): boolean {
+    return this.scope !== null || isInRun();
+  }
+
+  /** Returns the scope of the present call, or throws an error. */
+  present(what = "The storage"): Scope {
+    const { scope, strays } = this;
+    const state = presentState();
+    // Another call can have woken it.
+    const isOfOtherCall = state === "failed" && this.isLingering && scope?.run.state === "valid";
+    if (scope !== null && state !== "abandoned" && !isOfOtherCall) {
+      scope.used();
+      return scope;
+    }
+    const error = new Error(
+      `${what} can only be used during a replicated call: call this method through replicas(). ` +
+        "If a method has started this code, declare it as async and await the code.",
+    );
+    if (state !== "abandoned" && !isOfOtherCall) strays.count += 1;
+    this.host.instances.drop("undone", presentRun()?.instance);
+    this.host.refusedLate(error, state === "valid" && strays.watchers === 0);
+    throw error;
+  }
+
+  storage(): StorageScope {
+    if (this.draft === null || this.isClassCode) return this.present();
+    if (this.isBuilt) this.draft.promised();
+    return this.draft;
+  }
+
+  exec(text: string, bindings: readonly SqlValue[]): unknown {
+    const { storage, instances } = this.host;
+    if (localName.test(text)) return storage.sql.exec(noRows);
+    if (!this.readsCopy(text)) return this.storage().sql.exec(text, ...bindings);
+    for (const statement of readStatements(text)) refuseStatistics(statement);
+    this.host.beforeRead();
+    // The copy lacks the writes of its last batch, and it could cache what it finds.
+    if (instances.isAhead) instances.drop("undone", presentRun()?.instance);
+    return storage.sql.exec(text, ...bindings);
+  }
+
+  /** See `ReplicatedClass.enter`. */
+  enter(scope: Scope): () => void {
+    const [env, { object }] = [this.envOf(scope), scope.instance];
+    // A constructor gets stand-ins too, because it can keep bindings where no call finds them.
+    const restore = scope.deferred === null ? replaceBindings(env, {}) : deferCalls(scope.deferred, env, object);
+    this.scope = scope;
+    return () => {
+      restore();
+      this.scope = null;
+      if (scope.run.state !== "valid") shutOutLateCode(env, object);
+    };
+  }
+
+  /** Another event comes only when all microtasks have run, however many there are. */
+  async linger(scope: Scope, until: Promise<unknown> = this.host.nextEvent()): Promise<void> {
+    [this.scope, this.isLingering] = [scope, true];
+    watchLateCode(this.envOf(scope), scope.instance.object);
+    scope.run.deferred = scope.deferred ?? undefined;
+    try {
+      await until;
+    } finally {
+      scope.run.deferred = undefined;
+      [this.scope, this.isLingering] = [null, false];
+    }
+  }
+
+  /** See `ReplicatedClass.hasGoneOn`. */
+  async hasGoneOn(): Promise<boolean> {
+    const { count } = this.strays;
+    this.strays.watchers += 1;
+    await this.host.nextEvent();
+    this.strays.watchers -= 1;
+    this.methodsGoOn ||= this.strays.count > count;
+    return this.strays.count > count;
+  }
+
+  /** Tests, inspections and `onRequest` do. The rest of a method that has just returned belongs to its call. */
+  private readsCopy(text: string): boolean {
+    if (this.scope !== null || (this.draft !== null && !isInRun())) return false;
+    if (this.strays.watchers > 0 && presentRun()?.timers !== undefined) return false;
+    return readStatements(text).every(({ kind }) => kind === "read");
+  }
+
+  private envOf({ instance }: Scope): object {
+    return (instance.object as { readonly env?: object }).env ?? this.host.env;
+  }
+}

@@ -1,0 +1,106 @@
+/** Finds the constructor, the methods and the hooks of a class, for any of its instances. */
+
+import type { ClassConstructor, Code } from "../machine/replicated-class.ts";
+import { alarmMethod } from "../machine/schedules.ts";
+import { Loan } from "../sandbox/global-patch.ts";
+import { presentRun } from "../sandbox/late-code.ts";
+import type { Access } from "./access.ts";
+import { hasAsyncMethod, isAsync, isCallable } from "./class-members.ts";
+import type { Instance } from "./instances.ts";
+
+/** A call that only needs an instance. No class can have a method of this name. */
+export const startMethod = "#start";
+
+/** A class as its node sees it. */
+export interface ClassDefinition {
+  /** An object with the prototype of the class. */
+  readonly sample: object;
+  /** The prototype at which the class's own members end. */
+  readonly base: object;
+  readonly version: number;
+  readonly reads: readonly string[];
+  readonly deletes: readonly string[];
+  readonly construct: () => object;
+}
+
+export class ClassCode implements ClassConstructor {
+  /** Whether the constructor is known to use `blockConcurrencyWhile`. */
+  hasCallbacks = false;
+  readonly hasOnCreate: boolean;
+  readonly hasOnMigrate: boolean;
+  private readonly definition: ClassDefinition;
+  private readonly access: Access;
+  private readonly hasAsyncMethod: boolean;
+
+  constructor(definition: ClassDefinition, access: Access) {
+    this.definition = definition;
+    this.access = access;
+    this.hasOnCreate = this.defines("onCreate");
+    this.hasOnMigrate = this.defines("onMigrate");
+    this.hasAsyncMethod = hasAsyncMethod(definition.sample, definition.base);
+  }
+
+  get construct(): Code {
+    const run = (): void => {
+      const { instance } = this.access.present();
+      instance.object = withTimersOf(instance, this.definition.construct);
+    };
+    return { run, isAsync: this.hasCallbacks || this.access.constructorGoesOn, reachesOutside: true };
+  }
+
+  get migratesAtOnce(): boolean {
+    return (this.hasCallbacks && !this.hasOnCreate) || (this.member("onMigrate") as () => unknown).length === 0;
+  }
+
+  defines(name: string): boolean {
+    return this.member(name) !== Reflect.get(this.definition.base, name);
+  }
+
+  isCallable(name: string): boolean {
+    return isCallable(this.definition.sample, this.definition.base, name);
+  }
+
+  methodOf(name: string): Code | undefined {
+    if (name === startMethod) return { run: () => undefined, isAsync: false };
+    const mayGoOn = (this.hasAsyncMethod || this.access.methodsGoOn) && !this.definition.reads.includes(name);
+    if (name === alarmMethod) {
+      return this.defines("alarm") ? { run: (retries) => this.alarm(retries), isAsync: mayGoOn } : undefined;
+    }
+    if (!this.isCallable(name)) return undefined;
+    return { run: (...args) => this.call(name, args), isAsync: mayGoOn || isAsync(this.member(name)) };
+  }
+
+  migration(from: number): Code {
+    return { run: () => (from === 0 ? this.call("onCreate", []) : this.call("onMigrate", [from])), isAsync: true };
+  }
+
+  private alarm(retryCount: unknown): unknown {
+    const { schedules } = this.access.present().parts;
+    if (schedules.alarmMs === null) schedules.deleteAlarm();
+    return this.call("alarm", [{ retryCount, isRetry: retryCount !== 0, scheduledTime: Date.now() }]);
+  }
+
+  private call(name: string, args: readonly unknown[]): unknown {
+    const { object } = this.access.present().instance;
+    return Reflect.apply(Reflect.get(object, name) as () => unknown, object, args);
+  }
+
+  private member(name: string): unknown {
+    return Reflect.get(Object.getPrototypeOf(this.definition.sample) as object, name);
+  }
+}
+
+/** The intervals of a constructor end with its instance, or a node would gather more with each one. */
+function withTimersOf(instance: Instance, construct: () => object): object {
+  const [loan, start] = [new Loan(), setInterval];
+  loan.lend(globalThis, "setInterval", (...args: Parameters<typeof setInterval>) => {
+    const timer = start(...args);
+    if (presentRun()?.instance === instance) instance.cleanups.add(() => clearInterval(timer));
+    return timer;
+  });
+  try {
+    return construct();
+  } finally {
+    loan.end();
+  }
+}

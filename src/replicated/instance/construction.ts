@@ -1,0 +1,124 @@
+/** Constructs an instance of the class within a call, so that its constructor meets the rows that its methods will. */
+
+import { lacksDefinition } from "../compat/missed-definitions.ts";
+import { skippedSetup, watchFields } from "../compat/setup-once.ts";
+import { type ClassConstructor, type Code, StorageFailure } from "../machine/replicated-class.ts";
+import { attempt, MustAwait, type Steps } from "../machine/steps.ts";
+import { type DeferredCall, dropCalls } from "../sandbox/deferred-calls.ts";
+import type { MethodsHost } from "../sandbox/methods-host.ts";
+import { thrownText } from "../sandbox/thrown-text.ts";
+import { type ConstructorMode, ConstructorSql, isDuplicateColumn } from "./constructor-sql.ts";
+import { Instance } from "./instances.ts";
+
+export const constructorName = "constructor";
+
+/** Runs code like a method. Returns the calls of bindings that it has left. */
+export type RunCode = (code: Code, instance: Instance, setup?: ConstructorSql) => Steps<DeferredCall[]>;
+
+export interface Constructed {
+  readonly instance: Instance;
+  readonly deferred: DeferredCall[];
+  /** Whether it has written or called anything, or would have. */
+  readonly hasEffects: boolean;
+}
+
+const writing = { skipsWrites: false, isLenient: false };
+/** The second is for a setup of 05641c9 that fails when it runs again. */
+const skipping = [false, true].map((isLenient) => ({ skipsWrites: true, isLenient }));
+const repeatedSetup = new Error(skippedSetup);
+
+export class Construction {
+  private readonly host: MethodsHost;
+  private readonly code: ClassConstructor;
+  private readonly run: RunCode;
+
+  constructor(host: MethodsHost, code: ClassConstructor, run: RunCode) {
+    this.host = host;
+    this.code = code;
+    this.run = run;
+  }
+
+  /** What the constructor writes becomes a part of the present command. */
+  *forWrites(): Steps<Constructed> {
+    try {
+      return yield* attempt(this.construct(writing));
+    } catch (error) {
+      if (error instanceof StorageFailure || error instanceof MustAwait) throw error;
+      const constructed = yield* this.forReads();
+      if (constructed.instance.lacksWrites && error !== repeatedSetup) {
+        constructed.instance.end();
+        throw failureOf(error);
+      }
+      if (constructed.hasEffects) this.host.refusals.warn(constructorName, skippedSetup);
+      return constructed;
+    }
+  }
+
+  *forReads(): Steps<Constructed> {
+    const errors: unknown[] = [];
+    for (const mode of skipping) {
+      try {
+        return yield* this.construct(mode);
+      } catch (error) {
+        if (error instanceof StorageFailure || error instanceof MustAwait) throw error;
+        errors.push(error);
+      }
+    }
+    throw failureOf(errors[0]);
+  }
+
+  /** The constructor can change the tables. In a class without `onCreate`, the hook that follows runs its callbacks. */
+  *forMigration(isLenient = false): Steps<Instance> {
+    const instance = new Instance();
+    const setup = isLenient ? new ConstructorSql(this.host, { ...writing, isLenient }) : undefined;
+    try {
+      yield* attempt(this.run({ ...this.code.construct, isAsync: true }, instance, setup));
+    } catch (error) {
+      // In 05641c9 a constructor did not have to catch this.
+      if (isLenient || !isDuplicateColumn(error)) throw error;
+      return yield* this.forMigration(true);
+    }
+    if (!this.code.hasOnCreate || instance.callbacks.length === 0) return instance;
+    // A callback can load what the hook has yet to create. This instance runs no method.
+    const run = (): Promise<void> =>
+      instance.runCallbacks().catch((error: unknown) => {
+        if (!lacksDefinition(error) && !lacksDefinition((error as Error | null)?.cause)) throw error;
+      });
+    yield* this.run({ run, isAsync: true, reachesOutside: true }, instance);
+    return instance;
+  }
+
+  private *construct(mode: ConstructorMode): Steps<Constructed> {
+    const [instance, setup] = [new Instance(), new ConstructorSql(this.host, mode)];
+    const writes = (): number => this.host.recorder.length + setup.skipped;
+    const before = writes();
+    yield* this.run(this.code.construct, instance, setup);
+    let isSetupOnce = !this.code.hasOnCreate && writes() === before;
+    let deferred: DeferredCall[] = [];
+    if (instance.callbacks.length > 0) {
+      const run = async (): Promise<void> => {
+        const hasSetFields = isSetupOnce ? watchFields(instance.object) : null;
+        await instance.runCallbacks().catch((error: unknown) => {
+          if (!setup.hasClashed) throw error;
+        });
+        isSetupOnce = hasSetFields?.() === false;
+      };
+      deferred = yield* this.run({ run, isAsync: true, reachesOutside: this.code.hasOnCreate }, instance, setup);
+    }
+    const hasEffects = writes() > before || deferred.length > 0;
+    if (mode.skipsWrites || isSetupOnce) dropCalls(deferred);
+    if (!mode.skipsWrites && isSetupOnce && hasEffects) {
+      instance.end();
+      throw repeatedSetup;
+    }
+    instance.lacksWrites = setup.skipped > 0 && !isSetupOnce;
+    return { instance, deferred, hasEffects };
+  }
+}
+
+function failureOf(cause: unknown): Error {
+  const text = thrownText(cause);
+  const isOfTables = lacksDefinition(text) || text.includes("onMigrate()");
+  const advice = isOfTables ? " A constructor can change the tables only when the version of its class rises." : "";
+  return new Error(`The constructor failed: ${text}${advice}`);
+}

@@ -1,0 +1,89 @@
+/** Runs the SQL of a constructor, which meets tables that it has set up before, also on nodes that must not write. */
+
+import type { Value } from "../../sql/insert-rows.ts";
+import type { Sql, SqlCursor, SqlRow } from "../../state-machine.ts";
+import { failureOf } from "../machine/replicated-class.ts";
+import type { SqlHost } from "../tables/class-sql.ts";
+import { withinFence } from "../tables/fence.ts";
+import { ReadCursor } from "../tables/read-cursor.ts";
+import { readStatements, type Statement } from "../tables/statement.ts";
+
+export const noRows = "SELECT 1 WHERE 0";
+
+export interface ConstructorMode {
+  /** Whether each write is undone at once, so that reads find the stored rows. */
+  readonly skipsWrites: boolean;
+  /** Whether statements succeed that can run only once, as they did in 05641c9. */
+  readonly isLenient: boolean;
+}
+
+export class ConstructorSql {
+  readonly mode: ConstructorMode;
+  /** How many skipped writes would have changed something. */
+  skipped = 0;
+  /** Whether a skipped write has violated a constraint, as a first row does that is inserted again. */
+  hasClashed = false;
+  private readonly host: SqlHost;
+
+  constructor(host: SqlHost, mode: ConstructorMode) {
+    this.host = host;
+    this.mode = mode;
+  }
+
+  /** @param sql that of the call */
+  over(sql: Sql): Sql {
+    return statementwise((statement, values) => {
+      if (statement.kind === "define" && this.isSkipped(statement)) return sql.exec(noRows);
+      if (statement.kind !== "write" || !this.mode.skipsWrites) return sql.exec(statement.text, ...values);
+      return this.skip(statement, values) ?? sql.exec(noRows);
+    });
+  }
+
+  private isSkipped(definition: Statement): boolean {
+    const { skipsWrites, isLenient } = this.mode;
+    if (skipsWrites && isLenient) return true;
+    try {
+      // SQLite has no `ADD COLUMN IF NOT EXISTS`, so constructors look for its own error.
+      if (addsColumn(definition)) this.host.runner.undone(() => this.host.sql.exec(withinFence(definition).text));
+    } catch (error) {
+      if (!isDuplicateColumn(error)) return false;
+      if (isLenient) return true;
+      throw error;
+    }
+    return false;
+  }
+
+  private skip(statement: Statement, values: readonly Value[]): SqlCursor<SqlRow> | null {
+    const { sql, runner } = this.host;
+    try {
+      return runner.undone(() => {
+        const cursor = new ReadCursor(sql.exec(withinFence(statement).text, ...values) as SqlStorageCursor<SqlRow>);
+        this.skipped += sql.exec("SELECT 1 WHERE changes() > 0").toArray().length;
+        return cursor;
+      });
+    } catch (error) {
+      if (!this.mode.isLenient) throw error;
+      this.skipped += 1;
+      this.hasClashed ||= failureOf(error) === "SQLITE_CONSTRAINT";
+      return null;
+    }
+  }
+}
+
+/** The bindings and the rows of a text are those of its last statement. */
+export function statementwise(run: (statement: Statement, values: readonly Value[]) => SqlCursor<SqlRow>): Sql {
+  return {
+    exec: <Row extends SqlRow>(text: string, ...values: Value[]) =>
+      readStatements(text)
+        .map((statement, at, all) => run(statement, at === all.length - 1 ? values : []))
+        .at(-1) as SqlCursor<Row>,
+  };
+}
+
+export function addsColumn({ tokens }: Statement): boolean {
+  return tokens[0]?.key === "alter" && tokens.slice(0, 6).some(({ key }) => key === "add");
+}
+
+export function isDuplicateColumn(error: unknown): boolean {
+  return error instanceof Error && error.message.includes("duplicate column name");
+}

@@ -1,0 +1,84 @@
+/**
+ * The storage of the constructor's first run, which the platform starts outside of any call.
+ *
+ * That object only serves the node, but the node does not start if it throws.
+ * So it reads this node's rows with its own writes, and nothing is stored.
+ */
+
+import type { Value } from "../../sql/insert-rows.ts";
+import type { SqlCursor, SqlRow } from "../../state-machine.ts";
+import { lacksDefinition } from "../compat/missed-definitions.ts";
+import { withinFence } from "../tables/fence.ts";
+import { ReadCursor, skipRows } from "../tables/read-cursor.ts";
+import type { Statement } from "../tables/statement.ts";
+import { StoredValues } from "../tables/stored-values.ts";
+import type { StorageScope } from "./class-storage.ts";
+import { noRows, statementwise } from "./constructor-sql.ts";
+
+/** A constructor can load more rows than a statement that writes may return. */
+const maxLoadedBytes = 128 * 1024 * 1024;
+const beforeHooks =
+  "A constructor runs before onCreate() and onMigrate(). Load their tables in ctx.blockConcurrencyWhile().";
+const undo = new Error("undo");
+/** No rollback undoes these pragmas. */
+const changesConnection = /\boptimize\b|(?:foreign_keys|legacy_alter_table)\W*[=(]/i;
+
+export class Draft implements StorageScope {
+  readonly definitions: Statement[] = [];
+  readonly sql = statementwise((statement, values) => {
+    if (statement.kind === "define") this.definitions.push(statement);
+    return this.run(withinFence(statement), values);
+  });
+  readonly parts = {
+    values: new StoredValues(statementwise((statement, values) => this.run(statement, values))),
+    schedules: { alarmMs: null, setAlarm: (): void => undefined, deleteAlarm: (): void => undefined },
+  };
+  readonly clock = { clusterMs: 0, timeMs: 0 };
+  readonly mayWrite = (): boolean => true;
+  readonly attempt = <Result>(work: () => Result): Result => work();
+  readonly begin = () => (): void => undefined;
+  readonly deleteAll = (): void => undefined;
+  readonly promised: () => void;
+  private readonly storage: DurableObjectStorage;
+  private writes: (() => SqlStorageCursor<SqlRow>)[] = [];
+
+  constructor(storage: DurableObjectStorage, promised: () => void) {
+    this.storage = storage;
+    this.promised = promised;
+  }
+
+  /** No transaction can last until the constructor returns. So writes wait, and run before each statement that has a result. */
+  private run({ kind, text, tokens }: Statement, values: readonly Value[]): SqlCursor<SqlRow> {
+    const exec = (): SqlStorageCursor<SqlRow> => this.storage.sql.exec(text, ...values);
+    const isQuery = kind === "read" || (kind === "pragma" && !changesConnection.test(text));
+    const hasResult = isQuery || tokens.some(({ key }) => key === "returning");
+    const cursor = hasResult ? this.afterWrites(exec) : new ReadCursor(this.storage.sql.exec<SqlRow>(noRows));
+    if (kind === "write" || kind === "define") this.writes.push(exec);
+    return cursor;
+  }
+
+  private afterWrites(exec: () => SqlStorageCursor<SqlRow>): SqlCursor<SqlRow> {
+    const cursors: SqlCursor<SqlRow>[] = [];
+    try {
+      this.storage.transactionSync(() => {
+        this.writes = this.writes.filter(succeeds);
+        cursors.push(new ReadCursor(exec(), { bytes: -maxLoadedBytes }));
+        throw undo;
+      });
+    } catch (error) {
+      if (lacksDefinition(error)) throw new Error(`${(error as Error).message}. ${beforeHooks}`, { cause: error });
+      if (error !== undo) throw error;
+    }
+    return cursors[0] as SqlCursor<SqlRow>;
+  }
+}
+
+/** The run within a call gets the error. */
+function succeeds(write: () => Iterable<unknown>): boolean {
+  try {
+    skipRows(write());
+    return true;
+  } catch {
+    return false;
+  }
+}

@@ -1,0 +1,80 @@
+/** Keeps the rule that makes fields safe: an instance of a class only meets the rows that it has left behind. */
+
+/** One object of the class. A node constructs many in its life. */
+export class Instance {
+  /** Empty until the constructor has returned. */
+  object: object = {};
+  /** What the constructor has passed to `blockConcurrencyWhile`, until it runs. */
+  readonly callbacks: (() => Promise<unknown>)[] = [];
+  /** Each stops a timer or closes a socket. */
+  readonly cleanups = new Set<() => void>();
+  /** Whether its fields can hold something that its constructor was not allowed to store. */
+  lacksWrites = false;
+  hasEnded = false;
+
+  async runCallbacks(): Promise<void> {
+    for (const callback of this.callbacks.splice(0)) await callback();
+  }
+
+  end(): void {
+    this.hasEnded = true;
+    for (const cleanup of this.cleanups) cleanup();
+    this.cleanups.clear();
+  }
+}
+
+/** The ways in which the rows come to differ from those that an instance has left. */
+export type DropReason =
+  /** A write of its code was undone or refused. */
+  | "undone"
+  /** A batch that it has run was not applied. */
+  | "lost"
+  /** An entry was applied that it has not produced. */
+  | "foreign"
+  | "snapshot"
+  /** A restore or a move has replaced rows. */
+  | "restore"
+  | "migration";
+
+export class Instances {
+  /** Runs all calls, and reads unless it `isAhead`. */
+  writer: Instance | null = null;
+  /** Whether a batch has run that is not applied yet. The leader undoes its rows until then, but can't undo fields. */
+  isAhead = false;
+  /** Why the class can't be constructed for reads of the present rows. */
+  failure: Error | null = null;
+  /** Stands in for the writer until the rows change. */
+  private reader: Instance | null = null;
+
+  /** The instance that fits the applied rows. */
+  get forReads(): Instance | null {
+    return (this.isAhead ? null : this.writer) ?? this.reader;
+  }
+
+  /** @param mayWrite false if its constructor has something to write first */
+  keepForReads(instance: Instance, mayWrite: boolean): void {
+    if (mayWrite && !this.isAhead) this.writer = instance;
+    else this.reader = instance;
+  }
+
+  /** A batch begins only when the log is applied, so an earlier one that is still ahead never will be. */
+  beginBatch(): void {
+    if (this.isAhead) this.drop("lost");
+    this.isAhead = false;
+  }
+
+  /** @param source `last` for the last entry of the writer's batch, and `own` for its others */
+  rowsChanged(source: "own" | "last" | "foreign" | "snapshot"): void {
+    this.drop("foreign", this.reader);
+    this.failure = null;
+    if (source === "foreign" || source === "snapshot") this.drop(source);
+    if (source !== "own") this.isAhead = false;
+  }
+
+  /** The next call constructs another. All reasons have the same effect, and the simulator has a mutant for each. */
+  drop(_reason: DropReason, instance = this.writer): void {
+    instance?.end();
+    if (instance === this.writer) this.writer = null;
+    if (instance === this.reader) this.reader = null;
+  }
+}

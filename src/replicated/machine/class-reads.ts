@@ -1,0 +1,110 @@
+/** Runs the methods that only read on the applied rows of any node, without the log. */
+
+import { jsonUpTo, maxJsonLength } from "../codec/bounded-json.ts";
+import { decodeResult } from "../codec/call-codec.ts";
+import type { Methods } from "../sandbox/methods.ts";
+import type { MethodsHost } from "../sandbox/methods-host.ts";
+import type { ClassState } from "./class-state.ts";
+import { isHalfRestored } from "./marks.ts";
+import { MustAwait, type Steps, undone } from "./steps.ts";
+
+/** After so long, a constructor that has failed runs again for the same rows. */
+const retryMs = 1000;
+
+interface ReadsHost extends MethodsHost {
+  readonly methods: Methods;
+  readonly state: ClassState;
+  /** Makes the calls of bindings that a read has left. */
+  readonly makeCalls: () => void;
+  /** Called when a constructor that awaits has ended. */
+  readonly constructed: () => void;
+}
+
+export class ClassReads {
+  /** Settles when the constructor that is running has ended. */
+  constructing: Promise<void> | null = null;
+  private failedAtMs = 0;
+  private readonly host: ReadsHost;
+
+  constructor(host: ReadsHost) {
+    this.host = host;
+  }
+
+  /** Call it before a read. Returns null if that need not wait for a constructor, which can await only between two turns. */
+  construct(): Promise<void> | null {
+    const { instances } = this.host.object;
+    if (instances.failure !== null && Date.now() - this.failedAtMs >= retryMs) instances.failure = null;
+    if (!this.needsInstance) return null;
+    try {
+      if (this.constructing === null) this.host.runner.now(this.constructionSteps());
+    } catch (error) {
+      if (!(error instanceof MustAwait)) throw error;
+      this.constructing = this.constructLater();
+    }
+    return this.constructing;
+  }
+
+  /** Returns null for a method that awaits, which only a command can run. */
+  read(method: string, args: readonly unknown[]): Uint8Array | null {
+    const { runner, methods, state, object, refusals } = this.host;
+    try {
+      const result = runner.now(methods.query(method, args, state.now()));
+      this.host.makeCalls();
+      refusals.store();
+      return result;
+    } catch (error) {
+      if (!(error instanceof MustAwait)) throw error;
+      // The rest of its code fails now, which is not a mistake of the class.
+      void object.hasGoneOn?.();
+      return null;
+    }
+  }
+
+  /** Returns the state of a connection. */
+  json(method: string): string {
+    const { object, state } = this.host;
+    if (!object.reads.includes(method)) throw new TypeError(`${method}() is not among the class's reads.`);
+    if (state.version === 0) {
+      throw state.failure ?? new Error("onCreate() failed. Call any method of the object to see the error.");
+    }
+    const result = this.read(method, []);
+    const decoded = result === null ? null : decodeResult(result);
+    if (decoded?.kind === "threw") throw decoded.error;
+    if (decoded?.kind !== "returned") {
+      throw new TypeError(`${method}() is async, so it can't be the state of a connection.`);
+    }
+    return jsonUpTo(decoded.value, maxJsonLength, `The state from ${method}()`) ?? "null";
+  }
+
+  private get needsInstance(): boolean {
+    const { object, state, partTables } = this.host;
+    const { forReads, failure } = object.instances;
+    return forReads === null && failure === null && state.version > 0 && !isHalfRestored(partTables);
+  }
+
+  private async constructLater(): Promise<void> {
+    const { object, runner, methods } = this.host;
+    try {
+      await object.nextEvent?.();
+      await runner.later(undone(this.constructionSteps()));
+    } catch (error) {
+      this.failed(error);
+    }
+    methods.lock.release();
+    this.constructing = null;
+    this.host.constructed();
+  }
+
+  private *constructionSteps(): Steps<void> {
+    try {
+      if (this.needsInstance) yield* this.host.methods.reader(this.host.state.now());
+    } catch (error) {
+      if (error instanceof MustAwait) throw error;
+      this.failed(error);
+    }
+  }
+
+  private failed(error: unknown): void {
+    [this.host.object.instances.failure, this.failedAtMs] = [error as Error, Date.now()];
+  }
+}

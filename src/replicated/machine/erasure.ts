@@ -1,0 +1,80 @@
+/**
+ * Runs `deleteAll` in two steps, because only a migration can change definitions.
+ *
+ * The call deletes all rows. The next command drops the tables and creates them as for a new object,
+ * so that first rows and the journal of a migrator are back.
+ */
+
+import { rebuilding } from "../../sql/definitions.ts";
+import { quoted } from "../../sql/table-shape.ts";
+import { folded } from "../../sql/tokens.ts";
+import type { MethodsHost } from "../sandbox/methods-host.ts";
+import { ClassSql } from "../tables/class-sql.ts";
+import { modeTable } from "../tables/fence.ts";
+import { changeOf, maxChangeBytes } from "../tables/recorder.ts";
+import { withoutChecks, withoutTriggers } from "../tables/row-edits.ts";
+import { valuesTable } from "../tables/stored-values.ts";
+import type { WatchedTable } from "../tables/watched-schema.ts";
+import { writeMark } from "./marks.ts";
+import type { Clock } from "./parts.ts";
+
+export const erasedMark = "erased";
+
+/** Records statements in place of rows, so the object can have any size. No trigger of the class runs. */
+export function eraseRows({ sql, capture, recorder, runner, parts, partTables }: MethodsHost): void {
+  capture.record(true);
+  const schema = capture.watch();
+  // The guard against actions lets such a table lose only one row at a time. So it goes last, when no other has rows.
+  const isCyclic = ({ name, parents }: WatchedTable): boolean => parents.includes(folded(name));
+  const deletions = schema.tables
+    .toSorted((one, other) => Number(isCyclic(one)) - Number(isCyclic(other)))
+    .flatMap((table) => [
+      changeOf(`UPDATE ${modeTable} SET deleting = ?`, [isCyclic(table) ? null : table.number]),
+      changeOf(`DELETE FROM ${quoted(table.name)}`),
+    ])
+    .filter(({ statement }) => schema.hasForeignKeys || statement.startsWith("DELETE"));
+  const changes = [
+    ...withoutChecks(withoutTriggers(deletions, schema, false), schema),
+    ...schema.searches.map((name) => changeOf(rebuilding(name))),
+  ];
+  runner.attempt(() => capture.repeat(changes));
+  for (const change of changes) recorder.add(change);
+  const recorded = recorder.watch(sql);
+  for (const name of schema.counting) recorded.exec("DELETE FROM sqlite_sequence WHERE name = ?", name);
+  parts.values.create();
+  parts.values.changed();
+  recorded.exec(`DELETE FROM ${valuesTable}`);
+  partTables.exec("DELETE FROM replicated_schedules");
+  writeMark(recorded, erasedMark, 1);
+}
+
+/** Call it in a migration. Returns false if the tables stay, because rows were written after `deleteAll`. */
+export function dropErasedTables(host: MethodsHost): boolean {
+  const { entries, searches, tables } = host.capture.watch();
+  const names = tables.map(({ name }) => name);
+  if (names.some((name) => host.sql.exec(`SELECT 1 FROM ${quoted(name)} LIMIT 1`).toArray().length > 0)) return false;
+  // A leader of 05641c9 ignores the mark, and can have stored any amount since.
+  const select = `SELECT total(length(key) + length(value) + 32) AS bytes FROM ${valuesTable}`;
+  if (Number(host.sql.exec(select).toArray()[0]?.["bytes"]) > maxChangeBytes / 2) return false;
+  const sql = new ClassSql(host, "tables");
+  try {
+    sql.exec("PRAGMA foreign_keys = OFF");
+    for (const { type, name } of entries) {
+      if (type === "view" || type === "trigger") sql.exec(`DROP ${type} IF EXISTS ${quoted(name)}`);
+    }
+    for (const name of [...searches, ...names]) sql.exec(`DROP TABLE ${quoted(name)}`);
+    sql.finish();
+  } finally {
+    sql.close();
+  }
+  return true;
+}
+
+/** Returns the function that stores the values and the alarm again. They were set after `deleteAll`, so no setup may replace them. */
+export function keepLaterWrites({ parts: { values, schedules } }: MethodsHost, clock: Clock): () => void {
+  const [entries, { alarmMs }] = [[...values.list({})], schedules];
+  return () => {
+    values.put(entries);
+    if (alarmMs !== null) schedules.setAlarm(alarmMs, clock);
+  };
+}

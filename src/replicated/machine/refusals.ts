@@ -1,0 +1,69 @@
+/** Remembers the last refusal that no caller has seen, such as that of `fetch` in an alarm. */
+
+import { hasTable } from "../../sql/definitions.ts";
+import type { Sql, UnseenRefusal } from "../../state-machine.ts";
+import type { ReplicatedClass } from "./replicated-class.ts";
+import { alarmMethod } from "./schedules.ts";
+
+/** Each node has its own. */
+const table = "raft_watch_refusal";
+const shownMs = 7 * 86_400_000;
+/** A refusal in each call must not cost a row each time. */
+const repeatMs = 60_000;
+const maxReasonLength = 1000;
+
+type Row = { method: string; reason: string; atMs: number; failsCall: number };
+
+export class Refusals {
+  private readonly sql: Sql;
+  private readonly object: ReplicatedClass;
+  private row: Row | undefined;
+  private isStored = true;
+
+  /** @param sql is not recorded */
+  constructor(sql: Sql, object: ReplicatedClass) {
+    this.sql = sql;
+    this.object = object;
+    const select = `SELECT method, reason, at_ms AS atMs, fails_call AS failsCall FROM ${table}`;
+    if (hasTable(sql, table)) [this.row] = sql.exec<Row>(select).toArray();
+  }
+
+  get last(): UnseenRefusal | undefined {
+    if (this.row === undefined) return undefined;
+    const { method, reason, atMs } = this.row;
+    return Date.now() - atMs < shownMs ? { method, reason, atMs } : undefined;
+  }
+
+  /** Returns false for a repetition. @param name empty for code outside of a call */
+  add(name: string, text: string, failsCall = this.object.isStrict): boolean {
+    const [method, reason] = [name === alarmMethod ? "alarm" : name, text.slice(0, maxReasonLength)];
+    const { row } = this;
+    if (row?.method === method && row.reason === reason && Date.now() - row.atMs < repeatMs) return false;
+    this.row = { method, reason, atMs: Date.now(), failsCall: Number(failsCall) };
+    this.isStored = false;
+    return true;
+  }
+
+  /** For what fails no call, even in development. */
+  warn(method: string, reason: string): void {
+    if (this.row?.failsCall !== 1 && this.add(method, reason, false)) this.object.failed(method, reason);
+  }
+
+  /** In development the next call fails in its place. */
+  throwIfUnseen(): void {
+    const { row } = this;
+    if (row?.failsCall !== 1 || !this.object.isStrict) return;
+    [row.failsCall, this.isStored] = [0, false];
+    const where = row.method === "" ? "Work in the background" : `${row.method}()`;
+    throw new Error(`${where} was refused earlier, which fails this call under RAFT_STRICT. ${row.reason}`);
+  }
+
+  /** Call it outside of a transaction that is undone. */
+  store(): void {
+    const { row, sql } = this;
+    if (this.isStored || row === undefined || !hasTable(sql, "replicated_state")) return;
+    sql.exec(`CREATE TABLE IF NOT EXISTS ${table} (id INTEGER PRIMARY KEY, method, reason, at_ms, fails_call)`);
+    sql.exec(`REPLACE INTO ${table} VALUES (1, ?, ?, ?, ?)`, row.method, row.reason, row.atMs, row.failsCall);
+    this.isStored = true;
+  }
+}

@@ -1,0 +1,245 @@
+/** One run of a method, in its phases: start the code, await it, let its other work end, check it, and leave. */
+
+import type { ConstructorSql } from "../instance/constructor-sql.ts";
+import type { Instance } from "../instance/instances.ts";
+import { eraseRows } from "../machine/erasure.ts";
+import type { Clock, CommandContext } from "../machine/parts.ts";
+import { type Code, failureOf, type Scope } from "../machine/replicated-class.ts";
+import { type Steps, WaitsForOutside } from "../machine/steps.ts";
+import type { ClassSql } from "../tables/class-sql.ts";
+import { dropCalls } from "./deferred-calls.ts";
+import { enterSameWorld, type Moment, refuseTimer, type WorldObserver } from "./deterministic-globals.ts";
+import { type MethodRun, runAs } from "./late-code.ts";
+import { openRun } from "./lost-run.ts";
+import type { MethodsHost } from "./methods-host.ts";
+import { RunTimers } from "./run-timers.ts";
+import { dropTurns, finishTurns, refuseWaitingTurns, startNested } from "./turns.ts";
+import { UnawaitedWork } from "./unawaited-work.ts";
+
+export interface RunOptions {
+  readonly code: Code;
+  readonly instance: Instance;
+  readonly moment: Moment;
+  readonly sql: ClassSql;
+  readonly changes: Scope["changes"];
+  readonly command?: CommandContext | undefined;
+  /** Missing for a read. */
+  readonly clock?: Clock | undefined;
+  /** For a constructor. */
+  readonly setup?: ConstructorSql | undefined;
+}
+
+export class Run {
+  readonly options: RunOptions;
+  /** Whether the code has returned or thrown. */
+  hasReturned = false;
+  /** Stays with all code that the method starts. */
+  readonly context: MethodRun;
+  /** Whether the code has gone on after it had returned. */
+  goesOn = false;
+  hasWritten = false;
+  hasErased = false;
+  /** Whether the code has thrown an error of its own before it had any effect, so that nothing is undone. */
+  hasOnlyThrown = false;
+  /** The first thing that a plain object would have allowed. */
+  refusal: Error | null = null;
+  private readonly host: MethodsHost;
+  private readonly scope: Scope;
+  private readonly unawaited: UnawaitedWork;
+  private readonly observer: WorldObserver;
+  /** The work that a read leaves behind has no effect, unless it sets up the instance. */
+  private readonly ownsWork: boolean;
+  private uses = 0;
+  private promises = 0;
+  private hasAwaited = false;
+  private refusesDelays: boolean;
+  private ending: MethodRun["state"] = "failed";
+  private leaveWorld = (): void => undefined;
+  private leave = (): void => undefined;
+  private readonly progress = (): number => this.uses;
+
+  constructor(host: MethodsHost, options: RunOptions) {
+    this.host = host;
+    this.options = options;
+    this.ownsWork = options.changes !== "nothing" || options.setup !== undefined;
+    this.refusesDelays = options.code.reachesOutside !== true;
+    this.unawaited = new UnawaitedWork(options.sql.deferred);
+    const { refused, isLooping } = this.unawaited;
+    const timers = new RunTimers({
+      progress: this.progress,
+      yielded: () => {
+        this.uses += 1;
+        this.promises += 1;
+      },
+      waits: (name): void => void (this.refusesDelays && !isLooping() && refuseTimer(name, this.observer)),
+    });
+    this.observer = { timers, refused, isLooping };
+    this.context = { state: "valid", timers, instance: options.instance, refusedLate: host.object.refusedLate };
+    this.scope = this.createScope();
+  }
+
+  /** Returns or throws what the code does. */
+  *steps(args: readonly unknown[]): Steps<unknown> {
+    const [{ mark }, { overflow }] = [this.host.capture, this.host.recorder];
+    this.enter();
+    try {
+      const returned = yield* this.start(args);
+      const value = isPromise(returned) ? yield* this.awaitResult(returned) : returned;
+      yield* this.finishWork();
+      this.check(overflow);
+      this.ending = "valid";
+      return value;
+    } catch (error) {
+      yield* this.fail(error, mark);
+      throw error;
+    } finally {
+      this.end();
+    }
+  }
+
+  private enter(): void {
+    const { object } = this.host;
+    const restore = (): void => {
+      this.leaveWorld();
+      leaveScope();
+    };
+    this.leave = openRun({ run: this.context, useStorage: () => object.storedBytes(), restore });
+    const leaveScope = object.enter(this.scope);
+    if (this.options.code.reachesOutside !== true) this.leaveWorld = enterSameWorld(this.options.moment, this.observer);
+  }
+
+  private *start(args: readonly unknown[]): Steps<unknown> {
+    const { code, sql } = this.options;
+    let value: unknown;
+    try {
+      // A closure would keep the arguments for as long as any code of this run waits.
+      value = runAs(this.context, code.run.bind(code, ...args));
+      if (this.unawaited.hasRefusedTimer) this.promises += 1;
+      return value;
+    } finally {
+      this.hasReturned = true;
+      // What the code has started and does not await belongs to its call.
+      const isAtWork = this.promises > 0 && this.ownsWork;
+      this.goesOn ||= isAtWork;
+      if (!isPromise(value) && (isAtWork || this.host.runner.canAwait)) {
+        // Classes of 75fb1e0 can reach the outside from such code.
+        this.refusesDelays &&= isAtWork;
+        if (!isAtWork) this.leaveWorld();
+        const { length } = sql.deferred;
+        yield { progress: this.progress };
+        this.goesOn ||= this.ownsWork && sql.deferred.length > length;
+      }
+    }
+  }
+
+  private *awaitResult(returned: PromiseLike<unknown>): Steps<unknown> {
+    // The query of a library can begin in its `then`.
+    const promise = runAs(this.context, () => Promise.resolve(returned));
+    promise.catch(() => undefined);
+    this.goesOn = true;
+    if (this.options.code.reachesOutside === true) return yield* this.linger(promise);
+    this.hasAwaited = true;
+    return yield { promise, progress: this.progress, unblock: () => startNested(this.scope) };
+  }
+
+  private *finishWork(): Steps<void> {
+    if (!this.host.runner.canAwait) return;
+    if (this.promises > 0) yield* finishTurns(this.scope, this.progress);
+    if (this.hasAwaited) yield* this.unawaited.settle(this.progress);
+    if (this.ownsWork || this.hasAwaited) yield* this.linger();
+    if (this.promises > 0) refuseWaitingTurns(this.scope);
+  }
+
+  /** Only the next event shows that the code has come to its end. */
+  private *linger(until?: Promise<unknown>): Steps<void> {
+    const { linger } = this.host.object;
+    if (linger === undefined) return void (yield { progress: this.progress });
+    this.leave();
+    yield { event: linger(this.scope, until) };
+  }
+
+  /** Throws for a refusal that the code has caught or not awaited, and records the changed rows. */
+  private check(overflowBefore: Error | null): void {
+    const { recorder, object } = this.host;
+    this.refusal ??= this.unawaited.refusal;
+    try {
+      this.unawaited.throwIfCutShort(this.hasAwaited);
+      if (this.refusal !== null && object.isStrict) throw this.refusal;
+      if (recorder.overflow !== null && recorder.overflow !== overflowBefore) throw recorder.overflow;
+      this.options.sql.finish();
+    } catch (error) {
+      this.refusal ??= error as Error;
+      throw error;
+    }
+  }
+
+  private *fail(error: unknown, markBefore: string): Steps<void> {
+    const { sql } = this.options;
+    const isRefusedSql = error === sql.lastError && !failureOf(error).startsWith("SQLITE_");
+    if (error instanceof WaitsForOutside) this.ending = "abandoned";
+    this.refusal ??= this.unawaited.refusal ?? (this.ending === "abandoned" || isRefusedSql ? (error as Error) : null);
+    const { canAwait } = this.host.runner;
+    // An error often leaves work behind, as in `Promise.all`. It goes on until the next event, and is undone with the call.
+    if (canAwait && this.ending === "failed") yield* finishTurns(this.scope, this.progress);
+    const hasCalled = sql.deferred.length > 0;
+    if (canAwait) {
+      this.context.state = this.ending;
+      runAs(this.context, () => dropCalls(sql.deferred));
+      dropTurns(this.scope);
+      yield* this.linger();
+    }
+    this.hasWritten = this.host.capture.mark !== markBefore;
+    this.hasOnlyThrown = !this.hasWritten && !hasCalled && this.refusal === null;
+  }
+
+  private end(): void {
+    const [{ sql }, { canAwait }] = [this.options, this.host.runner];
+    this.observer.timers.end();
+    this.context.state = this.ending;
+    if (!canAwait && this.ending !== "valid") runAs(this.context, () => dropCalls(sql.deferred));
+    this.leave();
+    this.unawaited.end();
+    // Whatever the method has made of it, the other nodes have another result.
+    if (sql.failure !== null) throw sql.failure;
+    sql.close();
+  }
+
+  private createScope(): Scope {
+    const { code, instance, sql, changes, command, clock, setup } = this.options;
+    return {
+      run: this.context,
+      instance,
+      sql: setup?.over(sql) ?? sql,
+      parts: this.host.parts,
+      changes,
+      command,
+      clock,
+      deferred: code.reachesOutside === true ? null : sql.deferred,
+      unawaited: this.unawaited,
+      used: () => {
+        this.uses += 1;
+        this.goesOn ||= this.hasReturned && this.ownsWork;
+      },
+      promised: () => void (this.promises += 1),
+      refused: (error) => void (this.refusal ??= error),
+      mayWrite: () => {
+        if (setup?.mode.skipsWrites !== true) return changes !== "nothing" || sql.refuseWrite();
+        setup.skipped += 1;
+        return false;
+      },
+      deleteAll: () => {
+        if (changes === "tables") {
+          throw new Error("deleteAll() can't be used while the tables are created or migrated.");
+        }
+        this.hasErased = true;
+        eraseRows(this.host);
+      },
+      begin: () => sql.begin(),
+      attempt: (work) => sql.attempt(() => this.host.runner.attempt(work)),
+    };
+  }
+}
+
+function isPromise(value: unknown): value is PromiseLike<unknown> {
+  return typeof value === "object" && value !== null && "then" in value && typeof value.then === "function";
+}

@@ -1,0 +1,32 @@
+/** Closes the WebSockets that `onRequest` has accepted when their instance ends, because its successor does not know them. */
+
+import type { Instance } from "../instance/instances.ts";
+
+/** Asks a client to connect again (RFC 6455, registry of close codes). */
+const serviceRestart = 1012;
+/** No endpoint may send these. */
+const reserved = new Set([1004, 1005, 1006, 1015]);
+
+/** The node gets only the client's end of the socket, so it relays the messages through a pair of its own. */
+export function tiedTo(instance: Instance, response: Response): Response {
+  const inner = response.status === 101 ? response.webSocket : null;
+  if (inner === null) return response;
+  const { 0: client, 1: outer } = new WebSocketPair();
+  const close = (code: number, reason: string): void => {
+    instance.cleanups.delete(restart);
+    for (const socket of [inner, outer]) socket.close(reserved.has(code) ? 1000 : code, reason);
+  };
+  const restart = (): void => close(serviceRestart, "The object has a new instance.");
+  const relay = (from: WebSocket, to: WebSocket): void => {
+    from.binaryType = "arraybuffer";
+    from.accept();
+    from.addEventListener("message", ({ data }) => void (instance.cleanups.has(restart) && to.send(data as string)));
+    from.addEventListener("close", ({ code, reason }) => close(code, reason));
+    from.addEventListener("error", () => close(1011, ""));
+  };
+  relay(inner, outer);
+  relay(outer, inner);
+  if (instance.hasEnded) restart();
+  else instance.cleanups.add(restart);
+  return new Response(null, { status: 101, headers: response.headers, webSocket: client });
+}
