@@ -62,7 +62,9 @@ export class World {
     const vars = JSON.parse(shipped) as object;
     const { keepLeader, idleWithLeases = false } = settings;
     const world = { ...profiles.world, keepLeader, idleWithLeases: keepLeader && idleWithLeases };
-    this.vars = { ...vars, RAFT_TIMINGS: { world }, RAFT_MEMBERS: members, RAFT_OPEN: "loopback", ...settings.vars };
+    // Nodes of earlier releases have no default profile.
+    const timing = { RAFT_PROFILE: "world", RAFT_TIMINGS: { world } };
+    this.vars = { ...vars, ...timing, RAFT_MEMBERS: members, RAFT_OPEN: "loopback", ...settings.vars };
     this.random = new Random(settings.seed, "scene");
     this.network = new MapNetwork(this, new Random(settings.seed, "map"));
     this.runtime = { timeline, network: this.network, note: (_, line) => this.note(line) };
