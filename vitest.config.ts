@@ -108,7 +108,8 @@ export default defineConfig({
           // One workerd serves many files: its start takes longer than most of them.
           isolate: false,
           include: ["test/workerd/**/*.test.ts"],
-          setupFiles: ["test/workerd/held-logs.ts"],
+          // Otherwise the first test that calls an object would load the Worker, within its own time limit.
+          setupFiles: ["test/workerd/held-logs.ts", "test/workerd/load-worker.ts"],
           // workerd does not see this process's environment.
           env: { DURABLE_RAFT_TESTS: process.env["DURABLE_RAFT_TESTS"] ?? "" },
           testTimeout: 30_000,
