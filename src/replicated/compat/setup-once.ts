@@ -15,7 +15,7 @@ export function watchFields(object: object): () => boolean {
 }
 
 export const skippedSetup =
-  "The writes of blockConcurrencyWhile() were skipped: a callback that sets no public field writes once for each version. " +
+  "The writes of blockConcurrencyWhile() were skipped: a callback that changes no public field writes once for each version. " +
   "Raise the version to run it again, or define onCreate() to let it write on each instance.";
 
 /** Lists the fields with all that their maps, sets, arrays and plain objects hold. Objects of libraries can have caches. */

@@ -43,18 +43,7 @@ export function classStorage(sql: GuardedStorage["sql"], present: () => StorageS
     sql,
     kv,
     transactionSync: <Result>(work: () => Result) => present().attempt(work),
-    transaction: async (work: (transaction: object) => unknown): Promise<unknown> => {
-      present().promised();
-      return await inTurn(present(), async () => {
-        const rollback = present().begin();
-        try {
-          return await work(transactionOf(sql, present, rollback));
-        } catch (error) {
-          rollback();
-          throw error;
-        }
-      });
-    },
+    transaction: (work: (transaction: object) => unknown) => transact(sql, present, work),
     sync: () => Promise.resolve(),
     get: (keys: unknown) =>
       promise(Array.isArray(keys) ? present().parts.values.getAll(keys.map(textOf)) : kv.get(keys)),
@@ -77,6 +66,23 @@ export function classStorage(sql: GuardedStorage["sql"], present: () => StorageS
   };
   // The platform's types let the caller choose those of the values.
   return storage as unknown as GuardedStorage;
+}
+
+async function transact(
+  sql: GuardedStorage["sql"],
+  present: () => StorageScope,
+  work: (transaction: object) => unknown,
+): Promise<unknown> {
+  present().promised();
+  return await inTurn(present(), async () => {
+    const rollback = present().begin();
+    try {
+      return await work(transactionOf(sql, present, rollback));
+    } catch (error) {
+      rollback();
+      throw error;
+    }
+  });
 }
 
 function transactionOf(sql: GuardedStorage["sql"], present: () => StorageScope, undo: () => void): object {
