@@ -280,12 +280,16 @@ const tableNames = [
  * Texts and bindings with such names may belong to the rest of the Worker.
  */
 export function refuseUnknownTables(env: Env): void {
-  const isTable = (value: unknown): boolean =>
-    Array.isArray(value) || (isObject(value) && Object.getPrototypeOf(value) === Object.prototype && isData(value));
+  const isTable = (value: unknown): boolean => typeof value === "object" && value !== null && isVariable(value);
   const tables = Object.entries(env).filter(([name, value]) => /^RAFT_/i.test(name) && isTable(value));
   refuseUnknown(Object.fromEntries(tables), tableNames, "vars");
 }
 
-function isData(table: object): boolean {
-  return Object.values(table).every((value) => typeof value !== "function");
+/** False for a binding. */
+export function isVariable(value: unknown): boolean {
+  if (!isObject(value) || Array.isArray(value)) return typeof value !== "function";
+  return (
+    Object.getPrototypeOf(value) === Object.prototype &&
+    Object.values(value).every((field) => typeof field !== "function")
+  );
 }

@@ -11,7 +11,7 @@ import { parseRoleChange } from "./node-log.ts";
 import { onOrphaned } from "./npm-parent.ts";
 import type { Project } from "./project.ts";
 import { listenForKeys } from "./start-keys.ts";
-import { describeNodes, messageOf, print, warnOfDeployedTiming, warnOfEvenVoters } from "./start-messages.ts";
+import { describeNodes, messageOf, print, warnOfEvenVoters, warnOfSettings } from "./start-messages.ts";
 import type { StartOptions } from "./start-options.ts";
 import { claimStateFolder, forgetState } from "./state-folder.ts";
 import { chooseMembers, storeMembers } from "./stored-members.ts";
@@ -53,8 +53,7 @@ export async function serve(
   if (isStore) await untilLed(cluster);
   if (isStore) await printWelcome(cluster, statePath, demo);
   else printAddress(cluster, statePath);
-  const warning = warnOfDeployedTiming(project.worker.variables ?? {});
-  if (warning !== null) print(`  ${warning}\n`);
+  for (const warning of warnOfSettings(project.worker.variables ?? {})) print(`  ${warning}\n`);
   if (network) printNetworkHelp(cluster, isStore ? "v1/kv/greeting" : "");
   const ids = cluster.members.map(({ id }) => id);
   if (isStore) listenForKeys(() => cluster, ids);

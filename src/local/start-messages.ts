@@ -1,6 +1,8 @@
 /** Describes a local cluster for the terminal. */
 
-import { readTiming, type TimingVariables } from "../settings/timing.ts";
+import { readJwtSettings } from "../api/auth/jwt.ts";
+import { outdatedProfile, settingWarnings } from "../cluster/health/setting-warnings.ts";
+import { isObject } from "../protocol/json.ts";
 import type { ClusterStatus } from "./cluster-status.ts";
 
 /** Returns null unless the group has an even number of voters. */
@@ -12,14 +14,15 @@ export function warnOfEvenVoters({ nodes }: ClusterStatus): string | null {
   return `Warning: ${voters} voters tolerate ${tolerated}, the same as ${voters - 1}. Choose an odd number.`;
 }
 
-/** Returns null unless the project's own timing is wrong. A local cluster runs `laptop`, so it would not notice. */
-export function warnOfDeployedTiming(variables: TimingVariables): string | null {
-  try {
-    readTiming(variables);
-    return null;
-  } catch (error) {
-    return `Warning: the nodes of a deployment would not start. ${messageOf(error)}`;
-  }
+/** Also covers the profile of a deployment, although a local cluster runs `laptop`. */
+export function warnOfSettings(variables: Readonly<Record<string, unknown>>): string[] {
+  const jwt = variables["RAFT_JWT"];
+  const found = new Set([
+    ...settingWarnings(variables, isObject(jwt) ? { RAFT_JWT: () => readJwtSettings(jwt) } : {}),
+    outdatedProfile(variables),
+    outdatedProfile({ ...variables, RAFT_PROFILE: "laptop" }),
+  ]);
+  return [...found].flatMap((sentence) => (sentence === null ? [] : `Warning: ${sentence}`));
 }
 
 /** Returns one line for each node of a group without a leader. */

@@ -11,6 +11,7 @@ import { control, servesStore } from "./control.ts";
 import { classesOf, emulate, variablesOf } from "./emulate.ts";
 import { type LocalCluster, runCluster } from "./local-cluster.ts";
 import { findConfiguration, readProject, readShippedProject } from "./project.ts";
+import { print, warnOfSettings } from "./start-messages.ts";
 
 export interface TestClusterOptions {
   /**
@@ -84,6 +85,7 @@ export async function startCluster(options: TestClusterOptions = {}): Promise<Te
   const read = config === null ? readShippedProject(process.cwd()) : readProject(resolve(config), env);
   const project = await emulate(read, { network });
   const variables = { ...variablesOf(project, { network, token }), ...options.vars };
+  for (const warning of warnOfSettings({ ...project.worker.variables, ...options.vars })) print(warning);
   const members = readMembers({ RAFT_MEMBERS: variables["RAFT_MEMBERS"] ?? project.members });
   const start = async (port: number): Promise<LocalCluster> => {
     const statePath = mkdtempSync(join(tmpdir(), "durable-raft-test-"));

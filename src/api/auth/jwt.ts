@@ -42,7 +42,7 @@ const authorizers = new WeakMap<object, Promise<(jwt: string) => Promise<Access>
  */
 export async function authorizeJwt(jwt: string, settings: unknown): Promise<Access> {
   if (!isObject(settings)) throw misconfigured("it must be a table");
-  const known = authorizers.get(settings) ?? createAuthorizer(readSettings(settings));
+  const known = authorizers.get(settings) ?? createAuthorizer(readJwtSettings(settings));
   authorizers.set(settings, known);
   const authorize = await known;
   return await authorize(jwt);
@@ -83,7 +83,8 @@ async function accessOf(claims: JWTPayload, rules: readonly Rule[]): Promise<Acc
   throw forbidden(access, `use this deployment: no rule of RAFT_JWT matches you (${states.join(", ")})`);
 }
 
-function readSettings(fields: Readonly<Record<string, unknown>>): JwtSettings {
+/** Throws `misconfigured`, and names the mistake. */
+export function readJwtSettings(fields: Readonly<Record<string, unknown>>): JwtSettings {
   const { jwks, issuer, audience, audienceClaim = "aud", rules } = fields;
   const unknown = Object.keys(fields).find((name) => !settingNames.includes(name));
   if (unknown !== undefined) throw misconfigured(`${unknown} is unknown`);

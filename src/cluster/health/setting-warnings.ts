@@ -1,0 +1,78 @@
+/** Finds the settings that are wrong, unsafe or without effect, before a request needs them. */
+
+import * as settings from "../../env.ts";
+import { isObject } from "../../protocol/json.ts";
+import { settingError } from "../../settings/mistakes.ts";
+import { defaultProfile, deployedProtocol, profiles, readTiming } from "../../settings/timing.ts";
+import { readBackupPlan } from "../backup-plan.ts";
+
+type Variables = Omit<settings.Env, "RAFT_NODE">;
+/** Throws an `Error` that names the mistake, but never the value, which may be a secret. */
+type Check = (env: Variables, value: unknown, name: string) => unknown;
+
+const must =
+  (rule: string, holds: (value: unknown) => boolean): Check =>
+  (_, value, name) => {
+    if (!holds(value)) throw settingError(`${name} must be ${rule}`);
+  };
+const anything: Check = () => undefined;
+const url = must("a URL of HTTPS or HTTP", (value) => /^https?:$/.test(URL.parse(String(value))?.protocol ?? ""));
+const flag = must("true or false", (value) => /^(?:true|false)$/.test(String(value)));
+
+const checks: Readonly<Record<string, Check>> = {
+  RAFT_MEMBERS: settings.readMembers,
+  RAFT_JURISDICTION: settings.readMembers,
+  RAFT_PROFILE: readTiming,
+  RAFT_TIMINGS: readTiming,
+  RAFT_LOG: settings.readLogLimits,
+  RAFT_HISTORY: settings.readHistoryLimit,
+  RAFT_STORE: settings.readStoreLimit,
+  RAFT_REPAIR: settings.readRepair,
+  RAFT_ACCESS: settings.readAccessSettings,
+  RAFT_BACKUP_PLAN: readBackupPlan,
+  RAFT_JWT: must("a table", isObject),
+  RAFT_EFFECT_HOSTS: must("a list of host names", Array.isArray),
+  RAFT_TRACE_URL: url,
+  RAFT_ALERT_WEBHOOK: url,
+  RAFT_COUNT_REQUESTS: must("true or false, without quotes", (value) => typeof value === "boolean"),
+  RAFT_CHECK_METHODS: flag,
+  RAFT_STRICT: flag,
+  RAFT_OPEN: must('"loopback"', (value) => value === "loopback" || value === ""),
+  RAFT_CONSOLE: anything,
+  RAFT_VERSION: anything,
+  // An application passes these to the client.
+  RAFT_URL: anything,
+  RAFT_TOKEN: anything,
+  RAFT_GROUP: anything,
+};
+
+/**
+ * Returns a sentence for each mistake.
+ *
+ * @param closerChecks by variable, for those whose readers this folder can't import
+ */
+export function settingWarnings(env: Variables, closerChecks: Readonly<Record<string, Check>> = {}): string[] {
+  const found = Object.entries(env).flatMap(([name, value]) => {
+    if (!/^RAFT_/i.test(name) || value === undefined) return [];
+    const check = closerChecks[name] ?? checks[name];
+    if (check === undefined) return settings.isVariable(value) ? [`${name} is unknown, so it has no effect.`] : [];
+    try {
+      check(env, value, name);
+      return [];
+    } catch (error) {
+      return [(error as Error).message.replace(/\.?$/, ".")];
+    }
+  });
+  return [...new Set(found)];
+}
+
+/** Returns a sentence if a table of an earlier wrangler.toml replaces the active profile with another protocol. */
+export function outdatedProfile(env: Variables): string | null {
+  const { RAFT_PROFILE: name = defaultProfile, RAFT_TIMINGS: tables } = env;
+  if (typeof name !== "string" || !Object.hasOwn(profiles, name) || !isObject(tables)) return null;
+  const table = tables[name];
+  if (!isObject(table) || "extends" in table) return null;
+  const missing = Object.keys(deployedProtocol).filter((flagName) => !(flagName in table));
+  if (missing.length === 0) return null;
+  return `RAFT_TIMINGS.${name} lacks ${missing.join(", ")}. Delete the table to use the built-in profile.`;
+}
