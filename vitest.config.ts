@@ -23,8 +23,10 @@ const slow = [
   "test/model/**",
   "test/linearizability/definition.test.ts",
   "test/api/{walk,lost-answers,copy,auth/jwt,coordination/many-waiters}.test.ts",
-  "test/backup/{restore,histories,archive-memory}.test.ts",
+  "test/backup/{restore,histories,archive-memory,new-deployment,in-place}.test.ts",
   "test/kv/store/{long-keys,late-results,bounded-commands,large-deletions,watch-model,steps,growth}.test.ts",
+  "test/cli/grpc/proxy.test.ts",
+  "test/etcd/{large-range,compare/*}.test.ts",
   "test/node/capacity/hard-cap.test.ts",
 ];
 const isQuick = process.env["DURABLE_RAFT_TESTS"] === "quick";
@@ -50,7 +52,11 @@ export default defineConfig({
           isolate: false,
           include: ["test/**/*.test.ts"],
           exclude: ["test/workerd/**", "test/e2e/**", ...simulated, ...(isQuick ? slow : [])],
-          setupFiles: ["test/support/seed-properties.ts", "test/support/fresh-budget.ts"],
+          setupFiles: [
+            "test/support/seed-properties.ts",
+            "test/support/fresh-budget.ts",
+            "test/support/signal-listeners.ts",
+          ],
           ...native,
           // A bound for what hangs, not for what is slow on a busy machine.
           testTimeout: 30_000,

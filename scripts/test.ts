@@ -14,8 +14,9 @@ import { runNode } from "./lib/run-command.ts";
 import { addTallies, formatTally, parseTally, type Tally } from "./lib/tally.ts";
 import { countTests } from "./lib/vitest-report.ts";
 
-/** Messages of workerd about objects that tests reset on purpose, and vitest's note about its report. */
-const noise = /^(?:uncaught exception; exception = workerd\/|stack: .*\bworkerd@|JSON report written to )/;
+/** Messages of workerd about its alarms and about objects that tests reset on purpose, and vitest's note about its report. */
+const noise =
+  /^(?:(?:uncaught exception; )?exception = workerd\/|stack: .*\bworkerd@|broken\.\w+; .*aborted by the test|NOSENTRY |module registry restored|JSON report written to )/;
 
 /** What a short run takes from each project: the files with these words in their paths. vitest.config.ts chooses the unit tests. */
 const quick = {
@@ -51,7 +52,7 @@ async function runAll(): Promise<Tally> {
     ...(isWhole ? [] : quick[project]),
   ];
   // The tests in workerd mostly wait, so they run beside the others, which need the processor.
-  const waiting = runTests(optionsOf("workerd"));
+  const waiting = runTests([...optionsOf("workerd"), ...(isWhole ? [] : ["--maxWorkers=1"])]);
   const busyRuns = isWhole
     ? [["--project=unit", "--project=simulated", cores], optionsOf("e2e")]
     : [["--project=unit", cores], optionsOf("simulated"), optionsOf("e2e")];

@@ -17,7 +17,11 @@ import { prepareWords } from "./words.ts";
  * It contains these packages under the MIT License.
  * @js-sdsl/ordered-map: Copyright (c) 2021 Zilong Yao
  * commander: Copyright (c) 2011 TJ Holowaychuk <tj@vision-media.ca>
+ * cross-spawn: Copyright (c) 2018 Made With MOXY Lda
  * csv-parse: Copyright (c) 2010 Adaltas
+ * path-key: Copyright (c) Sindre Sorhus
+ * shebang-command: Copyright (c) Kevin Mårtensson
+ * shebang-regex: Copyright (c) Sindre Sorhus
  * ws: Copyright (c) 2011 Einar Otto Stangvik, 2013 Arnout Kazemier and contributors, 2016 Luigi Pinca and contributors
  *
  * The MIT License
@@ -34,6 +38,22 @@ import { prepareWords } from "./words.ts";
  * WARRANTIES OF MERCHANTABILITY, FITNESS FOR A PARTICULAR PURPOSE AND NONINFRINGEMENT. IN NO EVENT SHALL THE AUTHORS OR
  * COPYRIGHT HOLDERS BE LIABLE FOR ANY CLAIM, DAMAGES OR OTHER LIABILITY, WHETHER IN AN ACTION OF CONTRACT, TORT OR
  * OTHERWISE, ARISING FROM, OUT OF OR IN CONNECTION WITH THE SOFTWARE OR THE USE OR OTHER DEALINGS IN THE SOFTWARE.
+ *
+ * It contains these packages under the ISC License.
+ * isexe: Copyright (c) Isaac Z. Schlueter and Contributors
+ * which: Copyright (c) Isaac Z. Schlueter and Contributors
+ *
+ * Permission to use, copy, modify, and/or distribute this software for any
+ * purpose with or without fee is hereby granted, provided that the above
+ * copyright notice and this permission notice appear in all copies.
+ *
+ * THE SOFTWARE IS PROVIDED "AS IS" AND THE AUTHOR DISCLAIMS ALL WARRANTIES
+ * WITH REGARD TO THIS SOFTWARE INCLUDING ALL IMPLIED WARRANTIES OF
+ * MERCHANTABILITY AND FITNESS. IN NO EVENT SHALL THE AUTHOR BE LIABLE FOR
+ * ANY SPECIAL, DIRECT, INDIRECT, OR CONSEQUENTIAL DAMAGES OR ANY DAMAGES
+ * WHATSOEVER RESULTING FROM LOSS OF USE, DATA OR PROFITS, WHETHER IN AN
+ * ACTION OF CONTRACT, NEGLIGENCE OR OTHER TORTIOUS ACTION, ARISING OUT OF OR
+ * IN CONNECTION WITH THE USE OR PERFORMANCE OF THIS SOFTWARE.
  */
 
 /** These end with their reader, as in `raftctl list | head`. All others complete their work, and keep their exit code. */

@@ -47,6 +47,7 @@ beforeEach(() => {
   [responding, writes, lines] = [{}, [], []];
   vi.stubGlobal("fetch", async (url: string, init: RequestInit) => respond(url, init));
   vi.spyOn(Output.prototype, "line").mockImplementation(async (line) => void lines.push(line));
+  vi.spyOn(Output.prototype, "table").mockImplementation(async () => {});
   vi.spyOn(Output.prototype, "note").mockImplementation(() => {});
 });
 

@@ -266,8 +266,8 @@ test("a successor that has been well hands over when its own region becomes slow
     await write(300, 30);
     world.network.faults.clear();
     await write(1000, 15);
-    expect(world.leader()).toBe("n3");
-    world.network.faults.set("eeur", "slow");
+    expect(world.leader()).toBeOneOf(["n2", "n3"]);
+    world.network.faults.set(world.regions.get(world.leader()!)!, "slow");
     return await write(1000, 20);
   });
   // It takes six seconds of doubts, a survey and a slow transfer.

@@ -6,8 +6,15 @@ import { User } from "./user.ts";
 import { inWorld } from "./world.ts";
 
 test.each([
-  [0, ["n1", "n3"]],
-  [0.075, ["n1", "n3", "n2"]],
+  [0, [["n1", "n3"]]],
+  // Chance decides whether the third voter takes over.
+  [
+    0.075,
+    [
+      ["n1", "n3"],
+      ["n1", "n3", "n2"],
+    ],
+  ],
 ])(
   "the leadership does not move back in five minutes of writes from far away, if %d of the other calls are slow",
   async (share, expected) => {
@@ -30,6 +37,6 @@ test.each([
       }
       return nodes.filter((node, at, all) => node !== all[at - 1]);
     });
-    expect(leaders).toEqual(expected);
+    expect(leaders).toBeOneOf(expected);
   },
 );

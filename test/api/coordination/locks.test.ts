@@ -233,10 +233,13 @@ test("a client that asks again for the lock that it holds does not wait because 
   const others = Array.from({ length: 900 }, (_, place) => ({ put: { key: `locks/deploy/other${place}`, value: "" } }));
   await app.fetch("POST", "batch", { body: others.map((line) => JSON.stringify(line)).join("\n") });
   expect(await held(app)).toMatchObject({ waiting: 900 });
-  const timeouts = vi.spyOn(globalThis, "setTimeout");
+  const [timeouts, cleared] = [vi.spyOn(globalThis, "setTimeout"), vi.spyOn(globalThis, "clearTimeout")];
   const again = await app.call("POST", `locks/deploy?lease=${lease}&wait=30s`);
-  const pauses = timeouts.mock.calls.filter(([, ms = 0]) => ms > 1000 && ms <= 3000);
+  // The timeouts of calls are cleared, and a pause runs out.
+  const ranOut = (at: number): boolean => !cleared.mock.calls.some(([id]) => id === timeouts.mock.results[at]!.value);
+  const pauses = timeouts.mock.calls.filter(([, ms = 0], at) => ms > 1000 && ms <= 3000 && ranOut(at));
   timeouts.mockRestore();
+  cleared.mockRestore();
   expect(again).toMatchObject({ status: 201, body: { token: body["token"] } });
   expect(pauses).toEqual([]);
 });
