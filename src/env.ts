@@ -3,11 +3,12 @@
 import type { Retention } from "./kv/store/compaction.ts";
 import type { MemberSpecification } from "./protocol/calls.ts";
 import { isObject } from "./protocol/json.ts";
+import type { FormatVariables } from "./settings/format.ts";
 import { refuseUnknown, settingError } from "./settings/mistakes.ts";
 import { readTiming, type TimingVariables } from "./settings/timing.ts";
 
 /** The environment of the Worker and of the nodes. */
-export interface Env extends TimingVariables {
+export interface Env extends TimingVariables, FormatVariables {
   readonly RAFT_NODE: DurableObjectNamespace;
   /** The nodes of a new group. Missing: voters in `weur`, `enam` and `eeur`. */
   readonly RAFT_MEMBERS?: unknown;

@@ -2,6 +2,7 @@
 
 import * as settings from "../../env.ts";
 import { isObject } from "../../protocol/json.ts";
+import { readFormat } from "../../settings/format.ts";
 import { settingError } from "../../settings/mistakes.ts";
 import { defaultProfile, deployedProtocol, profiles, readTiming } from "../../settings/timing.ts";
 import { readBackupPlan } from "../backup-plan.ts";
@@ -24,6 +25,7 @@ const checks: Readonly<Record<string, Check>> = {
   RAFT_JURISDICTION: settings.readMembers,
   RAFT_PROFILE: readTiming,
   RAFT_TIMINGS: readTiming,
+  RAFT_FORMAT: readFormat,
   RAFT_LOG: settings.readLogLimits,
   RAFT_HISTORY: settings.readHistoryLimit,
   RAFT_STORE: settings.readStoreLimit,

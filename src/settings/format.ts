@@ -1,0 +1,31 @@
+/** The release whose formats a deployment writes, which is the earliest one that it can roll back to. */
+
+import { settingError } from "./mistakes.ts";
+
+/** The oldest first. A release that changes a stored format adds its number, and writes that format only if `mayWrite`. */
+export const formats = ["0.3", "0.4"] as const;
+export type Format = (typeof formats)[number];
+export const newestFormat: Format = "0.4";
+
+export interface FormatVariables {
+  /** The release whose formats the nodes and backups use, such as `"0.4"`. Missing: `"0.3"`. */
+  readonly RAFT_FORMAT?: unknown;
+}
+
+/** Throws an `Error` that names the mistake. The number of a later release allows all formats of this one. */
+export function readFormat({ RAFT_FORMAT: given = formats[0] }: FormatVariables): Format {
+  const format = formats.findLast((one) => rankOf(one) <= rankOf(given));
+  if (format !== undefined) return format;
+  throw settingError(`RAFT_FORMAT must be the number of a release from "${formats[0]}" on, such as "${newestFormat}"`);
+}
+
+/** Whether the operator has given up the rollback to releases before this one. A wrong setting has not. */
+export function mayWrite({ RAFT_FORMAT: given = formats[0] }: FormatVariables, format: Format): boolean {
+  return rankOf(format) <= rankOf(given);
+}
+
+/** NaN unless it is the number of a release. */
+function rankOf(release: unknown): number {
+  const [, major, minor] = /^(\d+)\.(\d{1,3})(?:\.\d+)?$/.exec(String(release)) ?? [];
+  return 1000 * Number(major) + Number(minor);
+}
