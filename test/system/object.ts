@@ -101,6 +101,7 @@ export class StoredObject implements Callee {
   /** The WebSockets of an instance that has left memory. */
   private sleeping: readonly ObjectSocket[] = [];
   private alarmAtMs: number | null = null;
+  private isSuspended = false;
 
   /** @param onAbort is called when a node aborts because of a broken invariant */
   constructor(name: string, runtime: Runtime, env: Env, onAbort: (reason: string) => void) {
@@ -145,6 +146,18 @@ export class StoredObject implements Callee {
     this.instance?.end();
     this.instance = null;
     this.sql.openCursors.clear();
+  }
+
+  /** Until `resume`, all calls fail and the alarm waits. */
+  suspend(): void {
+    this.isDown = this.isSuspended = true;
+    this.crash();
+  }
+
+  resume(): void {
+    if (!this.isSuspended) return;
+    this.isDown = this.isSuspended = false;
+    if (this.alarmAtMs !== null) this.setAlarm(this.alarmAtMs);
   }
 
   /** Starts another instance. The current one continues until it uses the storage. */
@@ -281,7 +294,7 @@ export class StoredObject implements Callee {
     // An alarm for a time that has passed still takes a moment.
     const soonestMs = timeline.rules === null ? 0 : timeline.nowMs + timeline.rules.stepMs;
     timeline.at(Math.max(atMs + this.alarmLagMs, soonestMs), timeline.self, () => {
-      if (this.alarmAtMs !== atMs) return;
+      if (this.alarmAtMs !== atMs || this.isSuspended) return;
       this.alarmAtMs = null;
       this.requests += 1;
       const instance = this.use();

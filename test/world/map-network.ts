@@ -3,7 +3,6 @@
 import { distances, sickness, transferMs } from "../../src/emulator/network/rules.ts";
 import type { Random } from "../sim/random.ts";
 import { type Delivery, Network, type Passage } from "../system/network.ts";
-import { roundTripMs } from "./map.ts";
 import type { TracedTimeline } from "./traced-timeline.ts";
 
 /** `hanging` loses all messages silently and `down` with an error. `failing` fails some calls, and `slow` delays all. */
@@ -12,6 +11,8 @@ export type Fault = "hanging" | "down" | "failing" | "slow";
 export interface Geography {
   readonly timeline: TracedTimeline;
   placeOf(name: string): string;
+  /** The round trip between two objects, isolates or clients. */
+  routeMs(from: string, to: string): number;
   /** Until when the output gate holds the messages of an object. */
   durableAtMs(name: string): number;
 }
@@ -42,7 +43,7 @@ export class MapNetwork extends Network {
 
   override deliveryOf({ from, to, what, way, bytes = 0 }: Passage): Delivery {
     if (this.suffers("hanging", from, to)) return { kind: "lost", noticedAfterMs: null };
-    const routeMs = this.routeMs(from, to);
+    const routeMs = this.geography.routeMs(from, to);
     const share = this.suffers("failing", from, to) ? sickness.failedShare.value : this.failedShare;
     const fails = way === "request" && routeMs > 0 && share > 0 && this.chance.chance(share);
     if (fails || this.suffers("down", from, to)) return { kind: "lost", noticedAfterMs: routeMs };
@@ -55,7 +56,7 @@ export class MapNetwork extends Network {
   override latencyOf(from: string, to: string, what = "message"): number {
     const { timeline } = this.geography;
     const gateMs = Math.max(0, this.geography.durableAtMs(from) - timeline.nowMs);
-    const routeMs = this.routeMs(from, to);
+    const routeMs = this.geography.routeMs(from, to);
     if (routeMs === 0) return gateMs;
     timeline.nextTrip = { text: `${from} > ${to}: ${what}`, gateMs };
     return gateMs + routeMs / 2 + (this.hasTails ? this.drawTailMs(routeMs) : this.chance.next() * jitterMs);
@@ -65,10 +66,6 @@ export class MapNetwork extends Network {
   private drawTailMs(routeMs: number): number {
     const lateMs = this.chance.chance(1 / 200) ? routeMs * (distances.tail.value.far - 1) : 0;
     return (routeMs / 2) * this.chance.next() * (distances.spread.value - 1) + lateMs;
-  }
-
-  private routeMs(from: string, to: string): number {
-    return roundTripMs(this.geography.placeOf(from), this.geography.placeOf(to));
   }
 
   private suffers(fault: Fault, ...ends: readonly string[]): boolean {

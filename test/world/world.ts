@@ -12,7 +12,7 @@ import { Random } from "../sim/random.ts";
 import { type Call, exchange, type Runtime } from "../system/exchange.ts";
 import { StoredObject } from "../system/object.ts";
 import { installPlatform } from "../system/platform.ts";
-import { type MapName, maps, type Region } from "./map.ts";
+import { type MapName, maps, type Region, roundTripMs } from "./map.ts";
 import { MapNetwork } from "./map-network.ts";
 import { type Bill, Meter } from "./meter.ts";
 import { TracedTimeline } from "./traced-timeline.ts";
@@ -94,6 +94,10 @@ export class World {
     return this.regions.get(node) ?? maps[this.settings.map][0];
   }
 
+  routeMs(from: string, to: string): number {
+    return roundTripMs(this.placeOf(from), this.placeOf(to));
+  }
+
   durableAtMs(name: string): number {
     return this.objects.get(name)?.meter.durableAtMs ?? 0;
   }
@@ -138,7 +142,7 @@ export class World {
     return { ...this.vars, RAFT_NODE: new DurableObjectNamespace(send) } as unknown as Env;
   }
 
-  private note(line: string): void {
+  protected note(line: string): void {
     if (!line.includes('"role":"leader"')) return;
     const { group, node, term } = JSON.parse(line) as Leadership & { readonly group: string };
     const known = this.leaders.get(group) ?? [];
@@ -175,8 +179,15 @@ class DurableObjectNamespace {
 }
 
 /** Plays a scene in a new world. */
-export async function inWorld<Value>(settings: WorldSettings, scene: (world: World) => Promise<Value>): Promise<Value> {
-  const world = new World(settings);
+export function inWorld<Value>(settings: WorldSettings, scene: (world: World) => Promise<Value>): Promise<Value> {
+  return play(new World(settings), scene);
+}
+
+/** Closes the world when the scene ends. */
+export async function play<Stage extends World, Value>(
+  world: Stage,
+  scene: (world: Stage) => Promise<Value>,
+): Promise<Value> {
   let hasEnded = false;
   const played = scene(world).finally(() => (hasEnded = true));
   played.catch(() => undefined);
