@@ -20,7 +20,7 @@ export async function awaitUpTo<Result>(work: Promise<Result>, durationMs: numbe
   try {
     return await Promise.race([work, late]);
   } finally {
-    clearTimeout(timer);
+    if (timer !== undefined) clearTimeout(timer);
   }
 }
 
