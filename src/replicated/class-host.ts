@@ -202,7 +202,14 @@ export class ClassHost {
   private async transaction<Result>(work: () => Promise<Result>): Promise<Result> {
     this.transactions += 1;
     try {
-      return await this.own.storage.transaction(work);
+      if (this.transactions > 1) return await this.own.storage.transaction(work);
+      // Only `blockConcurrencyWhile` is documented to keep other events out, whose writes the transaction would undo.
+      // An error within it would reset the object.
+      const [outcome] = await this.own.blockConcurrencyWhile(() =>
+        Promise.allSettled([this.own.storage.transaction(work)]),
+      );
+      if (outcome.status === "rejected") throw outcome.reason;
+      return outcome.value;
     } finally {
       this.transactions -= 1;
     }

@@ -15,8 +15,9 @@ export async function settlesAtOnce(promise: Promise<unknown>, microtasks = 64):
 
 /** Waits for `work`, but no longer than this. Returns undefined then. It leaves no timer, for the reason of `withTimeout`. */
 export async function awaitUpTo<Result>(work: Promise<Result>, durationMs: number): Promise<Result | undefined> {
-  let timer: ReturnType<typeof setTimeout> | undefined;
-  const late = new Promise<undefined>((resolve) => void (timer = setTimeout(() => resolve(undefined), durationMs)));
+  let end: (nothing: undefined) => void;
+  const late = new Promise<undefined>((resolve) => void (end = resolve));
+  const timer = setTimeout(() => end(undefined), durationMs);
   try {
     return await Promise.race([work, late]);
   } finally {
