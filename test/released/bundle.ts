@@ -1,4 +1,4 @@
-/** Bundles a released Worker for a process of a cluster of processes. */
+/** Makes Workers from the stored scripts of releases. */
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
@@ -10,8 +10,7 @@ import { bundleWorker, stopBundler } from "../../src/local/bundle.ts";
  * @param folder takes the files that are made on the way
  */
 export async function bundleReleased(commit: string, folder: string): Promise<string> {
-  const releasePath = join(folder, `${commit}.js`);
-  writeFileSync(releasePath, brotliDecompressSync(readFileSync(resolve(import.meta.dirname, `${commit}.js.br`))));
+  const releasePath = unpack(commit, folder);
   const entryPath = join(folder, `${commit}-process.js`);
   const processPath = resolve(import.meta.dirname, "../chaos/process-worker.ts");
   writeFileSync(
@@ -28,4 +27,32 @@ export async function bundleReleased(commit: string, folder: string): Promise<st
   const script = await bundleWorker(entryPath);
   await stopBundler();
   return script;
+}
+
+/** Returns the path of a module with the Worker of `test/released/application.ts`. Without a commit it has today's code. */
+export function writeApplication(commit: string | undefined, folder: string): string {
+  const paths =
+    commit === undefined
+      ? ["../../src/worker.ts", "../../src/index.ts"]
+      : [unpack(commit, folder), unpack(`${commit}-replicated`, folder)];
+  const [store, library, application] = [...paths, "application.ts"].map((path) =>
+    JSON.stringify(resolve(import.meta.dirname, path)),
+  );
+  const entryPath = join(folder, `${commit ?? "present"}-application.js`);
+  writeFileSync(
+    entryPath,
+    `import app from ${store};
+    import * as library from ${library};
+    import { applicationOn } from ${application};
+    export * from ${store};
+    const { Ledger, worker } = applicationOn(library, app);
+    export { Ledger, worker as default };`,
+  );
+  return entryPath;
+}
+
+function unpack(name: string, folder: string): string {
+  const path = join(folder, `${name}.js`);
+  writeFileSync(path, brotliDecompressSync(readFileSync(resolve(import.meta.dirname, `${name}.js.br`))));
+  return path;
 }
