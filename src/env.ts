@@ -4,7 +4,7 @@ import type { Retention } from "./kv/store/compaction.ts";
 import type { MemberSpecification } from "./protocol/calls.ts";
 import { isObject } from "./protocol/json.ts";
 import type { FormatVariables } from "./settings/format.ts";
-import { refuseUnknown, settingError } from "./settings/mistakes.ts";
+import { refuseUnknown, settingError, type Warn, warnOfUnknown } from "./settings/mistakes.ts";
 import { readTiming, type TimingVariables } from "./settings/timing.ts";
 
 /** The environment of the Worker and of the nodes. */
@@ -93,7 +93,10 @@ export const defaultMembers: readonly MemberSpecification[] = [
 ];
 
 /** The nodes of a new group, in the order of wrangler.toml. Throws an `Error` that names the mistake. */
-export function readMembers(env: Pick<Env, "RAFT_MEMBERS" | "RAFT_JURISDICTION">): readonly MemberSpecification[] {
+export function readMembers(
+  env: Pick<Env, "RAFT_MEMBERS" | "RAFT_JURISDICTION">,
+  warn?: Warn,
+): readonly MemberSpecification[] {
   const list: unknown = env.RAFT_MEMBERS;
   if (list === undefined) {
     if (env.RAFT_JURISDICTION === undefined) return defaultMembers;
@@ -102,7 +105,7 @@ export function readMembers(env: Pick<Env, "RAFT_MEMBERS" | "RAFT_JURISDICTION">
   if (!Array.isArray(list) || list.length === 0) throw settingError("RAFT_MEMBERS must list at least one node");
   const members = list.map((item: unknown, position): MemberSpecification => {
     const { id, role = "voter", locationHint } = isObject(item) ? item : {};
-    if (isObject(item)) refuseUnknown(item, ["id", "role", "locationHint"], `RAFT_MEMBERS[${position}]`);
+    if (isObject(item)) warnOfUnknown(item, ["id", "role", "locationHint"], `RAFT_MEMBERS[${position}]`, warn);
     if (typeof id !== "string" || !isIdentifier(id)) {
       throw settingError(`RAFT_MEMBERS[${position}].id must be 1 to 64 of letters, digits, "_", "." and "-"`);
     }
@@ -110,8 +113,9 @@ export function readMembers(env: Pick<Env, "RAFT_MEMBERS" | "RAFT_JURISDICTION">
       throw settingError(`RAFT_MEMBERS[${position}].role must be "voter" or "learner"`);
     }
     if (locationHint === undefined) return { id, role };
-    if (typeof locationHint !== "string" || !regions.some((region) => region === locationHint)) {
-      throw settingError(`RAFT_MEMBERS[${position}].locationHint must be one of ${regions.join(", ")}`);
+    if (typeof locationHint !== "string") throw settingError(`RAFT_MEMBERS[${position}].locationHint must be a string`);
+    if (!regions.some((region) => region === locationHint)) {
+      warn?.(`RAFT_MEMBERS[${position}].locationHint must be one of ${regions.join(", ")}`);
     }
     return { id, role, locationHint };
   });
@@ -243,6 +247,11 @@ export interface AccessSettings {
 /** Throws an `Error` that names the mistake. */
 export function readAccessSettings(env: Pick<Env, "RAFT_ACCESS">): AccessSettings {
   const given = env.RAFT_ACCESS ?? {};
+  // Under a mistyped name the guard would stay off.
+  for (const [name, table] of Object.entries(env)) {
+    const isGuard = /^RAFT_/i.test(name) && isObject(table) && Object.hasOwn(table, "createGroupsByUse");
+    if (isGuard && table !== given) throw settingError(`vars.${name} is unknown. Use RAFT_ACCESS`);
+  }
   if (!isObject(given)) throw settingError("RAFT_ACCESS must be a table");
   refuseUnknown(given, ["createGroupsByUse", "origins"], "RAFT_ACCESS");
   const { createGroupsByUse = true, origins = [] } = given;
@@ -258,39 +267,4 @@ export function readAccessSettings(env: Pick<Env, "RAFT_ACCESS">): AccessSetting
 /** Throws an `Error` that names a setting with which no node of any class starts. */
 export function checkNodeSettings(env: Omit<Env, "RAFT_NODE">): void {
   for (const read of [readMembers, readTiming, readRepair, readLogLimits, readStoreLimit]) read(env);
-}
-
-const tableNames = [
-  "RAFT_MEMBERS",
-  "RAFT_TIMINGS",
-  "RAFT_LOG",
-  "RAFT_HISTORY",
-  "RAFT_STORE",
-  "RAFT_REPAIR",
-  "RAFT_BACKUP_PLAN",
-  "RAFT_JWT",
-  "RAFT_ACCESS",
-  // A binding that looks like a table.
-  "RAFT_VERSION",
-  // Of replicated classes in the same Worker.
-  "RAFT_EFFECT_HOSTS",
-];
-
-/**
- * Throws an `Error` for a table whose name begins with `RAFT_` and is unknown, because its settings would have no effect.
- * Texts and bindings with such names may belong to the rest of the Worker.
- */
-export function refuseUnknownTables(env: Env): void {
-  const isTable = (value: unknown): boolean => typeof value === "object" && value !== null && isVariable(value);
-  const tables = Object.entries(env).filter(([name, value]) => /^RAFT_/i.test(name) && isTable(value));
-  refuseUnknown(Object.fromEntries(tables), tableNames, "vars");
-}
-
-/** False for a binding. */
-export function isVariable(value: unknown): boolean {
-  if (!isObject(value) || Array.isArray(value)) return typeof value !== "function";
-  return (
-    Object.getPrototypeOf(value) === Object.prototype &&
-    Object.values(value).every((field) => typeof field !== "function")
-  );
 }

@@ -101,8 +101,8 @@ describe("the limit of the history", () => {
   });
 });
 
-test("an unknown field of a timing is refused by name", () => {
-  expect(() => read({ leaseRead: true })).toThrow("RAFT_TIMINGS.test.leaseRead is unknown");
+test("an unknown field of a timing has no effect", () => {
+  expect(read({ leaseRead: true })).toEqual(read({}));
 });
 
 test.each([

@@ -50,7 +50,7 @@ groups:
           description: Clients may have read wrong data from it. See `divergence` in the logs, and please report it.
 
       - alert: DurableRaftNodeBroken
-        expr: durable_raft_finding{code=~"storage_lost|node_paused|platform_limit"}
+        expr: durable_raft_finding{code=~"storage_lost|node_paused|later_format|platform_limit"}
         for: 5m
         labels: { severity: critical }
         annotations:

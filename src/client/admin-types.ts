@@ -306,6 +306,8 @@ export interface Cost {
 export interface DeploymentHealth extends Pick<Health, "level" | "summary"> {
   /** That of the Worker. */
   readonly version: string;
+  /** The state of `RAFT_FORMAT`. Missing before 0.4.0. */
+  readonly format?: { readonly written: string; readonly newest: string; readonly can_raise: boolean };
   /** `group` is null for the deployment itself. */
   readonly findings: readonly (Finding & { readonly group: string | null })[];
   readonly groups: readonly GroupHealth[];

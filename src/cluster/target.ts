@@ -10,7 +10,6 @@ import {
   readMembers,
   readRepair,
   readStoreLimit,
-  refuseUnknownTables,
   systemGroup,
 } from "../env.ts";
 import { readTiming } from "../settings/timing.ts";
@@ -98,7 +97,6 @@ const knownSettings = new WeakMap<Env, AccessSettings>();
 /** Throws `misconfigured` if they are invalid, or if the name of their table may be misspelled. */
 export function accessSettingsOf(env: Env): AccessSettings {
   return readOnce(knownSettings, env, () => {
-    refuseUnknownTables(env);
     // Only nodes use these, but routes that need no leader should name a mistake too.
     for (const read of [readRepair, readLogLimits, readHistoryLimit, readStoreLimit]) read(env);
     // A Worker whose nodes are in another one needs no table for its profile. Nodes report an unknown one themselves.

@@ -1,7 +1,7 @@
 /** Describes a local cluster for the terminal. */
 
 import { readJwtSettings } from "../api/auth/jwt.ts";
-import { outdatedProfile, settingWarnings } from "../cluster/health/setting-warnings.ts";
+import { outdatedProfile, settingWarnings, unsafeProfile } from "../cluster/health/setting-warnings.ts";
 import { isObject } from "../protocol/json.ts";
 import type { ClusterStatus } from "./cluster-status.ts";
 
@@ -19,6 +19,7 @@ export function warnOfSettings(variables: Readonly<Record<string, unknown>>): st
   const jwt = variables["RAFT_JWT"];
   const found = new Set([
     ...settingWarnings(variables, isObject(jwt) ? { RAFT_JWT: () => readJwtSettings(jwt) } : {}),
+    unsafeProfile(variables),
     outdatedProfile(variables),
     outdatedProfile({ ...variables, RAFT_PROFILE: "laptop" }),
   ]);

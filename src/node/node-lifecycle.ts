@@ -28,6 +28,7 @@ import { SqlNodeStorage } from "./storage/sql-storage.ts";
 import { StatementCache } from "./storage/statement-cache.ts";
 import type { CallBudget } from "./transport/call-budget.ts";
 import { callObject, PeerCalls } from "./transport/peer-calls.ts";
+import { canApply, laterRules } from "./turn/applier.ts";
 import type { EntryId } from "./turn/applier.ts";
 import { attributesOf, settingsOf } from "./membership/attributes.ts";
 import type { Survivor } from "./membership/recovery.ts";
@@ -204,7 +205,11 @@ export class NodeLifecycle {
     const running = this.build(stored, crash);
     const { node } = running;
     const pauseMs = crash === null ? 0 : crash.atMs + pauseMsAfter(crash) - Date.now();
-    if (crash === null || hasPaused || pauseMs <= 0) {
+    if (!canApply(node.environment.machine, node.driver.raft.log.committedRules)) {
+      // Rules never fall, so this code could apply no further entry.
+      const entry = node.stored.log.appliedIndex + 1;
+      node.startPause({ reason: laterRules, count: 1, entry, endsAtMs: node.nowMs() + untilDeployMs });
+    } else if (crash === null || hasPaused || pauseMs <= 0) {
       participate(running);
     } else {
       const entry = crash.entry?.index ?? node.stored.log.appliedIndex + 1;
@@ -533,3 +538,6 @@ function requireUsable({ rules = 0 }: StateMachine, snapshots: SnapshotStore | n
   const refusal = snapshots?.refusal?.() ?? null;
   if (refusal !== null) throw new Error(refusal);
 }
+
+/** The pause of a node that needs other code. A deploy ends it. */
+const untilDeployMs = 86_400_000;

@@ -12,8 +12,18 @@ export function isSettingError(message: string | undefined): boolean {
   return message?.startsWith(prefix) === true;
 }
 
+/** Takes a mistake that 0.2.0 has ignored, and that therefore stops nothing. */
+export type Warn = (mistake: string) => void;
+
+export function warnOfUnknown(table: object, known: readonly string[], path: string, warn: Warn | undefined): void {
+  for (const name of Object.keys(table)) {
+    if (!known.includes(name)) warn?.(`${path}.${name} is unknown. Use ${known.join(", ")}`);
+  }
+}
+
 /** Throws an `Error` that names the first unknown field of a table. */
 export function refuseUnknown(table: object, known: readonly string[], path: string): void {
-  const unknown = Object.keys(table).find((name) => !known.includes(name));
-  if (unknown !== undefined) throw settingError(`${path}.${unknown} is unknown. Use ${known.join(", ")}`);
+  warnOfUnknown(table, known, path, (mistake) => {
+    throw settingError(mistake);
+  });
 }

@@ -1,7 +1,7 @@
 /** The timing of a group: a built-in profile, or a table of `RAFT_TIMINGS`. */
 
 import { isObject } from "../protocol/json.ts";
-import { refuseUnknown, settingError } from "./mistakes.ts";
+import { settingError, type Warn, warnOfUnknown } from "./mistakes.ts";
 
 export interface TimingVariables {
   /** The name of the active timing: `world`, `laptop` or a key of `RAFT_TIMINGS`. Missing: `world`. */
@@ -94,7 +94,7 @@ const timingNames = [
 ] satisfies readonly (keyof Timing)[];
 
 /** The active timing. Throws an `Error` that names the mistake. */
-export function readTiming(env: TimingVariables): Timing {
+export function readTiming(env: TimingVariables, warn?: Warn): Timing {
   const { RAFT_PROFILE: profile = defaultProfile, RAFT_TIMINGS: tables = {} } = env;
   if (!isObject(tables)) throw settingError("RAFT_TIMINGS must be a table of timings by name");
   const table = activeTable(env);
@@ -108,12 +108,12 @@ export function readTiming(env: TimingVariables): Timing {
       throw settingError(`RAFT_PROFILE is missing, so RAFT_TIMINGS.${ownNames[0]} has no effect. ${advice}`);
     }
   }
-  return readTable(table, `RAFT_TIMINGS.${String(profile)}`);
+  return readTable(table, `RAFT_TIMINGS.${String(profile)}`, warn);
 }
 
-function readTable(table: unknown, path: string): Timing {
+function readTable(table: unknown, path: string, warn: Warn | undefined): Timing {
   if (!isObject(table)) throw settingError(`${path} must be a table`);
-  refuseUnknown(table, ["extends", ...timingNames], path);
+  warnOfUnknown(table, ["extends", ...timingNames], path, warn);
   const base = builtIn(table["extends"]);
   if ("extends" in table && base === undefined) throw settingError(`${path}.extends must be "world" or "laptop"`);
   const timing: Record<string, unknown> = { ...base, ...table };

@@ -121,8 +121,6 @@ test.each<[object, string]>([
   [{ RAFT_ACCESS: { createGroupsByUse: "false" } }, "createGroupsByUse must be"],
   [{ RAFT_ACCESS: { origins: ["*"] } }, "origins must be"],
   [{ RAFT_ACESS: { createGroupsByUse: false } }, "vars.RAFT_ACESS is unknown"],
-  [{ RAFT_MEMBERS: [{ id: "n1", location_hint: "weur" }] }, "RAFT_MEMBERS[0].location_hint is unknown"],
-  [{ RAFT_MEMBERS: [{ id: "n1", locationHint: "weu" }] }, "RAFT_MEMBERS[0].locationHint must be one of"],
 ])("the settings %j are refused by name", async (env, mistake) => {
   const { body } = await new Deployment(env).call("GET /v1/kv/a");
   expect([body["code"], body["message"]]).toEqual(["misconfigured", expect.stringContaining(mistake)]);

@@ -16,6 +16,8 @@ test.each([
   [{ RAFT_TIMINGS: { wrold: durations } }, "RAFT_TIMINGS.wrold has no effect"],
   [{ RAFT_TIMINGS: { world: { extends: "world", heartbeatMs: 1 } } }, "RAFT_TIMINGS.world needs"],
   [{ RAFT_TIMINGS: { laptop: durations } }, "RAFT_TIMINGS.laptop lacks keepLeader, quorumReads, repeatWrites"],
+  [{ RAFT_TIMINGS: { world: { extends: "world", keepLeader: false, leaseReads: true } } }, "has leaseReads"],
+  [{ RAFT_PROFILE: "laptop" }, "depose healthy leaders"],
 ])("%j is named", (variables, text) => {
   expect(warnOfSettings(variables)).toEqual([expect.stringContaining(text)]);
 });

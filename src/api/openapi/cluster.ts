@@ -289,6 +289,7 @@ export const deploymentDescription: ResourceDescription = {
       level,
       summary: text,
       version: text,
+      format: described(objectOf({ written: text, newest: text, can_raise: truth }), "The state of `RAFT_FORMAT`."),
       findings: listOf(objectOf({ group: nullable(text), ...finding })),
       groups: listOf(
         objectOf({

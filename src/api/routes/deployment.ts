@@ -4,6 +4,7 @@ import { forbidden } from "../../cluster/access/access.ts";
 import { permitWhole } from "../../cluster/access/guard.ts";
 import { ApiError, ignoring } from "../../cluster/errors.ts";
 import { worstLevel } from "../../cluster/health/findings.ts";
+import { formatStateOf } from "../../cluster/health/format-state.ts";
 import { askMonitor } from "../../cluster/health/monitor.ts";
 import { type Survey, type SurveyedGroup, surveyGroups, type SurveyOptions } from "../../cluster/health/survey.ts";
 import { maxStatusMs } from "../../cluster/routing/node-status.ts";
@@ -53,7 +54,8 @@ async function survey(
 
 /** 200 whatever it finds, like `GET /cluster`. */
 async function describeHealth(request: GroupRequest): Promise<Response> {
-  const { groups, findings } = await survey(request, { isFresh: request.parameters.flag("fresh") });
+  const surveyed = await survey(request, { isFresh: request.parameters.flag("fresh") });
+  const { groups, findings } = surveyed;
   const ofGroups = groups.flatMap(({ group, health }) => health.findings.map((found) => ({ group, ...found })));
   const all = [...ofGroups, ...findings.map((found) => ({ group: null, ...found }))].toSorted(
     (one, other) => Number(other.level === "critical") - Number(one.level === "critical"),
@@ -64,7 +66,8 @@ async function describeHealth(request: GroupRequest): Promise<Response> {
       ? `${unwell} of ${plural(groups.length, "group")} ${unwell === 1 ? "needs" : "need"} attention.`
       : (findings[0]?.text ?? `All ${plural(groups.length, "group")} are healthy.`);
   const version = versionOf(request.target.env.RAFT_VERSION);
-  const body = { level: worstLevel(all), summary, version, findings: all, groups: groups.map(groupJson) };
+  const format = formatStateOf(request.target.env, surveyed);
+  const body = { level: worstLevel(all), summary, version, format, findings: all, groups: groups.map(groupJson) };
   return jsonResponse(200, body, undefined);
 }
 

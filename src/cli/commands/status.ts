@@ -92,6 +92,12 @@ async function printDeployment({ connection, output }: Context, timeoutMs = surv
     ]);
     await output.table([["GROUP", "HEALTH", "STATE", "NODES UP", "VERSION", "BACKUP", "ASKED"], ...rows]);
     for (const one of health.findings) output.note(`${one.group ?? "deployment"}: ${sentenceOf(one)}`, colourOf(one));
+    if (health.format?.can_raise === true) {
+      const { written, newest } = health.format;
+      output.note(
+        `All nodes run ${newest}. When you no longer need a rollback to ${written}, set RAFT_FORMAT = "${newest}".`,
+      );
+    }
   }
   const down = health.groups.filter(({ available }) => !available).map(({ group }) => group);
   if (down.length > 0) throw new CliError(`These groups are unavailable: ${down.join(", ")}.`, exitCode.unavailable);

@@ -1,5 +1,6 @@
 /** Writes the wrangler.toml of a new project. */
 
+import { newestFormat } from "../../settings/format.ts";
 import type { Choices } from "./choices.ts";
 import { describeLatency, describeTolerance, type Layout, spareRegionsOf } from "./layouts.ts";
 
@@ -70,6 +71,8 @@ bindings = [{ name = "${binding}", class_name = "${className}" }]
 code_update_strategy = { mode = "immediate" }
 
 [${prefix}vars]
+# The release whose formats are stored. After an upgrade, raise it when you no longer need a rollback.
+RAFT_FORMAT = "${newestFormat}"
 ${members(layout)}`;
   if (template !== "store") return common;
   const { jurisdiction } = layout;

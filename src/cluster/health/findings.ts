@@ -1,5 +1,6 @@
 /** Derives from the state of a group what is wrong with it, and what its operator should do. */
 
+import { isLaterFormat, laterFormat, laterFormatAdvice } from "../../bytes/later-format.ts";
 import type { MemberSpecification } from "../../protocol/calls.ts";
 import { estimateRoundTripMs, locationOf } from "../../support/distances.ts";
 import { recoveryOf } from "../../support/group-id.ts";
@@ -8,6 +9,7 @@ import type { GroupState, NodeState } from "./group-state.ts";
 
 /** The more urgent ones first. */
 const levels = {
+  later_format: "critical",
   no_majority: "critical",
   no_leader: "critical",
   platform_limit: "critical",
@@ -133,6 +135,11 @@ const platformLimits = new Set(["spending_limit", "quota"]);
 
 function availabilityIn(state: GroupState): Finding[] {
   const { nodes } = state;
+  // The usual advice, a recovery or a replacement, would lose data.
+  const behind = nodes.filter(({ reason, paused }) => reason === "later_format" || isLaterFormat(paused?.reason));
+  if (behind.length > 0) {
+    return [finding("later_format", behind, `${laterFormat(`The data of ${namesOf(behind)}`)}.`, laterFormatAdvice)];
+  }
   const voters = votersIn(state);
   const [silent, out] = [nodes.filter(isSilent), voters.filter(isOut)];
   const fenced = nodes.filter(isFenced);
@@ -230,7 +237,7 @@ function faultsOf(node: NodeState): Finding[] {
       finding("data_disputed", nodes, `The data of ${namesOf(nodes)} differs, and no majority agrees.`, advice),
     );
   }
-  if (paused !== undefined) {
+  if (paused !== undefined && !isLaterFormat(paused.reason)) {
     const text = `${id} has paused at entry ${paused.entry}: ${paused.reason.replace(/\.?$/, ".")}`;
     const advice = `It tries again in ${formatDuration(paused.remaining_ms)}. If only this node fails, replace it. If all do, deploy a fix or skip the entry.`;
     found.push(finding("node_paused", [node], text, advice));

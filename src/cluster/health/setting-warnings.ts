@@ -3,17 +3,18 @@
 import * as settings from "../../env.ts";
 import { isObject } from "../../protocol/json.ts";
 import { readFormat } from "../../settings/format.ts";
-import { settingError } from "../../settings/mistakes.ts";
+import { settingError, type Warn } from "../../settings/mistakes.ts";
 import { defaultProfile, deployedProtocol, profiles, readTiming } from "../../settings/timing.ts";
 import { readBackupPlan } from "../backup-plan.ts";
+import { type Finding, finding } from "./findings.ts";
 
 type Variables = Omit<settings.Env, "RAFT_NODE">;
 /** Throws an `Error` that names the mistake, but never the value, which may be a secret. */
-type Check = (env: Variables, value: unknown, name: string) => unknown;
+type Check = (env: Variables, warn: Warn, value: unknown, name: string) => unknown;
 
 const must =
   (rule: string, holds: (value: unknown) => boolean): Check =>
-  (_, value, name) => {
+  (_, __, value, name) => {
     if (!holds(value)) throw settingError(`${name} must be ${rule}`);
   };
 const anything: Check = () => undefined;
@@ -54,18 +55,40 @@ const checks: Readonly<Record<string, Check>> = {
  * @param closerChecks by variable, for those whose readers this folder can't import
  */
 export function settingWarnings(env: Variables, closerChecks: Readonly<Record<string, Check>> = {}): string[] {
-  const found = Object.entries(env).flatMap(([name, value]) => {
-    if (!/^RAFT_/i.test(name) || value === undefined) return [];
+  const found = new Set<string>();
+  const warn = (mistake: string): void => void found.add(mistake.replace(/\.?$/, "."));
+  for (const [name, value] of Object.entries(env)) {
+    if (!/^RAFT_/i.test(name) || value === undefined) continue;
     const check = closerChecks[name] ?? checks[name];
-    if (check === undefined) return settings.isVariable(value) ? [`${name} is unknown, so it has no effect.`] : [];
+    if (check === undefined && isVariable(value)) warn(`${name} is unknown, so it has no effect`);
     try {
-      check(env, value, name);
-      return [];
+      check?.(env, warn, value, name);
     } catch (error) {
-      return [(error as Error).message.replace(/\.?$/, ".")];
+      warn((error as Error).message);
     }
-  });
-  return [...new Set(found)];
+  }
+  return [...found];
+}
+
+export function settingFindings(env: Variables): Finding[] {
+  // Each group reports a wrong plan with the age of its backup.
+  const found = [unsafeProfile(env), ...settingWarnings(env, { RAFT_BACKUP_PLAN: anything }), outdatedProfile(env)];
+  const advice = "Change it in wrangler.toml, and deploy again.";
+  return found.flatMap((text) => (text === null ? [] : finding("misconfigured", [], text, advice)));
+}
+
+/** Returns a sentence if a deployment has a timing that suits only one machine. */
+export function unsafeProfile({
+  RAFT_PROFILE: name = defaultProfile,
+  RAFT_TIMINGS: tables,
+  RAFT_OPEN: open,
+}: Variables): string | null {
+  if (open === "loopback" || typeof name !== "string") return null;
+  const table = isObject(tables) ? tables[name] : undefined;
+  if (isObject(table) && table["leaseReads"] === true) {
+    return `RAFT_TIMINGS.${name} has leaseReads, which can return old values with the clocks of Cloudflare's network.`;
+  }
+  return name === "laptop" ? 'RAFT_PROFILE is "laptop", whose timeouts depose healthy leaders between regions.' : null;
 }
 
 /** Returns a sentence if a table of an earlier wrangler.toml replaces the active profile with another protocol. */
@@ -77,4 +100,13 @@ export function outdatedProfile(env: Variables): string | null {
   const missing = Object.keys(deployedProtocol).filter((flagName) => !(flagName in table));
   if (missing.length === 0) return null;
   return `RAFT_TIMINGS.${name} lacks ${missing.join(", ")}. Delete the table to use the built-in profile.`;
+}
+
+/** False for a binding. */
+function isVariable(value: unknown): boolean {
+  if (!isObject(value) || Array.isArray(value)) return typeof value !== "function";
+  return (
+    Object.getPrototypeOf(value) === Object.prototype &&
+    Object.values(value).every((field) => typeof field !== "function")
+  );
 }

@@ -19,6 +19,7 @@ import { type Cost, costOf, type GroupUsage, usageOf } from "./cost.ts";
 import { type Finding, finding, type Health, healthOf, withFindings } from "./findings.ts";
 import { groupStateOf, type NodeState } from "./group-state.ts";
 import { askMonitor } from "./monitor.ts";
+import { settingFindings } from "./setting-warnings.ts";
 
 export type NodeSummary = Pick<NodeState, "id" | "reachable" | "version" | "quiescent" | "store">;
 
@@ -125,7 +126,7 @@ export async function surveyGroups(cluster: ClusterClient, env: Env, options: Su
   const unchecked = due.filter((group) => !asked.has(group) && isOverdue(group)).length;
   return {
     groups,
-    findings: gapsOf(stored !== undefined, listed, unchecked),
+    findings: [...gapsOf(stored !== undefined, listed, unchecked), ...settingFindings(env)],
     announced: stored && new Map(stored.map(({ group, announced = "" }) => [group, announced])),
   };
 }

@@ -1,5 +1,6 @@
 /** Asks the nodes of a group once for their leader. */
 
+import { isLaterFormat } from "../../bytes/later-format.ts";
 import type { MemberSpecification, NodeStatus } from "../../protocol/calls.ts";
 import { Deadline } from "../../support/time.ts";
 import type { Target } from "../target.ts";
@@ -27,6 +28,8 @@ export interface Discovered {
   readonly restarted: MemberSpecification | undefined;
   /** Whether most voters have responded as members. */
   readonly hasMajority: boolean;
+  /** Whether most voters can't read what a later release has stored. */
+  readonly isRolledBack: boolean;
 }
 
 /** The state of a search that `askForLeader` continues. */
@@ -71,7 +74,7 @@ export function askForLeader(
   const isOutdated = ({ id }: MemberSpecification): boolean =>
     (generations.get(id) ?? Infinity) < (view.position?.generation ?? 0);
   const rankOf = (member: MemberSpecification): number => (isOutdated(member) ? 2 : Number(member.id !== chosen));
-  let [serving, deletions] = [0, 0];
+  let [serving, deletions, rolledBack] = [0, 0, 0];
   // The last calls of a request have too little time to show that the members are gone.
   const isCutShort = timeoutMs < Math.min(firstDiscoveryMs, target.timeoutMs / 2);
   return new Promise((resolve) => {
@@ -82,6 +85,8 @@ export function askForLeader(
       const status = statusIn(attempt);
       if (status !== undefined) generations.set(member.id, status.generation);
       if (status?.standing === "member" && isVoter(member)) serving += 1;
+      const fault = attempt.kind === "unreachable" ? attempt.error : status?.paused?.reason;
+      if (isLaterFormat(fault) && isVoter(member)) rolledBack += 1;
       if (status?.quiescent === true && isVoter(member)) quiescent.push(member);
       // A chosen leader that hangs is awaited only once.
       if (status?.quiescent === true && !doubted.has(status.chosenLeader ?? "")) chosen ??= status.chosenLeader;
@@ -130,6 +135,7 @@ export function askForLeader(
         isResting: quiescent.length > 0,
         restarted: quiescent.find(({ id }) => id === silent),
         hasMajority: 2 * serving > voters.length,
+        isRolledBack: 2 * rolledBack > voters.length,
       });
     };
     const ask = (nodesToAsk: readonly MemberSpecification[], forMs: number): void => {

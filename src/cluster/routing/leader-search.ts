@@ -1,5 +1,6 @@
 /** The search of one request for a node that serves it: its discoveries, the failed attempts and the final error. */
 
+import { isLaterFormat, laterFormat, laterFormatAdvice } from "../../bytes/later-format.ts";
 import { isSettingError } from "../../settings/mistakes.ts";
 import { routesWith } from "../../settings/timing.ts";
 import { isUrgentCommand, isUrgentQuery } from "../../kv/urgent.ts";
@@ -219,6 +220,7 @@ export class LeaderSearch {
         awaitsAll: this.electionRequests > 1 && this.passedMs >= firstDiscoveryMs,
       });
       const { leader, failure, failed } = found;
+      if (found.isRolledBack) throw this.error("unavailable", rolledBackSentence);
       if (found.answered.length === 0) this.refuseMisconfigured(failed);
       if (failure === "group_deleted" && (await this.nodes.hasSuccessor(this.target, this.discoveryMs, failed))) {
         return undefined;
@@ -412,9 +414,11 @@ export class LeaderSearch {
     this.failedAttempt(failure, false, code === "not_leader" || code === "deleted" ? undefined : sentenceOf(message));
   }
 
-  /** Throws if a node names a setting with which it can't start. Only for a round in which no node has served. */
+  /** Throws if a node names a setting or format with which it can't start. Only for a round in which no node has served. */
   refuseMisconfigured(failures: readonly Unserved[]): void {
-    const mistake = failures.map((one) => (one.kind === "unreachable" ? one.error : undefined)).find(isSettingError);
+    const errors = failures.map((one) => (one.kind === "unreachable" ? one.error : undefined));
+    if (errors.some(isLaterFormat)) throw this.error("unavailable", rolledBackSentence);
+    const mistake = errors.find(isSettingError);
     if (mistake !== undefined) throw this.error("misconfigured", mistake);
   }
 
@@ -523,6 +527,8 @@ export class LeaderSearch {
     return leaderError(this.call, code, message, { ambiguous: this.ambiguous, position: this.position });
   }
 }
+
+const rolledBackSentence = `${laterFormat("The data of this group")}. ${laterFormatAdvice}`;
 
 export function isProposal(path: LeaderCall["path"]): boolean {
   return path === internalPath.propose || path === internalPath.proposeAll;

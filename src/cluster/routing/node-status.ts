@@ -1,5 +1,6 @@
 /** Calls the nodes of a group directly, for their statuses or for a step of its administration. */
 
+import { isLaterFormat } from "../../bytes/later-format.ts";
 import { internalPath, type MemberSpecification, type NodeStatus } from "../../protocol/calls.ts";
 import { pause } from "../../support/time.ts";
 import type { ClusterClient } from "../cluster-client.ts";
@@ -61,6 +62,7 @@ function groupReportOf(attempts: readonly NodeAttempt[]): GroupReport {
 
 function reportOf(attempt: CallResult): MemberReport["report"] {
   if (attempt.kind === "refusal") return { reason: attempt.refusal.code };
+  if (attempt.kind === "unreachable" && isLaterFormat(attempt.error)) return { reason: "later_format" };
   if (attempt.kind === "unreachable") return { reason: attempt.platform?.limit ?? attempt.reason };
   if (attempt.kind === "overloaded") return { reason: attempt.kind };
   const status = readStatus(attempt.body);

@@ -1,5 +1,6 @@
 /** Defines the tables of the key-value store, and reads and writes its counters. */
 
+import { laterFormat } from "../../bytes/later-format.ts";
 import type { Sql, SqlRow } from "../../state-machine.ts";
 import { detailsIndex } from "./sizes.ts";
 import { leaseDeletionsIndex, pendingVersion } from "./pending-deletions.ts";
@@ -255,7 +256,8 @@ function versionOf(sql: Sql): number | null {
   if (sql.exec(tables).toArray().length === 0) return null;
   const [row] = sql.exec<{ schema_version: number }>("SELECT schema_version FROM kv_meta").toArray();
   const version = row?.schema_version ?? null;
-  if (version !== null && (version < schemaVersion || version > newestVersion)) {
+  if (version !== null && version > newestVersion) throw new Error(laterFormat(`a store of version ${version}`));
+  if (version !== null && version < schemaVersion) {
     throw new Error(`the key-value tables have version ${version}; this code knows version ${schemaVersion}`);
   }
   return version;

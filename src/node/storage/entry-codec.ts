@@ -1,5 +1,6 @@
 /** Encodes entries and configurations, in the same form for the log and for frames. */
 
+import { laterFormat } from "../../bytes/later-format.ts";
 import { type ByteReader, type ByteWriter, MalformedError } from "../../bytes/records.ts";
 import type { Configuration } from "../../raft/configuration.ts";
 import {
@@ -47,7 +48,9 @@ export function readEntries(reader: ByteReader): Entry[] {
   for (let position = 0; position < count; position += 1) {
     const code = reader.u8();
     const kind = kinds[code % hasRules];
-    if (kind === undefined || code >= hasGuardedRules + hasRules) throw new MalformedError("unknown kind of entry");
+    if (kind === undefined || code >= hasGuardedRules + hasRules) {
+      throw new MalformedError(laterFormat("an unknown kind of entry"));
+    }
     const ruled = code < hasRules ? {} : { rules: reader.u8() };
     if (ruled.rules === 0) throw new MalformedError("rules are counted from 1");
     const term = reader.u53();

@@ -1,5 +1,6 @@
 /** Stores a node in SQLite: one row for its state, and one row of the log for each batch of entries. */
 
+import { laterFormat } from "../../bytes/later-format.ts";
 import { ByteReader, ByteWriter } from "../../bytes/records.ts";
 import type { Sql, SqlRow, SqlValue } from "../../state-machine.ts";
 import { assert } from "../../raft/assert.ts";
@@ -113,6 +114,7 @@ export class SqlNodeStorage implements NodeStorage, ReplicaStorage, LeaderChoice
   open(mayCountLater = false): StoredNode | null {
     const state = this.sql.exec<StateRow>("SELECT * FROM raft_state").toArray()[0];
     if (state === undefined) return null;
+    assert(state.schema_version <= schemaVersion, laterFormat(`storage of schema ${state.schema_version}`));
     assert(state.schema_version === schemaVersion, `storage of schema ${state.schema_version}, not ${schemaVersion}`);
     this.isStartCounted = false;
     if (!mayCountLater || state.quiescent === null) this.countStart();

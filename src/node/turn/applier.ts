@@ -2,6 +2,7 @@
  * Applies committed entries to the state machine, at once or with the next writes, and returns the results to callers.
  */
 
+import { laterFormat } from "../../bytes/later-format.ts";
 import { equalBytes } from "../../bytes/compare.ts";
 import type { SkippedEntries } from "../../protocol/calls.ts";
 import type { CommittedCommand, StateMachine } from "../../state-machine.ts";
@@ -331,8 +332,7 @@ export class Applier {
 
   private applyCommands(commands: readonly CommittedCommand[]): Results {
     if (commands.length === 0) return new Map();
-    const rules = this.instance.needsRules === undefined ? (commands.at(-1)?.rules ?? 0) : 0;
-    assert(rules < firstGuardedRules || rules <= (this.instance.rules ?? 0), "the log needs a newer state machine");
+    assert(canApply(this.instance, commands.at(-1)?.rules ?? 0), laterRules);
     const late = new Map<number, LateResult["steps"] | null>();
     this.applying = commands.length === 1 ? (commands[0] ?? null) : null;
     const results = this.instance.apply(commands, (index, begin) => {
@@ -462,3 +462,10 @@ function predictResult(machine: StateMachine, command: CommittedCommand): Uint8A
   // oxlint-disable-next-line typescript/no-deprecated -- released programs have it
   return machine.foresee?.(command) ?? null;
 }
+
+/** A state machine with `needsRules` repeats the changes that its leader has prepared, whatever their rules are. */
+export function canApply(machine: StateMachine, rules: number): boolean {
+  return machine.needsRules !== undefined || rules < firstGuardedRules || rules <= (machine.rules ?? 0);
+}
+
+export const laterRules = laterFormat("the log needs a newer state machine: it");

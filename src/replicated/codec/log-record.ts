@@ -1,5 +1,6 @@
 /** The log's record of a replicated object's command: its changes, which every node repeats. */
 
+import { laterFormat } from "../../bytes/later-format.ts";
 import { ByteReader, ByteWriter, MalformedError } from "../../bytes/records.ts";
 import type { Change } from "../tables/recorder.ts";
 
@@ -85,6 +86,8 @@ export function decodeRecord(bytes: Uint8Array): LogRecord {
   const reader = new ByteReader(bytes);
   const version = reader.u8();
   const isEarlier = version === earlierVersion;
+  // A node skips a malformed record, but would lose a write with this one.
+  if (version > formatVersion) throw new Error(laterFormat(`a record of version ${version}`));
   if (version !== formatVersion && !isEarlier) throw new MalformedError("unknown version");
   const kind = reader.choice(kinds);
   // The leader makes the migration again.

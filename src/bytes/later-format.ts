@@ -1,0 +1,15 @@
+/** The message for data of a later release, which a caller also recognizes when a node has thrown it. */
+
+const cause = "was written by a later release";
+
+export const laterFormatAdvice = "Deploy that release again. No data is lost.";
+
+/** @param data such as `storage of schema 5` */
+export function laterFormat(data: string): string {
+  return `${data} ${cause}`;
+}
+
+/** Goes by the message, because the class of an error does not survive a call to an object. */
+export function isLaterFormat(message: string | undefined): boolean {
+  return message?.includes(cause) === true;
+}
