@@ -21,7 +21,7 @@ export async function awaitUpTo<Result>(work: Promise<Result>, durationMs: numbe
   try {
     return await Promise.race([work, late]);
   } finally {
-    if (timer !== undefined) clearTimeout(timer);
+    clearTimeout(timer);
   }
 }
 

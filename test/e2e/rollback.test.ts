@@ -35,7 +35,7 @@ async function send(line: string, body?: string | Uint8Array, headers = {}): Pro
 }
 
 const json = async (line: string, body?: object) =>
-  (await (await send(line, body && JSON.stringify(body))).json()) as Record<string, string>;
+  await (await send(line, body && JSON.stringify(body))).json<Record<string, string>>();
 const client = (group = "default") => connect({ url: cluster.url.origin, token: variables.API_TOKEN, group });
 
 async function expectKeys(group: string): Promise<void> {

@@ -3,7 +3,7 @@
 import type * as library from "../../src/index.ts";
 import type * as store from "../../src/worker.ts";
 
-export function applicationOn({ Replicated, replicas }: typeof library, app: (typeof store)["default"]) {
+export function applicationOn({ Replicated, replicas }: typeof library, app: (typeof store)["default"]): object {
   class Ledger extends Replicated {
     protected override onCreate(): void {
       this.sql.exec("CREATE TABLE lines (text TEXT)");
