@@ -11,7 +11,8 @@ export async function measureWorld({ only, settings, world }: Options): Promise<
   const { latencies } = await import("../../test/world/latencies.ts");
   const { faults } = await import("../../test/world/faults.ts");
   const { costs } = await import("../../test/world/costs.ts");
-  const chosen = [...latencies, ...faults, ...costs].filter(({ name }) => name.includes(only));
+  const { backups } = await import("../../test/world/backups.ts");
+  const chosen = [...latencies, ...faults, ...costs, backups].filter(({ name }) => name.includes(only));
   if (chosen.length === 0) {
     console.error(`no figure has ${JSON.stringify(only)} in its name`);
     return false;

@@ -2,7 +2,6 @@
 
 import { decodedChunks } from "../api/body/body-text.ts";
 import { endedEarly } from "../api/body/body.ts";
-import { logAccess } from "../cluster/access/log.ts";
 import { ApiError, ignoring } from "../cluster/errors.ts";
 import { parseJson } from "../protocol/json.ts";
 import {
@@ -19,7 +18,9 @@ import {
   writeProgress,
   writeRenewalTimes,
 } from "./backup.ts";
+import { bucketFailed, callBucket } from "./bucket.ts";
 import { type DumpedEntry, DumpReader } from "./dump.ts";
+import { deriveMetadata, type Metadata, metadataIn, withMetadata } from "./file-metadata.ts";
 import type { ImportCounts } from "./import-chunks.ts";
 import type { GroupSetup } from "./succession.ts";
 
@@ -77,6 +78,10 @@ export interface Owner {
   readonly isCertain: boolean;
 }
 
+type Listed = Pick<R2Object, "key" | "size" | "customMetadata">;
+
+const httpMetadata = { contentType: "application/gzip" };
+
 export class Archive {
   /** See `Owner.epoch`. */
   readonly epoch: number;
@@ -88,6 +93,8 @@ export class Archive {
   private readonly bucket: R2Bucket;
   private readonly group: string;
   private readonly folder: string;
+  /** See `listOnce`. */
+  private listing: readonly Listed[] | null = null;
 
   constructor(bucket: R2Bucket, group: string, { epoch, formerEpoch, isCertain }: Owner) {
     this.isCertain = isCertain;
@@ -97,6 +104,11 @@ export class Archive {
     this.bucket = bucket;
     this.group = group;
     this.folder = `${group}/`;
+  }
+
+  /** Lists the folder now. Later lists cost no call, and show only the changes that this archive has made since. */
+  async listOnce(): Promise<void> {
+    this.listing = await this.described();
   }
 
   /** All backups, the newest first. */
@@ -111,7 +123,7 @@ export class Archive {
     const later: Changes[] = [];
     const bare: string[] = [];
     const isRenamed = backup.otherGroup !== undefined;
-    for await (const object of this.objects(this.folder)) {
+    for (const object of await this.described()) {
       // Within this backup, an object of another group may have replaced one of its own.
       if (this.isOfOtherGroup(object) && !isRenamed && this.idOf(object.key) !== backup.id) continue;
       if (lacksMetadata(object)) bare.push(object.key);
@@ -203,15 +215,38 @@ export class Archive {
   }
 
   /** Objects of another group count only while this group has none, so that a renamed folder can be restored. */
-  private async usableObjects(): Promise<readonly R2Object[]> {
-    const all: R2Object[] = [];
-    for await (const object of this.objects(this.folder)) all.push(object);
+  private async usableObjects(): Promise<readonly Listed[]> {
+    const all = await this.described();
     const hasOwn = all.some(({ customMetadata }) => customMetadata?.["group"] === this.group);
     return hasOwn ? all.filter((object) => !this.isOfOtherGroup(object)) : all;
   }
 
+  /** The objects of the folder in the order of their names, with the metadata that a copy may have lost. */
+  private async described(): Promise<readonly Listed[]> {
+    if (this.listing !== null) return this.listing;
+    const all = new Map<string, Listed>();
+    for await (const object of this.objects(this.folder)) {
+      all.set(object.key, lacksMetadata(object) ? await this.recoverMetadata(object, all) : object);
+    }
+    return [...all.values()];
+  }
+
+  /** Also stores it if the bucket allows that, so that the file is read only once. */
+  private async recoverMetadata(object: R2Object, earlier: ReadonlyMap<string, Listed>): Promise<Listed> {
+    const { key, size, etag } = object;
+    const file = size > maxRecoveredBytes ? null : await this.bytes(key);
+    if (file === null) return object;
+    const ofPart = (number: number) => earlier.get(this.partName(this.idOf(key), number))?.customMetadata;
+    const customMetadata =
+      metadataIn(file) ?? (await deriveMetadata(key, file, ofPart).catch(ignoring("invalid_body", "too_large")));
+    if (!customMetadata) return object;
+    const options = { onlyIf: { etagMatches: etag }, customMetadata, httpMetadata };
+    await this.put(key, file, options).catch(ignoring("unavailable"));
+    return { key, size, customMetadata };
+  }
+
   /** An object of an earlier release does not name its group. */
-  private isOfOtherGroup({ customMetadata }: R2Object): boolean {
+  private isOfOtherGroup({ customMetadata }: Listed): boolean {
     return (customMetadata?.["group"] ?? this.group) !== this.group;
   }
 
@@ -234,7 +269,7 @@ export class Archive {
 
   /** The text of an object. Throws an `ApiError` if it is gone or can't be decoded. */
   async *text(name: string): AsyncGenerator<string, void> {
-    const stream: ReadableStream<Uint8Array> | null = (await this.bucket.get(name).catch(bucketFailed))?.body ?? null;
+    const stream: ReadableStream<Uint8Array> | null = (await callBucket(() => this.bucket.get(name)))?.body ?? null;
     if (stream === null) throw lost(name);
     try {
       yield* decodedChunks(stream, false, "The object is not text.");
@@ -306,6 +341,7 @@ export class Archive {
 
   /** Deletes the records of restores that began before a time. */
   async forgetRestores(beforeMs: number): Promise<void> {
+    if (this.listing?.some(({ key }) => key.startsWith(`${this.folder}restores/`)) === false) return;
     const names: string[] = [];
     for await (const { key, uploaded } of this.objects(`${this.folder}restores/`)) {
       if (uploaded.getTime() < beforeMs) names.push(key);
@@ -326,11 +362,18 @@ export class Archive {
 
   /** Null if the object is missing. Throws an `ApiError` if it is damaged. */
   private async json<Value>(path: string): Promise<Value | null> {
-    const found = await this.bucket.get(this.folder + path).catch(bucketFailed);
+    const found = await this.bytes(this.folder + path);
     if (found === null) return null;
-    const value = parseJson(new Uint8Array(await found.arrayBuffer().catch(bucketFailed)));
+    const value = parseJson(found);
     if (value === undefined) throw damaged(this.folder + path);
     return value as Value;
+  }
+
+  private bytes(name: string): Promise<Uint8Array | null> {
+    return callBucket(async () => {
+      const found = await this.bucket.get(name);
+      return found && new Uint8Array(await found.arrayBuffer());
+    });
   }
 
   private partName(id: string, number: number): string {
@@ -338,14 +381,25 @@ export class Archive {
   }
 
   /** An object with keys never changes, so two calls can't mix their states in one backup. */
-  private async putNew(name: string, bytes: Uint8Array, metadata: Record<string, string>): Promise<void> {
+  private async putNew(key: string, compressed: Uint8Array, metadata: Metadata): Promise<void> {
     const customMetadata = { ...metadata, group: this.group };
-    const httpMetadata = { contentType: "application/gzip" };
+    const bytes = withMetadata(compressed, customMetadata);
+    await this.putUnlessTaken(key, bytes, customMetadata);
+    this.listing &&= this.listing
+      .filter((object) => object.key !== key)
+      .concat({ key, size: bytes.length, customMetadata })
+      .sort((one, other) => (one.key < other.key ? -1 : 1));
+  }
+
+  private async putUnlessTaken(name: string, bytes: Uint8Array, customMetadata: Metadata): Promise<void> {
     const putIf = async (onlyIf: R2Conditional): Promise<boolean> =>
       (await this.put(name, bytes, { onlyIf, customMetadata, httpMetadata })) !== null;
     if (await putIf({ etagDoesNotMatch: "*" })) return;
-    // Such an object would block all further backups.
     for await (const object of this.objects(name)) {
+      // An attempt that has reported an error may have stored it.
+      const isEqual = Object.entries(customMetadata).every(([field, text]) => object.customMetadata?.[field] === text);
+      if (isEqual && object.size === bytes.length) return;
+      // Such an object would block all further backups.
       const isUnusable = lacksMetadata(object) || this.isOfOtherGroup(object);
       if (isUnusable && (await putIf({ etagMatches: object.etag }))) return;
     }
@@ -353,26 +407,22 @@ export class Archive {
   }
 
   private put(name: string, value: Uint8Array | string, options?: R2PutOptions): Promise<R2Object | null> {
-    return this.bucket.put(name, value, options).catch(bucketFailed);
+    return callBucket(() => this.bucket.put(name, value, options));
   }
 
   private async deleteAll(names: readonly string[]): Promise<void> {
     for (let from = 0; from < names.length; from += maxDeleted) {
-      await this.bucket.delete(names.slice(from, from + maxDeleted)).catch(bucketFailed);
+      await callBucket(() => this.bucket.delete(names.slice(from, from + maxDeleted)));
     }
+    this.listing &&= this.listing.filter(({ key }) => !names.includes(key));
   }
 
   /** Skips foreign objects, so that they are neither used nor deleted. */
   private async *objects(prefix: string): AsyncGenerator<R2Object, void> {
     let cursor: string | undefined;
     do {
-      const page = await this.bucket
-        .list({
-          prefix,
-          include: ["customMetadata"],
-          ...(cursor !== undefined && { cursor }),
-        })
-        .catch(bucketFailed);
+      const options: R2ListOptions = { prefix, include: ["customMetadata"], ...(cursor !== undefined && { cursor }) };
+      const page = await callBucket(() => this.bucket.list(options));
       yield* page.objects.filter(({ key }) => ownName.test(key.slice(this.folder.length)));
       cursor = page.truncated ? page.cursor : undefined;
     } while (cursor !== undefined);
@@ -381,26 +431,21 @@ export class Archive {
 
 /** The maximum number of objects that R2 deletes in one call. */
 const maxDeleted = 1000;
+/** Several times the size of a part. A larger file might not fit in memory. */
+const maxRecoveredBytes = 16 * 1024 * 1024;
 
 function timeOfId(id: string): number {
   return Date.parse(id.replace(/^(.{4})(..)(..)T(..)(..)/, "$1-$2-$3T$4:$5:")) || 0;
 }
 
-/** An object that was downloaded and uploaded again has lost its metadata, and so belongs to no backup. */
-function lacksMetadata({ key, customMetadata }: R2Object): boolean {
+/** An object that was downloaded and uploaded again has lost its metadata. */
+function lacksMetadata({ key, customMetadata }: Listed): boolean {
   return key.endsWith(".gz") && customMetadata?.["time"] === undefined;
 }
 
 /** An epoch is the second at which the group was created. */
 function epochOfBackup(epoch: number | null, timeMs: number): number {
   return epoch ?? timeMs / 1000;
-}
-
-/** The client gets no details of the platform, so the log has them. */
-export function bucketFailed(error: unknown): never {
-  logAccess({ event: "bucket_failed", reason: String(error) });
-  const cause = String(error).includes("(10058)") ? ": R2 takes one write a second to each object" : "";
-  throw new ApiError("unavailable", `The bucket of the backups failed${cause}. Repeat the request.`);
 }
 
 function lost(name: string): ApiError {

@@ -88,6 +88,11 @@ export function lastOf(backup: Backup): Pick<Changes, "revision" | "timeMs" | "k
   return { revision, timeMs: Math.max(timeMs, renewed?.timeMs ?? 0), keys, stampMs };
 }
 
+/** Whether its copy is in the format that this release writes. The metadata has had the lag since `archiveFormat` 2. */
+export function hasPresentFormat({ lagMs }: Backup): boolean {
+  return lagMs !== null;
+}
+
 /** The state and the clocks of a group when a copy, changes or renewals were recorded. */
 export type Reading = Pick<Changes, "revision" | "timeMs" | "lagMs">;
 

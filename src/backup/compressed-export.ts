@@ -5,7 +5,7 @@ import { pause } from "../support/time.ts";
 import type { Entry } from "./entry.ts";
 import { archiveFormat, type ExportHeader, ExportWriter } from "./export.ts";
 
-const partBytes = 4 * 1024 * 1024;
+export const partBytes = 4 * 1024 * 1024;
 
 export class CompressedExport {
   private textBytes = 0;

@@ -331,7 +331,7 @@ async function requireMoment(
     if (isEarlier && (await archive.hasLostStatesAfter(moment))) {
       throw noStateAfter(
         moment,
-        "because an object is missing from the bucket, or has lost its custom metadata. Back the group up again, or give a revision",
+        "because an object is missing from the bucket, or is damaged. Back the group up again, or give a revision",
       );
     }
     const rollsBackFurther = isInPlace && exact && moment.timeMs < (timeMs ?? 0);

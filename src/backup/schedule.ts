@@ -3,7 +3,7 @@
 import { ClusterClient } from "../cluster/cluster-client.ts";
 import { ApiError, groupDeleted, ignoring } from "../cluster/errors.ts";
 import { GroupDirectory, type GroupPage } from "../cluster/groups/directory.ts";
-import { backupMade, type BackupOutcome, noteBackups } from "../cluster/health/backup-age.ts";
+import { backupMade, type BackupOutcome, longestUnsavedFirst, noteBackups } from "../cluster/health/backup-age.ts";
 import { readNewestStatus } from "../cluster/routing/node-status.ts";
 import type { Ask } from "../cluster/store/past-lifetimes.ts";
 import { foundIn } from "../cluster/store/store.ts";
@@ -13,13 +13,13 @@ import { idempotencyWindowMs } from "../kv/limits.ts";
 import { encodeQuery } from "../kv/query-codec.ts";
 import type { MemberSpecification } from "../protocol/calls.ts";
 import { Archive, isWhole } from "./archive.ts";
-import { type Backup, lastOf } from "./backup.ts";
+import { type Backup, hasPresentFormat, lastOf } from "./backup.ts";
 import { completeCopy, newCopy } from "./copy.ts";
 import { deploymentOf, isOfOtherDeployment } from "./deployment.ts";
 import { openArchive, readEpoch } from "./open-archive.ts";
 import { hasLastState, isOfLostGroup, nodeHasLastState } from "./own-state.ts";
 import { type BackupPlan, readBackupPlan } from "../cluster/backup-plan.ts";
-import { askLeader, type Present, readPresent } from "./present.ts";
+import { askLeader, type Present, readPresent, readStampMs } from "./present.ts";
 import { recordChanges } from "./record.ts";
 import { hasNewRenewals, renewalsIntactUntilMs } from "./renewals.ts";
 import { readSetup, setupOf } from "./succession.ts";
@@ -33,9 +33,11 @@ export const backupTimeoutMs = 30_000;
 
 /** The platform may end a trigger before its last group, and a monitor that is down must not delay each backup. */
 const noteEveryMs = 20_000;
+/** The groups that are backed up at once. An invocation has six connections (Workers docs, "Limits"). */
+const lanes = 6;
 
 /**
- * Backs up the system group and the groups of the plan that have changed, one after the other. Throws an `Error` that names the groups whose
+ * Backs up the system group and the groups of the plan that have changed, the longest unsaved first. Throws an `Error` that names the groups whose
  * backup failed, so that the platform shows the trigger as failed.
  */
 export async function runBackups(env: Env): Promise<void> {
@@ -55,27 +57,49 @@ export async function runBackups(env: Env): Promise<void> {
   });
   const outcomes: BackupOutcome[] = [];
   let notedAtMs = Date.now();
-  for (const group of [systemGroup, ...planned]) {
-    try {
-      const target =
-        group === systemGroup ? systemTarget(env, backupTimeoutMs) : groupTarget(env, group, backupTimeoutMs);
-      await requireCreated(cluster, target, bucket);
-      const archive = await openArchive(cluster, target, bucket);
-      if (!(await isStored(cluster, target, archive))) {
-        if (await awaitsRestore(cluster, target, archive)) continue;
-        await backUp(cluster, target, archive, plan);
+  const waiting = [{ group: systemGroup, hasFailed: false }, ...(await longestUnsavedFirst(env, planned))];
+  // Groups that fail stay the longest unsaved, and may each take a whole timeout. Half of the lanes leave them for last.
+  const take = (lane: number): string | undefined => {
+    const at = lane % 2 === 0 ? 0 : waiting.findIndex(({ hasFailed }) => !hasFailed);
+    return waiting.splice(Math.max(at, 0), 1)[0]?.group;
+  };
+  const run = async (lane: number): Promise<void> => {
+    for (let group = take(lane); group !== undefined; group = take(lane)) {
+      try {
+        const outcome = await backUpIfChanged(cluster, env, bucket, group, plan);
+        if (outcome !== null) outcomes.push(outcome);
+      } catch (error) {
+        fail(group, error);
+        outcomes.push({ group, backupFailed: true });
       }
-      outcomes.push(backupMade(group, archive.epoch));
-    } catch (error) {
-      fail(group, error);
-      outcomes.push({ group, backupFailed: true });
+      if (Date.now() - notedAtMs < noteEveryMs) continue;
+      notedAtMs = Date.now();
+      await noteBackups(env, outcomes.splice(0));
     }
-    if (Date.now() - notedAtMs < noteEveryMs) continue;
-    await noteBackups(env, outcomes.splice(0));
-    notedAtMs = Date.now();
-  }
+  };
+  await Promise.all(Array.from({ length: lanes }, (_, lane) => run(lane)));
   await noteBackups(env, outcomes);
   if (failures.length > 0) throw new Error(`backups failed: ${failures.join("; ")}`);
+}
+
+/** Null for a group that awaits its restore. */
+async function backUpIfChanged(
+  cluster: ClusterClient,
+  env: Env,
+  bucket: R2Bucket,
+  group: string,
+  plan: BackupPlan,
+): Promise<BackupOutcome | null> {
+  const target = group === systemGroup ? systemTarget(env, backupTimeoutMs) : groupTarget(env, group, backupTimeoutMs);
+  // The other names come from the directory.
+  if (plan.groups.includes(group)) await requireCreated(cluster, target, bucket);
+  const archive = await openArchive(cluster, target, bucket);
+  await archive.listOnce();
+  if (!(await isStored(cluster, target, archive))) {
+    if (await awaitsRestore(cluster, target, archive)) return null;
+    await backUp(cluster, target, archive, plan);
+  }
+  return backupMade(group, archive.epoch);
 }
 
 /** A mistyped name in the plan must fail, and must not create its group in a deployment that creates none by use. */
@@ -99,7 +123,7 @@ async function plannedGroups(cluster: ClusterClient, env: Env, names: readonly s
     for (const group of page.groups) if (starts.some((start) => group.startsWith(start))) groups.add(group);
     after = page.next;
   }
-  // The platform may end this call before the last group. So the next one begins with another.
+  // Without the monitor this is their order, and the platform may end the trigger before the last one.
   const all = [...groups];
   const first = Math.floor(Math.random() * all.length);
   return [...all.slice(first), ...all.slice(0, first)];
@@ -129,7 +153,10 @@ async function isStored(cluster: ClusterClient, target: Target, archive: Archive
     const [saved, { status }] = await Promise.all([archive.setup(newest.id), readNewestStatus(cluster, target)]);
     return JSON.stringify(saved) === JSON.stringify(setupOf(status));
   };
-  const checks = [hasSetup(), ...cluster.members(target).map((member, at) => isAt(member, at === 0))];
+  const [first, ...others] = cluster.members(target);
+  // One call is enough to show a change.
+  if (first === undefined || !(await isAt(first, true).catch(() => false))) return false;
+  const checks = [hasSetup(), ...others.map((member) => isAt(member, false))];
   const answers = await Promise.all(checks.map((check) => check.catch(() => false)));
   return answers.every(Boolean);
 }
@@ -139,8 +166,10 @@ async function isStored(cluster: ClusterClient, target: Target, archive: Archive
  * become the newest one, nor make those backups expire.
  */
 async function awaitsRestore(cluster: ClusterClient, target: Target, archive: Archive): Promise<boolean> {
+  const backups = await archive.list();
+  if (backups.length === 0) return false;
   const { revision } = foundIn("status", await askLeader(cluster, target)({ kind: "status" }));
-  return revision <= 1 && (await archive.list()).some((backup) => lastOf(backup).revision > revision);
+  return revision <= 1 && backups.some((backup) => lastOf(backup).revision > revision);
 }
 
 /**
@@ -154,9 +183,13 @@ export async function backUp(
   { copyEveryDays, keepDays }: Pick<BackupPlan, "copyEveryDays" | "keepDays">,
 ): Promise<Backup> {
   const present = await readPresent(cluster, target);
-  const copied = await newestCopy(cluster, target, archive, present);
+  const found = await newestCopy(cluster, target, archive, present);
+  const copied = found && (await inPresentFormat(cluster, target, archive, found, present));
   // The changes end at the revision of the next copy, so no state is between the two.
-  const isRecorded = copied !== undefined && (await recordChanges(cluster, target, archive, copied, present));
+  const isRecorded =
+    copied !== undefined &&
+    hasPresentFormat(copied) &&
+    (await recordChanges(cluster, target, archive, copied, present));
   const changedKeys = copied?.changes.reduce((sum, changes) => sum + changes.changedKeys, 0) ?? 0;
   if (
     !isRecorded ||
@@ -196,6 +229,7 @@ async function newestCopy(
   if (newest === undefined) return undefined;
   if (newest.after === null) return newest;
   const complete = backups.find(({ after }) => after === null);
+  if (!hasPresentFormat(newest)) return complete;
   try {
     const isOwn = await hasLastState(cluster, target, archive, { ...newest, changes: [] });
     if (isOwn === true) return await completeCopy(cluster, target, archive, newest, present);
@@ -207,6 +241,25 @@ async function newestCopy(
     await archive.delete(newest.id);
   }
   return complete;
+}
+
+/**
+ * A backup has one format, so that the release that began it can read all of it. Its successor begins with its last state, and so
+ * leaves no gap. Returns the same backup if the group no longer has that state.
+ */
+async function inPresentFormat(
+  cluster: ClusterClient,
+  target: Target,
+  archive: Archive,
+  backup: Backup,
+  present: Present,
+): Promise<Backup> {
+  if (hasPresentFormat(backup) || (await hasLastState(cluster, target, archive, backup)) !== true) return backup;
+  const { revision, timeMs } = lastOf(backup);
+  const stampMs = await readStampMs(askLeader(cluster, target), revision);
+  const last = { ...present, revision, timeMs: timeMs + 1, stampMs };
+  const begun = await newCopy(archive, last, false, deploymentOf(target.env));
+  return (await completeCopy(cluster, target, archive, begun, present).catch(ignoring("compacted"))) ?? backup;
 }
 
 /** A copy that has lost its last part looks like an interrupted one, but only a finished copy gets changes and settings. */

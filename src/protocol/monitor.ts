@@ -26,6 +26,8 @@ export type MonitorCall =
   | { readonly kind: "read"; readonly group: string }
   /** Returns the notes of up to `limit` groups, each with `wakes`. Those that a survey has seen come first. */
   | { readonly kind: "list"; readonly limit: number }
+  /** Returns `backup` and `backupFailed` of all groups. */
+  | { readonly kind: "backups" }
   /** Replaces the given notes, and deletes all notes of the `deleted` groups. */
   | { readonly kind: "write"; readonly notes: readonly GroupNotes[]; readonly deleted?: readonly string[] }
   /** Raises `wakes`. Called by a node that was idle when a survey saw it, and by the Worker when a group does not serve it. */

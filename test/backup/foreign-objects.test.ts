@@ -1,9 +1,11 @@
 /** Tests backups in a bucket whose objects an operator has copied, renamed or uploaded again. */
 
+import { gunzipSync, gzipSync } from "node:zlib";
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { CompressedExport } from "../../src/backup/compressed-export.ts";
 import { maxPageItems } from "../../src/kv/limits.ts";
 import { FakeNamespace } from "../cluster/fake-namespace.ts";
+import { loadRelease } from "../released/nodes.ts";
 import { BackupClient, type Json } from "./backup-client.ts";
 import { fakeBucket } from "./fake-bucket.ts";
 
@@ -68,24 +70,92 @@ test("an old backup under a later date does not make newer ones expire", async (
   expect([await restored(`&revision=${Number(revision)}`), await restored()]).toEqual(["a=2", "a=4"]);
 });
 
-test("changes without their metadata are reported, and the next backup replaces them", async () => {
+/** Leaves files as 0.3.0 has written them, without metadata in the bucket or in their bytes. */
+async function keepOnlyLines(): Promise<void> {
+  for (const name of (await names()).filter((one) => one.endsWith(".gz"))) {
+    await bucket.put(name, gzipSync(gunzipSync(await (await bucket.get(name))!.arrayBuffer())));
+  }
+}
+
+test("a backup that was copied as files is the same backup, also in a bucket that takes no writes", async () => {
   await backUp("1");
+  await client.put("/v1/kv/session?ttl=1h", "s");
   await backUp("2");
-  await copyObjects("since-", (name) => name, false);
-  expect(await restored()).toContain("custom metadata");
-  expect(await backUp("3")).not.toHaveProperty("error");
-  expect(await restored()).toBe("a=3");
+  const list = async (): Promise<string> => await (await client.get("/v1/backups")).text();
+  const before = await list();
+  await copyObjects("", (name) => name, false);
+  const locked = vi.spyOn(bucket, "put").mockRejectedValue(new Error("read only"));
+  expect([await list(), await restored()]).toEqual([before, "a=2,session=s"]);
+  locked.mockRestore();
+  expect(before).toContain((await backUp("3"))["id"]);
+  const reads = vi.spyOn(bucket, "get");
+  await list();
+  expect(reads).not.toHaveBeenCalled();
 });
 
-test("a newer copy without its metadata is not passed over in silence", async () => {
+test("files of 0.3.0 restore each state in a new deployment, and end no renewed lease", async () => {
+  await client.post("/v1/leases?id=7&ttl=1m");
+  await client.put("/v1/kv/session?lease=7", "s");
   await backUp("1");
-  const { id } = await backUp("2", dayMs);
+  const { until } = await backUp("2", 50_000);
+  await client.post("/v1/leases/7/keepalive");
+  await backUp("3", 50_000);
+  await keepOnlyLines();
+  client = new BackupClient(new FakeNamespace(["n1"]), { RAFT_BACKUPS: bucket });
+  expect([await restored(), await restored(`&time=${String(until)}`)]).toEqual(["a=3,session=s", "a=2,session=s"]);
+});
+
+test("files of 0.3.0 are a whole copy only with the last part", async () => {
+  for (const key of "bcdefghij") await client.put(`/v1/kv/${key}`, "v".repeat(900_000));
+  const { keys, content } = await backUp("1");
+  await keepOnlyLines();
+  const list = async (): Promise<Json> => await (await client.get("/v1/backups")).json();
+  await moveAway(["keys-000002"]);
+  expect(await list()).toMatchObject({ backups: [{ complete: false }] });
+  await copyObjects("away/", (name) => name.replace("away/", ""));
+  expect(await list()).toMatchObject({ backups: [{ complete: true, keys, content }] });
+}, 30_000);
+
+test.each(["since-", "keys-"])("a damaged %s file is reported until the next backup", async (kind) => {
+  await backUp("1");
+  await backUp("2", dayMs);
   await backUp("3");
-  await copyObjects(String(id), (name) => name, false);
-  expect(await restored()).toContain("custom metadata");
-  await backUp("4");
+  await bucket.put(
+    (await names()).findLast((name) => name.includes(kind))!,
+    "damaged",
+  );
+  expect(await restored()).toContain("is damaged");
+  expect(await backUp("4")).not.toHaveProperty("error");
   expect(await restored()).toBe("a=4");
 });
+
+async function postTo(commit: "75fb1e0" | "05641c9", path: string): Promise<Json> {
+  const env = client.nodes.env({ RAFT_BACKUPS: bucket, API_TOKEN: "root" });
+  const request = new Request(`http://localhost${path}`, { method: "POST", headers: { authorization: "Bearer root" } });
+  const context = { waitUntil: () => undefined } as unknown as ExecutionContext;
+  return await (await (await loadRelease(commit)).default.fetch(request, env, context)).json();
+}
+
+test("0.3.0 restores the files of this release", async () => {
+  for (const value of "12") await backUp(value);
+  expect(await postTo("05641c9", "/v1/restore?into=copy")).toMatchObject({ verified: true });
+  expect(await client.pairs("copy")).toEqual(["a=2"]);
+}, 30_000);
+
+test.each([true, false])(
+  "a new backup follows one of 0.2.0 without a gap (metadata: %s)",
+  async (withMetadata) => {
+    await client.put("/v1/kv/a", "1");
+    const { id, time } = await postTo("75fb1e0", "/v1/backups");
+    const before = await copyObjects(String(id), (name) => name, withMetadata);
+    await client.put("/v1/kv/a", "2");
+    const { revision } = client.group;
+    expect((await backUp("3"))["id"]).not.toBe(id);
+    expect((await names()).filter((name) => name.includes(String(id)))).toEqual(before);
+    expect([await restored(`&time=${String(time)}`), await restored(`&revision=${revision}`)]).toEqual(["a=1", "a=2"]);
+  },
+  30_000,
+);
 
 test("damaged settings are named by a restore, and replaced by the next backup", async () => {
   const { id } = await backUp("1");

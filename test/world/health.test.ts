@@ -338,7 +338,7 @@ test("the webhook gets changes only, and again after a failed post, and its addr
       if (status === 0) throw new Error(`no connection to ${url.href}`);
       expect(url.href).toBe(webhook);
       posts.push(JSON.parse(body) as (typeof posts)[number]);
-      return { ok: status === 200, status, body: null };
+      return new Response(null, { status });
     });
     const logged = vi.spyOn(console, "log");
     const fire = async (): Promise<string> => {
@@ -349,8 +349,8 @@ test("the webhook gets changes only, and again after a failed post, and its addr
     operator.stop("default/n3");
     status = 0;
     expect(await fire()).toBe("Error: the webhook does not respond");
-    status = 500;
-    expect(await fire()).toBe("Error: the webhook has answered with the status 500");
+    status = 404;
+    expect(await fire()).toBe("Error: the webhook has answered with the status 404");
     status = 200;
     expect([await fire(), await fire(), posts.length]).toEqual(["done", "done", 2]);
     expect(posts[1]?.text).toContain("WARNING, group default: n3 does not respond.");
@@ -362,6 +362,18 @@ test("the webhook gets changes only, and again after a failed post, and its addr
     await expect(mistyped).rejects.toThrow("RAFT_ALERT_WEBHOOK must be a URL");
     expect(logged.mock.calls.join()).toContain("webhook_failed");
     expect(logged.mock.calls.join()).not.toContain("secret-path");
+  }));
+
+test("a webhook that throttles or fails gets the post again in the same trigger", () =>
+  monitored({ RAFT_ALERT_WEBHOOK: webhook }, async (operator) => {
+    const answers = [{ status: 429, headers: { "retry-after": "20" } }, { status: 502 }, { status: 204 }];
+    const timesMs: number[] = [];
+    vi.stubGlobal("fetch", async () => new Response(null, answers[timesMs.push(operator.world.nowMs) - 1]));
+    operator.stop("default/n3");
+    await operator.write();
+    await asTrigger(operator, announceHealth);
+    expect(timesMs).toHaveLength(3);
+    expect(timesMs[1]! - timesMs[0]!).toBeGreaterThan(19_000);
   }));
 
 test("a failed request outdates the report on an idle group, whose nodes are all down", () =>

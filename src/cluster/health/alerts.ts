@@ -3,7 +3,7 @@
 import type { Env } from "../../env.ts";
 import { readTiming } from "../../settings/timing.ts";
 import { isolate, maxSurveyBytes } from "../../support/memory.ts";
-import { pause, withTimeout } from "../../support/time.ts";
+import { Backoff, pause, withTimeout } from "../../support/time.ts";
 import { logAccess } from "../access/log.ts";
 import { ClusterClient } from "../cluster-client.ts";
 import { type Finding, type HealthLevel, worstLevel } from "./findings.ts";
@@ -21,6 +21,8 @@ const surveyMs = 60_000;
 /** The report of a group with nine nodes, as text and parsed. */
 const reportBytes = 5 * 1024;
 const postMs = 10_000;
+const maxPosts = 4;
+const maxRetryAfterMs = 60_000;
 const maxConfirmMs = 10_000;
 /** Discord's limit for a message. */
 const maxTextLength = 2000;
@@ -85,10 +87,18 @@ async function post(url: URL, changes: readonly Change[]): Promise<void> {
   const headers = { "content-type": "application/json" };
   // A redirect would turn the post into a GET. The message of an error may contain the URL.
   const init = { method: "POST", headers, body, redirect: "manual" } as const;
-  const response = await withTimeout(postMs, (signal) => fetch(url, { ...init, signal })).catch(() => null);
-  await response?.body?.cancel().catch(() => undefined);
-  if (response === null) throw failure("the webhook does not respond");
-  if (!response.ok) throw failure(`the webhook has answered with the status ${response.status}`);
+  const backoff = new Backoff(2000, 8000);
+  for (let posts = 1; ; posts += 1) {
+    const response = await withTimeout(postMs, (signal) => fetch(url, { ...init, signal })).catch(() => null);
+    await response?.body?.cancel().catch(() => undefined);
+    if (response?.ok === true) return;
+    const isTemporary = response === null || response.status >= 500 || [408, 429].includes(response.status);
+    if (!isTemporary || posts === maxPosts) {
+      throw failure(`the webhook ${response ? `has answered with the status ${response.status}` : "does not respond"}`);
+    }
+    const askedMs = 1000 * Number(response?.headers.get("retry-after")) || 0;
+    await pause(Math.max(backoff.nextMs(), Math.min(askedMs, maxRetryAfterMs)));
+  }
 }
 
 function textOf(changes: readonly Change[]): string {

@@ -42,6 +42,19 @@ export async function noteBackups(env: Env, notes: readonly BackupOutcome[]): Pr
   if (notes.length > 0) await askMonitor(env, { kind: "write", notes });
 }
 
+/** Groups without a known backup come first, in the given order. */
+export async function longestUnsavedFirst(
+  env: Env,
+  groups: readonly string[],
+): Promise<readonly { readonly group: string; readonly hasFailed: boolean }[]> {
+  const all = (await askMonitor<readonly BackupOutcome[]>(env, { kind: "backups" })) ?? [];
+  const notes = new Map(all.map((note) => [note.group, note]));
+  const savedMs = (group: string): number => notes.get(group)?.backup?.atMs ?? 0;
+  return groups
+    .toSorted((one, other) => savedMs(one) - savedMs(other))
+    .map((group) => ({ group, hasFailed: notes.get(group)?.backupFailed === true }));
+}
+
 /** Undefined without a bucket, or if the monitor does not respond. */
 export async function readBackupNote(env: Env, group: string): Promise<BackupNote | undefined> {
   if (env.RAFT_BACKUPS === undefined) return undefined;

@@ -29,9 +29,11 @@ export class MonitorStore {
   answer(call: MonitorCall | undefined): string | undefined {
     switch (call?.kind) {
       case "read":
-        return this.read("WHERE name = ?", call.group);
+        return this.read("WHERE name = ?", [call.group]);
       case "list":
-        return this.read("ORDER BY coalesce(report, announced) IS NULL LIMIT ?", call.limit);
+        return this.read("ORDER BY coalesce(report, announced) IS NULL LIMIT ?", [call.limit]);
+      case "backups":
+        return this.read("WHERE coalesce(backup, backupFailed) IS NOT NULL", [], ["backup", "backupFailed"]);
       case "write":
         for (const notes of call.notes) this.write(notes);
         for (const group of call.deleted ?? []) this.sql.exec("DELETE FROM monitor_groups WHERE name = ?", group);
@@ -55,10 +57,10 @@ export class MonitorStore {
   }
 
   /** The notes stay text: parsed, those of all groups would take several times the memory. */
-  private read(clause: string, value: string | number): string {
-    const rows = this.sql.exec<NotesRow>(`SELECT * FROM monitor_groups ${clause}`, value);
+  private read(clause: string, values: readonly (string | number)[], names = [...groupNotes]): string {
+    const rows = this.sql.exec<NotesRow>(`SELECT * FROM monitor_groups ${clause}`, ...values);
     const texts = Array.from(rows, (row) => {
-      const notes = groupNotes.map((name) => (row[name] === null ? "" : `,"${name}":${row[name]}`));
+      const notes = names.map((name) => (row[name] === null ? "" : `,"${name}":${row[name]}`));
       return `{"group":${JSON.stringify(row.name)},"wakes":${row.wakes}${notes.join("")}}`;
     });
     return `[${texts.join()}]`;
