@@ -1,6 +1,7 @@
 /** The node of the key-value store: a Durable Object that replicates a `KeyValueMachine`. */
 
 import { StreamReader } from "./api/streamed-commands.ts";
+import { isPlanned } from "./cluster/backup-plan.ts";
 import { clockMarginMsOf, readTiming } from "./settings/timing.ts";
 import { readHistoryLimit, retentionOf } from "./env.ts";
 import { KeyValueMachine } from "./kv/machine.ts";
@@ -13,8 +14,11 @@ import { SqlSnapshots } from "./node/snapshot/sql-snapshots.ts";
 export class KeyValueNode extends ReplicatedObject {
   protected override createStateMachine(sql: Sql): StateMachine {
     const ofDeployment = readHistoryLimit(this.env);
+    const [group = ""] = this.ctx.id.name?.split("/") ?? [];
+    const isBackedUp = this.env.RAFT_BACKUPS !== undefined && isPlanned(this.env, group) !== false;
     return new KeyValueMachine(sql, {
       retentionNow: () => retentionOf(this.groupSettings) ?? ofDeployment,
+      savedRevision: () => (isBackedUp ? this.groupSettings.marks?.savedRevision : undefined),
       graceMs: clockMarginMsOf(readTiming(this.env)),
     });
   }

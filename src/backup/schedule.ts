@@ -16,13 +16,14 @@ import { Archive, isWhole } from "./archive.ts";
 import { type Backup, hasPresentFormat, lastOf } from "./backup.ts";
 import { completeCopy, newCopy } from "./copy.ts";
 import { deploymentOf, isOfOtherDeployment } from "./deployment.ts";
+import { markSaved } from "./marks.ts";
 import { openArchive, readEpoch } from "./open-archive.ts";
 import { hasLastState, isOfLostGroup, nodeHasLastState } from "./own-state.ts";
 import { type BackupPlan, readBackupPlan } from "../cluster/backup-plan.ts";
 import { askLeader, type Present, readPresent, readStampMs } from "./present.ts";
 import { recordChanges } from "./record.ts";
 import { hasNewRenewals, renewalsIntactUntilMs } from "./renewals.ts";
-import { readSetup, setupOf } from "./succession.ts";
+import { setupOf } from "./succession.ts";
 
 const dayMs = 24 * 60 * 60 * 1000;
 /** A restore holds the keys in memory that have changed since the copy. At this number, a new copy is due. */
@@ -96,8 +97,9 @@ async function backUpIfChanged(
   const archive = await openArchive(cluster, target, bucket);
   await archive.listOnce();
   if (!(await isStored(cluster, target, archive))) {
-    if (await awaitsRestore(cluster, target, archive)) return null;
-    await backUp(cluster, target, archive, plan);
+    const present = await readPresent(cluster, target);
+    if (await awaitsRestore(archive, present)) return null;
+    await backUp(cluster, target, archive, plan, present);
   }
   return backupMade(group, archive.epoch);
 }
@@ -165,11 +167,8 @@ async function isStored(cluster: ClusterClient, target: Target, archive: Archive
  * Whether a group that was never written has backups of a lost one, as in a new deployment. Its empty state must neither
  * become the newest one, nor make those backups expire.
  */
-async function awaitsRestore(cluster: ClusterClient, target: Target, archive: Archive): Promise<boolean> {
-  const backups = await archive.list();
-  if (backups.length === 0) return false;
-  const { revision } = foundIn("status", await askLeader(cluster, target)({ kind: "status" }));
-  return revision <= 1 && backups.some((backup) => lastOf(backup).revision > revision);
+async function awaitsRestore(archive: Archive, { revision }: Present): Promise<boolean> {
+  return revision <= 1 && (await archive.list()).some((backup) => lastOf(backup).revision > revision);
 }
 
 /**
@@ -181,8 +180,9 @@ export async function backUp(
   target: Target,
   archive: Archive,
   { copyEveryDays, keepDays }: Pick<BackupPlan, "copyEveryDays" | "keepDays">,
+  justRead?: Present,
 ): Promise<Backup> {
-  const present = await readPresent(cluster, target);
+  const present = justRead ?? (await readPresent(cluster, target));
   const found = await newestCopy(cluster, target, archive, present);
   const copied = found && (await inPresentFormat(cluster, target, archive, found, present));
   // The changes end at the revision of the next copy, so no state is between the two.
@@ -205,7 +205,9 @@ export async function backUp(
   }
   const backups = await archive.list();
   const newest = backups.find(({ after }) => after === null) as Backup;
-  await archive.putSetup(newest.id, await readSetup(cluster, target));
+  const { status } = await cluster.leaderStatus(target);
+  await archive.putSetup(newest.id, setupOf(status));
+  await markSaved(cluster, target, status.settings ?? {}, lastOf(newest).revision);
   const horizonMs = Date.now() - keepDays * dayMs;
   const own = backups.filter((backup) => !isOfOtherDeployment(backup, target.env));
   // Without its backup, a running or interrupted restore would leave its target between two states.

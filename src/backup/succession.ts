@@ -10,6 +10,7 @@ import { maxRaisedRevision } from "../kv/limits.ts";
 import { decodeResult } from "../kv/result-codec.ts";
 import { internalPath, type MemberSpecification, type NodeStatus } from "../protocol/calls.ts";
 import { type ChangeRequest, type GroupSettings, numbersPerMs } from "../protocol/membership.ts";
+import { setMarks } from "./marks.ts";
 
 /** The nodes and the settings of a group in a backup. */
 export interface GroupSetup {
@@ -17,11 +18,11 @@ export interface GroupSetup {
   readonly settings: GroupSettings;
 }
 
-export async function readSetup(cluster: ClusterClient, target: Target): Promise<GroupSetup> {
+async function readSetup(cluster: ClusterClient, target: Target): Promise<GroupSetup> {
   return setupOf((await cluster.leaderStatus(target)).status);
 }
 
-export function setupOf({ members, settings = {} }: NodeStatus): GroupSetup {
+export function setupOf({ members, settings: { marks: _, ...settings } = {} }: NodeStatus): GroupSetup {
   const nodes = members.map(({ id, role, locationHint }) => ({
     id,
     role,
@@ -77,6 +78,8 @@ export async function raiseRevision(
   reached: number,
   isEmpty: boolean,
 ): Promise<boolean> {
+  // Before the raise, after which a repeated restore no longer gets here.
+  await setMarks(cluster, target, { restoredMs: Date.now() });
   const revision = raisedRevision(reached, isEmpty);
   const command = encodeCommand({ body: { kind: "raise", revision }, idempotency: null });
   // It changes no key, so it does not make a later error of the request ambiguous. It must still not reach a successor.

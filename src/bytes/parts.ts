@@ -5,12 +5,20 @@ import { ByteReader, ByteWriter, MalformedError } from "./records.ts";
 /** The length that marks the end of a stream. Without it the stream was cut off. */
 const endMark = 0xffff_ffff;
 
+/** The length that marks the next part as a note about the stream. */
+const noteMark = 0xffff_fffe;
+
 /** The last bytes of a complete stream. */
 export const endOfParts = new ByteWriter(4).u32(endMark).finish();
 
 /** One part of a stream. */
 export function encodeLengthPrefixed(part: Uint8Array): Uint8Array<ArrayBuffer> {
   return new ByteWriter(4 + part.length).bytes(part).finish();
+}
+
+/** A number for the reader of a stream, between two parts. A reader of 0.3.0 refuses it. */
+export function encodeNote(note: number): Uint8Array {
+  return new ByteWriter(16).u32(noteMark).bytes(new ByteWriter(8).u53(note).finish()).finish();
 }
 
 /** All parts as one body. */
@@ -35,6 +43,9 @@ export class PartsReader {
   ended = false;
   /** The length of the part that has begun, or 0. Its memory is taken with the next chunk, so a caller can wait for that. */
   openBytes = 0;
+  /** The last one that was read. */
+  note: number | null = null;
+  private isInNote = false;
   private readonly maxPartBytes: number;
   private readonly length = new Uint8Array(4);
   /** How many bytes of the length were read, or of the part once its length is known. */
@@ -67,17 +78,22 @@ export class PartsReader {
       at += taken;
       if (this.filledBytes < filling.length) break;
       if (this.part === null) this.begin(chunk.length - at);
-      if (this.part !== null && this.filledBytes === this.openBytes) parts.push(this.complete(this.part));
+      if (this.part === null || this.filledBytes < this.openBytes) continue;
+      const part = this.complete(this.part);
+      if (this.isInNote) this.note = new ByteReader(part).u53();
+      else parts.push(part);
+      this.isInNote = false;
     }
     return parts;
   }
 
-  /** Handles a complete length: that of the next part, or the end mark. */
+  /** Handles a complete length: that of the next part, or a mark. */
   private begin(arrivedBytes: number): void {
     const length = new ByteReader(this.length).u32();
     this.filledBytes = 0;
     this.ended = length === endMark;
-    if (this.ended) return;
+    this.isInNote ||= length === noteMark;
+    if (this.ended || length === noteMark) return;
     if (length > this.maxPartBytes) {
       throw new MalformedError(`a part of ${length} bytes exceeds the limit of ${this.maxPartBytes}`);
     }

@@ -1,7 +1,7 @@
 /** Reads which groups the Worker's triggers back up, and for how long. */
 
 import { ApiError } from "./errors.ts";
-import { type Env, isIdentifier } from "../env.ts";
+import { type Env, isIdentifier, systemGroup } from "../env.ts";
 import { isObject } from "../protocol/json.ts";
 
 export interface BackupPlan {
@@ -32,6 +32,18 @@ export function readBackupPlan(env: Pick<Env, "RAFT_BACKUP_PLAN">): BackupPlan {
     if (typeof value !== "number" || !(value > 0)) throw mistake(`RAFT_BACKUP_PLAN.${name} must be a number above 0`);
   }
   return { ...defaultDays, ...days, groups };
+}
+
+/** Returns the error of an invalid plan. */
+export function isPlanned(env: Env, group: string): boolean | ApiError {
+  try {
+    const matches = (name: string): boolean =>
+      name.endsWith("*") ? group.startsWith(name.slice(0, -1)) : name === group;
+    return readBackupPlan(env).groups.some(matches) || group === systemGroup;
+  } catch (error) {
+    if (error instanceof ApiError) return error;
+    throw error;
+  }
 }
 
 function mistake(message: string): ApiError {

@@ -46,9 +46,9 @@ const prime = 0x0000_0100_0000_01b3n;
 const droppedBits = 11n;
 const encoder = new TextEncoder();
 
-/** Never 0, which means "no cluster" in etcd. */
-function clusterIdOf(group: string): string {
-  return digest(group);
+/** Never 0, which means "no cluster" in etcd. A restore changes it as in etcd, because Patroni refuses a lower term of the same cluster. */
+function clusterIdOf(group: string, { restored }: Position): string {
+  return digest(restored === undefined ? group : `${group} ${restored}`);
 }
 
 /** Never 0. Derived from the names alone, so every node and Worker computes the same id. */
@@ -59,7 +59,7 @@ export function memberIdOf(group: string, node: string): string {
 /** Leave `revision` out where etcd sends none. */
 function headerOf(group: string, position: Position, revision?: number): ResponseHeader {
   return {
-    cluster_id: clusterIdOf(group),
+    cluster_id: clusterIdOf(group, position),
     member_id: memberIdOf(group, position.node),
     revision,
     raft_term: position.term,

@@ -59,6 +59,8 @@ export interface StoreOptions {
   readonly retention?: Retention;
   /** Returns the present retention, in place of one that never changes. */
   readonly retentionNow?: () => Retention;
+  /** Returns the revision up to which a backup has the history. The retention compacts no further. */
+  readonly savedRevision?: () => number | undefined;
   /** How long after its time the leader ends a lease (`RaftOptions.clockMarginMs`). Default: 0. */
   readonly graceMs?: number;
   /** The limits of this node's watches. */
@@ -138,6 +140,7 @@ export class KeyValueMachine implements StateMachine {
     this.autoCompaction = new AutoCompaction(
       this.parts,
       options.retentionNow ?? options.retention ?? { kind: "forever" },
+      options.savedRevision,
     );
     this.commands = new Commands(this.parts, this.sessions, this.compaction, this.deduplicator);
     this.growth = new Growth(this.parts, this.commands);

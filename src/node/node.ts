@@ -305,7 +305,8 @@ export class Node implements Cache {
     // A node that is cut off may have entered a term that never has a leader. Callers would wait for the leader of that
     // term.
     const term = leader === null ? entries.lastTerm : this.driver.raft.term;
-    return { node: id, term, index: entries.appliedIndex, leader, generation };
+    const restoredMs = this.membership.settings.marks?.restoredMs;
+    return { node: id, term, index: entries.appliedIndex, leader, generation, restoredMs };
   }
 
   metricsText(): string {

@@ -147,6 +147,10 @@ export const internalHeader = {
    * members returns its newest epoch.
    */
   generation: "x-raft-generation",
+  /** Response: `GroupMarks.restoredMs`, if the group has it. */
+  restored: "x-raft-restored",
+  /** Request to `subscribe`: the caller reads notes in the stream (`encodeNote`), which have the node's new term. */
+  terms: "x-raft-terms",
   /** Response: the length of a large result, so that the caller can wait for memory before it reads. */
   answerBytes: "x-raft-answer-bytes",
   /** Response: the node id of the leader. Missing when this node knows none. */

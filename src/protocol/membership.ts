@@ -21,6 +21,16 @@ export interface GroupSettings {
   readonly keepMs?: number;
   /** How much each node may store, if that is less than the deployment's limit. */
   readonly maxBytes?: number;
+  /** Earlier releases store and ignore them. */
+  readonly marks?: GroupMarks | undefined;
+}
+
+/** What the Worker tells all nodes of a group. Only `ChangeRequest.marks` changes them. */
+export interface GroupMarks {
+  /** The bucket has the states up to this revision. */
+  readonly savedRevision?: number;
+  /** When the group took the place of another one, whose terms may have been higher. */
+  readonly restoredMs?: number;
 }
 
 /** The body of a `members` call. All changes happen as one, or none does. */
@@ -30,6 +40,8 @@ export interface ChangeRequest {
   readonly force: boolean;
   /** Replaces the settings of the group. Then `changes` is empty, which a leader of an earlier release refuses. */
   readonly settings?: GroupSettings;
+  /** The same for the given marks. */
+  readonly marks?: GroupMarks;
 }
 
 /** The body of a `transfer` call. */

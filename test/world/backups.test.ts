@@ -2,7 +2,7 @@
 
 import { expect, test, vi } from "vitest";
 import { backups, writeAll } from "./backups.ts";
-import { inProject, minute } from "./project.ts";
+import { inProject, minute, type Project } from "./project.ts";
 
 vi.setConfig({ testTimeout: 120_000 });
 
@@ -24,7 +24,7 @@ test("the longest unsaved groups come first, and each folder is listed once", ()
     const lists = vi.spyOn(project.bucket, "list");
     expect(await project.trigger()).toBeNull();
     expect([...called].filter((group) => groups.includes(group))).toEqual(groups);
-    expect(lists).toHaveBeenCalledTimes(groups.length + 2);
+    expect(lists.mock.calls.filter(([options]) => options?.prefix?.startsWith("a/"))).toHaveLength(1);
   }));
 
 test("a trigger outlasts an error of each call to R2, also of one that has taken effect", () =>
@@ -45,4 +45,37 @@ test("a trigger outlasts an error of each call to R2, also of one that has taken
       expect(await project.trigger()).toBeNull();
     }
     expect((await project.ask("weur", "GET", "backups")).json).toMatchObject({ backups: [{ until_revision: 3 }] });
+  }));
+
+async function writeMany(project: Project, count: number, value = "v"): Promise<void> {
+  await writeAll(project, Array<string>(count).fill("default"), value);
+  await project.sleep(minute);
+}
+
+const readOld = async (project: Project): Promise<number> =>
+  (await project.ask("weur", "GET", "kv/k?revision=3")).status;
+
+test.each([{ keepRevisions: 5 }, { keepMs: 1000 }])("history beyond %j stays until it is backed up", (history) =>
+  inProject({ vars: { RAFT_HISTORY: history } }, async (project) => {
+    await writeMany(project, 1);
+    await project.trigger();
+    const limited = await project.ask("weur", "PUT", "groups/default", { body: '{"max_bytes":1000000000}' });
+    await project.deploy();
+    await writeMany(project, 20);
+    const { requests } = project.bill();
+    await project.sleep(10 * minute);
+    expect([limited.status, project.bill().requests, await readOld(project)]).toEqual([200, requests, 200]);
+    await project.trigger();
+    await project.sleep(minute);
+    expect(await readOld(project)).toBe(410);
+    expect((await project.ask("weur", "GET", "backups")).json).toMatchObject({ backups: [{ until_revision: 22 }] });
+  }),
+);
+
+test("a store that is short of space gives up history that is not backed up", () =>
+  inProject({ vars: { RAFT_HISTORY: { keepRevisions: 5 }, RAFT_STORE: { maxBytes: 4_000_000 } } }, async (project) => {
+    await writeMany(project, 1);
+    await project.trigger();
+    await writeMany(project, 100, "v".repeat(50_000));
+    expect([await readOld(project), await project.trigger()]).toEqual([410, null]);
   }));

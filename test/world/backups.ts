@@ -1,13 +1,12 @@
 /** Measures one cron trigger that finds many changed groups. */
 
 import { presets } from "../../src/cli/init/layouts.ts";
-import { limits } from "../../src/emulator/network/rules.ts";
 import { inProject, minute, type Project } from "./project.ts";
 import type { Figure } from "./scenes.ts";
 
 const bucketCallMs = 90;
-/** The objects in the folder of a group after 30 days of hourly changes. */
-const monthObjects = 780;
+/** After 30 days of hourly changes a folder has 780 objects. With metadata, Miniflare lists 100 a page. */
+const monthPages = 8;
 
 export async function writeAll(project: Project, groups: readonly string[], value: string): Promise<void> {
   const client = project.caller("weur");
@@ -22,7 +21,7 @@ function delayBucket({ bucket, timeline }: Project): void {
   const trip = (): Promise<void> => new Promise((resolve) => void setTimeout(resolve, bucketCallMs));
   for (const method of ["get", "put", "list", "delete"] as const) {
     const direct = bucket[method].bind(bucket) as (...given: unknown[]) => Promise<unknown>;
-    const trips = method === "list" ? Math.ceil(monthObjects / limits.r2PageKeys.value) : 1;
+    const trips = method === "list" ? monthPages : 1;
     const delayed = async (...given: unknown[]): Promise<unknown> => {
       for (let made = 0; made < trips; made += 1) await timeline.request.getStore()!.call(trip);
       return await direct(...given);
@@ -39,6 +38,8 @@ export const backups: Figure = {
     inProject({ layout: presets.world, vars: { RAFT_ACCESS: undefined } }, async (project) => {
       const groups = Array.from({ length: Math.ceil(1000 * scale) }, (_, at) => `tenant-${at}`);
       const values: number[] = [];
+      // The bill would visit each object at each event.
+      project.timeline.beforeEvent = () => undefined;
       delayBucket(project);
       for (const kind of ["keys", "since"]) {
         const written = new Set<string>();

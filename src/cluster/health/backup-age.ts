@@ -1,9 +1,9 @@
 /** Records the outcome of each backup at the monitor, so that a report needs no list of the bucket. */
 
-import { type Env, systemGroup } from "../../env.ts";
+import type { Env } from "../../env.ts";
 import { epochOf } from "../../protocol/membership.ts";
 import { formatDuration } from "../../support/format.ts";
-import { readBackupPlan } from "../backup-plan.ts";
+import { isPlanned } from "../backup-plan.ts";
 import { ApiError } from "../errors.ts";
 import { type GroupReport, maxStatusMs } from "../routing/node-status.ts";
 import { type Finding, finding } from "./findings.ts";
@@ -93,15 +93,4 @@ export function backupStateOf(
   const text = ageMs === null ? "The group has no known backup." : `The last backup is ${formatDuration(ageMs)} old.`;
   const advice = "Check that wrangler.toml has a cron trigger, and that the Worker exports `scheduled`.";
   return found("backup_old", [], text, advice);
-}
-
-function isPlanned(env: Env, group: string): boolean | ApiError {
-  try {
-    const matches = (name: string): boolean =>
-      name.endsWith("*") ? group.startsWith(name.slice(0, -1)) : name === group;
-    return readBackupPlan(env).groups.some(matches) || group === systemGroup;
-  } catch (error) {
-    if (error instanceof ApiError) return error;
-    throw error;
-  }
 }

@@ -212,11 +212,12 @@ async function sendBundle(
       return refused.kind === "answer" ? unreachable : refused;
     }
     const reader = chunkReader(body as ReadableStream<Uint8Array>);
+    const restored = headers.get(internalHeader.restored) ?? undefined;
     const parts = new PartsReader(maxMessageBytes);
     for (let chunk = await reader.read(); chunk !== undefined; chunk = await reader.read()) {
       for (const part of parts.take(chunk)) {
         const answer = decodeBundledAnswer(part);
-        const own = toResult(answer, member.id);
+        const own = toResult(answer, member.id, restored);
         const result = answer.callIndex === 0 ? withNominee(own, headers) : own;
         calls[answer.callIndex]?.settle(share === null ? result : withShare(result, share));
         share = null;
@@ -247,8 +248,12 @@ function toBundled({ call, deadline }: WaitingCall): BundledCall {
   };
 }
 
-function toResult({ term, index, generation, leader, outcome }: BundledAnswer, node: string): CallResult {
-  const position = { node, term: String(term), index: String(index), generation, leader };
+function toResult(
+  { term, index, generation, leader, outcome }: BundledAnswer,
+  node: string,
+  restored?: string,
+): CallResult {
+  const position = { node, term: String(term), index: String(index), generation, leader, restored };
   if (outcome.done) return { kind: "answer", body: outcome.result, position };
   const { code, message, ambiguous } = outcome;
   return { kind: "refusal", refusal: { code, message, ambiguous, members: [] }, position };

@@ -37,6 +37,8 @@ export interface Position {
   readonly leader: string | null;
   /** The generation of the node's group. A recovery replaces the group by one of a higher generation. */
   readonly generation: number;
+  /** Identifies the restore by which the group took the place of another one, if there was one. */
+  readonly restored?: string | undefined;
 }
 
 /** The result that a node returned. */
@@ -192,6 +194,7 @@ export function readPosition(headers: Headers): Position {
     index: headers.get(internalHeader.index) ?? "0",
     leader: headers.get(internalHeader.leader),
     generation: Number(headers.get(internalHeader.generation) ?? 0),
+    restored: headers.get(internalHeader.restored) ?? undefined,
   };
 }
 

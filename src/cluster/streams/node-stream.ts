@@ -32,7 +32,8 @@ export async function openNodeStream(
   call: NodeCall,
   more: Readonly<Record<string, string>>,
 ): Promise<Opening<NodeStream>> {
-  return await open(member, call, { headers: more, body: call.body }, ({ status, headers, body }, controller) => {
+  const request = { headers: { ...more, [internalHeader.terms]: "1" }, body: call.body };
+  return await open(member, call, request, ({ status, headers, body }, controller) => {
     if (status !== 200 || body === null) return null;
     return new NodeStream(body as ReadableStream<Uint8Array>, controller, headers.has(internalHeader.lively));
   });
@@ -101,6 +102,11 @@ export class NodeStream {
     this.reader = chunkReader(body);
     this.controller = controller;
     this.timer = this.scheduleCheck();
+  }
+
+  /** The term of the node at its last message. 0 if it has not changed since the stream began. */
+  get term(): number {
+    return this.parts.note ?? 0;
   }
 
   /** Returns the next message, "ended" after the last one, or "broken" if messages may be missing. */

@@ -41,7 +41,7 @@ export interface SubscribeOptions extends SubscribeRequest {
  * has returned.
  */
 export interface MessageStream extends AsyncIterableIterator<Uint8Array> {
-  /** The node that served the stream last, and its position when it started to. */
+  /** The node that served the stream last, and its position when it started to. The term is that of its last message. */
   readonly position: Position;
   next(admit?: Admit): Promise<IteratorResult<Uint8Array, undefined>>;
   /** Returns the next message if it has already arrived. */
@@ -62,7 +62,7 @@ export type OpenStream = (request: Uint8Array, timeoutMs: number, avoid?: string
 const ended: IteratorResult<Uint8Array, undefined> = { done: true, value: undefined };
 
 export class ResumingStream implements MessageStream {
-  position: Position;
+  private openedAt: Position;
   private stream: NodeStream;
   private readonly options: SubscribeOptions;
   private readonly reopen: OpenStream;
@@ -75,13 +75,18 @@ export class ResumingStream implements MessageStream {
   private readonly backoff = new Backoff(50, 1000);
 
   constructor(first: Opened<NodeStream>, options: SubscribeOptions, reopen: OpenStream) {
-    this.position = first.position;
+    this.openedAt = first.position;
     this.stream = first.opened;
     this.options = options;
     this.reopen = reopen;
     const { signal } = options;
     if (signal?.aborted === true) this.stop();
     else signal?.addEventListener("abort", this.onAbort);
+  }
+
+  get position(): Position {
+    const { term } = this.stream;
+    return term > Number(this.openedAt.term) ? { ...this.openedAt, term: String(term) } : this.openedAt;
   }
 
   async next(admit?: Admit): Promise<IteratorResult<Uint8Array, undefined>> {
@@ -112,7 +117,7 @@ export class ResumingStream implements MessageStream {
 
   private replace({ opened, position }: Opened<NodeStream>): void {
     this.stream = opened;
-    this.position = position;
+    this.openedAt = position;
     this.openedMs = Date.now();
     // The caller may have stopped while this stream opened.
     if (this.over) opened.cancel();

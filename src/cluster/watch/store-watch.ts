@@ -148,7 +148,7 @@ export class StoreWatch {
     this.cursor = cursor;
   }
 
-  /** The node that serves the watch, and its position when it started to. */
+  /** See `MessageStream.position`. */
   get position(): Position {
     return this.stream.position;
   }

@@ -153,6 +153,7 @@ const slackDivisor = 10;
 export class AutoCompaction {
   private readonly parts: StoreParts;
   private readonly retentionNow: () => Retention;
+  private readonly savedRevision: (() => number | undefined) | undefined;
   /** The time of the first change after the compacted revision. It stays valid until the next compaction. */
   private first: { readonly compactRevision: number; readonly timeMs: number } | null = null;
 
@@ -160,7 +161,8 @@ export class AutoCompaction {
   private counted: { readonly revisions: number; readonly revision: number } | null = null;
 
   /** @param retention a function returns the present one, which can change */
-  constructor(parts: StoreParts, retention: Retention | (() => Retention)) {
+  constructor(parts: StoreParts, retention: Retention | (() => Retention), savedRevision?: () => number | undefined) {
+    this.savedRevision = savedRevision;
     this.parts = parts;
     this.retentionNow = typeof retention === "function" ? retention : () => retention;
   }
@@ -169,10 +171,16 @@ export class AutoCompaction {
     return this.retentionNow();
   }
 
+  /** The next backup needs the history from here on. Only a lack of space takes it (`SpareData`). */
+  private get maxTarget(): number {
+    return this.savedRevision?.() ?? Number.POSITIVE_INFINITY;
+  }
+
   /** The time at which a compaction is due. Null if there is nothing to compact. */
   get dueMs(): number | null {
     const { retention } = this;
-    const { timeMs } = this.parts.meta;
+    const { timeMs, compactRevision } = this.parts.meta;
+    if (compactRevision >= this.maxTarget) return null;
     switch (retention.kind) {
       case "forever":
         return null;
@@ -187,6 +195,10 @@ export class AutoCompaction {
 
   /** The revision of the due compaction. */
   get target(): number {
+    return Math.min(this.oldestRetained, this.maxTarget);
+  }
+
+  private get oldestRetained(): number {
     const { retention, dueMs } = this;
     const { meta, history } = this.parts;
     if (retention.kind === "revisions") return this.revisionBack(retention.revisions);

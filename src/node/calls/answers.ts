@@ -25,6 +25,8 @@ export interface AnsweredBy {
   readonly leader: string | null;
   /** The generation of the node's group. Each recovery increases it. */
   readonly generation: number;
+  /** See `GroupMarks`. */
+  readonly restoredMs?: number | undefined;
 }
 
 interface Responder {
@@ -64,12 +66,13 @@ export function badRequest(message: string, by: AnsweredBy | null): Response {
 }
 
 /** Encodes the node's state as the headers of a response. */
-export function headersOf({ node, term, index, leader, generation }: AnsweredBy): Record<string, string> {
+export function headersOf({ node, term, index, leader, generation, restoredMs }: AnsweredBy): Record<string, string> {
   const headers: Record<string, string> = {};
   headers[internalHeader.node] = node;
   headers[internalHeader.term] = String(term);
   headers[internalHeader.index] = String(index);
   if (generation > 0) headers[internalHeader.generation] = String(generation);
+  if (restoredMs !== undefined) headers[internalHeader.restored] = String(restoredMs);
   if (leader !== null) headers[internalHeader.leader] = leader;
   return headers;
 }

@@ -65,8 +65,8 @@ export class Administration {
   private async makeChange(request: ChangeRequest, timeoutMs: number): Promise<Ended> {
     const { driver } = this.host;
     const untilMs = this.host.nowMs() + timeoutMs;
-    if (request.settings !== undefined) {
-      const change = settingsChange(driver.raft.configuration, request.settings);
+    if (request.settings !== undefined || request.marks !== undefined) {
+      const change = settingsChange(driver.raft.configuration, request.settings, request.marks);
       const outcome = await driver.proposals.change(change, untilMs, this.host.nowMs());
       return outcome.done ? { done: true, body: driver.raft.configuration } : outcome;
     }

@@ -1,7 +1,7 @@
 /** Reads and writes what a configuration says about its members and its group. */
 
 import type { MemberStatus } from "../../protocol/calls.ts";
-import type { GroupSettings } from "../../protocol/membership.ts";
+import type { GroupMarks, GroupSettings } from "../../protocol/membership.ts";
 import { type Configuration, members, wholeGroup } from "../../raft/configuration.ts";
 import type { ConfigurationChange, NodeId } from "../../raft/entry.ts";
 
@@ -32,9 +32,15 @@ export function settingsOf(configuration: Configuration): GroupSettings {
   return settings;
 }
 
-/** Returns the change that replaces the settings, and keeps the state of the group's repair. */
-export function settingsChange(configuration: Configuration, settings: GroupSettings): ConfigurationChange {
-  const attributes = JSON.stringify({ ...settings, repair: groupAttributesOf(configuration).repair });
+/** Returns the change that replaces the settings or some marks, and keeps the state of the group's repair. */
+export function settingsChange(
+  configuration: Configuration,
+  settings = settingsOf(configuration),
+  changed?: GroupMarks,
+): ConfigurationChange {
+  const { marks: before, repair } = groupAttributesOf(configuration);
+  const marks = changed === undefined ? before : { ...before, ...changed };
+  const attributes = JSON.stringify({ ...settings, marks, repair });
   return { changes: [{ type: "remove", id: wholeGroup, attributes }], transition: "auto" };
 }
 

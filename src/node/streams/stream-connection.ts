@@ -1,6 +1,6 @@
 /** A subscriber's connection over a streamed response, which sends all waiting messages in one chunk. */
 
-import { encodeLengthPrefixed, endOfParts } from "../../bytes/parts.ts";
+import { encodeLengthPrefixed, encodeNote, endOfParts } from "../../bytes/parts.ts";
 import { concatenate } from "../../bytes/records.ts";
 import type { ChunkWriter } from "./gated-streams.ts";
 import type { Pacer } from "./pacer.ts";
@@ -17,7 +17,10 @@ const drainedBytes = 256 * 1024;
 const emptyPart = encodeLengthPrefixed(new Uint8Array(0));
 
 /** `onGone` is also called when the stream has ended. */
-export type StreamHost = Pick<SocketHost, "drain" | "unread" | "onGone">;
+export type StreamHost = Pick<SocketHost, "drain" | "unread" | "onGone"> & {
+  /** Returns the term of the node's last entry, for a reader that asks for its changes. */
+  readonly term?: (() => number) | undefined;
+};
 
 export class StreamConnection implements Connection {
   readonly pacer: Pacer;
@@ -35,10 +38,12 @@ export class StreamConnection implements Connection {
   private proceed: (() => void) | null = null;
   private silentSinceMs: number;
   private silent = true;
+  private term: number;
 
   constructor(writer: ChunkWriter, nowMs: number, host: StreamHost) {
     this.writer = writer;
     this.host = host;
+    this.term = host.term?.() ?? 0;
     this.pacer = host.drain.pacer;
     this.silentSinceMs = nowMs;
     writer.closed.then(host.onGone, host.onGone);
@@ -62,6 +67,9 @@ export class StreamConnection implements Connection {
     // An empty part is a keep-alive.
     if (message.length === 0) return;
     this.wasLarge = message.length > littleBytes;
+    const term = this.host.term?.() ?? 0;
+    if (term > this.term) this.send(encodeNote(term));
+    this.term = term;
     this.send(partOf(message));
   }
 

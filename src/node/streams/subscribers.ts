@@ -173,6 +173,7 @@ export class Subscribers {
     };
     const connection = new StreamConnection(writer, node.nowMs(), {
       onGone: gone,
+      term: headers.has(internalHeader.terms) ? () => node.driver.raft.log.lastTerm : undefined,
       drain: this.drain,
       unread: this.unread,
     });
