@@ -2,6 +2,7 @@
 
 import { decodedChunks } from "../api/body/body-text.ts";
 import { concatenate } from "../bytes/records.ts";
+import { Checksum } from "../kv/store/checksum.ts";
 import { isObject, parseJson } from "../protocol/json.ts";
 import { type Progress, readProgress, writeChanges, writeProgress, writeRenewalTimes } from "./backup.ts";
 import { partBytes } from "./compressed-export.ts";
@@ -11,19 +12,22 @@ import { ContentChecksum, type Entry } from "./entry.ts";
 export type Metadata = Record<string, string>;
 
 /** The header of gzip, whose comment ends with a zero. Every decompressor skips it (RFC 1952, 2.3.1). */
-const gzip = { headerBytes: 10, flagsAt: 3, hasComment: 0x10 } as const;
+const gzip = { headerBytes: 10, flagsAt: 3, withCommentAndCrc: 0x12 } as const;
 const encoder = new TextEncoder();
 
 /** Adds the metadata as the comment of a gzip file, unless its header already has optional fields. */
 export function withMetadata(file: Uint8Array, metadata: Metadata): Uint8Array {
   if (file[gzip.flagsAt] !== 0) return file;
-  const header = file.subarray(0, gzip.headerBytes).with(gzip.flagsAt, gzip.hasComment);
-  return concatenate([header, encoder.encode(`${JSON.stringify(metadata)}\0`), file.subarray(gzip.headerBytes)]);
+  const fixed = file.subarray(0, gzip.headerBytes).with(gzip.flagsAt, gzip.withCommentAndCrc);
+  const header = concatenate([fixed, encoder.encode(`${JSON.stringify(metadata)}\0`)]);
+  const crc = new Checksum();
+  crc.add(header);
+  return concatenate([header, Uint8Array.of(crc.value, crc.value >>> 8), file.subarray(gzip.headerBytes)]);
 }
 
 /** Null for a file of 0.3.0 or earlier, and for one that was compressed anew. */
 export function metadataIn(file: Uint8Array): Metadata | null {
-  if (file[gzip.flagsAt] !== gzip.hasComment) return null;
+  if (file[gzip.flagsAt] !== gzip.withCommentAndCrc) return null;
   const comment = parseJson(file.subarray(gzip.headerBytes, file.indexOf(0, gzip.headerBytes)));
   return isObject(comment) && typeof comment["time"] === "string" ? (comment as Metadata) : null;
 }

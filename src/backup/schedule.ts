@@ -3,7 +3,7 @@
 import { ClusterClient } from "../cluster/cluster-client.ts";
 import { ApiError, groupDeleted, ignoring } from "../cluster/errors.ts";
 import { GroupDirectory, type GroupPage } from "../cluster/groups/directory.ts";
-import { backupMade, type BackupOutcome, longestUnsavedFirst, noteBackups } from "../cluster/health/backup-age.ts";
+import { backupMade, type BackupOutcome, byBackupAge, noteBackups } from "../cluster/health/backup-age.ts";
 import { readNewestStatus } from "../cluster/routing/node-status.ts";
 import type { Ask } from "../cluster/store/past-lifetimes.ts";
 import { foundIn } from "../cluster/store/store.ts";
@@ -58,7 +58,7 @@ export async function runBackups(env: Env): Promise<void> {
   });
   const outcomes: BackupOutcome[] = [];
   let notedAtMs = Date.now();
-  const waiting = [{ group: systemGroup, hasFailed: false }, ...(await longestUnsavedFirst(env, planned))];
+  const waiting = [{ group: systemGroup, hasFailed: false }, ...(await byBackupAge(env, planned))];
   // Groups that fail stay the longest unsaved, and may each take a whole timeout. Half of the lanes leave them for last.
   const take = (lane: number): string | undefined => {
     const at = lane % 2 === 0 ? 0 : waiting.findIndex(({ hasFailed }) => !hasFailed);

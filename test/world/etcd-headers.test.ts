@@ -9,7 +9,8 @@ vi.setConfig({ testTimeout: 120_000 });
 type Header = Readonly<Record<"cluster_id" | "raft_term", string>>;
 
 async function call(project: Project, method: string): Promise<Header> {
-  const { text } = await project.ask("weur", "POST", `groups/default/v3/${method}`, { body: '{"key":"YQ=="}' });
+  const { status, text } = await project.ask("weur", "POST", `groups/default/v3/${method}`, { body: '{"key":"YQ=="}' });
+  expect(status, text).toBe(200);
   return (JSON.parse(text) as { header: Header }).header;
 }
 

@@ -43,7 +43,7 @@ export async function noteBackups(env: Env, notes: readonly BackupOutcome[]): Pr
 }
 
 /** Groups without a known backup come first, in the given order. */
-export async function longestUnsavedFirst(
+export async function byBackupAge(
   env: Env,
   groups: readonly string[],
 ): Promise<readonly { readonly group: string; readonly hasFailed: boolean }[]> {
