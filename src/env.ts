@@ -128,6 +128,26 @@ export function readMembers(
   return members;
 }
 
+/** Reads the id of a node that a repair has created, such as `r1-weur`. Null for any other id. */
+export function parseSuccessor(id: string): { readonly serial: number; readonly region: string | undefined } | null {
+  const [, serial, suffix] = /^r([1-9]\d*)(?:-(.+))?$/.exec(id) ?? [];
+  const region = regions.find((one) => one === suffix);
+  return serial === undefined || region !== suffix ? null : { serial: Number(serial), region };
+}
+
+/**
+ * The location hint for a caller that knows only a node's id. Any call may be the one that creates the object. Only founders and the
+ * nodes of a repair need this: the id of any other node is published after its object has responded.
+ */
+export function hintById(
+  { RAFT_MEMBERS: list = defaultMembers }: Pick<Env, "RAFT_MEMBERS">,
+  id: string,
+): string | undefined {
+  // `readMembers` has checked the list.
+  const listed = (list as readonly MemberSpecification[]).find((member) => member.id === id);
+  return listed === undefined ? parseSuccessor(id)?.region : listed.locationHint;
+}
+
 /** The environment with a namespace that is restricted to `RAFT_JURISDICTION`. The platform refuses an unknown name. */
 export function inJurisdiction(env: Env): Env {
   const name = env.RAFT_JURISDICTION as DurableObjectJurisdiction | undefined;

@@ -82,7 +82,7 @@ groups:
           description: Run `raftctl backup --group {{ $labels.group }}`, which prints the reason, and check the cron trigger.
 
       - alert: DurableRaftNeedsAttention
-        expr: durable_raft_finding{code=~"node_slow|node_lags|members_changing|one_voter|two_voters|region_shared|versions_differ|misconfigured|monitor_down|groups_unchecked"}
+        expr: durable_raft_finding{code=~"node_slow|node_lags|members_changing|one_voter|two_voters|region_shared|node_displaced|versions_differ|misconfigured|monitor_down|groups_unchecked"}
         for: 1h
         labels: { severity: warning }
         annotations:

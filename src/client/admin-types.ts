@@ -204,6 +204,8 @@ export interface NodeState {
   readonly reachable: boolean;
   /** Missing from nodes of earlier releases. */
   readonly version?: string;
+  /** Only for a node that a repair has put into another region: the one to which it will move back. */
+  readonly home_region?: string;
   /** Where the node runs, such as `AMS`. Only with `RAFT_TRACE_URL`. */
   readonly data_center?: string;
   /** Why the node is unreachable. */

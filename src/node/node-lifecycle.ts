@@ -1,8 +1,8 @@
 /** Starts, stops and deletes the node that a Durable Object stores. */
 
 import { clockMarginMsOf, readTiming } from "../settings/timing.ts";
-import { type Env, readLogLimits, readMembers, readStoreLimit } from "../env.ts";
-import { objectName } from "../protocol/calls.ts";
+import { type Env, hintById, readLogLimits, readMembers, readStoreLimit } from "../env.ts";
+import { internalPath, objectName } from "../protocol/calls.ts";
 import { epochOf, type GroupSettings } from "../protocol/membership.ts";
 import { type MonitorCall, monitorObject } from "../protocol/monitor.ts";
 import { isAccountLimit, platformRefusalOf } from "../protocol/platform-refusals.ts";
@@ -135,7 +135,7 @@ export class NodeLifecycle {
     await this.rewrite(() => this.tables.erase(epoch));
   }
 
-  /** Deletes all that is left of a deleted group, and writes the beginning of the next one. */
+  /** Deletes all that is left of a group here, and writes what takes its place. */
   async replaceGroup(write: () => void): Promise<void> {
     this.leaveGroup();
     const cleared = this.rewrite(() => this.tables.clear());
@@ -239,7 +239,7 @@ export class NodeLifecycle {
     const timing = readTiming(env);
     const clock = new MonotonicClock();
     const callTimeoutMs = Math.min(Math.max(2 * timing.electionMaxMs, minCallTimeoutMs), maxCallTimeoutMs);
-    const listed = new Map(readMembers(env).map(({ id, locationHint }) => [id, locationHint]));
+    const listed = { RAFT_MEMBERS: readMembers(env) };
     const timer = new ObservedTimer(storage, clock);
     const background = {
       isMember: () => node.driver.isActive && membership.status === "member",
@@ -272,7 +272,7 @@ export class NodeLifecycle {
         const { group, groupId } = stored.identity;
         return callFounder(this.limitedEnv, group, id, { epoch: epochOf(groupId), founding });
       },
-      listedHint: (id) => listed.get(id),
+      listedHint: (id) => hintById(listed, id),
     });
     const calls = new PeerCalls(env.RAFT_NODE, stored, membership, callTimeoutMs, () => node.storeHeader, budget);
     const objectOf = (id: string): string => objectName(stored.identity.group, id);
@@ -301,6 +301,11 @@ export class NodeLifecycle {
           const nowMs = node.nowMs();
           const confirmed = await node.driver.proposals.confirm(nowMs + callTimeoutMs, nowMs);
           if (!confirmed.done) return confirmed;
+        }
+        // Readers of the record call the node by its id alone, which must not create it in their own region.
+        if (locationHint !== undefined && hintById(listed, id) === undefined && !isMember(membership.first, id)) {
+          const callee = { group: stored.identity.group, node: id, hint: locationHint, budget };
+          await callObject(env.RAFT_NODE, callee, internalPath.status, callTimeoutMs);
         }
         // Record the node before the log reaches it, so that a first voter without its storage finds it. Other groups
         // must be able to replace a node while the record is away.

@@ -88,6 +88,7 @@ export class Node implements Cache {
   readonly leaderSurvey = new LeaderSurvey(this);
   readonly leaderPlacement = new LeaderPlacement(this);
   readonly leaderChoice: LeaderChoice;
+  formerLeader: NodeId | null = null;
   private readonly store: StoreGauge;
   readonly capacity: CapacityKeeper;
   readonly scheduler: Scheduler;
@@ -367,6 +368,7 @@ export class Node implements Cache {
       ...(this.environment.version !== undefined && { version: this.environment.version }),
       ...(readMethods !== undefined && { readMethods }),
       ...(unseenRefusal !== undefined && { unseenRefusal }),
+      ...this.repairer?.status,
       usage: this.monitoring.usage,
       ...peerStatus(driver, nowMs),
     };
@@ -432,6 +434,7 @@ export class Node implements Cache {
       roleChanged: (change) => {
         this.events.log("role", change);
         this.leaderProbe.roleChanged(change);
+        if (change.role !== "leader") this.formerLeader = change.leader ?? this.formerLeader;
         // A node may know its leader from the start, in the turn before the driver is known here.
         if ((this.driver as Driver | undefined) === undefined) return;
         if (change.leader !== null) this.probes.learnStorages();

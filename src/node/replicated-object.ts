@@ -209,6 +209,7 @@ export abstract class ReplicatedObject extends DurableObject<Env> {
     }
     // Before any other work, which may reach the entry.
     if (path === internalPath.skip) return lifecycleCalls.skip(body, node);
+    if (path === internalPath.empty) return await lifecycleCalls.empty(body, node);
     node.catchUp();
     notices.send(node.nowMs());
     if (path === internalPath.recover) return lifecycleCalls.recover(parseJson(body), node);

@@ -63,6 +63,8 @@ export const internalPath = {
   callBack: "/call-back",
   /** Prepares this object to become a member: `JoinRequest`, `JoinAnswer`. Called by a leader. */
   join: "/join",
+  /** Deletes the data of a node that a repair has replaced: `EmptyRequest`. Releases before 0.4.0 refuse the path. */
+  empty: "/empty-replaced",
   /** Makes this node the only member of a new group: `RecoverRequest`, `RecoverAnswer`. */
   recover: "/recover-alone",
   /** Lets this node skip an entry at which the state machine throws: `SkipRequest`, `SkipAnswer`. */
@@ -268,6 +270,14 @@ export interface MemberStatus extends MemberSpecification {
   readonly promoting: boolean;
 }
 
+/** The body of an `empty` call, which a leader sends to a former member. */
+export interface EmptyRequest {
+  readonly storageId: string;
+  /** The called node is not a member at this index of the group's log. */
+  readonly appliedIndex: number;
+  readonly members: readonly MemberStatus[];
+}
+
 /** The leader's view of a peer. */
 export interface PeerStatus {
   readonly id: string;
@@ -400,6 +410,8 @@ export interface NodeStatus {
   readonly isEmptied?: true;
   /** The voter that an operator has made the leader. Missing: the group chooses. */
   readonly chosenLeader?: string;
+  /** The members that a repair has put outside their home regions. Missing: none. */
+  readonly displaced?: readonly { readonly id: string; readonly home: string }[];
   /** See `StateMachine.readMethods`. */
   readonly readMethods?: readonly string[];
   /** See `StateMachine.unseenRefusal`. */

@@ -24,6 +24,7 @@ export type Promised =
   | "a repair replaces only missing nodes"
   | "a repair yields to an operator"
   | "a repair ends"
+  | "a node is created in its region"
   | "replicas are equal"
   | "a node stays whole";
 

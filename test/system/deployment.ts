@@ -9,6 +9,7 @@ import { exchange, type Runtime } from "./exchange.ts";
 import type { VirtualResponse } from "./http.ts";
 import { Isolate } from "./isolate.ts";
 import { StoredObject } from "./object.ts";
+import { PlacementCheck } from "./placement.ts";
 
 export interface DeploymentSettings {
   readonly members: readonly MemberSpecification[];
@@ -25,12 +26,14 @@ export class Deployment {
   readonly isolates: Isolate[] = [];
   /** The class of objects that are created from now on. */
   nodeClass = KeyValueNode;
+  private readonly placement: PlacementCheck;
   private readonly runtime: Runtime;
   private readonly settings: DeploymentSettings;
 
   constructor(runtime: Runtime, settings: DeploymentSettings) {
     this.runtime = runtime;
     this.settings = settings;
+    this.placement = new PlacementCheck(runtime.timeline);
   }
 
   /** The object of a node of the default group, created on first use. */
@@ -74,6 +77,7 @@ export class Deployment {
         const listed = members.find(({ id }) => name.endsWith(`/${id}`));
         if (!this.regions.has(name)) this.regions.set(name, listed?.locationHint ?? options?.locationHint);
         const callee = this.objectNamed(name);
+        this.placement.called(from, callee, options?.locationHint);
         return exchange(this.runtime, { from, callee, what: url.slice(internalOrigin.length), url, init });
       },
     });

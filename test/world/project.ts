@@ -2,6 +2,7 @@
 
 import { gunzipSync, gzipSync } from "node:zlib";
 import { parse } from "smol-toml";
+import { concatenate } from "../../src/bytes/records.ts";
 import { type Layout, presets } from "../../src/cli/init/layouts.ts";
 import { wranglerToml } from "../../src/cli/init/wrangler-toml.ts";
 import { type Region, roundTripMs } from "../../src/emulator/network/rules.ts";
@@ -13,6 +14,7 @@ import { Client, type Sent } from "../system/client.ts";
 import { Invocation } from "../system/invocation.ts";
 import { Isolate } from "../system/isolate.ts";
 import type { StoredObject } from "../system/object.ts";
+import { PlacementCheck } from "../system/placement.ts";
 import { Actor } from "../system/timeline.ts";
 import type { Fault } from "./map-network.ts";
 import { play, World, type WorldSettings } from "./world.ts";
@@ -48,6 +50,8 @@ export class Project extends World {
   readonly all = new Map<string, StoredObject>();
   /** The region of each object: the hint of its first call, or else the region of that caller. */
   readonly homes = new Map<string, string>();
+  /** Null while nodes of 0.3.0 run, which fail it. */
+  placement: PlacementCheck | null = new PlacementCheck(this.timeline);
   onLog: (line: Record<string, ParsedJson>) => void = () => undefined;
   onCall: (from: string, to: string, hint: string | undefined) => void = () => undefined;
 
@@ -77,6 +81,7 @@ export class Project extends World {
     const getByName = env.RAFT_NODE.getByName.bind(env.RAFT_NODE);
     env.RAFT_NODE.getByName = (name, options) => {
       this.onCall(from, name, options?.locationHint);
+      this.placement?.called(from, this.object(name), options?.locationHint);
       if (!this.homes.has(name)) this.homes.set(name, options?.locationHint ?? this.regionOf(from));
       return getByName(name, options);
     };
@@ -134,8 +139,9 @@ export class Project extends World {
   /** Restarts each object at a moment of its own. */
   async deploy(withinMs = 10_000): Promise<void> {
     const { timeline, random } = this;
-    for (const object of this.all.values())
+    for (const object of this.all.values()) {
       timeline.after(random.next() * withinMs, timeline.self, () => object.crash());
+    }
     await this.sleep(withinMs + 1);
   }
 
@@ -152,10 +158,22 @@ export class Project extends World {
 
   /** The ids, with those of learners in parentheses. */
   async members(group = "default"): Promise<string[]> {
-    const { status, json, text } = await this.ask("enam", "GET", `groups/${group}/cluster/members`);
-    if (status !== 200) return [text];
-    const { members } = json as { members: { id: string; role: string }[] };
+    const reply = await this.ask("enam", "GET", `groups/${group}/cluster/members`);
+    if (reply.status !== 200) return [reply.text];
+    const { members } = reply.json as { members: { id: string; role: string }[] };
     return members.map(({ id, role }) => (role === "voter" ? id : `(${id})`));
+  }
+
+  /** The nodes whose storage has entries of a group, whether they are members or not. */
+  holders(group = "default"): string[] {
+    const hasEntries = ({ sql }: StoredObject): boolean =>
+      ["sqlite_schema WHERE name = 'raft_state' AND type = 'table'", "raft_state WHERE applied_index > 0"].every(
+        (rows) => sql.exec(`SELECT 1 FROM ${rows}`).toArray().length > 0,
+      );
+    const objects = [...this.all.values()].filter(
+      (object) => object.name.startsWith(`${group}/`) && hasEntries(object),
+    );
+    return objects.map(({ name }) => name.slice(group.length + 1)).toSorted();
   }
 
   protected override note(line: string): void {
@@ -201,7 +219,7 @@ function streamOf(convert: (whole: Uint8Array) => Uint8Array): new () => Transfo
       const chunks: Uint8Array[] = [];
       super({
         transform: (chunk) => void chunks.push(chunk.slice()),
-        flush: (output) => output.enqueue(new Uint8Array(convert(Buffer.concat(chunks)))),
+        flush: (output) => output.enqueue(new Uint8Array(convert(concatenate(chunks)))),
       });
     }
   };

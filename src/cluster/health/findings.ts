@@ -30,6 +30,7 @@ const levels = {
   one_voter: "warning",
   two_voters: "warning",
   region_shared: "warning",
+  node_displaced: "warning",
   versions_differ: "warning",
   misconfigured: "warning",
   monitor_down: "warning",
@@ -241,6 +242,11 @@ function faultsOf(node: NodeState): Finding[] {
     const text = `${id} has paused at entry ${paused.entry}: ${paused.reason.replace(/\.?$/, ".")}`;
     const advice = `It tries again in ${formatDuration(paused.remaining_ms)}. If only this node fails, replace it. If all do, deploy a fix or skip the entry.`;
     found.push(finding("node_paused", [node], text, advice));
+  }
+  if (node.home_region !== undefined) {
+    const text = `${id} is in ${node.location_hint} instead of ${node.home_region} since a repair, so requests may be slower.`;
+    const advice = `It moves back after a day, if ${node.home_region} is well. To choose its region yourself, use \`raftctl members replace ${id} --region REGION\`.`;
+    found.push(finding("node_displaced", [node], text, advice));
   }
   if (lag > muchLag && !isOut(node)) {
     const advice = problem === undefined ? "It catches up automatically." : `It can't catch up yet: ${problem}.`;

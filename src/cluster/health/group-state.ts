@@ -8,6 +8,7 @@ export interface NodeState {
   readonly id: string;
   readonly member: MemberRole;
   readonly location_hint?: string | null;
+  readonly home_region?: string;
   readonly reachable: boolean;
   readonly reason?: string;
   readonly version?: string | undefined;
@@ -62,7 +63,13 @@ function problemOf({ divergence, isEmptied }: NodeStatus, atLeader: string | und
 }
 
 function nodeJson({ member, report }: MemberReport, leader: NodeStatus | undefined, commitIndex: number): NodeState {
-  const node = { id: member.id, member: member.role, location_hint: member.locationHint ?? null };
+  const home = leader?.displaced?.find(({ id }) => id === member.id)?.home;
+  const node = {
+    id: member.id,
+    member: member.role,
+    location_hint: member.locationHint ?? null,
+    ...(home !== undefined && { home_region: home }),
+  };
   const peer = leader?.peers?.find(({ id }) => id === member.id);
   if (!("status" in report)) {
     // The node is unreachable, so only the leader's view of it is known.

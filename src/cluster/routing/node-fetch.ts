@@ -1,6 +1,6 @@
 /** Sends one call to a node's object, and reads the answer within the budget of memory. */
 
-import { inJurisdiction } from "../../env.ts";
+import { hintById, inJurisdiction } from "../../env.ts";
 import { linesHeader, noResultsHeader } from "../../protocol/batch.ts";
 import {
   encodeAttempt,
@@ -83,8 +83,9 @@ export function fetchNode(member: MemberSpecification, call: NodeCall, request: 
   const options: DurableObjectNamespaceGetDurableObjectOptions = isRetried(call.path)
     ? {}
     : { retry: { maxRetries: 0 } };
+  const hint = member.locationHint ?? hintById(call.env, member.id);
   // wrangler.toml may name regions that these types do not know.
-  if (member.locationHint !== undefined) options.locationHint = member.locationHint as DurableObjectLocationHint;
+  if (hint !== undefined) options.locationHint = hint as DurableObjectLocationHint;
   const stub = inJurisdiction(call.env).RAFT_NODE.getByName(objectName(call.group, member.id), options);
   const ownPath = call.sinceIndex === undefined ? call.path : internalPath.proposeAgain;
   const { path = ownPath, method = "POST", headers, body = null, signal: timeout } = request;

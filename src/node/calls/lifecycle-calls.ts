@@ -15,6 +15,7 @@ import { findExistingGroup } from "../membership/member-record.ts";
 import { answer, answerJson, badRequest, nodeless, refuse, refuseDeleted } from "./answers.ts";
 import { isAmong } from "../turn/applier.ts";
 import {
+  readEmptyRequest,
   readEpoch,
   readFoundRequest,
   readJoinRequest,
@@ -112,6 +113,30 @@ export class LifecycleCalls {
     const kept = this.lifecycle.tables.firstHint();
     const listed = readMembers(this.env).find(({ id }) => id === node);
     return kept === undefined && listed !== undefined ? (listed.locationHint ?? null) : kept;
+  }
+
+  /**
+   * Deletes the data of a replaced node. An empty founder would begin its group again, so a fenced node takes its place. That never
+   * votes, and refers callers to the members.
+   */
+  async empty(body: Uint8Array, node: Node): Promise<Response> {
+    const { lifecycle } = this;
+    const { membership } = node;
+    const { identity } = membership;
+    const request = readEmptyRequest(body);
+    if (request?.storageId !== identity.storageId || !membership.isBefore(request.appliedIndex)) {
+      return badRequest("The request to empty this node is invalid or outdated.", node.answeredBy());
+    }
+    const isListed = readMembers(this.env).some(({ id }) => id === identity.node);
+    const group = { ...membership.joinRequest(request.appliedIndex, false), storageIds: {} };
+    await lifecycle.replaceGroup(() => {
+      if (!isListed) return;
+      const tables = lifecycle.tables.open();
+      join(tables, identity, group);
+      const reason = "the group has replaced this node, and deleted its data";
+      tables.membership.saveRetirement({ standing: "fenced", reason, leader: null, members: request.members });
+    });
+    return answer(null, nodeless(identity.node));
   }
 
   /** Deletes this object's data because its group is deleted. A later group of the same name keeps its data. */

@@ -1,7 +1,7 @@
 /** Parses the bodies of administrative calls, and returns null for invalid ones. */
 
 import { isIdentifier } from "../../env.ts";
-import type { SkipRequest } from "../../protocol/calls.ts";
+import type { EmptyRequest, SkipRequest } from "../../protocol/calls.ts";
 import { fieldsIn, isCount, isObject, parseJson } from "../../protocol/json.ts";
 import {
   type ChangeRequest,
@@ -25,6 +25,12 @@ export function readChangeRequest(body: Uint8Array): ChangeRequest | null {
 export function readTransferRequest(body: Uint8Array): TransferRequest | null {
   const { to, isChoice } = fieldsIn(parseJson(body));
   return to === null || typeof to === "string" ? { to, ...(isChoice === true && { isChoice }) } : null;
+}
+
+export function readEmptyRequest(body: Uint8Array): EmptyRequest | null {
+  const { storageId, appliedIndex, members } = fieldsIn(parseJson(body));
+  if (typeof storageId !== "string" || !isCount(appliedIndex) || !Array.isArray(members)) return null;
+  return isListOfIds(members.map((member) => fieldsIn(member)["id"])) ? { storageId, appliedIndex, members } : null;
 }
 
 export function readJoinRequest(body: Uint8Array): JoinRequest | null {

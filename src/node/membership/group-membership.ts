@@ -169,6 +169,11 @@ export class GroupMembership {
     this.absentIndex = appliedIndex;
   }
 
+  /** Whether this node has neither applied this entry, nor been asked to join since. */
+  isBefore(index: number): boolean {
+    return Math.max(this.host.view().appliedIndex, this.absentIndex) < index;
+  }
+
   /** Ends the membership for good. The first retirement counts; later ones are ignored. */
   retire(retirement: Retirement): void {
     if (this.retirement !== null) return;

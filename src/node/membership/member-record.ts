@@ -1,6 +1,6 @@
 /** Records the nodes that may have a group's log, outside of the nodes' own storages. */
 
-import { type Env, readMembers } from "../../env.ts";
+import { type Env, hintById, readMembers } from "../../env.ts";
 import { internalHeader, internalPath, type NodeStatus, type Refusal, refusalStatus } from "../../protocol/calls.ts";
 import { parseJson } from "../../protocol/json.ts";
 import { epochOf, memberRecord, regionalRecord } from "../../protocol/membership.ts";
@@ -165,7 +165,8 @@ export async function askStatus(
   node: NodeId,
   timeoutMs = callTimeoutMs,
 ): Promise<NodeStatus | null> {
-  const { status, by, body } = await callObject(env.RAFT_NODE, { group, node }, internalPath.status, timeoutMs);
+  const callee = { group, node, hint: hintById(env, node) };
+  const { status, by, body } = await callObject(env.RAFT_NODE, callee, internalPath.status, timeoutMs);
   if (status === refusalStatus) {
     if ((parseJson(body) as Partial<Refusal> | null | undefined)?.code === "deleted") throw new Error("it was deleted");
     return null;

@@ -5,20 +5,29 @@ import { maxLearners } from "../../protocol/membership.ts";
 import { type Configuration, isMember, members } from "../../raft/configuration.ts";
 import type { MemberChange, NodeId } from "../../raft/entry.ts";
 import { majority } from "../../raft/quorum.ts";
-import { dayMs, fingerprintOf, isWhole, type RepairState, type Replacement } from "./repair-state.ts";
+import { dayMs, fingerprintOf, isWhole, type RepairState, type Replacement, type StandIn } from "./repair-state.ts";
+import {
+  afterSwap,
+  afterTracing,
+  displacedIn,
+  homeOf,
+  postponed,
+  type SeatView,
+  standInOf,
+  untracedIn,
+  withReplaced,
+} from "./seats.ts";
 
 /** A member is `behind` if it responds but needs much of the log, and `unknown` until the leader has evidence. */
 export type Health = "well" | "behind" | "unknown" | "unreachable" | "lost";
 
 /** The group as its leader sees it. Its configuration is not joint. */
-export interface RepairView {
-  readonly configuration: Configuration;
-  readonly state: RepairState;
+export interface RepairView extends SeatView {
   readonly settings: Repair;
   readonly nowMs: number;
+  /** The leader before this one, if that has not responded since. */
+  readonly failedLeader?: NodeId | null;
   healthOf(id: NodeId): Health;
-  /** Empty for a node without a location hint. */
-  regionOf(id: NodeId): string;
 }
 
 /** The fields of a log line. */
@@ -34,6 +43,10 @@ export type RepairStep =
     }
   /** The new node has to be created. The next step depends on the outcome. */
   | { readonly kind: "join"; readonly replacement: Replacement }
+  /** The record of members has to be read. */
+  | { readonly kind: "trace" }
+  /** A replaced node has to delete its data. */
+  | { readonly kind: "empty"; readonly id: NodeId }
   | { readonly kind: "blocked"; readonly report: RepairReport };
 
 /** So many replacements begin at most, until the group has been whole for a day or an operator has changed its members. */
@@ -55,7 +68,8 @@ export class RepairPlan {
     if (replacement?.stage === "swapped") return this.finish(replacement);
     const noted = this.noteMissing();
     if (noted !== null || nowMs < state.heldUntilMs) return noted;
-    return replacement === null ? this.begin() : this.advance(replacement);
+    if (replacement === null) return isWhole(state) ? this.nextChore() : this.begin();
+    return replacement.isReturn ? this.advanceReturn(replacement) : this.advance(replacement);
   }
 
   /** The step after the new node was created. */
@@ -66,7 +80,72 @@ export class RepairPlan {
 
   /** The step after the new node could not be created. */
   failToJoin(replacement: Replacement, reason: string): RepairStep | null {
+    if (replacement.isReturn) return this.abandonReturn(replacement, reason);
     return this.isOutOfPatience(replacement.sinceMs) ? this.abandon(replacement, reason) : null;
+  }
+
+  /** The step after the record of members was read. */
+  trace(first: Configuration, recorded: readonly NodeId[]): RepairStep {
+    return this.change({ repair: "traced" }, afterTracing(this.view, first, recorded, this.view.nowMs));
+  }
+
+  /** The step after a replaced node was asked to delete its data. */
+  noteEmptying(old: NodeId, isDone: boolean): RepairStep {
+    const { state, nowMs } = this.view;
+    const replaced = isDone ? state.replaced.filter(({ id }) => id !== old) : postponed(state.replaced, old, nowMs);
+    return this.change({ repair: isDone ? "emptied" : "not_emptied", old }, { replaced });
+  }
+
+  private nextChore(): RepairStep | null {
+    const { state, nowMs } = this.view;
+    if (untracedIn(this.view).length > 0) return { kind: "trace" };
+    if (!this.areVotersWell()) return null;
+    const standIn = state.standIns.find(({ dueMs }) => dueMs <= nowMs);
+    if (standIn !== undefined && this.obstacle(0) === null) return this.beginReturn(standIn);
+    const replaced = state.replaced.find(({ dueMs }) => dueMs <= nowMs);
+    return replaced === undefined ? null : { kind: "empty", id: replaced.id };
+  }
+
+  /** The seat's own node joins again, because new isolates and former members look for the group there. */
+  private beginReturn({ id: old, seat: { id: by, region, hasLed = false } }: StandIn): RepairStep {
+    const { state, configuration, nowMs } = this.view;
+    const votes = configuration.voters.includes(old);
+    const replacement = { old, by, region, votes, stage: "planned", sinceMs: nowMs, isReturn: true, hasLed } as const;
+    const report = { ...reportOf("begun", replacement), reason: "returning" };
+    return this.change(report, { replacement, standIns: postponed(state.standIns, old, nowMs) });
+  }
+
+  /** Home is calm if the learner stays well there for as long as a member may be missing. Any repair goes first. */
+  private advanceReturn(replacement: Replacement): RepairStep | null {
+    const { state, configuration, settings, nowMs } = this.view;
+    const { old, by, votes, stage, sinceMs } = replacement;
+    const isWanted = standInOf(state, old) !== undefined && configuration.voters.includes(old) === votes;
+    if (!isWanted || state.missing.some(({ id }) => id !== by)) {
+      return this.withdraw(replacement, reportOf("canceled", replacement), {});
+    }
+    if (stage === "planned") return { kind: "join", replacement };
+    if (state.missing.length > 0) return this.abandonReturn(replacement, `${by} is missing`);
+    const health = this.view.healthOf(by);
+    if (health === "behind" && nowMs - sinceMs >= dayMs + settings.afterMs) {
+      return this.abandonReturn(replacement, `${by} has not caught up within a day`);
+    }
+    const isCalm = health === "well" && this.areVotersWell() && nowMs - sinceMs >= settings.afterMs;
+    return isCalm ? this.swap(replacement) : null;
+  }
+
+  /** Perhaps only the seat's own object is sick, so a displaced seat tries a new one in its region next. */
+  private abandonReturn(replacement: Replacement, reason: string): RepairStep {
+    const report = { ...reportOf("abandoned", replacement), reason };
+    if (!displacedIn(this.view).some(({ seat }) => seat.id === replacement.by)) {
+      return this.withdraw(replacement, report, {});
+    }
+    const { by, serial } = this.nameIn(replacement.region);
+    const next = { ...replacement, by, stage: "planned", sinceMs: this.view.nowMs } as const;
+    return this.withdraw(replacement, report, { replacement: next, serial });
+  }
+
+  private areVotersWell(): boolean {
+    return this.view.configuration.voters.every((id) => this.view.healthOf(id) === "well");
   }
 
   private hasWellMajority(): boolean {
@@ -105,7 +184,9 @@ export class RepairPlan {
     const id = members(configuration).find((one) => this.isFailing(one) && this.missingSinceMs(one) === null);
     if (id === undefined) return null;
     const report = { repair: "missing", peer: id, reason: this.view.healthOf(id) };
-    return this.change(report, { missing: [...state.missing, { id, sinceMs: nowMs }] });
+    return this.change(report, {
+      missing: [...state.missing, { id, sinceMs: nowMs, hasLed: id === this.view.failedLeader }],
+    });
   }
 
   private begin(): RepairStep | null {
@@ -117,13 +198,18 @@ export class RepairPlan {
     const reason = this.obstacle(attempts);
     if (reason !== null) return { kind: "blocked", report: { repair: "blocked", old, reason } };
     const [region = ""] = this.regionsFor(old);
-    const nameOf = (serial: number): string => (region === "" ? `r${serial}` : `r${serial}-${region}`);
-    let serial = state.serial + 1;
-    while (isMember(configuration, nameOf(serial))) serial += 1;
-    const by = nameOf(serial);
+    const { by, serial } = this.nameIn(region);
     const replacement = { old, by, region, votes: voters.includes(old), stage: "planned", sinceMs: nowMs } as const;
     const report = { ...reportOf("begun", replacement), reason: this.view.healthOf(old) };
     return this.change(report, { replacement, serial, attempts: attempts + 1, wholeAtMs: null });
+  }
+
+  /** Callers take the node's region from this name (`hintById`). */
+  private nameIn(region: string): { readonly by: NodeId; readonly serial: number } {
+    const nameOf = (serial: number): string => (region === "" ? `r${serial}` : `r${serial}-${region}`);
+    let serial = this.view.state.serial + 1;
+    while (isMember(this.view.configuration, nameOf(serial))) serial += 1;
+    return { by: nameOf(serial), serial };
   }
 
   /** A lost storage never returns. An unreachable node must also be unreachable now, for this leader. */
@@ -148,7 +234,8 @@ export class RepairPlan {
 
   /**
    * Returns the regions for a node's successor, the best one first. Only a failed attempt shows that a region is sick, and not just
-   * one object. So the node's own region comes first, and the regions with failed attempts last.
+   * one object. So the seat's home and the node's own region come first, then the vacant homes of other seats, then the spare
+   * regions, and those with failed attempts last.
    */
   private regionsFor(old: NodeId): readonly string[] {
     const { configuration, settings, state } = this.view;
@@ -159,10 +246,11 @@ export class RepairPlan {
     const isAsSafe = (regions: readonly string[]): boolean =>
       toleratedRegions(regions) >= toleratedRegions(regionsWith(own)) &&
       new Set(regions).size >= new Set(regionsWith(own)).size;
-    const spares = settings.spareRegions
+    const vacant = displacedIn(this.view).map(({ seat }) => seat.region);
+    const spares = [...vacant, ...settings.spareRegions]
       .filter((region) => region !== own && isAsSafe(regionsWith(region)))
       .toSorted(byCountIn(regionsWith(own)));
-    return [own, ...spares].toSorted(byCountIn(state.failed));
+    return [...new Set([homeOf(this.view, old), own, ...spares])].toSorted(byCountIn(state.failed));
   }
 
   private advance(replacement: Replacement): RepairStep | null {
@@ -186,6 +274,7 @@ export class RepairPlan {
     const state = {
       replacement: { ...replacement, stage: "swapped", sinceMs: this.view.nowMs },
       missing: this.view.state.missing.filter(({ id }) => id !== old),
+      ...afterSwap(this.view, replacement, this.view.nowMs),
     } as const;
     const promotion: MemberChange[] = votes ? [{ type: "addVoter", id: by }] : [];
     return this.change(reportOf("swapped", replacement), state, [...promotion, { type: "remove", id: old }]);
@@ -208,7 +297,8 @@ export class RepairPlan {
   private withdraw({ by, stage }: Replacement, report: RepairReport, more: Partial<RepairState>): RepairStep {
     const missing = this.view.state.missing.filter(({ id }) => id !== by);
     const removal: MemberChange[] = stage === "added" ? [{ type: "remove", id: by }] : [];
-    return this.change(report, { ...more, missing, replacement: null }, removal);
+    const replaced = withReplaced(this.view.state, stage === "added" ? [by] : [], this.view.nowMs);
+    return this.change(report, { missing, replaced, replacement: null, ...more }, removal);
   }
 
   private change(

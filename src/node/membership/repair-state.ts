@@ -15,12 +15,39 @@ export interface Replacement {
   readonly stage: "planned" | "added" | "swapped";
   /** When the stage began. */
   readonly sinceMs: number;
+  /** Present if the old node is well, and its seat returns home. A leader of 0.3.0 cancels such a replacement. */
+  readonly isReturn?: true;
+  /** See `Seat.hasLed`. */
+  readonly hasLed?: boolean;
+}
+
+/** A member as its operator has placed it. */
+export interface Seat {
+  readonly id: NodeId;
+  readonly region: string;
+  /** How many voters the operator has placed in that region. */
+  readonly voters: number;
+  /** Whether its node was the leader until it failed. It then leads again after its return. */
+  readonly hasLed?: boolean;
+}
+
+/** Work on a node that is left after a replacement. */
+export interface Chore {
+  readonly id: NodeId;
+  readonly sinceMs: number;
+  /** The time of the next try. */
+  readonly dueMs: number;
+}
+
+/** A member that has the seat of another node. */
+export interface StandIn extends Chore {
+  readonly seat: Seat;
 }
 
 /** Times are those of the leaders' wall clocks. They decide only when a change is proposed, never whether it is safe. */
 export interface RepairState {
   /** The members that are unreachable or have lost their storage. */
-  readonly missing: readonly { readonly id: NodeId; readonly sinceMs: number }[];
+  readonly missing: readonly { readonly id: NodeId; readonly sinceMs: number; readonly hasLed?: boolean }[];
   readonly replacement: Replacement | null;
   /** The members after the repair's last step (`fingerprintOf`). Any difference is the work of an operator. */
   readonly fingerprint: string;
@@ -34,6 +61,12 @@ export interface RepairState {
   readonly failed: readonly string[];
   /** When the group last became whole. Null if an attempt has begun since. */
   readonly wholeAtMs: number | null;
+  // A leader of 0.3.0 copies the next three fields unchanged.
+  readonly standIns: readonly StandIn[];
+  /** The nodes that a repair has removed, and that still have data. */
+  readonly replaced: readonly Chore[];
+  /** The members from a repair for which `standIns` is complete. */
+  readonly traced: readonly NodeId[];
 }
 
 const neverRepaired: RepairState = {
@@ -45,13 +78,16 @@ const neverRepaired: RepairState = {
   attempts: 0,
   failed: [],
   wholeAtMs: null,
+  standIns: [],
+  replaced: [],
+  traced: [],
 };
 
 export const dayMs = 86_400_000;
 
 export function repairStateOf({ attributes }: Configuration): RepairState {
   // Only `repairChange` writes this field.
-  return (JSON.parse(attributes[wholeGroup] ?? "{}") as { repair?: RepairState }).repair ?? neverRepaired;
+  return { ...neverRepaired, ...(JSON.parse(attributes[wholeGroup] ?? "{}") as { repair?: RepairState }).repair };
 }
 
 /** Returns the change that stores a state, and keeps the group's settings. */
@@ -74,11 +110,13 @@ export function isWhole({ missing, replacement }: RepairState): boolean {
 }
 
 /**
- * How long a group may stay quiescent before its repair needs a leader; infinite for a group that is whole. It looks three times
+ * How long a group may stay quiescent before its repair needs a leader. It looks three times
  * during the wait for a missing node. If the repair is overdue, the pauses double, so a group that can't be repaired costs little.
+ *
+ * @param choreMs see `nextChoreMs`
  */
-export function maxQuiescenceMs(state: RepairState, { afterMs }: Repair, fromMs: number): number {
-  if (isWhole(state)) return Number.POSITIVE_INFINITY;
+export function maxQuiescenceMs(state: RepairState, { afterMs }: Repair, fromMs: number, choreMs: number): number {
+  if (isWhole(state)) return choreMs > fromMs ? choreMs - fromMs : Math.min(fromMs - choreMs, dayMs);
   const { replacement, missing, heldUntilMs } = state;
   const readyMs = replacement?.sinceMs ?? Math.min(...missing.map(({ sinceMs }) => sinceMs + afterMs));
   const remainingMs = Math.max(readyMs, heldUntilMs) - fromMs;

@@ -1,7 +1,13 @@
 /** Replaces the missing members of a group: the leader examines its peers, and proposes each step of the repair. */
 
 import { type Env, readRepair, type Repair } from "../../env.ts";
-import { internalPath, type NodeStatus, type Refusal, unlistedMessage } from "../../protocol/calls.ts";
+import {
+  type EmptyRequest,
+  internalPath,
+  type NodeStatus,
+  type Refusal,
+  unlistedMessage,
+} from "../../protocol/calls.ts";
 import { parseJson } from "../../protocol/json.ts";
 import { changeConfiguration, leaveJoint } from "../../raft/configuration-change.ts";
 import { type Configuration, isJoint } from "../../raft/configuration.ts";
@@ -11,26 +17,27 @@ import { callObject } from "../transport/peer-calls.ts";
 import type { Driver } from "../turn/driver.ts";
 import type { Administration } from "./administration.ts";
 import type { GroupMembership } from "./group-membership.ts";
+import { askStatus, recordMembers } from "./member-record.ts";
 import { type Health, RepairPlan, type RepairReport, type RepairStep } from "./repair-plan.ts";
 import {
   fingerprintOf,
   isWhole,
   maxQuiescenceMs,
   repairChange,
-  type RepairState,
   repairStateOf,
   type Replacement,
 } from "./repair-state.ts";
+import { currentState, displacedIn, nextChoreMs, type SeatView } from "./seats.ts";
 
 export interface RepairEnvironment {
   readonly settings: Repair;
-  readonly namespace: Env["RAFT_NODE"];
+  readonly env: Env;
 }
 
 /** Null if the deployment does not repair its groups. */
 export function repairEnvironment(env: Env): RepairEnvironment | null {
   const settings = readRepair(env);
-  return settings && { settings, namespace: env.RAFT_NODE };
+  return settings && { settings, env };
 }
 
 export interface RepairerHost {
@@ -38,8 +45,17 @@ export interface RepairerHost {
   readonly membership: GroupMembership;
   readonly administration: Administration;
   readonly events: { log(event: "configuration", fields: RepairReport): void };
+  readonly leaderChoice: { readonly voter: NodeId | null };
+  /** The last other node that this instance has known as the leader. */
+  readonly formerLeader: NodeId | null;
   nowMs(): number;
 }
+
+/** What follows from one configuration. */
+type Known = SeatView & { readonly choreMs: number };
+
+/** Null if the configuration has changed since the step began, or this node may no longer take it. */
+type Replan = () => RepairPlan | null;
 
 type Findings = ReadonlyMap<NodeId, Health>;
 
@@ -47,13 +63,14 @@ type Findings = ReadonlyMap<NodeId, Health>;
 export class Repairer {
   private readonly host: RepairerHost;
   private readonly environment: RepairEnvironment;
-  private known: { readonly configuration: Configuration; readonly state: RepairState } | null = null;
+  private known: Known | null = null;
   /** Since when this leader has been calling its peers without a pause. */
   private watch: { readonly leadership: Leader; readonly sinceMs: number; lastMs: number } | null = null;
   /** Infinite while a round runs. */
   private nextRoundMs = Number.NEGATIVE_INFINITY;
   /** The deadline for which this node has last woken its group. */
   private wokenForMs: number | null = null;
+  private nextTraceMs = Number.NEGATIVE_INFINITY;
   private lastObstacle = "";
 
   constructor(host: RepairerHost, environment: RepairEnvironment) {
@@ -63,16 +80,22 @@ export class Repairer {
 
   /** When this node has to wake its quiescent group. The former leader goes first, and the other voters follow in case it is gone. */
   get deadlineMs(): number {
-    if (isWhole(this.state)) return Number.POSITIVE_INFINITY;
+    const { state, choreMs } = this.view;
+    if (isWhole(state) && choreMs === Number.POSITIVE_INFINITY) return choreMs;
     const { driver, membership } = this.host;
     const { clusterTime, configuration, timing, id } = driver.raft;
     const quiescent = clusterTime.quiescentState;
     const position = configuration.voters.indexOf(id);
     if (quiescent === false || position < 0 || membership.status !== "member") return Number.POSITIVE_INFINITY;
-    const pauseMs = maxQuiescenceMs(this.state, this.environment.settings, quiescent.sinceMs);
+    const pauseMs = maxQuiescenceMs(state, this.environment.settings, quiescent.sinceMs, choreMs);
     const turn = quiescent.led ? 0 : 2 + position;
     const atMs = quiescent.sinceMs + Math.max(pauseMs, timing.electionMaxMs) + turn * timing.electionMaxMs;
     return atMs === this.wokenForMs ? Number.POSITIVE_INFINITY : atMs;
+  }
+
+  get status(): Pick<NodeStatus, "displaced"> {
+    const displaced = displacedIn(this.view).map(({ id, seat }) => ({ id, home: seat.region }));
+    return displaced.length === 0 ? {} : { displaced };
   }
 
   alarm(): void {
@@ -90,15 +113,19 @@ export class Repairer {
     const isSilent = (id: NodeId): boolean => !this.host.administration.hears(leadership, id);
     const isWatched = nowMs - this.watch.sinceMs >= timing.electionMaxMs;
     const silent = isWatched ? [...leadership.peers.keys()].filter(isSilent) : [];
-    if (silent.length > 0 || !isWhole(this.state)) void this.runRound(leadership, silent);
+    const { state, choreMs } = this.view;
+    if (silent.length > 0 || !isWhole(state) || nowMs >= choreMs) void this.runRound(leadership, silent);
   }
 
-  private get state(): RepairState {
+  private get view(): Known {
     const { configuration } = this.host.driver.raft;
     if (this.known?.configuration !== configuration) {
-      this.known = { configuration, state: repairStateOf(configuration) };
+      const regionOf = (id: NodeId): string => this.host.membership.hintOf(id) ?? "";
+      const stored = { configuration, regionOf, state: repairStateOf(configuration) };
+      const view = { ...stored, state: currentState(stored) };
+      this.known = { ...view, choreMs: nextChoreMs(view) };
     }
-    return this.known.state;
+    return this.known;
   }
 
   private wakeGroup(nowMs: number): void {
@@ -128,7 +155,12 @@ export class Repairer {
   private async examine(id: NodeId): Promise<Health> {
     const { membership, driver } = this.host;
     const callee = { group: membership.identity.group, node: id, hint: membership.hintOf(id) };
-    const call = callObject(this.environment.namespace, callee, internalPath.status, driver.raft.timing.electionMaxMs);
+    const call = callObject(
+      this.environment.env.RAFT_NODE,
+      callee,
+      internalPath.status,
+      driver.raft.timing.electionMaxMs,
+    );
     const response = await call.catch(() => null);
     if (response === null) return "unreachable";
     // Only nodes write these bodies.
@@ -142,12 +174,21 @@ export class Repairer {
 
   /** Returns whether a step has taken effect. */
   private async takeStep(leadership: Leader, findings: Findings): Promise<boolean> {
-    const planned = this.plan(leadership, findings)?.next() ?? null;
-    const step = planned?.kind === "join" ? await this.join(planned.replacement, leadership, findings) : planned;
+    const { driver, events, administration } = this.host;
+    const { configuration, timing, id: self } = driver.raft;
+    const replan: Replan = () => (driver.raft.configuration === configuration ? this.plan(leadership, findings) : null);
+    const { replacement } = this.view.state;
+    let step = replan()?.next() ?? null;
+    if (step?.kind === "join") step = await this.join(step.replacement, replan);
+    else if (step?.kind === "trace") step = await this.trace(replan);
+    else if (step?.kind === "empty") step = await this.empty(step.id, replan);
     if (step?.kind === "blocked") this.reportObstacle(step.report);
     if (step?.kind !== "change") return false;
-    const { driver, events } = this.host;
-    const { configuration, timing } = driver.raft;
+    if (step.changes.some(({ id }) => id === self)) {
+      // The next leader removes this node.
+      await administration.transfer(null);
+      return false;
+    }
     const state = { ...step.state, fingerprint: fingerprintOf(outcomeOf(configuration, step.changes)) };
     const changes = [...step.changes, repairChange(configuration, state)];
     const nowMs = this.host.nowMs();
@@ -158,23 +199,66 @@ export class Repairer {
     events.log("configuration", step.report);
     this.lastObstacle = "";
     await driver.waitUntil(() => (isJoint(driver.raft.configuration) ? undefined : true), untilMs, this.host.nowMs());
+    if (step.report.repair === "finished" && replacement?.hasLed === true) await this.handBack(replacement.by);
     return true;
   }
 
-  private async join(replacement: Replacement, leadership: Leader, findings: Findings): Promise<RepairStep | null> {
-    const { administration, driver } = this.host;
-    const { configuration } = driver.raft;
+  /** A group with few requests would never move its leader back to its callers. */
+  private async handBack(id: NodeId): Promise<void> {
+    const { driver, leaderChoice, administration } = this.host;
+    const isChosen = driver.raft.configuration.voters.some((voter) => voter === leaderChoice.voter);
+    if (driver.isActive && !isChosen) await administration.transfer(id);
+  }
+
+  private async join(replacement: Replacement, replan: Replan): Promise<RepairStep | null> {
+    const { administration } = this.host;
     const { by: id, region } = replacement;
     const joined = await administration.joinAll([{ id, ...(region !== "" && { locationHint: region }) }], false);
-    const plan = driver.raft.configuration === configuration ? this.plan(leadership, findings) : null;
+    const plan = replan();
     if (plan?.next()?.kind !== "join") return null;
     if ("done" in joined) return plan.failToJoin(replacement, joined.message);
     return plan.add(replacement, joined.get(id)?.attributes ?? "");
   }
 
+  private async trace(replan: Replan): Promise<RepairStep | null> {
+    const { env, settings } = this.environment;
+    const { identity, first } = this.host.membership;
+    if (this.host.nowMs() < this.nextTraceMs) return null;
+    this.nextTraceMs = this.host.nowMs() + settings.afterMs;
+    const recorded = await recordMembers(env, identity, []).catch(() => null);
+    return recorded && (replan()?.trace(first, recorded) ?? null);
+  }
+
+  private async empty(id: NodeId, replan: Replan): Promise<RepairStep | null> {
+    const isDone = await this.askToEmpty(id, replan).catch(() => false);
+    return replan()?.noteEmptying(id, isDone) ?? null;
+  }
+
+  /**
+   * Returns whether the object is left without data of this group. The call names a storage that existed before an entry at which the
+   * node is not a member. So neither a deposed leader nor a late call empties a node that has joined again.
+   */
+  private async askToEmpty(id: NodeId, replan: Replan): Promise<boolean> {
+    const { driver, membership } = this.host;
+    const { env } = this.environment;
+    const { group, groupId } = membership.identity;
+    const status = await askStatus(env, group, id);
+    // A node from before a recovery may have the only copy of lost writes.
+    if (status?.groupId !== groupId) return true;
+    const [nowMs, timeoutMs] = [this.host.nowMs(), driver.raft.timing.electionMaxMs];
+    if (replan() === null || !(await driver.proposals.confirm(nowMs + timeoutMs, nowMs)).done) return false;
+    if (replan()?.next()?.kind !== "empty") return false;
+    const { appliedIndex } = driver.raft.log;
+    const request: EmptyRequest = { storageId: status.storageId, appliedIndex, members: membership.members };
+    const body = JSON.stringify(request);
+    return (
+      (await callObject(env.RAFT_NODE, { group, node: id }, internalPath.empty, timeoutMs, { body })).status === 200
+    );
+  }
+
   /** Null if this node may not take a step now. */
   private plan(leadership: Leader, findings: Findings): RepairPlan | null {
-    const { driver, membership, administration } = this.host;
+    const { driver, administration } = this.host;
     const { configuration, id: self } = driver.raft;
     const leads = driver.isActive && driver.raft.leadership === leadership && leadership.transferee === null;
     if (!leads || isJoint(configuration) || administration.isChanging) return null;
@@ -183,9 +267,10 @@ export class Repairer {
       if (!administration.hears(leadership, id)) return findings.get(id) ?? "unknown";
       return administration.isCaughtUp(leadership, id) && !driver.snapshots.isDivergent(id) ? "well" : "behind";
     };
-    const regionOf = (id: NodeId): string => membership.hintOf(id) ?? "";
     const { settings } = this.environment;
-    return new RepairPlan({ configuration, state: this.state, settings, nowMs: this.host.nowMs(), healthOf, regionOf });
+    const { formerLeader } = this.host;
+    const failedLeader = leadership.peers.get(formerLeader ?? "")?.lastContactMs === null ? formerLeader : null;
+    return new RepairPlan({ ...this.view, failedLeader, settings, nowMs: this.host.nowMs(), healthOf });
   }
 
   /** An obstacle stays for many rounds, and is logged once. */
