@@ -5,7 +5,18 @@ import { readDeployment } from "../../scripts/lib/deployment.ts";
 import { startWorkers } from "../../src/local/local-worker.ts";
 import type { stories } from "./twins/stories.ts";
 
-const classes = ["Auction", "Meter", "Tags", "Trial", "Courier", "Site", "Hibernating", "SetUpOnce", "Configured"];
+const classes = [
+  "Auction",
+  "Meter",
+  "Tags",
+  "Trial",
+  "Courier",
+  "Site",
+  "Hibernating",
+  "SetUpOnce",
+  "Configured",
+  "Numbering",
+];
 const objects = Object.fromEntries(
   ["Recorder", ...classes.flatMap((name) => [name, `Plain${name}`])].map((name) => [name, name]),
 );
@@ -34,6 +45,10 @@ const noFetch = naming("fetch() can't be used");
 test.concurrent.each([
   ["fields that the constructor loads, after restarts and on all nodes", "loaded"],
   ["a constructor that defines, writes and reads", "written"],
+  ["a callback that updates a value", "byKey"],
+  ["a callback that updates a listed value", "byList"],
+  ["a callback that updates a selected row", "bySelect"],
+  ["a callback that updates and returns a row", "byReturning"],
   ["the cache of a follower that is elected", "follower"],
   ["a cache after a restore", "restored"],
   ["a cache after a call that threw", "retried"],

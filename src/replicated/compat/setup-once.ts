@@ -2,8 +2,47 @@
  * Recognizes the setup that 05641c9 ran once for each version: a constructor's `blockConcurrencyWhile` in a class without `onCreate`.
  *
  * It can insert a first row or reset a value without any condition, so its writes must not be repeated. That release refused a
- * callback that sets fields, so such a one writes on each instance, as in a plain object.
+ * callback that sets fields, so such a one writes on each instance, as in a plain object. So does one that changes what it has read.
  */
+
+import { writtenTable, withViews } from "../tables/reach.ts";
+import type { Statement } from "../tables/statement.ts";
+import type { WatchedSchema } from "../tables/watched-schema.ts";
+
+/** Notices a write to what was read before. Its outcome can be in private fields, closures or a library, which nothing can watch. */
+export class Updates {
+  hasAny = false;
+  private readonly names = new Set<string>();
+  private readonly keys = new Set<string | null>();
+  private readonly prefixes = new Set<string>();
+
+  /** @param key null for the alarm */
+  readKey(key: string | null): void {
+    this.keys.add(key);
+  }
+
+  listed(prefix: string): void {
+    this.prefixes.add(prefix);
+  }
+
+  wroteKey(key: string | null): void {
+    this.hasAny ||= this.keys.has(key) || [...this.prefixes].some((prefix) => key?.startsWith(prefix) === true);
+  }
+
+  erased(): void {
+    this.hasAny ||= this.names.size + this.keys.size + this.prefixes.size > 0;
+  }
+
+  readRows({ tokens }: Statement, schema: WatchedSchema): void {
+    for (const { kind, value } of withViews(tokens, schema)) if (kind !== "string") this.names.add(value);
+  }
+
+  changedRows({ tokens }: Statement): void {
+    const has = (word: string): boolean => tokens.some(({ key }) => key === word);
+    this.hasAny ||= has("returning") && (has("update") || has("delete"));
+    this.hasAny ||= this.names.has(writtenTable(tokens) ?? "");
+  }
+}
 
 /** Returns a test whether any public field has changed since. */
 export function watchFields(object: object): () => boolean {
@@ -15,8 +54,8 @@ export function watchFields(object: object): () => boolean {
 }
 
 export const skippedSetup =
-  "The writes of blockConcurrencyWhile() were skipped: a callback that changes no public field writes once for each version. " +
-  "Raise the version to run it again, or define onCreate() to let it write on each instance.";
+  "The writes of blockConcurrencyWhile() were skipped: a callback that changes neither a public field nor what it has read " +
+  "writes once for each version. Raise the version to run it again, or define onCreate() to let it write on each instance.";
 
 /** Lists the fields with all that their maps, sets, arrays and plain objects hold. Objects of libraries can have caches. */
 function contentOf(object: object): readonly unknown[] {

@@ -8,7 +8,7 @@ import { inTurn } from "../sandbox/turns.ts";
 
 export interface StorageScope extends Pick<
   Scope,
-  "sql" | "clock" | "mayWrite" | "promised" | "attempt" | "begin" | "deleteAll"
+  "sql" | "clock" | "mayWrite" | "promised" | "attempt" | "begin" | "deleteAll" | "updates"
 > {
   readonly parts: {
     readonly values: StoredValues;
@@ -16,6 +16,8 @@ export interface StorageScope extends Pick<
   };
 }
 
+/** Null stands for the alarm. */
+type Keys = readonly (string | null)[];
 type ListOptions = { readonly [Name in keyof SyncKvListOptions]?: unknown } | null;
 
 /**
@@ -25,19 +27,32 @@ type ListOptions = { readonly [Name in keyof SyncKvListOptions]?: unknown } | nu
  * @param present returns the scope of the present call, or throws an error
  */
 export function classStorage(sql: GuardedStorage["sql"], present: () => StorageScope): GuardedStorage {
-  const writing = (): StorageScope | undefined => {
+  const reading = (keys: Keys): StorageScope["parts"] => {
+    const { parts, updates } = present();
+    for (const key of keys) updates?.readKey(key);
+    return parts;
+  };
+  const writing = (keys: Keys): StorageScope | undefined => {
     const scope = present();
+    for (const key of keys) scope.updates?.wroteKey(key);
     return scope.mayWrite() ? scope : undefined;
   };
   const promise = <Value>(value: Value): Promise<Value> => {
     present().promised();
     return Promise.resolve(value);
   };
+  const getAll = (keys: string[]): unknown => reading(keys).values.getAll(keys);
+  const put = (entries: ReturnType<typeof entriesOf>): void =>
+    writing(entries.map(([key]) => key))?.parts.values.put(entries);
   const kv = {
-    get: (key: unknown) => present().parts.values.get(textOf(key)),
-    put: (key: unknown, value: unknown) => writing()?.parts.values.put([[textOf(key), value]]),
-    delete: (key: unknown) => writing()?.parts.values.delete(textOf(key)) ?? false,
-    list: (options?: ListOptions) => present().parts.values.list(rangeOf(options)),
+    get: (key: unknown) => reading([textOf(key)]).values.get(textOf(key)),
+    put: (key: unknown, value: unknown) => put([[textOf(key), value]]),
+    delete: (key: unknown) => writing([textOf(key)])?.parts.values.delete(textOf(key)) ?? false,
+    list: (options?: ListOptions) => {
+      const [{ parts, updates }, range] = [present(), rangeOf(options)];
+      updates?.listed(range.prefix);
+      return parts.values.list(range);
+    },
   };
   const storage = {
     sql,
@@ -45,24 +60,26 @@ export function classStorage(sql: GuardedStorage["sql"], present: () => StorageS
     transactionSync: <Result>(work: () => Result) => present().attempt(work),
     transaction: (work: (transaction: object) => unknown) => transact(sql, present, work),
     sync: () => Promise.resolve(),
-    get: (keys: unknown) =>
-      promise(Array.isArray(keys) ? present().parts.values.getAll(keys.map(textOf)) : kv.get(keys)),
-    put: (keys: unknown, value?: unknown) => promise(writing()?.parts.values.put(entriesOf(keys, value))),
+    get: (keys: unknown) => promise(Array.isArray(keys) ? getAll(keys.map(textOf)) : kv.get(keys)),
+    put: (keys: unknown, value?: unknown) => promise(put(entriesOf(keys, value))),
     delete: (keys: unknown) =>
       promise(Array.isArray(keys) ? keys.map(textOf).filter(kv.delete).length : kv.delete(keys)),
     list: (options?: ListOptions) => promise(new Map(kv.list(options))),
-    getAlarm: () => promise(present().parts.schedules.alarmMs),
+    getAlarm: () => promise(reading([null]).schedules.alarmMs),
     setAlarm: (time: unknown) => {
       if (typeof time !== "number" && !(time instanceof Date)) {
         throw new TypeError("setAlarm() takes a valid Date, or a time in milliseconds.");
       }
-      if (writing() === undefined) return promise(undefined);
+      if (writing([null]) === undefined) return promise(undefined);
       const { parts, clock } = present();
       if (clock === undefined) throw new Error("setAlarm() can only be used during a replicated call.");
       return promise(parts.schedules.setAlarm(Number(time), clock));
     },
-    deleteAll: () => promise(writing()?.deleteAll()),
-    deleteAlarm: () => promise(writing()?.parts.schedules.deleteAlarm()),
+    deleteAll: () => {
+      present().updates?.erased();
+      return promise(writing([])?.deleteAll());
+    },
+    deleteAlarm: () => promise(writing([null])?.parts.schedules.deleteAlarm()),
   };
   // The platform's types let the caller choose those of the values.
   return storage as unknown as GuardedStorage;

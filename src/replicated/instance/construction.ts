@@ -105,6 +105,8 @@ export class Construction {
       };
       deferred = yield* this.run({ run, isAsync: true, reachesOutside: this.code.hasOnCreate }, instance, setup);
     }
+    // A setup that fails when it runs again was not written for that, whatever it reads.
+    if (setup.updates.hasAny && !mode.isLenient) isSetupOnce = false;
     const hasEffects = writes() > before || deferred.length > 0;
     if (mode.skipsWrites || isSetupOnce) dropCalls(deferred);
     if (!mode.skipsWrites && isSetupOnce && hasEffects) {

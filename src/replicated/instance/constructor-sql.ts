@@ -2,6 +2,7 @@
 
 import type { Value } from "../../sql/insert-rows.ts";
 import type { Sql, SqlCursor, SqlRow } from "../../state-machine.ts";
+import { Updates } from "../compat/setup-once.ts";
 import { failureOf } from "../machine/replicated-class.ts";
 import type { SqlHost } from "../tables/class-sql.ts";
 import { withinFence } from "../tables/fence.ts";
@@ -23,6 +24,7 @@ export class ConstructorSql {
   skipped = 0;
   /** Whether a skipped write has violated a constraint, as a first row does that is inserted again. */
   hasClashed = false;
+  readonly updates = new Updates();
   private readonly host: SqlHost;
 
   constructor(host: SqlHost, mode: ConstructorMode) {
@@ -34,8 +36,12 @@ export class ConstructorSql {
   over(sql: Sql): Sql {
     return statementwise((statement, values) => {
       if (statement.kind === "define" && this.isSkipped(statement)) return sql.exec(noRows);
-      if (statement.kind !== "write" || !this.mode.skipsWrites) return sql.exec(statement.text, ...values);
-      return this.skip(statement, values) ?? sql.exec(noRows);
+      if (statement.kind === "read") this.updates.readRows(statement, this.host.capture.watch());
+      if (statement.kind !== "write") return sql.exec(statement.text, ...values);
+      if (this.mode.skipsWrites) return this.skip(statement, values) ?? sql.exec(noRows);
+      const cursor = sql.exec(statement.text, ...values) as SqlStorageCursor<SqlRow>;
+      if (cursor.rowsWritten > 0) this.updates.changedRows(statement);
+      return cursor;
     });
   }
 
@@ -58,7 +64,9 @@ export class ConstructorSql {
     try {
       return runner.undone(() => {
         const cursor = new ReadCursor(sql.exec(withinFence(statement).text, ...values) as SqlStorageCursor<SqlRow>);
-        this.skipped += sql.exec("SELECT 1 WHERE changes() > 0").toArray().length;
+        if (sql.exec("SELECT 1 WHERE changes() > 0").toArray().length === 0) return cursor;
+        this.skipped += 1;
+        this.updates.changedRows(statement);
         return cursor;
       });
     } catch (error) {

@@ -1,5 +1,6 @@
 /** The contract between a replicated object and the machine that runs its methods. */
 
+import type { Updates } from "../compat/setup-once.ts";
 import type { Sql } from "../../state-machine.ts";
 import type { Circumstances } from "../codec/call-codec.ts";
 import type { CallQueue, DeferredCall } from "../sandbox/deferred-calls.ts";
@@ -41,6 +42,8 @@ export interface Scope {
   readonly run: MethodRun;
   /** Call it before a write past `sql`. Throws for a read, and returns false where a constructor's writes are skipped. */
   readonly mayWrite: () => boolean;
+  /** For a constructor. */
+  readonly updates?: Updates | undefined;
   readonly deleteAll: () => void;
   /** Call it with each error that a plain object would not throw. */
   readonly refused: (error: Error) => void;

@@ -210,6 +210,7 @@ export class Run {
       run: this.context,
       instance,
       sql: setup?.over(sql) ?? sql,
+      updates: setup?.updates,
       parts: this.host.parts,
       changes,
       command,

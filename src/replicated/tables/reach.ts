@@ -80,7 +80,7 @@ export function actingParents(statement: Statement, schema: WatchedSchema): read
   const isReplacing = writes.some(replaces);
   return schema.tables.filter((table) => {
     const name = folded(table.name);
-    const own = writes.filter((tokens) => targetOf(tokens) === name);
+    const own = writes.filter((tokens) => writtenTable(tokens) === name);
     if (own.length === 0) return false;
     const deletes =
       isReplacing || replaces(tokensOf(table.definition)) || own.flat().some(({ key }) => key === "delete");
@@ -93,7 +93,7 @@ export function actingParents(statement: Statement, schema: WatchedSchema): read
 /** The tables whose rows the statement may change. */
 export function changedBy(statement: Statement, schema: WatchedSchema): readonly WatchedTable[] {
   if (actingParents(statement, schema).length > 0) return schema.tables;
-  const targets = withTriggers(statement, schema).map(targetOf);
+  const targets = withTriggers(statement, schema).map(writtenTable);
   return schema.tables.filter(({ name }) => targets.includes(folded(name)));
 }
 
@@ -136,7 +136,7 @@ export function replacedUnseen(statement: Statement, schema: WatchedSchema): rea
   // The action of a foreign key can run the triggers of any table.
   const reachesAll = schema.hasForeignKeys && schema.hasTriggers && schema.hasReplacements;
   return tables.filter(({ name, hasHiddenConflicts }) => {
-    const own = writes.filter((tokens) => targetOf(tokens) === folded(name));
+    const own = writes.filter((tokens) => writtenTable(tokens) === folded(name));
     if (hasHiddenConflicts) return own.length > 0 || reachesAll;
     // The trigger can give the row other unique values.
     return own.filter((tokens) => assignedIn(tokens).length > 0).length > 1;
@@ -148,7 +148,7 @@ export function withTriggers({ tokens }: Statement, { entries }: WatchedSchema):
   const found = [tokens];
   const triggers = new Set(entries.filter(({ type }) => type === "trigger"));
   for (const some of found) {
-    const target = targetOf(some);
+    const target = writtenTable(some);
     for (const trigger of triggers) {
       if (folded(trigger.tbl_name) !== target) continue;
       triggers.delete(trigger);
@@ -165,7 +165,7 @@ export function withTriggers({ tokens }: Statement, { entries }: WatchedSchema):
 }
 
 /** The table or view to which a statement writes. */
-function targetOf(tokens: readonly Token[]): string | undefined {
+export function writtenTable(tokens: readonly Token[]): string | undefined {
   const verb = tokens.findIndex(({ key, depth }) => depth === 0 && ["into", "update", "delete"].includes(key));
   if (verb < 0) return undefined;
   const at = verb + (tokens[verb]?.key === "delete" ? 2 : tokens[verb + 1]?.key === "or" ? 3 : 1);

@@ -250,6 +250,7 @@ export const setUpOnce = (Parent: Base) =>
       const isRepeatable = ctx.id.name?.startsWith("repeatable") === true;
       if (!isRepeatable) sql.exec("CREATE TABLE IF NOT EXISTS other (a); ALTER TABLE other ADD a");
       void ctx.blockConcurrencyWhile(async () => {
+        if ((await ctx.storage.get("migrated")) === undefined) await ctx.storage.put("migrated", true);
         sql.exec(isRepeatable ? "CREATE TABLE IF NOT EXISTS users (name)" : "CREATE TABLE users (name UNIQUE)");
         sql.exec("INSERT INTO users VALUES ('admin') RETURNING name").one();
         await ctx.storage.put("count", 0);
@@ -287,5 +288,32 @@ export const configured = (Parent: Base) =>
     order(): string {
       this.sql.exec("INSERT INTO orders VALUES (?)", (this.count += 1));
       return `${this.prefix}${this.count}`;
+    }
+  };
+
+/** Reserves a block of numbers at each start, and has no public field. The name of the object selects how. */
+export const numbering = (Parent: Base) =>
+  class extends Parent {
+    #next = 0;
+
+    constructor(ctx: DurableObjectState, env: Recorders) {
+      super(ctx, env);
+      const [{ sql, kv }, way] = [ctx.storage, ctx.id.name?.split("/")[0]];
+      const numberOf = (text: string): number => sql.exec<{ free: number }>(text).one().free;
+      void ctx.blockConcurrencyWhile(async () => {
+        sql.exec(
+          "CREATE TABLE IF NOT EXISTS blocks (id PRIMARY KEY, free); INSERT OR IGNORE INTO blocks VALUES (1, 0)",
+        );
+        if (way === "byKey") this.#next = (await ctx.storage.get<number>("free")) ?? 0;
+        if (way === "byList") this.#next = (await ctx.storage.list<number>({ prefix: "f" })).get("free") ?? 0;
+        if (way === "bySelect") this.#next = numberOf("SELECT free FROM blocks");
+        if (way === "byReturning") this.#next = numberOf("UPDATE blocks SET free = free + 10 RETURNING free");
+        else sql.exec("UPDATE blocks SET free = ?", this.#next + 10);
+        kv.put("free", this.#next + 10);
+      });
+    }
+
+    take(): number {
+      return (this.#next += 1);
     }
   };

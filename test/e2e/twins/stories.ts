@@ -64,6 +64,11 @@ const setup = story("setUpOnce", async ({ get, restart }) => {
   return [before, await get().look()];
 });
 
+const distinctNumbers = story("numbering", async ({ get, restart }) => {
+  const takeAnew = (): Promise<number> => restart().then(() => get().take());
+  return new Set([await get().take(), await takeAnew(), await takeAnew()]).size;
+});
+
 /** Returns the refusal that the status shows after a restart, and the outcomes of the next two calls. */
 async function unseen({ get, restart }: StageOf<"courier">): Promise<unknown> {
   await until(async () => (await get().$admin.status()).refusal !== undefined);
@@ -87,6 +92,10 @@ export const stories = {
     await restart();
     return [await get().look(), await get().tick(), await get().look()];
   }),
+  byKey: distinctNumbers,
+  byList: distinctNumbers,
+  bySelect: distinctNumbers,
+  byReturning: distinctNumbers,
   follower: story("tags", async (stage) => {
     await stage.get().tag("one");
     await expectState(stage, "all", '["one"]');

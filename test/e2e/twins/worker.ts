@@ -40,6 +40,7 @@ export const [PlainSite, Site] = twins(classes.site);
 export const [PlainHibernating, Hibernating] = twins(classes.hibernating);
 export const [PlainSetUpOnce, SetUpOnce] = twins(classes.setUpOnce);
 export const [PlainConfigured, Configured] = twins(classes.configured);
+export const [PlainNumbering, Numbering] = twins(classes.numbering);
 
 type Env = Readonly<Record<string, DurableObjectNamespace<Node>>> & {
   readonly Recorder: DurableObjectNamespace<Recorder>;
