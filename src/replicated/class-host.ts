@@ -51,6 +51,7 @@ export class ClassHost {
   private readonly definition: ClassDefinition;
   private readonly env: Env;
   private readonly group: string;
+  private readonly storage: DurableObjectStorage;
   private readonly instances = new Instances();
   private machine: ClassMachine | null = null;
   /** How many transactions that await are open. All that is written meanwhile is undone. */
@@ -78,6 +79,7 @@ export class ClassHost {
       beforeAbort: () => this.node.budget.cancelOwnCalls(),
       refused: (error) => this.access.scope?.refused(error),
     });
+    this.storage = ctx.storage;
     this.access = new Access({
       storage: this.own.storage,
       env,
@@ -94,6 +96,11 @@ export class ClassHost {
       return this.machine;
     });
     const object = this.asReplicatedClass();
+  }
+
+  /** A wrapper of the class can derive another context for each instance. See `ofPlatform`. */
+  adopt(ctx: DurableObjectState): void {
+    Object.defineProperty(ctx, "storage", { get: () => this.storage, configurable: true });
   }
 
   fetch(request: Request): Promise<Response> {

@@ -37,6 +37,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
     const definition = { sample: this, base: Replicated.prototype, version, reads, deletes, construct };
     this.#host = host ?? new ClassHost(ctx, env as object, definition);
     if (host === undefined) this.#takeEvents();
+    else host.adopt(ctx);
   }
 
   /**

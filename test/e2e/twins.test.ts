@@ -15,6 +15,7 @@ const classes = [
   "Hibernating",
   "SetUpOnce",
   "Configured",
+  "Traced",
   "Numbering",
 ];
 const objects = Object.fromEntries(
@@ -49,6 +50,7 @@ test.concurrent.each([
   ["a callback that updates a listed value", "byList"],
   ["a callback that updates a selected row", "bySelect"],
   ["a callback that updates and returns a row", "byReturning"],
+  ["a class that a tracer wraps", "wrapped"],
   ["the cache of a follower that is elected", "follower"],
   ["a cache after a restore", "restored"],
   ["a cache after a call that threw", "retried"],

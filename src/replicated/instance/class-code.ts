@@ -75,9 +75,11 @@ export class ClassCode implements ClassConstructor {
   }
 
   private alarm(retryCount: unknown): unknown {
-    const { schedules } = this.access.present().parts;
-    if (schedules.alarmMs === null) schedules.deleteAlarm();
-    return this.call("alarm", [{ retryCount, isRetry: retryCount !== 0, scheduledTime: Date.now() }]);
+    const { parts, instance } = this.access.present();
+    if (parts.schedules.alarmMs === null) parts.schedules.deleteAlarm();
+    const info = { retryCount, isRetry: retryCount !== 0, scheduledTime: Date.now() };
+    // A wrapper on the instance, such as Sentry's, is meant for the platform's event, and waits for the outside.
+    return Reflect.apply(this.member("alarm") as () => unknown, instance.object, [info]);
   }
 
   private call(name: string, args: readonly unknown[]): unknown {

@@ -317,3 +317,23 @@ export const numbering = (Parent: Base) =>
       return (this.#next += 1);
     }
   };
+
+/** Is wrapped as Sentry does it: each object gets a derived context and an `alarm` of its own, which start timers. */
+export const traced = (Parent: Base) =>
+  new Proxy(trial(Parent), {
+    construct(target, [ctx, env]: [DurableObjectState, Recorders], newTarget) {
+      const trace = <Value>(value: Value): Value => {
+        clearTimeout(setTimeout(() => undefined, 5000));
+        return value;
+      };
+      const bound = (name: string) => () => (Reflect.get(ctx, name) as () => unknown).bind(ctx);
+      const members = Object.getOwnPropertyNames(Object.getPrototypeOf(ctx))
+        .filter((name) => name !== "constructor" && typeof Reflect.get(ctx, name) === "function")
+        .map((name) => [name, { get: bound(name), configurable: true }] as const);
+      const storage = { get: () => trace(ctx.storage), configurable: true };
+      const derived: unknown = Object.create(ctx, { ...Object.fromEntries(members), storage });
+      const object = Reflect.construct(target, [derived, env], newTarget) as InstanceType<typeof target>;
+      const alarm = object.alarm.bind(object);
+      return Object.assign(object, { alarm: () => trace(alarm)() });
+    },
+  });

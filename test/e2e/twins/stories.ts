@@ -96,6 +96,11 @@ export const stories = {
   byList: distinctNumbers,
   bySelect: distinctNumbers,
   byReturning: distinctNumbers,
+  wrapped: story("traced", async ({ get }) => {
+    await get().begin();
+    await until(async () => (await get().owner()) === null);
+    return await get().owner();
+  }),
   follower: story("tags", async (stage) => {
     await stage.get().tag("one");
     await expectState(stage, "all", '["one"]');

@@ -41,6 +41,7 @@ export const [PlainHibernating, Hibernating] = twins(classes.hibernating);
 export const [PlainSetUpOnce, SetUpOnce] = twins(classes.setUpOnce);
 export const [PlainConfigured, Configured] = twins(classes.configured);
 export const [PlainNumbering, Numbering] = twins(classes.numbering);
+export const [PlainTraced, Traced] = twins(classes.traced);
 
 type Env = Readonly<Record<string, DurableObjectNamespace<Node>>> & {
   readonly Recorder: DurableObjectNamespace<Recorder>;
