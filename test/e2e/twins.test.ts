@@ -15,6 +15,7 @@ const classes = [
   "Hibernating",
   "SetUpOnce",
   "Configured",
+  "Board",
   "Traced",
   "Numbering",
 ];
@@ -51,6 +52,7 @@ test.concurrent.each([
   ["a callback that updates a selected row", "bySelect"],
   ["a callback that updates and returns a row", "byReturning"],
   ["a class that a tracer wraps", "wrapped"],
+  ["a migrator that runs again after deleteAll()", "reset"],
   ["the cache of a follower that is elected", "follower"],
   ["a cache after a restore", "restored"],
   ["a cache after a call that threw", "retried"],

@@ -15,7 +15,7 @@ import { changeOf, maxChangeBytes } from "../tables/recorder.ts";
 import { withoutChecks, withoutTriggers } from "../tables/row-edits.ts";
 import { valuesTable } from "../tables/stored-values.ts";
 import type { WatchedTable } from "../tables/watched-schema.ts";
-import { writeMark } from "./marks.ts";
+import { deleteMarks, writeMark } from "./marks.ts";
 import type { Clock } from "./parts.ts";
 
 export const erasedMark = "erased";
@@ -48,6 +48,11 @@ export function eraseRows({ sql, capture, recorder, runner, parts, partTables }:
   writeMark(recorded, erasedMark, 1);
 }
 
+/** Call it if the code has defined its tables again. With a journal among the values, its migrator would not create them once more. */
+export function keepRedefinedTables({ sql, recorder, parts }: MethodsHost): void {
+  if ([...parts.values.list({ limit: 1 })].length > 0) deleteMarks(recorder.watch(sql), erasedMark);
+}
+
 /** Call it in a migration. Returns false if the tables stay, because rows were written after `deleteAll`. */
 export function dropErasedTables(host: MethodsHost): boolean {
   const { entries, searches, tables } = host.capture.watch();
@@ -71,9 +76,10 @@ export function dropErasedTables(host: MethodsHost): boolean {
 }
 
 /** Returns the function that stores the values and the alarm again. They were set after `deleteAll`, so no setup may replace them. */
-export function keepLaterWrites({ parts: { values, schedules } }: MethodsHost, clock: Clock): () => void {
+export function keepLaterWrites({ parts: { values, schedules }, object }: MethodsHost, clock: Clock): () => void {
   const [entries, { alarmMs }] = [[...values.list({})], schedules];
   return () => {
+    if (entries.length > 0 || alarmMs !== null) object.instances.drop("migration");
     values.put(entries);
     if (alarmMs !== null) schedules.setAlarm(alarmMs, clock);
   };

@@ -318,7 +318,7 @@ export class Methods {
       if (changes === "rows" && recorder.bytes - bytes > maxChangeBytes) throw new WroteTooMuch();
       if (changes === "rows") this.refuseMoving(method, run, length);
       if (run.refusal !== null) this.host.refusals.warn(method, thrownText(run.refusal));
-      if (run.hasErased) this.counts.erasures += 1;
+      if (run.options.sql.hasErased) this.counts.erasures += 1;
       return value;
     } catch (error) {
       if (error instanceof WaitsForOutside) this.counts.waits += 1;
@@ -329,12 +329,12 @@ export class Methods {
   }
 
   /** @param length that of the record before the run */
-  private refuseMoving(method: string, { options: { sql, clock }, hasErased }: Run, length: number): void {
+  private refuseMoving(method: string, { options: { sql, clock } }: Run, length: number): void {
     const { partTables, recorder, capture } = this.host;
     if (clock === undefined || latestCopy(partTables) === 0) return;
     const hasPut =
       method !== importMethod && recorder.since(length).some(({ statement }) => statement.includes(valuesTable));
-    const tables = hasErased ? capture.watch().tables : sql.changed;
+    const tables = sql.hasErased ? capture.watch().tables : sql.changed;
     refuseMovingTables(this.host.sql, [...tables, ...(hasPut ? [{ name: valuesTable }] : [])], clock);
   }
 

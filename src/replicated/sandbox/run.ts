@@ -2,7 +2,7 @@
 
 import type { ConstructorSql } from "../instance/constructor-sql.ts";
 import type { Instance } from "../instance/instances.ts";
-import { eraseRows } from "../machine/erasure.ts";
+import { eraseRows, keepRedefinedTables } from "../machine/erasure.ts";
 import type { Clock, CommandContext } from "../machine/parts.ts";
 import { type Code, failureOf, type Scope } from "../machine/replicated-class.ts";
 import { type Steps, WaitsForOutside } from "../machine/steps.ts";
@@ -38,7 +38,6 @@ export class Run {
   /** Whether the code has gone on after it had returned. */
   goesOn = false;
   hasWritten = false;
-  hasErased = false;
   /** Whether the code has thrown an error of its own before it had any effect, so that nothing is undone. */
   hasOnlyThrown = false;
   /** The first thing that a plain object would have allowed. */
@@ -167,6 +166,7 @@ export class Run {
       if (this.refusal !== null && object.isStrict) throw this.refusal;
       if (recorder.overflow !== null && recorder.overflow !== overflowBefore) throw recorder.overflow;
       this.options.sql.finish();
+      if (this.options.sql.hasRedefined) keepRedefinedTables(this.host);
     } catch (error) {
       this.refusal ??= error as Error;
       throw error;
@@ -232,7 +232,7 @@ export class Run {
         if (changes === "tables") {
           throw new Error("deleteAll() can't be used while the tables are created or migrated.");
         }
-        this.hasErased = true;
+        sql.hasErased = true;
         eraseRows(this.host);
       },
       begin: () => sql.begin(),

@@ -45,6 +45,10 @@ export class ClassSql implements Sql {
   /** The last error of a statement, which a library may have replaced with a vaguer one. */
   lastError: unknown = null;
   hasRefusedWrite = false;
+  /** Whether the code has called `deleteAll`, which leaves the tables empty until the next command. */
+  hasErased = false;
+  /** Whether it has repeated a definition since. */
+  hasRedefined = false;
   /** Whether a transaction of the class was undone by the error of one of its statements. */
   hasUndoneError = false;
   /** Whether each statement reads its rows at once, up to `maxAheadBytes`. */
@@ -217,8 +221,8 @@ export class ClassSql implements Sql {
     if (kind === "pragma") return new ReadCursor(open(this.pragmas.take(statement)));
     if (kind === "define") {
       if (changes !== "tables") {
-        // Libraries make sure of their tables once in each instance.
-        if (createsExisting(statement, capture.watch())) return new ReadCursor(open("SELECT 1 WHERE 0"));
+        this.hasRedefined ||= this.hasErased;
+        if (this.isDefined(statement)) return new ReadCursor(open("SELECT 1 WHERE 0"));
         this.refuseMissingTable(statement);
         throw new Error(
           "Tables can only be changed in onCreate() and onMigrate(), so that all nodes have the same ones.",
@@ -251,6 +255,17 @@ export class ClassSql implements Sql {
       }
       throw error;
     }
+  }
+
+  /** Libraries make sure of their tables once in each instance, and a migrator begins again after `deleteAll`. */
+  private isDefined(statement: Statement): boolean {
+    const schema = this.capture.watch();
+    if (createsExisting(statement, schema, ["exists"])) return true;
+    // A trigger would have run for the rows that were inserted before it.
+    return (
+      this.hasErased &&
+      (createsExisting(statement, schema, ["table", "index", "view"]) || addsExisting(statement, schema))
+    );
   }
 
   /** The definition has run, so a migration that catches the refusal must fail as well. */
@@ -398,12 +413,13 @@ function endsWithin(cursor: Iterable<unknown>, most: number): boolean | "failed"
   }
 }
 
-/** Whether it is `CREATE … IF NOT EXISTS` of something that exists. */
-function createsExisting({ tokens }: Statement, { entries }: WatchedSchema): boolean {
-  const at = tokens.slice(0, 6).findIndex(({ key }) => key === "exists");
+/** Whether it is `CREATE` of something that exists. @param words one of them precedes its name */
+function createsExisting({ tokens }: Statement, { entries }: WatchedSchema, words: readonly string[]): boolean {
+  const at = tokens.slice(0, 6).findIndex(({ key }) => words.includes(key));
   if (tokens[0]?.key !== "create" || at < 0 || tokens[1]?.key.startsWith("temp") === true) return false;
   const created = tokens[tokens[at + 1]?.value === "main" && tokens[at + 2]?.key === "." ? at + 3 : at + 1];
-  return entries.some(({ type, name }) => type === tokens[at - 3]?.key && folded(name) === created?.value);
+  const kind = tokens[tokens[at]?.key === "exists" ? at - 3 : at];
+  return entries.some(({ type, name }) => type === kind?.key && folded(name) === created?.value);
 }
 
 /** Whether it is `ALTER TABLE … ADD` of a column that exists. */

@@ -337,3 +337,28 @@ export const traced = (Parent: Base) =>
       return Object.assign(object, { alarm: () => trace(alarm)() });
     },
   });
+
+/** Runs its migrator again after it has deleted everything. */
+export const board = (Parent: Base) =>
+  class extends Parent {
+    constructor(ctx: DurableObjectState, env: Recorders) {
+      super(ctx, env);
+      this.#migrate();
+    }
+
+    pin(text: string): unknown {
+      return this.ctx.storage.sql.exec(`INSERT INTO cards (text) VALUES ('${text}'); SELECT * FROM cards`).toArray();
+    }
+
+    async reset(): Promise<void> {
+      await this.ctx.storage.deleteAll();
+      this.#migrate();
+    }
+
+    #migrate(): void {
+      if (this.ctx.storage.kv.get("migrated") === true) return;
+      this.ctx.storage.sql.exec(`CREATE TABLE cards (text); CREATE UNIQUE INDEX texts ON cards (text);
+        ALTER TABLE cards ADD color DEFAULT 'red'`);
+      this.ctx.storage.kv.put("migrated", true);
+    }
+  };

@@ -101,6 +101,12 @@ export const stories = {
     await until(async () => (await get().owner()) === null);
     return await get().owner();
   }),
+  reset: story("board", async ({ get, restart }) => [
+    await get().pin("old"),
+    await get().reset(),
+    await get().pin("new"),
+    await restart().then(() => get().pin("later")),
+  ]),
   follower: story("tags", async (stage) => {
     await stage.get().tag("one");
     await expectState(stage, "all", '["one"]');

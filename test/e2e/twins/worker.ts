@@ -42,6 +42,7 @@ export const [PlainSetUpOnce, SetUpOnce] = twins(classes.setUpOnce);
 export const [PlainConfigured, Configured] = twins(classes.configured);
 export const [PlainNumbering, Numbering] = twins(classes.numbering);
 export const [PlainTraced, Traced] = twins(classes.traced);
+export const [PlainBoard, Board] = twins(classes.board);
 
 type Env = Readonly<Record<string, DurableObjectNamespace<Node>>> & {
   readonly Recorder: DurableObjectNamespace<Recorder>;
