@@ -51,6 +51,7 @@ test.concurrent.each([
   ["a callback that updates a listed value", "byList"],
   ["a callback that updates a selected row", "bySelect"],
   ["a callback that updates and returns a row", "byReturning"],
+  ["a callback that keeps the id of a new row", "byInsert"],
   ["a class that a tracer wraps", "wrapped"],
   ["a migrator that runs again after deleteAll()", "reset"],
   ["the cache of a follower that is elected", "follower"],

@@ -11,10 +11,16 @@ import type { WatchedSchema } from "../tables/watched-schema.ts";
 
 /** Notices a write to what was read before. Its outcome can be in private fields, closures or a library, which nothing can watch. */
 export class Updates {
-  hasAny = false;
+  private hasUpdated = false;
+  /** A setup asks for a new row to insert others that refer to it. What the last write returns can only be kept in memory. */
+  private hasReturnedLast = false;
   private readonly names = new Set<string>();
   private readonly keys = new Set<string | null>();
   private readonly prefixes = new Set<string>();
+
+  get hasAny(): boolean {
+    return this.hasUpdated || this.hasReturnedLast;
+  }
 
   /** @param key null for the alarm */
   readKey(key: string | null): void {
@@ -26,11 +32,12 @@ export class Updates {
   }
 
   wroteKey(key: string | null): void {
-    this.hasAny ||= this.keys.has(key) || [...this.prefixes].some((prefix) => key?.startsWith(prefix) === true);
+    this.hasReturnedLast = false;
+    this.hasUpdated ||= this.keys.has(key) || [...this.prefixes].some((prefix) => key?.startsWith(prefix) === true);
   }
 
   erased(): void {
-    this.hasAny ||= this.names.size + this.keys.size + this.prefixes.size > 0;
+    this.hasUpdated ||= this.names.size + this.keys.size + this.prefixes.size > 0;
   }
 
   readRows({ tokens }: Statement, schema: WatchedSchema): void {
@@ -39,8 +46,9 @@ export class Updates {
 
   changedRows({ tokens }: Statement): void {
     const has = (word: string): boolean => tokens.some(({ key }) => key === word);
-    this.hasAny ||= has("returning") && (has("update") || has("delete"));
-    this.hasAny ||= this.names.has(writtenTable(tokens) ?? "");
+    this.hasReturnedLast = has("returning");
+    this.hasUpdated ||= has("returning") && (has("update") || has("delete"));
+    this.hasUpdated ||= this.names.has(writtenTable(tokens) ?? "");
   }
 }
 

@@ -95,6 +95,7 @@ export const stories = {
   byKey: distinctNumbers,
   byList: distinctNumbers,
   bySelect: distinctNumbers,
+  byInsert: distinctNumbers,
   byReturning: distinctNumbers,
   wrapped: story("traced", async ({ get }) => {
     await get().begin();
