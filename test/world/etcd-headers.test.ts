@@ -1,6 +1,7 @@
 /** Tests the numbers in etcd's headers by which Patroni recognizes an outdated node. */
 
 import { expect, test, vi } from "vitest";
+import { profiles } from "../../src/settings/timing.ts";
 import { loadRelease } from "../released/nodes.ts";
 import { inProject, minute, type Project } from "./project.ts";
 
@@ -37,7 +38,8 @@ test("a restore into a new deployment gives a new cluster_id, which 0.3.0 ignore
     expect((await call(project, "kv/put")).cluster_id).toBe(id);
     return [id, text] as const;
   });
-  await inProject({}, async (project) => {
+  // 0.3.0 has no built-in profile.
+  await inProject({ vars: { RAFT_PROFILE: "world", RAFT_TIMINGS: { world: profiles.world } } }, async (project) => {
     expect((await project.ask("weur", "POST", "import", { body })).status).toBe(200);
     await project.trigger();
     const { cluster_id: id } = await call(project, "kv/put");
