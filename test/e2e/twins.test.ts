@@ -3,6 +3,7 @@
 import { afterAll, expect, onTestFinished, test } from "vitest";
 import { readDeployment } from "../../scripts/lib/deployment.ts";
 import { startWorkers } from "../../src/local/local-worker.ts";
+import { deployedProtocol } from "../../src/settings/timing.ts";
 import type { stories } from "./twins/stories.ts";
 
 const classes = [
@@ -24,7 +25,9 @@ const objects = Object.fromEntries(
 );
 /** Fields without rows end with a leader, so a busy machine must not depose one. */
 const steady = {
-  RAFT_TIMINGS: { laptop: { heartbeatMs: 100, electionMinMs: 1500, electionMaxMs: 2000, idleAfterMs: 5000 } },
+  RAFT_TIMINGS: {
+    laptop: { ...deployedProtocol, heartbeatMs: 100, electionMinMs: 3000, electionMaxMs: 3500, idleAfterMs: 5000 },
+  },
 };
 
 async function start(more: object) {
@@ -44,7 +47,7 @@ afterAll(stop);
 const naming = (text: string): unknown => expect.stringContaining(text);
 const noFetch = naming("fetch() can't be used");
 
-test.concurrent.each([
+test.each([
   ["fields that the constructor loads, after restarts and on all nodes", "loaded"],
   ["a constructor that defines, writes and reads", "written"],
   ["a callback that updates a value", "byKey"],
@@ -71,14 +74,14 @@ test.concurrent.each([
   expect(await tell(story)).toEqual(plain);
 });
 
-test.concurrent.each([
+test.each([
   ["a refusal that the method catches", "caught", noFetch],
   ["a refusal in the imported waitUntil", "background", noFetch],
   ["a getter", "getter", naming("can't read the property title")],
   ["a constructor that throws", "unstarted", naming("ctx.getWebSockets can't be used")],
 ] as const)("the call names its cause: %s", async (_, story, error) => expect(await tell(story)).toEqual(error));
 
-test.concurrent.each([
+test.each([
   ["alarm", "alarm", noFetch],
   ["late", "", naming("only be used during a replicated call")],
 ] as const)(
@@ -88,15 +91,12 @@ test.concurrent.each([
   },
 );
 
-test.concurrent.each(["repeatableSetup", "failingSetup"] as const)(
-  "a setup of 05641c9 writes once: %s",
-  async (story) => {
-    expect(await tell(story)).toEqual([
-      [1, 1],
-      [2, 1],
-    ]);
-  },
-);
+test.each(["repeatableSetup", "failingSetup"] as const)("a setup of 05641c9 writes once: %s", async (story) => {
+  expect(await tell(story)).toEqual([
+    [1, 1],
+    [2, 1],
+  ]);
+});
 
 test("an error undoes the writes before it, and the log says so", async () => {
   expect([await tell("thrown", "plain"), await tell("thrown")]).toEqual([
