@@ -1,6 +1,7 @@
 /** Cluster time: a clock for the whole group, which each leader continues from the one before. */
 
 import type { NodeId } from "./entry.ts";
+import type { RaftLog } from "./log.ts";
 import type { OtherClocks } from "./other-clocks.ts";
 import type { ElectionTiming } from "./timing.ts";
 
@@ -22,6 +23,13 @@ export interface QuiescentState extends KeptLeadership {
   readonly timeMs: number;
   /** The same moment on the clock of `nowMs`; on the wall clock where it is stored. */
   readonly sinceMs: number;
+}
+
+/** The cluster time as an active node has known it. Earlier releases ignore it, and store none. */
+export interface KnownTime {
+  /** The term of the leader whose clock it is. */
+  readonly term: number;
+  readonly timeMs: number;
 }
 
 /**
@@ -52,8 +60,9 @@ export interface QuiescentState extends KeptLeadership {
  *
  * 8. While it leads, a gap counts for at most the longest election timeout, because after that another node may lead.
  * 9. Quiescence counts in full if it ends near the next timer. All nodes have alarms for that time. If none has fired
- *    long after it, all nodes were down or the clock was set forward, and the quiescence counts nothing. A timer of 0 is
- *    work that a deploy has brought, and had no alarm. The end of the next lease takes its place.
+ *    long after it, all nodes were down or the clock was set forward, and it counts until `maxLossMs` before the timer.
+ *    That leaves time to renew a lease. A timer of 0 is work that a deploy has brought, and had no alarm. The end of the
+ *    next lease takes its place.
  * 10. A clock that was set back shortens the time, at most to zero.
  *
  * A node's clock may also lag, and then jump. An entry that is stamped in between would seem older than it is:
@@ -65,13 +74,11 @@ export interface QuiescentState extends KeptLeadership {
  *     So a lease that ends one margin late is not early if the clock of the leader or of that follower is right.
  *     The errors of 11 and 12 add up, so the rest of the margin is for clocks that are ahead.
  *
- * The last entry can be days old, and a leader that continues from its stamp delays every timer by as much. Two rules limit that loss:
+ * The last entry can be days old, but a fault may lose only its own duration and a constant. That takes 9 and two more rules:
  *
- * 13. If a term was skipped, a node continues from the last time that it has heard, or from its copy at its vote in the next term,
- *     less `maxLossMs`. Neither includes a later outage. A leader in between may have counted less, so the log must have no entry
- *     of it. By 9 the result is well before the timer that ends a quiescence.
- * 14. An active node has its copy in memory only. So while a timer is pending, a leader that keeps its term appends an empty entry
- *     for a read if the last stamp is older than `maxLossMs`.
+ * 13. If a term was skipped, a node continues from its copy less `maxLossMs`. A leader in between may have counted less, so
+ *     the log must have no entry of it. By 9 the result is well before the timer that ends a quiescence.
+ * 14. An active node stores its copy when a restart would lose more than `maxLossMs`, and when 7 has set it back.
  *
  * Two errors remain possible while the group is quiescent. A wall clock may be set forward by less than the time to the
  * next timer. And an outage may begin and end before any node receives a request. Both count as time that has passed.
@@ -91,12 +98,15 @@ export class ClusterTime {
   private timeMs = 0;
   /** When the cluster time was `timeMs`, on the clock of `nowMs`. */
   private atMs = 0;
-  /** The latest time that the leader has sent, or the time of the vote for its successor. */
+  /** The latest time that the leader has sent. */
   private leaderTimeMs = 0;
   private pace: "paused" | "leading" | "quiescent" = "paused";
   private led = false;
   private kept: KeptLeadership = {};
   private saved: QuiescentState | false;
+  private savedTime: KnownTime;
+  /** A stamp in the log. To look for a later one can cost a read. */
+  private stampMs = 0;
 
   /** @param marginMs see `RaftOptions.clockMarginMs` */
   constructor(
@@ -104,11 +114,15 @@ export class ClusterTime {
     timing: ElectionTiming,
     clocks: OtherClocks,
     marginMs = Number.POSITIVE_INFINITY,
+    storedTime: KnownTime = { term: 0, timeMs: 0 },
   ) {
     this.timing = timing;
     this.clocks = clocks;
     this.marginMs = marginMs;
     this.saved = stored;
+    this.savedTime = storedTime;
+    this.term = storedTime.term;
+    this.timeMs = storedTime.timeMs;
     if (stored === false) return;
     const { term, timeMs, sinceMs, led, ...kept } = stored;
     this.term = term;
@@ -142,19 +156,9 @@ export class ClusterTime {
     this.atMs += aheadMs;
   }
 
-  /** Records that this node has voted in a term, for itself or a peer (13). */
-  voted(term: number): void {
-    if (term === this.term + 1) this.leaderTimeMs = this.timeMs;
-  }
-
-  /** Whether the log needs a newer stamp (14). */
-  needsStamp(lastStampMs: number): boolean {
-    return Number.isFinite(this.timerMs) && this.timeMs - lastStampMs > this.maxLossMs;
-  }
-
   /** Starts this node's leadership (1, 2 and 13). `lastStampMs` and `lastTerm` are those of its last log entry, 0 for an empty log. */
   lead(term: number, lastStampMs: number, nowMs: number, lastTerm = term - 1): void {
-    const afterSkip = this.term >= lastTerm ? this.leaderTimeMs - this.maxLossMs : 0;
+    const afterSkip = this.term >= lastTerm ? this.timeAt(nowMs) - this.maxLossMs : 0;
     const known = this.term === term - 1 ? this.timeAt(nowMs) : afterSkip;
     // The first leader of a group starts with its wall clock.
     this.atMs = this.clocks.latestMs(nowMs);
@@ -220,6 +224,17 @@ export class ClusterTime {
     return quiescentState;
   }
 
+  /** Returns the time to save (14), or null. From then on it counts as saved. */
+  takeUnsavedTime(log: Pick<RaftLog, "lastIndex" | "timeMs">): KnownTime | null {
+    const { pace, term, timeMs, savedTime, maxLossMs } = this;
+    if (pace === "quiescent") return null;
+    const isAhead = (): boolean => timeMs - Math.max(savedTime.timeMs, this.stampMs) > maxLossMs;
+    if (isAhead()) this.stampMs = log.timeMs(log.lastIndex);
+    if (!isAhead() && timeMs >= savedTime.timeMs) return null;
+    this.savedTime = { term, timeMs };
+    return this.savedTime;
+  }
+
   private advance(nowMs: number): void {
     this.timeMs = this.timeAt(nowMs);
     const latestMs = this.clocks.latestMs(nowMs);
@@ -235,7 +250,7 @@ export class ClusterTime {
       case "leading":
         return this.timeMs + Math.min(passedMs, this.maxJumpMs, this.timing.electionMaxMs);
       case "quiescent":
-        return this.timeMs + (this.isOutage(this.timeMs + passedMs) ? 0 : passedMs);
+        return Math.max(this.timeMs, this.withoutOutage(this.timeMs + passedMs));
     }
   }
 
@@ -247,9 +262,10 @@ export class ClusterTime {
     return Math.max(0, this.uncommittedMs + uncommittedShare * this.marginMs - this.timeMs);
   }
 
-  private isOutage(timeMs: number): boolean {
+  /** The time that a quiescence reaches (9). */
+  private withoutOutage(timeMs: number): number {
     const alarmMs = this.timerMs === 0 ? this.leaseEndMs : this.timerMs;
-    return timeMs > alarmMs + outageTimeouts * this.timing.electionMaxMs;
+    return timeMs > alarmMs + outageTimeouts * this.timing.electionMaxMs ? alarmMs - this.maxLossMs : timeMs;
   }
 }
 

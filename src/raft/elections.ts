@@ -144,7 +144,6 @@ export class Elections {
     raft.counters.electionsStarted += 1;
     hardState.enterTerm(raft.term + 1);
     hardState.voteFor(raft.id);
-    raft.clusterTime.voted(raft.term);
     this.requestVotes(new Candidate(raft, false, transfer, nowMs), nowMs);
   }
 

@@ -360,9 +360,7 @@ export class Leader implements Role {
   }
 
   private addRead(read: PendingRead, nowMs: number): void {
-    const { options, clusterTime, log } = this.raft;
     this.wake(nowMs);
-    if (options.keepLeader === true && clusterTime.needsStamp(log.timeMs(log.lastIndex))) this.proposeNoop(nowMs);
     this.reads.add(read);
     if (this.leaseMs(nowMs) > 0) this.completeReads(this.raft.log.commitIndex, this.reads.takeWaiting());
   }

@@ -87,7 +87,8 @@ export class Raft implements Core {
     this.random = random;
     this.timing = new ElectionTiming(options);
     this.clocks = new OtherClocks(options);
-    this.clusterTime = new ClusterTime(stored.quiescent ?? false, this.timing, this.clocks, options.clockMarginMs);
+    const { quiescent = false, time } = stored;
+    this.clusterTime = new ClusterTime(quiescent, this.timing, this.clocks, options.clockMarginMs, time);
     this.voteRequests = new VoteRequests(this);
     this.membership = new Membership(stored.configuration);
     this.hardState = new HardStateTracker(stored.hardState);
@@ -386,11 +387,13 @@ export class Raft implements Core {
     if (committed.length > 0) this.leadership?.applied(nowMs);
     const messages = later.map((message) => this.withCurrentSnapshot(message));
     const configuration = this.membership.takeUnsaved();
-    const quiescent = this.clusterTime.takeUnsaved();
+    const time = this.clusterTime.takeUnsavedTime(this.log);
+    const quiescent = this.clusterTime.takeUnsaved() ?? (time === null ? null : false);
     const hasWork = outbox.length + entries.length + committed.length + reads.length > 0;
     const state = hardState ?? snapshot ?? configuration ?? quiescent;
     if (!hasWork && state === null) return null;
-    const ready = { early, hardState, snapshot, entries, committed, configuration, quiescent, messages, reads };
+    const work = { early, hardState, snapshot, entries, committed, configuration, quiescent, messages, reads };
+    const ready = time === null ? work : { ...work, time };
     return snapshot !== null && this.keepsLog ? { ...ready, keepsLog: true } : ready;
   }
 

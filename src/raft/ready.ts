@@ -1,6 +1,6 @@
 /** The interface between the core and its host: what is stored, and what a turn has to do. */
 
-import type { QuiescentState } from "./cluster-time.ts";
+import type { KnownTime, QuiescentState } from "./cluster-time.ts";
 import type { Configuration } from "./configuration.ts";
 import type { Entry, HardState } from "./entry.ts";
 import type { StoredLog } from "./log.ts";
@@ -10,6 +10,8 @@ import type { Message, Snapshot } from "./message.ts";
 export interface StoredState {
   /** The stored quiescent state, with `sinceMs` on this run's clock. Missing or false if the node was active. */
   readonly quiescent?: QuiescentState | false;
+  /** The last `Ready.time`. */
+  readonly time?: KnownTime;
   readonly hardState: HardState;
   readonly configuration: Configuration;
   readonly log: StoredLog;
@@ -53,6 +55,8 @@ export interface Ready {
   readonly configuration: Configuration | null;
   /** The quiescent state to save, or false when the node is active again; null when unchanged. */
   readonly quiescent: QuiescentState | false | null;
+  /** The cluster time to save. It comes with a `quiescent` of false. */
+  readonly time?: KnownTime;
   readonly messages: readonly Message[];
   readonly reads: readonly ConfirmedRead[];
 }

@@ -137,7 +137,6 @@ export class VoteHandler {
     if (!upToDate) role.onVoteRefused(from, nowMs);
     if (granted && !preVote) {
       hardState.voteFor(from);
-      raft.clusterTime.voted(term);
       raft.elections.yieldAgain();
       // A vote restarts the election timer (Raft paper, figure 2, rules for followers).
       if (raft.current instanceof Follower) raft.current.wake(nowMs);

@@ -170,6 +170,16 @@ describe("a change of leader", () => {
     },
   );
 
+  test("does not continue from a stored time that the leader has corrected", () => {
+    const node = new TestNode({ log: stamped(5_000) });
+    node.receive(heartbeat({ term: 1, round: 2, timeMs: 9_000, commitIndex: 1, quiesce: true }));
+    node.pass(hourMs).turn(() => node.raft.wake("n2", node.nowMs));
+    expect(node.disk.time).toEqual({ term: 1, timeMs: 9_000 + hourMs });
+    node.receive(heartbeat({ term: 1, round: 3, timeMs: 9_100, commitIndex: 1 }));
+    node.restart();
+    expect(lastStamp(node.pass(1_000).lead())).toBe(9_100);
+  });
+
   test("does not count the time between stepping down and the next election", () => {
     const node = new TestNode({ log: stamped(5_000) }).lead();
     while (node.raft.role === "leader") node.expire();
@@ -201,6 +211,8 @@ describe("a change of leader", () => {
 describe("a quiescent node", () => {
   const rest = { term: 3, led: false, timeMs: 5_000.5, sinceMs: 1_000_000 };
 
+  const beforeTimerMs = 5_000 + hourMs - 40 * electionMaxMs;
+
   /** Restarted from what it had stored, with a timer in an hour. */
   function restarted(): ClusterTime {
     const time = new ClusterTime(rest, new ElectionTiming(testOptions), new OtherClocks(testOptions));
@@ -211,7 +223,7 @@ describe("a quiescent node", () => {
   test("counts as much if a deploy has brought work that is due at once", () => {
     const time = restarted();
     [time.timerMs, time.leaseEndMs] = [0, time.timerMs];
-    expect([1, 2].map((hours) => time.read(1_000_000 + hours * hourMs))).toEqual([5_000 + hourMs, 5_000]);
+    expect([1, 2].map((hours) => time.read(1_000_000 + hours * hourMs))).toEqual([5_000 + hourMs, beforeTimerMs]);
   });
 
   test("counts time by the wall clock, across a restart", () => {
@@ -230,16 +242,16 @@ describe("a quiescent node", () => {
     expect(time.read(999_100)).toBe(5_100);
   });
 
-  test("counts nothing when the clock was set forward far beyond the next timer", () => {
+  test("counts until shortly before a timer that is long overdue", () => {
     const time = restarted();
     const latestMs = hourMs + 20 * electionMaxMs;
     expect(time.read(1_000_000 + latestMs - 1)).toBe(5_000 + latestMs - 1);
-    expect(time.read(1_000_000 + latestMs + 1)).toBe(5_000);
+    expect(time.read(1_000_000 + latestMs + 1)).toBe(beforeTimerMs);
     time.lead(4, 4_000, 1_000_000 + 24 * hourMs);
-    expect(time.read(1_000_000 + 24 * hourMs)).toBe(5_000);
+    expect(time.read(1_000_000 + 24 * hourMs)).toBe(beforeTimerMs);
   });
 
-  test("counts nothing if the next leader skips a term", () => {
+  test("counts no short rest if the next leader skips a term", () => {
     const time = restarted();
     time.lead(5, 4_000, 1_000_060);
     expect(time.read(1_000_060)).toBe(4_000);

@@ -1,6 +1,6 @@
 /** A node's stable storage in memory, from which it restarts. */
 
-import type { QuiescentState } from "../../src/raft/cluster-time.ts";
+import type { KnownTime, QuiescentState } from "../../src/raft/cluster-time.ts";
 import { type Configuration, simpleConfiguration } from "../../src/raft/configuration.ts";
 import { entryBytes, type Entry, type HardState, type NodeId } from "../../src/raft/entry.ts";
 import type { LogReader } from "../../src/raft/log.ts";
@@ -13,6 +13,7 @@ export const snapshotStates = new WeakMap<Snapshot, readonly Entry[]>();
 export class Disk implements LogReader {
   configuration: Configuration;
   quiescent: QuiescentState | false = false;
+  time: KnownTime | undefined;
   hardState: HardState;
   /** All entries that the state machine has applied; entry `index` is at `index - 1`. */
   applied: Entry[] = [];
@@ -51,7 +52,7 @@ export class Disk implements LogReader {
       previousTimeMs: previous.timeMs,
       appliedIndex: this.applied.length,
     };
-    return { quiescent: this.quiescent, hardState, configuration, log };
+    return { quiescent: this.quiescent, hardState, configuration, log, ...(this.time && { time: this.time }) };
   }
 
   /** The whole log. Compacted entries are known from the applied ones. */
@@ -60,7 +61,7 @@ export class Disk implements LogReader {
   }
 
   /** Writes all that a turn has to save, in one transaction. */
-  save({ hardState, snapshot, entries, committed, configuration, quiescent }: Ready): void {
+  save({ hardState, snapshot, entries, committed, configuration, quiescent, time }: Ready): void {
     if (hardState !== null) this.hardState = hardState;
     if (snapshot !== null) this.restore(snapshot);
     const first = entries[0]?.index;
@@ -75,6 +76,7 @@ export class Disk implements LogReader {
     }
     if (configuration !== null) this.configuration = configuration;
     if (quiescent !== null) this.quiescent = quiescent;
+    this.time = time ?? this.time;
   }
 
   /** Deletes entries up to `index`. */

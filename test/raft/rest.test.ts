@@ -213,7 +213,7 @@ describe("the time in which a group is quiescent", () => {
     expect(cluster.witness.committed.at(-1)).toMatchObject({ kind: "noop", timeMs: askedAtMs });
   });
 
-  test("does not count for a node that led before another one did", () => {
+  test("counts but for a constant if a leader in between has committed nothing", () => {
     const { cluster } = resting(hourMs, { voters: 5 });
     cluster.crash("n1");
     cluster.run(hourMs / 4);
@@ -225,16 +225,16 @@ describe("the time in which a group is quiescent", () => {
     cluster.lose = () => false;
     cluster.nowMs += hourMs / 4;
     cluster.restart("n1", "n3", "n5");
-    const before = cluster.node("n1").disk.applied.at(-1)!.timeMs;
+    const wokenAtMs = cluster.nowMs;
     wake(cluster, "n1");
     cluster.elect("n1");
     expect(cluster.node("n1").raft.term).toBeGreaterThan(2);
-    expect(cluster.node("n1").disk.wholeLog.at(-1)!.timeMs).toBe(before);
+    expect(cluster.node("n1").disk.wholeLog.at(-1)!.timeMs).toBe(wokenAtMs - maxLossOf(cluster));
   });
 
-  test("does not count for a leader that stood still beyond the timer, which then fires later", () => {
+  test("ends shortly before the timer for a leader that stood still beyond it", () => {
     const { cluster, timerMs } = resting(hourMs);
-    const leftMs = timerMs - cluster.nowMs;
+    const leftMs = maxLossOf(cluster);
     cluster.nowMs = timerMs + hourMs;
     cluster.tick("n1");
     cluster.run(leftMs - 1);
@@ -244,9 +244,8 @@ describe("the time in which a group is quiescent", () => {
     expect(cluster.leader).toMatchObject({ id: "n1", raft: { term: 1 } });
   });
 
-  test("does not count if no node was up when the timer was due: that was an outage", () => {
+  test("ends shortly before the timer if no node was up when that was due: that was an outage", () => {
     const { cluster, timerMs } = resting(hourMs);
-    const stampedMs = cluster.node("n1").disk.applied.at(-1)!.timeMs;
     const all = [...cluster.nodes.keys()];
     cluster.crash(...all);
     cluster.nowMs = timerMs + hourMs;
@@ -256,13 +255,29 @@ describe("the time in which a group is quiescent", () => {
     expect(cluster.leader).toMatchObject({ id: "n1", raft: { term: 2 } });
     cluster.run(1_000);
     expect(rings(cluster)).toEqual([]);
-    const leftMs = timerMs - stampedMs;
-    cluster.run(leftMs - 5 * idleAfterMs - 1_000);
+    cluster.run(maxLossOf(cluster) - 1_001);
     expect(rings(cluster)).toEqual([]);
-    cluster.run(2 * leftMs);
+    cluster.run(1_000);
     expect(rings(cluster)).toEqual([timerMs]);
   });
+
+  test("counts for a follower that wakes without a majority, and restarts before it is elected", () => {
+    const { cluster } = resting(hourMs);
+    cluster.crash("n1", "n3");
+    cluster.run(hourMs / 4);
+    const askedAtMs = cluster.nowMs;
+    wake(cluster, "n2", "n1");
+    cluster.crash("n2");
+    cluster.nowMs += hourMs / 4;
+    cluster.restart("n2", "n3");
+    cluster.elect("n2");
+    expect(cluster.witness.committed.at(-1)).toMatchObject({ kind: "noop", timeMs: askedAtMs });
+  });
 });
+
+function maxLossOf(cluster: Cluster): number {
+  return 40 * cluster.node("n1").options.electionMaxMs;
+}
 
 describe("a leader that keeps its term", () => {
   const options = { keepLeader: true };

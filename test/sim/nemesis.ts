@@ -283,7 +283,9 @@ export class Nemesis {
 
   private drawDurationMs(): number {
     const { random, settings } = this.setup;
-    return random.faults.exponential(settings.faults.lastsMs);
+    const durationMs = random.faults.exponential(settings.faults.lastsMs);
+    this.setup.checks.stamps.fault(this.setup.world.nowMs, durationMs);
+    return durationMs;
   }
 
   private later(end: () => void): void {

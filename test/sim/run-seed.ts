@@ -52,13 +52,15 @@ export async function runSeed(seed: number, options: RunOptions = {}): Promise<R
 }
 
 async function judge(simulation: Simulation): Promise<Pick<RunResult, "failure" | "history">> {
-  const { options, faultyMs } = simulation.setup.settings;
+  const { options, faults, faultyMs } = simulation.setup.settings;
   try {
     simulation.start();
     await simulation.runFor(faultyMs);
     if (simulation.setup.settings.search !== null) await demandQuietEnd(simulation);
     // Without pre-votes or check-quorum, a faulty node may disturb the others forever (thesis, section 9.6).
-    if (options.preVote && options.checkQuorum) await demandLiveness(simulation);
+    const isLive = options.preVote && options.checkQuorum;
+    // That phase leaves a minority faulty without a duration, and needs clients that hardly pause.
+    if (isLive && faults.maxLossMs === undefined) await demandLiveness(simulation);
     return { failure: null, history: simulation.storeHistory.check() };
   } catch (error) {
     return { failure: error instanceof Error ? error : new Error(String(error)), history: null };

@@ -102,6 +102,8 @@ export const faultKinds = [
 export type FaultKind = (typeof faultKinds)[number];
 
 export interface FaultSettings {
+  /** The cluster time that a fault may lose beyond its duration. Only for worlds in which each fault has a duration. */
+  readonly maxLossMs?: number;
   /** The mean time between two faults; infinite if there are none. */
   readonly everyMs: number;
   /** The relative frequency of each kind. */

@@ -5,7 +5,7 @@ import { StateMachineTimer } from "../../src/raft/state-machine-timer.ts";
 import type { Raft } from "../../src/raft/raft.ts";
 import { type Mutant, withManyLeaders } from "./mutants.ts";
 import { patchMethod } from "./patch.ts";
-import { nodeIds, type Settings } from "./settings.ts";
+import { calmSettings, nodeIds, noFaults, type Settings } from "./settings.ts";
 
 export const timeMutants: readonly Mutant[] = [
   {
@@ -35,6 +35,13 @@ export const timeMutants: readonly Mutant[] = [
         self["timeMs"] = Math.max(Number(self["timeMs"]), Number(self["leaderTimeMs"]));
         if (self["pace"] !== "quiescent") self["pace"] = "paused";
       }),
+  },
+  {
+    name: "an active node has the cluster time in memory only",
+    hazard: null,
+    withinSeeds: 20,
+    adjust: withRareEvents,
+    install: () => patchMethod(ClusterTime.prototype, "takeUnsavedTime", () => null),
   },
   {
     name: "a timer is proposed early",
@@ -94,6 +101,26 @@ export const timeMutants: readonly Mutant[] = [
     },
   },
 ];
+
+/** Requests and faults that are far apart, in groups that rest or never do: these reveal a cluster time that is behind. */
+export function withRareEvents({ seed }: Settings): Settings {
+  const calm = calmSettings(3, { seed, timers: true });
+  const { electionMaxMs } = calm.options;
+  const rests = seed % 3 !== 1;
+  return {
+    ...calm,
+    options: { ...calm.options, ...(rests && { idleAfterMs: 60 * electionMaxMs, keepLeader: seed % 3 === 0 }) },
+    clients: { ...calm.clients, count: 1, thinkMs: 400 * electionMaxMs },
+    faults: {
+      weights: { ...noFaults, deploy: 3, crash: 1, isolation: 1, partition: 1, pause: 1 },
+      everyMs: 300 * electionMaxMs,
+      lastsMs: 20 * electionMaxMs,
+      // Rules 13 and 14 of `ClusterTime` take 40 each, and the rest is for elections.
+      maxLossMs: 90 * electionMaxMs,
+    },
+    faultyMs: 2000 * electionMaxMs,
+  };
+}
 
 function withTimers(settings: Settings): Settings {
   return { ...settings, storage: "memory", store: null, timers: true };

@@ -4,7 +4,7 @@ import { laterFormat } from "../../bytes/later-format.ts";
 import { ByteReader, ByteWriter } from "../../bytes/records.ts";
 import type { Sql, SqlRow, SqlValue } from "../../state-machine.ts";
 import { assert } from "../../raft/assert.ts";
-import type { QuiescentState } from "../../raft/cluster-time.ts";
+import type { KnownTime, QuiescentState } from "../../raft/cluster-time.ts";
 import type { Configuration } from "../../raft/configuration.ts";
 import { type Entry, entryBytes, type HardState } from "../../raft/entry.ts";
 import { splitBySize } from "../../support/split.ts";
@@ -39,6 +39,7 @@ type StateRow = {
   replica?: string | null;
   leader_choice?: string | null;
   monitoring?: string | null;
+  known_time?: string | null;
   transferred_ms?: string | null;
 };
 
@@ -139,7 +140,8 @@ export class SqlNodeStorage implements NodeStorage, ReplicaStorage, LeaderChoice
         vote: state.vote,
         ...(state.promise_ms > 0 ? { promiseMs: state.promise_ms } : {}),
       },
-      // Only `saveQuiescent` writes this column.
+      // Only `saveQuiescent` writes these columns.
+      ...(typeof state.known_time === "string" && { time: JSON.parse(state.known_time) as KnownTime }),
       quiescent: state.quiescent !== null && (JSON.parse(state.quiescent) as QuiescentState),
       log: {
         firstIndex: state.first_index,
@@ -183,8 +185,10 @@ export class SqlNodeStorage implements NodeStorage, ReplicaStorage, LeaderChoice
     this.saveWithReplica("applied_index = ?", index);
   }
 
-  saveQuiescent(quiescent: QuiescentState | false, appliedIndex?: number): void {
+  saveQuiescent(quiescent: QuiescentState | false, appliedIndex?: number, time?: KnownTime): void {
+    if (time !== undefined) this.ensureColumn("known_time");
     const columns = {
+      ...(time !== undefined && { known_time: JSON.stringify(time) }),
       quiescent: quiescent === false ? null : JSON.stringify(quiescent),
       ...(appliedIndex !== undefined && { applied_index: appliedIndex }),
       ...(this.renewMonitoring(quiescent === false) && { monitoring: this.monitoring }),
@@ -318,7 +322,7 @@ export class SqlNodeStorage implements NodeStorage, ReplicaStorage, LeaderChoice
   }
 
   /** These are not in `CREATE TABLE`: an earlier release could not create a node in a table that has them. */
-  private ensureColumn(name: "leader_choice" | "monitoring" | "replica" | "transferred_ms"): void {
+  private ensureColumn(name: "known_time" | "leader_choice" | "monitoring" | "replica" | "transferred_ms"): void {
     if (!this.columns.has(name)) this.write(`ALTER TABLE raft_state ADD COLUMN ${name} TEXT`);
     this.columns.add(name);
   }

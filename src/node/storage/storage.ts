@@ -1,6 +1,6 @@
 /** The storage that the driver needs. */
 
-import type { QuiescentState } from "../../raft/cluster-time.ts";
+import type { KnownTime, QuiescentState } from "../../raft/cluster-time.ts";
 import type { Configuration } from "../../raft/configuration.ts";
 import type { Entry, HardState } from "../../raft/entry.ts";
 import type { LogReader, SnapshotPoint, StoredLog } from "../../raft/log.ts";
@@ -27,6 +27,7 @@ export interface StoredNode {
   readonly hardState: HardState;
   /** The quiescent state, in the time of the system's clock; false if the node was active. */
   readonly quiescent: QuiescentState | false;
+  readonly time?: KnownTime;
   readonly log: StoredLog;
 }
 
@@ -50,7 +51,7 @@ export interface NodeStorage extends LogReader {
   saveAppliedIndex(index: number): void;
   saveConfiguration(configuration: Configuration): void;
   /** @param appliedIndex is saved in the same row, because each row is billed */
-  saveQuiescent(quiescent: QuiescentState | false, appliedIndex?: number): void;
+  saveQuiescent(quiescent: QuiescentState | false, appliedIndex?: number, time?: KnownTime): void;
   /** Deletes the log up to `point`, which must be the end of a batch. */
   compactTo(point: SnapshotPoint): void;
   /** Empties the log, which now begins after the snapshot. Its index is applied, and its configuration is in force. */

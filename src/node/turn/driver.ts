@@ -414,7 +414,7 @@ export class Driver {
   }
 
   /** Stores everything in one transaction, and returns the results of the applied commands. */
-  private write({ hardState, entries, committed, configuration, snapshot, keepsLog, quiescent }: Ready): Results {
+  private write({ hardState, entries, committed, configuration, snapshot, keepsLog, quiescent, time }: Ready): Results {
     const { host, applier, snapshots, replica } = this;
     const lastCommitted = committed.at(-1);
     const state = hardState ?? snapshot ?? quiescent ?? lastCommitted ?? null;
@@ -430,7 +430,7 @@ export class Driver {
       storage.saveEntries(entries);
       const results: Results = lastCommitted === undefined ? new Map() : applier.apply(committed);
       if (quiescent !== null) {
-        storage.saveQuiescent(quiescent !== false && this.bySystemTime(quiescent), lastCommitted?.index);
+        storage.saveQuiescent(quiescent !== false && this.bySystemTime(quiescent), lastCommitted?.index, time);
       } else if (lastCommitted !== undefined) storage.saveAppliedIndex(lastCommitted.index);
       if (lastCommitted !== undefined && configuration !== null) storage.saveConfiguration(configuration);
       return results;

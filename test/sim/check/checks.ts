@@ -43,12 +43,12 @@ export class Checks {
   /** Null if no clients use the whole key-value store. */
   readonly store: StoreOracle | null;
   private readonly logs = new LogMatching();
-  private readonly stamps: Stamps;
+  readonly stamps: Stamps;
   /** Returns whether the state machine itself proposed a command. */
   private readonly isTimer: (command: Uint8Array) => boolean;
 
   constructor({ voters, learners, clocks, faults, store }: Settings, language: StoreLanguage) {
-    this.stamps = new Stamps(faults.weights["clock jump"] > 0 ? null : clocks.driftRate);
+    this.stamps = new Stamps(faults.weights["clock jump"] > 0 ? null : clocks.driftRate, faults.maxLossMs);
     this.images = new Storages([...voters, ...learners]);
     this.store = store && new StoreOracle(store.options.retention);
     this.isTimer = (command) => {

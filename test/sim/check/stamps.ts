@@ -1,4 +1,4 @@
-/** Checks that cluster time advances no faster than true time from one entry to the next. */
+/** Checks that cluster time follows true time from one entry to the next: never faster, and slower only by faults. */
 
 import type { Entry } from "../../../src/raft/entry.ts";
 import type { Raft } from "../../../src/raft/raft.ts";
@@ -14,9 +14,20 @@ export class Stamps {
   private readonly driftRate: number | null;
   /** The true time of each entry's creation, by term and index. */
   private readonly madeAtMs = new Map<string, number>();
+  /** What a fault may lose beyond its duration; null if some faults have no known duration. */
+  private readonly maxLossMs: number | null;
+  private readonly faults: { readonly atMs: number; durationMs: number }[] = [];
 
-  constructor(driftRate: number | null) {
+  constructor(driftRate: number | null, maxLossMs: number | null = null) {
     this.driftRate = driftRate;
+    this.maxLossMs = maxLossMs;
+  }
+
+  /** Records a fault that begins at this true time. Those of one moment count as one. */
+  fault(atMs: number, durationMs: number): void {
+    const last = this.faults.at(-1);
+    if (last?.atMs === atMs) last.durationMs = Math.max(last.durationMs, durationMs);
+    else this.faults.push({ atMs, durationMs });
   }
 
   /** Records the entries that a leader has created at this true time. */
@@ -50,6 +61,17 @@ export class Stamps {
       passedMs <= mostMs,
       "cluster time",
       () => `entry ${entry.index} is stamped ${passedMs} ms after the one before, in ${trueMs - trueBeforeMs} ms`,
+    );
+    const { maxLossMs } = this;
+    if (maxLossMs === null) return;
+    const lostMs = (trueMs - trueBeforeMs) * (1 - this.driftRate - handoversPerMs) - passedMs;
+    const allowedMs = this.faults
+      .filter(({ atMs, durationMs }) => atMs + durationMs + maxLossMs >= trueBeforeMs)
+      .reduce((sum, { durationMs }) => sum + durationMs + maxLossMs, 0);
+    demand(
+      lostMs <= Math.max(allowedMs, maxLossMs),
+      "cluster time",
+      () => `${lostMs} ms were lost before entry ${entry.index}, and faults explain ${allowedMs} ms`,
     );
   }
 }

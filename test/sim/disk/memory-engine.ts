@@ -2,7 +2,7 @@
 
 import type { StateMachine } from "../../../src/state-machine.ts";
 import type { Batch, NodeStorage } from "../../../src/node/storage/storage.ts";
-import type { QuiescentState } from "../../../src/raft/cluster-time.ts";
+import type { KnownTime, QuiescentState } from "../../../src/raft/cluster-time.ts";
 import type { Configuration } from "../../../src/raft/configuration.ts";
 import { type Entry, entryBytes, type HardState } from "../../../src/raft/entry.ts";
 import type { SnapshotPoint } from "../../../src/raft/log.ts";
@@ -60,7 +60,8 @@ export class MemoryEngine implements DiskEngine, NodeStorage {
       previousTimeMs: beginning.timeMs,
       appliedIndex: this.number("applied"),
     };
-    const stored = { identity, incarnation, configuration, hardState, quiescent, log };
+    const time = JSON.parse(String(cells.get("time") ?? "null")) as KnownTime | null;
+    const stored = { identity, incarnation, configuration, hardState, quiescent, log, ...(time && { time }) };
     const renewMachine = (): StateMachine => this.makeMachine(cells);
     const content = (): string => JSON.stringify(stateOf(cells));
     const snapshots = new MemorySnapshots(cells);
@@ -103,8 +104,9 @@ export class MemoryEngine implements DiskEngine, NodeStorage {
     this.save("configuration", JSON.stringify(configuration));
   }
 
-  saveQuiescent(quiescent: QuiescentState | false, appliedIndex?: number): void {
+  saveQuiescent(quiescent: QuiescentState | false, appliedIndex?: number, time?: KnownTime): void {
     if (appliedIndex !== undefined) this.saveAppliedIndex(appliedIndex);
+    if (time !== undefined) this.save("time", JSON.stringify(time));
     this.save("quiescent", JSON.stringify(quiescent));
   }
 

@@ -48,8 +48,8 @@ export function recordingStorage(inner: NodeStorage, listener: WriteListener): N
       record.appliedIndex = index;
       listener.step("after the applied index");
     },
-    saveQuiescent: (quiescent, appliedIndex) => {
-      inner.saveQuiescent(quiescent, appliedIndex);
+    saveQuiescent: (quiescent, appliedIndex, time) => {
+      inner.saveQuiescent(quiescent, appliedIndex, time);
       if (appliedIndex !== undefined) record.appliedIndex = appliedIndex;
     },
     restore: (snapshot) => {
