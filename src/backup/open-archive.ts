@@ -82,7 +82,7 @@ async function readLastGroup(cluster: ClusterClient, target: Target): Promise<Ow
     return { epoch: 0, isCertain: true, isDeleted: false };
   }
   const [entry, life] = await Promise.all([
-    new GroupDirectory(cluster, target).find(target.group).catch(returning()),
+    target.directoryError ?? new GroupDirectory(cluster, target).find(target.group).catch(returning()),
     readLife(cluster, target).catch(returning()),
   ]);
   const ofNodes = life instanceof ApiError ? -1 : life.epoch;

@@ -52,9 +52,14 @@ export async function runBackups(env: Env): Promise<void> {
   const fail = (subject: string, error: unknown): void => {
     failures.push(`${subject}: ${error instanceof Error ? error.message : String(error)}`);
   };
+  let directoryError: ApiError | undefined;
   const planned = await plannedGroups(cluster, env, plan.groups).catch((error: unknown) => {
     fail("the list of groups", error);
-    return plan.groups.filter((name) => !name.endsWith("*"));
+    if (error instanceof ApiError) directoryError = error;
+    // The list of a single node may lack the newest groups.
+    return plannedGroups(cluster, env, plan.groups, true).catch(() =>
+      plan.groups.filter((name) => !name.endsWith("*")),
+    );
   });
   const outcomes: BackupOutcome[] = [];
   let notedAtMs = Date.now();
@@ -67,7 +72,9 @@ export async function runBackups(env: Env): Promise<void> {
   const run = async (lane: number): Promise<void> => {
     for (let group = take(lane); group !== undefined; group = take(lane)) {
       try {
-        const outcome = await backUpIfChanged(cluster, env, bucket, group, plan);
+        const target =
+          group === systemGroup ? systemTarget(env, backupTimeoutMs) : groupTarget(env, group, backupTimeoutMs);
+        const outcome = await backUpIfChanged(cluster, { ...target, directoryError }, bucket, plan);
         if (outcome !== null) outcomes.push(outcome);
       } catch (error) {
         fail(group, error);
@@ -86,12 +93,11 @@ export async function runBackups(env: Env): Promise<void> {
 /** Null for a group that awaits its restore. */
 async function backUpIfChanged(
   cluster: ClusterClient,
-  env: Env,
+  target: Target,
   bucket: R2Bucket,
-  group: string,
   plan: BackupPlan,
 ): Promise<BackupOutcome | null> {
-  const target = group === systemGroup ? systemTarget(env, backupTimeoutMs) : groupTarget(env, group, backupTimeoutMs);
+  const { group } = target;
   // The other names come from the directory.
   if (plan.groups.includes(group)) await requireCreated(cluster, target, bucket);
   const archive = await openArchive(cluster, target, bucket);
@@ -108,7 +114,10 @@ async function backUpIfChanged(
 async function requireCreated(cluster: ClusterClient, target: Target, bucket: R2Bucket): Promise<void> {
   const { env, group } = target;
   if (storeTarget(env, group).mustExist !== true) return;
-  const entry = await new GroupDirectory(cluster, target).find(group).catch(async (error: unknown) => {
+  const directory = new GroupDirectory(cluster, target);
+  const known = await directory.find(group, { consistency: "stale" }).catch(() => undefined);
+  if ((known?.present ?? null) !== null) return;
+  const entry = await directory.find(group).catch(async (error: unknown) => {
     // Backups must continue while the directory has no leader.
     if ((await new Archive(bucket, group, { epoch: 0, isCertain: false }).list()).length === 0) throw error;
   });
@@ -116,12 +125,17 @@ async function requireCreated(cluster: ClusterClient, target: Target, bucket: R2
 }
 
 /** The groups that the names and patterns of the plan select. */
-async function plannedGroups(cluster: ClusterClient, env: Env, names: readonly string[]): Promise<readonly string[]> {
+async function plannedGroups(
+  cluster: ClusterClient,
+  env: Env,
+  names: readonly string[],
+  mayBeStale = false,
+): Promise<readonly string[]> {
   const groups = new Set(names.filter((name) => !name.endsWith("*")));
   const starts = names.filter((name) => name.endsWith("*")).map((name) => name.slice(0, -1));
   const directory = new GroupDirectory(cluster, { env, timeoutMs: backupTimeoutMs });
   for (let after: string | null = null, isFirst = starts.length > 0; isFirst || after !== null; isFirst = false) {
-    const page: GroupPage = await directory.page("present", after, pageGroups);
+    const page: GroupPage = await directory.page("present", after, pageGroups, mayBeStale);
     for (const group of page.groups) if (starts.some((start) => group.startsWith(start))) groups.add(group);
     after = page.next;
   }

@@ -48,6 +48,8 @@ export interface Target {
   readonly memory?: AnswerHolder | undefined;
   /** Whether the directory must have the group. Missing: the first call creates it. */
   readonly mustExist?: boolean;
+  /** Why the directory has just failed. A backup then does not wait for it again. */
+  readonly directoryError?: ApiError | undefined;
   /** Whether the monitor may have a report on the group, which a failed request outdates. */
   readonly isMonitored?: boolean;
 }

@@ -82,8 +82,8 @@ export class GroupDirectory {
   }
 
   /** The groups with an entry of this kind. The default group is always present, even if nothing is stored about it. */
-  async page(folder: Folder, after: string | null, limit: number): Promise<GroupPage> {
-    const page = await this.stored(folder, after, limit);
+  async page(folder: Folder, after: string | null, limit: number, mayBeStale = false): Promise<GroupPage> {
+    const page = await this.stored(folder, after, limit, mayBeStale);
     const isWithin = (after === null || after < defaultGroup) && (page.next === null || defaultGroup <= page.next);
     if (folder !== "present" || !isWithin || page.groups.includes(defaultGroup)) return page;
     const all = [...page.groups, defaultGroup].sort();
@@ -153,12 +153,12 @@ export class GroupDirectory {
     return newest === undefined ? 0 : epochOf(newest.status.groupId);
   }
 
-  private async stored(folder: Folder, after: string | null, limit: number): Promise<GroupPage> {
+  private async stored(folder: Folder, after: string | null, limit: number, mayBeStale: boolean): Promise<GroupPage> {
     const prefix = directoryKey(folder, "");
     const last = after === null ? null : directoryKey(folder, after);
     const query = listQuery({ prefix, after: last, limit, keysOnly: true });
     // Only a cron trigger reads this folder. It need not wake the system group each time.
-    const consistency = folder === "unfinished" ? "stale" : "linearizable";
+    const consistency = folder === "unfinished" || mayBeStale ? "stale" : "linearizable";
     const { items, next } = await this.store.query("list", query, { consistency });
     const nameIn = (key: Uint8Array): string => decoder.decode(key.subarray(prefix.length));
     // An earlier release has registered invalid names, too.

@@ -1,11 +1,13 @@
 /** Refuses groups that the directory does not have, in a deployment that creates none by use. */
 
 import { decodeAnswer, encodeQuery } from "../../kv/query-codec.ts";
+import type { MemberSpecification } from "../../protocol/calls.ts";
 import { parseJson } from "../../protocol/json.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
 import { ApiError, notUnderstood } from "../errors.ts";
+import { firstDiscoveryMs, maxDiscoveryMs } from "../routing/group-view.ts";
 import type { NodeAnswer } from "../routing/node-call.ts";
-import { systemTarget, type Target } from "../target.ts";
+import { systemTarget, type Target, within } from "../target.ts";
 
 /** Limits the memory of an isolate that serves many groups. */
 const maxGroups = 10_000;
@@ -23,7 +25,37 @@ export function epochInEntry(item: { readonly value: Uint8Array | null } | null)
   return item?.value ? ((parseJson(item.value) as { readonly epoch?: number }).epoch ?? 0) : undefined;
 }
 
-type Reader = { queryQuorum(target: Target, query: Uint8Array): Promise<NodeAnswer> };
+interface Reader {
+  queryQuorum(target: Target, query: Uint8Array): Promise<NodeAnswer>;
+  members(target: Target): readonly MemberSpecification[];
+  queryNodes(
+    target: Target,
+    query: { query: Uint8Array; members: MemberSpecification[]; consistency: "stale"; once: true },
+  ): Promise<NodeAnswer>;
+}
+
+function isListedIn({ body }: NodeAnswer): boolean {
+  const answer = decodeAnswer(body);
+  if (answer?.status !== "many") throw notUnderstood();
+  return answer.items.some((item) => item !== null);
+}
+
+/** Only the absence of a name needs a majority. If that is late or fails, any node can prove that the name is there. */
+async function isListed(cluster: Reader, system: Target, query: Uint8Array): Promise<boolean> {
+  const byMajority = cluster.queryQuorum(system, query).then(isListedIn);
+  const ended = byMajority.catch(() => null);
+  const late = Promise.withResolvers<null>();
+  const timer = setTimeout(() => late.resolve(null), Math.min(firstDiscoveryMs, system.timeoutMs / 4));
+  const prompt = await Promise.race([ended, late.promise]);
+  clearTimeout(timer);
+  if (prompt !== null) return prompt;
+  const byNodes = cluster.members(system).map(async (member) => {
+    const asked = { query, members: [member], consistency: "stale" as const, once: true as const };
+    return isListedIn(await cluster.queryNodes(within(system, maxDiscoveryMs), asked)) || (await byMajority);
+  });
+  system.keepAlive?.(Promise.allSettled([ended, ...byNodes]));
+  return await Promise.any([byMajority, ...byNodes]).catch(() => byMajority);
+}
 
 export class KnownGroups {
   /** A name never leaves the directory. The nodes of a deleted group refuse its requests themselves. */
@@ -34,9 +66,7 @@ export class KnownGroups {
     if (this.known.has(group)) return;
     const keys = [directoryKey("present", group), directoryKey("deleted", group)];
     const query = encodeQuery({ kind: "getMany", keys, withValues: false });
-    const answer = decodeAnswer((await cluster.queryQuorum(systemTarget(env, timeoutMs, keepAlive), query)).body);
-    if (answer?.status !== "many") throw notUnderstood();
-    if (answer.items.every((item) => item === null)) {
+    if (!(await isListed(cluster, systemTarget(env, timeoutMs, keepAlive), query))) {
       throw new ApiError("group_not_found", `There is no group ${group}. PUT /v1/groups/${group} creates it.`);
     }
     this.known.set(group, true);

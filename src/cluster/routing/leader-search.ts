@@ -1,6 +1,7 @@
 /** The search of one request for a node that serves it: its discoveries, the failed attempts and the final error. */
 
 import { isLaterFormat, laterFormat, laterFormatAdvice } from "../../bytes/later-format.ts";
+import { systemGroup } from "../../env.ts";
 import { isSettingError } from "../../settings/mistakes.ts";
 import { routesWith } from "../../settings/timing.ts";
 import { isUrgentCommand, isUrgentQuery } from "../../kv/urgent.ts";
@@ -497,9 +498,15 @@ export class LeaderSearch {
     const missed = this.suspect ?? this.view.leader ?? this.lastSilent;
     if (missed !== null && platform === undefined) this.watch.reportLater(this.target, missed);
     const sentence = this.reason ?? failureMessages[failure];
-    if (platform === undefined || failure === "group_deleted") return this.error(failure, sentence);
+    // The client may have named another group, which is healthy.
+    const subject = this.target.group === systemGroup ? ` This concerns the system group, ${systemGroup}.` : "";
+    if (platform === undefined || failure === "group_deleted") return this.error(failure, sentence + subject);
     const message = failure === "unavailable" ? platform.sentence : `${sentence} ${platform.sentence}`;
-    return leaderError(this.call, failure, message, { ambiguous, position, facts: { platform: platform.limit } });
+    return leaderError(this.call, failure, message + subject, {
+      ambiguous,
+      position,
+      facts: { platform: platform.limit },
+    });
   }
 
   /** The monitor keeps its report on an idle group until a node wakes, and no node that is down does that. */
