@@ -223,7 +223,8 @@ export class ClusterClient {
     if (target.rate !== undefined || !routesWith(target.env, "quorumReads")) return this.query(target, query, bounds);
     return this.read(target, query, async () => {
       const left = countdown(target);
-      const wake = () => this.confirmLeader({ ...target, memory: undefined, writes: undefined }, maxDiscoveryMs);
+      const wake = (body?: Uint8Array) =>
+        this.confirmLeader({ ...target, memory: undefined, writes: undefined }, maxDiscoveryMs, body);
       const answer = await new QuorumRead(this.nodes, target).run(query, wake);
       if (answer === undefined || Number(answer.position.index) < (bounds.minIndex ?? 0)) {
         return await this.askLeader(left(), readCall(internalPath.query, query, bounds));
@@ -445,8 +446,8 @@ export class ClusterClient {
     target.writes?.generations.set(target.group, position.generation);
   }
 
-  private confirmLeader(target: Target, timeoutMs: number): Promise<NodeAnswer> {
-    return this.askLeader({ ...target, timeoutMs }, readCall(internalPath.confirm, null));
+  private confirmLeader(target: Target, timeoutMs: number, body: Uint8Array | null = null): Promise<NodeAnswer> {
+    return this.askLeader({ ...target, timeoutMs }, readCall(internalPath.confirm, body));
   }
 
   /**

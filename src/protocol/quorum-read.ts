@@ -12,6 +12,9 @@ export interface VoterAnswer {
   readonly result: Uint8Array;
 }
 
+/** The body of a call to `internalPath.confirm` after voters have differed at one index. Earlier releases ignore it. */
+export const votersDiffer = Uint8Array.of(1);
+
 export function encodeVoterAnswer({ groupId, lastIndex, voters, result }: VoterAnswer): Uint8Array {
   return new ByteWriter(result.length + 128)
     .text(groupId)

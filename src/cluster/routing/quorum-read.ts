@@ -2,7 +2,7 @@
 
 import { equalBytes } from "../../bytes/compare.ts";
 import { internalPath, type MemberSpecification } from "../../protocol/calls.ts";
-import { decodeVoterAnswer } from "../../protocol/quorum-read.ts";
+import { decodeVoterAnswer, type VoterAnswer, votersDiffer } from "../../protocol/quorum-read.ts";
 import type { Target } from "../target.ts";
 import { firstDiscoveryMs } from "./group-view.ts";
 import { maySearch } from "./inquiries.ts";
@@ -26,6 +26,7 @@ export class QuorumRead {
   private first: Uint8Array | undefined;
   /** The voters according to the first answer. */
   private voters: readonly string[] = [];
+  private readonly answers: VoterAnswer[] = [];
   private readonly outcome = Promise.withResolvers<NodeAnswer | undefined>();
 
   constructor(nodes: NodeClient, target: Target) {
@@ -36,9 +37,10 @@ export class QuorumRead {
   /**
    * Returns undefined if the leader has to serve the read.
    *
-   * @param wake called if a voter stays out of the majority. Only an active group notices that a member is lost or behind
+   * @param wake called if a voter stays out of the majority. Only an active group notices that a member is lost or behind.
+   *   It gets the body of the call to the leader
    */
-  async run(query: Uint8Array, wake: () => Promise<unknown>): Promise<NodeAnswer | undefined> {
+  async run(query: Uint8Array, wake: (body?: Uint8Array) => Promise<unknown>): Promise<NodeAnswer | undefined> {
     const { nodes, target } = this;
     const view = nodes.view(target);
     const knownVoters = (): MemberSpecification[] => nodes.members(target).filter(({ role }) => role === "voter");
@@ -65,10 +67,10 @@ export class QuorumRead {
     if (timer !== undefined) clearTimeout(timer);
     view.endQuorumRead(answer !== undefined);
     const rest = all.then(async () => {
-      if (answer === undefined) return;
-      const isWhole = this.voters.every((id) => this.agreeing.has(id));
-      if (!isWhole) view.endQuorumRead(false);
-      if (!isWhole || Math.random() < wakingShare) await wake().catch(() => undefined);
+      const lacksVoter = answer !== undefined && !this.voters.every((id) => this.agreeing.has(id));
+      if (lacksVoter) view.endQuorumRead(false);
+      if (this.hasDifference) await wake(votersDiffer).catch(() => undefined);
+      else if (lacksVoter || (answer !== undefined && Math.random() < wakingShare)) await wake().catch(() => undefined);
     });
     target.keepAlive?.(rest);
     return answer;
@@ -81,6 +83,7 @@ export class QuorumRead {
     if (result.kind !== "answer") return;
     const { body, position } = result;
     const answer = decodeVoterAnswer(body);
+    if (answer !== undefined) this.answers.push(answer);
     const isReplaced = position.generation < (this.nodes.lastPosition(this.target.group)?.generation ?? 0);
     if (answer === undefined || isReplaced || !this.agrees(body)) return resolve(undefined);
     this.voters = answer.voters;
@@ -90,6 +93,14 @@ export class QuorumRead {
 
   private agrees(answer: Uint8Array): boolean {
     return equalBytes((this.first ??= answer), answer);
+  }
+
+  /** Whether two voters have different results after the same entry, which no lag explains. */
+  private get hasDifference(): boolean {
+    const differ = (one: VoterAnswer, other: VoterAnswer): boolean =>
+      one.groupId === other.groupId && one.lastIndex === other.lastIndex && !equalBytes(one.result, other.result);
+    const { answers, agreeing } = this;
+    return answers.length > agreeing.size && answers.some((one) => answers.some((other) => differ(one, other)));
   }
 
   private get hasMajority(): boolean {

@@ -13,6 +13,7 @@ import {
   refusalStatus,
 } from "../../protocol/calls.ts";
 import { parseJson } from "../../protocol/json.ts";
+import { votersDiffer } from "../../protocol/quorum-read.ts";
 import { epochOf } from "../../protocol/membership.ts";
 import { responseParts } from "../../protocol/short-body.ts";
 import { readChangeRequest, readTransferRequest } from "../membership/administrative-requests.ts";
@@ -115,6 +116,7 @@ async function serve({ request, path, body, subscribers, commands }: ClientCall,
       node.probes.checkLearners();
       return await answerAsVoter(body, node, headers, timeoutMs);
     case internalPath.confirm: {
+      if (body[0] === votersDiffer[0]) node.driver.replica.compareAll(node.nowMs());
       const refused = await node.requests.catchUpWith({ consistency: "linearizable", timeoutMs, bounds: {} });
       return refused === null ? answer(null, node.answeredBy()) : refuse(refused, node.answeredBy());
     }

@@ -43,6 +43,8 @@ export interface ReplicaHost {
 const maxPastSkips = 32;
 /** Time for several checks, each of which brings the result of the one before. */
 const lingerMs = 10_000;
+/** During a deploy, equal states can give different results in each read. */
+const passEveryMs = 600_000;
 
 /** The newest check that this node knows. */
 interface Asked {
@@ -65,6 +67,7 @@ export class Replica {
   private rounds: CheckRounds | null = null;
   /** When held commands have last caused a heartbeat. */
   private urgedAtMs = Number.NEGATIVE_INFINITY;
+  private nextPassAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(host: ReplicaHost) {
     this.host = host;
@@ -169,6 +172,13 @@ export class Replica {
     const check = this.rounds.begin(nowMs);
     if (check !== null) this.take(check, nowMs);
     this.conclude(this.rounds, nowMs);
+  }
+
+  /** Lets this leader compare the whole state again, because a read has seen a difference. */
+  compareAll(nowMs: number): void {
+    if (this.host.raft.role !== "leader" || this.record.unchecked !== null || nowMs < this.nextPassAtMs) return;
+    this.nextPassAtMs = nowMs + passEveryMs;
+    this.remember({ unchecked: "" });
   }
 
   /** Remembers the rules of a committed entry. They are stored with the applied index, so before the entry is deleted. */
