@@ -305,6 +305,12 @@ export interface StateMachineHooks {
   queryInSteps?(query: Uint8Array, timeMs: number): Iterator<unknown, Uint8Array | null, void>;
 
   /**
+   * For a state machine whose queries show dates. Called before a query, with a function that converts the cluster time of a
+   * client's command to the wall clock's time. Commands must not depend on it.
+   */
+  useWallTime?(toWallMs: (timeMs: number) => number): void;
+
+  /**
    * Returns whether a command may enlarge the state. The leader asks while a node's storage is nearly full, and refuses
    * such commands. It may look at the state, which can be a few commands behind. Missing: every command may.
    *

@@ -109,7 +109,7 @@ export async function history(store: StoreClient, key: Bytes, options: HistoryOp
   const cursor = fields.text("cursor") ?? "";
   const before = cursor === "" ? 0 : (parseCount(cursor) ?? fields.refuse("cursor", "must come from an earlier page"));
   const asked = { key: keyOf(key), before, limit: limitIn(fields), withValues: fields.flag("values") };
-  const answer = await store.query("history", { kind: "history", ...asked }, readOptionsIn(fields));
+  const answer = await store.query("history", { kind: "history", ...asked, withUpdates: true }, readOptionsIn(fields));
   const { items, more, revision } = answer;
   await reserveResult(store, entriesBytes(items));
   const last = more ? items.at(-1) : undefined;

@@ -209,6 +209,10 @@ export class KeyValueMachine implements StateMachine {
     }
   }
 
+  useWallTime(toWallMs: (timeMs: number) => number): void {
+    this.parts.authors.toWallMs = toWallMs;
+  }
+
   query(query: Uint8Array, timeMs = 0): Uint8Array {
     // Nothing is deleted between steps that follow each other at once.
     return finish(this.queryInSteps(query, timeMs)) ?? encodeAnswer(this.refused({ reason: "malformed" }));

@@ -168,7 +168,7 @@ async function keyHistory(wanted: GroupRequest, key: Uint8Array): Promise<Respon
   const withValues = parameters.flag("values");
   // An empty cursor means the first page.
   const before = parameters.text("cursor") === "" ? 0 : parameters.revision("cursor", cursorRule);
-  const query = { kind: "history", key, before, limit: pageLimit(parameters), withValues } as const;
+  const query = { kind: "history", key, before, limit: pageLimit(parameters), withValues, withUpdates: true } as const;
   const { items, more, revision, position } = await read(wanted, "history", query);
   const cursor = more ? String(items.at(-1)?.modRevision ?? 1) : null;
   return jsonResponse(200, { items: jsonList(items, changeJson, shownBytes), cursor, revision }, position);

@@ -39,6 +39,8 @@ type Run = {
  * a store without named authors has none, and a single writer costs nothing.
  */
 export class Authors {
+  /** Converts the stamp of a row to its date. Only for queries. */
+  toWallMs = (timeMs: number): number => timeMs;
   private readonly sql: Sql;
   private readonly rows: Sql;
   private readonly meta: Meta;
@@ -64,14 +66,16 @@ export class Authors {
   }
 
   /** The times and authors of rows of the history, by position. Deleted rows are left out. */
-  updatesAt(positions: readonly number[]): ReadonlyMap<number, Update> {
+  updatesAt(positions: readonly number[], convert = this.toWallMs): ReadonlyMap<number, Update> {
     const statement = `SELECT r.position AS position, r.time_ms AS time_ms, ${authorAt("r.position")} AS author
       FROM json_each(?) AS e CROSS JOIN kv_revisions AS r ON r.position = e.value`;
     const found = this.rows.exec<{ position: number; time_ms: number; author: string }>(
       statement,
       JSON.stringify(positions),
     );
-    return new Map(found.toArray().map(({ position, time_ms: timeMs, author }) => [position, { timeMs, author }]));
+    return new Map(
+      found.toArray().map(({ position, time_ms: timeMs, author }) => [position, { timeMs: convert(timeMs), author }]),
+    );
   }
 
   /** Records that an author has written or reserved all positions from this one on. */

@@ -37,7 +37,7 @@ export function readItems(
 export interface ItemSource {
   readonly history: History;
   readonly pace: Pace;
-  readonly authors?: Authors;
+  readonly authors?: Pick<Authors, "updatesAt">;
 }
 
 export function* itemSteps(

@@ -46,7 +46,10 @@ export class KeyHistory {
       return { items: [], more: false };
     }
     const until = before <= 0 ? Number.POSITIVE_INFINITY : before;
-    const unwritten = newest.modRevision < until ? this.unwritten(newest) : [];
+    const { authors } = this.parts;
+    // Without `withUpdates` the times are stamps, which the Worker compares with the cluster time.
+    const convert = reading.withUpdates ? authors.toWallMs : (timeMs: number) => timeMs;
+    const unwritten = newest.modRevision < until ? this.unwritten(newest, convert) : [];
     const most = Math.min(limit, maxPageItems) - unwritten.length;
     const isOldest = newest.unwritten !== undefined && newest.modRevision <= reading.compactRevision;
     const states = isOldest ? [] : this.statesBefore(newest.position, until, most + 1, reading.compactRevision);
@@ -58,18 +61,20 @@ export class KeyHistory {
     const shown = end < 0 ? states : states.slice(0, end);
     // A compaction beyond the oldest revision can delete it before it is read.
     const oldest = Math.max(shown.at(-1)?.modRevision ?? reading.revision, reading.compactRevision);
-    const source = { ...reading.sourceAt(oldest), authors: this.parts.authors };
+    const updatesAt = (positions: readonly number[]) => authors.updatesAt(positions, convert);
+    const source = { ...reading.sourceAt(oldest), authors: { updatesAt } };
     const items = yield* itemSteps(source, shown, withValues, budget);
     return { items: [...unwritten, ...items.map(withoutContent)], more: end >= 0 };
   }
 
   /** The deletion of a key whose row is not written yet. */
-  private unwritten(newest: KeyState): Item[] {
+  private unwritten(newest: KeyState, convert: (timeMs: number) => number): Item[] {
     const { pending, authors } = this.parts;
     const deletion = newest.unwritten && pending.find(newest.unwritten);
     if (deletion === undefined) return [];
     const { timeMs, firstPosition } = deletion;
-    return [{ ...itemOf(newest, noContent, false), update: { timeMs, author: authors.at(firstPosition) } }];
+    const update = { timeMs: convert(timeMs), author: authors.at(firstPosition) };
+    return [{ ...itemOf(newest, noContent, false), update }];
   }
 
   /** The written states of a key before a revision, the newest first, back to the compacted one. */

@@ -16,7 +16,7 @@ export class Reading {
   readonly compactRevision: number;
   private readonly parts: StoreParts;
   private readonly pace: Pace;
-  private readonly withUpdates: boolean;
+  readonly withUpdates: boolean;
   private oldest: number;
 
   /** @param withUpdates whether items have their `update` */

@@ -19,6 +19,7 @@ import type { CapacityKeeper } from "../capacity/capacity-keeper.ts";
 import { findCommand, withId } from "../turn/command-ids.ts";
 import type { Driver } from "../turn/driver.ts";
 import { type CommandSequence, refuseRest } from "../turn/proposals.ts";
+import { LagRecorder } from "../turn/wall-time.ts";
 import { LateAttempts, underWay } from "./late-attempts.ts";
 
 /** How recent the state of a read must be, and how long the read may wait for that. */
@@ -54,6 +55,7 @@ const succeedsDeleted = refusal("superseded", "the attempt was meant for a delet
 export class ClientRequests {
   readonly rates = new RequestRates();
   private readonly host: ClientRequestsHost;
+  private readonly lags = new LagRecorder();
   /** The attempts of each leadership. Another leadership has another term. */
   private readonly attempts = new WeakMap<object, LateAttempts>();
 
@@ -154,10 +156,13 @@ export class ClientRequests {
     const stop = sequence.stopsAtRefusal === true ? commands.findIndex((command) => !fits(command)) : -1;
     const offered = stop < 0 ? commands : commands.slice(0, stop);
     const expiresAtMs = this.host.latestMs() + timeoutMs;
+    this.lags.check(this.host.driver, nowMs);
     const proposed = this.host.driver.proposals.submit(offered.filter(fits), expiresAtMs, nowMs, sequence);
     if (stop >= 0) refuseRest(sequence, commandTooLarge);
     const { stoppedBy } = sequence;
     const outcomes = await proposed;
+    // A new leader accepts no change before its first commit.
+    if (outcomes.some(({ done }) => done)) this.lags.check(this.host.driver, this.host.nowMs());
     // A write may have left a storage short of space.
     this.host.capacity.reclaim();
     this.host.limitCaches();

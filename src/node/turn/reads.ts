@@ -21,6 +21,7 @@ import { type RequestGate, tooManyRequests } from "./admission.ts";
 import type { Applier, ApplierDriver } from "./applier.ts";
 import type { Scheduler } from "./scheduler.ts";
 import type { LateResult, Waiting } from "./waiters.ts";
+import { wallTimeMs } from "./wall-time.ts";
 
 /** A read whose state is recent enough. */
 export interface Read extends Waiting {
@@ -204,7 +205,7 @@ const noResult = new Uint8Array(0);
 /** Answers reads from the state machine, long ones in steps, between which the node handles other events. */
 export class ReadSteps {
   private readonly current: (nowMs: number) => StateMachine;
-  private readonly raft: Pick<Raft, "log" | "clusterTime">;
+  private readonly raft: Pick<Raft, "log" | "clusterTime" | "configuration">;
   private readonly scheduler: Scheduler;
   private readonly memory: MemoryBudget;
   private running: StartedRead[] = [];
@@ -219,7 +220,7 @@ export class ReadSteps {
   /** @param current see `Applier.current` */
   constructor(
     current: (nowMs: number) => StateMachine,
-    raft: Pick<Raft, "log" | "clusterTime">,
+    raft: Pick<Raft, "log" | "clusterTime" | "configuration">,
     scheduler: Scheduler,
     memory = new MemoryBudget(),
   ) {
@@ -361,6 +362,8 @@ export class ReadSteps {
     this.requeue(started);
   }
 
+  private readonly toWallMs = (timeMs: number): number => wallTimeMs(this.raft.configuration, timeMs);
+
   /** Returns whether the read has ended. */
   private step(started: StartedRead, nowMs: number): boolean {
     const { query, settle } = started.read;
@@ -368,6 +371,7 @@ export class ReadSteps {
     try {
       // The tables of a former state machine have the rows of another state.
       if (started.steps === null || started.machine !== machine) {
+        machine.useWallTime?.(this.toWallMs);
         started.steps = stepsOf(machine, query ?? noResult, this.raft.clusterTime.read(nowMs));
         started.machine = machine;
         started.index = this.raft.log.appliedIndex;
