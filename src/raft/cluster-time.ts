@@ -230,7 +230,9 @@ export class ClusterTime {
     if (pace === "quiescent") return null;
     const isAhead = (): boolean => timeMs - Math.max(savedTime.timeMs, this.stampMs) > maxLossMs;
     if (isAhead()) this.stampMs = log.timeMs(log.lastIndex);
-    if (!isAhead() && timeMs >= savedTime.timeMs) return null;
+    // A log without a stamp is about to get its first entry.
+    const isDue = (this.stampMs > 0 && isAhead()) || timeMs < savedTime.timeMs;
+    if (!isDue) return null;
     this.savedTime = { term, timeMs };
     return this.savedTime;
   }

@@ -33,7 +33,7 @@ test("requests that need its majority name _system", async () => {
   await inProject({}, async (project) => {
     const body = JSON.stringify({ name: "app", role: "writer", groups: ["*"] });
     const made = await project.ask("enam", "POST", "tokens", { body });
-    expect(made.status, made.text).toBe(201);
+    expect(made.status).toBe(201);
     const headers = { authorization: `Bearer ${(JSON.parse(made.text) as { token: string }).token}` };
     await loseEurope(project);
     for (const { status, text } of [

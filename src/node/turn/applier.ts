@@ -140,7 +140,7 @@ export class Applier {
   }
 
   /** Whether the state machine has an optional member. */
-  has(member: "prepare" | "digest" | "mayDiffer"): boolean {
+  has(member: "prepare" | "digest" | "mayDiffer" | "useWallTime"): boolean {
     return this.instance[member] !== undefined;
   }
 

@@ -4,7 +4,6 @@ import type { CallOutcome } from "../../protocol/calls.ts";
 import type { Configuration } from "../../raft/configuration.ts";
 import type { ConfigurationChange } from "../../raft/entry.ts";
 import type { Raft } from "../../raft/raft.ts";
-import type { StateMachine } from "../../state-machine.ts";
 import { repairChange, type RepairState, repairStateOf } from "../membership/repair-state.ts";
 
 /** From this cluster time on, the wall clock was ahead by so much. */
@@ -44,7 +43,7 @@ export function withLag(lags: readonly Lag[], lag: Lag): readonly Lag[] {
 interface LagHost {
   readonly isActive: boolean;
   readonly raft: Raft;
-  readonly machine: StateMachine;
+  readonly applier: { has(method: "useWallTime"): boolean };
   readonly proposals: { change(change: ConfigurationChange, expiresAtMs: number, nowMs: number): Promise<CallOutcome> };
 }
 
@@ -57,8 +56,8 @@ export class LagRecorder {
   private wrong: { readonly term: number; readonly fromMs: number } | null = null;
 
   /** Called around each write. */
-  check({ isActive, raft, machine, proposals }: LagHost, nowMs: number): void {
-    if (!isActive || raft.leadership === null || machine.useWallTime === undefined) return;
+  check({ isActive, raft, applier, proposals }: LagHost, nowMs: number): void {
+    if (!isActive || raft.leadership === null || !applier.has("useWallTime")) return;
     const { configuration, term } = raft;
     const timeMs = raft.clusterTime.read(nowMs);
     const wallMs = Math.max(timeMs, Math.floor(raft.clocks.latestMs(nowMs)));
