@@ -110,6 +110,30 @@ test.each(["n1 n4 n5", "n4 n5 n6"])("a new RAFT_MEMBERS of %s founds no second g
   expect(deployment.objectNamed("tenant/n4").node?.membership.status).toBe("fenced");
 });
 
+test.each([
+  { before: "n1 n2 n3", after: "n4 n5 n6", down: "n1 n2 n3" },
+  { before: "n1 n2 n3", after: "n1 n4 n5", down: "n1 _members" },
+  { before: "n1 n2 n3", after: "n4 n5 n6", down: "n1 n2 n3 _members" },
+  { before: "n1 n2 n3", after: "n1 n2 n3 n4 n5 n6 n7", down: "n1 n2 n3" },
+  { before: "n1 n2 n3", after: "n4", down: "n1 n2 n3" },
+  { before: "n1", after: "n1 n2 n3", down: "n1" },
+  { before: "n1", after: "n4", down: "n1" },
+])("nor does an edit from $before to $after while $down are down", async ({ before, after, down }) => {
+  system.close();
+  start(before.split(" "));
+  expect(await ask(0, "PUT", "/kv/old")).toBe(201);
+  await system.pass(20_000);
+  setDown(true, ...down.split(" "));
+  const members = after.split(" ").map((id) => ({ id, role: "voter" }) as const);
+  Object.assign(system.deployment, { settings: { ...system.settings, members } });
+  system.newIsolate();
+  expect([200, 503]).toContain(await ask(2, "GET", "/kv/old?timeout=20s"));
+  setDown(false, ...down.split(" "));
+  await system.pass(20_000);
+  system.newIsolate();
+  expect(await ask(3, "GET", "/kv/old")).toBe(200);
+});
+
 test("a node that has missed the deletion holds up no new group, and is no survivor of it", async () => {
   expect(await ask(0, "PUT", "/kv/old")).toBe(201);
   await system.pass(1000);

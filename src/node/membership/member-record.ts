@@ -1,6 +1,6 @@
 /** Records the nodes that may have a group's log, outside of the nodes' own storages. */
 
-import { type Env, hintById, readMembers } from "../../env.ts";
+import { defaultMembers, type Env, hintById, readMembers } from "../../env.ts";
 import { internalHeader, internalPath, type NodeStatus, type Refusal, refusalStatus } from "../../protocol/calls.ts";
 import { parseJson } from "../../protocol/json.ts";
 import { epochOf, memberRecord, regionalRecord } from "../../protocol/membership.ts";
@@ -39,7 +39,8 @@ export class MemberRecord {
   /**
    * Adds nodes of a group, and returns those that were recorded before.
    *
-   * @param storageId that of a founder which adds itself. If that is its first one in this epoch, the result leaves it out
+   * @param storageId that of a founder which adds itself, then a blank and the id of its group. If that is its first one in this
+   *   epoch, the result leaves it out, and the other founders of the same group too
    */
   add(ids: readonly NodeId[], epoch: number, storageId: string | null): readonly NodeId[] {
     const others = (): NodeId[] => {
@@ -55,7 +56,11 @@ export class MemberRecord {
     const before = others();
     if (epoch > 0) this.sql.exec("INSERT OR IGNORE INTO raft_member_epochs VALUES (?)", epoch);
     for (const id of ids) this.sql.exec("INSERT OR IGNORE INTO raft_members VALUES (?)", id);
-    return before;
+    const groupId = storageId?.split(" ")[1];
+    if (groupId === undefined || before.includes(founder ?? "")) return before;
+    const statement = "SELECT node_id FROM raft_member_storages WHERE storage_id LIKE ?";
+    const fellows = Array.from(this.sql.exec<{ node_id: string }>(statement, `% ${groupId}`), ({ node_id: id }) => id);
+    return before.filter((id) => !fellows.includes(id));
   }
 }
 
@@ -108,7 +113,7 @@ export async function findExistingGroup(env: Env, group: string, node: NodeId): 
   if (voters.length > 1 || voters[0] !== node) return null;
   try {
     // The first group of a name has the epoch 0, and this one has no other id yet.
-    const recorded = await recordMembers(env, { group, groupId: "" }, learners);
+    const recorded = await recordMembers(env, { group, groupId: "" }, [node, ...learners]);
     const asked = recorded.filter((id) => id !== node).map((id) => askStatus(env, group, id));
     const answers = await Promise.allSettled(asked);
     const statuses = answers.flatMap((answer) => (answer.status === "fulfilled" ? (answer.value ?? []) : []));
@@ -133,8 +138,8 @@ export interface VisitOptions {
 
 /**
  * Visits each recorded member that has a log, as soon as it responds. After a move no listed node may be left to refuse a founder
- * that returns without its storage. Rejects if a recorded node does not respond. A silent record counts as empty, because a new
- * group has to begin without it.
+ * that returns without its storage. Rejects if a recorded node does not respond. A new group has to begin without a silent
+ * record, so `likelyFounders` then takes its place.
  *
  * The same call records this node.
  */
@@ -144,18 +149,28 @@ export async function visitRecorded(
   visit: (status: NodeStatus) => Promise<void>,
   { isEmpty = false, except = [] }: VisitOptions,
 ): Promise<void> {
-  const options = { timeoutMs: maxPostponementMs, ...(isEmpty && { storageId }) };
-  const recorded = await recordMembers(env, { group, groupId }, [node], options).catch((): readonly NodeId[] => []);
+  const options = { timeoutMs: maxPostponementMs, ...(isEmpty && { storageId: `${storageId} ${groupId}` }) };
+  const listed = readMembers(env).map(({ id }) => id);
+  const recorded = await recordMembers(env, { group, groupId }, [node], options).catch(() =>
+    isEmpty ? likelyFounders(listed) : [],
+  );
   const isNew = isEmpty && !recorded.includes(node);
   const givesUp = isNew && epochOf(groupId) > 0;
   const ask = async (id: NodeId): Promise<void> => {
     const status = await askStatus(env, group, id, givesUp ? maxPostponementMs : callTimeoutMs);
     if (status?.standing === "member" && status.log.lastIndex > 0) await visit(status);
   };
-  const skipped = isNew ? readMembers(env).map(({ id }) => id) : [node, ...except];
+  // A listed node may have founded the group with another list.
+  const skipped = givesUp ? listed : [node, ...except];
   const asked = recorded.filter((id) => !skipped.includes(id)).map(ask);
   await Promise.allSettled(asked);
   if (!givesUp) await Promise.all(asked);
+}
+
+/** Every project begins with the default ids. If the list has others in their place, an edit may have replaced them. */
+function likelyFounders(listed: readonly NodeId[]): readonly NodeId[] {
+  const usual = defaultMembers.map(({ id }) => id);
+  return listed.every((id) => usual.includes(id)) ? [] : usual.filter((id) => !listed.includes(id));
 }
 
 /** Returns null for an object without a node. */
