@@ -123,6 +123,8 @@ class Trial {
         return group.respond(call.node, '{"hasApplied":false}');
       }
       if (!administration.has(call.path)) return handle(call);
+      // Like the raise of revisions in `kv_meta`, the mark of a restore precedes its writes, and changes no key.
+      if (call.path === internalPath.members && "marks" in (parseJson(call.body) as object)) return handle(call);
       const isOfNode = call.path === internalPath.delete || call.path === internalPath.recover;
       if (isOfNode || call.node === group.leader) this.administered.add(`${call.group}/${call.node} ${call.path}`);
       return isOfNode ? group.respond(call.node, '{"groupId":"f00d"}') : handle(call);
