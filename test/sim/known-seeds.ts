@@ -27,6 +27,7 @@ export const knownSeeds: Readonly<Record<string, number>> = {
   "a node refuses a leader that rejoined with a new storage": 123,
   "a new leader continues from an outdated cluster time": 127,
   "a follower that was quiescent prefers its own time to its leader's": 6,
+  "an active node has the cluster time in memory only": 4,
   "a timer is proposed early": 2,
   "a new leader proposes a timer that has fired according to its log": 10,
   "a snapshot lacks the keys of leases": 2,
