@@ -531,7 +531,8 @@ export class ClusterClient {
       prepare: async () => {
         // A quiescent group that has lost its leader elects a new one only on request.
         await search.discover();
-        if (node !== undefined) await this.wakeLeader(search, needsLeader);
+        // The discovery still names the last leader of a deleted group.
+        if (node !== undefined || search.failure === "group_deleted") await this.wakeLeader(search, needsLeader);
       },
     });
   }
