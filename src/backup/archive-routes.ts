@@ -1,6 +1,5 @@
 /** `/backups` and `POST /restore`: the backups of a group in the bucket of the deployment. */
 
-import { refuseFields } from "../api/body/body.ts";
 import type { GroupRequest } from "../api/group-request.ts";
 import { jsonResponse } from "../api/respond.ts";
 import { type Resource, resource } from "../api/routes/resource.ts";
@@ -27,8 +26,7 @@ async function listBackups({ cluster, target, parameters }: GroupRequest): Promi
   return jsonResponse(200, { backups: (await archive.list()).map(backupJson) }, undefined);
 }
 
-async function makeBackup({ cluster, request, target }: GroupRequest): Promise<Response> {
-  await refuseFields(request, "A backup takes no body: it always includes all keys of the group.");
+async function makeBackup({ cluster, target }: GroupRequest): Promise<Response> {
   const archive = await permittedArchive(cluster, target);
   const patient = { ...target, timeoutMs: Math.max(target.timeoutMs, backupTimeoutMs) };
   const memory = new ArchiveMemory(patient.timeoutMs);

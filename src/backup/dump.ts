@@ -49,8 +49,6 @@ const pieceLength = 16 * 1024;
 const reservedStep = 256 * 1024;
 /** An import remembers each lease, which takes as much memory as so many characters of a line. */
 const leaseLength = 72;
-/** If a dump of etcd begins with this many keys without a value, it has no values. */
-const maxHeldKeys = 10_000;
 /** The number of names at the start of a dump that are checked for repetitions. */
 const maxNames = 1000;
 const maxLosses = 10;
@@ -73,14 +71,14 @@ export class DumpReader {
   lastNumber = 0;
   /** The revision of an export of all keys of a group. Null for other dumps. */
   revision: number | null = null;
-  /** The first signs of loss, if they are accepted. */
+  /** The first signs of loss. */
   readonly losses: string[] = [];
   private readonly acceptsLoss: boolean;
   private readonly named: Dialect | undefined;
   /** The number of keys in the source, if the dump states it. */
   private count = 0;
-  /** The keys of etcd before the first one with a value. Null after that one. */
-  private held: DumpedEntry[] | null = [];
+  /** Whether the present dump of etcd has shown a value. Undefined before its first key. */
+  private hasValues: boolean | undefined;
   private readonly chunks: AsyncIterable<string>;
   private readonly nowMs: number;
   /** The first keys that were the names of members. */
@@ -108,7 +106,7 @@ export class DumpReader {
   reserve: (length: number) => Promise<void> = () => Promise.resolve();
 
   /**
-   * @param acceptsLoss whether to read on after a sign that the dump lacks keys or has damaged values
+   * @param acceptsLoss whether keys may replace each other, and records without a value may empty a key
    * @param named the format, if it is not to be detected
    */
   constructor(chunks: AsyncIterable<string>, nowMs: number, acceptsLoss = false, named?: Dialect) {
@@ -155,9 +153,10 @@ export class DumpReader {
       yield this.read(divider.take(start));
     }
     yield this.read(divider.end());
+    const otherText = divider instanceof Values ? divider.otherText.trim() : "";
+    if (otherText !== "") this.warn(`The JSON of the dump is followed by other text: ${JSON.stringify(otherText)}.`);
     this.checkEnd();
-    const last = this.endDump();
-    if (last.length > 0) yield last;
+    this.endDump();
   }
 
   private dividerOf(whole: string, blankLines: number): TextDivider {
@@ -190,16 +189,17 @@ export class DumpReader {
 
   private read(parts: readonly TextPart[]): DumpedEntry[] {
     return parts.flatMap((part) => {
-      const before = part.isJoined ? this.endDump() : [];
+      if (part.isJoined) this.endDump();
       const entry = this.readPart(part);
       this.lastNumber = part.number;
-      if (entry === null) return before;
+      if (entry === null) return [];
+      if (this.format === "etcd") this.hasValues ||= entry.value?.length !== 0;
       this.keys += 1;
       this.content.add(entry);
       this.seemsEncoded &&= this.named === undefined && isOfText(this.format) && seemsEncoded(entry);
       const { prefixBytes = 0, source } = this.section ?? {};
       const asEmpty = this.acceptsLoss && { lacksValue: false };
-      return [...before, ...this.unlessHeld({ ...entry, ...asEmpty, prefixBytes, ...(source && { source }) })];
+      return { ...entry, ...asEmpty, prefixBytes, ...(source && { source }) };
     });
   }
 
@@ -215,33 +215,21 @@ export class DumpReader {
     }
   }
 
-  /** etcd leaves out an empty value, so only a dump without any value shows a loss. */
-  private unlessHeld(entry: DumpedEntry): DumpedEntry[] {
-    if (this.format !== "etcd" || this.held === null) return [entry];
-    this.held.push(entry);
-    if (entry.value?.length !== 0) return this.release(undefined);
-    return this.held.length < maxHeldKeys ? [] : this.release(noValues);
+  /** etcd leaves out an empty value, so only a dump without any value shows a loss. Joined dumps count separately. */
+  private endDump(): void {
+    if (this.hasValues === false) this.warn(noValues);
+    this.hasValues = undefined;
   }
 
-  /** Each of several joined dumps must show a value of its own. */
-  private endDump(): DumpedEntry[] {
-    const held = this.held === null || this.held.length === 0 ? [] : this.release(noValues);
-    this.held = [];
-    return held;
-  }
-
-  private release(loss: string | undefined): DumpedEntry[] {
-    if (loss !== undefined) this.lose(loss);
-    const { held } = this;
-    this.held = null;
-    return held ?? [];
-  }
-
-  /** @param isOnlyCut whether the keys that the dump has are intact. It may be one page of several. */
-  private lose(sign: string, isOnlyCut = false): void {
-    if (!this.acceptsLoss && !isOnlyCut) {
+  /** For a dump whose keys would replace each other. */
+  private lose(sign: string): void {
+    if (!this.acceptsLoss) {
       throw new ApiError("invalid_body", `${sign} Make the dump again, or import it as it is with accept_loss=true.`);
     }
+    this.warn(sign);
+  }
+
+  private warn(sign: string): void {
     if (this.losses.length < maxLosses) this.losses.push(sign);
   }
 
@@ -255,7 +243,7 @@ export class DumpReader {
       name,
       space,
     } = readDialect(part, known, this.named !== undefined, this.nowMs);
-    if (loss !== undefined) this.lose(loss, dialect === "etcd");
+    if (loss !== undefined) this.warn(loss);
     if (name !== undefined) this.checkName(name);
     if (this.space !== undefined && space !== this.space) {
       this.lose(
@@ -287,7 +275,7 @@ export class DumpReader {
     const frame = isObject(json) && other === undefined ? json[name] : undefined;
     if (isObject(frame) && name === "export") {
       if (this.section !== null) {
-        this.lose(`${path} begins an export, but the previous one is truncated: it has no last line with "end".`);
+        this.warn(`${path} begins an export, but the previous one is truncated: it has no last line with "end".`);
         this.hasUncheckedLines = true;
       }
       this.section = new Section(new Fields(frame, path, headerFields));
@@ -300,7 +288,7 @@ export class DumpReader {
     } else if (isObject(frame) && name === "end") {
       const end = new Fields(frame, path, endFields);
       if (this.section === null && Number(frame["keys"]) > this.unframedKeys) {
-        this.lose(`${path} ends an export of ${String(frame["keys"])} keys, but only ${this.unframedKeys} precede it.`);
+        this.warn(`${path} ends an export of ${String(frame["keys"])} keys, but only ${this.unframedKeys} precede it.`);
       }
       this.hasUncheckedLines ||= this.section === null;
       this.section?.finish(end, this.content);
@@ -338,9 +326,9 @@ export class DumpReader {
 
   private checkEnd(): void {
     if (this.keys > 0 && this.seemsEncoded) {
-      this.lose("All keys and values look like base64, and were stored as text. format=etcd decodes them.", true);
+      this.warn("All keys and values look like base64, and were stored as text. format=etcd decodes them.");
     }
-    if (this.count > this.keys) this.lose(`The dump has ${this.keys} keys, but its count is ${this.count}.`, true);
+    if (this.count > this.keys) this.warn(`The dump has ${this.keys} keys, but its count is ${this.count}.`);
     if (this.section === null) return;
     throw new ApiError(
       "invalid_body",

@@ -1,6 +1,5 @@
 /** `POST /restore`: writes a state from the backups of a group to a group. */
 
-import { refuseFields } from "../api/body/body.ts";
 import { writesOf } from "../api/auth/caller.ts";
 import { acceptsEvents, eventStreamResponse, outcomeEvents } from "../api/event-stream.ts";
 import { memoryOf } from "../api/body/request-memory.ts";
@@ -47,17 +46,20 @@ const disconnectCheckMs = 250;
 const rightsEnded =
   "The backups show that a group of this name was once deleted, so earlier tokens and users have lost their rights in it.";
 
+const ofFormerGroup = "This backup is of a deleted group that had this name. Confirm that with former=true.";
+
 /** @param registrar lists the groups that a restore creates */
 export async function restoreGroup(call: GroupRequest, registrar: GroupRegistrar): Promise<Response> {
   const { c, cluster, request, headers, target, parameters } = call;
-  await refuseFields(request, "A restore takes no body: give its parameters in the query.");
   const given = idempotencyOf(headers, maxImportKeyLength);
   const into = parameters.text("into");
   if (into === undefined) {
     throw new ApiError("invalid_parameter", "into must name the group to write to, preferably a new one.");
   }
   const [wanted, chosen] = [wantedMomentOf(parameters), optionsOf(parameters)];
-  const opened = await permittedArchive(cluster, target, parameters.firmFlag("former"));
+  const named = await permittedArchive(cluster, target, parameters.firmFlag("former"));
+  const mayMeanFormer = named.epoch > 0 && !parameters.has("former") && !chosen.exact;
+  const opened = (mayMeanFormer ? await formerInPlaceOf(named, call, wanted, given) : null) ?? named;
   const timeoutMs = Math.max(target.timeoutMs, parameters.has("timeout") ? 0 : backupTimeoutMs);
   const written = storeTarget(c.env, into, timeoutMs, keepAliveOf(c), target.access, target.writes);
   if (into === systemGroup && target.group !== systemGroup) {
@@ -114,6 +116,7 @@ export async function restoreGroup(call: GroupRequest, registrar: GroupRegistrar
   const run = async (): Promise<object> => {
     const begun = await begin(store, source, archive, moment, { ...options, epoch, earlier: earlier?.begun }, restore);
     const warnings = hasAdopted ? [rightsEnded] : [];
+    if (opened !== named) warnings.push(ofFormerGroup);
     const setup = (before.keys === 0 || earlier !== null) && !dryRun ? await archive.setup(moment.backup.id) : null;
     if (setup !== null) warnings.push(...(await regionWarnings(cluster, written, setup)));
     // A backup of the source would change the newest state, which a repetition takes.
@@ -160,6 +163,33 @@ export async function restoreGroup(call: GroupRequest, registrar: GroupRegistrar
     undefined,
     disconnectCheckMs,
   );
+}
+
+/** The backups of a deleted group, if its successor has none for the request and the caller may read them. */
+async function formerInPlaceOf(
+  own: Archive,
+  { cluster, target, parameters }: GroupRequest,
+  { timeMs = Number.POSITIVE_INFINITY }: WantedMoment,
+  once: IdempotencyKey | null,
+): Promise<Archive | null> {
+  const former = await permittedArchive(cluster, target, true).catch(ignoring("forbidden"));
+  if (former?.epoch !== own.epoch) return null;
+  const backups = await former.list();
+  if (backups.length === 0) return null;
+  if ((await own.list()).every((backup) => backup.timeMs > timeMs)) return former;
+  if (once === null) return null;
+  // The first attempt may have backed up the successor.
+  const into = storeTarget(
+    target.env,
+    parameters.text("into") ?? "",
+    target.timeoutMs,
+    target.keepAlive,
+    target.access,
+  );
+  const epochs = [own.epoch, await readEpoch(cluster, into)];
+  const begun = await own.restored(await nameOfRestore(new StoreClient(cluster, target), epochs, parameters, once));
+  const isRecent = begun !== null && begun.startMs >= Date.now() - idempotencyWindowMs;
+  return isRecent && backups.some(({ id }) => id === begun.id) ? former : null;
 }
 
 /** An empty state equals an empty target, so `verified` does not show a mistyped prefix. */

@@ -106,14 +106,15 @@ async function importKeys({ cluster, request, headers, target, parameters }: Gro
   const merged = dryRun ? null : new Uint8Array(0);
   const isUnnamed = rawPath(request) === "/v1/import";
   let isRaised: boolean;
+  let hasPrefix = false;
   try {
     // From the first answer of a group on, the writes of a request can't reach a successor. So it comes before all waits.
     if (!dryRun) await store.query("status", { kind: "status" });
     await reserveForImport(request, dump, store.target.timeoutMs);
     for await (const entries of dump.entries()) {
-      if (parameters.text("prefix") === "" && entries.some(({ prefixBytes }) => prefixBytes > 0)) throw emptyPrefix();
+      hasPrefix ||= entries.some(({ prefixBytes }) => prefixBytes > 0);
       if (isUnnamed && entries.some(({ source }) => source?.group === systemGroup)) throw unnamedTarget();
-      if (parameters.has("prefix") && dump.hasMixedPrefixes) {
+      if (prefix !== null && dump.hasMixedPrefixes) {
         const cause =
           "The file has exports of different prefixes, whose keys could replace each other under one prefix.";
         throw new ApiError("invalid_body", `${cause} Import each export by itself.`);
@@ -147,6 +148,7 @@ async function importKeys({ cluster, request, headers, target, parameters }: Gro
     ...(remembered && { remembered }),
     ...(!isRaised && { revision_raised: false }),
     ...(losses.length > 0 && { losses }),
+    ...(hasPrefix && parameters.text("prefix") === "" && { warning: emptyPrefix }),
     content,
     ...(dryRun && { dry_run: true }),
   };
@@ -159,11 +161,8 @@ function unnamedTarget(): ApiError {
   return new ApiError("invalid_body", `This is an export of ${systemGroup}, with tokens and users. ${advice}`);
 }
 
-/** It may be meant to remove the prefix of the export, or come from a variable that was never set. Both would overwrite other keys. */
-function emptyPrefix(): ApiError {
-  const advice = "Give another one, or leave it out to write the keys under their own names.";
-  return new ApiError("invalid_parameter", `prefix is empty, but the export has one. ${advice}`);
-}
+/** It may be meant to remove the prefix of the export, or come from a variable that was never set. */
+const emptyPrefix = "prefix is empty, so the keys keep the prefix of their export.";
 
 /** What an import has in memory beside a long line: the keys of one call to the leader, and its buffers. */
 const importBytes = 3 * 1024 * 1024;

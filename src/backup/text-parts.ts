@@ -79,6 +79,8 @@ const [comma, colon, bracket] = [0x2c, 0x3a, 0x5b];
  * of that list replace it.
  */
 export class Values extends JsonSplitter implements TextDivider {
+  /** The start of the text outside of the JSON, such as an error of the program that wrote it. */
+  otherText = "";
   private readonly lists: RegExp;
   private readonly found: TextPart[] = [];
   /** The depth of the values. */
@@ -110,9 +112,11 @@ export class Values extends JsonSplitter implements TextDivider {
       if (depth === level - 1) this.close();
       if (depth < level) this.level = 1;
       this.hasEnded ||= depth === 0;
-    } else if (depth === 0 && !/[\s,]/.test(String.fromCharCode(code))) {
-      const text = JSON.stringify(this.unread.slice(0, maxShownLength));
-      throw new ApiError("invalid_body", `The JSON of the dump is followed by other text: ${text}.`);
+    } else if (depth === 0) {
+      const character = String.fromCharCode(code);
+      const isBetween = this.otherText === "" && /[\s,]/.test(character);
+      if (!isBetween && this.otherText.length < maxShownLength) this.otherText += character;
+      if (this.otherText === wranglerEnding) this.otherText = "";
     } else if (code === comma && depth === level) this.close();
     else if (code === bracket && depth === 2 && this.isAtList()) {
       this.cut();
@@ -137,6 +141,9 @@ export class Values extends JsonSplitter implements TextDivider {
     this.hasEnded = false;
   }
 }
+
+/** `wrangler kv bulk get` prints this after its JSON (2026-12). */
+const wranglerEnding = "Success!";
 
 /** Spaces and line ends have lower codes than the first character of any value. */
 function isStartOfValue(code: number): boolean {

@@ -64,14 +64,19 @@ test("a token of another group is no password for this one", async () => {
   expect(await status(systemGroup, await deployment.token({ role: "admin" }))).toBe(403);
 });
 
-test("no deletion ignores a body", async () => {
+test("a deletion ignores its body with a warning, unless that would narrow it", async () => {
   const deployment = new Deployment();
   await deployment.call("PUT /v1/groups/shop/kv/a");
   for (const rest of ["/kv/a", "/kv?prefix=a", "?confirm=shop"]) {
     const { body } = await deployment.call(`DELETE /v1/groups/shop${rest}`, { dry_run: true });
     expect([rest, body["code"]]).toEqual([rest, "invalid_body"]);
   }
-  expect((await deployment.call("DELETE /v1/groups/shop/kv/a", {})).status).toBe(200);
+  expect((await deployment.call("DELETE /v1/groups/shop/kv?all=true", { prefix: "b" })).body["code"]).toBe(
+    "invalid_body",
+  );
+  const { status, body } = await deployment.call("DELETE /v1/groups/shop/kv/a", { reason: "x" });
+  expect([status, body["warning"]]).toEqual([200, expect.stringContaining("The body was ignored")]);
+  expect((await deployment.call("DELETE /v1/groups/shop/kv?prefix=a", {})).body).not.toHaveProperty("warning");
 });
 
 test("a token with a lifetime is not made endless", async () => {
@@ -242,4 +247,21 @@ describe.each<[string, string, string, object | undefined, number]>([
     expect((await deployment.client.send(verb, path, init)).status).toBe(status);
     expect(await keys()).toEqual(before);
   });
+});
+
+test.each([
+  [["shop/"], [200, 201]],
+  [
+    ["shop/", "other/"],
+    [403, 403],
+  ],
+  [["shop/a"], [403, 403]],
+])("a token with the prefixes %j gets %j for the lease of one with shop/", async (prefixes, statuses) => {
+  const deployment = new Deployment();
+  const owner = await deployment.token({ prefixes: ["shop/"] });
+  const other = await deployment.token({ name: "bob", prefixes });
+  const id = String((await deployment.call("POST /v1/leases?ttl=1m", undefined, owner)).body["id"]);
+  const renewed = await deployment.call(`POST /v1/leases/${id}/keepalive`, undefined, other);
+  const attached = await deployment.call(`PUT /v1/kv/shop/a?lease=${id}`, {}, other);
+  expect([renewed.status, attached.status]).toEqual(statuses);
 });

@@ -114,8 +114,6 @@ test.each([
   ['{"success":true,"result":{}}', 'Value 1 ("success").value must be a string.'],
   ['{\n "key": "a",\n "value": "1"\n}', "on one line, as `jq -c` does"],
   ['[{"key":"a","value":"1"}]]\n[{"key":"b","value":"2"}][', "unmatched bracket"],
-  ['[{"key":"a","value":"1"}]\nError: failed', 'followed by other text: "Error: failed"'],
-  ['{"a":"1"} "b":"2"', "followed by other text"],
   ['{"export":"1","b":"2"}', "Line 1 has an unknown field export"],
   ['{"end":{"keys":0},"key":"a","value":"1"}', "Line 1 has an unknown field end"],
   ['{"end":{"metadata":1,"value":"1"}}', "format=workers-kv"],
@@ -151,7 +149,14 @@ test.each([
   ["a limit", etcd.replace('"count":2', '"more":true,"count":5'), '"more":true'],
   ["a count", etcd.replace('"count":2', '"count":3'), "has 2 keys, but its count is 3"],
   ["a count alone", '{"header":{"cluster_id":"1"},"count":"5"}', "has 0 keys, but its count is 5"],
-])("a dump of etcd that shows by %s that it is a page is imported with a warning", async (_, dump, sign) => {
+  ["keys without values", keysOnly, "--keys-only"],
+  ["keys without values behind others", `${etcd}\n${keysOnly}`, "--keys-only"],
+  ["keys without values before others", `${keysOnly}\n${etcd}`, "--keys-only"],
+  ["replaced bytes", '{\n "k": "\uFFFDPNG"\n}', "U+FFFD"],
+  ["a missing start", '{"key":"k","value":"1"}\n{"end":{"keys":2}}', "ends an export of 2 keys"],
+  ["an error", '[{"key":"a","value":"1"}]\nError: failed', 'followed by other text: "Error: failed"'],
+  ["a stray member", '{"a":"1"} "b":"2"', "followed by other text"],
+])("a dump that shows a loss by %s is imported with a warning", async (_, dump, sign) => {
   const { losses } = await new BackupClient().imported(dump);
   expect(losses).toContainEqual(expect.stringContaining(sign));
 });
@@ -161,11 +166,6 @@ test.each([
   ["capitalized fields", '{"Key":"k","Value":"MQ=="}', '"Key" and "Value"'],
   ["repeated fields", '{"id":"k","text":"1"}\n{"id":"l","text":"2"}', '"id" twice'],
   ["namespaces", '[{"key":"k","flags":0,"namespace":"a"},{"key":"k","flags":0,"namespace":"b"}]', "another namespace"],
-  ["keys without values", keysOnly, "--keys-only"],
-  ["keys without values behind others", `${etcd}\n${keysOnly}`, "--keys-only"],
-  ["keys without values before others", `${keysOnly}\n${etcd}`, "--keys-only"],
-  ["replaced bytes", '{\n "k": "\uFFFDPNG"\n}', "U+FFFD"],
-  ["a missing start", '{"key":"k","value":"1"}\n{"end":{"keys":2}}', "ends an export of 2 keys"],
 ])("a dump that shows its loss by %s is imported only on request", async (_, dump, sign) => {
   const client = new BackupClient();
   const refusal = { error: { code: "invalid_body", message: expect.stringContaining(sign) as string } };
@@ -222,4 +222,10 @@ test.each([
   const dump = JSON.stringify([{ key: "k", value: "1", ...lifetime }]);
   expect(await client.imported(dump)).toMatchObject({ created: 1, expired: 0 });
   expect((await client.entries("copy")).map((entry) => typeof entry["ttl_ms"])).toEqual([type]);
+});
+
+test.each(["\nSuccess!\n", "\r\n\r\nSuccess!\r\n", "Success!"])("Wrangler's dumps may end with %j", async (end) => {
+  const client = new BackupClient();
+  const { losses } = await client.imported(`{\n "a": {"value": "1"}\n}${end}{\n "b": "Success!"\n}${end}`);
+  expect([losses, await client.pairs("copy")]).toEqual([undefined, ["a=1", "b=Success!"]]);
 });

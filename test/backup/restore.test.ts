@@ -239,8 +239,7 @@ describe("a restore", () => {
     const lines = a.split(/(?<=\n)/);
     expect(await client.imported(a + b)).toMatchObject({ keys: 3, verified: true });
     for (const text of [lines.slice(0, 2).join("") + b, b + lines.slice(2).join("")]) {
-      expect((await client.import(text)).status).toBe(400);
-      expect(await client.imported(text, "?accept_loss=true")).toMatchObject({
+      expect(await client.imported(text)).toMatchObject({
         verified: false,
         losses: { length: 1 },
       });

@@ -164,7 +164,7 @@ describe("a backup", () => {
     expect(await worker.backups()).toHaveLength(1);
     await worker.call("PUT", "groups/reused?recreate=true");
     expect(await worker.backups()).toEqual([]);
-    expect((await worker.fetch("POST", "restore?into=reused")).status).toBe(404);
+    expect((await worker.fetch("POST", "restore?into=reused&former=false")).status).toBe(404);
     await worker.call("POST", "backups");
     expect(await worker.backups()).toMatchObject([{ keys: 0 }]);
     const grant = JSON.stringify({ name: "next", role: "admin", groups: ["reused"] });

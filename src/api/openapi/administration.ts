@@ -187,6 +187,7 @@ export const backupDescription: ResourceDescription = {
         deleted_groups: listOf(text),
         remembered: truth,
         losses: listOf(text),
+        warning: text,
       }),
       content: text,
       ...optional({ revision_raised: truth, dry_run: truth }),

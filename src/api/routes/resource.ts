@@ -3,7 +3,7 @@
 import { Hono } from "hono";
 import type { ClusterClient } from "../../cluster/cluster-client.ts";
 import { ApiError } from "../../cluster/errors.ts";
-import { refuseFields } from "../body/body.ts";
+import { ignoringBody } from "../body/ignored-body.ts";
 import { type ApiEnvironment, type GroupRequest, groupRequest, type RouteCall } from "../group-request.ts";
 import { operations } from "../openapi/document.ts";
 import { queryOf } from "../openapi/schema.ts";
@@ -32,12 +32,11 @@ export function resource(path: string, handlers: Handlers<GroupRequest>): Resour
   return plainResource(path, Object.fromEntries(checked));
 }
 
-/** A body may be meant to narrow the deletion. */
+/** The paths whose `POST` ignores its body, as each `DELETE` does. */
+const bodiless = /^\/(?:backups|restore)$/;
+
 function withoutBody(handle: Handler<RouteCall>): Handler<RouteCall> {
-  return async (call) => {
-    await refuseFields(call.c.req.raw, "A deletion takes no body: give its parameters in the query.");
-    return await handle(call);
-  };
+  return (call) => ignoringBody(call.c.req.raw, call.known, () => handle(call));
 }
 
 /** A path whose handlers read the request themselves. hono runs the handler of `GET` for `HEAD`, too. */
@@ -49,7 +48,7 @@ export function plainResource(
   return (routes, cluster) => {
     for (const [method, handle] of Object.entries(handlers)) {
       const known = describedParameters(method, path);
-      const checked = method === "DELETE" ? withoutBody(handle) : handle;
+      const checked = method === "DELETE" || (method === "POST" && bodiless.test(path)) ? withoutBody(handle) : handle;
       routes.on(method, path, (c) => checked({ c, cluster, known }));
     }
     routes.all(path, () => refuseMethod(allowed));

@@ -61,6 +61,8 @@ export interface Access extends Grant {
    * @param maxAgeMs how old the caller's record may be
    */
   readonly renew?: ((maxAgeMs?: number) => Promise<Access>) | undefined;
+  /** Whether the tokens of a name have the same prefixes as the caller. Missing: unknown. */
+  readonly isPeerOf?: (name: string) => Promise<boolean>;
 }
 
 /** How old a record may be when a connection opens. So a client that was disconnected can't come back with its former rights. */

@@ -293,7 +293,7 @@ async function permitRenewal(access: Access, ranges: Ranges, lease: LeaseId, loo
 
 /**
  * A lease of another author is usable only as far as its keys are the caller's own. With a further key, or while it has none,
- * the caller could take it from its owner.
+ * the caller could take it from its owner. Tokens with the same prefixes share all keys, and so their leases.
  */
 async function permitOwner(
   access: Access,
@@ -304,10 +304,13 @@ async function permitOwner(
 ): Promise<void> {
   const owner = await ownerOf(lookup, lease);
   if (owner === "" || owner === access.origin.author) return;
+  let isPeer: Promise<boolean> | undefined;
   await mapInLanes(
     attached.length === 0 ? [ranges] : attached.map((key) => [keyRange(oneKey(key))]),
     async (needed) => {
-      if (!(await hasKeys(lookup, lease, needed))) throw forbidden(access, beyond.owner);
+      if (await hasKeys(lookup, lease, needed)) return;
+      isPeer ??= access.isPeerOf?.(owner);
+      if ((await isPeer) !== true) throw forbidden(access, beyond.owner);
     },
   );
 }

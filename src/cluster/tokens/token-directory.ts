@@ -6,6 +6,7 @@ import { logAccess } from "../access/log.ts";
 import { type LookupContext, RecordCache } from "../access/record-cache.ts";
 import type { Target } from "../target.ts";
 import { digestOf, equalDigests, type ReadToken } from "./secret.ts";
+import { TokenNames } from "./token-names.ts";
 import { accessOf, type TokenRecord, TokenStore } from "./token-store.ts";
 
 interface Known {
@@ -14,6 +15,8 @@ interface Known {
 }
 
 export class TokenDirectory extends RecordCache<Known> {
+  private readonly names = new TokenNames(this.cluster);
+
   protected override async readRecord(system: Target, id: string): Promise<Known | undefined> {
     const found = await new TokenStore(this.cluster, system).find(id);
     return found && { record: found.record, access: accessOf(id, found.record) };
@@ -37,7 +40,9 @@ export class TokenDirectory extends RecordCache<Known> {
       const token = await this.get(id, lookup, maxAgeMs);
       if (token !== undefined) {
         const reason = mistakeIn(token.record, digest, Date.now());
-        if (reason === null) return { ...token.access, renew };
+        const isPeerOf = (name: string): Promise<boolean> =>
+          this.names.hasPrefixesOf(name, token.record, { env, keepAlive });
+        if (reason === null) return { ...token.access, renew, isPeerOf };
         logAccess({ event: "unauthorized", token: id, name: token.record.name, reason });
       }
       throw new ApiError("unauthorized", "This token is wrong, revoked or expired.");

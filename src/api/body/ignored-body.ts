@@ -1,0 +1,38 @@
+/** Serves a request whose route reads no body. */
+
+import { ApiError } from "../../cluster/errors.ts";
+import { readBody } from "./body.ts";
+
+/** Some clients send empty JSON with each request. */
+const empty = /^(?:\{\s*\}|null|""|)$/;
+/** The names in JSON and in a form. */
+const fieldNames = /(?<=")[\w-]{1,32}(?="\s*:)|(?<=^|&)[\w-]{1,32}(?==)/g;
+const narrowing = /^(?:dry[_-]?run|keys|if(?:[_-]?(?:match|revision|absent|present))?)$/i;
+const advice = "Give parameters in the query.";
+
+/**
+ * Adds a `warning` to the result if there is a body. Throws if that is meant to narrow the request, which would change too much.
+ *
+ * @param known the parameters of the route
+ */
+export async function ignoringBody(
+  request: Request,
+  known: readonly string[],
+  serve: () => Response | Promise<Response>,
+): Promise<Response> {
+  const text = new TextDecoder().decode(await readBody(request)).trim();
+  if (empty.test(text)) return await serve();
+  const query = new URL(request.url).searchParams;
+  for (const [name] of text.matchAll(fieldNames)) {
+    if (query.has(name) || !(known.includes(name) || narrowing.test(name))) continue;
+    throw new ApiError("invalid_body", `This request takes no body, so ${name} would be ignored. ${advice}`);
+  }
+  const response = await serve();
+  if (!response.ok || response.headers.get("content-type") !== "application/json") return response;
+  // Parsing would round the numbers in metadata. The route's own warning matters more.
+  const json = await response.text();
+  const warning = json.includes('"warning":') ? "" : `,"warning":"The body was ignored. ${advice}"`;
+  const warned = new Response(json.replace(/\}\s*$/, `${warning}$&`), response);
+  warned.headers.delete("content-length");
+  return warned;
+}
