@@ -1,4 +1,4 @@
-/** Refuses each option that would have no effect in the chosen mode of a command. */
+/** Reports each option that has no effect in the chosen mode of a command. */
 
 import type { Command, Option } from "commander";
 import { CliError, exitCode } from "./exit.ts";
@@ -31,11 +31,12 @@ const off = "off";
 const universal = "--no-color";
 /** An empty value is often an unset variable of a script, so only these options accept one. */
 const mayBeEmpty = ["--prefix", "--token", "--content-type", "--key", "--value"];
-const exclusive = [
-  ["--hex", "--base64"],
+const notations = ["--hex", "--base64"];
+const rivals: readonly (readonly string[])[] = [
   ["--token", "--user"],
   ["--json", table],
 ];
+const readers = ["get", "watch"];
 
 /** Makes every command of the program check its options before it acts. */
 export function checkOptionsOf(program: Command): void {
@@ -63,29 +64,40 @@ export function pathOf(command: Command): string {
 /** Returns warnings about likely mistakes. */
 export function checkOptions(command: Command, operands: readonly string[], written: readonly Written[]): string[] {
   const path = pathOf(command);
-  const found = byMeaning(command, written);
+  const warnings: string[] = [];
+  const found = byMeaning(command, written, warnings);
   const given: Given = {
     operands,
     options: new Map(Array.from(found, ([flag, { meant }]) => [flag, meant] as const).filter(isOn)),
   };
   const mode = modes[path]?.find(({ when }) => when === undefined || when(given));
   if (mode === undefined) throw new Error(`the command ${path} declares no mode`);
-  const { name, uses, oneOf = [], maxOperands = Infinity, hints = {} } = mode;
+  const { name, uses, refuses = [], oneOf = [], maxOperands = Infinity, hints = {} } = mode;
   const subject = name === undefined ? path : `${path} ${name}`;
   const spelled = (flag: string): string => found.get(flag)?.spelling ?? flag;
   for (const flag of given.options.keys()) {
     if (flag === universal || uses.includes(flag)) continue;
-    throw new CliError(`${subject} does not use ${spelled(flag)}.`, exitCode.usage, hints[flag] ?? hints["*"]);
+    const [sentence, hint = ""] = [`${subject} does not use ${spelled(flag)}.`, hints[flag] ?? hints["*"]];
+    if (refuses.includes(flag)) throw new CliError(sentence, exitCode.usage, hint);
+    warnings.push(`${sentence} ${hint}`.trim());
   }
-  for (const flags of [...exclusive, ...oneOf]) {
+  for (const flags of [notations, ...rivals, ...oneOf]) {
     const [first, second] = flags.filter((flag) => given.options.has(flag));
-    if (first !== undefined && second !== undefined) throw either(spelled(first), spelled(second));
+    if (first === undefined || second === undefined) continue;
+    const sentence = either(spelled(first), spelled(second));
+    const isHarmless = rivals.includes(flags) || (flags !== notations && readers.includes(path));
+    if (!isHarmless) throw new CliError(sentence, exitCode.usage);
+    warnings.push(sentence);
   }
   const surplus = operands[maxOperands];
-  if (surplus !== undefined) throw new CliError(`${subject} does not use ${JSON.stringify(surplus)}.`, exitCode.usage);
+  if (surplus !== undefined) warnings.push(`${subject} does not use ${JSON.stringify(surplus)}.`);
   // `login` and `logout` take their settings from the command line alone.
   const unset = /^log(?:in|out)$/.test(path) ? [] : uses.filter((flag) => !given.options.has(flag));
-  return [...checkEmptyValues(command, written), ...emptyVariableWarnings(unset, command.optsWithGlobals())];
+  return [
+    ...warnings,
+    ...checkEmptyValues(command, written),
+    ...emptyVariableWarnings(unset, command.optsWithGlobals()),
+  ];
 }
 
 function checkEmptyValues(command: Command, written: readonly Written[]): string[] {
@@ -101,15 +113,15 @@ interface Meaning {
   readonly meant: string;
 }
 
-/** Throws if an option has two values, of which only the last would count. */
-function byMeaning(command: Command, written: readonly Written[]): Map<string, Meaning> {
+/** Adds a warning for each option that has two values. */
+function byMeaning(command: Command, written: readonly Written[], warnings: string[]): Map<string, Meaning> {
   const found = new Map<string, Meaning>();
   for (const one of written) {
     const { flag, ...meaning } = meaningOf(command, one);
     const earlier = found.get(flag);
     if (earlier !== undefined && earlier.meant !== meaning.meant && !isRepeatable(command, flag)) {
-      if (earlier.spelling !== meaning.spelling) throw either(earlier.spelling, meaning.spelling);
-      throw new CliError(`${meaning.spelling} is given twice, with different values.`, exitCode.usage);
+      const twice = `${meaning.spelling} is given twice, and the last value counts.`;
+      warnings.push(earlier.spelling === meaning.spelling ? twice : either(earlier.spelling, meaning.spelling));
     }
     found.set(flag, meaning);
   }
@@ -139,6 +151,6 @@ export function collect(one: string, others: readonly string[] = []): string[] {
   return [...others, one];
 }
 
-function either(first: string, second: string): CliError {
-  return new CliError(`Use either ${first} or ${second}.`, exitCode.usage);
+function either(first: string, second: string): string {
+  return `Use either ${first} or ${second}.`;
 }

@@ -113,8 +113,8 @@ export function mayBeAllKeys({ all, start, end }: Span): boolean {
 }
 
 /**
- * Prints the result of a command that overwrites or deletes, and names the group. Scripts read the lines of standard
- * output, so the name is not among them.
+ * Prints the result of a command that overwrites or deletes, and names the group at a terminal. Scripts read
+ * standard output, and may take any text on standard error for a failure.
  */
 export async function reportChange({ connection, output }: Context, result: object, line?: string): Promise<void> {
   if (output.isJson) {
@@ -122,7 +122,7 @@ export async function reportChange({ connection, output }: Context, result: obje
     return;
   }
   if (line !== undefined) await output.line(line);
-  output.note(`in ${connection.name}`);
+  if (process.stderr.isTTY) output.note(`in ${connection.name}`);
 }
 
 /** For a command that writes earlier values of keys. Those of the system group are tokens and users. */

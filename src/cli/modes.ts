@@ -14,13 +14,15 @@ export interface Mode {
   readonly name?: string;
   /** The first mode whose condition holds is chosen. The last one has no condition. */
   readonly when?: (given: Given) => boolean;
-  /** Any other option is refused. */
+  /** Any other option gets a warning. */
   readonly uses: readonly string[];
-  /** Sets of options that exclude each other. */
+  /** Without these options, the command would write other data or grant more rights than was asked. */
+  readonly refuses?: readonly string[];
+  /** Sets of options that exclude each other. A command that only reads warns of them. */
   readonly oneOf?: readonly (readonly string[])[];
   /** Only where the mode takes fewer arguments than its command. */
   readonly maxOperands?: number;
-  /** The alternatives to refused options. */
+  /** The alternatives to unused options. */
   readonly hints?: Readonly<Record<string, string>>;
 }
 
@@ -137,7 +139,7 @@ export const modes: Readonly<Record<string, readonly Mode[]>> = {
   incr: [{ uses: [...keys, "--min", "--max", "--ttl"] }],
   take: [{ uses: keys }],
   del: [
-    { name: "of a range", when: hasOperands(2), uses: [...keys, "--range", "--previous", "--yes"] },
+    { name: "of a range", when: hasOperands(2), uses: [...keys, "--range", "--previous", "--yes"], refuses: span },
     { name: "without an end", uses: [...keys, ...span, "--previous", "--yes"], oneOf: [span] },
   ],
   cp: [{ uses: [...renaming, "--revision"], oneOf: [taken] }],
@@ -171,17 +173,20 @@ export const modes: Readonly<Record<string, readonly Mode[]>> = {
   backup: [
     { name: "--list", when: has("--list"), uses: [...group, "--list", "--former", table], maxOperands: 0 },
     { name: "to a file", when: hasOperands(1), uses: [...group, "--prefix", "--revision", "--allow-empty"] },
-    { name: "to the bucket", uses: group, hints: { "--prefix": "Name a file.", "--revision": "Name a file." } },
+    {
+      name: "to the bucket",
+      uses: group,
+      refuses: ["--prefix", "--revision"],
+      hints: { "--prefix": "Name a file.", "--revision": "Name a file." },
+    },
   ],
   restore: [
     {
       name: "of a file",
       when: hasOperands(1),
       uses: [...restore, "--lease-ttl", "--accept-loss", "--format"],
-      oneOf: [
-        ["--into", "--group"],
-        ["--dry-run", "--continue"],
-      ],
+      refuses: ["--time", "--revision", "--only", "--exact", "--former"],
+      oneOf: [["--dry-run", "--continue"]],
       hints: { "--time": "A file has one state.", "--revision": "A file has one state." },
     },
     {
@@ -256,7 +261,10 @@ export const modes: Readonly<Record<string, readonly Mode[]>> = {
   "token show": [{ uses: [...deployment, table] }],
   "token usage": [{ uses: [...group, table] }],
   "token list": [{ uses: [...deployment, table] }],
-  "token create": [{ uses: [...deployment, ...rights], hints: rightsHints }],
+  "token create": [
+    { when: has("--groups"), uses: [...deployment, ...rights] },
+    { uses: [...deployment, ...rights], refuses: ["--group"], hints: rightsHints },
+  ],
   "token update": [
     {
       uses: [...deployment, ...rights, "--all-keys", "--disconnect", table],
@@ -276,6 +284,7 @@ export const modes: Readonly<Record<string, readonly Mode[]>> = {
       name: "--replicated",
       when: has("--replicated"),
       uses: ["--replicated", "--regions", "--from", "--yes"],
+      refuses: ["--jurisdiction"],
       hints: { "--jurisdiction": "A replicated object cannot be restricted to a jurisdiction." },
     },
     { uses: ["--regions", "--jurisdiction", "--from", "--yes"], oneOf: [["--regions", "--jurisdiction"]] },

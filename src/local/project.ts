@@ -6,6 +6,7 @@ import type { WorkerOptions } from "miniflare";
 import { readMembers } from "../env.ts";
 import type { MemberSpecification } from "../protocol/calls.ts";
 import type { LocalWorker } from "./local-worker.ts";
+import { print } from "./start-messages.ts";
 import { loadTool, packagePath } from "./tools.ts";
 
 export interface Project {
@@ -62,7 +63,7 @@ export function readShippedProject(path: string): Project {
 export function readProject(file: string, environment?: string, path = dirname(file)): Project {
   const wrangler = loadTool("wrangler", path);
   const readRaw = wrangler.experimental_readRawConfig as (given: { config: string }) => { rawConfig: unknown };
-  refuseMisplaced(file, readRaw({ config: file }).rawConfig);
+  warnOfMisplaced(file, readRaw({ config: file }).rawConfig);
   const config = wrangler.unstable_readConfig({ config: file, env: environment ?? "" }) as Configuration;
   const { workerOptions, main, define } = wrangler.unstable_getMiniflareWorkerOptions(config as never, environment);
   const { name, compatibility_date: compatibilityDate, compatibility_flags: compatibilityFlags, assets } = config;
@@ -93,14 +94,13 @@ export function readProject(file: string, environment?: string, path = dirname(f
 }
 
 /** Wrangler at most warns of a setting outside of `vars`, and the Worker never sees it. A guard would stay off. */
-function refuseMisplaced(file: string, table: unknown, path = ""): void {
+function warnOfMisplaced(file: string, table: unknown, path = ""): void {
   if (typeof table !== "object" || table === null) return;
   for (const [name, value] of Object.entries(table)) {
     const place = path + name;
     if (/^(?:env\.[^.]+\.)?(?:previews\.)?(?:vars|define)$/.test(place)) continue;
     if (/^(?:RAFT_|API_TOKEN$)/.test(name)) {
-      throw new Error(`${file} has ${place}, which has no effect: move it to vars.${name}`);
-    }
-    refuseMisplaced(file, value, `${place}.`);
+      print(`Warning: ${file} has ${place}, which has no effect: move it to vars.${name}`);
+    } else warnOfMisplaced(file, value, `${place}.`);
   }
 }

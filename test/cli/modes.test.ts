@@ -1,7 +1,7 @@
-/** Walks all pairs of command and option: an option is used by the mode, or refused. */
+/** Walks all pairs of command and option: an option is used by the mode, or reported. */
 
 import type { Command, Option } from "commander";
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { checkOptions, pathOf } from "../../src/cli/check-options.ts";
 import { exitCodeOf, sentenceOf } from "../../src/cli/exit.ts";
 import { modes, table } from "../../src/cli/modes.ts";
@@ -12,15 +12,18 @@ function leavesOf(command: Command): Command[] {
   return command.commands.length === 0 ? [command] : command.commands.flatMap(leavesOf);
 }
 
-/** Parses a command line as the program does, without acting on it. Returns the refusal, or "accepted". */
+/** Parses a command line as the program does, without acting on it. Returns the refusal, the warnings, or "accepted". */
 function verdictOf(words: readonly string[]): string {
   const program = createProgram();
   for (const leaf of leavesOf(program)) leaf.action(() => {});
+  const write = vi.spyOn(process.stderr, "write").mockReturnValue(true);
   try {
     program.parse(prepareWords(program, words), { from: "user" });
-    return "accepted";
+    return write.mock.calls.join("").trim() || "accepted";
   } catch (error) {
     return `${exitCodeOf(error)}: ${sentenceOf(error)}`;
+  } finally {
+    write.mockRestore();
   }
 }
 
@@ -49,8 +52,7 @@ describe.each(leaves.map((leaf) => [pathOf(leaf), leaf] as const))("%s", (path, 
   const accepts = (operands: readonly string[], options: readonly Option[]): boolean => {
     const written = options.map((option) => ({ flag: option.long ?? "", value: valueOf(option)[0] ?? "" }));
     try {
-      checkOptions(leaf, operands, written);
-      return true;
+      return checkOptions(leaf, operands, written).length === 0;
     } catch (error) {
       expect(exitCodeOf(error)).toBe(2);
       return false;
@@ -67,7 +69,7 @@ describe.each(leaves.map((leaf) => [pathOf(leaf), leaf] as const))("%s", (path, 
     expect(unused.map(({ long }) => long)).toEqual([]);
   });
 
-  test("refuses each option that its mode does not declare", () => {
+  test("reports each option that its mode does not declare", () => {
     const required = leaf.registeredArguments.filter((argument) => argument.required);
     const operands = required.map(({ argChoices }) => argChoices?.[0] ?? "1");
     const mandatory = leaf.options.filter((option) => option.mandatory);
@@ -79,7 +81,9 @@ describe.each(leaves.map((leaf) => [pathOf(leaf), leaf] as const))("%s", (path, 
       const isUsed = flag === "--no-color" || mode?.uses.includes(flag) === true;
       const verdict = verdictOf([...start, flag, ...valueOf(option)]);
       expect(`${flag} ${verdict}`).toMatch(
-        isUsed ? / accepted$/ : new RegExp(` 2: ${path}.* does not use ${flag}\\.$`),
+        isUsed
+          ? / accepted$/
+          : new RegExp(` ${mode?.refuses?.includes(flag) === true ? 2 : "raftctl"}: ${path}.* does not use ${flag}\\.`),
       );
     }
   });
@@ -112,28 +116,14 @@ describe.each(leaves.map((leaf) => [pathOf(leaf), leaf] as const))("%s", (path, 
 test.each([
   ["restore b.ndjson --revision 1", "restore of a file does not use --revision."],
   ["restore b.ndjson --time 2030-01-01T00:00:00Z", "restore of a file does not use --time."],
-  ["restore b.ndjson --into a --group b", "Use either --into or --group."],
-  ["restore b.ndjson --user a:b", "restore of a file does not use --user."],
   ["restore b.ndjson --exact", "restore of a file does not use --exact."],
-  ["restore --into a --yes", "restore from the bucket does not use --yes."],
   ["restore --into a --exact --keep-existing", "Use either --exact or --keep-existing."],
   ["restore --into a --time 2030-01-01T00:00:00Z --revision 1", "Use either --time or --revision."],
-  ["backup --list b.ndjson", 'backup --list does not use "b.ndjson".'],
-  ["backup --list --prefix a/", "backup --list does not use --prefix."],
   ["del --from-key job/1 job/2", "del of a range does not use --from-key."],
   ["del --prefix --from-key job/", "Use either --prefix or --from-key."],
   ["token create a --role reader --group f", "token create does not use --group."],
-  ["--group a group delete b", "group delete does not use --group."],
-  ["--group a --group b del k", "--group is given twice, with different values."],
   ["del k --prefix --prefix=false", "--prefix is given twice, with different values."],
   ["restore --into a --exact --yes=0 -y", "--yes is given twice, with different values."],
-  ["get k --rev 1 --revision 2", "Use either --rev or --revision."],
-  ["list --reverse --order ASCEND", "Use either --reverse or --order=ASCEND."],
-  ["get k --json -w simple", "Use either --json or --write-out=simple."],
-  ["get k -w table", "get of one key does not use --write-out=table."],
-  ["elect --listen e value", 'elect --listen does not use "value".'],
-  ["import a.env --separator ;", "import of an .env file does not use --separator."],
-  ["import a.csv --columns export", "import of a table does not use --columns."],
   ["lock t echo deploy --group prod", "--group can belong to raftctl or to echo."],
   ["lock t grep -- x", "-- can belong to raftctl or to grep."],
   ["put k v --version", "--version prints the version of raftctl, and takes no arguments."],
@@ -169,3 +159,22 @@ test.each(["lease revoke", "lease keep-alive", "lease timetolive", "lease grant 
     for (const id of ["10", "0000000000000007", "1000000000000010"]) expect(verdictFor(id)).toBe("accepted");
   },
 );
+
+test.each([
+  ["get a --limit 1", "get of one key does not use --limit."],
+  ["restore b.ndjson --user a:b", "restore of a file does not use --user."],
+  ["restore --into a --yes", "restore from the bucket does not use --yes."],
+  ["backup --list b.ndjson", 'backup --list does not use "b.ndjson".'],
+  ["backup --list --prefix a/", "backup --list does not use --prefix."],
+  ["--group a group delete b", "group delete does not use --group."],
+  ["--group a --group b del k", "--group is given twice, and the last value counts."],
+  ["get k --rev 1 --revision 2", "Use either --rev or --revision."],
+  ["list --reverse --order ASCEND", "Use either --reverse or --order=ASCEND."],
+  ["get k --json -w simple", "Use either --json or --write-out=simple."],
+  ["get k -w table", "get of one key does not use --write-out=table."],
+  ["elect --listen e value", 'elect --listen does not use "value".'],
+  ["import a.env --separator ;", "import of an .env file does not use --separator."],
+  ["import a.csv --columns export", "import of a table does not use --columns."],
+])("%s runs with a warning", (line, sentence) => {
+  expect(verdictOf(line.split(" "))).toContain(`raftctl: ${sentence}`);
+});

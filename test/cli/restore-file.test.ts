@@ -48,5 +48,5 @@ test.each([
   [backupOf("shop"), ["--group", "default"]],
   ['{"key":"a","value":"1"}', []],
 ])("%j with %j is restored without a warning", async (file, options) => {
-  expect(await restore(file, ...options)).toEqual([1, expect.stringMatching(/^in group/)]);
+  expect(await restore(file, ...options)).toEqual([1, ""]);
 });

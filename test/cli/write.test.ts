@@ -40,7 +40,7 @@ test("take reads a value that no write can return, and deletes only the revision
   };
   const changed = { succeeded: false, revision: 8, results: [] };
   const { sent, printed } = await run("take k", tooLarge, found("old", 7), changed, tooLarge, found("new", 8), deleted);
-  expect(printed).toEqual(["new", expect.stringContaining("in group")]);
+  expect(printed).toEqual(["new"]);
   expect([sent[2], sent[5]]).toMatchObject([7, 8].map((to) => ({ if: [{ target: "mod_revision", to }] })));
 });
 
@@ -74,4 +74,13 @@ test.each([
   // A command that fails may have written a part of the keys.
   await expect(run(line, refusal("forbidden"))).rejects.toThrow("Refused.");
   expect(vi.spyOn(Output.prototype, "note").mock.calls.join().includes("revoked")).toBe(warns);
+});
+
+test("a deletion names its group only at a terminal", async ({ onTestFinished }) => {
+  const { isTTY } = process.stderr;
+  onTestFinished(() => void Object.assign(process.stderr, { isTTY }));
+  process.stderr.isTTY = false;
+  expect((await run("del k", deleted)).printed).toEqual(["1 key deleted"]);
+  process.stderr.isTTY = true;
+  expect((await run("del k", deleted)).printed).toEqual(["1 key deleted", expect.stringContaining("in group")]);
 });

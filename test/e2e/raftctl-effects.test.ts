@@ -39,15 +39,13 @@ describe("a group that is named", () => {
     await raft.put("menu/tea", "old");
     await raftctl.run("raftctl backup menu.ndjson --prefix menu/");
     await raft.put("menu/tea", "new");
-    expect((await raftctl.run("raftctl restore menu.ndjson --into other")).errors).toContain("in group other at ");
+    expect((await raftctl.run("raftctl restore menu.ndjson --into other")).code).toBe(0);
     expect([await raft.getText("menu/tea"), await other().getText("menu/tea")]).toEqual(["new", "old"]);
   });
 
   test("gets the calls of etcd's API", async () => {
     await Promise.all([raft.put("cart/1", "live"), other().put("cart/1", "test")]);
-    expect((await raftctl.run("raftctl --etcd --group other del --prefix cart/")).errors).toContain(
-      "in group other at ",
-    );
+    expect((await raftctl.run("raftctl --etcd --group other del --prefix cart/")).errors).toBe("");
     expect([await raft.getText("cart/1"), await other().getText("cart/1")]).toEqual(["live", null]);
   });
 });
@@ -150,9 +148,9 @@ test.concurrent.each([
   ["--etcd del --hex 00 00 --range", ""],
   ["txn", '{"then":[{"delete":{"all":true}}]}'],
   ["txn", '{"else":[{"txn":{"then":[{"delete":{"start":"AA==","end":null,"key_encoding":"base64"}}]}}]}'],
-])("%s %s asks before it deletes all keys", async (command, input) => {
+])("%s %s asks or warns before it deletes all keys", async (command, input) => {
   const { code, errors } = await raftctl.run(`raftctl --group spared ${command}`, input);
-  expect([code, errors]).toEqual([2, expect.stringContaining("all keys")]);
+  expect([code, errors]).toEqual([command === "txn" ? 0 : 2, expect.stringContaining("all keys")]);
 });
 
 test("a revert with etcd's API joins the earlier lease, and says what is lost", async () => {
@@ -178,16 +176,17 @@ test("an empty backup replaces a file with keys only on request", async () => {
 });
 
 test.each(["csv", "json", "ndjson"])(
-  "an export as %s that is empty or fails leaves a file with keys",
+  "an export as %s that fails leaves a file with keys, and an empty one warns",
   async (format) => {
     await raft.put(`${format}/1`, "1");
     const line = `raftctl export kept.${format} --prefix ${format}/`;
     await raftctl.run(line);
     const before = textIn(`kept.${format}`);
     const failing = `raftctl put ${format}/2 1 --metadata '[9007199254740993]' && ${line}`;
-    expect([(await raftctl.run(`${line} --group defualt`)).code, (await raftctl.run(failing)).code]).toEqual([3, 1]);
+    expect((await raftctl.run(failing)).code).toBe(1);
     expect([before, textIn(`kept.${format}`)]).toEqual([expect.stringContaining(`${format}/1`), before]);
-    expect((await raftctl.run(`${line} --group defualt --allow-empty && ${line} --group defualt`)).code).toBe(0);
+    const { code, errors } = await raftctl.run(`${line} --group defualt`);
+    expect([code, errors]).toEqual([0, expect.stringContaining("has no such keys")]);
   },
 );
 
@@ -310,7 +309,7 @@ test("two keys are still a range, with a warning", async () => {
   await Promise.all(["r/a", "r/b", "r/c"].map((key) => raft.put(key, "")));
   const { output, errors } = await raftctl.run("raftctl del r/a r/c");
   expect(output).toBe("2 keys deleted\n");
-  expect(errors).toMatch(/^Two keys are a range.*\nin group default at /);
+  expect(errors).toMatch(/^Two keys are a range.*\n$/);
 });
 
 test.each(["csv", "ndjson"])("a lifetime survives export and import as %s", async (format) => {
@@ -492,4 +491,16 @@ describe.skipIf(process.platform !== "linux").concurrent("work under a lock", ()
     expect((await workerOf("d"))()).toBe(true);
     rmSync(join(folder, "d.pid"));
   });
+});
+
+test("a script imports null as text, with a warning", async () => {
+  const { errors } = await raftctl.run(`echo '{"key":"nothing","value":null}' | raftctl import --format ndjson`);
+  expect([await raft.getText("nothing"), errors]).toEqual(["null", expect.stringContaining("--nulls")]);
+});
+
+test("the output of wrangler kv bulk get is restored as it is", async () => {
+  const { code, errors } = await raftctl.run(
+    `printf '{\\n "bulk": {"value": "1"}\\n}\\n\\nSuccess!\\n' | raftctl restore -`,
+  );
+  expect([code, errors, await raft.getText("bulk")]).toEqual([0, "", "1"]);
 });

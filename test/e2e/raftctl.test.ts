@@ -107,7 +107,6 @@ function describeStore(name: string, urlOf: () => string): void {
   describe(`with ${name}`, () => {
     const ctl = (words: readonly string[], options: RunOptions = {}): Promise<Result> =>
       run(words, { url: urlOf(), ...options });
-    const place = (): string => `in ${name === "etcd" ? "" : "group default at "}${urlOf()}\n`;
 
     test("stores and prints any bytes", async () => {
       const bytes = Uint8Array.from({ length: 256 }, (_, byte) => byte);
@@ -148,7 +147,7 @@ function describeStore(name: string, urlOf: () => string): void {
 
     test("prints what it deletes", async () => {
       for (const key of ["d/1", "d/2", "d/3"]) await ctl(["put", key, `value ${key}`]);
-      expect(await ctl(["take", "d/1"])).toEqual({ code: 0, output: "value d/1", errors: place() });
+      expect(await ctl(["take", "d/1"])).toEqual({ code: 0, output: "value d/1", errors: "" });
       expect((await ctl(["getdel", "d/1"])).code).toBe(3);
       const rest = "d/2\tvalue d/2\nd/3\tvalue d/3\n";
       expect((await ctl(["del", "--prefix", "d/", "--prev-kv"])).output).toBe(`2 keys deleted\n${rest}`);
@@ -177,7 +176,7 @@ function describeStore(name: string, urlOf: () => string): void {
       expect((await ctl(["export", table, "--prefix", "x/"])).code).toBe(0);
       expect(readFileSync(table, "utf8")).not.toMatch(/(?:^|,|")=/m);
       expect((await ctl(["del", "--prefix", "x/"])).output).toBe("3 keys deleted\n");
-      expect(await ctl(["import", table])).toEqual({ code: 0, output: "3 keys stored\n", errors: place() });
+      expect(await ctl(["import", table])).toEqual({ code: 0, output: "3 keys stored\n", errors: "" });
       expect((await ctl(["export", "--prefix", "x/"])).output).toBe(before.output);
     });
 

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { jurisdictions } from "../../src/cli/init/layouts.ts";
 import { readProject } from "../../src/local/project.ts";
 import { wranglerToml } from "../../src/cli/init/wrangler-toml.ts";
@@ -95,8 +95,13 @@ test.each([
   ["[RAFT_ACCESS]\ncreateGroupsByUse = false", "RAFT_ACCESS"],
   ["[env.staging.var.RAFT_ACCESS]\ncreateGroupsByUse = false", "env.staging.var.RAFT_ACCESS"],
   ['[[migrations]]\ntag = "v1"\nAPI_TOKEN = "secret"', "migrations.0.API_TOKEN"],
-])("a setting outside of vars is refused: %j", (text, place) => {
+])("a setting outside of vars gets a warning: %j", (text, place) => {
   const file = join(folder, "misplaced.toml");
-  writeFileSync(file, text);
-  expect(() => readProject(file)).toThrow(`has ${place}, which has no effect`);
+  writeFileSync(join(folder, "misplaced.js"), "export default {};");
+  writeFileSync(file, `name = "app"\nmain = "misplaced.js"\ncompatibility_date = "2026-01-01"\n${text}`);
+  const write = vi.spyOn(process.stdout, "write").mockReturnValue(true);
+  readProject(file);
+  const printed = write.mock.calls.join();
+  write.mockRestore();
+  expect(printed).toContain(`has ${place}, which has no effect`);
 });

@@ -6,8 +6,9 @@ import { buffer } from "node:stream/consumers";
 import { constants, createGzip, gunzipSync } from "node:zlib";
 import { type ImportOptions, type ImportResult, RaftError } from "../../client/index.ts";
 import type { Context } from "../context.ts";
+import { CliError, exitCode } from "../exit.ts";
 import { crc32 } from "../files/crc32.ts";
-import { isStandard, refuseEmptying, statOf, writePath } from "../files/paths.ts";
+import { isStandard, mayHaveKeys, statOf, writePath } from "../files/paths.ts";
 import { contentBytesOf } from "../grpc/snapshot-file.ts";
 import { canAsk, confirm } from "../input.ts";
 import { formatBytes } from "../terminal/format.ts";
@@ -75,7 +76,10 @@ export async function save(
     if (checksum !== Number.parseInt(end.checksum, 16)) {
       throw new RaftError("unexpected_response", "The backup was damaged on its way: it does not match its checksum.");
     }
-    if (end.keys === 0 && flags.allowEmpty !== true) refuseEmptying(path, connection.name, isEmptyBackup);
+    if (end.keys === 0 && flags.allowEmpty !== true && mayHaveKeys(path, isEmptyBackup)) {
+      const sentence = `${path} was not replaced, because ${connection.name} has no such keys.`;
+      throw new CliError(sentence, exitCode.unmet, "Check the names, or add --allow-empty.");
+    }
   }
   async function* written(): AsyncGenerator<Uint8Array, void> {
     // The reader of the last stream gets the errors of all.

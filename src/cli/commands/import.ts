@@ -86,15 +86,24 @@ export function addImportCommand(program: Command): void {
     });
 }
 
-/** Asks the user to resolve ambiguities of the file. Without a terminal, the question becomes the error. */
+/** The answers for a script. They store the text of the file as it is. */
+const literalAnswers: FileChoices = { nulls: "text", columns: "plain" };
+
+/** Asks the user to resolve ambiguities of the file. Without a terminal, a question without a literal answer becomes the error. */
 async function readWithAnswers(bytes: Uint8Array, format: Format, given: FileChoices): Promise<FileRecord[]> {
   let choices = given;
   for (;;) {
     try {
       return readRecords(bytes, format, choices);
     } catch (error) {
-      if (!(error instanceof OpenQuestion) || !canAsk()) throw error;
+      if (!(error instanceof OpenQuestion)) throw error;
       const { question, options, choice } = error;
+      if (!canAsk()) {
+        if (!(choice in literalAnswers)) throw error;
+        given.warn?.(`${question} Without an answer, the text is stored as it is. ${error.hint}`);
+        choices = { ...choices, [choice]: literalAnswers[choice] };
+        continue;
+      }
       const list = options.map(({ label }, position) => `  ${position + 1}) ${label}`).join("\n");
       const answer = Number(await ask(`${question}\n${list}\n>`));
       const chosen = options[answer - 1];

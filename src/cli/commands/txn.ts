@@ -11,6 +11,7 @@ import { plural } from "../terminal/format.ts";
 import { parseCompare, parseRequest, parseTxn, type Request, type TxnLines } from "../txn-text.ts";
 import { entryJson } from "./entry-json.ts";
 import { printEntry } from "./print-entry.ts";
+import { askOrWarn } from "./backup-file.ts";
 
 interface TxnFlags {
   readonly interactive?: boolean;
@@ -65,7 +66,9 @@ async function runJson(
   if (etcd === true || user !== undefined || notation !== "text") {
     throw new CliError("txn with JSON does not use --etcd, --user, --hex or --base64.", exitCode.usage);
   }
-  if (deletesAllKeys(body)) await confirm(`This transaction can delete all keys of ${connection.name}.`, isConfirmed);
+  if (!isConfirmed && deletesAllKeys(body)) {
+    await askOrWarn(`This transaction can delete all keys of ${connection.name}.`, output);
+  }
   const response = await connection.administer((admin) => admin.request("txn", { method: "POST", body }));
   const text = await response.text().catch((error: unknown) => {
     const sentence = `${connection.settings.url} did not send a complete response.`;

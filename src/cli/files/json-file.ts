@@ -67,9 +67,12 @@ function readWhole(text: string, choices: FileChoices): FileRecord[] {
   if (isList) return readEntries(parts, choices);
   const items = itemsOf(parts);
   if (items !== undefined) {
-    const isChosen = choices.key !== undefined && parts.every(({ name }) => pageFields.has(name));
-    if (isPage(parts) || isChosen) return readPage(parts, items, choices);
-    throw ambiguous("a list of entries in items", "--format ndjson for the entries");
+    if (parts.every(({ name }) => pageFields.has(name))) {
+      if (!isPage(parts) && choices.key === undefined)
+        choices.warn?.(`The entries in items are stored. Choose ${asMembers}.`);
+      return readPage(parts, items, choices);
+    }
+    warnOfMembers(ambiguous("a list of entries in items", "--format ndjson for the entries"), choices);
   }
   const names = new Set(parts.map(({ name }) => name));
   if (names.has("header") && names.has("kvs")) throw dumpRefused("output of etcdctl", asMembers);
@@ -78,7 +81,8 @@ function readWhole(text: string, choices: FileChoices): FileRecord[] {
     refuseOrWarn(dumpRefused("a dump of Workers KV", asMembers), choices);
   }
   if (names.has("key") && names.has("value")) {
-    refuseOrWarn(ambiguous("one entry", "--format ndjson for one entry"), choices);
+    const report = parts.every(({ name }) => isOfItem(name)) ? refuseOrWarn : warnOfMembers;
+    report(ambiguous("one entry", "--format ndjson for one entry"), choices);
   }
   return readJsonObject(text, choices);
 }
@@ -89,9 +93,13 @@ function readEntries(entries: readonly JsonPart[], choices: FileChoices): FileRe
 }
 
 /** Scripts choose the members with `--format json`. But standard input needs that flag for any JSON. */
-function refuseOrWarn(doubt: CliError, { isFormatNamed, warn }: FileChoices): void {
-  if (isFormatNamed !== true) throw doubt;
-  warn?.(`${doubt.message} With --format json each member becomes a key. ${doubt.hint}`);
+function refuseOrWarn(doubt: CliError, choices: FileChoices): void {
+  if (choices.isFormatNamed !== true) throw doubt;
+  warnOfMembers(doubt, choices);
+}
+
+function warnOfMembers(doubt: CliError, { warn }: FileChoices): void {
+  warn?.(`${doubt.message} Here each member becomes a key. ${doubt.hint}`);
 }
 
 const asMembers = "--format object for a key with the name of each member";

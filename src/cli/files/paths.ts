@@ -53,20 +53,18 @@ export async function writePath(path: string, chunks: Chunks, mode = 0o666): Pro
 const maxEmptyBytes = 4096;
 
 /**
- * Throws if content without keys would replace a file that may have some, as after a mistyped group or prefix.
+ * Whether a write to the path would replace a file that may have keys.
  *
  * @param isEmpty whether the content of a short file has no keys. It may throw for one of another kind
  */
-export function refuseEmptying(path: string, source: string, isEmpty: (content: Buffer) => boolean): void {
+export function mayHaveKeys(path: string, isEmpty: (content: Buffer) => boolean): boolean {
   const file = isStandard(path, "output") ? undefined : statOf(path);
-  if (file?.isFile() !== true || file.size === 0) return;
+  if (file?.isFile() !== true || file.size === 0) return false;
   try {
-    if (file.size <= maxEmptyBytes && isEmpty(fs.readFileSync(path))) return;
+    return file.size > maxEmptyBytes || !isEmpty(fs.readFileSync(path));
   } catch {
-    // It may have keys.
+    return true;
   }
-  const sentence = `${path} was not replaced, because ${source} has no such keys.`;
-  throw new CliError(sentence, exitCode.unmet, "Check the names, or add --allow-empty.");
 }
 
 async function writeNamed(path: string, chunks: Chunks, mode: number): Promise<void> {
