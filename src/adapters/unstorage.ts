@@ -1,6 +1,6 @@
 /** A driver for unstorage, the storage layer of Nitro and Nuxt. */
 
-import { checked, invalid, resembles } from "../client/arguments.ts";
+import { checked, invalid, resembles, warn } from "../client/arguments.ts";
 import { textOf } from "../client/bytes.ts";
 import {
   connect,
@@ -86,13 +86,14 @@ export function raftDriver(options: RaftDriverOptions = {}): RaftDriver {
   // Nitro passes the name of the driver along.
   const { driver: _, ...own }: RaftDriverOptions & { readonly driver?: unknown } = checked(options);
   const { base = "", ownsPrefix = false, ttl: defaultTtl = 0, ...connection } = own;
+  if (typeof base !== "string" && !Number.isFinite(base)) throw invalid("`base` must be text.");
+  if (typeof ownsPrefix !== "boolean") throw invalid("`ownsPrefix` must be true or false.");
   // Other drivers have these names for it. Without a base, `clear` would delete the items of other storages.
-  const foreign = ["prefix", "keyPrefix", "namespace"].find((name) => name in connection);
-  if (foreign !== undefined) throw invalid(`Unknown option \`${foreign}\`. Use base.`);
-  for (const name of Object.keys(connection)) {
-    const meant = ["base", "ownsPrefix", "ttl"].find((known) => resembles(name, known));
-    if (meant !== undefined) throw invalid(`Unknown option \`${name}\`. Use ${meant}.`);
-  }
+  const foreign = Object.keys(connection).find(
+    (name) => ["prefix", "keyPrefix", "namespace"].includes(name) || resembles(name, "base"),
+  );
+  const mistake = base === "" && foreign !== undefined ? `Unknown option \`${foreign}\`. Use base.` : undefined;
+  if (mistake !== undefined) warn(mistake);
   const raft = connect(connection);
   const namespace = new Namespace(base, ownsPrefix);
   if (namespace.isShared) {
@@ -127,7 +128,10 @@ export function raftDriver(options: RaftDriverOptions = {}): RaftDriver {
     setItemRaw: put,
     removeItem: async (key) => void (await raft.delete(base + key)),
     getKeys: async (within = "") => (await listItems(raft, namespace, within)).map(({ key }) => key.slice(base.length)),
-    clear: (within = "") => clear(raft, namespace, within),
+    clear: async (within = "") => {
+      if (mistake !== undefined) throw invalid(`Nothing was deleted. ${mistake}`);
+      await clear(raft, namespace, within);
+    },
     watch: async (callback) => {
       const end = new AbortController();
       watches.add(end);
@@ -142,10 +146,9 @@ export function raftDriver(options: RaftDriverOptions = {}): RaftDriver {
   };
 }
 
-/** A lifetime such as "1h" must not make the item permanent. */
 function lifetimeOf(seconds: number): PutOptions {
   const ttlMs = Math.ceil(seconds * 1000);
-  if (Number.isNaN(ttlMs)) throw invalid("`ttl` must be a number of seconds.");
+  if (Number.isNaN(ttlMs)) warn("`ttl` is not a number of seconds, so the item does not expire.");
   return ttlMs > 0 ? { ttlMs } : {};
 }
 

@@ -193,7 +193,7 @@ export class DumpReader {
       const entry = this.readPart(part);
       this.lastNumber = part.number;
       if (entry === null) return [];
-      if (this.format === "etcd") this.hasValues ||= entry.value?.length !== 0;
+      if (this.format === "etcd" && this.hasValues !== true) this.hasValues = entry.value?.length !== 0;
       this.keys += 1;
       this.content.add(entry);
       this.seemsEncoded &&= this.named === undefined && isOfText(this.format) && seemsEncoded(entry);

@@ -59,7 +59,7 @@ export async function restoreGroup(call: GroupRequest, registrar: GroupRegistrar
   const [wanted, chosen] = [wantedMomentOf(parameters), optionsOf(parameters)];
   const named = await permittedArchive(cluster, target, parameters.firmFlag("former"));
   const mayMeanFormer = named.epoch > 0 && !parameters.has("former") && !chosen.exact;
-  const opened = (mayMeanFormer ? await formerInPlaceOf(named, call, wanted, given) : null) ?? named;
+  const opened = (mayMeanFormer ? await impliedFormer(named, call, wanted, given) : null) ?? named;
   const timeoutMs = Math.max(target.timeoutMs, parameters.has("timeout") ? 0 : backupTimeoutMs);
   const written = storeTarget(c.env, into, timeoutMs, keepAliveOf(c), target.access, target.writes);
   if (into === systemGroup && target.group !== systemGroup) {
@@ -166,7 +166,7 @@ export async function restoreGroup(call: GroupRequest, registrar: GroupRegistrar
 }
 
 /** The backups of a deleted group, if its successor has none for the request and the caller may read them. */
-async function formerInPlaceOf(
+async function impliedFormer(
   own: Archive,
   { cluster, target, parameters }: GroupRequest,
   { timeMs = Number.POSITIVE_INFINITY }: WantedMoment,

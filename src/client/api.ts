@@ -27,6 +27,8 @@ export class Api {
   readonly pipeline: Pipeline | null;
   /** Whether the pipeline has written since the latest bookmark. Its replies carry no bookmark. */
   needsBookmark = false;
+  /** Notified when this client begins to end a lease or a place. The promise rejects unless that has ended it. */
+  readonly onRelease = new Set<(released: Released, done: Promise<unknown>) => void>();
   /** The number of reads in flight that will return a bookmark for such writes. */
   #marking = 0;
   /** Empty for none. */
@@ -130,4 +132,12 @@ export function readQuery({ consistency, maxStalenessMs, node }: ReadOptions): R
     max_staleness: maxStalenessMs === undefined ? undefined : `${maxStalenessMs}ms`,
     node: node === undefined ? undefined : encodeURIComponent(node),
   };
+}
+
+/** A lease, or with `kind` and `name` a place in a queue. */
+export interface Released {
+  readonly kind?: string;
+  readonly name?: string;
+  readonly lease?: string;
+  readonly token?: number;
 }

@@ -17,17 +17,16 @@ const rules: readonly Rule[] = [
     "text or bytes",
     (value) => typeof value === "string" || bytesOf(value) !== undefined,
   ],
-  ["ifAbsent ifPresent previous all stream ownsPrefix", "true or false", (value) => typeof value === "boolean"],
-  // These two often come from variables, as text.
+  // oxlint-disable-next-line typescript/strict-boolean-expressions -- 0, null and "" are false, too.
+  ["ifAbsent ifPresent previous all", "true or false", (value) => value === true || !value],
+  // These often come from variables, as text.
   ["timeoutMs", "a number above 0", (value) => Number(value) > 0],
-  ["attempts", "a number, 0 or more", (value) => Number(value) >= 0],
-  ["waitMs", "a number, 0 or more", (value) => typeof value === "number" && value >= 0],
+  ["attempts waitMs", "a number, 0 or more", (value) => Number(value) >= 0],
   [
-    "group base name",
+    "group name after",
     "text",
     (value) => typeof value === "string" || typeof value === "bigint" || Number.isFinite(value),
   ],
-  ["after", "text", (value) => typeof value === "string"],
   // `fetch` throws for other headers as it does for a lost connection.
   [
     "token idempotencyKey bookmark session",
@@ -35,14 +34,12 @@ const rules: readonly Rule[] = [
     (value) => typeof value === "number" || (typeof value === "string" && /^\s*[\t -\u00FF]*\s*$/.test(value)),
   ],
   ["keys operations if success failure", "an array", Array.isArray],
-  ["cache", "no-store, default or force-cache", (value) => /^(no-store|default|force-cache)$/.test(String(value))],
+  // A service binding has the function as its `fetch`.
   [
-    "fetch",
-    "a function or a service binding",
-    (value) =>
-      typeof value === "function" || typeof (value as { readonly fetch?: unknown } | null)?.fetch === "function",
+    "fetch work",
+    "a function",
+    (value) => typeof ((value as { readonly fetch?: unknown } | null)?.fetch ?? value) === "function",
   ],
-  ["work", "a function", (value) => typeof value === "function"],
   [
     "signal",
     "an AbortSignal",
@@ -60,11 +57,11 @@ export function checkArguments(given: object): void {
 }
 
 /**
- * Returns a copy of the options. An undefined option counts as missing.
+ * Returns a copy of the options. An undefined option counts as missing, and so does null for a call option or a bookmark.
  *
  * @param known the names that the call takes. Without them the server receives the options, and checks their names.
- * @param isStrict whether all other names are refused. Otherwise only likely mistakes are, because programs of earlier
- *   releases pass one object to several calls.
+ * @param isStrict whether all other names are refused. Otherwise they get a warning, because programs
+ *   pass one object to several calls.
  */
 export function checked<Options extends object>(
   options: Options,
@@ -84,18 +81,13 @@ export function checked<Options extends object>(
       // A read that ignores `revision` returns the wrong state, and a write that ignores these changes what it should not.
       const isProtective =
         value !== false && /^(dryRun|existing|if|ifRevision|ifMatch)$/.test(name) && known.includes("idempotencyKey");
-      if (isStrict || isProtective || name === "revision" || known.some((one) => resembles(name, one))) {
-        throw invalid(sentence);
-      }
+      if (isProtective || isStrict || name === "revision") throw invalid(sentence);
       warn(sentence);
     } else if (value === null && name === "group") warn('The group is "null".');
-    else if (value !== null || !nullable.includes(name)) checkArguments({ [name]: value });
+    else if (value !== null || ![...callOptions, "bookmark"].includes(name)) checkArguments({ [name]: value });
   }
   return fields;
 }
-
-/** Options for which null counts as missing. */
-const nullable = [...callOptions, "bookmark", "ifAbsent", "ifPresent"];
 
 /** Whether a name looks like a misspelling of another, as `gruop`, `Token`, `prefx` and `ttl` do. */
 export function resembles(name: string, known: string): boolean {

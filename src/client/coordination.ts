@@ -61,7 +61,9 @@ export async function revokeLease(api: Api, lease: string, options: CallOptions)
   // Another client may grant the id between two attempts.
   const headers = { "idempotency-key": api.nextKey() };
   const wanted = { method: "DELETE", path: leasePath(lease), headers } as const;
-  await api.call(wanted, checked(options, callOptions), (text) => jsonWith(text, "id", "revision"));
+  const done = api.call(wanted, checked(options, callOptions), (text) => jsonWith(text, "id", "revision"));
+  for (const notify of api.onRelease) notify({ lease }, done);
+  await done;
 }
 
 function leasePath(lease: string): string {
@@ -78,7 +80,8 @@ export async function hold(api: Api, kind: QueueKind, name: string, given: HoldO
     // The server sends comments during the wait, so it notices when this client gives up.
     headers: waitMs > 0 ? { accept: "text/event-stream" } : {},
     body: bytesOf(value),
-    waitMs,
+    // oxlint-disable-next-line typescript/no-unnecessary-type-conversion -- It may be text from a variable.
+    waitMs: Number(waitMs),
     // A second request with the same lease finds the same place.
     repeatable: lease !== undefined,
   } as const;
@@ -125,7 +128,9 @@ export async function leaveQueue(
   const { method, end } = words[kind].leave;
   const wanted = { method, path: `${pathOf(kind, name)}${end}`, query: waiterQuery(waiter) };
   try {
-    await api.call(wanted, checked(options, callOptions), (text) => jsonWith(text, "token", "revision"));
+    const done = api.call(wanted, checked(options, callOptions), (text) => jsonWith(text, "token", "revision"));
+    for (const notify of api.onRelease) notify({ ...waiter, kind, name }, done);
+    await done;
     return true;
   } catch (error) {
     if (error instanceof RaftError && error.code === words[kind].missing) return error.ambiguous;

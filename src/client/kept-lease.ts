@@ -1,6 +1,6 @@
 /** Renews a lease until its work is done, and signals its loss in time. */
 
-import type { Api } from "./api.ts";
+import type { Api, Released } from "./api.ts";
 import { checkArguments, checked } from "./arguments.ts";
 import { snapshot } from "./bytes.ts";
 import {
@@ -107,7 +107,8 @@ export async function whileHeld<Result>(
     value = "",
     ...options
   } = snapshot(checked(given, ["ttlMs", "waitMs", "value", "signal"]));
-  const endMs = Date.now() + waitMs;
+  // oxlint-disable-next-line typescript/no-unnecessary-type-conversion -- It may be text from a variable.
+  const endMs = Date.now() + Number(waitMs);
   return await keeping(api, options, words[kind].missing, async (keeper) => {
     const { lease, signal } = keeper;
     for (;;) {
@@ -157,6 +158,8 @@ class Keeper {
   /** Set once the lock or leadership is held. Another client can release it without revoking the lease. */
   #waiter: Waiter | undefined;
   #isWorking = false;
+  /** The calls with which this client has given up the lease or the place, while it still had them. */
+  readonly #releases: Promise<unknown>[] = [];
   readonly #api: Api;
   readonly #kept: Kept;
   readonly #end: Limit;
@@ -180,8 +183,15 @@ class Keeper {
       if (isAborted()) throw signal.reason;
     };
     Object.defineProperties(signal, { aborted: { get: isAborted }, throwIfAborted: { value: throwIfAborted } });
+    api.onRelease.add(this.#noteRelease);
     void this.#keep();
   }
+
+  readonly #noteRelease = ({ kind, name, lease, token }: Released, done: Promise<unknown>): void => {
+    const waiter = this.#waiter;
+    if (kind !== undefined && (kind !== waiter?.kind || name !== waiter.name)) return;
+    if (this.#isKept && [this.lease, waiter?.token].includes(token ?? lease)) this.#releases.push(done);
+  };
 
   get lease(): string {
     return this.#kept.lease;
@@ -209,12 +219,13 @@ class Keeper {
     if (this.#lost !== undefined) throw this.#lost;
   }
 
-  /** Revokes the lease. Throws if it, or its place, was lost before. */
+  /** Revokes the lease. Throws if it, or its place, was lost before. A release by the work itself is no loss. */
   async release(): Promise<void> {
     this.#readClock();
     this.#stopped.abort();
     this.#end.release();
     const [api, waiter, lease] = [this.#api, this.#waiter, this.lease];
+    api.onRelease.delete(this.#noteRelease);
     if (waiter !== undefined && this.#lost === undefined) {
       const first = await holder(api, waiter.kind, waiter.name, { timeoutMs: confirmMs }).catch((error: unknown) => {
         // Without a response, the clock has decided.
@@ -226,7 +237,7 @@ class Keeper {
     await revokeLease(api, lease, this.#lost === undefined ? {} : { timeoutMs: confirmMs }).catch((error: unknown) => {
       if (this.#isEnd(error)) this.#loseIfEarly(error);
     });
-    this.#check();
+    await Promise.any(this.#releases).catch(() => this.#check());
   }
 
   /** Later, the lease may have expired after the work. */

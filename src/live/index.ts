@@ -311,7 +311,8 @@ export function live<State = unknown, Message = unknown, Data = unknown>(
   const names = Object.getPrototypeOf(options) === Object.prototype ? Object.keys(options) : [];
   const isHandler = (name: string): boolean => /^on/i.test(name) && typeof Reflect.get(options, name) === "function";
   const unknown = names.find((name) => isHandler(name) && !handlers.includes(name));
-  if (unknown !== undefined) throw new TypeError(`Unknown option ${unknown}. Use ${handlers.join(", ")}.`);
+  // oxlint-disable-next-line no-console -- The connection works without that handler.
+  if (unknown !== undefined) console.warn(`durable-raft: Unknown option ${unknown}. Use ${handlers.join(", ")}.`);
   const { location } = globalThis as { readonly location?: { readonly href: string } };
   return new LiveConnection(new URL(url, location?.href), options);
 }

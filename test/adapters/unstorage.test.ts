@@ -94,19 +94,19 @@ test("dispose ends the watches", async () => {
   expect(signal?.aborted).toBe(true);
 });
 
-test("Nitro's name of the driver is the only foreign option that passes", () => {
-  expect(raftDriver({ driver: "durable-raft/unstorage" } as never).name).toBe("durable-raft");
-  expect(() => raftDriver({ prefix: "app:" } as never)).toThrow("Unknown option `prefix`");
-  for (const name of ["bsae", "Base", "namespace"]) expect(() => raftDriver({ [name]: "app:" })).toThrow("Use base.");
+test.each(["prefix", "bsae", "Base", "namespace"])("with %s in place of base, only clear is refused", async (name) => {
+  const driver = driverOf({ [name]: "app:" });
+  await driver.setItem("a", "1");
+  await expect(driver.clear()).rejects.toThrow("Use base.");
+  expect(await storedKeys()).toEqual(["a"]);
 });
 
-test("a base or a lifetime that would be misread is refused", async () => {
+test("a base that would be misread is refused, and a doubtful option of an item gets a warning", async () => {
   expect(() => driverOf({ base: null as never })).toThrow("`base` must be text");
   expect(() => driverOf({ base: "app", ownsPrefix: "false" as never })).toThrow("`ownsPrefix` must be true or false");
-  await expect(driverOf({}).setItem("a", "1", { ifabsent: true } as never)).rejects.toThrow("Unknown option");
-  await expect(driverOf({}).setItem("a", "1", { ttl: "1h" as never })).rejects.toThrow("`ttl` must be a number");
-  await expect(driverOf({ ttl: Number.NaN }).setItem("a", "1")).rejects.toThrow("`ttl` must be a number");
-  expect(await storedKeys()).toEqual([]);
+  await driverOf({}).setItem("a", "1", { ifabsent: true, ttl: "1h" } as never);
+  expect(warn.mock.calls.join()).toMatch(/`ifabsent`.*does not expire/);
+  expect(await storedKeys()).toEqual(["a"]);
 });
 
 test("a watch goes on after its callback has thrown", async () => {

@@ -221,10 +221,11 @@ describe("a restore", () => {
     const { client } = await backedUp();
     await client.put("/v1/kv/a/1", "new");
     const rollBack = "/v1/restore?into=default&exact=true";
-    for (const path of [rollBack, "/v1/backups"]) {
-      for (const body of ['{"dry_run":true}', "only=b/"]) {
-        expect((await client.send("POST", path, { body })).status).toBe(400);
-      }
+    for (const body of ['{"dry_run":true}', "only=b/"]) {
+      expect((await client.send("POST", rollBack, { body })).status).toBe(400);
+    }
+    for (const path of ["/v1/restore?into=copy", "/v1/backups"]) {
+      expect(await (await client.send("POST", path, { body: '{"reason":"x"}' })).json()).toHaveProperty("warning");
     }
     for (const query of ["&only=", "&only=a/&prefix="]) {
       expect(await client.post(rollBack + query)).toMatchObject({ error: { code: "invalid_parameter" } });

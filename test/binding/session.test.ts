@@ -56,7 +56,6 @@ test.each([{ role: "root" }, { prefixes: [] }, { prefixes: [""] }, { author: "" 
 test.each([
   [{ role: "writer", prefix: "shop/" }, "prefix is unknown"],
   [{ roles: "reader" }, "roles is unknown"],
-  [{ quotas: { keys: 1 } }, "quotas is unknown"],
   [{ prefixes: "shop/" }, "prefixes must be"],
   [{ prefixes: [null] }, "prefixes must be"],
   [{ role: null }, "role must be"],
@@ -66,4 +65,11 @@ test.each([
   [{ group: "_system" }, "invalid_group"],
 ])("%j is refused by name", async (props, mistake) => {
   expect(await call(props, read)).toContain(mistake);
+});
+
+test("a prop that resembles no limit is ignored with a warning", async () => {
+  const warn = vi.spyOn(console, "warn").mockImplementation(() => {});
+  expect(await call({ note: "for the shop" }, read)).toBe(await call({}, read));
+  expect(warn.mock.calls.join()).toContain("note is unknown");
+  warn.mockRestore();
 });

@@ -90,7 +90,6 @@ test.each(Object.entries(calls))("%s refuses options that it would misread", asy
   for (const options of ["c/", 60, null, new Date(), AbortSignal.abort(), ["a"]]) {
     await expect(call(options)).rejects.toThrow("invalid_parameter: The options must be an object");
   }
-  await expect(call({ timeuotMs: 5, singal: 1 })).rejects.toThrow(/timeuotMs|singal/);
   for (const timeoutMs of method.startsWith("with") ? [] : [0, -1, Number.NaN, "5s", ""]) {
     await expect(call({ timeoutMs })).rejects.toThrow("`timeoutMs`");
   }
@@ -112,8 +111,6 @@ test.each<[string, readonly unknown[], string]>([
   ["txn", [{ success: [], failure: [], else: [] }], "`else` is also given under another name"],
   ["txn", [{ success: [{ txn: { else: [], failure: [] } }] }], "`failure` is also given"],
   ["put", ["a", "1", { ttlMs: 1000, ttl: "1h" }], "`ttl` is also given"],
-  ["list", [{ prefx: "c/" }], "Unknown option `prefx`"],
-  ["lock", ["l", { ttl: 5 }], "Unknown option `ttl`"],
   ["copy", ["a", "b", { overwrite: true }], "Unknown option `overwrite`"],
   ["txn", [{ success: [{ delete: { start: "b", end: null } }] }], "`end` must be text or bytes"],
   ["batch", [[{ delete: { start: null, end: "c" } }]], "`start` must be text or bytes"],
@@ -128,7 +125,7 @@ test.each<[string, readonly unknown[], string]>([
   ["unlock", ["l", 7], "{ token } or { lease }"],
   ["lock", ["l", { value: { host: "a" } }], "`value` must be text or bytes"],
   ["withLock", ["l", { ttlMs: 1000 }, work], "`work` must be a function"],
-  ["withLock", ["l", work, { waitMs: "5000" }], "`waitMs` must be a number"],
+  ["withLock", ["l", work, { waitMs: "5s" }], "`waitMs` must be a number"],
   ["revert", ["a", 2, { existing: "skip" }], "Unknown option `existing`"],
   ["deleteMany", [{ prefix: "a" }, { dryRun: true }], "Unknown option `dryRun`"],
   ["deleteMany", [{ prefix: "a" }, { ifRevision: 5 }], "Unknown option `ifRevision`"],
@@ -138,12 +135,8 @@ test.each<[string, readonly unknown[], string]>([
 
 test.each([
   "http://example.com",
-  { gruop: "a" },
-  { URL: "a" },
-  { timeout: 5000 },
   { attempts: "many" },
   { fetch: {} },
-  { cache: "no" },
   { group: Number.NaN },
   { group: { name: "a" } },
   { group: false },
@@ -161,6 +154,11 @@ test.each<[string, () => unknown, string?]>([
   ["a whole configuration", () => looseOf({ port: 3000 }).get("a"), "Unknown option `port`"],
   ["the options of a write", () => loose["get"]?.("a", { idempotencyKey: "k" }), "`idempotencyKey`"],
   ["the options of a lock", () => loose["withLease"]?.(work, { waitMs: 5 }), "`waitMs`"],
+  ["a misspelled option", () => looseOf({ timeout: 5000 }).get("a"), "Unknown option `timeout`"],
+  ["a misspelled option of a call", () => loose["list"]?.({ prefx: "c/" }), "Unknown option `prefx`"],
+  ["0 for false", () => loose["put"]?.("a", "1", { ifAbsent: 0 })],
+  ["any mode of the cache", () => looseOf({ cache: "no-cache" }).get("a")],
+  ["a wait as text", () => loose["withLock"]?.("text", work, { waitMs: "5000" })],
   ["the group null", () => looseOf({ group: null }).get("a"), 'The group is "null"'],
   ["an open bound", () => loose["deleteMany"]?.({ start: "z", end: undefined }), "no bound"],
   ["a map in a field", () => raft.putJson("a", { cache: new Map() }), "as {}"],

@@ -158,8 +158,11 @@ test("a reader that pauses holds up its node, and then continues", async () => {
   reader.close();
 });
 
-test("live refuses a handler that it would never call, and reports a server that is no object", async () => {
-  expect(() => live("http://localhost", { onmessage() {} } as never)).toThrow("Unknown option onmessage");
+test("live warns of a handler that it would never call, and reports a server that is no object", async () => {
+  const warn = vi.spyOn(console, "warn").mockImplementation(() => {});
+  live("http://localhost", { onmessage() {} } as never).close();
+  expect(warn.mock.calls.join()).toContain("Unknown option onmessage");
+  warn.mockRestore();
   const onError = vi.fn<(error: Error) => void>();
   const shared = { onError, room: "lobby", online: true };
   const connection = live("http://localhost", shared);

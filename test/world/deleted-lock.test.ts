@@ -11,7 +11,7 @@ test.each([
     const client = project.caller("weur");
     const lock = async (): Promise<{ status: number; ms: number }> => {
       const granted = isGranted ? await project.ask(client, "POST", "groups/shop/leases?ttl=10m") : undefined;
-      const lease = granted === undefined ? "ttl=10m" : `lease=${granted.json.id}`;
+      const lease = granted === undefined ? "ttl=10m" : `lease=${(granted.json as { id: string }).id}`;
       return await project.ask(client, "POST", `groups/shop/locks/job?${lease}&wait=60s`);
     };
     await project.ask(client, "PUT", "groups/shop");

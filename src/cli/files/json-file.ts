@@ -67,9 +67,10 @@ function readWhole(text: string, choices: FileChoices): FileRecord[] {
   if (isList) return readEntries(parts, choices);
   const items = itemsOf(parts);
   if (items !== undefined) {
-    if (parts.every(({ name }) => pageFields.has(name))) {
-      if (!isPage(parts) && choices.key === undefined)
-        choices.warn?.(`The entries in items are stored. Choose ${asMembers}.`);
+    if (isPage(parts) || (items.json !== "[]" && parts.every(({ name }) => pageFields.has(name)))) {
+      if (!isPage(parts) && choices.key === undefined) {
+        choices.warn?.(`The object is read as a list of entries in items. Choose ${asMembers}.`);
+      }
       return readPage(parts, items, choices);
     }
     warnOfMembers(ambiguous("a list of entries in items", "--format ndjson for the entries"), choices);

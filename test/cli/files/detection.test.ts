@@ -13,20 +13,22 @@ const entries = [{ key: "a", value: "b" }];
 const value = fc.oneof(word, fc.constantFrom(null, [], [1], entries, { a: 1 }, { value: "x" }));
 const pairs = fc.uniqueArray(fc.tuple(word, value), { selector: ([key]) => key, minLength: 1, maxLength: 4 });
 
-function read(text: string, format: Format): unknown[] {
-  return readRecords(toBytes(text), format, {}).map((record) => [textOf(record.key), textOf(record.value)]);
+function read(text: string, format: Format, choices = {}): unknown[] {
+  return readRecords(toBytes(text), format, choices).map((record) => [textOf(record.key), textOf(record.value)]);
 }
 
 function readOrHint(text: string): unknown[] | string {
+  const warnings: string[] = [];
   try {
-    return read(text, "json");
+    const records = read(text, "json", { warn: (sentence: string) => warnings.push(sentence) });
+    return warnings.find((sentence) => sentence.includes("read as a list")) ?? records;
   } catch (error) {
     if (error instanceof CliError) return error.hint;
     throw error;
   }
 }
 
-test("the members of an object are read exactly, or refused with the option that reads them", () => {
+test("the members of an object are read exactly, or a message names the option that reads them", () => {
   const property = fc.property(pairs, fc.constantFrom(0, 2), (all, indent) => {
     const text = JSON.stringify(Object.fromEntries(all), undefined, indent);
     const expected = all.map(([key, one]) => [key, typeof one === "string" ? one : JSON.stringify(one)]);
