@@ -22,7 +22,8 @@ async function readSetup(cluster: ClusterClient, target: Target): Promise<GroupS
   return setupOf((await cluster.leaderStatus(target)).status);
 }
 
-export function setupOf({ members, settings: { marks: _, ...settings } = {} }: NodeStatus): GroupSetup {
+export function setupOf({ members, settings: all = {} }: NodeStatus): GroupSetup {
+  const { marks: _, ...settings } = all;
   const nodes = members.map(({ id, role, locationHint }) => ({
     id,
     role,

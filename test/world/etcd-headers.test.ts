@@ -11,7 +11,7 @@ type Header = Readonly<Record<"cluster_id" | "raft_term", string>>;
 
 async function call(project: Project, method: string): Promise<Header> {
   const { status, text } = await project.ask("weur", "POST", `groups/default/v3/${method}`, { body: '{"key":"YQ=="}' });
-  expect(status, text).toBe(200);
+  if (status !== 200) throw new Error(text);
   return (JSON.parse(text) as { header: Header }).header;
 }
 
@@ -50,7 +50,7 @@ test("a restore into a new deployment gives a new cluster_id, which 0.3.0 ignore
       await project.deploy();
       await project.sleep(minute);
       for (const method of ["kv/range", "kv/put", "cluster/member/list"]) {
-        expect((await call(project, method)).cluster_id, method).toBe(isRolledBack ? lost : id);
+        expect((await call(project, method)).cluster_id).toBe(isRolledBack ? lost : id);
       }
     }
   });
