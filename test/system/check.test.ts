@@ -52,7 +52,7 @@ test("a sound deployment passes within two minutes, keeps nothing, and wakes or 
   const report = await deployment.check({ onProgress });
   expect(report.checks.filter(({ advice }) => advice !== undefined)).toEqual([]);
   expect([report.result, idsWith(report, "skipped")]).toEqual(["passed", ["websockets"]]);
-  expect(idsWith(report, "passed")).toHaveLength(18);
+  expect(idsWith(report, "passed")).toHaveLength(19);
   expect(report.faults.map(({ fault }) => fault[0]).join("")).toBe("trrtr");
   expect([...incarnations].filter(Boolean).length).toBeGreaterThan(1);
   expect(report.duration_ms).toBeLessThan(120_000);

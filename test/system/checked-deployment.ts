@@ -46,7 +46,6 @@ export class CheckedSystem {
     const access = { API_TOKEN: apiToken, RAFT_ACCESS: { createGroupsByUse: false } };
     this.env = { ...this.system.deployment.envOf("edge"), ...access, RAFT_BACKUPS: this.bucket, ...env };
     // Without the rules of the network the simulator has no requests to tell apart. It restores this function.
-    let callers = 0;
     callContext.remember = () => {
       const own = (callers += 1);
       return () => own === callers;
@@ -110,3 +109,6 @@ function streamClassOf(convert: (bytes: Uint8Array) => Uint8Array): unknown {
     }
   };
 }
+
+/** Over all runs, because the Worker remembers its last caller. */
+let callers = 0;
