@@ -1,6 +1,6 @@
 /** The release whose formats a deployment writes, which is the earliest one that it can roll back to. */
 
-import { settingError } from "./mistakes.ts";
+import { settingError, type Warn } from "./mistakes.ts";
 
 /** The oldest first. A release that changes a stored format adds its number, and writes that format only if `mayWrite`. */
 export const formats = ["0.3", "0.4"] as const;
@@ -13,7 +13,10 @@ export interface FormatVariables {
 }
 
 /** Throws an `Error` that names the mistake. The number of a later release allows all formats of this one. */
-export function readFormat({ RAFT_FORMAT: given = formats[0] }: FormatVariables): Format {
+export function readFormat({ RAFT_FORMAT: given = formats[0] }: FormatVariables, warn?: Warn): Format {
+  if (rankOf(given) > rankOf(newestFormat)) {
+    warn?.(`RAFT_FORMAT names a later release, so the next upgrade may have no rollback. Use "${newestFormat}"`);
+  }
   const format = formats.findLast((one) => rankOf(one) <= rankOf(given));
   if (format !== undefined) return format;
   throw settingError(`RAFT_FORMAT must be the number of a release from "${formats[0]}" on, such as "${newestFormat}"`);

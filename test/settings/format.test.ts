@@ -1,6 +1,7 @@
 /** Tests the setting that allows new formats. */
 
 import { expect, test } from "vitest";
+import { settingWarnings } from "../../src/cluster/health/setting-warnings.ts";
 import { mayWrite, readFormat } from "../../src/settings/format.ts";
 
 test.each([
@@ -18,4 +19,12 @@ test.each([
 test.each(["0.2", "4", "latest", "", true])("%j is named, and allows nothing new", (given) => {
   expect(() => readFormat({ RAFT_FORMAT: given })).toThrow("RAFT_FORMAT must be");
   expect(mayWrite({ RAFT_FORMAT: given }, "0.4")).toBe(false);
+});
+
+test.each(["0.5", "0.40", "4.0"])("%j gets a warning, because it gives up the next rollback", (given) => {
+  expect(settingWarnings({ RAFT_FORMAT: given })).toEqual([expect.stringContaining("names a later release")]);
+});
+
+test.each(["0.3", "0.4", "0.4.1"])("%j gets no warning", (given) => {
+  expect(settingWarnings({ RAFT_FORMAT: given })).toEqual([]);
 });
