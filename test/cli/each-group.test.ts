@@ -82,6 +82,22 @@ test.each([
   expect(notes).toEqual(expected);
 });
 
+test.each([
+  ["members replace n1", 1],
+  ["members leave weur --to oc", 1],
+  ["members replace n1 --region oc", 0],
+  ["members replace n2", 0],
+])("%s warns %i times of a founder that RAFT_MEMBERS no longer lists", async (line, count) => {
+  const members = [
+    { id: "n1", role: "voter", location_hint: null },
+    { id: "n2", role: "voter", location_hint: "enam" },
+  ];
+  vi.stubGlobal("fetch", async () => Response.json({ members }));
+  expect(await run(`${line} --dry-run`)).toBe(exitCode.done);
+  const notes = vi.mocked(Output.prototype).note.mock.calls.map(([text]) => text);
+  expect(notes).toEqual(Array(count).fill(expect.stringContaining("The region of n1 is unknown")));
+});
+
 test("a recovery begins with the system group, and skips the groups whose majority responds", async () => {
   responding = { _system: ["n1"], a: ["n1"], b: ["n1"] };
   expect(await run("recover n1 --all-groups --yes")).toBe(exitCode.done);

@@ -54,7 +54,12 @@ export function addReplaceCommands(members: Command): void {
         throw new CliError(`--to names ${region}, which the nodes are to leave.`, exitCode.usage);
       }
       await forEachGroup(leave, async (context) => {
-        const moves = movesOutOf(await readMembers(context), region, to);
+        const present = await readMembers(context);
+        for (const { id } of present.filter(({ location_hint: hint }) => hint === null)) {
+          const advice = `\`raftctl members replace ${id} --region REGION\` moves it.`;
+          reportWarning(context, `The region of ${id} is unknown, so it stays. ${advice}`);
+        }
+        const moves = movesOutOf(present, region, to);
         if (moves.length === 0) await reportStep(context, { step: "none" }, `no node is in ${region}`);
         for (const one of moves) await move(context, one, dryRun);
       });
@@ -87,7 +92,9 @@ async function readMembers({ connection }: Context): Promise<readonly Member[]> 
 
 async function move(context: Context, { old: replaced, by }: Move, isDryRun = false): Promise<void> {
   const old = replaced.id;
-  if (replaced.role === "voter" && by.region !== replaced.location_hint) {
+  if (by.region === null) {
+    reportWarning(context, `The region of ${old} is unknown. Without --region, ${by.id} is created near the leader.`);
+  } else if (replaced.role === "voter" && by.region !== replaced.location_hint) {
     const other = (await readMembers(context)).find((one) => one.role === "voter" && one.location_hint === by.region);
     if (other !== undefined) {
       reportWarning(context, `${by.id} and the voter ${other.id} would fail with the same region.`);
