@@ -325,7 +325,11 @@ export class NodeLifecycle {
       repair: repairEnvironment(this.limitedEnv),
       askStatus: (peer) => askStatus(this.limitedEnv, stored.identity.group, peer),
       wake: (status) => wakeThrough(this.limitedEnv, status),
-      visitRecorded: (visit, options) => visitRecorded(this.limitedEnv, stored.identity, visit, options),
+      visitRecorded: (visit, options) =>
+        visitRecorded(this.limitedEnv, stored.identity, visit, options, (epoch) => {
+          // A new group may have replaced this node meanwhile.
+          if (node.driver.isActive) void this.erase(stored.identity, epoch);
+        }),
       version: versionOf(env.RAFT_VERSION),
       notifyMonitor: () => notifyMonitor(this.limitedEnv, stored.identity.group),
       abort: (reason, entry) => {

@@ -190,7 +190,7 @@ export abstract class ReplicatedObject extends DurableObject<Env> {
     const mistake = this.misaddressed(request, addressed);
     if (mistake !== null) return badRequest(mistake, this.lifecycle.resume()?.node.answeredBy() ?? null);
     const { lifecycle, lifecycleCalls, subscribers, commands } = this;
-    if (isMemberRecord(addressed.node)) return await lifecycleCalls.record(request, path, body);
+    if (isMemberRecord(addressed.node)) return await lifecycleCalls.record(addressed, request, path, body);
     if (addressed.node === monitorObject.node) return this.#answerAsMonitor(body);
     if (path === internalPath.join) return await lifecycleCalls.join(addressed, body);
     if (path === internalPath.delete) return await lifecycleCalls.delete(addressed, body);

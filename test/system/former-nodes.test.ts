@@ -524,3 +524,15 @@ test.each([[[]], [["n2"]]])("founders that know only of a deletion hide no succe
     expect(await ask(system.deployment.isolates.length - 1, "GET", path)).toBe(200);
   }
 });
+
+test.each(["n1 n4 n5", "n4 n5 n6"])("a deleted name stays closed after an edit to %s", async (after) => {
+  expect(await ask(0, "PUT", "/kv/old")).toBe(201);
+  expect(await remove()).toBe(200);
+  await system.pass(20_000);
+  const members = after.split(" ").map((id) => ({ id, role: "voter" }) as const);
+  Object.assign(system.deployment, { settings: { ...system.settings, members } });
+  system.newIsolate();
+  expect(await ask(2, "PUT", "/kv/new")).toBe(410);
+  expect(await ask(2, "PUT", "?recreate=true")).toBe(200);
+  expect(await ask(2, "PUT", "/kv/new")).toBe(201);
+});

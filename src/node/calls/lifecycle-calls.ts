@@ -211,16 +211,22 @@ export class LifecycleCalls {
   }
 
   /** Handles a call to the record of members: adds nodes and returns the earlier ones, or deletes the record. */
-  async record({ headers }: Request, path: string, body: Uint8Array): Promise<Response> {
+  async record(name: NodeName, { headers }: Request, path: string, body: Uint8Array): Promise<Response> {
     const { tables } = this.lifecycle;
     const ids = identifiersIn(parseJson(body));
+    const epoch = Number(headers.get(internalHeader.epoch) ?? 0);
+    const { deletedEpoch } = tables;
+    // After an edit of `RAFT_MEMBERS`, no listed node may know of the deletion.
+    const isLateFounder = headers.has(internalHeader.storage) && deletedEpoch !== null && epoch <= deletedEpoch;
+    if (isLateFounder && tables.openMemberRecord(false) === null) return refuseDeleted(name, deletedEpoch);
     const record = tables.openMemberRecord(ids.length > 0);
     if (path === internalPath.delete) {
       // A new group of this name may have recorded its nodes since the caller has read the directory.
-      if (record !== null && record.epoch <= (readEpoch(body) ?? 0)) await tables.clear();
+      const upTo = readEpoch(body) ?? 0;
+      if (record !== null && record.epoch <= upTo)
+        await (name.node === memberRecord.node ? tables.erase(upTo) : tables.clear());
       return answer(null, nodeless(memberRecord.node));
     }
-    const epoch = Number(headers.get(internalHeader.epoch) ?? 0);
     const before = this.lifecycle.rewrite(() => record?.add(ids, epoch, headers.get(internalHeader.storage))) ?? [];
     const own = { [internalHeader.node]: memberRecord.node, [internalHeader.generation]: String(record?.epoch ?? 0) };
     return Response.json(before, { headers: own });

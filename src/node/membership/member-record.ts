@@ -2,7 +2,7 @@
 
 import { defaultMembers, type Env, hintById, readMembers } from "../../env.ts";
 import { internalHeader, internalPath, type NodeStatus, type Refusal, refusalStatus } from "../../protocol/calls.ts";
-import { parseJson } from "../../protocol/json.ts";
+import { fieldsIn, parseJson } from "../../protocol/json.ts";
 import { epochOf, memberRecord, regionalRecord } from "../../protocol/membership.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { Sql } from "../../state-machine.ts";
@@ -68,6 +68,8 @@ interface RecordOptions {
   readonly timeoutMs?: number;
   readonly region?: string;
   readonly storageId?: string;
+  /** Called if the group of a founder was deleted, up to an epoch. */
+  readonly onDeleted?: (epoch: number) => void;
 }
 
 /**
@@ -80,7 +82,7 @@ export async function recordMembers(
   env: Env,
   { group, groupId }: Pick<Identity, "group" | "groupId">,
   ids: readonly NodeId[],
-  { timeoutMs = callTimeoutMs, region, storageId }: RecordOptions = {},
+  { timeoutMs = callTimeoutMs, region, storageId, onDeleted }: RecordOptions = {},
 ): Promise<readonly NodeId[]> {
   const storage = storageId !== undefined && { [internalHeader.storage]: storageId };
   const headers = { [internalHeader.epoch]: String(epochOf(groupId)), ...storage };
@@ -93,6 +95,9 @@ export async function recordMembers(
     timeoutMs,
     request,
   );
+  const refusal = response.status === refusalStatus ? parseJson(response.body) : null;
+  const { code, epoch } = fieldsIn(refusal);
+  if (code === "deleted" && typeof epoch === "number") onDeleted?.(epoch);
   const recorded = response.status === 200 ? parseJson(response.body) : null;
   if (!Array.isArray(recorded)) throw new Error(`the member record does not respond: HTTP ${response.status}`);
   // Only `MemberRecord` writes this response.
@@ -148,8 +153,9 @@ export async function visitRecorded(
   { group, groupId, node, storageId }: Identity,
   visit: (status: NodeStatus) => Promise<void>,
   { isEmpty = false, except = [] }: VisitOptions,
+  onDeleted: (epoch: number) => void,
 ): Promise<void> {
-  const options = { timeoutMs: maxPostponementMs, ...(isEmpty && { storageId: `${storageId} ${groupId}` }) };
+  const options = { timeoutMs: maxPostponementMs, onDeleted, ...(isEmpty && { storageId: `${storageId} ${groupId}` }) };
   const listed = readMembers(env).map(({ id }) => id);
   const recorded = await recordMembers(env, { group, groupId }, [node], options).catch(() =>
     isEmpty ? likelyFounders(listed) : [],

@@ -25,7 +25,7 @@ const writingWords: ReadonlySet<string> = new Set(["into", "update", "delete", "
 const commonError = /constraint failed|syntax error|no such |already exists/;
 
 /**
- * Rows alone go into the receiver's own tables, which releases up to 75fb1e0 understand. The definitions come along if the rows are
+ * Rows alone go into the receiver's own tables, which releases up to 0.2.0 understand. The definitions come along if the rows are
  * not the whole state. The state is never emptied, because a state machine may not be able to start without its rows.
  */
 export class MachineSnapshots extends DefinedSnapshots {
