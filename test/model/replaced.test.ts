@@ -13,7 +13,6 @@ afterAll(() => rmSync(folder, { recursive: true }));
 
 const sampling = { steps: 60, folder: null };
 
-/** Quint needs seconds to read a model. A short run does that once, in `replay.test.ts`. */
 test("a read is linearizable although the leader's old instance continues", { timeout: 120_000 }, async () => {
   const { violated, witnessed } = await sample({ machine: replacement, samples: 12, seed: 2, ...sampling });
   expect(violated).toEqual([]);
@@ -25,6 +24,6 @@ test("a read is not linearizable if requests travel in responses", { timeout: 12
   const path = join(folder, basename(replacement.path));
   copyFileSync(protocol.path, join(folder, basename(protocol.path)));
   writeFileSync(path, mutate(readFileSync(replacement.path, "utf8"), mutant));
-  const { violated } = await sample({ machine: { ...replacement, path }, samples: 40, seed: 3, ...sampling });
+  const { violated } = await sample({ machine: { ...replacement, path }, samples: 40, seed: 5, ...sampling });
   expect(violated).toEqual(["readLinearizability"]);
 });

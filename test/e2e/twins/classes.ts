@@ -310,8 +310,9 @@ export const numbering = (Parent: Base) =>
         if (way === "byReturning") this.#next = numberOf("UPDATE blocks SET free = free + 10 RETURNING free");
         else sql.exec("UPDATE blocks SET free = ?", this.#next + 10);
         kv.put("free", this.#next + 10);
-        if (way === "byInsert")
+        if (way === "byInsert") {
           this.#next = numberOf("INSERT INTO blocks (free) VALUES (0) RETURNING 10 * rowid AS free");
+        }
       });
     }
 
