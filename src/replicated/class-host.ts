@@ -169,7 +169,7 @@ export class ClassHost {
       if (access.scope === null) return own.abort(...args);
       throw new Error("ctx.abort() can't be used in a replicated call. Throw an error to undo the call.");
     };
-    // Classes of 75fb1e0 and 05641c9 expect the name of a node, and have mostly seen this one.
+    // Classes of 0.2.0 and 0.3.0 expect the name of a node, and have mostly seen this one.
     const id = this.env.RAFT_NODE.idFromName(`${this.group}/n1`);
     Object.defineProperties(ctx, {
       id: { get: () => (access.isClassCode ? id : own.id), configurable: true },

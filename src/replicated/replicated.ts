@@ -151,7 +151,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
   }
 
   /**
-   * The version that the tables have at present, during a call. It can be behind `version` while nodes of 75fb1e0 remain, and
+   * The version that the tables have at present, during a call. It can be behind `version` while nodes of 0.2.0 remain, and
    * ahead of it after the code has gone back.
    */
   protected get tableVersion(): number {

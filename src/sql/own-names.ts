@@ -47,7 +47,7 @@ const ofParts = new RegExp(`^(?:${partNames.join("|")})$`, "i");
 /** The triggers with which a replicated object notes and repeats changes begin with this. */
 export const triggerPrefix = "raft_watch_on_";
 /**
- * The triggers and tables of an export's cut begin with this. After a rollback, 05641c9 takes these triggers for outdated ones of
+ * The triggers and tables of an export's cut begin with this. After a rollback, 0.3.0 takes these triggers for outdated ones of
  * its own, and drops them.
  */
 export const exportPrefix = `${triggerPrefix}export_`;

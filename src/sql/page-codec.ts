@@ -12,7 +12,7 @@ export interface RowBlock {
 
 /** Incremented with every change that an older node could not read. */
 const pageVersion = 1;
-// Tags never change: during a deploy, peers may run older or newer code. Releases up to 75fb1e0 refuse a page with the
+// Tags never change: during a deploy, peers may run older or newer code. Releases up to 0.2.0 refuse a page with the
 // last two, whose values they would change.
 const tag = { null: 0, number: 1, text: 2, blob: 3, integer: 4, rawText: 5 } as const;
 

@@ -69,7 +69,7 @@ export class TableCut {
     this.cursor = quoted(`${this.prefix}cursor_${name}`);
   }
 
-  /** Whether the open cut has this shape. Releases up to 75fb1e0 cut each table by its primary key, and into one side table. */
+  /** Whether the open cut has this shape. Releases up to 0.2.0 cut each table by its primary key, and into one side table. */
   get fits(): boolean {
     const { name, columns } = this.shape;
     const select = "SELECT name FROM pragma_table_info(?) WHERE name <> 'raft_absent'";

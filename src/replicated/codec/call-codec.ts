@@ -50,7 +50,7 @@ export type CallResult =
   | { readonly kind: "threw"; readonly error: unknown }
   /**
    * A query named a method that is not among the class's `reads`. With `needsLog` it is, but only a command can run it at present.
-   * 75fb1e0 ignores the difference.
+   * 0.2.0 ignores the difference.
    */
   | { readonly kind: "notARead"; readonly needsLog?: true };
 
@@ -154,7 +154,7 @@ export function encodeResult(
   return writer.raw(encodeUpTo(value, what, maxBytes - writer.length, excess)).finish();
 }
 
-/** Marks the error of an object that runs no method until its code is corrected. 75fb1e0 passes the field on. */
+/** Marks the error of an object that runs no method until its code is corrected. 0.2.0 passes the field on. */
 export function asNeedingDeploy(error: Error): Error {
   return Object.assign(error, { needsDeploy: true });
 }

@@ -1,4 +1,4 @@
-/** Gives all nodes the same rowids in the tables that a constructor has created past the log, as it could in 75fb1e0. */
+/** Gives all nodes the same rowids in the tables that a constructor has created past the log, as it could in 0.2.0. */
 
 import { listed, quoted } from "../../sql/table-shape.ts";
 import type { Sql } from "../../state-machine.ts";
@@ -17,7 +17,7 @@ interface KeyedTable {
 
 /**
  * Runs statements that give each row its rowid of this node, whichever it has on another. Changed rows are found by them, and
- * snapshots of 75fb1e0 did not carry them.
+ * snapshots of 0.2.0 did not carry them.
  *
  * @param sql is recorded
  */
@@ -42,7 +42,7 @@ export function shareRowids(sql: Sql, schema: WatchedSchema): void {
   }
 }
 
-/** The tables with a primary key beside their rowid. 75fb1e0 sent no snapshot of a table without one. */
+/** The tables with a primary key beside their rowid. 0.2.0 sent no snapshot of a table without one. */
 export function keyedTables(sql: Sql, { tables }: WatchedSchema): readonly KeyedTable[] {
   const select = "SELECT name, pk FROM pragma_table_info(?) ORDER BY pk = 0, pk, cid";
   return tables.flatMap(({ name, key: [rowid = ""], hasHiddenKey }) => {

@@ -1,7 +1,7 @@
-/** Tells by the rules of a group whether a member may run 75fb1e0. */
+/** Tells by the rules of a group whether a member may run 0.2.0. */
 
 /**
- * A node's rules (`StateMachine.rules`) are the version of its class plus this. 75fb1e0 names the version alone, and refuses entries
+ * A node's rules (`StateMachine.rules`) are the version of its class plus this. 0.2.0 names the version alone, and refuses entries
  * whose rules are higher than this. So it never gets tables that it can't keep.
  */
 export const rulesBefore = 5;

@@ -1,4 +1,4 @@
-/** Brings the values that a constructor has put past the log, as it could in 75fb1e0, to all nodes. */
+/** Brings the values that a constructor has put past the log, as it could in 0.2.0, to all nodes. */
 
 import { hasTable } from "../../sql/definitions.ts";
 import type { Sql } from "../../state-machine.ts";
@@ -11,7 +11,7 @@ import { encodeForPut } from "../codec/values.ts";
  */
 export const earlierValuesTable = "replicated_earlier_values";
 const mark = "earlier values";
-/** The node's own values at its last start. They change if a deploy goes back to 75fb1e0. */
+/** The node's own values at its last start. They change if a deploy goes back to 0.2.0. */
 const seenTable = "raft_watch_values";
 const columns = "(key TEXT PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID";
 

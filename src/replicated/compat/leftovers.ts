@@ -1,4 +1,4 @@
-/** Takes over what a constructor has created past the log and past all checks, as it could in 75fb1e0. */
+/** Takes over what a constructor has created past the log and past all checks, as it could in 0.2.0. */
 
 import { isVirtual } from "../../sql/definitions.ts";
 import { quoted, type SchemaEntry } from "../../sql/table-shape.ts";

@@ -1,4 +1,4 @@
-/** Supplies the tables and columns that a constructor created on each node in 75fb1e0, past the log, to a node that was away then. */
+/** Supplies the tables and columns that a constructor created on each node in 0.2.0, past the log, to a node that was away then. */
 
 import { addsColumn } from "../instance/constructor-sql.ts";
 import { withQuietTrigger } from "../tables/fence.ts";

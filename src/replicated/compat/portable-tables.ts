@@ -1,4 +1,4 @@
-/** Handles tables for nodes of 75fb1e0, whose snapshots have no rowids, triggers or views. */
+/** Handles tables for nodes of 0.2.0, whose snapshots have no rowids, triggers or views. */
 
 import { machineTables } from "../../sql/definitions.ts";
 import { orderedBy } from "../../sql/key-ranges.ts";
@@ -9,7 +9,7 @@ import type { Statement } from "../tables/statement.ts";
 import type { WatchedSchema, WatchedTable } from "../tables/watched-schema.ts";
 
 /**
- * Changes a definition for a group in which nodes of 75fb1e0 remain. Their snapshots have no rowids, so a table with a
+ * Changes a definition for a group in which nodes of 0.2.0 remain. Their snapshots have no rowids, so a table with a
  * primary key of its own gets none.
  */
 export function withoutRowids(statement: Statement, sql: Sql, runner: Runner): Statement {
@@ -29,7 +29,7 @@ export function withoutRowids(statement: Statement, sql: Sql, runner: Runner): S
   return hasOwnKey ? { ...statement, text: `${text}${options.length > 0 ? "," : ""} WITHOUT ROWID` } : statement;
 }
 
-/** Throws an error for tables that nodes of 75fb1e0 can't keep. */
+/** Throws an error for tables that nodes of 0.2.0 can't keep. */
 export function requirePortable({ tables, entries, hasReactions, counting }: WatchedSchema): void {
   const isPortable = (table: WatchedTable): boolean =>
     !table.hasHiddenKey &&
@@ -46,7 +46,7 @@ export function requirePortable({ tables, entries, hasReactions, counting }: Wat
   throw new Error("These tables need this release of durable-raft on every node. Call again when the deploy is over.");
 }
 
-/** For a table that 75fb1e0 has created without rowids. Throws `error` if it has no primary key. */
+/** For a table that 0.2.0 has created without rowids. Throws `error` if it has no primary key. */
 export function byPrimaryKey(sql: Sql, table: TableShape, error: unknown): TableShape {
   const select = "SELECT name FROM pragma_table_info(?) WHERE pk > 0 ORDER BY pk";
   const key = sql

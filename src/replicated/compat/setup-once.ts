@@ -1,5 +1,5 @@
 /**
- * Recognizes the setup that 05641c9 ran once for each version: a constructor's `blockConcurrencyWhile` in a class without `onCreate`.
+ * Recognizes the setup that 0.3.0 ran once for each version: a constructor's `blockConcurrencyWhile` in a class without `onCreate`.
  *
  * It can insert a first row or reset a value without any condition, so its writes must not be repeated. That release refused a
  * callback that sets fields, so such a one writes on each instance, as in a plain object. So does one that changes what it has read.

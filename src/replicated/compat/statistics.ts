@@ -1,4 +1,4 @@
-/** Deletes what `ANALYZE` has stored in 75fb1e0, because a node that got a snapshot lacks it and would choose other plans. */
+/** Deletes what `ANALYZE` has stored in 0.2.0, because a node that got a snapshot lacks it and would choose other plans. */
 
 import type { Sql } from "../../state-machine.ts";
 import type { Runner } from "../machine/steps.ts";

@@ -1,4 +1,4 @@
-/** Exports a small replicated object in one piece, with the calls and the format of 05641c9. */
+/** Exports a small replicated object in one piece, with the calls and the format of 0.3.0. */
 
 import type { Target } from "../../cluster/target.ts";
 import { propose, read } from "../caller/object-calls.ts";

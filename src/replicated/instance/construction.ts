@@ -23,7 +23,7 @@ export interface Constructed {
 }
 
 const writing = { skipsWrites: false, isLenient: false };
-/** The second is for a setup of 05641c9 that fails when it runs again. */
+/** The second is for a setup of 0.3.0 that fails when it runs again. */
 const skipping = [false, true].map((isLenient) => ({ skipsWrites: true, isLenient }));
 const repeatedSetup = new Error(skippedSetup);
 
@@ -74,7 +74,7 @@ export class Construction {
     try {
       yield* attempt(this.run({ ...this.code.construct, isAsync: true }, instance, setup));
     } catch (error) {
-      // In 05641c9 a constructor did not have to catch this.
+      // In 0.3.0 a constructor did not have to catch this.
       if (isLenient || !isDuplicateColumn(error)) throw error;
       return yield* this.forMigration(true);
     }

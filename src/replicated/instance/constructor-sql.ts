@@ -14,7 +14,7 @@ export const noRows = "SELECT 1 WHERE 0";
 export interface ConstructorMode {
   /** Whether each write is undone at once, so that reads find the stored rows. */
   readonly skipsWrites: boolean;
-  /** Whether statements succeed that can run only once, as they did in 05641c9. */
+  /** Whether statements succeed that can run only once, as they did in 0.3.0. */
   readonly isLenient: boolean;
 }
 

@@ -21,7 +21,7 @@ export class ClassDigests {
   /** Those of all tables but the parts'. A node that has lost all rows of a part must have the same version, or it would not be compared. */
   private readonly shapes: readonly Shape[];
   private readonly version: string;
-  /** They come with the log, so a node with other ones differs. In 75fb1e0 a constructor could add some past the log. */
+  /** They come with the log, so a node with other ones differs. In 0.2.0 a constructor could add some past the log. */
   private readonly definitions: string;
 
   constructor(sql: Sql, capture: RowCapture, state: Pick<ClassState, "version" | "hasLeftovers">) {
@@ -45,7 +45,7 @@ export class ClassDigests {
   }
 }
 
-/** Snapshots of 75fb1e0 have changed the types and rowids of a class, which can tell. The library can't in its own tables. */
+/** Snapshots of 0.2.0 have changed the types and rowids of a class, which can tell. The library can't in its own tables. */
 function shapesOf(sql: Sql, { tables }: WatchedSchema, hasLeftovers: boolean): readonly Shape[] {
   return machineTables(sql)
     .filter((name) => !isPartTable(name) && name !== earlierValuesTable)

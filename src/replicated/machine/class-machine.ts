@@ -177,7 +177,7 @@ export class ClassMachine implements StateMachine {
     return this.state.dividingRules;
   }
 
-  /** Snapshots of 75fb1e0 have changed values. Each snapshot renames its tables at its end, and SQLite then quotes their names. */
+  /** Snapshots of 0.2.0 have changed values. Each snapshot renames its tables at its end, and SQLite then quotes their names. */
   mayDiffer(): boolean {
     const select = `SELECT 1 FROM sqlite_schema WHERE name = 'replicated_state' AND sql LIKE 'CREATE TABLE "%'`;
     this.isFromSnapshot ??= this.sql.exec(select).toArray().length > 0;
@@ -408,7 +408,7 @@ export class ClassMachine implements StateMachine {
     }
   }
 
-  /** Nodes of 75fb1e0 keep their statistics, so all others do while there are any. */
+  /** Nodes of 0.2.0 keep their statistics, so all others do while there are any. */
   private planAlike(rules: number): void {
     if (!this.mayHaveStatistics || hasEarlierRelease(rules)) return;
     forgetStatistics(this.sql, this.runner);
@@ -462,7 +462,7 @@ export class ClassMachine implements StateMachine {
     }
   }
 
-  /** A node can lack what a constructor has created in 75fb1e0. */
+  /** A node can lack what a constructor has created in 0.2.0. */
   private repeat(changes: () => void): void {
     try {
       this.runner.attempt(changes);

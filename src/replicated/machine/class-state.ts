@@ -37,7 +37,7 @@ export class ClassState {
   timeMs = 0;
   /** The version of the tables. 0: the object has none yet, and gets them with its first command. */
   version = 0;
-  /** Whether a constructor of 75fb1e0 may have left definitions. Then no call may write until a migration has taken them over. */
+  /** Whether a constructor of 0.2.0 may have left definitions. Then no call may write until a migration has taken them over. */
   hasLeftovers = false;
   /** Whether `deleteAll` has emptied the tables, which the next command then creates again. */
   isErased = false;
@@ -47,7 +47,7 @@ export class ClassState {
   nextLookMs = 0;
   /** Why this node's class can't bring the tables to its version. */
   failure: Error | null = null;
-  /** Whether nodes of 75fb1e0 were members when that failed. It is tried again without them. */
+  /** Whether nodes of 0.2.0 were members when that failed. It is tried again without them. */
   private hasFailedInDeploy = false;
   private pauseMs = firstPauseMs;
   /** The last migration that this node has prepared, until anything else changes the tables. */
@@ -134,7 +134,7 @@ export class ClassState {
     return this.version === 0 || ((this.isOld || this.isErased) && this.failure === null);
   }
 
-  /** The error of each call; null if calls can run. Beside 75fb1e0 they run on the old tables until all nodes can have the new ones. */
+  /** The error of each call; null if calls can run. Beside 0.2.0 they run on the old tables until all nodes can have the new ones. */
   get refusal(): Error | null {
     return this.hasFailedInDeploy && this.version > 0 && !this.hasLeftovers ? null : this.failure;
   }
@@ -207,14 +207,14 @@ export class ClassState {
     this.sql.exec("UPDATE replicated_state SET version = ?, time_ms = ?", this.version, this.timeMs);
   }
 
-  /** Call it when the class may have got tables from a node of 75fb1e0. */
+  /** Call it when the class may have got tables from a node of 0.2.0. */
   checkLeftovers(): void {
     this.hasLeftovers = this.version > 0 && mayHaveLeftovers(this.sql, () => readWatchedSchema(this.sql));
   }
 
   /**
    * The version that the tables get while all members know these rules. A migrator runs all its migrations at once, so it can't
-   * stop at a version in between. 75fb1e0 takes no higher one than its own, so it waits for the end of that upgrade.
+   * stop at a version in between. 0.2.0 takes no higher one than its own, so it waits for the end of that upgrade.
    */
   private versionUnder(rules: number): number {
     const { version: own, migratesAtOnce = false } = this.host.object;

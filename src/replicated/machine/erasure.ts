@@ -58,7 +58,7 @@ export function dropErasedTables(host: MethodsHost): boolean {
   const { entries, searches, tables } = host.capture.watch();
   const names = tables.map(({ name }) => name);
   if (names.some((name) => host.sql.exec(`SELECT 1 FROM ${quoted(name)} LIMIT 1`).toArray().length > 0)) return false;
-  // A leader of 05641c9 ignores the mark, and can have stored any amount since.
+  // A leader of 0.3.0 ignores the mark, and can have stored any amount since.
   const select = `SELECT total(length(key) + length(value) + 32) AS bytes FROM ${valuesTable}`;
   if (Number(host.sql.exec(select).toArray()[0]?.["bytes"]) > maxChangeBytes / 2) return false;
   const sql = new ClassSql(host, "tables");

@@ -15,7 +15,7 @@ export function marksAfter(sql: Sql, prefix: string): readonly string[] {
   return found.toArray().map(({ name }) => name.slice(prefix.length));
 }
 
-/** The log creates the table when it is first needed, because nodes of 75fb1e0 don't. */
+/** The log creates the table when it is first needed, because nodes of 0.2.0 don't. */
 export function writeMark(sql: Sql, name: string, value: number): void {
   if (!exists(sql)) {
     sql.exec(

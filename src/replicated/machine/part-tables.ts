@@ -18,7 +18,7 @@ export function namesPartTable({ statement }: { readonly statement: string }): b
 
 /**
  * The database for statements about these tables alone. Most objects never need them.
- * Until then each statement finds no rows. The log does not create them, because 75fb1e0 has them from its start. So one
+ * Until then each statement finds no rows. The log does not create them, because 0.2.0 has them from its start. So one
  * node can have them empty while another has none.
  */
 export class PartTables implements Sql {

@@ -62,7 +62,7 @@ export interface ClassConstructor {
   /** Sets the object of the scope's instance. */
   readonly construct: Code;
   readonly hasCallbacks: boolean;
-  /** If so, the constructor's callbacks can await the outside, as they could in 75fb1e0 and 05641c9. */
+  /** If so, the constructor's callbacks can await the outside, as they could in 0.2.0 and 0.3.0. */
   readonly hasOnCreate: boolean;
   readonly hasOnMigrate: boolean;
 }
@@ -87,7 +87,7 @@ export interface ReplicatedClass extends Transactions {
   /** Missing: an instance needs no code. */
   readonly code?: ClassConstructor;
   readonly leads: () => boolean;
-  /** What this node has in the key-value storage of the platform, where a constructor could write in 75fb1e0. */
+  /** What this node has in the key-value storage of the platform, where a constructor could write in 0.2.0. */
   readonly earlierValues?: () => Iterable<[string, unknown]>;
   /** The definitions that its constructor runs. */
   readonly definitions?: readonly Statement[];

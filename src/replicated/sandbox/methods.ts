@@ -351,7 +351,7 @@ export class Methods {
         this.host.parts.messages.restart(command);
       }
       if (!command.isInDeploy || !isHalfRestored(this.host.sql)) return taken;
-      // A leader of 75fb1e0 would serve the half state.
+      // A leader of 0.2.0 would serve the half state.
       throw new Error("A restore of this size needs this release on every node. Call again when the deploy is over.");
     };
     return { run, isAsync: false };

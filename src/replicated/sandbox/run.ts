@@ -121,7 +121,7 @@ export class Run {
       const isAtWork = this.promises > 0 && this.ownsWork;
       this.goesOn ||= isAtWork;
       if (!isPromise(value) && (isAtWork || this.host.runner.canAwait)) {
-        // Classes of 75fb1e0 can reach the outside from such code.
+        // Classes of 0.2.0 can reach the outside from such code.
         this.refusesDelays &&= isAtWork;
         if (!isAtWork) this.leaveWorld();
         const { length } = sql.deferred;

@@ -70,7 +70,7 @@ export class RowCapture {
   hasHadSearches = false;
   /** How many records have statements in place of rows. The leader must repeat such a record before it proposes it. */
   statementRecords = 0;
-  /** Whether a member may run 75fb1e0. It has no triggers, so it could plan statements differently. */
+  /** Whether a member may run 0.2.0. It has no triggers, so it could plan statements differently. */
   isInDeploy = false;
   readonly lastWrite: LastWrite;
   private readonly sql: Sql;
@@ -108,7 +108,7 @@ export class RowCapture {
     return countDefinitions() !== before;
   }
 
-  /** Call it before the statements of a leader of 75fb1e0, outside of a transaction that is undone. */
+  /** Call it before the statements of a leader of 0.2.0, outside of a transaction that is undone. */
   stopNoting(): void {
     if (this.isNoting === false) return;
     this.isNoting = false;
@@ -299,7 +299,7 @@ export class RowCapture {
         try {
           repeat([change], sql);
         } catch (error) {
-          // In 75fb1e0 a constructor added its columns past the log, so the leader can have lacked one that this node has.
+          // In 0.2.0 a constructor added its columns past the log, so the leader can have lacked one that this node has.
           const addsColumn = /^alter\b.*\badd\b/is.test(change.statement);
           if (!addsColumn || !String(error).includes("duplicate column name")) throw error;
         }

@@ -9,7 +9,7 @@ import { openIterator } from "./open-iterator.ts";
 
 export const valuesTable = "replicated_values";
 
-/** The log creates the table when it is first needed, because nodes of 75fb1e0 don't. */
+/** The log creates the table when it is first needed, because nodes of 0.2.0 don't. */
 export function createValues(sql: Sql): void {
   sql.exec("CREATE TABLE IF NOT EXISTS replicated_values (key TEXT PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID");
 }
@@ -126,7 +126,7 @@ export class StoredValues {
     return count === 0 ? [] : read<ListedRow>("key, CAST(key AS BLOB) AS exact, value", count);
   }
 
-  /** Until the first write or migration, a node reads what a constructor has put under 75fb1e0. */
+  /** Until the first write or migration, a node reads what a constructor has put under 0.2.0. */
   private get source(): string | null {
     if (this.exists) return valuesTable;
     return hasEarlierValues(this.sql) ? earlierValuesTable : null;

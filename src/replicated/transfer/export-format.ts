@@ -1,7 +1,7 @@
 /**
  * Encodes and verifies exports, whose first byte is the number of their format.
  *
- * 1. The SHA-256 of the rest, and one value with all pages. It is the only format that 05641c9 reads.
+ * 1. The SHA-256 of the rest, and one value with all pages. It is the only format that 0.3.0 reads.
  * 2. Frames: a header, the pages, and an empty one. Each has a length, a SHA-256 and its content. The digest is that of the
  *    digest before and the SHA-256 of the content, so no frame can be missing, out of order, or from another export.
  */

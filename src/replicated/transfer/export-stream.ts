@@ -45,7 +45,7 @@ async function chooseNode(target: Target): Promise<AskNode> {
     const result = decodeResult((await cluster.queryNodes(target, { ...where, query })).body);
     if (result.kind === "returned") return result.value;
     if (result.kind === "threw") throw result.error;
-    // Up to 05641c9.
+    // Up to 0.3.0.
     throw new Error(
       `The node ${node} runs an earlier release, which can't stream an export. Call again when the deploy is over.`,
     );

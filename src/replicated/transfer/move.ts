@@ -63,7 +63,7 @@ async function copyTables(ctx: DurableObjectState, target: Target, name: string)
     await sendPages(target, [{ ...page, ...attempt }]);
     attempt.step += 1;
   };
-  // Programs of 75fb1e0 have no guard, and may leave values behind on purpose. The guard also hides the marks of a move.
+  // Programs of 0.2.0 have no guard, and may leave values behind on purpose. The guard also hides the marks of a move.
   const copy = new TableCopy(sql, attempt.copy, send, isGuarded(ctx) ? kv : undefined, () => nextEvent(ctx));
   const check = (): Promise<void> =>
     sendCheck(target, { ...attempt, tables: copy.tables().map((table) => table.name) });

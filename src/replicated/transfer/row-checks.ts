@@ -16,7 +16,7 @@ export interface SourceColumns {
   /** The columns by which the rows are ordered. */
   readonly key: readonly string[];
   readonly columns: readonly string[];
-  /** Those of the columns, by `typesOf`. 75fb1e0 sends none. */
+  /** Those of the columns, by `typesOf`. 0.2.0 sends none. */
   readonly types?: readonly string[];
   /** The columns that the source computes. The rows have no values for them. */
   readonly generated?: readonly string[];

@@ -73,7 +73,7 @@ export interface TablePage extends SourceColumns {
   readonly upTo?: Row | null;
   readonly rows?: readonly Row[];
   /**
-   * These three as blocks of a snapshot's page, in their place. 75fb1e0 sends only them, and fails on a page without
+   * These three as blocks of a snapshot's page, in their place. 0.2.0 sends only them, and fails on a page without
    * them: it would change some values.
    */
   readonly exact?: Uint8Array;
@@ -115,7 +115,7 @@ const maxInsertBytes = maxChangeBytes - 50_000;
 const maxDeletedBytes = 20_000_000;
 
 /**
- * `copy` is negative from the first change of a restore to its last. Nodes of 75fb1e0 have no other column for that.
+ * `copy` is negative from the first change of a restore to its last. Nodes of 0.2.0 have no other column for that.
  */
 export function createImports(sql: Sql): void {
   sql.exec(
@@ -156,7 +156,7 @@ export function importPages(host: ImportHost, pages: readonly ImportStep[], now:
     if ("source" in page && "table" in page) markCopied(sql, page.source, page.table);
     if ("tables" in page) checkMove(sql, page);
     else if ("position" in page) keepPart(sql, page);
-    // Workers of 75fb1e0 send nothing again.
+    // Workers of 0.2.0 send nothing again.
     else if (page.exact === undefined) importPage(host, page, now, () => true);
     else if (
       !goesOn(0) ||
@@ -225,7 +225,7 @@ function importPage(
   // A restore has tried its rows before. To fail now would leave the object unusable.
   if (range !== null && page.version === undefined) {
     refuseLargeRows(sql, table, range);
-    // Workers of 75fb1e0 send inexact values.
+    // Workers of 0.2.0 send inexact values.
     if (page.exact !== undefined) requireStored(sql, table, range, columns, rows);
   }
   if (sequence !== undefined && counting.includes(name) && /^-?\d+$/.test(sequence ?? "0")) {
@@ -291,7 +291,7 @@ function fitted(
   const { after, upTo, rows } = contentOf(page);
   const [missing, ...more] = columns.filter((column) => !table.columns.includes(column));
   if (missing === undefined) return { range: { key, after, upTo }, columns, rows };
-  // 75fb1e0 has created this table without rowids. A move starts again by the primary key, which an export can't.
+  // 0.2.0 has created this table without rowids. A move starts again by the primary key, which an export can't.
   const dropsRowids = page.version !== undefined && missing === key[0] && /^(?:rowid|_rowid_|oid)$/.test(missing);
   if (!dropsRowids || more.length > 0) {
     throw new Error(
@@ -336,7 +336,7 @@ function insert(capture: RowCapture, table: WatchedTable, inserts: readonly Chan
   return changes;
 }
 
-/** The log creates the table when it is first needed, because nodes of 75fb1e0 don't. */
+/** The log creates the table when it is first needed, because nodes of 0.2.0 don't. */
 function keepPart(sql: Sql, { position, bytes }: PagePart): void {
   sql.exec("CREATE TABLE IF NOT EXISTS replicated_import_parts (position INTEGER PRIMARY KEY, bytes BLOB NOT NULL)");
   sql.exec("DELETE FROM replicated_import_parts WHERE position >= ?", position);
