@@ -21,13 +21,16 @@ export function runNode(
   const child = spawn(process.execPath, [path, ...words], {
     cwd: projectPath,
     env: { ...process.env, ...quietEnvironment, ...variables, ...(process.stdout.isTTY && { FORCE_COLOR: "1" }) },
-    stdio: ["ignore", "pipe", "inherit"],
+    stdio: ["ignore", "pipe", "pipe"],
   });
   let output = "";
   createInterface(child.stdout).on("line", (line) => {
     if (noise.test(line)) return;
     output += `${line}\n`;
     process.stdout.write(`${line}\n`);
+  });
+  createInterface(child.stderr).on("line", (line) => {
+    if (!noise.test(line)) process.stderr.write(`${line}\n`);
   });
   return new Promise((resolve, reject) => {
     child.on("error", reject);

@@ -14,7 +14,8 @@ export class PlacementCheck {
 
   /** All calls to a node must have the same hint until one has arrived. Records and the monitor are not nodes. */
   called(from: string, { name, requests }: StoredObject, hint: string | undefined): void {
-    if (requests > 0 || name.includes("/_")) return;
+    // The plot is not part of the product.
+    if (requests > 0 || name.includes("/_") || from === "plot") return;
     if (!this.hints.has(name)) this.hints.set(name, hint);
     if (this.hints.get(name) === hint) return;
     const text = `${from} calls ${name} with the hint ${hint}, after a call with ${this.hints.get(name)}`;

@@ -223,8 +223,9 @@ export class LifecycleCalls {
     if (path === internalPath.delete) {
       // A new group of this name may have recorded its nodes since the caller has read the directory.
       const upTo = readEpoch(body) ?? 0;
-      if (record !== null && record.epoch <= upTo)
+      if (record !== null && record.epoch <= upTo) {
         await (name.node === memberRecord.node ? tables.erase(upTo) : tables.clear());
+      }
       return answer(null, nodeless(memberRecord.node));
     }
     const before = this.lifecycle.rewrite(() => record?.add(ids, epoch, headers.get(internalHeader.storage))) ?? [];
