@@ -5,7 +5,7 @@ import { isPlanned } from "./cluster/backup-plan.ts";
 import { clockMarginMsOf, readTiming } from "./settings/timing.ts";
 import { readHistoryLimit, retentionOf } from "./env.ts";
 import { KeyValueMachine } from "./kv/machine.ts";
-import { runRules } from "./kv/rules.ts";
+import { decisionRules, runRules } from "./kv/rules.ts";
 import { mayWrite } from "./settings/format.ts";
 import type { MessageReader } from "./protocol/stream.ts";
 import type { Sql, StateMachine } from "./state-machine.ts";
@@ -22,6 +22,7 @@ export class KeyValueNode extends ReplicatedObject {
       retentionNow: () => retentionOf(this.groupSettings) ?? ofDeployment,
       savedRevision: () => (isBackedUp ? this.groupSettings.marks?.savedRevision : undefined),
       ...(mayWrite(this.env, "0.4") && { rules: runRules }),
+      ...(mayWrite(this.env, "0.5") && { rules: decisionRules }),
       graceMs: clockMarginMsOf(readTiming(this.env)),
     });
   }

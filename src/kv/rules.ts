@@ -11,7 +11,9 @@ export const trimRules = 5;
 export const exactRules = 6;
 /** The rules of 0.4.0, which wait for `RAFT_FORMAT`. */
 export const runRules = 7;
-export const newestRules = runRules;
+/** The rules of 0.5.0, which wait for `RAFT_FORMAT`. One entry decides what a caller had to decide in several steps. */
+export const decisionRules = 8;
+export const newestRules = decisionRules;
 
 /** The first rules with each capability. The code for rules without it must stay, because nodes replay old logs. */
 export const since = {

@@ -8,7 +8,8 @@ trap 'rm -r "$folder"' EXIT
 git archive "$1" src | tar -x -C "$folder"
 ln -s "$PWD/node_modules" "$folder/node_modules"
 if [ "${2:-}" = replicated ]; then
-  echo 'export { Replicated, replicas } from "./index.ts";' > "$folder/src/worker.ts"
+  names=$(grep -ow -E 'Replicated|replicas|replicate' "$folder/src/index.ts" | sort -u | tr '\n' ,)
+  echo "export { $names } from './index.ts';" > "$folder/src/worker.ts"
 fi
 node_modules/.bin/esbuild "$folder/src/worker.ts" --bundle --minify --format=esm --target=es2024 --log-level=error \
   --conditions=workerd,worker,browser '--external:cloudflare:*' --outfile="$folder/worker.js"

@@ -10,10 +10,11 @@ test.each([
   ["0.4", "0.4"],
   [0.4, "0.4"],
   ["0.4.0", "0.4"],
-  ["0.10", "0.4"],
+  ["0.5", "0.5"],
+  ["0.10", "0.5"],
 ])("%j gives the formats of %s", (given, format) => {
   const env = { RAFT_FORMAT: given };
-  expect([readFormat(env), mayWrite(env, "0.4")]).toEqual([format, format === "0.4"]);
+  expect([readFormat(env), mayWrite(env, "0.4")]).toEqual([format, format !== "0.3"]);
 });
 
 test.each(["0.2", "4", "latest", "", true])("%j is named, and allows nothing new", (given) => {

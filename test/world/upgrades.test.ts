@@ -61,7 +61,7 @@ test("the format can be raised once no node runs the former release, and that is
       return await operator.health("?fresh=true");
     };
     expect((await healthWith(former.KeyValueNode)).format?.can_raise).toBe(false);
-    const format = { written: "0.3", newest: "0.4", can_raise: true };
+    const format = { written: "0.3", newest: "0.5", can_raise: true };
     expect(await healthWith(KeyValueNode)).toMatchObject({ level: "ok", format });
   }));
 
