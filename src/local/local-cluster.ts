@@ -13,6 +13,8 @@ export interface ClusterSettings {
   readonly statePath: string;
   /** The port of 127.0.0.1 to listen on; by default 0, which selects a free one. */
   readonly port?: number;
+  /** The same for the Worker that has the nodes, if that is not the main Worker. */
+  readonly hostPort?: number;
   /** The members of a new group; by default those of wrangler.toml. */
   readonly members?: readonly MemberSpecification[];
   /** Variables that extend or override those of wrangler.toml. */
@@ -63,6 +65,7 @@ export async function runCluster(project: Project, options: ClusterSettings): Pr
   const worker: LocalWorker = { ...project.worker, port, variables: variablesOf(project) };
   const others = (project.others ?? []).map((other) => ({
     ...other.worker,
+    ...(other === host && options.hostPort !== port && { port: options.hostPort ?? 0 }),
     routesAssets: false,
     variables: variablesOf(other),
   }));

@@ -2,15 +2,15 @@
 
 /// <reference lib="esnext.disposable" preserve="true" />
 
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { connect, type ConnectOptions, type RaftClient } from "../client/index.ts";
 import { readMembers } from "../env.ts";
 import { control, servesStore, storeAddress } from "./control.ts";
 import { emulate, variablesOf } from "./emulate.ts";
-import { type LocalCluster, runCluster } from "./local-cluster.ts";
-import { classesOf, findConfiguration, hostOf, readProjects, readShippedProject } from "./project.ts";
+import { type ClusterSettings, type LocalCluster, runCluster } from "./local-cluster.ts";
+import { classesOf, findConfiguration, hostOf, type Project, readProjects, readShippedProject } from "./project.ts";
 import { print, warnOfSettings } from "./start-messages.ts";
 
 export interface TestClusterOptions {
@@ -67,13 +67,26 @@ export interface TestCluster extends AsyncDisposable {
   heal(): Promise<void>;
   /** Runs the Worker's `scheduled` handler to its end, and throws if it fails. `cron` becomes `controller.cron`; by default `0 * * * *`. */
   runCron(cron?: string): Promise<void>;
+  /**
+   * Restarts the Workers and all objects, as a deploy does. Memory, connections and faults end; the data and the address stay.
+   * With `changes`, the code is bundled again, from another `config` or with further `vars`. They last until `reset`.
+   */
+  restart(changes?: Pick<TestClusterOptions, "config" | "vars">): Promise<void>;
   /** Deletes all data and ends all faults. The address stays, but clients remember the old data: `connect` again. */
   reset(): Promise<void>;
   /** Ends the process, and deletes its data. */
   stop(): Promise<void>;
 }
 
+/** The bundled Workers with their settings. */
+interface Release {
+  readonly options: TestClusterOptions;
+  readonly project: Project;
+  readonly settings: Omit<ClusterSettings, "statePath">;
+}
+
 interface Running extends LocalCluster {
+  readonly release: Release;
   readonly storeUrl: string;
 }
 
@@ -87,7 +100,20 @@ const readyMs = 30_000;
  *     await cluster.connect().put("key", "value");
  */
 export async function startCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
-  const { config = findConfiguration(process.cwd()) ?? null, env, network = false, token, onLog = () => {} } = options;
+  const { config = findConfiguration(process.cwd()) ?? null } = options;
+  const release = await build({ ...options, config });
+  const statePath = mkdtempSync(join(tmpdir(), "durable-raft-test-"));
+  try {
+    return testCluster(await run(release, { statePath, port: options.port ?? 0 }), statePath);
+  } catch (error) {
+    rmSync(statePath, { recursive: true, force: true });
+    throw error;
+  }
+}
+
+/** Throws if the Worker does not compile. */
+async function build(options: TestClusterOptions): Promise<Release> {
+  const { config = null, env, network = false, token, onLog = () => {} } = options;
   if (config === null && options.workers !== undefined) {
     throw new Error("`workers` needs the `config` of your own Worker");
   }
@@ -98,40 +124,43 @@ export async function startCluster(options: TestClusterOptions = {}): Promise<Te
   const variables = { ...variablesOf(project, { network, token }), ...options.vars };
   for (const warning of warnOfSettings({ ...host.worker.variables, ...options.vars })) print(warning);
   const members = readMembers({ RAFT_MEMBERS: variables["RAFT_MEMBERS"] ?? host.members });
-  const start = async (port: number): Promise<Running> => {
-    const statePath = mkdtempSync(join(tmpdir(), "durable-raft-test-"));
-    let started: LocalCluster | undefined;
-    const stop = async (): Promise<void> => {
-      await started?.stop();
-      started = undefined;
-      rmSync(statePath, { recursive: true, force: true });
-    };
-    try {
-      started = await runCluster(project, { statePath, port, members, variables, onLog });
-      if (!(await servesStore(started.host, classesOf(host)))) {
-        return { ...started, stop, storeUrl: await storeAddress(started.host) };
-      }
-      await started.untilReady(readyMs);
-      return { ...started, stop, storeUrl: started.host.url.origin };
-    } catch (error) {
-      await stop();
-      throw error;
-    }
-  };
-  return testCluster(await start(options.port ?? 0), start);
+  return { options, project, settings: { members, variables, onLog } };
 }
 
-function testCluster(first: Running, start: (port: number) => Promise<Running>): TestCluster {
+async function run(release: Release, place: ClusterSettings): Promise<Running> {
+  const started = await runCluster(release.project, { ...release.settings, ...place });
+  let stopped: Promise<void> | undefined;
+  const running = { ...started, release, stop: () => (stopped ??= started.stop()) };
+  try {
+    if (!(await servesStore(started.host, classesOf(hostOf(release.project))))) {
+      return { ...running, storeUrl: await storeAddress(started.host) };
+    }
+    await started.untilReady(readyMs);
+    return { ...running, storeUrl: started.host.url.origin };
+  } catch (error) {
+    await running.stop();
+    throw error;
+  }
+}
+
+function testCluster(first: Running, statePath: string): TestCluster {
   let running = first;
-  const { url, headers } = first;
-  const token = first.host.headers["authorization"]?.slice("Bearer ".length);
+  const { url } = first;
+  const place = { statePath, port: Number(url.port), hostPort: Number(first.host.url.port) };
   const leader = async (options: GroupOptions = {}): Promise<TestNode> =>
     JSON.parse(await control(running.host, "GET", pathOf("leader", options))) as TestNode;
+  const stop = async (): Promise<void> => {
+    await running.stop();
+    rmSync(statePath, { recursive: true, force: true });
+  };
   return {
     url: url.origin,
-    connect: (options) => connect({ url: running.storeUrl, ...(token !== undefined && { token }), ...options }),
+    connect: (options) => {
+      const token = running.host.headers["authorization"]?.slice("Bearer ".length);
+      return connect({ url: running.storeUrl, ...(token !== undefined && { token }), ...options });
+    },
     fetch: (path, init) => {
-      const all = new Headers(headers);
+      const all = new Headers(running.headers);
       for (const [name, value] of new Headers(init?.headers)) all.set(name, value);
       return fetch(new URL(path, url), { ...init, headers: all });
     },
@@ -144,12 +173,23 @@ function testCluster(first: Running, start: (port: number) => Promise<Running>):
     cutOff: async (region) => void (await control(running.host, "POST", `regions/${encodeURIComponent(region)}`)),
     heal: async () => void (await control(running.host, "DELETE", "faults")),
     runCron: async (cron) => void (await control(running, "POST", `cron${queryOf("cron", cron)}`)),
-    reset: async () => {
+    restart: async (changes) => {
+      const { options } = running.release;
+      const { config = options.config ?? null, vars } = changes ?? {};
+      const release =
+        changes === undefined
+          ? running.release
+          : await build({ ...options, config, vars: { ...options.vars, ...vars } });
       await running.stop();
-      running = await start(Number(url.port));
+      running = await run(release, place);
     },
-    stop: () => running.stop(),
-    [Symbol.asyncDispose]: () => running.stop(),
+    reset: async () => {
+      await stop();
+      mkdirSync(statePath, { mode: 0o700 });
+      running = await run(first.release, place);
+    },
+    stop,
+    [Symbol.asyncDispose]: stop,
   };
 }
 

@@ -75,7 +75,32 @@ test("cuts off a region, which only a minority survives", async () => {
   expect(await (await cluster.fetch("/v1/deployment/health")).text()).toContain("monitor_down");
 });
 
-test("resets data and faults, at the same address", async () => {
+test("a restart keeps data and clients, and ends faults", async () => {
+  const client = cluster.connect();
+  await cluster.restart();
+  expect(await client.getText("key")).toBe("without eeur");
+  expect(await count()).toBe(3);
+});
+
+test("a restart deploys other code and variables, and code that does not compile leaves the old release serving", async () => {
+  const [config, main] = [join(folder, "next.toml"), join(folder, "next.js")];
+  const earlier = join(projectPath, "test/support/project-worker.ts");
+  writeFileSync(config, settings.replace(earlier, main));
+  writeFileSync(main, "export default {");
+  await expect(cluster.restart({ config })).rejects.toThrow("next.js");
+  expect(await count()).toBe(4);
+  writeFileSync(
+    main,
+    `import { Counter as Earlier } from ${JSON.stringify(earlier)};
+    export { default, KeyValueNode, Raft } from ${JSON.stringify(earlier)};
+    export class Counter extends Earlier { increment() { return super.increment() + this.env.UNIT; } }`,
+  );
+  await cluster.restart({ config, vars: { UNIT: " visits" } });
+  expect(await count()).toBe("5 visits");
+});
+
+test("resets data, faults and the release, at the same address", async () => {
+  await cluster.cutOff("weur");
   await cluster.reset();
   expect((await cluster.fetch("/v1/kv/key")).status).toBe(404);
   expect(await count()).toBe(1);
