@@ -1,4 +1,4 @@
-/** Upgrades a whole deployment from the latest release, rolls it back and upgrades it again, using every face each time. */
+/** Upgrades a whole deployment and rolls it back to the release that `RAFT_FORMAT` names, using every face each time. */
 
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -8,7 +8,6 @@ import { afterAll, expect, test } from "vitest";
 import { WebSocket } from "ws";
 import { connect } from "../../src/client/index.ts";
 import { writeApplication } from "../released/bundle.ts";
-import { releases } from "../released/nodes.ts";
 import { type LocalCluster, startCalmCluster } from "../support/calm-cluster.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "durable-raft-rollback-"));
@@ -96,13 +95,20 @@ async function watchFromTheStart(): Promise<string[]> {
 }
 
 test.each([
-  ["1-release", releases.at(-1)],
-  ["2-upgrade", undefined],
-  ["3-rollback", releases.at(-1)],
-  ["4-upgrade", undefined],
-])("the deploy %s has all that earlier ones wrote", { timeout: 240_000 }, async (name, commit) => {
+  ["1-release", "05641c9", {}],
+  ["2-upgrade", undefined, {}],
+  ["3-rollback", "05641c9", {}],
+  ["4-upgrade", undefined, { RAFT_FORMAT: "0.4" }],
+  ["5-rollback", "d354855a", { RAFT_FORMAT: "0.4" }],
+  ["6-upgrade", undefined, { RAFT_FORMAT: "0.5" }],
+])("the deploy %s has all that earlier ones wrote", { timeout: 240_000 }, async (name, commit, format) => {
   const [statePath, entry] = [join(folder, "state"), writeApplication(commit, folder)];
-  cluster = await startCalmCluster({ statePath, entry, variables, objects: { LEDGERS: "Ledger" } });
+  cluster = await startCalmCluster({
+    statePath,
+    entry,
+    variables: { ...variables, ...format },
+    objects: { LEDGERS: "Ledger" },
+  });
   try {
     await cluster.untilReady(60_000);
     if (names.length > 0) await readWhatWasLeft(name);

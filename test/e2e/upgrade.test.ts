@@ -61,6 +61,8 @@ async function ask(
 }
 
 describe.each(releases)("from %s", (commit) => {
+  const canRollBack = releases.indexOf(commit) >= releases.indexOf("05641c9");
+
   beforeAll(async () => {
     cluster = await MixedCluster.make(commit);
     await cluster.deploy("released", ...all);
@@ -90,7 +92,7 @@ describe.each(releases)("from %s", (commit) => {
     await deploy("present", "n2");
     for (const client of writers) client.hush(true);
     // Before 0.3.0 an outcome can depend on merges of the index, so those must be equal too.
-    await expectEqualTables(commit === releases.at(-1));
+    await expectEqualTables(canRollBack);
     for (const client of writers) client.hush(false);
     await deploy("released", "n1");
     await deploy("present", "n1", "n3");
@@ -149,8 +151,8 @@ describe.each(releases)("from %s", (commit) => {
     await expectRead("n1", "2");
     await cluster.deploy("released", "n2");
     for (const node of all) {
-      // Only the latest release reads all that today's code writes.
-      await (commit === releases.at(-1) ? untilWritten(node, "2") : expectRefused(node));
+      // Without `RAFT_FORMAT`, the releases from 0.3.0 on read all that today's code writes.
+      await (canRollBack ? untilWritten(node, "2") : expectRefused(node));
       // A leader may still answer for the rest of its lease.
       await expectRead(node, "2");
     }

@@ -22,10 +22,10 @@ test.each(["0.2", "4", "latest", "", true])("%j is named, and allows nothing new
   expect(mayWrite({ RAFT_FORMAT: given }, "0.4")).toBe(false);
 });
 
-test.each(["0.5", "0.40", "4.0"])("%j gets a warning, because it gives up the next rollback", (given) => {
+test.each(["0.6", "0.40", "4.0"])("%j gets a warning, because it gives up the next rollback", (given) => {
   expect(settingWarnings({ RAFT_FORMAT: given })).toEqual([expect.stringContaining("names a later release")]);
 });
 
-test.each(["0.3", "0.4", "0.4.1"])("%j gets no warning", (given) => {
+test.each(["0.3", "0.4", "0.4.1", "0.5"])("%j gets no warning", (given) => {
   expect(settingWarnings({ RAFT_FORMAT: given })).toEqual([]);
 });
