@@ -20,8 +20,10 @@ let journal: string[];
 /** The messages to the other nodes. */
 let sent: Message[];
 let isMember: boolean;
-/** The deadline of the driver's timer. */
+/** The time of the driver's alarm. */
 let deadlineMs: number;
+/** The delay of the driver's latest timer, until it is canceled. */
+let delayMs: number;
 let driver: Driver;
 const nowMs = 10_000;
 
@@ -30,6 +32,7 @@ beforeEach(() => {
   journal = [];
   sent = [];
   isMember = true;
+  delayMs = Number.POSITIVE_INFINITY;
   driver = start(new NumberMachine(disk.sql));
 });
 
@@ -56,7 +59,8 @@ function start(machine: StateMachine, more: Partial<typeof options> = {}): Drive
       arm: (timeMs) => void (deadlineMs = timeMs),
       scheduler: new Scheduler((task, afterMs) => {
         if (afterMs === 0) queueMicrotask(() => task(nowMs));
-        return nothing;
+        else delayMs = afterMs;
+        return () => void (delayMs = Number.POSITIVE_INFINITY);
       }),
       roleChanged: nothing,
       capacity: unlimitedCapacity,
@@ -240,7 +244,7 @@ describe("subscribers", () => {
   test.each([
     ["a voter", simpleConfiguration(["n1", "n2", "n3"])],
     ["a learner", simpleConfiguration(["n2", "n3", "n4"], ["n1"])],
-  ])("are left by %s that is cut off at rest, though it is woken by its alarm alone", (_, configuration) => {
+  ])("are left by %s that is cut off at rest, with no other event than its alarm and its timer", (_, configuration) => {
     disk = new Disk(configuration);
     driver = start(new NumberMachine(disk.sql));
     driver.receive([{ ...heartbeat(1, 500), quiesce: true }], "n2", nowMs);
@@ -249,7 +253,7 @@ describe("subscribers", () => {
     journal = [];
     let timeMs = nowMs;
     while (journal.every((line) => !line.startsWith("a")) && timeMs < nowMs + 200_000) {
-      timeMs = Math.max(timeMs + 1, deadlineMs);
+      timeMs = Math.max(timeMs + 1, Math.min(deadlineMs, timeMs + delayMs));
       driver.onTimer(timeMs);
     }
     expect(journal).toContain("a is broken off");

@@ -2,6 +2,7 @@
 
 import { connect, type RaftClient } from "../../src/client/index.ts";
 import { type Format, newestFormat } from "../../src/settings/format.ts";
+import { idleSocketCosts } from "./idle-sockets.ts";
 import { type Bill, dollarsOf } from "./meter.ts";
 import { atRandom, begin, every, type Figure, restMs, served, tokenIn, warm } from "./scenes.ts";
 import { cartClass, User } from "./user.ts";
@@ -200,6 +201,7 @@ export const costs: readonly Figure[] = [
   cost("a million writes of the client, at 1 a second, aged", 25, million(1), writes),
   cost("a million in format 0.3, at 100 a second", null, { ...million(100), format: "0.3" }, writes),
   cost("a million in format 0.3, at 1 a second", null, { ...million(1), format: "0.3" }, writes),
+  ...idleSocketCosts,
   crowd,
   snapshot,
 ];

@@ -28,6 +28,11 @@ export class Scheduler {
     this.timers.set(task, { afterMs, cancel });
   }
 
+  cancel(task: Task): void {
+    this.timers.get(task)?.cancel();
+    this.timers.delete(task);
+  }
+
   has(task: Task): boolean {
     return this.timers.has(task);
   }
