@@ -6,6 +6,7 @@ import { snapshot } from "./bytes.ts";
 import { grantLease, hold, holder, keepAlive, type QueueKind, renewWaiter, revokeOnce, words } from "./coordination.ts";
 import { isAccessLost, isTransient, RaftError } from "./errors.ts";
 import { Limit, pause } from "./limit.ts";
+import { outlive } from "./outlive.ts";
 import type { Bytes, Held, HoldOptions } from "./types.ts";
 import { RaftWatch } from "./watch.ts";
 
@@ -80,7 +81,7 @@ export async function keeping<Result>(
     return await work(keeper);
   } finally {
     // Its error replaces the outcome of the work.
-    await keeper.release();
+    await outlive(keeper.release());
   }
 }
 
