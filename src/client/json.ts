@@ -25,20 +25,62 @@ export function jsonText(value: unknown, replacer?: typeof checkOpaque): string 
     const text = JSON.stringify(value, replacer) as string | undefined;
     if (text !== undefined) return text;
   } catch (error) {
+    if (error instanceof RaftError) throw error;
     cause = error;
   }
   throw new RaftError("invalid_body", "The value cannot be serialized as JSON.", { cause });
 }
 
-/** A replacer for the caller's own values. `JSON.stringify` writes `{}` for a promise, a map, a set and their like. */
+/**
+ * A replacer for the caller's own values. A bigint, such as the sum of an increment, becomes a string of digits.
+ * `JSON.stringify` writes `{}` for a promise, a map, a set and their like.
+ */
 export function checkOpaque(name: string, value: unknown): unknown {
-  if (Number.isNaN(value)) warn("NaN is stored as null.");
+  if (typeof value === "bigint") return String(value);
+  if (isNotFinite(value)) warn(`${value} is stored as null.`);
+  if (ArrayBuffer.isView(value)) warn("Bytes in JSON are stored as an object of numbers.");
   if (isObject(value) && Symbol.toStringTag in value && Object.keys(value).length === 0) {
     // Nothing of the whole value would be stored. A field may be a cache that need not be stored.
     if (!name) return undefined;
     warn("A promise or map is stored as {}.");
   }
   return value;
+}
+
+/**
+ * Serializes a value of a transaction or an update. JSON has null for NaN, Infinity and an invalid date, which would erase
+ * the value that they were computed from. So this throws, and names the field.
+ *
+ * @param subject begins the message, such as `The value of "a"`
+ */
+export function strictJsonText(whole: unknown, subject: string): string {
+  const paths = new Map<unknown, string>();
+  return jsonText(whole, function (this: JsonObject, name, value) {
+    const parent = paths.get(this);
+    const path = parent === undefined ? "" : parent + (Array.isArray(this) ? `[${name}]` : `${parent && "."}${name}`);
+    if (isNotFinite(value) || (value === null && this[name] instanceof Date)) {
+      const found = `${path ? "has" : "is"} ${String(this[name])}${path && ` in \`${path}\``}`;
+      throw new RaftError("invalid_parameter", `${subject} ${found}, which JSON can't store.`, {
+        facts: { field: path },
+      });
+    }
+    if (isObject(value)) paths.set(value, path);
+    return checkOpaque(name, value);
+  });
+}
+
+function isNotFinite(value: unknown): value is number {
+  return typeof value === "number" && !Number.isFinite(value);
+}
+
+/** Only metadata with a bigint is parsed again, because that rounds the exact numbers of `JSON.rawJSON`. */
+function metadataOf(given: unknown): unknown {
+  const kinds = new Set<string>();
+  const text = jsonText(given, (name, value) => {
+    kinds.add(typeof value);
+    return checkOpaque(name, value);
+  });
+  return kinds.has("bigint") ? JSON.parse(text) : given;
 }
 
 /** Fields whose value is the name of a field. */
@@ -75,14 +117,14 @@ function snakeCase(name: string): string {
 }
 
 function apiValue(name: string, value: unknown): unknown {
-  if (name === "metadata") return jsonText(value, checkOpaque) && value;
+  if (name === "metadata") return metadataOf(value);
   // The API would read digits without a unit as seconds.
   if (name === "ttlMs" && Number(String(value)) > 0) {
     if (typeof value !== "number") warn("`ttlMs` is in ms.");
     return `${value as number}ms`;
   }
   // JSON would have null in their place, which the API takes for a missing field.
-  if (typeof value === "bigint" || (typeof value === "number" && !Number.isFinite(value))) return String(value);
+  if (typeof value === "bigint" || isNotFinite(value)) return String(value);
   // An invalid date has null as its JSON.
   if (value instanceof Date) return value.toJSON() || String(value);
   if (typeof value === "string") return namingFields.includes(name) ? snakeCase(value) : value;

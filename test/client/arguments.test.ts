@@ -17,7 +17,6 @@ test.each<[string, () => Promise<unknown>, string]>([
     () => raft.putJson("a", circle),
     "invalid_body: The value cannot be serialized as JSON.",
   ],
-  ["a bigint as JSON", () => raft.putJson("a", 1n), "invalid_body: The value cannot be serialized as JSON."],
   [
     "such metadata",
     () => raft.put("a", "b", { metadata: circle }),

@@ -149,7 +149,7 @@ test("once runs again after an error or its TTL, but not after a result that it 
     expect(await raft.once("fits", {}, () => '"'.repeat(500_000))).toHaveLength(500_000);
     for (const [code, result] of [
       ["too_large", "x".repeat(2 ** 20)],
-      ["invalid_body", 1n],
+      ["invalid_body", new Map()],
     ] as const) {
       for (const work of [() => result, fail]) await expect(raft.once(code, {}, work)).rejects.toMatchObject({ code });
     }
