@@ -85,6 +85,7 @@ function mayHaveEffect(path: Path, result: CallResult): boolean {
 function showsEffect(bytes: Uint8Array): boolean {
   const result = decodeResult(bytes);
   if (result?.status === "txn") return hasWritten(result.txn);
+  if (result?.status === "limit") return result.isCounted;
   if (result?.status === "keptAlive") return result.ttlsMs.some((ttlMs) => ttlMs !== null);
   return result?.status !== "refused";
 }

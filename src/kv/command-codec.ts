@@ -27,15 +27,18 @@ import {
   isHeaderText,
   maxAuthorLength,
   maxIdempotencyKeyLength,
+  maxLimitNameBytes,
   maxQuotaPrefixes,
   maxRaisedRevision,
   maxSessionTtlMs,
+  maxWindowMs,
 } from "./limits.ts";
 import {
   type Command,
   type CommandBody,
   fingerprintBytes,
   type Idempotency,
+  type LimitCommand,
   type Origin,
   type Quota,
 } from "./model.ts";
@@ -45,9 +48,12 @@ import { single } from "./operations.ts";
 const kinds = [
   ...(["operation", "txn", "compact", "leaseGrant", "leaseRevoke", "leaseKeepAlive"] as const),
   ...(["timer", "sessionOpen", "trimIdempotency", "trimSessions", "reclaim", "raise"] as const),
-  ...(["timerWithGrace", "sparingRevoke", "waiter"] as const),
+  ...(["timerWithGrace", "sparingRevoke", "waiter", "limit"] as const),
 ];
 const waiterActions = ["leave", "renew", "renewOwn", "addMargin", "dropMargin"] as const;
+const limitActions = ["take", "refund"] as const;
+/** The head has four bits for the kind. This value means that the body begins with a byte for it. */
+const laterKind = 15;
 type Kind = (typeof kinds)[number];
 
 /** Flags in the byte of the kind. */
@@ -95,13 +101,14 @@ function encodeUnnamed({
   isLine,
   laterKeys = [],
 }: Command): Uint8Array<ArrayBuffer> {
-  const kind = kindOf(body);
+  const number = kinds.indexOf(kindOf(body));
   const writer = new ByteWriter(frameBytes + bodyBytes(body) + idempotencyBytes(idempotency));
   const present = (idempotency === null ? 0 : hasIdempotency) | (maxAnswerBytes === undefined ? 0 : hasAnswerLimit);
-  writer.u8(formatVersion).u8(kinds.indexOf(kind) | present | (isLine === true ? isLineFlag : 0));
+  writer.u8(formatVersion).u8(Math.min(number, laterKind) | present | (isLine === true ? isLineFlag : 0));
   if (idempotency !== null) writer.text(idempotency.key).raw(idempotency.fingerprint).text(idempotency.session);
   if (maxAnswerBytes !== undefined) writer.u32(maxAnswerBytes);
   if (isLine === true) writer.list(laterKeys, (to, key) => to.text(key));
+  if (number >= laterKind) writer.u8(number - laterKind);
   writeBody(writer, body);
   return writer.finish();
 }
@@ -174,6 +181,10 @@ function writeBody(writer: ByteWriter, body: CommandBody): void {
     case "waiter":
       writeSpan(writer, body).u53(body.createRevision).u8(waiterActions.indexOf(body.action));
       break;
+    case "limit":
+      writer.bytes(body.name).u53(body.windowMs).flag(body.sliding);
+      writer.u8(limitActions.indexOf(body.action)).u53(body.max).u53(body.cost);
+      break;
     case "timer":
       if (body.graceMs !== undefined) writer.u53(body.graceMs);
       break;
@@ -191,12 +202,13 @@ function writeBody(writer: ByteWriter, body: CommandBody): void {
 
 function readCommand(reader: ByteReader): Command {
   const head = reader.u8();
-  const kind = kinds[head & ~(hasIdempotency | hasAnswerLimit | hasOrigin | isLineFlag)];
-  validate(kind !== undefined, "unknown command");
+  const number = head & ~(hasIdempotency | hasAnswerLimit | hasOrigin | isLineFlag);
   const named = (head & hasOrigin) === 0 ? {} : { origin: readOrigin(reader) };
   const idempotency = (head & hasIdempotency) === 0 ? null : readIdempotency(reader);
   const limited = (head & hasAnswerLimit) === 0 ? {} : { maxAnswerBytes: reader.u32() };
   const line = (head & isLineFlag) === 0 ? {} : readLine(reader);
+  const kind = kinds[number === laterKind ? laterKind + reader.u8() : number];
+  validate(kind !== undefined, "unknown command");
   const command = { body: readBody(reader, kind), idempotency, ...named, ...limited, ...line };
   if (reader.remaining === 0) return command;
   reader.raw(commandIdBytes);
@@ -242,6 +254,8 @@ function readBody(reader: ByteReader, kind: Kind): CommandBody {
     case "trimIdempotency":
     case "reclaim":
       return { kind };
+    case "limit":
+      return readLimit(reader);
     case "timerWithGrace":
       return { kind: "timer", graceMs: reader.u53() };
     case "trimSessions":
@@ -252,6 +266,13 @@ function readBody(reader: ByteReader, kind: Kind): CommandBody {
       return { kind, ttlMs };
     }
   }
+}
+
+function readLimit(reader: ByteReader): LimitCommand {
+  const [name, windowMs, sliding] = [reader.bytes(), reader.u53(), reader.flag()];
+  const [action, max, cost] = [reader.choice(limitActions), reader.u53(), reader.u53()];
+  validate(name.length <= maxLimitNameBytes && windowMs >= 1 && windowMs <= maxWindowMs && cost >= 1, "rate limit");
+  return { kind: "limit", name, windowMs, sliding, action, max, cost };
 }
 
 function readOrigin(reader: ByteReader): Origin {

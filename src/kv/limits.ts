@@ -65,6 +65,13 @@ export const maxTtlMs = 9_000_000_000 * 1000;
 export const waiterMarginMs = (ttlMs: number): number => Math.floor(ttlMs / 2);
 /** The most that `raise` takes. Chosen lease ids begin at 2^52, and must stay below 2^53. */
 export const maxRaisedRevision = 4e15;
+/** The longest window of a rate limit. */
+export const maxWindowMs = 366 * 24 * 60 * 60 * 1000;
+/** The longest `LimitWindow.name`. It leaves room for the rest of a key. */
+export const maxLimitNameBytes = 1024;
+/** A command reads so many keys of a window, and values of this size. The state of a window needs fewer and smaller ones. */
+export const maxWindowKeys = 100;
+export const maxWindowValueBytes = 2560;
 export const maxLeases = 100_000;
 /** The most ranges in which a query looks for keys of a lease. */
 export const maxLeaseRanges = 4096;

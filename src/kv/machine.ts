@@ -486,7 +486,7 @@ function allowedBy(rules: number | undefined, command: Command | undefined): Com
   const { body, idempotency } = command;
   // A session that trims itself would have nowhere to keep the result.
   if (body.kind === "trimSessions" && body.ids.includes(idempotency?.session ?? "")) return undefined;
-  if (rules === undefined || rules >= exactRules) return command;
+  if (rules === undefined || rules >= newestRules) return command;
   return [...capabilitiesOf(command)].every((capability) => supports(rules, capability)) ? command : undefined;
 }
 
@@ -497,6 +497,7 @@ function* capabilitiesOf({ origin, body, isLine, hasId }: Command): Generator<Ca
   if (body.kind === "raise" || body.kind === "trimIdempotency") yield body.kind;
   if (body.kind === "reclaim" || body.kind === "trimSessions") yield "reclaim";
   if (body.kind === "waiter") yield "waiters";
+  if (body.kind === "limit") yield "rateLimits";
   if (body.kind === "timer" && body.graceMs !== undefined) yield "leaseGrace";
   if (body.kind === "leaseRevoke" && body.spared !== undefined) yield "owners";
   if (body.kind === "txn" && hasLargeValue(body)) yield "largeValues";

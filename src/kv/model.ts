@@ -7,6 +7,14 @@
 export type LeaseId = string;
 export const noLease: LeaseId = "0";
 
+/**
+ * A point in cluster time, which falls behind the wall clock with each fault. A plain number passes for either kind of
+ * time, but the compiler refuses one kind in the place of the other.
+ */
+export type ClusterMs = number & { readonly clock?: "cluster" };
+/** A date, in milliseconds since 1970. */
+export type WallMs = number & { readonly clock?: "wall" };
+
 /** The revisions of a key, as in etcd. */
 export interface Revisions {
   /** The revision of the store when the key was created. */
@@ -34,8 +42,8 @@ export interface Item extends Revisions {
 
 /** The time and the author of a change. */
 export interface Update {
-  /** The cluster time. */
-  readonly timeMs: number;
+  /** If the query has asked for cluster time, read it with `stampOf`. */
+  readonly timeMs: WallMs;
   /** Empty if no named author made the change. */
   readonly author: string;
 }
@@ -157,9 +165,41 @@ export interface WaiterCommand extends KeySpan {
   readonly action: "leave" | "renew" | "renewOwn" | "addMargin" | "dropMargin";
 }
 
+/** Identifies one count of a rate limit. `rate-window.ts` describes its keys. */
+export interface LimitWindow {
+  /** `_raft/` and the encoded name. */
+  readonly name: Uint8Array;
+  readonly windowMs: number;
+  readonly sliding: boolean;
+}
+
+/** `take` counts a cost unless the window would then exceed `max`. `refund` removes up to that cost, and ignores `max`. */
+export interface LimitCommand extends LimitWindow {
+  readonly kind: "limit";
+  readonly action: "take" | "refund";
+  readonly max: number;
+  /** At least 1 in the log. */
+  readonly cost: number;
+}
+
+/** Admitted cost, and how much longer it counts. */
+export interface LimitUse {
+  readonly cost: number;
+  readonly leftMs: number;
+}
+
+/** A window after a command. */
+export interface LimitCount {
+  /** Whether the command has changed the count. */
+  readonly isCounted: boolean;
+  /** In the order of their ends. The store keeps the result of a change, so that has only their sum with the first end. */
+  readonly uses: readonly LimitUse[];
+}
+
 export type CommandBody =
   | TxnOperation
   | WaiterCommand
+  | LimitCommand
   /** Lets the store delete the history before `revision`. */
   | { readonly kind: "compact"; readonly revision: number }
   | { readonly kind: "leaseGrant"; readonly id: LeaseId; readonly ttlMs: number }
@@ -257,8 +297,7 @@ export interface LeaseStatus {
 /** A lease as of its last renewal. */
 export interface LeaseTerms {
   readonly ttlMs: number;
-  /** In cluster time. */
-  readonly expiresAtMs: number;
+  readonly expiresAtMs: ClusterMs;
   /** Whether a put has created it for one key alone. */
   readonly isOwn: boolean;
 }
@@ -277,7 +316,7 @@ export interface KeyAtRevision {
 /** The cluster time at which a revision was committed. */
 export interface RevisionTime {
   readonly revision: number;
-  readonly timeMs: number;
+  readonly timeMs: ClusterMs;
 }
 
 export interface SessionStatus {
@@ -341,6 +380,7 @@ export type CommandResult =
       readonly ahead: number;
       readonly ttlMs: number;
     }
+  | ({ readonly status: "limit"; readonly revision: number } & LimitCount)
   | { readonly status: "timer"; readonly revision: number }
   | { readonly status: "session"; readonly revision: number; readonly id: string }
   | { readonly status: "refused"; readonly revision: number; readonly refusal: StoreRefusal };
@@ -423,7 +463,7 @@ export type Query = (
   /** Finds the revision of the store at which a lease was granted. Nodes before 0.3.0 refuse it. */
   | { readonly kind: "leaseGrant"; readonly id: LeaseId }
   /** Finds the leases that were granted or renewed after a cluster time, in pages. Nodes before 0.3.0 refuse it. */
-  | { readonly kind: "renewals"; readonly sinceMs: number; readonly after: LeaseId | null }
+  | { readonly kind: "renewals"; readonly sinceMs: ClusterMs; readonly after: LeaseId | null }
   /** The sessions that an author has opened. Empty for all. Nodes before 0.3.0 refuse it. */
   | { readonly kind: "sessions"; readonly owner: string }
   /** Reads the revision, the counters and the size of the store. */
@@ -435,6 +475,8 @@ export type Query = (
 ) & {
   /** Whether the items of a range, a list or several keys have their `update`. Nodes before 0.2.0 refuse it. */
   readonly withUpdates?: boolean;
+  /** Whether those updates have cluster times in place of dates. Nodes before 0.5.0 refuse it. */
+  readonly inClusterTime?: boolean;
 };
 
 export type QueryAnswer =
@@ -464,7 +506,7 @@ export type QueryAnswer =
   | {
       readonly status: "times";
       readonly revision: number;
-      readonly nowMs: number;
+      readonly nowMs: ClusterMs;
       readonly times: readonly RevisionTime[];
     }
   /** Empty for a lease without an owner, and for an unknown one. */
@@ -475,7 +517,7 @@ export type QueryAnswer =
   | {
       readonly status: "renewals";
       readonly revision: number;
-      readonly appliedMs: number;
+      readonly appliedMs: ClusterMs;
       readonly leases: readonly RenewedLease[];
       readonly next: LeaseId | null;
     }

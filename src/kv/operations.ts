@@ -2,6 +2,7 @@
 
 import { maxValueBytes } from "./limits.ts";
 import {
+  type ClusterMs,
   type Compare,
   type DeleteOperation,
   type KeySpan,
@@ -12,6 +13,7 @@ import {
   type PutOperation,
   type RangeOperation,
   type TxnOperation,
+  type Update,
 } from "./model.ts";
 import { bytesFromLatin1, endOfKeys, latin1FromBytes, prefixEnd } from "./store/mvcc/key-text.ts";
 
@@ -150,6 +152,12 @@ const fewItems = 4;
 /** The operations of all branches, without the transactions around them. */
 function innermost(operation: Operation): Operation[] {
   return operation.kind === "txn" ? [...operation.success, ...operation.failure].flatMap(innermost) : [operation];
+}
+
+/** The time of an update that was read `inClusterTime`, or by a `history` query without `withUpdates`. */
+export function stampOf({ timeMs }: Update): ClusterMs {
+  const stampMs: number = timeMs;
+  return stampMs;
 }
 
 /** Whether the operation has changed the store, and so its revision. */

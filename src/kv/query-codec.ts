@@ -72,12 +72,18 @@ const kinds = [
 ] as const satisfies readonly Query["kind"][];
 /** A flag in the byte of the kind. Nodes before 0.2.0 refuse such a query. */
 const hasUpdates = 128;
+/** Likewise. Nodes before 0.5.0 refuse it. */
+const hasClusterTime = 64;
 
 /** Does not enforce the limits. `decodeQuery` does. */
 export function encodeQuery(query: Query): Uint8Array<ArrayBuffer> {
   const writer = new ByteWriter()
     .u8(formatVersion)
-    .u8(kinds.indexOf(query.kind) | (query.withUpdates === true ? hasUpdates : 0));
+    .u8(
+      kinds.indexOf(query.kind) |
+        (query.withUpdates === true ? hasUpdates : 0) |
+        (query.inClusterTime === true ? hasClusterTime : 0),
+    );
   switch (query.kind) {
     case "range":
       writeRange(writer, query);
@@ -139,8 +145,9 @@ export function decodeQuery(bytes: Uint8Array): Query | undefined {
 
 function readQuery(reader: ByteReader): Query {
   const head = reader.u8();
-  const query = readKind(reader, reader.choice(kinds, head & ~hasUpdates));
-  return (head & hasUpdates) === 0 ? query : { ...query, withUpdates: true };
+  const query = readKind(reader, reader.choice(kinds, head & ~(hasUpdates | hasClusterTime)));
+  const dated = (head & hasUpdates) === 0 ? query : { ...query, withUpdates: true };
+  return (head & hasClusterTime) === 0 ? dated : { ...dated, inClusterTime: true };
 }
 
 function readKind(reader: ByteReader, kind: Query["kind"]): Query {

@@ -36,6 +36,7 @@ const statuses = [
   "session",
   "refused",
   "waiter",
+  "limit",
 ] as const satisfies readonly CommandResult["status"][];
 const kinds = ["put", "delete", "range", "increment", "txn"] as const satisfies readonly OperationResult["kind"][];
 const putHas = { created: 1, lease: 2, previous: 4 } as const;
@@ -57,6 +58,9 @@ export function encodeResult(result: CommandResult): Uint8Array<ArrayBuffer> {
       break;
     case "waiter":
       writeLease(writer.bytes(result.key), result.lease).u53(result.ahead).u53(result.ttlMs);
+      break;
+    case "limit":
+      writer.flag(result.isCounted).list(result.uses, (to, { cost, leftMs }) => to.u53(cost).u53(leftMs));
       break;
     case "session":
       writer.text(result.id);
@@ -109,6 +113,10 @@ function readResult(reader: ByteReader): CommandResult {
         ahead: reader.u53(),
         ttlMs: reader.u53(),
       };
+    case "limit": {
+      const isCounted = reader.flag();
+      return { status, revision, isCounted, uses: reader.list(() => ({ cost: reader.u53(), leftMs: reader.u53() })) };
+    }
     case "session":
       return { status, revision, id: reader.text() };
     case "refused":

@@ -54,6 +54,8 @@ export const since = {
   commandIds: exactRules,
   /** Numbered idempotency keys share rows. */
   keyRuns: runRules,
+  /** One command decides a call of a rate limit. */
+  rateLimits: decisionRules,
 } as const;
 
 export type Capability = keyof typeof since;

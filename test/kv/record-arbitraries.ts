@@ -148,6 +148,15 @@ export const body: fc.Arbitrary<CommandBody> = fc.oneof(
   fc
     .tuple(span, whole, fc.constantFrom("leave", "renew", "renewOwn", "addMargin", "dropMargin"))
     .map(([keys, createRevision, action]) => ({ kind: "waiter" as const, ...keys, createRevision, action })),
+  fc.record({
+    kind: constant("limit"),
+    name: fc.uint8Array(),
+    windowMs: fc.integer({ min: 1 }),
+    sliding: fc.boolean(),
+    action: fc.constantFrom("take", "refund"),
+    max: whole,
+    cost: fc.integer({ min: 1 }),
+  }),
   fc.record({ kind: constant("trimIdempotency") }),
   fc.record({ kind: constant("sessionOpen"), ttlMs: fc.integer({ min: 1, max: 604_800_000 }) }),
 );
@@ -233,6 +242,12 @@ export const result: fc.Arbitrary<CommandResult> = fc.oneof(
     status: constant("keptAlive"),
     revision: whole,
     ttlsMs: fc.array(fc.option(whole, { nil: null })),
+  }),
+  fc.record({
+    status: constant("limit"),
+    revision: whole,
+    isCounted: fc.boolean(),
+    uses: fc.array(fc.record({ cost: whole, leftMs: whole })),
   }),
   fc.record({ status: constant("waiter"), revision: whole, key, lease, ahead: whole, ttlMs: whole }),
   fc.record({ status: constant("session"), revision: whole, id: fc.string() }),

@@ -7,12 +7,14 @@ import {
   type KeyBounds,
   type KeySpan,
   type LeaseId,
+  type LimitWindow,
   type ListQuery,
   noLease,
   type Operation,
   type TxnOperation,
 } from "../../kv/model.ts";
 import { keysWithPrefix, oneKey } from "../../kv/operations.ts";
+import { keysOfWindow } from "../../kv/rate-window.ts";
 import { isOwnedBy } from "../../kv/session-id.ts";
 import { decodeAnswer, decodeQuery, encodeQuery } from "../../kv/query-codec.ts";
 import { keyRange, type KeyRange, latin1FromBytes, prefixEnd } from "../../kv/store/mvcc/key-text.ts";
@@ -179,6 +181,12 @@ export function permitReads(access: Access, txn: TxnOperation): void {
   permitTxn(access, txn, new Map());
 }
 
+/** Throws `forbidden` if the caller may not count calls in this window. */
+export function permitLimit(access: Access, window: LimitWindow): void {
+  permitRead(access, keysOfWindow(window));
+  permitWrite(access, keysOfWindow(window));
+}
+
 /** Throws `forbidden` if the caller may not see all events of the watch. */
 export function permitWatch(access: Access | undefined, bytes: Uint8Array): void {
   if (access === undefined) return;
@@ -217,6 +225,8 @@ function permitBody(access: Access, { body, idempotency }: Command, leases: Used
       if (body.action === "renew" && access.writes !== null) throw forbidden(access, beyond.lease);
       permitRead(access, body);
       return permitWrite(access, body);
+    case "limit":
+      return permitLimit(access, body);
     case "leaseGrant":
       return requireRole(access, "writer", "grant leases");
     case "sessionOpen":

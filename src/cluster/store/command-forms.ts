@@ -58,7 +58,9 @@ async function sendNamed(
 /** Whether nodes that know origins may not know the command. Its sender then uses earlier ones. */
 function hasOtherWay(command: Uint8Array): boolean {
   const body = decodeCommand(command)?.body;
-  return body?.kind === "waiter" || (body?.kind === "leaseRevoke" && body.spared !== undefined);
+  return (
+    body?.kind === "waiter" || body?.kind === "limit" || (body?.kind === "leaseRevoke" && body.spared !== undefined)
+  );
 }
 
 function opensSession(command: Uint8Array): boolean {

@@ -8,6 +8,7 @@ import {
   type Compare,
   type KeyBounds,
   type LeaseId,
+  type LimitCommand,
   noLease,
   type Operation,
   type Origin,
@@ -25,6 +26,7 @@ import type { CommandContext, Deduplicator } from "./idempotency/deduplicator.ts
 import { wholeKeyRange } from "./mvcc/key-text.ts";
 import { type Lease, minTtlMs } from "./lease/leases.ts";
 import { refuseAnother, refuseQuota } from "./space/quota.ts";
+import { planLimit } from "./rate-limits.ts";
 import type { Meta } from "./schema.ts";
 import type { Sessions } from "./idempotency/sessions.ts";
 import { defaultStepWork, Pace, type Steps } from "./read/steps.ts";
@@ -110,6 +112,11 @@ export class Commands {
    * to evaluate twice.
    */
   predict(body: CommandBody, at: CommandContext, maxAnswerBytes: number): CommandResult | null {
+    if (body.kind === "limit") {
+      const { count, step } = planLimit(this.parts, body, at.timeMs);
+      const written = this.predict(step, at, maxAnswerBytes);
+      return written?.status === "txn" ? { status: "limit", revision: written.revision, ...count } : written;
+    }
     if (body.kind !== "txn" || !isSmall(body)) return null;
     const { result, plan } = this.plan(body, at, maxAnswerBytes);
     const { revision } = this.parts.meta;
@@ -132,6 +139,8 @@ export class Commands {
         return this.keepAlive(body.ids, at);
       case "waiter":
         return this.waiter(body, at, maxAnswerBytes);
+      case "limit":
+        return this.limit(body, at, maxAnswerBytes);
       case "timer":
         return this.timer(body.graceMs ?? 0, at);
       case "sessionOpen":
@@ -228,6 +237,14 @@ export class Commands {
         ? this.keepAlive([waiter.lease], at, action === "addMargin" ? waiterMarginMs(waiter.ttlMs) : 0)
         : this.perform(step, at, maxAnswerBytes);
     return effect.hasEffect ? { result: { status: "waiter", ...waiter }, hasEffect: true } : effect;
+  }
+
+  private limit(command: LimitCommand, at: CommandContext, maxAnswerBytes: number): CommandEffect {
+    const { count, step } = planLimit(this.parts, command, at.timeMs);
+    // A past lease would add half to the rows of a call. For the command's own key, `leaseSteps` derives it instead.
+    this.parts.pastLeases.isKeeping = step.success.length > 1;
+    const { result, hasEffect } = this.txn(step, at, maxAnswerBytes);
+    return { result: result.status === "txn" ? { status: "limit", ...count } : result, hasEffect };
   }
 
   /**

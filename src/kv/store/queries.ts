@@ -53,7 +53,7 @@ export class Queries {
   *steps(query: Query, timeMs = 0): Generator<number, QueryAnswer | null, void> {
     const { meta } = this.parts;
     const pace = new Pace(this.stepWork);
-    const reading = new Reading(this.parts, pace, query.withUpdates);
+    const reading = new Reading(this.parts, pace, query.withUpdates, query.inClusterTime);
     const budget = new AnswerBudget(this.maxAnswerBytes);
     const held = new Held();
     const steps = this.find(query, reading, budget, held, Math.max(meta.timeMs, timeMs));

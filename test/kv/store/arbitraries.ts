@@ -186,6 +186,18 @@ export const body: fc.Arbitrary<CommandBody> = fc.oneof(
       )
       .map(([keys, createRevision, action]) => ({ kind: "waiter" as const, ...keys, createRevision, action })),
   },
+  {
+    weight: 4,
+    arbitrary: fc.record({
+      kind: fc.constant("limit" as const),
+      name: fc.constant(new TextEncoder().encode("_raft/a")),
+      windowMs: fc.constantFrom(2500, 2500, 60_000),
+      sliding: fc.boolean(),
+      action: fc.constantFrom("take", "take", "refund"),
+      max: fc.nat(5),
+      cost: fc.integer({ min: 1, max: 2 }),
+    }),
+  },
   { weight: 2, arbitrary: fc.constant({ kind: "timer" as const }) },
   { weight: 1, arbitrary: fc.record({ kind: fc.constant("sessionOpen" as const), ttlMs: fc.constantFrom(1, 3000) }) },
 );

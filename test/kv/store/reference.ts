@@ -25,6 +25,7 @@ import type {
 } from "../../../src/kv/model.ts";
 import { deleteOperation, oneKey, rangeOperation, single } from "../../../src/kv/operations.ts";
 import { fromHex, toHex as hex } from "../../node/hex.ts";
+import { referenceLimit } from "./reference-limit.ts";
 import { bytes, text } from "./requests.ts";
 
 type Reason = Exclude<StoreRefusal["reason"], "quota_exceeded">;
@@ -129,7 +130,11 @@ export class ReferenceStore {
     refusesOrigins = this.limits.refusesOrigins,
   ): CommandResult {
     this.newestMs = timeMs;
-    const isNew = origin !== undefined || body.kind === "waiter" || (body.kind === "txn" && isLimited(body));
+    const isNew =
+      origin !== undefined ||
+      body.kind === "waiter" ||
+      body.kind === "limit" ||
+      (body.kind === "txn" && isLimited(body));
     if (isNew && refusesOrigins === true) return this.refuse("malformed");
     if (body.kind === "trimSessions" && body.ids.includes(idempotency?.session ?? "")) return this.refuse("malformed");
     this.author = origin?.author ?? "";
@@ -384,6 +389,14 @@ export class ReferenceStore {
         }
         const result = { status: "waiter", revision: this.revision, key, lease, ahead, ttlMs: terms.ttlMs } as const;
         return { result, changed: true };
+      }
+      case "limit": {
+        const { put, ...count } = referenceLimit(body, timeMs, (key) => {
+          const item = draft.items.get(hex(key));
+          return item && { ...item, expiresAtMs: draft.leases.get(item.lease)?.expiresAtMs ?? 0 };
+        });
+        if (put !== undefined) this.perform(single(put), draft, index, timeMs);
+        return { result: { status: "limit", revision: this.revision, ...count }, changed: count.isCounted };
       }
       case "leaseKeepAlive": {
         const ttlsMs = body.ids.map((id) => {

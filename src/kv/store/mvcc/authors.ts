@@ -1,7 +1,7 @@
 /** Stores the author of each row of the history. */
 
 import type { Sql } from "../../../state-machine.ts";
-import type { Update } from "../../model.ts";
+import type { ClusterMs, Update, WallMs } from "../../model.ts";
 import type { History } from "./history.ts";
 import type { PendingDeletions } from "./pending-deletions.ts";
 import { authorsVersion, type Meta } from "../schema.ts";
@@ -40,7 +40,7 @@ type Run = {
  */
 export class Authors {
   /** Converts the stamp of a row to its date. Only for queries. */
-  toWallMs = (timeMs: number): number => timeMs;
+  toWallMs: (timeMs: ClusterMs) => WallMs = (timeMs: number) => timeMs;
   private readonly sql: Sql;
   private readonly rows: Sql;
   private readonly meta: Meta;

@@ -1,6 +1,7 @@
 /** Reads when revisions were committed, and which leases keys had at them. */
 
-import type { KeyAtRevision, LeaseTerms, RevisionTime } from "../../model.ts";
+import { type KeyAtRevision, type LeaseTerms, noLease, type RevisionTime } from "../../model.ts";
+import { windowMsOf } from "../../rate-window.ts";
 import { exists } from "../mvcc/key-state.ts";
 import { latin1FromBytes } from "../mvcc/key-text.ts";
 import { lookUpWork, type Pace, type Steps } from "./steps.ts";
@@ -31,7 +32,11 @@ function leaseOf({ index, history, pastLeases }: StoreParts, { key, revision }: 
   const { unwritten } = newest;
   if (unwritten !== undefined && unwritten.modRevision <= revision) return pastLeases.ofUnwritten(unwritten);
   const state = history.statesAt([newest.position], revision).get(newest.position);
-  return exists(state) ? pastLeases.of(state, true) : null;
+  if (!exists(state) || state.lease === noLease) return null;
+  const [kept, ttlMs] = [pastLeases.of(state, true), windowMsOf(key)];
+  if (kept !== null || ttlMs === undefined) return kept;
+  // The command of a rate limit keeps no past leases. All calls in such a row end within a window of its write.
+  return { ttlMs, expiresAtMs: (history.after(state.position - 1)?.time_ms ?? 0) + ttlMs, isOwn: true };
 }
 
 /** The first revisions with changes from `first` to `last`. */

@@ -17,13 +17,15 @@ export class Reading {
   private readonly parts: StoreParts;
   private readonly pace: Pace;
   readonly withUpdates: boolean;
+  private readonly inClusterTime: boolean;
   private oldest: number;
 
   /** @param withUpdates whether items have their `update` */
-  constructor(parts: StoreParts, pace: Pace, withUpdates = false) {
+  constructor(parts: StoreParts, pace: Pace, withUpdates = false, inClusterTime = false) {
     this.parts = parts;
     this.pace = pace;
     this.withUpdates = withUpdates;
+    this.inClusterTime = inClusterTime;
     this.revision = parts.meta.revision;
     this.compactRevision = parts.meta.compactRevision;
     this.oldest = this.revision;
@@ -45,7 +47,8 @@ export class Reading {
     this.oldest = Math.min(this.oldest, revision);
     const view = new PastView(index, history, revision, this.pace, () => meta.revision === revision);
     const parts: Source["parts"] = (range, selector) => view.parts(range, selector);
-    const updates = this.withUpdates && { authors };
+    const updatesAt = (positions: readonly number[]) => authors.updatesAt(positions, (stampMs: number) => stampMs);
+    const updates = this.withUpdates && { authors: this.inClusterTime ? { updatesAt } : authors };
     return { history, view, pace: this.pace, past: view, parts, sortBytes: maxAnswerBytes, ...updates };
   }
 }

@@ -1,15 +1,24 @@
 /** Estimates what a command adds to the storage, for a leader that has to decide whether it fits. */
 
 import type { LeaderView } from "../../../state-machine.ts";
-import { maxContentTypeLength, maxKeyBytes, maxMetadataBytes, maxStoredValueBytes } from "../../limits.ts";
+import {
+  maxContentTypeLength,
+  maxKeyBytes,
+  maxMetadataBytes,
+  maxStoredValueBytes,
+  maxWindowKeys,
+  maxWindowValueBytes,
+} from "../../limits.ts";
 import {
   type Command,
   type CommandBody,
   type Idempotency,
   type LeaseId,
+  type LimitCommand,
   noLease,
   type TxnOperation,
 } from "../../model.ts";
+import { windowKey } from "../../rate-window.ts";
 import { supports } from "../../rules.ts";
 import type { Commands } from "../commands.ts";
 import { detailBytesOf, indexRowBytes, tableRowBytes } from "./sizes.ts";
@@ -19,6 +28,7 @@ import { type Content, exists, valueBytesOf } from "../mvcc/key-state.ts";
 import { wholeKeyRange } from "../mvcc/key-text.ts";
 import type { Lease } from "../lease/leases.ts";
 import { statesOf } from "../read/range.ts";
+import { planLimit } from "../rate-limits.ts";
 import type { StoreParts } from "../store-parts.ts";
 import type { TxnPlan } from "../txn/txn.ts";
 import { maxNumberBytes, type Step } from "../txn/txn-path.ts";
@@ -114,6 +124,7 @@ export class Growth {
     }
     if (body.kind === "leaseKeepAlive") results += body.ids.length;
     if (body.kind === "waiter") [bytes, results] = [tableRowBytes(maxKeyBytes), 2 + maxKeyBytes / resultBytes];
+    if (body.kind === "limit") bytes += maxLimitBytes(body);
     if (body.kind === "leaseGrant" || body.kind === "sessionOpen") bytes += leaseBytes;
     if (body.kind === "leaseGrant") bytes += ownerBytes(origin);
     if (laterKeys !== undefined) bytes += laterKeys.length * rememberedBytes(idempotency, 0);
@@ -174,6 +185,11 @@ export class Growth {
       const found = findWaiter(this.parts, body);
       const step = found === null ? nothing : this.forecast({ ...command, body: found.step }, maxResultBytes, rules);
       return { ...step, rememberedBytes: rememberedBytes(idempotency, resultBytes + (found?.key.length ?? 0)) };
+    }
+    if (body.kind === "limit") {
+      // A window that is full now may have room at the time of the entry, so each call counts as admitted.
+      const { step } = planLimit(this.parts, { ...body, max: Number.POSITIVE_INFINITY }, at.timeMs);
+      return this.forecast({ ...command, body: step }, maxResultBytes, rules);
     }
     if (body.kind !== "txn") {
       const results = body.kind === "leaseKeepAlive" ? 1 + body.ids.length : 1;
@@ -267,6 +283,15 @@ function bytesOfPut(keyBytes: number, content: Content, indexes: number): number
   const detailBytes = detailBytesOf(content);
   const row = tableRowBytes(keyBytes + valueBytesOf(content) + detailBytes);
   return row + (indexes + Number(detailBytes > 0)) * indexRowBytes(keyBytes);
+}
+
+/** A sliding window may also delete the slices that were written under earlier rules. */
+function maxLimitBytes(command: LimitCommand): number {
+  const keyBytes = windowKey(command, `/${Number.MAX_SAFE_INTEGER}`).length;
+  const deletions = command.sliding ? maxWindowKeys : 0;
+  return (
+    tableRowBytes(keyBytes + maxWindowValueBytes) + 3 * indexRowBytes(keyBytes) + deletions * tableRowBytes(keyBytes)
+  );
 }
 
 function maxWrittenBytes(step: Step): number {
