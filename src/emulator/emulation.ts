@@ -5,7 +5,7 @@ import type { KeyValueNode } from "../kv-node.ts";
 import { ReplicatedObject } from "../node/replicated-object.ts";
 import { ClassObject } from "../replicated/class-object.ts";
 import { Replicated } from "../replicated/replicated.ts";
-import { Wrapped } from "../replicated/wrapped/replicate.ts";
+import { Wrapped } from "../replicated/replicate.ts";
 
 /** Any class of nodes. The wrappers use only what `ReplicatedObject` has. */
 export type NodeClass = typeof KeyValueNode;

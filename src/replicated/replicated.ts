@@ -4,8 +4,8 @@ import { DurableObject, env as workerEnv } from "cloudflare:workers";
 import { ClassHost } from "./class-host.ts";
 import type { Effect } from "./effects/effect.ts";
 import { keepHandler, taken } from "./instance/class-members.ts";
-import type { CommandContext } from "./machine/parts.ts";
-import { type Scope, tableVersionIn } from "./machine/replicated-class.ts";
+import type { CommandContext } from "./base/parts.ts";
+import { type Scope, tableVersionIn } from "./base/replicated-class.ts";
 import { knowWorkerEnv } from "./sandbox/deferred-calls.ts";
 import type { Connection } from "./sockets/presence.ts";
 

@@ -10,9 +10,9 @@ import {
 } from "../../src/replicated/codec/call-codec.ts";
 import { ClassMachine } from "../../src/replicated/machine/class-machine.ts";
 import { Instances } from "../../src/replicated/instance/instances.ts";
-import type { ReplicatedClass, Scope } from "../../src/replicated/machine/replicated-class.ts";
+import type { ReplicatedClass, Scope } from "../../src/replicated/base/replicated-class.ts";
 import type { Effects } from "../../src/replicated/effects/effects.ts";
-import { thrownText } from "../../src/replicated/sandbox/thrown-text.ts";
+import { thrownText } from "../../src/replicated/base/thrown-text.ts";
 import type { CommittedCommand, FreeSpace, Sql } from "../../src/state-machine.ts";
 import { NodeSql } from "../support/node-sql.ts";
 

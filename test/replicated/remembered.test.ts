@@ -5,7 +5,7 @@ import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { expect, test } from "vitest";
 import { inTurn } from "../../src/replicated/sandbox/turns.ts";
-import { plainGroupOf } from "../../src/replicated/caller/object-names.ts";
+import { plainGroupOf } from "../../src/replicated/calls/object-names.ts";
 import { readStatements } from "../../src/replicated/tables/statement.ts";
 import { ClassNode, TestClass, write } from "./class-node.ts";
 

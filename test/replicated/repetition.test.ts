@@ -2,7 +2,7 @@
 
 import * as fc from "fast-check";
 import { expect, test, vi } from "vitest";
-import { isStorageFailure } from "../../src/replicated/machine/replicated-class.ts";
+import { isStorageFailure } from "../../src/replicated/base/replicated-class.ts";
 import { ClassNode, TestClass, write } from "./class-node.ts";
 
 class Notes extends TestClass {

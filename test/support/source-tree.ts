@@ -15,6 +15,8 @@ export interface Import {
   /** A path as in `SourceFile`, or the name of a package. */
   readonly target: string;
   readonly specifier: string;
+  /** Whether the statement begins with `import type` or `export type`, and so loads no code. */
+  readonly isTypeOnly: boolean;
 }
 
 const skippedFolders = new Set([".git", ".wrangler", "bench-results", "dist", "node_modules"]);
@@ -38,7 +40,8 @@ const importStatement =
 export function readImports({ path, text }: SourceFile): Import[] {
   return [...text.matchAll(importStatement)].map((match): Import => {
     const specifier = match[1] ?? match[2] ?? match[3] ?? "";
-    if (!specifier.startsWith(".")) return { specifier, target: specifier };
-    return { specifier, target: join(dirname(path), specifier).replaceAll("\\", "/") };
+    const isTypeOnly = /^\s*(?:import|export) type\b/.test(match[0]);
+    if (!specifier.startsWith(".")) return { specifier, isTypeOnly, target: specifier };
+    return { specifier, isTypeOnly, target: join(dirname(path), specifier).replaceAll("\\", "/") };
   });
 }

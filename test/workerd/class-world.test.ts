@@ -3,7 +3,7 @@
 import { abortAllDurableObjects, reset, runInDurableObject } from "cloudflare:test";
 import { env as bindings } from "cloudflare:workers";
 import { afterEach, expect, test } from "vitest";
-import { groupOf } from "../../src/replicated/caller/object-names.ts";
+import { groupOf } from "../../src/replicated/calls/object-names.ts";
 import { type Kept, LAB, type Lab, lab } from "./lab.ts";
 
 const { GATE, D1 } = bindings as unknown as { readonly GATE: DurableObjectNamespace; readonly D1: D1Database };

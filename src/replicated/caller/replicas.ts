@@ -2,10 +2,10 @@
 
 import { env as workerEnvironment } from "cloudflare:workers";
 import { real } from "../sandbox/deferred-calls.ts";
-import { groupOf, plainGroupOf } from "./object-names.ts";
+import { groupOf, plainGroupOf } from "../calls/object-names.ts";
 import type { Replicated } from "../replicated.ts";
-import { idOf, requireUnique, uniqueName } from "../wrapped/ids.ts";
-import type { Wrapped } from "../wrapped/replicate.ts";
+import { idOf, requireUnique, uniqueName } from "../calls/ids.ts";
+import type { Wrapped } from "../replicate.ts";
 import { type ReplicaConnections, type ReplicaOptions, stubOf } from "./stub.ts";
 
 /** A replicated object, as its callers see it: with the methods of its class. */

@@ -4,8 +4,8 @@ import { Waiters } from "../../cluster/routing/waiters.ts";
 import type { Target } from "../../cluster/target.ts";
 import { objectName } from "../../protocol/calls.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
-import { namespaceOf, probe } from "./fan-out.ts";
-import { clientOf } from "./object-calls.ts";
+import { namespaceOf, probe } from "../calls/fan-out.ts";
+import { clientOf } from "../calls/object-calls.ts";
 
 interface Check {
   reason: string | null;

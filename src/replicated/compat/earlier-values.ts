@@ -2,7 +2,7 @@
 
 import { hasTable } from "../../sql/definitions.ts";
 import type { Sql } from "../../state-machine.ts";
-import { readMark, writeMark } from "../machine/marks.ts";
+import { readMark, writeMark } from "../base/marks.ts";
 import { encodeForPut } from "../codec/values.ts";
 
 /**

@@ -3,7 +3,7 @@
 import { isVirtual } from "../../sql/definitions.ts";
 import { quoted, type SchemaEntry } from "../../sql/table-shape.ts";
 import type { Sql } from "../../state-machine.ts";
-import { readMark, writeMark } from "../machine/marks.ts";
+import { readMark, writeMark } from "../base/marks.ts";
 import { keyedTables, shareRowids } from "./common-rowids.ts";
 import { modeTable, withQuietTrigger } from "../tables/fence.ts";
 import type { Recorder } from "../tables/recorder.ts";

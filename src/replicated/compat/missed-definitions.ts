@@ -1,9 +1,8 @@
 /** Supplies the tables and columns that a constructor created on each node in 0.2.0, past the log, to a node that was away then. */
 
-import { addsColumn } from "../instance/constructor-sql.ts";
 import { withQuietTrigger } from "../tables/fence.ts";
 import { type Change, changeOf } from "../tables/recorder.ts";
-import { type Statement, tableAfter } from "../tables/statement.ts";
+import { addsColumn, type Statement, tableAfter } from "../tables/statement.ts";
 
 export function lacksDefinition(error: unknown): boolean {
   return /no such (?:table|column)|has no column named|columns but \d+ values/.test(String(error));

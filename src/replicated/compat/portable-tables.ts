@@ -4,7 +4,7 @@ import { machineTables } from "../../sql/definitions.ts";
 import { orderedBy } from "../../sql/key-ranges.ts";
 import type { TableShape } from "../../sql/table-shape.ts";
 import type { Sql } from "../../state-machine.ts";
-import type { Runner } from "../machine/steps.ts";
+import type { Runner } from "../base/steps.ts";
 import type { Statement } from "../tables/statement.ts";
 import type { WatchedSchema, WatchedTable } from "../tables/watched-schema.ts";
 

@@ -1,7 +1,7 @@
 /** Deletes what `ANALYZE` has stored in 0.2.0, because a node that got a snapshot lacks it and would choose other plans. */
 
 import type { Sql } from "../../state-machine.ts";
-import type { Runner } from "../machine/steps.ts";
+import type { Runner } from "../base/steps.ts";
 
 /** Call it outside of a transaction that is undone. */
 export function forgetStatistics(sql: Sql, runner: Runner): void {

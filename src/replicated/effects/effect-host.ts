@@ -5,11 +5,11 @@ import type { Env } from "../../env.ts";
 import type { CallBudget } from "../../node/transport/call-budget.ts";
 import { Backoff } from "../../support/time.ts";
 import { encodePartCommand } from "../codec/call-codec.ts";
-import { partNumbers } from "../machine/class-machine.ts";
+import { partNumbers } from "../base/parts.ts";
 import { tryEffect } from "./effect-maker.ts";
 import type { EffectHost } from "./effect-runner.ts";
 import { type Attempt, type DueEffect, encodeAttempts } from "./effects.ts";
-import { propose } from "../caller/object-calls.ts";
+import { propose } from "../calls/object-calls.ts";
 
 /** A full or busy object refuses reports at once. */
 const firstPauseMs = 1000;

@@ -6,14 +6,14 @@ import { answerCopies, isolate, type Share } from "../../support/memory.ts";
 import { measure } from "../../support/size.ts";
 import { maxJsonLength } from "../codec/bounded-json.ts";
 import { needsDeploy } from "../codec/call-codec.ts";
-import { effectHosts, groupEnvironment } from "../deployment.ts";
+import { effectHosts, groupEnvironment } from "../calls/deployment.ts";
 import type { FetchAnswer, FetchEffect, ObjectEffect, QueueEffect, ServiceEffect } from "./effect.ts";
 import { hostRefusal } from "./allowed-hosts.ts";
 import type { Attempt, DueEffect } from "./effects.ts";
-import { write } from "../caller/object-calls.ts";
-import { groupOf } from "../caller/object-names.ts";
+import { write } from "../calls/object-calls.ts";
+import { groupOf } from "../calls/object-names.ts";
 import { encodeUpTo, encodeValue } from "../codec/values.ts";
-import { thrownText } from "../sandbox/thrown-text.ts";
+import { thrownText } from "../base/thrown-text.ts";
 import { withTimeout } from "../../support/time.ts";
 
 type Outcome = { readonly kind: Attempt["kind"]; readonly value: unknown };

@@ -3,11 +3,11 @@
 import { type ByteReader, ByteWriter, MalformedError } from "../../bytes/records.ts";
 import type { Sql } from "../../state-machine.ts";
 import { type Effect, type EffectResult, targetOf } from "./effect.ts";
-import { isHalfRestored } from "../machine/marks.ts";
-import type { CommandContext, Part } from "../machine/parts.ts";
-import type { Schedules } from "../machine/schedules.ts";
+import { isHalfRestored } from "../base/marks.ts";
+import type { CommandContext, Part } from "../base/parts.ts";
+import type { Schedules } from "./schedules.ts";
 import { decodeValue, encodeUpTo } from "../codec/values.ts";
-import { thrownText } from "../sandbox/thrown-text.ts";
+import { thrownText } from "../base/thrown-text.ts";
 
 /** An effect that is to happen now. */
 export interface DueEffect {

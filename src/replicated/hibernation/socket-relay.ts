@@ -4,7 +4,7 @@ import { decodeBase64 } from "../../bytes/base64.ts";
 import { utf8Bytes } from "../../bytes/records.ts";
 import type { Sink, Subscription } from "../../state-machine.ts";
 import { callIdBytes, decodeResult, encodePartCommand, encodeWrite, nameOfCall } from "../codec/call-codec.ts";
-import { partNumbers } from "../machine/class-machine.ts";
+import { partNumbers } from "../base/parts.ts";
 import type { KeptResults } from "../machine/kept-results.ts";
 import { maxMessageBytes } from "./instance-sockets.ts";
 import {

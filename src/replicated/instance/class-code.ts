@@ -1,7 +1,7 @@
 /** Finds the constructor, the methods and the hooks of a class, for any of its instances. */
 
-import type { ClassConstructor, Code } from "../machine/replicated-class.ts";
-import { alarmMethod } from "../machine/schedules.ts";
+import type { ClassConstructor, Code } from "../base/replicated-class.ts";
+import { alarmMethod } from "../effects/schedules.ts";
 import { Loan } from "../sandbox/global-patch.ts";
 import { presentRun } from "../sandbox/late-code.ts";
 import type { Access } from "./access.ts";

@@ -1,8 +1,8 @@
 /** The `ctx.storage` of a replicated class: the platform's interface over the tables of the present call. */
 
 import type { GuardedStorage } from "./guarded-context.ts";
-import type { Scope } from "../machine/replicated-class.ts";
-import type { Schedules } from "../machine/schedules.ts";
+import type { Scope } from "../base/replicated-class.ts";
+import type { Schedules } from "../effects/schedules.ts";
 import type { KeyRange, StoredValues } from "../tables/stored-values.ts";
 import { inTurn } from "../sandbox/turns.ts";
 

@@ -2,11 +2,11 @@
 
 import { lacksDefinition } from "../compat/missed-definitions.ts";
 import { skippedSetup, watchFields } from "../compat/setup-once.ts";
-import { type ClassConstructor, type Code, StorageFailure } from "../machine/replicated-class.ts";
-import { attempt, MustAwait, type Steps } from "../machine/steps.ts";
+import { type ClassConstructor, type Code, StorageFailure } from "../base/replicated-class.ts";
+import { attempt, MustAwait, type Steps } from "../base/steps.ts";
 import { type DeferredCall, dropCalls } from "../sandbox/deferred-calls.ts";
-import type { MethodsHost } from "../sandbox/methods-host.ts";
-import { thrownText } from "../sandbox/thrown-text.ts";
+import type { MethodsHost } from "../machine/methods-host.ts";
+import { thrownText } from "../base/thrown-text.ts";
 import { type ConstructorMode, ConstructorSql, isDuplicateColumn } from "./constructor-sql.ts";
 import { Instance } from "./instances.ts";
 

@@ -3,11 +3,11 @@
 import type { Value } from "../../sql/insert-rows.ts";
 import type { Sql, SqlCursor, SqlRow } from "../../state-machine.ts";
 import { Updates } from "../compat/setup-once.ts";
-import { failureOf } from "../machine/replicated-class.ts";
+import { failureOf } from "../base/replicated-class.ts";
 import type { SqlHost } from "../tables/class-sql.ts";
 import { withinFence } from "../tables/fence.ts";
 import { ReadCursor } from "../tables/read-cursor.ts";
-import { readStatements, type Statement } from "../tables/statement.ts";
+import { addsColumn, readStatements, type Statement } from "../tables/statement.ts";
 
 export const noRows = "SELECT 1 WHERE 0";
 
@@ -86,10 +86,6 @@ export function statementwise(run: (statement: Statement, values: readonly Value
         .map((statement, at, all) => run(statement, at === all.length - 1 ? values : []))
         .at(-1) as SqlCursor<Row>,
   };
-}
-
-export function addsColumn({ tokens }: Statement): boolean {
-  return tokens[0]?.key === "alter" && tokens.slice(0, 6).some(({ key }) => key === "add");
 }
 
 export function isDuplicateColumn(error: unknown): boolean {

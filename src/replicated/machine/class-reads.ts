@@ -2,11 +2,11 @@
 
 import { jsonUpTo, maxJsonLength } from "../codec/bounded-json.ts";
 import { decodeResult } from "../codec/call-codec.ts";
-import type { Methods } from "../sandbox/methods.ts";
-import type { MethodsHost } from "../sandbox/methods-host.ts";
+import type { Methods } from "./methods.ts";
+import type { MethodsHost } from "./methods-host.ts";
 import type { ClassState } from "./class-state.ts";
-import { isHalfRestored } from "./marks.ts";
-import { MustAwait, type Steps, undone } from "./steps.ts";
+import { isHalfRestored } from "../base/marks.ts";
+import { MustAwait, type Steps, undone } from "../base/steps.ts";
 
 /** After so long, a constructor that has failed runs again for the same rows. */
 const retryMs = 1000;

@@ -2,11 +2,11 @@
 
 import { type Circumstances, decodeResult } from "../codec/call-codec.ts";
 import { hasEarlierRelease } from "../compat/earlier-rules.ts";
-import { readMark, writeMark } from "./marks.ts";
-import type { CommandContext, Retry } from "./parts.ts";
+import { readMark, writeMark } from "../base/marks.ts";
+import type { CommandContext, Retry } from "../base/parts.ts";
 import type { Moment } from "../sandbox/deterministic-globals.ts";
 import { isLongFor } from "./space-check.ts";
-import type { Runner, Steps } from "./steps.ts";
+import type { Runner, Steps } from "../base/steps.ts";
 import type { NextEntry, Sql } from "../../state-machine.ts";
 
 /** So many numbers belong to each entry of the log. */

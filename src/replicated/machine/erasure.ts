@@ -8,15 +8,15 @@
 import { rebuilding } from "../../sql/definitions.ts";
 import { quoted } from "../../sql/table-shape.ts";
 import { folded } from "../../sql/tokens.ts";
-import type { MethodsHost } from "../sandbox/methods-host.ts";
+import type { MethodsHost } from "./methods-host.ts";
 import { ClassSql } from "../tables/class-sql.ts";
 import { modeTable } from "../tables/fence.ts";
 import { changeOf, maxChangeBytes } from "../tables/recorder.ts";
 import { withoutChecks, withoutTriggers } from "../tables/row-edits.ts";
 import { valuesTable } from "../tables/stored-values.ts";
 import type { WatchedTable } from "../tables/watched-schema.ts";
-import { deleteMarks, writeMark } from "./marks.ts";
-import type { Clock } from "./parts.ts";
+import { deleteMarks, writeMark } from "../base/marks.ts";
+import type { Clock } from "../base/parts.ts";
 
 export const erasedMark = "erased";
 

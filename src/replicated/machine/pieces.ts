@@ -1,7 +1,7 @@
 /** Joins the pieces of a long record, which are separate entries of the log. */
 
 import type { Sql } from "../../state-machine.ts";
-import { decodeRecord, type Piece, type WholeRecord } from "../codec/log-record.ts";
+import { decodeRecord, type Piece, type WholeRecord } from "./log-record.ts";
 
 export class Pieces {
   private readonly sql: Sql;

@@ -2,8 +2,8 @@
 
 import { hasTable } from "../../sql/definitions.ts";
 import type { Sql, UnseenRefusal } from "../../state-machine.ts";
-import type { ReplicatedClass } from "./replicated-class.ts";
-import { alarmMethod } from "./schedules.ts";
+import type { ReplicatedClass } from "../base/replicated-class.ts";
+import { alarmMethod } from "../effects/schedules.ts";
 
 /** Each node has its own. */
 const table = "raft_watch_refusal";

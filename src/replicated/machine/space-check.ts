@@ -1,7 +1,7 @@
 /** Refuses a method whose writes do not fit into the members' storages, which only its run can show. */
 
 import type { FreeSpace } from "../../state-machine.ts";
-import type { ReplicatedClass } from "./replicated-class.ts";
+import type { ReplicatedClass } from "../base/replicated-class.ts";
 
 /** The reserve has space for a record or a result of this length. */
 const smallBytes = 8 * 1024;

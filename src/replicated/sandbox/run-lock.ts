@@ -1,7 +1,7 @@
 /** Lets one object of the isolate at a time have a method that awaits. */
 
 import { isolate } from "../../support/memory.ts";
-import type { Steps } from "../machine/steps.ts";
+import type { Steps } from "../base/steps.ts";
 
 /** A method needs a few events to end. If none begins in so many, the holder has been reset. */
 const maxIdleEvents = 200;

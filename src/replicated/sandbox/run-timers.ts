@@ -6,7 +6,7 @@
 
 import { presentRun } from "./late-code.ts";
 import { endLostRun } from "./lost-run.ts";
-import { quiet, quietMicrotasks } from "../machine/steps.ts";
+import { quiet, quietMicrotasks } from "../base/steps.ts";
 
 /** Code that polls for the outside would never end. */
 const maxInstantTimers = 10_000;

@@ -2,7 +2,7 @@
 
 import type { Value } from "../../sql/insert-rows.ts";
 import type { Sql, SqlCursor, SqlRow } from "../../state-machine.ts";
-import { failureOf, isStorageFailure, StorageFailure } from "../machine/replicated-class.ts";
+import { failureOf, isStorageFailure, StorageFailure } from "../base/replicated-class.ts";
 
 /** A class may be able to cause other codes in the library's statements, and would then end every node. */
 const otherCode = /^SQLITE_(?!FULL|IOERR)/;

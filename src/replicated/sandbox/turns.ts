@@ -1,7 +1,7 @@
 /** Runs the transactions of a call, and its callbacks of `blockConcurrencyWhile`, one after the other as the platform does. */
 
 import { asyncStorage } from "./late-code.ts";
-import { maxIdleMicrotasks, quietMicrotasks, type Steps, WaitsForOutside } from "../machine/steps.ts";
+import { maxIdleMicrotasks, quietMicrotasks, type Steps, WaitsForOutside } from "../base/steps.ts";
 
 interface Turn {
   /** Null when the turn has ended, because the callbacks that it has left keep it. */

@@ -7,7 +7,7 @@
  */
 
 import type { DeferredCall } from "./deferred-calls.ts";
-import { maxIdleMicrotasks, quietMicrotasks, type Steps, WaitsForOutside } from "../machine/steps.ts";
+import { maxIdleMicrotasks, quietMicrotasks, type Steps, WaitsForOutside } from "../base/steps.ts";
 
 /** After so many in one call, timers with a delay are real ones, and `fetch` never settles. */
 const maxRefusals = 100;

@@ -6,7 +6,7 @@ import { jsonUpTo, maxJsonLength } from "../codec/bounded-json.ts";
 import { callIdBytes, type CallResult, decodeResult, nameOfCall, type WriteCall } from "../codec/call-codec.ts";
 import type { Live, Viewer } from "./live.ts";
 import type { Connection } from "./presence.ts";
-import { thrownText } from "../sandbox/thrown-text.ts";
+import { thrownText } from "../base/thrown-text.ts";
 
 export interface ClientCallsHost {
   /** Makes the calls in their order. Returns false for each that may not have taken effect. Never throws. */

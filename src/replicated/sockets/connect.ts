@@ -7,7 +7,7 @@ import { jsonUpTo } from "../codec/bounded-json.ts";
 import { encodeLiveRequest, type LiveRequest } from "./live-request.ts";
 import { liveModule } from "./live-module.ts";
 import { checkTopic } from "./messages.ts";
-import { clientOf } from "../caller/object-calls.ts";
+import { clientOf } from "../calls/object-calls.ts";
 
 export interface ConnectOptions {
   /** The topics whose messages the client gets. */

@@ -4,11 +4,11 @@ import { groupTarget, type Target } from "../../cluster/target.ts";
 import type { Env } from "../../env.ts";
 import { PresenceReporter } from "./presence-reporter.ts";
 import { encodePartCommand, encodeTimer, encodeWrite, type WriteCall } from "../codec/call-codec.ts";
-import { partNumbers } from "../machine/class-machine.ts";
+import { partNumbers } from "../base/parts.ts";
 import { ClientCalls } from "./client-messages.ts";
-import { clientOf } from "../caller/object-calls.ts";
+import { clientOf } from "../calls/object-calls.ts";
 import { encodeAttendance } from "./presence.ts";
-import type { Clients } from "../machine/replicated-class.ts";
+import type { Clients } from "../base/replicated-class.ts";
 
 /** @param object the name of the node's object */
 export function liveClients(env: Env, object: string): Clients {

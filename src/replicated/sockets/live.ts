@@ -6,7 +6,7 @@ import { decodeLiveRequest, encodeLiveRequest, type LiveRequest } from "./live-r
 import type { Messages, SentMessage } from "./messages.ts";
 import { maxPresenceBytes, presenceBytesOf, type PresentConnections } from "./presence.ts";
 import { SharedReads } from "./shared-reads.ts";
-import { thrownText } from "../sandbox/thrown-text.ts";
+import { thrownText } from "../base/thrown-text.ts";
 
 export interface LiveHost {
   /** Whether the tables have to be created or migrated before they are read. */

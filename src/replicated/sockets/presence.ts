@@ -4,7 +4,7 @@ import { type ByteReader, ByteWriter } from "../../bytes/records.ts";
 import type { Sql } from "../../state-machine.ts";
 import type { LiveRequest } from "./live-request.ts";
 import type { Messages } from "./messages.ts";
-import type { CommandContext, Part } from "../machine/parts.ts";
+import type { CommandContext, Part } from "../base/parts.ts";
 
 /** A connection, as the methods of the object and other connections see it. */
 export interface Connection<Data = unknown> {

@@ -199,3 +199,7 @@ function timesOf(tokens: readonly Token[], at: number): readonly (readonly [numb
   }
   return value === "strftime" ? all.slice(1, 2) : all.slice(0, value === "timediff" ? 2 : 1);
 }
+
+export function addsColumn({ tokens }: Statement): boolean {
+  return tokens[0]?.key === "alter" && tokens.slice(0, 6).some(({ key }) => key === "add");
+}

@@ -6,10 +6,10 @@ import { quoted, readSchema, readShape, type SchemaEntry, type TableShape } from
 import { folded, tokensOf } from "../../sql/tokens.ts";
 import type { Sql } from "../../state-machine.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
-import { failureOf, isStorageFailure } from "../machine/replicated-class.ts";
+import { failureOf, isStorageFailure } from "../base/replicated-class.ts";
 import type { RowCapture } from "./row-capture.ts";
 import { createsFromSelect, type Statement, tableAfter } from "./statement.ts";
-import type { Runner } from "../machine/steps.ts";
+import type { Runner } from "../base/steps.ts";
 import {
   asLargeAsCopy,
   expressionsOf,

@@ -1,8 +1,8 @@
 /** Counts the steps of a move or a restore, so that it fails if the object has lost earlier ones. */
 
 import type { Sql } from "../../state-machine.ts";
-import { deleteMarks, readMark, writeMark } from "../machine/marks.ts";
-import { tableVersionIn } from "../machine/replicated-class.ts";
+import { deleteMarks, readMark, writeMark } from "../base/marks.ts";
+import { tableVersionIn } from "../base/replicated-class.ts";
 
 /** The sender does not repeat a step that has succeeded. So all earlier steps must be in this version of the tables. */
 export function requireEarlierSteps(sql: Sql, copy: number, step: number, operation: "move" | "restore"): void {

@@ -1,7 +1,7 @@
 /** Exports a replicated object of any size as a stream, from the node that leads at its start. */
 
 import type { Target } from "../../cluster/target.ts";
-import { clientOf } from "../caller/object-calls.ts";
+import { clientOf } from "../calls/object-calls.ts";
 import { decodeResult, encodeCall, encodeTimer } from "../codec/call-codec.ts";
 import { cutMethod, type CutPages, type CutRequest, type OpenedCut } from "./export-cut.ts";
 import { encodeFrames } from "./export-format.ts";

@@ -4,7 +4,7 @@ import { quoted, type TableShape } from "../../sql/table-shape.ts";
 import type { Exact } from "../../sql/exact.ts";
 import { tokensOf } from "../../sql/tokens.ts";
 import type { Sql } from "../../state-machine.ts";
-import { marksAfter, readMark, writeMark } from "../machine/marks.ts";
+import { marksAfter, readMark, writeMark } from "../base/marks.ts";
 import { StoredValues, valuesTable } from "../tables/stored-values.ts";
 
 /** Describes a page of the source's journal. */

@@ -2,9 +2,9 @@
 
 import { machineTables } from "../../sql/definitions.ts";
 import type { Sql } from "../../state-machine.ts";
-import { deleteMarks, marksAfter, readMark, writeMark } from "../machine/marks.ts";
-import type { Clock } from "../machine/parts.ts";
-import { holdEndsMs } from "../machine/schedules.ts";
+import { deleteMarks, marksAfter, readMark, writeMark } from "../base/marks.ts";
+import type { Clock } from "../base/parts.ts";
+import { holdEndsMs } from "../effects/schedules.ts";
 import { valuesTable } from "../tables/stored-values.ts";
 import type { SchemaEntry } from "../../sql/table-shape.ts";
 

@@ -3,15 +3,15 @@
 import { env as workerEnvironment } from "cloudflare:workers";
 import { groupTarget, type Target } from "../../cluster/target.ts";
 import { nextEvent } from "../../support/observed.ts";
-import { groupEnvironment } from "../deployment.ts";
-import { groupOf } from "../caller/object-names.ts";
+import { groupEnvironment } from "../calls/deployment.ts";
+import { groupOf } from "../calls/object-names.ts";
 import { changeMarkOf, hasMoved, isGuarded, markAsMoved, movedKey, movedTo } from "./moved-object.ts";
 import { endMove, nextCopy, sendCheck, sendPages } from "./page-calls.ts";
 import type { Replicated } from "../replicated.ts";
 import { TableCopy } from "./table-copy.ts";
 import type { TablePage } from "./table-import.ts";
-import { withName } from "../caller/object-calls.ts";
-import type { Wrapped } from "../wrapped/replicate.ts";
+import { withName } from "../calls/object-calls.ts";
+import type { Wrapped } from "../replicate.ts";
 import { classSchema } from "./class-schema.ts";
 
 /** Is set with the mark of the move, until the replicated object knows of it. */

@@ -6,7 +6,7 @@ import { quoted } from "../../sql/table-shape.ts";
 import { openIterator } from "../tables/open-iterator.ts";
 import { withClassTablesOnly } from "../tables/own-schema.ts";
 import { readStatements } from "../tables/statement.ts";
-import { thrownText } from "../sandbox/thrown-text.ts";
+import { thrownText } from "../base/thrown-text.ts";
 
 /** Begins the keys that the library stores in a plain object. */
 export const movedKey = "durable-raft:moved";

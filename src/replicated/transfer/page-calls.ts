@@ -2,7 +2,7 @@
 
 import type { Target } from "../../cluster/target.ts";
 import { callIdBytes } from "../codec/call-codec.ts";
-import { write } from "../caller/object-calls.ts";
+import { write } from "../calls/object-calls.ts";
 import type { MoveCheck } from "./move-marks.ts";
 import { importMethod, type ImportStep, type TablePage } from "./table-import.ts";
 import { encodeValue } from "../codec/values.ts";

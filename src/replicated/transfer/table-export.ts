@@ -4,7 +4,7 @@ import { machineTables, parentsFirst } from "../../sql/definitions.ts";
 import { isOwnName } from "../../sql/own-names.ts";
 import { readShape, type TableShape } from "../../sql/table-shape.ts";
 import type { Sql } from "../../state-machine.ts";
-import { tableVersionIn } from "../machine/replicated-class.ts";
+import { tableVersionIn } from "../base/replicated-class.ts";
 import { contentOf, exportedParts, inRestoreOrder } from "./table-import.ts";
 import { digestOf, type Page, pageOf, readPage } from "./table-pages.ts";
 import { exportedSchema } from "./class-schema.ts";

@@ -8,7 +8,7 @@ import { type Exact, insertExact } from "../../sql/exact.ts";
 import type { Sql } from "../../state-machine.ts";
 import { countStep, requireEarlierSteps } from "./copy-steps.ts";
 import { orderedBy, rangeOf, readFirstRows } from "../../sql/key-ranges.ts";
-import { isHalfRestored, latestCopy } from "../machine/marks.ts";
+import { isHalfRestored, latestCopy } from "../base/marks.ts";
 import {
   isJournal,
   type JournalPage,
@@ -36,12 +36,12 @@ import {
   tooLarge,
   tryingRows,
 } from "./row-checks.ts";
-import type { Clock } from "../machine/parts.ts";
+import type { Clock } from "../base/parts.ts";
 import { type Change, changeOf, maxChangeBytes, recordBytesOf, type Recorder } from "../tables/recorder.ts";
-import { failureOf, isStorageFailure, tableVersionIn } from "../machine/replicated-class.ts";
+import { failureOf, isStorageFailure, tableVersionIn } from "../base/replicated-class.ts";
 import type { RowCapture } from "../tables/row-capture.ts";
 import { withoutChecks, withoutTriggers } from "../tables/row-edits.ts";
-import type { Runner } from "../machine/steps.ts";
+import type { Runner } from "../base/steps.ts";
 import { createValues } from "../tables/stored-values.ts";
 import { keysToIndex, minIndexedRows } from "../tables/searched-keys.ts";
 import type { WatchedTable } from "../tables/watched-schema.ts";

@@ -3,7 +3,7 @@
 import { expect, test, vi } from "vitest";
 import { ByteReader } from "../../../src/bytes/records.ts";
 import { encodePartCommand, encodeResult } from "../../../src/replicated/codec/call-codec.ts";
-import { partNumbers } from "../../../src/replicated/machine/class-machine.ts";
+import { partNumbers } from "../../../src/replicated/base/parts.ts";
 import { Context } from "../../../src/replicated/machine/command-context.ts";
 import type { Effect, EffectResult } from "../../../src/replicated/effects/effect.ts";
 import {
@@ -12,7 +12,7 @@ import {
   type EffectQueue,
   encodeAttempts,
 } from "../../../src/replicated/effects/effects.ts";
-import { Runner } from "../../../src/replicated/machine/steps.ts";
+import { Runner } from "../../../src/replicated/base/steps.ts";
 import { encodeValue } from "../../../src/replicated/codec/values.ts";
 import { ClassNode, TestClass, write } from "../class-node.ts";
 

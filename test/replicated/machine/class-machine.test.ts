@@ -3,7 +3,7 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { callIdBytes, decodeResult, encodeWrite } from "../../../src/replicated/codec/call-codec.ts";
-import { StorageFailure } from "../../../src/replicated/machine/replicated-class.ts";
+import { StorageFailure } from "../../../src/replicated/base/replicated-class.ts";
 import { NodeSql } from "../../support/node-sql.ts";
 import { ClassNode, TestClass, write } from "../class-node.ts";
 

@@ -2,7 +2,7 @@
 
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { recoveryConfirmation } from "../../../src/protocol/membership.ts";
-import { isHalfRestored } from "../../../src/replicated/machine/marks.ts";
+import { isHalfRestored } from "../../../src/replicated/base/marks.ts";
 import { type Replica, replicas } from "../../../src/replicated/caller/replicas.ts";
 import { Replicated } from "../../../src/replicated/replicated.ts";
 import { moveTables } from "../../../src/replicated/transfer/move.ts";

@@ -6,9 +6,9 @@ import { EffectRunner } from "../../../src/replicated/effects/effect-runner.ts";
 import { type EffectQueue, Effects } from "../../../src/replicated/effects/effects.ts";
 import { type DropReason, Instances } from "../../../src/replicated/instance/instances.ts";
 import { Live } from "../../../src/replicated/sockets/live.ts";
-import { Methods } from "../../../src/replicated/sandbox/methods.ts";
-import type { MethodsHost } from "../../../src/replicated/sandbox/methods-host.ts";
-import { Schedules } from "../../../src/replicated/machine/schedules.ts";
+import { Methods } from "../../../src/replicated/machine/methods.ts";
+import type { MethodsHost } from "../../../src/replicated/machine/methods-host.ts";
+import { Schedules } from "../../../src/replicated/effects/schedules.ts";
 import type { Sql } from "../../../src/state-machine.ts";
 import { patchGetter, patchMethod } from "../../sim/patch.ts";
 

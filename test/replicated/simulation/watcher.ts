@@ -3,7 +3,7 @@
 import { groupTarget } from "../../../src/cluster/target.ts";
 import type { Env } from "../../../src/env.ts";
 import { encodeLiveRequest } from "../../../src/replicated/sockets/live-request.ts";
-import { clientOf } from "../../../src/replicated/caller/object-calls.ts";
+import { clientOf } from "../../../src/replicated/calls/object-calls.ts";
 import type { Isolate } from "./deployment.ts";
 
 interface Frame {

@@ -5,7 +5,7 @@ import { ByteReader } from "../../../src/bytes/records.ts";
 import { PresenceReporter, type Attended } from "../../../src/replicated/sockets/presence-reporter.ts";
 import type { LiveRequest } from "../../../src/replicated/sockets/live-request.ts";
 import { Messages } from "../../../src/replicated/sockets/messages.ts";
-import type { CommandContext } from "../../../src/replicated/machine/parts.ts";
+import type { CommandContext } from "../../../src/replicated/base/parts.ts";
 import { type Attendance, encodeAttendance, PresentConnections } from "../../../src/replicated/sockets/presence.ts";
 import { NodeSql } from "../../support/node-sql.ts";
 

@@ -3,7 +3,7 @@
 import { beforeEach, expect, test } from "vitest";
 import { ByteReader } from "../../../src/bytes/records.ts";
 import { Messages } from "../../../src/replicated/sockets/messages.ts";
-import type { CommandContext } from "../../../src/replicated/machine/parts.ts";
+import type { CommandContext } from "../../../src/replicated/base/parts.ts";
 import {
   type Attendance,
   attendanceMs,

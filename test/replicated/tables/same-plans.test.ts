@@ -1,7 +1,7 @@
 /** Tests statements that go to the log in place of their rows: SQLite plans them by the triggers that a node has. */
 
 import { expect, test } from "vitest";
-import { decodeRecord, encodeRecord } from "../../../src/replicated/codec/log-record.ts";
+import { decodeRecord, encodeRecord } from "../../../src/replicated/machine/log-record.ts";
 import { changeOf, repeat } from "../../../src/replicated/tables/recorder.ts";
 import type { Sql } from "../../../src/state-machine.ts";
 import { ClassNode, TestClass, write } from "../class-node.ts";

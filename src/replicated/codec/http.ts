@@ -2,7 +2,7 @@
 
 import { concatenate } from "../../bytes/records.ts";
 import type { Ticket } from "../hibernation/ticket.ts";
-import { Unfinished } from "../machine/replicated-class.ts";
+import { Unfinished } from "../base/replicated-class.ts";
 
 /** The name by which `fetch` runs. No class can have a method of this name. */
 export const fetchMethod = "#fetch";

@@ -15,7 +15,7 @@ import {
   type WriteCall,
 } from "../codec/call-codec.ts";
 import { namespaceOf } from "./fan-out.ts";
-import { nameMethod, needsName } from "../wrapped/ids.ts";
+import { nameMethod, needsName } from "./ids.ts";
 
 /** Objects of two classes can have the same name, so each binding has a client with its own view of the groups. */
 const clients = new WeakMap<object, ClusterClient>();

@@ -1,9 +1,9 @@
 /** Replicates the class of a plain Durable Object as it is. */
 
 import { DurableObject } from "cloudflare:workers";
-import { ClassHost } from "../class-host.ts";
-import { isCallable } from "../instance/class-members.ts";
-import { Replicated } from "../replicated.ts";
+import { ClassHost } from "./class-host.ts";
+import { isCallable } from "./instance/class-members.ts";
+import { Replicated } from "./replicated.ts";
 
 declare const plain: unique symbol;
 

@@ -11,13 +11,13 @@ import type { Statement } from "../tables/statement.ts";
 import type { MethodRun } from "../sandbox/late-code.ts";
 import type { LiveHost } from "../sockets/live.ts";
 import type { Messages } from "../sockets/messages.ts";
-import type { KeptResults } from "./kept-results.ts";
+import type { KeptResults } from "../machine/kept-results.ts";
 import type { Clock, CommandContext } from "./parts.ts";
 import type { PresentConnections } from "../sockets/presence.ts";
-import type { Schedules } from "./schedules.ts";
+import type { Schedules } from "../effects/schedules.ts";
 import type { Transactions } from "./steps.ts";
 import type { StoredValues } from "../tables/stored-values.ts";
-import { thrownText } from "../sandbox/thrown-text.ts";
+import { thrownText } from "./thrown-text.ts";
 
 /** What a method can reach while it runs. */
 export interface Scope {

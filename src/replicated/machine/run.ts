@@ -2,19 +2,19 @@
 
 import type { ConstructorSql } from "../instance/constructor-sql.ts";
 import type { Instance } from "../instance/instances.ts";
-import { eraseAtOnce, eraseRows, keepRedefinedTables } from "../machine/erasure.ts";
-import type { Clock, CommandContext } from "../machine/parts.ts";
-import { type Code, failureOf, type Scope, Unfinished } from "../machine/replicated-class.ts";
-import { type Steps, WaitsForOutside } from "../machine/steps.ts";
+import { eraseAtOnce, eraseRows, keepRedefinedTables } from "./erasure.ts";
+import type { Clock, CommandContext } from "../base/parts.ts";
+import { type Code, failureOf, type Scope, Unfinished } from "../base/replicated-class.ts";
+import { type Steps, WaitsForOutside } from "../base/steps.ts";
 import type { ClassSql } from "../tables/class-sql.ts";
-import { dropCalls } from "./deferred-calls.ts";
-import { enterSameWorld, type Moment, refuseTimer, type WorldObserver } from "./deterministic-globals.ts";
-import { type MethodRun, runAs } from "./late-code.ts";
-import { openRun } from "./lost-run.ts";
+import { dropCalls } from "../sandbox/deferred-calls.ts";
+import { enterSameWorld, type Moment, refuseTimer, type WorldObserver } from "../sandbox/deterministic-globals.ts";
+import { type MethodRun, runAs } from "../sandbox/late-code.ts";
+import { openRun } from "../sandbox/lost-run.ts";
 import type { MethodsHost } from "./methods-host.ts";
-import { RunTimers } from "./run-timers.ts";
-import { dropTurns, finishTurns, refuseWaitingTurns, startNested } from "./turns.ts";
-import { UnawaitedWork } from "./unawaited-work.ts";
+import { RunTimers } from "../sandbox/run-timers.ts";
+import { dropTurns, finishTurns, refuseWaitingTurns, startNested } from "../sandbox/turns.ts";
+import { UnawaitedWork } from "../sandbox/unawaited-work.ts";
 
 export interface RunOptions {
   readonly code: Code;

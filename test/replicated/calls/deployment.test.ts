@@ -1,9 +1,9 @@
 /** Tests how a node finds its binding and its storage behind the wrappers of a library. */
 
 import { expect, test } from "vitest";
-import { replaceBindings } from "../../src/replicated/sandbox/deferred-calls.ts";
-import { nodeEnvironment } from "../../src/replicated/deployment.ts";
-import { guardContext } from "../../src/replicated/instance/guarded-context.ts";
+import { replaceBindings } from "../../../src/replicated/sandbox/deferred-calls.ts";
+import { nodeEnvironment } from "../../../src/replicated/calls/deployment.ts";
+import { guardContext } from "../../../src/replicated/instance/guarded-context.ts";
 
 class DurableObjectNamespace {
   idFromName(): object {

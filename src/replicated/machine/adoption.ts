@@ -1,10 +1,10 @@
 /** Gives a wrapped object the definitions of the object whose rows it receives. */
 
 import type { SchemaEntry } from "../../sql/table-shape.ts";
-import { dropTables } from "../machine/erasure.ts";
-import { deleteMarks, readMark, writeMark } from "../machine/marks.ts";
-import type { Clock } from "../machine/parts.ts";
-import type { MethodsHost } from "../sandbox/methods-host.ts";
+import { dropTables } from "./erasure.ts";
+import { deleteMarks, readMark, writeMark } from "../base/marks.ts";
+import type { Clock } from "../base/parts.ts";
+import type { MethodsHost } from "./methods-host.ts";
 import type { ClassSql } from "../tables/class-sql.ts";
 import type { Adoption } from "../transfer/table-import.ts";
 

@@ -1,7 +1,7 @@
 /** Finds what the nodes of a replicated class need in the environment. */
 
-import type { Env } from "../env.ts";
-import { type Circumstances, seedBytes } from "./codec/call-codec.ts";
+import type { Env } from "../../env.ts";
+import { type Circumstances, seedBytes } from "../codec/call-codec.ts";
 
 /** The environment of a group whose nodes are objects of this class. */
 export function groupEnvironment(namespace: DurableObjectNamespace, env: object): Env {

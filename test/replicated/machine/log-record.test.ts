@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { MalformedError } from "../../../src/bytes/records.ts";
-import { decodeRecord, encodeRecord, type WholeRecord } from "../../../src/replicated/codec/log-record.ts";
+import { decodeRecord, encodeRecord, type WholeRecord } from "../../../src/replicated/machine/log-record.ts";
 import { encodeValue } from "../../../src/replicated/codec/values.ts";
 import { fromHex } from "../../node/hex.ts";
 

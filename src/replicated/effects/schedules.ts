@@ -1,8 +1,8 @@
 /** Runs methods of a replicated object at a later time, once each. */
 
 import type { Sql } from "../../state-machine.ts";
-import { deleteMarks, isHalfRestored, readMark, writeMark } from "./marks.ts";
-import type { Clock, CommandContext, Part } from "./parts.ts";
+import { deleteMarks, isHalfRestored, readMark, writeMark } from "../base/marks.ts";
+import type { Clock, CommandContext, Part } from "../base/parts.ts";
 import { decodeValue, encodeUpTo, encodeValue } from "../codec/values.ts";
 
 /** So many methods run in one command of the timer, so that other calls come in between. */

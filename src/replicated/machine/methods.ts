@@ -1,34 +1,34 @@
 /** Runs the code of a class, completely or not at all. */
 
 import { encodeResult } from "../codec/call-codec.ts";
-import { isHalfRestored, latestCopy } from "../machine/marks.ts";
+import { isHalfRestored, latestCopy } from "../base/marks.ts";
 import { ClassSql } from "../tables/class-sql.ts";
-import { type DeferredCall, dropCalls } from "./deferred-calls.ts";
-import { runAs } from "./late-code.ts";
+import { type DeferredCall, dropCalls } from "../sandbox/deferred-calls.ts";
+import { runAs } from "../sandbox/late-code.ts";
 import { countOrphans, refuseNewOrphans } from "../tables/orphans.ts";
-import { namesPartTable } from "../machine/part-tables.ts";
-import type { Clock, CommandContext } from "../machine/parts.ts";
+import { namesPartTable } from "./part-tables.ts";
+import type { Clock, CommandContext } from "../base/parts.ts";
 import { type Change, changeOf, definedMark, maxChangeBytes, WroteTooMuch } from "../tables/recorder.ts";
 import { type Constructed, Construction, constructorName, type RunCode } from "../instance/construction.ts";
 import { Instance } from "../instance/instances.ts";
 import type { MethodsHost } from "./methods-host.ts";
-import { type Code, StorageFailure, Thrown } from "../machine/replicated-class.ts";
-import { RunLock } from "./run-lock.ts";
+import { type Code, StorageFailure, Thrown } from "../base/replicated-class.ts";
+import { RunLock } from "../sandbox/run-lock.ts";
 import { Run, type RunOptions } from "./run.ts";
-import { type Moment, noWaiting } from "./deterministic-globals.ts";
-import { alarmMethod } from "../machine/schedules.ts";
-import { SpaceCheck } from "../machine/space-check.ts";
+import { type Moment, noWaiting } from "../sandbox/deterministic-globals.ts";
+import { alarmMethod } from "../effects/schedules.ts";
+import { SpaceCheck } from "./space-check.ts";
 import type { Statement } from "../tables/statement.ts";
 import { valuesTable } from "../tables/stored-values.ts";
-import { MustAwait, type Steps, undone, WaitsForOutside } from "../machine/steps.ts";
+import { MustAwait, type Steps, undone, WaitsForOutside } from "../base/steps.ts";
 import { refuseMovingTables } from "../transfer/move-marks.ts";
 import { halfRestored, importMethod, importPages, type ImportStep, type TablePage } from "../transfer/table-import.ts";
 import { decodeValue, encodeValue } from "../codec/values.ts";
-import { thrownText } from "./thrown-text.ts";
+import { thrownText } from "../base/thrown-text.ts";
 import { requireContent, requireCopies } from "../tables/table-rules.ts";
 import { rehearseSnapshot } from "../transfer/snapshot-rehearsal.ts";
-import { nameMethod, storeName } from "../wrapped/ids.ts";
-import { adoption } from "../wrapped/adoption.ts";
+import { nameMethod, storeName } from "../calls/ids.ts";
+import { adoption } from "./adoption.ts";
 
 /** SQLite's rows have at most 2 MB. */
 const maxResultBytes = 1_500_000;

@@ -1,7 +1,7 @@
 /** Tests methods that run at a later time. */
 
 import { expect, test, vi } from "vitest";
-import { alarmMethod } from "../../../src/replicated/machine/schedules.ts";
+import { alarmMethod } from "../../../src/replicated/effects/schedules.ts";
 import { ClassNode, TestClass, write } from "../class-node.ts";
 
 /** Writes down what runs, and when. */

@@ -1,11 +1,11 @@
 /** Exports a small replicated object in one piece, with the calls and the format of 0.3.0. */
 
 import type { Target } from "../../cluster/target.ts";
-import { propose, read } from "../caller/object-calls.ts";
+import { propose, read } from "../calls/object-calls.ts";
 import { encodeTimer } from "../codec/call-codec.ts";
-import { encodeWhole } from "../transfer/export-format.ts";
-import { type ExportAnswer, exportMethod, type ExportRange } from "../transfer/table-export.ts";
-import type { Page } from "../transfer/table-pages.ts";
+import { encodeWhole } from "./export-format.ts";
+import { type ExportAnswer, exportMethod, type ExportRange } from "./table-export.ts";
+import type { Page } from "./table-pages.ts";
 
 /** An isolate has 128 MB, and holds an export up to three times. */
 const maxExportBytes = 32_000_000;

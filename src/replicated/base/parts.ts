@@ -50,3 +50,6 @@ export interface Part {
 
 /** One moment, by the time of the cluster and by that of the object. */
 export type Clock = Pick<CommandContext, "clusterMs" | "timeMs">;
+
+/** The numbers of the parts in commands, which never change. */
+export const partNumbers = { schedules: 0, effects: 1, presence: 2 } as const;

@@ -2,8 +2,8 @@
 
 import { encodeHex } from "../../bytes/digest.ts";
 import type { Sql } from "../../state-machine.ts";
-import { plainGroupOf } from "../caller/object-names.ts";
-import { marksAfter, writeMark } from "../machine/marks.ts";
+import { plainGroupOf } from "./object-names.ts";
+import { marksAfter, writeMark } from "../base/marks.ts";
 
 /** The call that gives an object its name, if that of its group is a hash. No class can have a method of this name. */
 export const nameMethod = "#name";
