@@ -1,13 +1,13 @@
 /** `npm run mutants`: puts each deliberate bug into the code under test, and prints how many seeds the simulator takes to find it. */
 
 import { parseArgs } from "node:util";
-import { guards, tryWithout } from "../test/cluster/routing/guard-mutants.ts";
 import { allMutants } from "../test/sim/all-mutants.ts";
 import { findInSimulator } from "../test/sim/find-mutant.ts";
+import { loadGuards, tryWithout } from "../test/support/guard-mutants.ts";
 import { findMutant, reportMutants } from "../test/support/mutant-runner.ts";
 
-const usage = `npm run mutants -- [--routing] [--only TEXT] [--seed N] [--seeds N] [--seconds N]
-  --routing  the guards of routing instead, each with one test
+const usage = `npm run mutants -- [--guards] [--only TEXT] [--seed N] [--seeds N] [--seconds N]
+  --guards   those of test/guards instead, each with one test. Their names begin with that of their file
   --only     only those with this text in their names
   --seed     the first seed of each: 1 unless said
   --seeds    each must be found within so many seeds: 1500 unless said
@@ -19,7 +19,7 @@ const { values } = parseArgs({
     seed: { type: "string", default: "1" },
     seeds: { type: "string", default: "1500" },
     seconds: { type: "string", default: "300" },
-    routing: { type: "boolean", default: false },
+    guards: { type: "boolean", default: false },
     help: { type: "boolean", default: false },
   },
 });
@@ -28,9 +28,9 @@ if (values.help) console.log(usage);
 else if (!Object.values(limits).every((value) => value > 0)) {
   console.error(usage);
   process.exitCode = 2;
-} else if (values.routing) {
-  const chosen = Object.keys(guards).flatMap((name) => (name.includes(values.only) ? { name } : []));
-  const caught = await reportMutants(chosen, (one) => findMutant(one, () => tryWithout(one.name), { maxSeeds: 1 }));
+} else if (values.guards) {
+  const chosen = (await loadGuards()).filter(({ name }) => name.includes(values.only));
+  const caught = await reportMutants(chosen, (one) => findMutant(one, () => tryWithout(one), { maxSeeds: 1 }));
   process.exitCode = caught === chosen.length && caught > 0 ? 0 : 1;
 } else {
   const chosen = allMutants.filter(({ name }) => name.includes(values.only));

@@ -1,5 +1,7 @@
 /** `npm run bench -- --world`: what users in several regions wait and pay, in virtual time. */
 
+import { readdirSync } from "node:fs";
+import { join } from "node:path";
 import { provideWorkerdModules } from "../../test/fuzz/workerd-modules.ts";
 import type { Figure } from "../../test/world/scenes.ts";
 import type { Options } from "./options.ts";
@@ -16,7 +18,9 @@ export async function measureWorld({ only, settings, world }: Options): Promise<
   const { applications } = await import("../../test/world/applications.ts");
   // Their scenes have callers and faults in Europe.
   const others = world.map === "C" ? [] : [...faults, ...costs, backups, partitions];
-  const chosen = [...latencies, ...applications, ...others].filter(({ name }) => name.includes(only));
+  const chosen = [...latencies, ...applications, ...(await loadCalls()), ...others].filter(({ name }) =>
+    name.includes(only),
+  );
   if (chosen.length === 0) {
     console.error(`no figure has ${JSON.stringify(only)} in its name`);
     return false;
@@ -38,6 +42,14 @@ export async function measureWorld({ only, settings, world }: Options): Promise<
   return true;
 }
 
+/** Each file of `test/world/figures` exports the `figures` of some calls of the client. */
+async function loadCalls(): Promise<readonly Figure[]> {
+  const folder = "../../test/world/figures";
+  const load = (file: string) => import(`${folder}/${file}`) as Promise<{ readonly figures: readonly Figure[] }>;
+  const lists = await Promise.all(readdirSync(join(import.meta.dirname, folder)).map(load));
+  return lists.flatMap(({ figures }) => figures);
+}
+
 function describeTargets(figure: Figure, values: readonly number[], targets: Figure["targets"]): string {
   const { unit } = figure;
   if (targets === undefined) return "";
@@ -47,7 +59,7 @@ function describeTargets(figure: Figure, values: readonly number[], targets: Fig
 }
 
 function format(values: readonly number[], { unit, name }: Figure): string {
-  const texts = values.map((value) => value.toFixed(unit === "$" ? 2 : unit === "MB/s" ? 1 : 0));
+  const texts = values.map((value) => value.toFixed(unit === "$" || unit === "calls" ? 2 : unit === "MB/s" ? 1 : 0));
   if (unit === "$") return `$${texts.join(" / ")}`;
   if (name.endsWith("failed writes")) return texts.join(" ms, ");
   return `${texts.join(" / ")}${unit === "times" ? "" : ` ${unit}`}`;

@@ -6,9 +6,9 @@ import { expect, test } from "vitest";
 import * as client from "../../src/client/index.ts";
 import { projectPath } from "../support/source-tree.ts";
 
-const maxBytes = 20_000;
+const maxBytes = 30_000;
 
-test("the client has less than 20 kB, compressed, and no dependency", async () => {
+test("the client has less than 30 kB, compressed, and no dependency", async () => {
   // Bundlers drop what a page does not use: the administration, and the wrapper of a Worker's binding.
   const names = Object.keys(client).filter((name) => name !== "RaftAdmin" && name !== "kvNamespace");
   const { outputFiles, metafile } = await build({

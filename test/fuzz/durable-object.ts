@@ -3,8 +3,12 @@
 /** The Worker's own environment, for callers that name none. */
 export const env = {};
 
-/** Tests wait for all work themselves. */
-export function waitUntil(_work: Promise<unknown>): void {}
+/** A run in virtual time replaces this method. Other tests wait for all work themselves. */
+export const currentRequest = { waitUntil(_work: Promise<unknown>): void {} };
+
+export function waitUntil(work: Promise<unknown>): void {
+  currentRequest.waitUntil(work);
+}
 
 export class DurableObject {
   readonly ctx: unknown;

@@ -67,6 +67,16 @@ function send(
   const gone = new AbortController();
   const { promise, ...settle } = Promise.withResolvers<VirtualResponse>();
   const [resolve, reject] = [timeline.forRequest(settle.resolve), timeline.forRequest(settle.reject)];
+  const invocation = timeline.request.getStore();
+  const onCancel = (close: () => void): void => {
+    if (invocation?.onEnd === undefined) return;
+    if (timeline.nowMs >= invocation.endsAtMs) close();
+    else invocation.onEnd.add(close);
+  };
+  const hangUp = (): void => {
+    const delivery = network.deliveryOf({ from, to, what: "abort", way: "request" });
+    if (delivery.kind === "arrives") timeline.after(delivery.afterMs, timeline.self, () => gone.abort());
+  };
   const fail = (error: Error, afterMs = network.latencyOf(to, from)): void => {
     timeline.after(afterMs, caller, () => reject(error));
   };
@@ -82,8 +92,12 @@ function send(
       if (delivery.noticedAfterMs !== null) fail(connectionLost(), delivery.noticedAfterMs);
       return;
     }
+    invocation?.onEnd?.delete(hangUp);
+    onCancel(() => response.webSocket?.close());
     const arriving =
-      response.bytes === null ? sendStream(runtime, { from: to, to: from, caller, server, response }) : response;
+      response.bytes === null
+        ? sendStream(runtime, { from: to, to: from, caller, server, response, onCancel })
+        : response;
     timeline.after(delivery.afterMs, caller, () => resolve(arriving));
   };
   const arrive = (): void => {
@@ -105,9 +119,9 @@ function send(
   };
   signal?.addEventListener("abort", () => {
     reject(signal.reason as Error);
-    const delivery = network.deliveryOf({ from, to, what: "abort", way: "request" });
-    if (delivery.kind === "arrives") timeline.after(delivery.afterMs, timeline.self, () => gone.abort());
+    hangUp();
   });
+  onCancel(hangUp);
   const bytes = init.body instanceof Uint8Array ? init.body.length : 0;
   const delivery = network.deliveryOf({ from, to, what, way: "request", bytes });
   if (delivery.kind === "arrives") {

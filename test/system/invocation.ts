@@ -5,6 +5,8 @@ import { limits, platformError } from "../../src/emulator/network/rules.ts";
 export class Invocation {
   /** From then on, its timers and the responses to its calls are dropped. */
   endsAtMs = Number.POSITIVE_INFINITY;
+  /** Called if the platform cancels it, which closes its calls, streams and WebSockets. Missing if that never happens. */
+  readonly onEnd?: Set<() => void>;
   /** The oldest first. The newest one stays after its response, until another one comes. */
   private requests: { readonly depth: number; isAnswered: boolean }[] = [];
   private calls = 0;
@@ -19,6 +21,9 @@ export class Invocation {
       if (this.requests.at(-1) !== request) this.requests = this.requests.filter((other) => other !== request);
     };
   }
+
+  /** Only a request that can be canceled needs to be held. */
+  waitUntil(_work: Promise<unknown>): void {}
 
   /** Makes a call as soon as the platform allows it. `make` gets the call's depth. */
   call<Result>(make: (depth: number) => Promise<Result>, signal?: AbortSignal | null): Promise<Result> {

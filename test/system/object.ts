@@ -263,7 +263,7 @@ export class StoredObject implements Callee {
         [...instance.sockets].filter(({ tags }) => tag === undefined || tags.includes(tag)),
       getTags: ({ tags }: ObjectSocket) => tags,
       setWebSocketAutoResponse: () => undefined,
-      getWebSocketAutoResponseTimestamp: () => null,
+      getWebSocketAutoResponseTimestamp: ({ lastPing }: ObjectSocket) => lastPing,
     };
     Object.defineProperty(context.storage.sql, "databaseSize", { get: () => this.sql.databaseSize });
     return context as unknown as DurableObjectState;

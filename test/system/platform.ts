@@ -5,6 +5,7 @@ import { jsonBody } from "../../src/api/respond.ts";
 import { callContext } from "../../src/support/observed.ts";
 import { ObjectTimers } from "../../src/node/timers.ts";
 import { isolate, MemoryBudget } from "../../src/support/memory.ts";
+import { currentRequest } from "../fuzz/durable-object.ts";
 import type { Random } from "../sim/random.ts";
 import { Breach } from "./breach.ts";
 import type { Runtime } from "./exchange.ts";
@@ -54,6 +55,7 @@ export function installPlatform(
     budgets.set(timeline.current, budget);
     return budget;
   });
+  replace(currentRequest, "waitUntil", (work: Promise<unknown>) => timeline.request.getStore()?.waitUntil(work));
   replace(Date, "now", () => timeline.clockMs());
   replace(performance, "now", () => timeline.nowMs);
   replace(Math, "random", () => random.next());

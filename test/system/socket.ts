@@ -3,7 +3,7 @@
 import type { Runtime } from "./exchange.ts";
 import type { Actor } from "./timeline.ts";
 
-interface Events {
+export interface Events {
   message: { readonly data: string | ArrayBuffer };
   close: { readonly code: number; readonly reason: string };
 }
@@ -55,11 +55,11 @@ export class ClientSocket {
   readonly other = new ObjectSocket(this);
   /** The client that receives the events. */
   actor: Actor | null = null;
-  private readonly listeners: { [Type in keyof Events]: ((event: Events[Type]) => void)[] } = {
+  protected readonly listeners: { [Type in keyof Events]: ((event: Events[Type]) => void)[] } = {
     message: [],
     close: [],
   };
-  private connection: Connection | null = null;
+  protected connection: Connection | null = null;
   private end: Events["close"] | null = null;
 
   addEventListener<Type extends keyof Events>(type: Type, listener: (event: Events[Type]) => void): void {
@@ -127,6 +127,8 @@ export class ClientSocket {
 export class ObjectSocket {
   server: SocketServer | null = null;
   tags: readonly string[] = [];
+  /** When the platform last responded to a ping. */
+  lastPing: Date | null = null;
   private attachment: unknown = null;
   private readonly client: ClientSocket;
 

@@ -22,7 +22,7 @@ export interface Measured {
 
 export interface Figure {
   readonly name: string;
-  readonly unit: "ms" | "$" | "a second" | "MB/s" | "times" | "rows";
+  readonly unit: "ms" | "$" | "a second" | "MB/s" | "times" | "rows" | "calls";
   /** The bounds on map A with commits of 15 ms, unless the name says otherwise: at most, or at least for a rate. */
   readonly targets?: readonly number[];
   /** Replaces `targets` with bounds that follow from any map. */

@@ -27,16 +27,21 @@ export async function loadBinding(): Promise<typeof Raft> {
   return ((await import(`../../src/binding/entrypoint.ts?isolate=${copies}`)) as { Raft: typeof Raft }).Raft;
 }
 
+/** A request of the client as it arrives. */
+export function withLength({ method = "GET", headers, body, signal }: RequestInit) {
+  const bytes = body instanceof Uint8Array ? body : new TextEncoder().encode((body ?? "") as string);
+  const all = { ...(headers as Record<string, string>), "content-length": String(bytes.length) };
+  return { method, body: bytes, headers: all, ...(signal && { signal }) };
+}
+
 function fetchFrom(world: World, place: Place, callee: Callee) {
   const actor = new Actor(`${place}.client`);
-  return async (url: string, { method = "GET", headers, body, signal }: RequestInit): Promise<Response> => {
+  return async (url: string, given: RequestInit): Promise<Response> => {
     // The client can't use the simulated WebSocket, so its watches are streams.
-    if ("upgrade" in Object(headers)) return new Response(null, { status: 426 });
-    const bytes = body instanceof Uint8Array ? body : new TextEncoder().encode((body ?? "") as string);
-    const all = { ...(headers as Record<string, string>), "content-length": String(bytes.length) };
-    const init = { method, body: bytes, headers: all, ...(signal && { signal }) };
+    if ("upgrade" in Object(given.headers)) return new Response(null, { status: 426 });
+    const init = withLength(given);
     world.timeline.current = actor;
-    return (await exchange(world.runtime, { from: actor.name, callee, what: method, url, init })) as never;
+    return (await exchange(world.runtime, { from: actor.name, callee, what: init.method, url, init })) as never;
   };
 }
 

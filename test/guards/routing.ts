@@ -1,12 +1,8 @@
-/** Switches off the guards of routing, each with the test that needs it. */
+/** The guards of routing, each with the test that needs it. */
 
-import { spawnSync } from "node:child_process";
-import { readFileSync } from "node:fs";
-import { registerHooks } from "node:module";
-import { URL } from "node:url";
+import type { Guard } from "../support/guard-mutants.ts";
 
-/** Its module in `src/cluster/routing`, a text there and its replacement, a test file, and a part of the test's title. */
-type Guard = readonly [module: string, text: string, replacement: string, file: string, title: string];
+export const folder = "cluster/routing";
 
 const [monitor, health, view] = ["health/leader-monitor", "health/node-health", "group-view"];
 const [policy, rounds, views] = ["retry-policy", "node-rounds", "routing/group-view"];
@@ -56,38 +52,3 @@ export const guards: Readonly<Record<string, Guard>> = {
     "has grown to|near a learner",
   ],
 };
-
-const variable = "DURABLE_RAFT_WITHOUT_GUARD";
-
-export function urlOf(module: string): URL {
-  return new URL(`../../../src/cluster/routing/${module}.ts`, import.meta.url);
-}
-
-/** Call it in the process of a test, before that loads the product. */
-export function removeChosenGuard(): void {
-  const guard = guards[process.env[variable] ?? ""];
-  if (guard === undefined) return;
-  const [module, text, replacement] = guard;
-  const source = readFileSync(urlOf(module), "utf8").replace(text, replacement);
-  registerHooks({
-    load: (url, context, next) => (url === urlOf(module).href ? { ...next(url, context), source } : next(url, context)),
-  });
-}
-
-/** Returns the file of the guard's test if that test fails without it. A file that does not load does not count. */
-export function tryWithout(name: string): string | null {
-  const [, , , file, title] = guards[name]!;
-  const project = file.startsWith("world/") ? "simulated" : "unit";
-  const command = [
-    "node_modules/vitest/vitest.mjs",
-    "run",
-    `${file}.test`,
-    "--project",
-    project,
-    "--bail=1",
-    "--silent",
-  ];
-  const env = { ...process.env, NO_COLOR: "1", [variable]: name };
-  const { stdout } = spawnSync(process.execPath, [...command, "-t", title || "."], { env, encoding: "utf8" });
-  return /Tests +\d+ failed/.test(stdout) ? file : null;
-}
