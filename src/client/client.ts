@@ -25,7 +25,14 @@ import { transaction, type TransactionOptions, update, type UpdateOptions } from
 import { partitionName } from "./partition-name.ts";
 import { partitionCount, partitionIndex, type Tenant } from "./partitions.ts";
 import { type PermitOptions, withPermit } from "./permit.ts";
-import { limit, type LimitOptions, type LimitResult } from "./rate-limit.ts";
+import {
+  limit,
+  type LimitOptions,
+  type LimitResult,
+  refundLimit,
+  type RefundOptions,
+  resetLimit,
+} from "./rate-limit.ts";
 import type { Transaction } from "./transaction.ts";
 import { TxnBuilder } from "./txn-builder.ts";
 import type { TypedTxnResult } from "./typed-txn.ts";
@@ -298,6 +305,16 @@ export class RaftClient {
   /** Counts a call against a rate limit that all regions share. A refusal is no error, and counts nothing. */
   limit(name: string, options: LimitOptions): Promise<LimitResult> {
     return limit(this.api, name, options);
+  }
+
+  /** Gives back the cost of an admitted `limit` call with these options. Other isolates see it within two seconds. */
+  refundLimit(name: string, options: RefundOptions): Promise<void> {
+    return refundLimit(this.api, name, options);
+  }
+
+  /** Clears the counts of all windows with this name. Other isolates see it within two seconds. */
+  resetLimit(name: string, options: WriteOptions & CallOptions = {}): Promise<void> {
+    return resetLimit(this.api, name, options);
   }
 
   /**

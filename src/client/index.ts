@@ -25,7 +25,7 @@ export type { OnceOptions } from "./once.ts";
 export type { TransactionOptions, UpdateOptions } from "./optimistic.ts";
 export type { Tenant } from "./partitions.ts";
 export type { PermitOptions } from "./permit.ts";
-export type { LimitOptions, LimitResult } from "./rate-limit.ts";
+export type { LimitOptions, LimitResult, RefundOptions } from "./rate-limit.ts";
 export type { Transaction, TransactionListOptions, TransactionPutOptions } from "./transaction.ts";
 export type { TxnBuilder } from "./txn-builder.ts";
 export type { TypedTxnResult } from "./typed-txn.ts";

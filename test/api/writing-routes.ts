@@ -92,6 +92,8 @@ const restSamples: Readonly<Record<string, readonly Operation[]>> = {
   renewCandidacy: [rest("POST", "elections/e/renew?lease=7")],
   resign: [rest("POST", "elections/e/resign?lease=7")],
   limit: [keyed("POST", "limits/l?max=1&window=1m"), rest("POST", "limits/l?max=1&window=1m&sliding")],
+  resetLimit: [keyed("DELETE", "limits/l", undefined, [rest("POST", "limits/l?max=1&window=1m")])],
+  refundLimit: [keyed("POST", "limits/l/refund?window=1m", undefined, [rest("POST", "limits/l?max=1&window=1m")])],
   transferLeadership: [rest("POST", "cluster/transfer", {})],
   recoverCluster: [
     rest("POST", "cluster/recover", { node: "n1", confirm: recoveryConfirmation }, { isLeaderless: true }),

@@ -87,6 +87,8 @@ const calls: Readonly<
   update: ["a", work],
   transaction: [work],
   limit: ["l"],
+  refundLimit: ["l"],
+  resetLimit: ["l"],
   withPermit: ["l"],
   once: ["l"],
 };
@@ -134,7 +136,7 @@ test.each<[string, readonly unknown[], string]>([
   ["history", [".."], "invalid_key"],
   ["limit", ["l", { max: 5 }], "`windowMs` must be a whole number"],
   ["limit", [undefined, { max: 5, windowMs: 1000 }], "`name` must be text"],
-  ["limit", ["l", { max: 5, windowMs: 1000, cost: 6 }], "from 0 to max"],
+  ["limit", ["l", { max: 5, windowMs: 1000, cost: Number.NaN }], "`cost` must be a number, 0 or more"],
   ["withPermit", ["l", { slots: 0 }, work], "`slots` must be a whole number"],
   ["update", ["a", work, { idempotencyKey: "k" }], "Unknown option `idempotencyKey`"],
   ["unlock", ["l", 7], "{ token } or { lease }"],

@@ -129,6 +129,8 @@ export const coordinationExamples: readonly Example[] = [
   { method: "DELETE", path: "/v1/locks/*", query: claim },
   { method: "POST", path: "/v1/locks/*/renew", query: claim },
   { method: "POST", path: "/v1/elections/*/campaign", query: place, headers: events, body: "node a" },
+  { method: "DELETE", path: "/v1/limits/*" },
+  { method: "POST", path: "/v1/limits/*/refund", query: { window: ["1m"], cost: ["1"], sliding: ["true"] } },
   { method: "POST", path: "/v1/limits/*", query: { max: ["2"], window: ["1m"], cost: ["1"], sliding: ["true"] } },
   { method: "GET", path: "/v1/elections/*" },
   { method: "GET", path: "/v1/elections/*/observe", headers: { "last-event-id": ["3"] } },

@@ -71,7 +71,7 @@ test("endless conflicts end with the timeout or the signal", () =>
     });
   }));
 
-test.each([false, true])("an admission is one log entry, and a refusal none, with sliding: %s", (sliding) =>
+test.each([false, true])("an admission and a first refusal are one log entry each, with sliding: %s", (sliding) =>
   inScene(async ({ project }, raft) => {
     const index = async () =>
       Number(
@@ -87,7 +87,7 @@ test.each([false, true])("an admission is one log entry, and a refusal none, wit
     expect(await raft.limit("user", { ...options, cost: 0 })).toMatchObject({ allowed: true, remaining: 2 });
     expect(await raft.limit("user", keyed)).toMatchObject({ allowed: true, remaining: 0 });
     expect(await raft.limit("user", options)).toMatchObject({ allowed: false, remaining: 0 });
-    expect(await index()).toBe(before + 2);
+    expect(await index()).toBe(before + 3);
     expect(await raft.limit("user", keyed)).toMatchObject({ allowed: true });
     await project.sleep((await raft.limit("user", options)).retryAfterMs - 200);
     const { allowed, retryAfterMs } = await raft.limit("user", options);

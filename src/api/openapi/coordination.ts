@@ -212,6 +212,8 @@ export const limitsDescription: ResourceDescription = {
   name: "limits",
   description: "Rate limits that all regions share.",
   schemas: {
+    LimitReset: objectOf({ reset: truth }),
+    LimitRefund: objectOf({ refunded: truth }),
     LimitDecision: objectOf({
       allowed: truth,
       remaining: described(whole, "The cost that the window still admits."),
@@ -224,18 +226,37 @@ export const limitsDescription: ResourceDescription = {
       id: "limit",
       summary: "Counts a call against a rate limit, unless it would exceed the limit.",
       query: {
-        max: { ...described(whole, "The cost that one window admits, at least 1."), required: true },
+        max: { ...described(whole, "The cost that one window admits. 0 refuses all calls."), required: true },
         window: { ...described(duration, "The length of the window, up to `366d`."), required: true },
-        cost: described(whole, "The cost of this call, up to `max`. 0 only reads. Default: 1."),
+        cost: described(whole, "The cost of this call. More than `max` is refused. 0 only reads. Default: 1."),
         sliding: described(truth, "Limits every period of this length. Default: a fixed window from its first call."),
         new_key: described(
           truth,
-          "Promises that the idempotency key is unused unless the request has `X-Raft-Retry-Ms`. A refusal then only reads.",
+          "Promises that the idempotency key is unused unless the request has `X-Raft-Retry-Ms`. The Worker can then repeat a refusal from memory.",
         ),
       },
       headers: idempotencyHeaders,
       answers: ok("The call was admitted or refused.", "LimitDecision"),
       errors: ["invalid_body", "too_many_leases", ...capacityErrors],
+    },
+    "DELETE /limits/{name}": {
+      id: "resetLimit",
+      summary: "Clears the counts of all windows of a rate limit.",
+      headers: idempotencyHeaders,
+      answers: ok("The limit has no counts.", "LimitReset"),
+      errors: [...capacityErrors],
+    },
+    "POST /limits/{name}/refund": {
+      id: "refundLimit",
+      summary: "Takes a cost off the count of a window, down to 0.",
+      query: {
+        window: { ...described(duration, "The length of the window."), required: true },
+        cost: described(whole, "The cost to give back. Default: 1."),
+        sliding: described(truth, "Whether the window is a sliding one."),
+      },
+      headers: idempotencyHeaders,
+      answers: ok("The cost no longer counts.", "LimitRefund"),
+      errors: ["invalid_body", ...capacityErrors],
     },
   },
 };

@@ -1,34 +1,72 @@
 /** `/limits`: rate limits that all regions share. */
 
-import { decide } from "../../cluster/coordination/rate-limit.ts";
+import { fittedName } from "../../client/limit-name.ts";
+import { LimitCall, resetLimit } from "../../cluster/coordination/rate-limit.ts";
+import { storedName } from "../../cluster/coordination/wait-queue.ts";
+import type { IdempotencyKey } from "../../cluster/store/idempotency.ts";
+import { maxWindowMs } from "../../kv/limits.ts";
+import type { LimitCommand } from "../../kv/model.ts";
 import { refuseFields } from "../body/body.ts";
 import type { GroupRequest } from "../group-request.ts";
 import { idempotencyOf } from "../headers.ts";
 import { refuseParameter } from "../parameters.ts";
-import { parseCount, parseTtlMs } from "../parse.ts";
+import { decodePercent, parseCount, parseTtlMs } from "../parse.ts";
 import { jsonResponse } from "../respond.ts";
 import { nameOf } from "./queues.ts";
 import { resource } from "./resource.ts";
 
-const maxCount = 1e12;
-const maxWindowMs = 366 * 24 * 60 * 60 * 1000;
-const maxRule = `must be a whole number from 1 to ${maxCount}`;
+/** Stands for `Infinity`, which JSON lacks. */
+const unlimited = Number.MAX_SAFE_INTEGER;
+const amountRule = "must be a whole number from 0 on, or Infinity";
 const windowRule = "must be a duration in ms, s, m, h or d, from 1ms to 366d";
 
-export const limitRoutes = [resource("/limits/:name", { POST: limit })];
+export const limitRoutes = [
+  resource("/limits/:name", { POST: take, DELETE: reset }),
+  resource("/limits/:name/refund", { POST: refund }),
+];
 
 /** Returns 200 for a refusal too, because clients retry a 429: see `allowed`. */
-async function limit({ request, headers, parameters, rest, store }: GroupRequest): Promise<Response> {
-  const name = nameOf(rest.slice("limits/".length));
-  const max = parameters.number("max", parseCount, 1, maxCount, maxRule) ?? refuseParameter("max", maxRule);
+async function take(call: GroupRequest): Promise<Response> {
+  const { headers, parameters, store } = call;
+  const max = parameters.parsed("max", parseAmount, amountRule) ?? refuseParameter("max", amountRule);
+  const command = { ...(await commandOf(call, "take", max)), ...(max === unlimited && { cost: 0 }) };
+  const isFirst = (parameters.flag("new_key") && !headers.has("x-raft-retry-ms")) || idempotencyOf(headers) === null;
+  const limit = new LimitCall(store, command, keyOf(call), !isFirst);
+  const { allowed, remaining, retryAfterMs, resetMs, position } = await limit.take();
+  return jsonResponse(200, { allowed, remaining, retry_after_ms: retryAfterMs, reset_ms: resetMs }, position);
+}
+
+async function refund(call: GroupRequest): Promise<Response> {
+  const limit = new LimitCall(call.store, await commandOf(call, "refund", 0), keyOf(call), false);
+  return jsonResponse(200, { refunded: true }, await limit.refund());
+}
+
+async function reset(call: GroupRequest): Promise<Response> {
+  return jsonResponse(200, { reset: true }, await resetLimit(call.store, await storedNameOf(call), keyOf(call)));
+}
+
+async function commandOf(call: GroupRequest, action: LimitCommand["action"], max: number): Promise<LimitCommand> {
+  const { request, parameters } = call;
+  const name = await storedNameOf(call);
   const windowMs =
     parameters.number("window", parseTtlMs, 1, maxWindowMs, windowRule) ?? refuseParameter("window", windowRule);
-  const cost = parameters.number("cost", parseCount, 0, max, "must be a whole number from 0 to max") ?? 1;
-  const wanted = { name, max, windowMs, cost, sliding: parameters.flag("sliding") };
-  const given = idempotencyOf(headers);
-  const isFirst = (parameters.flag("new_key") && !headers.has("x-raft-retry-ms")) || given === null;
-  await refuseFields(request, "A limit takes no body: use ?max= and ?window=.");
-  const once = given ?? { key: crypto.randomUUID(), session: "" };
-  const { allowed, remaining, retryAfterMs, resetMs, position } = await decide(store, wanted, once, !isFirst);
-  return jsonResponse(200, { allowed, remaining, retry_after_ms: retryAfterMs, reset_ms: resetMs }, position);
+  const cost = parameters.parsed("cost", parseAmount, amountRule) ?? 1;
+  await refuseFields(request, "A limit takes no body: use parameters such as ?window=.");
+  return { kind: "limit", action, name, windowMs, sliding: parameters.flag("sliding"), max, cost };
+}
+
+async function storedNameOf({ rest }: GroupRequest): Promise<Uint8Array> {
+  const [, segment = ""] = rest.split("/");
+  const text = new TextDecoder().decode(decodePercent(segment) ?? new Uint8Array(0));
+  // Invalid UTF-8 would merge different names, so `nameOf` refuses it.
+  const isValid = text !== "" && !text.includes("\uFFFD");
+  return storedName("_raft", isValid ? await fittedName(text) : nameOf(segment));
+}
+
+function keyOf({ headers }: GroupRequest): IdempotencyKey {
+  return idempotencyOf(headers) ?? { key: crypto.randomUUID(), session: "" };
+}
+
+function parseAmount(text: string): number | undefined {
+  return parseCount(text) ?? (Number(text) >= unlimited ? unlimited : undefined);
 }

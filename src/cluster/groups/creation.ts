@@ -1,5 +1,6 @@
 /** Creates a group, also anew after its deletion, and moves it to the wanted nodes. */
 
+import { stampOf } from "../../kv/operations.ts";
 import { internalPath, type MemberSpecification, type NodeStatus, type Refusal } from "../../protocol/calls.ts";
 import {
   type ChangeRequest,
@@ -246,7 +247,7 @@ export async function outwaitFormerAccess(
   const store = new StoreClient(cluster, systemTarget(env, timeoutMs, keepAlive));
   const lastChanges = [usersKey(group), ...(tokenKey === null ? [] : [tokenKey])].map(async (key) => {
     const { items } = await store.query("history", { kind: "history", key, before: 0, limit: 1, withValues: false });
-    return items.flatMap(({ update }) => update?.timeMs ?? []);
+    return items.flatMap(({ update }) => (update === undefined ? [] : stampOf(update)));
   });
   const timesMs = (await Promise.all(lastChanges)).flat();
   if (timesMs.length === 0) return;

@@ -248,9 +248,11 @@ export class StoreClient {
   ): Promise<Found<Status>> {
     const answer = await askNodes(this.cluster, this.target, options, query);
     options.checkPosition?.(answer.position);
-    // Nodes before 0.2.0 do not know when keys were changed.
+    // Nodes before 0.2.0 do not know when keys were changed, and those before 0.5.0 report only dates.
     const isUnknown = query.withUpdates === true && isUnsupportedQuery(answer.body);
-    return isUnknown ? await this.query(status, { ...query, withUpdates: false }, options) : foundIn(status, answer);
+    return isUnknown
+      ? await this.query(status, { ...query, withUpdates: false, inClusterTime: false }, options)
+      : foundIn(status, answer);
   }
 
   private async revoke(id: LeaseId, once: IdempotencyKey | null): Promise<StoreOutcome<"revoked">> {

@@ -1,4 +1,4 @@
-/** The reference store's rate limits, which list each unit of cost by its end. It knows only the keys that the command writes. */
+/** The rate limits of the reference store, which list each unit of cost by its end, and read only the key of the command. */
 
 import type { LimitCommand, LimitCount, PutOperation } from "../../../src/kv/model.ts";
 import { putOperation } from "../../../src/kv/operations.ts";

@@ -1,0 +1,83 @@
+/** Remembers the windows of rate limits that have refused a call, so that the isolate refuses a flood by itself. */
+
+import type { LimitCommand, LimitUse, LimitWindow } from "../../kv/model.ts";
+import { costOf } from "../../kv/rate-window.ts";
+import { latin1FromBytes } from "../../kv/store/mvcc/key-text.ts";
+import { BoundedMap } from "../../support/bounded-map.ts";
+import type { Position } from "../routing/transport/node-call.ts";
+
+export interface SeenWindow {
+  readonly uses: readonly LimitUse[];
+  readonly position: Position;
+}
+
+interface FullWindow extends SeenWindow {
+  /** The store has measured the uses at some moment between these two. */
+  readonly sentMs: number;
+  readonly receivedMs: number;
+  isRenewing: boolean;
+}
+
+/**
+ * Other calls only add to a window, so a refusal holds until enough uses have ended. The exception is a reset or refund in
+ * another isolate. This isolate is not notified of it, and so trusts a window only for this time.
+ */
+const trustedMs = 2000;
+/** From this age on, one call reads the window again. The others are still refused from memory while it does. */
+const renewedAfterMs = 1500;
+/** A window takes 0.5 kB, and up to 4 kB with a use in each slice. */
+const maxWindows = 512;
+
+export class FullWindows {
+  private readonly windows = new BoundedMap<string, FullWindow>(maxWindows);
+  /** By name, the time of this isolate's last reset or refund. It also outdates refusals that were still in flight. */
+  private readonly freedMs = new BoundedMap<string, number>(maxWindows);
+
+  /** The window as it is now, if it refuses the call. `stale` if it probably does, so that a read should decide. */
+  find(group: string, command: LimitCommand): SeenWindow | "stale" | undefined {
+    const [known, nowMs] = [this.windows.get(idOf(group, command)), Date.now()];
+    if (known === undefined || known.sentMs <= (this.freedMs.get(nameOf(group, command.name)) ?? 0)) return undefined;
+    const ageMs = nowMs - known.sentMs;
+    const live = known.uses.filter(({ leftMs }) => leftMs > ageMs);
+    if (costOf(live) + command.cost <= command.max) return undefined;
+    if (!this.trusts(known, ageMs)) return "stale";
+    // The waits count from the later moment, so that a caller which waits for as long is not refused again.
+    const uses = live.map(({ cost, leftMs }) => ({ cost, leftMs: leftMs - (nowMs - known.receivedMs) }));
+    return { uses, position: known.position };
+  }
+
+  refused(group: string, window: LimitWindow, seen: SeenWindow, sentMs: number): void {
+    // Stored uses have views of a whole response.
+    const uses = seen.uses.map(({ cost, leftMs }) => ({ cost, leftMs }));
+    this.windows.set(idOf(group, window), {
+      uses,
+      position: seen.position,
+      sentMs,
+      receivedMs: Date.now(),
+      isRenewing: false,
+    });
+  }
+
+  admitted(group: string, window: LimitWindow): void {
+    this.windows.delete(idOf(group, window));
+  }
+
+  freed(group: string, name: Uint8Array): void {
+    this.freedMs.set(nameOf(group, name), Date.now());
+  }
+
+  private trusts(known: FullWindow, ageMs: number): boolean {
+    if (ageMs < 0 || ageMs >= trustedMs) return false;
+    if (ageMs < renewedAfterMs || known.isRenewing) return true;
+    known.isRenewing = true;
+    return false;
+  }
+}
+
+function nameOf(group: string, name: Uint8Array): string {
+  return `${group} ${latin1FromBytes(name)}`;
+}
+
+function idOf(group: string, { name, windowMs, sliding }: LimitWindow): string {
+  return `${windowMs} ${sliding} ${nameOf(group, name)}`;
+}
