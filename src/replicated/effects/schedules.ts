@@ -94,6 +94,15 @@ export class Schedules implements Part {
     return this.sql.exec<{ time_ms: number }>(select, alarmId).toArray()[0]?.time_ms ?? null;
   }
 
+  /**
+   * The time of an alarm that has come, and whose handler has not succeeded yet; otherwise null. As in workerd (2026-12),
+   * `getAlarm` returns it to the constructor that the alarm wakes, and between retries.
+   */
+  get unhandledAlarmMs(): number | null {
+    const [row] = this.sql.exec<ScheduleRow>("SELECT * FROM replicated_schedules WHERE id = ?", retryId).toArray();
+    return row === undefined ? null : attemptOf(row).scheduledMs;
+  }
+
   setAlarm(atMs: number, clock: Clock): void {
     if (!Number.isFinite(atMs)) throw new TypeError("setAlarm() takes a valid Date, or a time in milliseconds.");
     this.deleteAlarm();
@@ -181,17 +190,32 @@ export class Schedules implements Part {
       "DELETE FROM replicated_schedules WHERE id = ? AND due_ms <= ? RETURNING id, due_ms, time_ms, method, args";
     const [row] = this.sql.exec<ScheduleRow>(take, id, command.clusterMs).toArray();
     if (row === undefined) return;
-    const args = decodeValue(new Uint8Array(row.args)) as readonly unknown[];
-    const retries = row.method === alarmMethod ? Number(args[0]) : alarmRetries;
-    let retry: (() => void) | undefined;
-    if (!command.hasMethod(row.method)) this.postpone(row, command);
-    else if (retries < alarmRetries) {
-      // The alarm's method deletes this first, which is undone if it throws.
-      this.insert(retryId, firstRetryMs * 2 ** retries, alarmMethod, encodeValue([retries + 1], ""), command);
-    } else retry = () => this.postpone(row, command);
-    command.run(row.method, args, row.time_ms, (needs) =>
-      needs === "space" ? this.awaitSpace(row, command) : retry?.(),
-    );
+    const hasMethod = command.hasMethod(row.method);
+    if (hasMethod && row.method === alarmMethod) return this.runAlarm(row, command);
+    if (!hasMethod) this.postpone(row, command);
+    command.run(row.method, decodeValue(new Uint8Array(row.args)) as readonly unknown[], row.time_ms, (needs) => {
+      if (needs === "space") this.awaitSpace(row, command);
+      else if (hasMethod) this.postpone(row, command);
+    });
+  }
+
+  /**
+   * The retry is stored beforehand, and the alarm's method deletes it unless the handler throws. The last attempt has such a row too
+   * while it runs, because a constructor finds the alarm by it.
+   */
+  private runAlarm(row: ScheduleRow, command: CommandContext): void {
+    const { retries, scheduledMs } = attemptOf(row);
+    const [next, isLast] = [encodeValue([retries + 1, scheduledMs], ""), retries >= alarmRetries];
+    const deleteRetry = (): void =>
+      void this.sql.exec("DELETE FROM replicated_schedules WHERE id = ? AND args = ?", retryId, next);
+    this.insert(retryId, firstRetryMs * 2 ** retries, alarmMethod, next, command);
+    command.run(alarmMethod, [retries, scheduledMs], row.time_ms, (needs) => {
+      if (needs === "space") return this.awaitSpace(row, command);
+      if (!isLast) return;
+      deleteRetry();
+      this.postpone(row, command);
+    });
+    if (isLast) command.inTurn(deleteRetry);
   }
 
   /** Puts the schedule back, for as long as it takes. */
@@ -222,6 +246,12 @@ export class Schedules implements Part {
     // Timers run by the cluster's time, of which a node's clock knows nothing.
     this.sql.exec(insertion, id, clock.clusterMs + waitMs, clock.timeMs + waitMs, method, args);
   }
+}
+
+/** The first attempt has no time among its arguments, nor has a retry that 0.4.0 or earlier has stored. */
+function attemptOf({ args, time_ms: timeMs }: ScheduleRow): { retries: number; scheduledMs: number } {
+  const [retries, scheduledMs = timeMs] = decodeValue(new Uint8Array(args)) as [number, number?];
+  return { retries, scheduledMs };
 }
 
 /** The cluster time until which a move holds the schedules; 0 if none does. */

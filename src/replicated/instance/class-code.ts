@@ -66,7 +66,9 @@ export class ClassCode implements ClassConstructor {
     if (name === startMethod) return { run: () => undefined, isAsync: false };
     const mayGoOn = (this.hasAsyncMethod || this.access.methodsGoOn) && !this.definition.reads.includes(name);
     if (name === alarmMethod) {
-      return this.defines("alarm") ? { run: (retries) => this.alarm(retries), isAsync: mayGoOn } : undefined;
+      return this.defines("alarm")
+        ? { run: (retries, atMs) => this.alarm(retries, atMs), isAsync: mayGoOn }
+        : undefined;
     }
     if (!this.isCallable(name)) return undefined;
     return { run: (...args) => this.call(name, args), isAsync: mayGoOn || isAsync(this.member(name)) };
@@ -76,10 +78,10 @@ export class ClassCode implements ClassConstructor {
     return { run: () => (from === 0 ? this.call("onCreate", []) : this.call("onMigrate", [from])), isAsync: true };
   }
 
-  protected alarm(retryCount: unknown): unknown {
+  protected alarm(retryCount: unknown, scheduledTime: unknown): unknown {
     const { parts, instance } = this.access.present();
     if (parts.schedules.alarmMs === null) parts.schedules.deleteAlarm();
-    const info = { retryCount, isRetry: retryCount !== 0, scheduledTime: Date.now() };
+    const info = { retryCount, isRetry: retryCount !== 0, scheduledTime };
     // A wrapper on the instance, such as Sentry's, is meant for the platform's event, and waits for the outside.
     return Reflect.apply(this.member("alarm") as () => unknown, instance.object, [info]);
   }

@@ -10,9 +10,10 @@ export interface StorageScope extends Pick<
   Scope,
   "sql" | "clock" | "mayWrite" | "promised" | "attempt" | "begin" | "deleteAll" | "updates"
 > {
+  readonly instance?: Scope["instance"];
   readonly parts: {
     readonly values: StoredValues;
-    readonly schedules: Pick<Schedules, "alarmMs" | "setAlarm" | "deleteAlarm">;
+    readonly schedules: Pick<Schedules, "alarmMs" | "unhandledAlarmMs" | "setAlarm" | "deleteAlarm">;
   };
 }
 
@@ -65,7 +66,10 @@ export function classStorage(sql: GuardedStorage["sql"], present: () => StorageS
     delete: (keys: unknown) =>
       promise(Array.isArray(keys) ? keys.map(textOf).filter(kv.delete).length : kv.delete(keys)),
     list: (options?: ListOptions) => promise(new Map(kv.list(options))),
-    getAlarm: () => promise(reading([null]).schedules.alarmMs),
+    getAlarm: () => {
+      const { schedules } = reading([null]);
+      return promise(schedules.alarmMs ?? (present().instance?.isInAlarm === true ? null : schedules.unhandledAlarmMs));
+    },
     setAlarm: (time: unknown) => {
       if (typeof time !== "number" && !(time instanceof Date)) {
         throw new TypeError("setAlarm() takes a valid Date, or a time in milliseconds.");

@@ -32,7 +32,12 @@ export class Draft implements StorageScope {
   });
   readonly parts = {
     values: new StoredValues(statementwise((statement, values) => this.run(statement, values))),
-    schedules: { alarmMs: null, setAlarm: (): void => undefined, deleteAlarm: (): void => undefined },
+    schedules: {
+      alarmMs: null,
+      unhandledAlarmMs: null,
+      setAlarm: (): void => undefined,
+      deleteAlarm: (): void => undefined,
+    },
   };
   readonly clock = { clusterMs: 0, timeMs: 0 };
   readonly mayWrite = (): boolean => true;
