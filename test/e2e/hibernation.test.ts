@@ -87,8 +87,12 @@ test("messages take effect once and in order through a lost leader, whose own so
   }
   await expect.poll(() => clients[Number(id.slice(1)) - 1]?.readyState, patience).toBe(WebSocket.CLOSED);
   await cluster.heal();
-  living[0]?.client.send("wake@nobody");
-  for (const { client } of living) await client.expectNext(`${id} left 1006`);
+  const returned = await enter("crash", "ada", id);
+  // The echo follows the node's report of its sockets.
+  returned.send("back");
+  for (const { client } of living) await client.expectNext("ada 1 back");
+  returned.send("count");
+  await returned.expectNext("ada 1 back", "3 open");
 });
 
 test("an error keeps what the handler has done, and a refusal closes the socket", async () => {

@@ -206,7 +206,11 @@ export class SocketRelay {
     if (client === undefined) return;
     client.close?.(close[0], close[1]);
     client.sink.end();
-    void this.ended(id, { close });
+    this.clients.delete(id);
+    if (this.tables?.rows.nodeOf(id) === undefined) return;
+    // Neither the client nor the class has caused this end, so no handler runs.
+    if (close === reconnect) this.report();
+    else void this.ended(id, { close });
   }
 
   /** No later message may pass one that is lost. */

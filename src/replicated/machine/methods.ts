@@ -380,6 +380,7 @@ export class Methods {
       const isRestored = (pages[taken - 1] as TablePage | undefined)?.isLast === true;
       if (isRestored || steps.some((step) => "moved" in step)) {
         this.host.parts.schedules.release();
+        if (this.host.object.isWrapped === true) this.host.parts.sockets.restart(command);
         this.host.parts.messages.restart(command);
       }
       if (!command.isInDeploy || !isHalfRestored(this.host.sql)) return taken;

@@ -9,16 +9,12 @@ import { NodeSql } from "../../support/node-sql.ts";
 import { PresentConnections } from "../../../src/replicated/sockets/presence.ts";
 
 let rows: SocketRows;
-let closed: unknown[];
+let droppedInstances: number;
+
+const listed = (): string[] => rows.all().map(([id]) => id);
 
 function at(clusterMs: number): CommandContext {
-  const context: Partial<CommandContext> = {
-    clusterMs,
-    timeMs: clusterMs,
-    run: (_, [id]) => void closed.push(id),
-    inTurn: (work) => work(),
-  };
-  return context as CommandContext;
+  return { clusterMs, timeMs: clusterMs } as CommandContext;
 }
 
 function report(node: string, ...ids: string[]): void {
@@ -30,24 +26,21 @@ beforeEach(() => {
   const messages = new Messages(sql);
   // It creates the tables.
   void new PresentConnections(sql, messages);
-  [rows, closed] = [new SocketRows(sql, messages), []];
+  [rows, droppedInstances] = [new SocketRows(sql, messages, () => void (droppedInstances += 1)), 0];
   for (const id of ["/a", "/b"]) rows.put(id, { tags: [], attachment: "", isClosing: false }, at(0));
   report("n1", "/a");
 });
 
-test("a socket that no node claims is closed", () => {
+test("a socket that no node claims is forgotten", () => {
   rows.timeHasCome(at(29_999));
-  expect(closed).toEqual([]);
+  expect(listed()).toEqual(["/a", "/b"]);
   rows.timeHasCome(at(30_000));
-  expect(closed).toEqual(["/b"]);
+  expect(listed()).toEqual(["/a"]);
 });
 
-test("a message starts a roll call, which closes the sockets of a silent node and leaves no timer", () => {
+test("a socket that its node no longer reports is forgotten, together with the instance", () => {
   report("n2", "/b");
-  expect(rows.nextTimerMs()).toBeNull();
-  rows.send([[{ text: "hello" }, ["/a"]]], at(1000));
-  report("n2", "/b");
-  expect(rows.nextTimerMs()).toBe(31_000);
-  rows.timeHasCome(at(31_000));
-  expect([closed, rows.all().map(([id]) => id), rows.nextTimerMs()]).toEqual([["/a"], ["/b"], null]);
+  expect([droppedInstances, rows.nextTimerMs()]).toEqual([0, null]);
+  report("n1");
+  expect([droppedInstances, listed()]).toEqual([1, ["/b"]]);
 });
