@@ -182,6 +182,9 @@ export interface StateMachine extends StateMachineHooks {
   /** Called after commands were applied and stored. Sends subscribers what is new. */
   publish?(): void;
 
+  /** Called on the leader after each failed call to a node that has stopped responding. It must not write. */
+  peerLost?(node: string): void;
+
   /**
    * Called when the group is recovered by force from this state. Commands that only lost nodes had are gone, but
    * clients may hold numbers from them. So raise all numbers that the state machine hands out, such as revisions and

@@ -9,6 +9,7 @@ export const slowCallMs = 500;
 const minBadCalls = 2;
 const rememberedCalls = 8;
 const maxBadShare = 0.1;
+const lostAfter = { ms: 3000, failures: 3 };
 
 /** A `large` call was slow, but its size explains that. */
 export type Outcome = "good" | "large" | "slow" | "failed";
@@ -16,6 +17,8 @@ export type Outcome = "good" | "large" | "slow" | "failed";
 export interface Link {
   /** When the first call since the last response began. */
   awaitedSinceMs: number | null;
+  /** How many calls have failed since the last response. */
+  failures: number;
   openProbes: number;
   /** Only a leader records this and the following fields, for its term. */
   latest: Outcome[];
@@ -36,6 +39,15 @@ export function isReliable({ calls, bad }: Pick<Link, "calls" | "bad">, neededCa
   return calls >= neededCalls && bad <= maxBadShare * calls;
 }
 
+/**
+ * Whether the leader takes a peer for lost. A peer that it has heard gets some seconds, because faults are often brief. One that it has
+ * never heard gets a few calls: mostly that is the former leader, whose silence has already caused an election.
+ */
+export function isLost({ latest, failures, awaitedSinceMs }: Link, wasHeard: boolean, nowMs: number): boolean {
+  if (latest.at(-1) !== "failed" || awaitedSinceMs === null) return false;
+  return nowMs - awaitedSinceMs >= lostAfter.ms || (!wasHeard && failures >= lostAfter.failures);
+}
+
 export class PeerHealth {
   private readonly links = new Map<NodeId, Link>();
   /** The last term in which this node has recorded a call as leader, and the time of the first one. */
@@ -44,7 +56,15 @@ export class PeerHealth {
   of(peer: NodeId): Link {
     const known = this.links.get(peer);
     if (known !== undefined) return known;
-    const link: Link = { awaitedSinceMs: null, openProbes: 0, latest: [], quickestMs: Infinity, calls: 0, bad: 0 };
+    const link: Link = {
+      awaitedSinceMs: null,
+      failures: 0,
+      openProbes: 0,
+      latest: [],
+      quickestMs: Infinity,
+      calls: 0,
+      bad: 0,
+    };
     this.links.set(peer, link);
     return link;
   }

@@ -6,7 +6,7 @@ import { entryBytes, firstGuardedRules, type NodeId } from "../../raft/entry.ts"
 import { majorityReached } from "../../raft/quorum.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { Message } from "../../raft/message.ts";
-import { type Outcome, PeerHealth, slowCallMs } from "../leadership/peer-health.ts";
+import { isLost, type Outcome, PeerHealth, slowCallMs } from "../leadership/peer-health.ts";
 import type { LeaderPlacement } from "../leadership/placement.ts";
 import type { CapacityKeeper } from "../capacity/capacity-keeper.ts";
 import type { Driver } from "../turn/driver.ts";
@@ -40,6 +40,7 @@ export interface PeersHost {
   /** The newest rules that this node's state machine knows. */
   readonly rules: number;
   nowMs(): number;
+  latestMs(): number;
   limitCaches(): void;
   readonly capacity: Pick<CapacityKeeper, "reclaim" | "hasFullerPeer">;
   readonly leaderPlacement: Pick<LeaderPlacement, "advance" | "received">;
@@ -157,6 +158,16 @@ export class Peers {
     if (lowest >= firstGuardedRules && ofMajority > 0) raft.commonRules = lowest;
   }
 
+  /** Whether this node leads, and the peer has stopped responding or is no longer a member. */
+  hasLost(peer: NodeId): boolean {
+    const { leadership, term } = this.host.driver.raft;
+    if (leadership === null || term !== this.health.leading.term) return false;
+    const progress = leadership.peers.get(peer);
+    return (
+      progress === undefined || isLost(this.health.of(peer), progress.lastContactMs !== null, this.host.latestMs())
+    );
+  }
+
   /** Whether the peer is a voter, and the voters without an overdue response are not a majority. */
   private isNeeded(peer: NodeId): boolean {
     const { configuration, timing } = this.host.driver.raft;
@@ -179,8 +190,13 @@ export class Peers {
 
   private observe(peer: NodeId, answer: { readonly result: "ok" } | CallFailure, messages: readonly Message[]): void {
     this.host.events.called(peer, answer, messages);
-    if (answer.result !== "ok") return;
-    this.health.of(peer).awaitedSinceMs = null;
+    const link = this.health.of(peer);
+    if (answer.result !== "ok") {
+      link.failures += 1;
+      if (this.host.driver.isActive && this.hasLost(peer)) this.host.driver.machine.peerLost?.(peer);
+      return;
+    }
+    [link.awaitedSinceMs, link.failures] = [null, 0];
     this.agreeOnRules();
     const { capacity, driver } = this.host;
     capacity.reclaim();

@@ -163,6 +163,8 @@ interface HibernationHooks {
     attach(rows: SocketRows, results: KeptResults): void;
     subscribe(request: Uint8Array, sink: Sink): Subscription;
     publish(): void;
+    forgetLost(command: CommandContext): void;
+    peerLost(node: string): void;
   };
 }
 

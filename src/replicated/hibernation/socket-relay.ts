@@ -6,6 +6,7 @@ import type { Sink, Subscription } from "../../state-machine.ts";
 import { callIdBytes, decodeResult, encodePartCommand, encodeWrite, nameOfCall } from "../codec/call-codec.ts";
 import { partNumbers } from "../base/parts.ts";
 import type { KeptResults } from "../machine/kept-results.ts";
+import type { CommandContext } from "../machine/parts.ts";
 import { maxMessageBytes } from "./instance-sockets.ts";
 import {
   type Closing,
@@ -24,6 +25,8 @@ export interface RelayHost {
   /** Replicates the commands in their order. Returns false for each that may not have taken effect. Never throws. */
   propose(commands: readonly Uint8Array[]): Promise<readonly boolean[]>;
   respondAutomatically(pair: readonly [request: string, response: string] | null): void;
+  /** Whether this node leads, and takes the other one for lost. */
+  hasLost(peer: string): boolean;
   failed(error: unknown): void;
 }
 
@@ -43,6 +46,7 @@ interface Waiting {
 
 /** Longer than `propose` retries. */
 const keptMs = 5 * 60_000;
+const checkEveryMs = 1000;
 const batch = { events: 100, bytes: 256 * 1024, rows: 64 };
 /** Beyond this, the client with the most waiting bytes is closed. */
 const maxWaitingBytes = 8 * maxMessageBytes;
@@ -62,6 +66,10 @@ export class SocketRelay {
   /** Whether the rows may list other sockets for this node than it has. */
   private mayDiffer = true;
   private owesReport = false;
+  /** A node that wakes resumes its sockets later in the same event. */
+  private hasResumed = false;
+  private checked = { untilMs: 0, peers: [] as readonly string[] };
+  /** A leader of 0.4.0 holds roll calls, and closes the sockets of a node that does not report by the deadline. */
   private answeredDeadline: number | undefined;
 
   constructor(host: RelayHost) {
@@ -71,7 +79,30 @@ export class SocketRelay {
   /** A node gets another machine with a snapshot. */
   attach(rows: SocketRows, results: KeptResults): void {
     this.tables = { rows, results };
-    this.mayDiffer = true;
+    [this.mayDiffer, this.hasResumed] = [true, false];
+    queueMicrotask(() => void (this.hasResumed = true));
+  }
+
+  /** Called on the leader before each command, so that the class meets no socket that is known to be gone. */
+  forgetLost(command: CommandContext): void {
+    const [rows, { host }] = [this.tables?.rows as SocketRows, this];
+    // Rows are billed when they are read, so a busy room does not read all its sockets for each message.
+    const { checked } = this;
+    if (command.clusterMs < checked.untilMs && !checked.peers.some((peer) => host.hasLost(peer))) return;
+    const nodes = rows.nodes();
+    const lost = nodes.flatMap((node) => {
+      if (node !== host.node) return host.hasLost(node) ? rows.idsAt(node) : [];
+      return this.hasResumed ? rows.idsAt(node).filter((id) => !this.clients.has(id) && !this.leaving.has(id)) : [];
+    });
+    rows.forget(lost, command);
+    // A command can be undone and run again, so only a check without a finding counts.
+    if (lost.length > 0 || !this.hasResumed) return;
+    this.checked = { untilMs: command.clusterMs + checkEveryMs, peers: nodes.filter((node) => node !== host.node) };
+  }
+
+  /** The leader knows of the loss only until it hibernates, and no call may come before that. A report serves as the command. */
+  peerLost(node: string): void {
+    if (this.sending === null && this.tables?.rows.nodes().includes(node) === true) this.report();
   }
 
   subscribe(request: Uint8Array, sink: Sink): Subscription {

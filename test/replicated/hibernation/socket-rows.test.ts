@@ -32,9 +32,9 @@ beforeEach(() => {
 });
 
 test("a socket that no node claims is forgotten", () => {
-  rows.timeHasCome(at(29_999));
+  rows.timeHasCome(at(9999));
   expect(listed()).toEqual(["/a", "/b"]);
-  rows.timeHasCome(at(30_000));
+  rows.timeHasCome(at(10_000));
   expect(listed()).toEqual(["/a"]);
 });
 
