@@ -47,6 +47,10 @@ export interface Scope {
   /** For a constructor. */
   readonly updates?: Updates | undefined;
   readonly deleteAll: () => void;
+  /** Only a wrapped class has them. */
+  readonly commits?: { reached(): void; beginTransaction(): () => void } | undefined;
+  /** Fails the call of a wrapped class as `ctx.abort()` does in a plain object. */
+  readonly abort: (error: Error) => void;
   /** Call it with each error that a plain object would not throw. */
   readonly refused: (error: Error) => void;
 }
@@ -159,6 +163,7 @@ export interface ReplicatedClass extends Transactions {
 /** What the machine calls of `Hibernation`. */
 interface HibernationHooks {
   store(scope: Scope): void;
+  keepMessages(scope: Scope): (() => void) | undefined;
   readonly relay: {
     attach(rows: SocketRows, results: KeptResults): void;
     subscribe(request: Uint8Array, sink: Sink): Subscription;

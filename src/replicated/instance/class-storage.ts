@@ -8,7 +8,7 @@ import { inTurn } from "../sandbox/turns.ts";
 
 export interface StorageScope extends Pick<
   Scope,
-  "sql" | "clock" | "mayWrite" | "promised" | "attempt" | "begin" | "deleteAll" | "updates"
+  "sql" | "clock" | "mayWrite" | "promised" | "attempt" | "begin" | "deleteAll" | "updates" | "commits"
 > {
   readonly instance?: Scope["instance"];
   readonly parts: {
@@ -26,8 +26,13 @@ type ListOptions = { readonly [Name in keyof SyncKvListOptions]?: unknown } | nu
  * that is not awaited can't fail unseen. Arguments are converted as workerd converts them (2026-12).
  *
  * @param present returns the scope of the present call, or throws an error
+ * @param committed is called where a plain object would have committed its writes
  */
-export function classStorage(sql: GuardedStorage["sql"], present: () => StorageScope): GuardedStorage {
+export function classStorage(
+  sql: GuardedStorage["sql"],
+  present: () => StorageScope,
+  committed = (): void => undefined,
+): GuardedStorage {
   const reading = (keys: Keys): StorageScope["parts"] => {
     const { parts, updates } = present();
     for (const key of keys) updates?.readKey(key);
@@ -59,8 +64,8 @@ export function classStorage(sql: GuardedStorage["sql"], present: () => StorageS
     sql,
     kv,
     transactionSync: <Result>(work: () => Result) => present().attempt(work),
-    transaction: (work: (transaction: object) => unknown) => transact(sql, present, work),
-    sync: () => Promise.resolve(),
+    transaction: (work: (transaction: object) => unknown) => transact(sql, present, work, committed),
+    sync: () => Promise.resolve().then(committed),
     get: (keys: unknown) => promise(Array.isArray(keys) ? getAll(keys.map(textOf)) : kv.get(keys)),
     put: (keys: unknown, value?: unknown) => promise(put(entriesOf(keys, value))),
     delete: (keys: unknown) =>
@@ -81,7 +86,9 @@ export function classStorage(sql: GuardedStorage["sql"], present: () => StorageS
     },
     deleteAll: () => {
       present().updates?.erased();
-      return promise(writing([])?.deleteAll());
+      writing([])?.deleteAll();
+      committed();
+      return promise(undefined);
     },
     deleteAlarm: () => promise(writing([null])?.parts.schedules.deleteAlarm()),
   };
@@ -93,15 +100,19 @@ async function transact(
   sql: GuardedStorage["sql"],
   present: () => StorageScope,
   work: (transaction: object) => unknown,
+  committed: () => void,
 ): Promise<unknown> {
   present().promised();
   return await inTurn(present(), async () => {
-    const rollback = present().begin();
+    const [rollback, end] = [present().begin(), present().commits?.beginTransaction()];
     try {
       return await work(transactionOf(sql, present, rollback));
     } catch (error) {
       rollback();
       throw error;
+    } finally {
+      end?.();
+      committed();
     }
   });
 }

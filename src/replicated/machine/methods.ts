@@ -163,7 +163,7 @@ export class Methods {
     const run = new Run(this.host, { code, instance, setup, sql, moment, clock, command, changes });
     const steps = this.invoke(constructorName, run, []);
     try {
-      yield* changes === "nothing" ? this.withoutEffect(steps) : this.write(sql, steps);
+      yield* changes === "nothing" ? this.withoutEffect(steps) : this.writeOrAbort(constructorName, run, steps);
       return sql.deferred;
     } catch (error) {
       instance.end();
@@ -230,7 +230,7 @@ export class Methods {
     const steps = this.encoded(call, run);
     let hasSucceeded = false;
     try {
-      const result = yield* changes === "rows" ? this.write(sql, steps) : this.withoutEffect(steps);
+      const result = yield* changes === "rows" ? this.writeOrAbort(call.method, run, steps) : this.withoutEffect(steps);
       this.deferred.push(...sql.deferred.splice(0));
       hasSucceeded = true;
       return result;
@@ -269,7 +269,8 @@ export class Methods {
   private *failed({ method, hasCaller }: Call, run: Run, error: unknown): Steps<void> {
     const { sql } = run.options;
     const refusal = error instanceof WroteTooMuch ? error : run.refusal;
-    if (refusal !== null && !hasCaller && !sql.hasLostCursor) this.host.refusals.add(method, thrownText(refusal));
+    const isUnseen = !hasCaller && !sql.hasLostCursor && refusal !== run.commits?.aborted?.error;
+    if (refusal !== null && isUnseen) this.host.refusals.add(method, thrownText(refusal));
     if (refusal === null && run.hasWritten) this.host.object.undone?.(method, error);
     if (sql.deferred.length === 0) return;
     // A call can fail after its method has returned. What its dropped calls wake must not reach the next one.
@@ -287,12 +288,37 @@ export class Methods {
     });
   }
 
+  /** After `ctx.abort()` the run is undone. Then the part that a plain object would have committed is repeated. */
+  private *writeOrAbort<Result>(method: string, run: Run, steps: Steps<Result>): Steps<Result> {
+    const [{ sql, command }, { recorder, runner, parts }] = [run.options, this.host];
+    try {
+      return yield* this.write(sql, steps);
+    } catch (error) {
+      const aborted = run.commits?.aborted ?? null;
+      if (aborted === null || command === undefined || sql.hasLostCursor || error instanceof StorageFailure)
+        throw error;
+      const { length, bytes } = recorder;
+      runner.attempt(() => {
+        sql.orphans = aborted.orphans ?? sql.orphans;
+        if (aborted.changes.length > 0) this.repeat(sql, aborted.changes);
+        if (recorder.bytes - bytes > maxChangeBytes) throw new WroteTooMuch();
+        if (sql.hasDefined) requireContent(this.host.capture.watch());
+        this.refuseMoving(method, run, length);
+        this.space.require(method, recorder.bytes, 0);
+        parts.values.changed();
+        aborted.sendMessages?.();
+        parts.sockets.restart(command);
+      });
+      throw aborted.error;
+    }
+  }
+
   /**
    * Has no effect if it throws. Where changes cause others, meet checks or are recorded as statements, the leader first repeats the record as
    * the other nodes will. So one that they could not repeat fails its call, and never reaches the log.
    */
   private *write<Result>(sql: ClassSql, steps: Steps<Result>): Steps<Result> {
-    const { capture, recorder, runner } = this.host;
+    const { capture, recorder } = this.host;
     const { length } = recorder;
     const { statementRecords } = capture;
     const records: (readonly Change[])[] = [];
@@ -303,7 +329,13 @@ export class Methods {
       return records.length > 0;
     });
     const [changes] = records;
-    if (changes === undefined) return result;
+    if (changes !== undefined) this.repeat(sql, changes);
+    return result;
+  }
+
+  /** Makes the changes of an undone run again, and records them. */
+  private repeat(sql: ClassSql, changes: readonly Change[]): void {
+    const { capture, recorder, runner } = this.host;
     const children = capture
       .watch()
       .tables.map(({ name }) => name)
@@ -313,7 +345,6 @@ export class Methods {
     runner.attempt(() => (sql.hasDefined ? this.rehearseDefinitions(changes) : capture.repeat(changes)));
     for (const change of changes) recorder.add(change);
     if (sql.hasDefined) recorder.add(changeOf(definedMark));
-    return result;
   }
 
   private rehearseDefinitions(changes: readonly Change[]): void {

@@ -11,6 +11,7 @@ import { dropCalls } from "../sandbox/deferred-calls.ts";
 import { enterSameWorld, type Moment, refuseTimer, type WorldObserver } from "../sandbox/deterministic-globals.ts";
 import { type MethodRun, runAs } from "../sandbox/late-code.ts";
 import { openRun } from "../sandbox/lost-run.ts";
+import { CommitPoints } from "./commit-points.ts";
 import type { MethodsHost } from "./methods-host.ts";
 import { RunTimers } from "../sandbox/run-timers.ts";
 import { dropTurns, finishTurns, refuseWaitingTurns, startNested } from "../sandbox/turns.ts";
@@ -42,6 +43,8 @@ export class Run {
   hasOnlyThrown = false;
   /** The first thing that a plain object would have allowed. */
   refusal: Error | null = null;
+  /** Only a wrapped class has them. */
+  readonly commits: CommitPoints | undefined;
   private readonly host: MethodsHost;
   private readonly scope: Scope;
   private readonly unawaited: UnawaitedWork;
@@ -74,6 +77,8 @@ export class Run {
     });
     this.observer = { timers, refused, isLooping };
     this.context = { state: "valid", timers, instance: options.instance, refusedLate: host.object.refusedLate };
+    const { hibernation } = host.object;
+    this.commits = hibernation && new CommitPoints(host, options.sql, () => hibernation.keepMessages(this.scope));
     this.scope = this.createScope();
   }
 
@@ -231,6 +236,12 @@ export class Run {
       },
       promised: () => void (this.promises += 1),
       refused: (error) => void (this.refusal ??= error),
+      commits: this.commits,
+      abort: (error) => {
+        // An earlier refusal undoes the whole call.
+        this.refusal ??= this.unawaited.refusal ?? error;
+        if (this.refusal === error) this.commits?.abort(error);
+      },
       mayWrite: () => {
         if (setup?.mode.skipsWrites !== true) return changes !== "nothing" || sql.refuseWrite();
         setup.skipped += 1;
@@ -245,7 +256,14 @@ export class Run {
         eraseRows(this.host);
       },
       begin: () => sql.begin(),
-      attempt: (work) => sql.attempt(() => this.host.runner.attempt(work)),
+      attempt: (work) => {
+        const end = this.commits?.beginTransaction();
+        try {
+          return sql.attempt(() => this.host.runner.attempt(work));
+        } finally {
+          end?.();
+        }
+      },
     };
   }
 }

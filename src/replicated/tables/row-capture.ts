@@ -62,6 +62,7 @@ interface Open {
 
 /** Beyond so many notes, statements go to the log in place of their rows, if they do the same on every node. */
 const manyNotes = 10_000;
+const usualRowBytes = 200;
 const maxTexts = 64;
 const maxRowid = String(2n ** 63n - 1n);
 /** One statement can count from here to the last rowid, with rows that it ignores or deletes again. */
@@ -136,6 +137,11 @@ export class RowCapture {
   /** Changes with each write. */
   get mark(): string {
     return `${this.recorder.length} ${this.open?.notes ?? 1}`;
+  }
+
+  /** A rough size of the writes that are not recorded yet. */
+  get openBytes(): number {
+    return this.open === null ? 0 : this.open.bytes + this.open.notes * usualRowBytes;
   }
 
   /** Whether the transaction has survived the failure of a write. */
