@@ -58,6 +58,61 @@ test.each(["plain", "wrapped"])(
   },
 );
 
+const listsOf = async (room: string): Promise<unknown> => (await cluster.fetch(`/${room}/lists`)).json();
+const forgotten = { all: "", tagged: "", inHandler: null };
+
+/** An echo shows that the node has claimed its socket. */
+async function enterAndEcho(room: string) {
+  const clients = await enterAtEachNode(room);
+  for (const client of clients) client.send(new Uint8Array([0, 1]));
+  for (const client of clients) await client.expectNext("1");
+  return clients;
+}
+
+test.each(["plain", "wrapped"])("a %s object lists its newest socket first, and a closing one too", async (kind) => {
+  const room = `${kind}-list`;
+  const [one, two] = await enterAtEachNode(room);
+  one.close(1000);
+  const lists = { all: "n3:1,n2:1", tagged: "n2:1,n3:1", inHandler: "n3:1,n2:1,n1:2" };
+  await expect.poll(() => listsOf(room), patience).toEqual(lists);
+  two.send("kick");
+  await expect.poll(() => listsOf(room), patience).toEqual({ all: "n3:1", tagged: "n3:1", inHandler: "n3:1,n2:3" });
+});
+
+test("a broadcast goes on past a socket that the class has just closed", async () => {
+  const [leaving, staying] = [await enter("ban", "bob"), await enter("ban", "ada")];
+  leaving.send("ban");
+  await staying.expectNext("bob 1 ban", "bob left 4001");
+});
+
+test("a deploy forgets all sockets without a close handler", async () => {
+  await enterAndEcho("deploy");
+  await cluster.restart();
+  await expect.poll(() => listsOf("deploy"), patience).toEqual(forgotten);
+});
+
+test("a restore closes all sockets without a close handler", async () => {
+  const clients = await enterAndEcho("restore");
+  expect(await (await cluster.fetch("/restore/restore")).json()).toEqual(forgotten);
+  for (const client of clients) await client.expectNext("closed 1012");
+  expect(await listsOf("restore")).toEqual(forgotten);
+});
+
+test("abort() sends what was committed, and closes all sockets without a close handler", async () => {
+  const clients = await enterAndEcho("abort");
+  clients[0].send("abort");
+  await clients[0].expectNext("kept");
+  for (const client of clients) await client.expectNext("closed 1012");
+  expect(await listsOf("abort")).toEqual(forgotten);
+});
+
+test("the socket of a lost node leaves the list without a message or a close handler", async () => {
+  await enterAndEcho("lost");
+  const { id } = await cluster.stopLeader({ binding: "ROOM", group: "lost" });
+  const tagged = ["n1:1", "n2:1", "n3:1"].filter((one) => !one.startsWith(id)).join();
+  await expect.poll(() => listsOf("lost"), patience).toMatchObject({ tagged, inHandler: null });
+});
+
 test("no node sends a message before a majority has its rows", async () => {
   const clients = await enterAtEachNode("gate");
   clients[0].send("withhold");
@@ -71,10 +126,7 @@ test("no node sends a message before a majority has its rows", async () => {
 });
 
 test("messages take effect once and in order through a lost leader, whose own socket is closed", async () => {
-  const clients = await enterAtEachNode("crash");
-  // An echo shows that the node has claimed its socket.
-  for (const client of clients) client.send(new Uint8Array([0, 1]));
-  for (const client of clients) await client.expectNext("1");
+  const clients = await enterAndEcho("crash");
   const texts = Array.from({ length: 40 }, (_, at) => String(at + 1));
   for (const [at, client] of clients.entries()) {
     for (const text of texts.slice(0, 20)) client.send(`${text}@n${at + 1}`);
@@ -105,9 +157,8 @@ test("an error keeps what the handler has done, and a refusal closes the socket"
 test("a socket whose close handler is refused is gone, and the log has the cause", async () => {
   const [staying, leaving] = [await enter("ghosts", "ada"), await enter("ghosts", "ticking")];
   leaving.close(1000);
-  await expect.poll(() => logged.join("\n"), patience).toMatch(/ghosts.*#socket.*setInterval/);
-  // Under RAFT_STRICT the next call reports the refusal.
-  await cluster.fetch("/ghosts/verdict");
+  await expect.poll(() => logged.join("\n"), patience).toMatch(/ghosts.*WebSocket handler.*setInterval/);
+  await expect.poll(() => listsOf("ghosts"), patience).toMatchObject({ all: "ada:1" });
   staying.send("count");
   await staying.expectNext("1 open");
 });

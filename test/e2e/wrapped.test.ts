@@ -15,7 +15,14 @@ beforeAll(async () => {
     {
       name: "app",
       entry: "test/support/wrapped-worker.ts",
-      objects: { PLAIN: "Plain", BARE: "Bare", BASED: "Based" },
+      objects: {
+        PLAIN: "Plain",
+        BARE: "Bare",
+        BASED: "Based",
+        PLAIN_REMINDER: "PlainReminder",
+        WRAPPED_REMINDER: "WrappedReminder",
+        REPLICATED_REMINDER: "ReplicatedReminder",
+      },
       services: { MAIL: { worker: "app", exportName: "Mail" } },
       // A node that was cut off needs a snapshot.
       variables: { RAFT_PROFILE: "laptop", RAFT_STRICT: false, RAFT_LOG: { keepEntries: 3, maxEntries: 6 } },
@@ -137,6 +144,41 @@ test("an alarm that throws keeps its writes and is retried, in an object with an
   await expect
     .poll(() => object("call", ["list"], ["getAlarm"]), { ...patience, interval: 300 })
     .toEqual([[0, 1].map((count) => [`alarm ${count}`, name]), null]);
+});
+
+test.for(["PLAIN_REMINDER", "WRAPPED_REMINDER", "REPLICATED_REMINDER"] as const)(
+  "%s sees its alarm in the constructor that it wakes and between retries, but not in the handler",
+  async (on) => {
+    const object = objectOf(on, "reminder");
+    const atMs = await object("call", ["setAlarm"]);
+    await object("evict");
+    await expect.poll(() => object("sightings"), patience).toContainEqual([atMs, atMs, null]);
+    await expect.poll(() => object("call"), patience).toBe(atMs);
+  },
+);
+
+const insert: Step = ["sql", "INSERT INTO rows SELECT count(*) FROM rows"];
+const abort: Step = ["abort"];
+
+test.for<[string, Step[]]>([
+  ["writes that are only awaited", [["count"], insert, abort]],
+  ["sync()", [["count"], insert, ["sync"], ["count"], insert, abort]],
+  ["deleteAll()", [["erase"], ["count"], abort]],
+  ["a transaction", [["transaction", "", [["count"], insert]], insert, abort]],
+  ["half a transaction", [["transaction", "", [insert, ["transaction", "", [["count"]]], abort]]]],
+  ["many transactions", [...Array.from({ length: 120 }, (): Step => ["transaction", "", [insert]]), abort]],
+  ["blockConcurrencyWhile()", [["block", "", insert], ["count"], abort]],
+  ["definitions", [["sql", "ALTER TABLE rows ADD more"], ["sync"], ["sql", "DROP TABLE rows"], abort]],
+  ["sync(), if the class catches it,", [insert, ["sync"], ["try", "", abort], insert, ["sync"]]],
+])("abort() after %s keeps what a plain object keeps", async ([name, steps]) => {
+  const tell = async (on: Order["on"]): Promise<unknown> => {
+    const object = objectOf(on, name);
+    await object("define", ["sql", "CREATE TABLE IF NOT EXISTS rows (n)"]);
+    await object("call", ["count"], insert);
+    expect(await object("call", ...steps)).toBe("Error: aborted");
+    return await object("call", ["list"], ["count"], ["sql", "SELECT * FROM rows"]);
+  };
+  expect(await tell("BASED")).toEqual(await tell("PLAIN"));
 });
 
 test("a unique id is found by its text, and a stub keeps the order of its calls", async () => {

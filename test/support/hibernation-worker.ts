@@ -29,6 +29,18 @@ export class PlainRoom extends DurableObject {
     return 4003;
   }
 
+  /** The name and the state of each socket. */
+  list(tag?: string): string {
+    return this.ctx
+      .getWebSockets(tag)
+      .map((socket) => `${this.ctx.getTags(socket)[0]}:${socket.readyState}`)
+      .join();
+  }
+
+  lists(): { all: string; tagged: string; inHandler: string | null } {
+    return { all: this.list(), tagged: this.list("all"), inHandler: this.ctx.storage.kv.get("inHandler") ?? null };
+  }
+
   override fetch(request: Request): Response {
     const name = new URL(request.url).searchParams.get("name") ?? "";
     const { 0: client, 1: server } = new WebSocketPair();
@@ -46,6 +58,13 @@ export class PlainRoom extends DurableObject {
       const verdict = (this.env as unknown as Env).PLAIN.getByName("judge").verdict();
       return void verdict.then((code) => socket.close(code));
     }
+    if (message === "ban") socket.close(4001, "banned");
+    if (message === "abort") {
+      socket.send("kept");
+      await this.ctx.storage.sync();
+      socket.send("undone");
+      this.ctx.abort();
+    }
     if (message === "wait") await scheduler.wait(1000);
     if (message === "withhold" && probe.withheld === 0) probe.withholds = true;
     const count = ((socket.deserializeAttachment() as Map<string, number>).get("count") ?? 0) + 1;
@@ -58,6 +77,7 @@ export class PlainRoom extends DurableObject {
 
   override webSocketClose(socket: WebSocket, code: number, reason: string): void {
     if (this.ctx.getTags(socket)[0] === "ticking") setInterval(() => undefined, 1000);
+    this.ctx.storage.kv.put("inHandler", this.list());
     if (code !== 1006) socket.close(code, reason);
     for (const each of this.ctx.getWebSockets()) {
       if (each !== socket) each.send(`${this.ctx.getTags(socket)[0]} left ${code}`);
@@ -101,9 +121,15 @@ export default {
     const { pathname, searchParams } = new URL(request.url);
     if (pathname === "/probe/release") probe.withholds = false;
     if (pathname.startsWith("/probe")) return Response.json(probe);
-    if (pathname === "/plain") return await env.PLAIN.getByName("plain").fetch(request);
-    if (pathname === "/ghosts/verdict") {
-      return Response.json(await replicas(env.ROOM).get("ghosts").verdict().catch(String));
+    const [, room = "", action] = pathname.split("/");
+    if (room.startsWith("plain")) {
+      const plain = env.PLAIN.getByName(room);
+      return action === "lists" ? Response.json(await plain.lists()) : await plain.fetch(request);
+    }
+    if (action === "lists" || action === "restore") {
+      const object = replicas(env.ROOM).get(room, { timeoutMs: 30_000 });
+      if (action === "restore") await object.$admin.restore(await object.$admin.export());
+      return Response.json(await object.lists());
     }
     probe.node = searchParams.get("node");
     const routed = await routePartykitRequest(request, { PARTY: replicas(env.PARTY) } as never);

@@ -1,20 +1,22 @@
 /** A Worker with one class as a plain object and as wrapped ones, whose nodes a test can evict and cut off. */
 
-import { WorkerEntrypoint } from "cloudflare:workers";
-import { guardMove, moveTables, replicas, replicate, type Wrapped } from "../../src/index.ts";
+import { DurableObject, WorkerEntrypoint } from "cloudflare:workers";
+import { guardMove, moveTables, replicas, replicate, Replicated, type Wrapped } from "../../src/index.ts";
 import { type MailEnv, Script, Scripted, shared, type Step } from "./wrapped-classes.ts";
 
 export interface Order {
-  readonly on: "PLAIN" | "BARE" | "BASED";
+  readonly on: "PLAIN" | "BARE" | "BASED" | ReminderBinding;
   readonly name: string;
   readonly action: string;
   readonly steps: readonly Step[];
 }
 
+type ReminderBinding = "PLAIN_REMINDER" | "WRAPPED_REMINDER" | "REPLICATED_REMINDER";
 type Nodes = DurableObjectNamespace<Wrapped<Script> & { evict(): void }>;
-type Env = MailEnv & { readonly PLAIN: DurableObjectNamespace<Plain>; readonly BARE: Nodes; readonly BASED: Nodes };
+type Env = MailEnv & { readonly PLAIN: DurableObjectNamespace<Plain> } & Record<Exclude<Order["on"], "PLAIN">, Nodes>;
 
 const mails: string[] = [];
+const sightings: unknown[][] = [];
 
 export class Mail extends WorkerEntrypoint {
   send(text: string): void {
@@ -59,11 +61,41 @@ function withFaults(Base: ReturnType<typeof replicate>): typeof Base {
 export class Bare extends withFaults(replicate(Script)) {}
 export class Based extends withFaults(replicate(Scripted)) {}
 
+/** Reports what its constructor and its handler see of the alarm. The handler always fails. */
+function reminder(Base: typeof DurableObject<Env>) {
+  return class extends Base {
+    found: number | null = null;
+
+    constructor(ctx: DurableObjectState, env: Env) {
+      super(ctx, env);
+      void ctx.blockConcurrencyWhile(async () => void (this.found = await ctx.storage.getAlarm()));
+    }
+
+    async run([step]: readonly Step[]): Promise<number | null> {
+      if (step !== undefined) await this.ctx.storage.setAlarm(Date.now() + 2000);
+      return await this.ctx.storage.getAlarm();
+    }
+
+    override async alarm(info?: AlarmInvocationInfo): Promise<void> {
+      sightings.push([this.found, info?.scheduledTime, await this.ctx.storage.getAlarm()]);
+      throw new Error("not yet");
+    }
+
+    evict(): void {
+      this.ctx.abort("evicted");
+    }
+  };
+}
+
+export class PlainReminder extends reminder(DurableObject) {}
+export class WrappedReminder extends withFaults(replicate(PlainReminder)) {}
+export class ReplicatedReminder extends reminder(Replicated as never) {}
+
 async function obey({ on, name, action, steps }: Order, env: Env): Promise<unknown> {
-  const binding = on === "BARE" ? env.BARE : env.BASED;
+  const binding = env[on === "PLAIN" ? "BASED" : on];
   const objects = replicas(binding);
   const object = objects.get(objects.idFromName(name), { timeoutMs: 30_000 });
-  const stub = on === "PLAIN" ? (env.PLAIN.getByName(name) as unknown as typeof object) : object;
+  const stub = on.startsWith("PLAIN") ? (env[on].getByName(name) as unknown as typeof object) : object;
   const evict = (node: string | null): Promise<unknown> => binding.getByName(`${name}/${node}`).evict().catch(String);
   const actions: Record<string, () => unknown> = {
     define: () => shared.setups.set(name, steps).size,
@@ -79,7 +111,9 @@ async function obey({ on, name, action, steps }: Order, env: Env): Promise<unkno
     },
     stream: () => stub.fetch("http://object/stream"),
     direct: () => binding.getByName(name).fetch("http://object/"),
-    evict: () => Promise.all(["n1", "n2", "n3"].map(evict)),
+    evict: () =>
+      on === "PLAIN_REMINDER" ? binding.getByName(name).evict() : Promise.all(["n1", "n2", "n3"].map(evict)),
+    sightings: () => sightings,
     loseLeader: async () => {
       shared.cutOff.clear();
       const { leader } = await object.$admin.status();

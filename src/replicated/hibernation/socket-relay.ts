@@ -6,7 +6,7 @@ import type { Sink, Subscription } from "../../state-machine.ts";
 import { callIdBytes, decodeResult, encodePartCommand, encodeWrite, nameOfCall } from "../codec/call-codec.ts";
 import { partNumbers } from "../base/parts.ts";
 import type { KeptResults } from "../machine/kept-results.ts";
-import type { CommandContext } from "../machine/parts.ts";
+import type { CommandContext } from "../base/parts.ts";
 import { maxMessageBytes } from "./instance-sockets.ts";
 import {
   type Closing,
@@ -135,7 +135,7 @@ export class SocketRelay {
     if (this.mayDiffer) {
       this.mayDiffer = false;
       const listed = rows.idsAt(host.node);
-      // A node that wakes resumes its sockets later in the same event.
+      // See `hasResumed`.
       queueMicrotask(() => {
         if (listed.length !== clients.size || listed.some((id) => !clients.has(id))) this.report();
       });
