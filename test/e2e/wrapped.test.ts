@@ -168,6 +168,7 @@ test.for<[string, Step[]]>([
   ["half a transaction", [["transaction", "", [insert, ["transaction", "", [["count"]]], abort]]]],
   ["many transactions", [...Array.from({ length: 120 }, (): Step => ["transaction", "", [insert]]), abort]],
   ["blockConcurrencyWhile()", [["block", "", insert], ["count"], abort]],
+  ["an error in blockConcurrencyWhile()", [insert, ["sync"], ["failBlock"], abort]],
   ["definitions", [["sql", "ALTER TABLE rows ADD more"], ["sync"], ["sql", "DROP TABLE rows"], abort]],
   ["sync(), if the class catches it,", [insert, ["sync"], ["try", "", abort], insert, ["sync"]]],
 ])("abort() after %s keeps what a plain object keeps", async ([name, steps]) => {

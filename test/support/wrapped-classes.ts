@@ -74,6 +74,7 @@ export class Script {
       sync: () => storage.sync(),
       transaction: () => storage.transaction(() => this.run(value as Step[])),
       abort: () => this.#ctx.abort("aborted"),
+      failBlock: () => this.#ctx.blockConcurrencyWhile(() => Promise.reject(new Error("aborted"))),
       name: () => id.name,
       id: () => id.toString(),
       throw: fail,

@@ -62,6 +62,7 @@ export class CommitPoints {
   }
 
   abort(error: Error): void {
+    if (this.aborted !== null) return;
     if (this.isOverdue && this.transactions === 0) this.note();
     const changes = this.host.recorder.since(this.start.length).slice(0, this.last.length - this.start.length);
     this.aborted = { ...this.last, error, changes };
