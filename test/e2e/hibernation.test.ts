@@ -82,7 +82,7 @@ test.each(["plain", "wrapped"])("a %s object lists its newest socket first, and 
 test("a broadcast goes on past a socket that the class has just closed", async () => {
   const [leaving, staying] = [await enter("ban", "bob"), await enter("ban", "ada")];
   leaving.send("ban");
-  await staying.expectNext("bob 1 ban", "bob left 4001");
+  await expect.poll(() => staying.seen, patience).toEqual(["bob 1 ban", "bob left 4001"]);
 });
 
 test("a deploy forgets all sockets without a close handler", async () => {

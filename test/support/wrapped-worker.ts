@@ -89,7 +89,7 @@ function reminder(Base: typeof DurableObject<Env>) {
 
 export class PlainReminder extends reminder(DurableObject) {}
 export class WrappedReminder extends withFaults(replicate(PlainReminder)) {}
-export class ReplicatedReminder extends reminder(Replicated as never) {}
+export class ReplicatedReminder extends reminder(Replicated) {}
 
 async function obey({ on, name, action, steps }: Order, env: Env): Promise<unknown> {
   const binding = env[on === "PLAIN" ? "BASED" : on];

@@ -295,8 +295,9 @@ export class Methods {
       return yield* this.write(sql, steps);
     } catch (error) {
       const aborted = run.commits?.aborted ?? null;
-      if (aborted === null || command === undefined || sql.hasLostCursor || error instanceof StorageFailure)
+      if (aborted === null || command === undefined || sql.hasLostCursor || error instanceof StorageFailure) {
         throw error;
+      }
       const { length, bytes } = recorder;
       runner.attempt(() => {
         sql.orphans = aborted.orphans ?? sql.orphans;
