@@ -25,7 +25,7 @@ interface FullWindow extends SeenWindow {
 const trustedMs = 2000;
 /** From this age on, one call reads the window again. The others are still refused from memory while it does. */
 const renewedAfterMs = 1500;
-/** A window takes 0.5 kB, and up to 4 kB with a use in each slice. */
+/** With a use in each slice, a window takes a few kB. */
 const maxWindows = 512;
 
 export class FullWindows {

@@ -52,9 +52,11 @@ export interface StoredWindow {
 }
 
 export async function readWindow(store: StoreClient, window: LimitWindow): Promise<StoredWindow> {
+  // A read of a single key would ask every voter. The time needs the leader anyway, and a span goes only there.
+  const span = window.sliding ? keysOfWindow(window) : keysBetween(windowKey(window), windowKey(window, "\0"));
   const stamped = window.sliding && { withUpdates: true, inClusterTime: true };
   const [{ range, revision, position }, times] = await Promise.all([
-    store.query("range", { ...rangeOperation(keysOfWindow(window)), ...stamped }),
+    store.query("range", { ...rangeOperation(span), ...stamped }),
     store.query("times", { kind: "times", first: 0, limit: 0 }),
   ]);
   const { items } = range;

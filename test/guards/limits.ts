@@ -1,0 +1,42 @@
+/** The rules of rate limits, each with the test that needs it. */
+
+import type { Guard } from "../support/guard-mutants.ts";
+
+const [call, steps] = ["cluster/coordination/rate-limit", "cluster/coordination/limit-steps"];
+const [memory, command] = ["cluster/coordination/full-windows", "kv/store/rate-limits"];
+const [scenes, model] = ["world/limits", "kv/store/model"];
+
+export const guards: Readonly<Record<string, Guard>> = {
+  "bound of the command": [command, "costOf(before) + cost <= max", "costOf(before) <= max", model, "equal results"],
+  "last end of a slice": [command, "merged.at(-1)", "merged.at(0)", scenes, "one slice"],
+  "renewed lease": [command, "lease.expiresAtMs >= nowMs + windowMs", "true", scenes, "first lease"],
+  "absorbed slices": [command, "[put, ...absorbed]", "[put]", scenes, "different formats"],
+  "command waits for its rules": ["kv/machine", 'yield "rateLimits"', "return", scenes, "an earlier format"],
+  "derived past lease": ["kv/store/read/past-facts", "ttlMs === undefined", "true", scenes, "past revision"],
+  "recorded end": ["kv/rate-window", "Math.min(endMs, ", "Math.min(", scenes, "into a new group"],
+  "cluster time": [steps, "inClusterTime: true", "inClusterTime: false", scenes, "aged group"],
+  "later commands": [
+    steps,
+    "...isSameTotal, hasNoLaterCommand(command, stored)",
+    "...isSameTotal",
+    scenes,
+    "different formats",
+  ],
+  "remembered refusal": [call, "windows.refused(group, command, counted, sentMs)", "void 0", scenes, "overload"],
+  "retries reach the log": [call, "this.mayBeCounted ? undefined :", "", scenes, "stops no"],
+  "rights before memory": [call, "await this.permit();", "", scenes, "its prefix"],
+  "renewal by a read": [call, 'known === "stale" ||', "", scenes, "one call renews"],
+  "one renewal": [memory, "known.isRenewing = true", "", scenes, "one call renews"],
+  "end of trust": [memory, "ageMs >= trustedMs", "false", scenes, "reset or refund"],
+  "own reset": [memory, "known.sentMs <=", "Infinity <=", scenes, "reset or refund"],
+  "ended uses": [memory, "leftMs > ageMs", "true", scenes, "stops no"],
+  "digest of the whole name": [
+    "client/limit-name",
+    '"SHA-256", bytes',
+    '"SHA-256", bytes.slice(0, 256)',
+    scenes,
+    "any amount",
+  ],
+  "own count of a route": ["adapters/hono", "used.get(count) ?? max", "max", scenes, "page views"],
+  "open only in an outage": ["adapters/hono", "isOutage(error) &&", "", scenes, "fails open"],
+};
