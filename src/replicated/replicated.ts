@@ -5,7 +5,7 @@ import { ClassHost } from "./class-host.ts";
 import type { Effect } from "./effects/effect.ts";
 import { keepHandler, taken } from "./instance/class-members.ts";
 import type { CommandContext } from "./base/parts.ts";
-import { type Scope, tableVersionIn } from "./base/replicated-class.ts";
+import { type Scope, type SetupRuns, tableVersionIn } from "./base/replicated-class.ts";
 import { knowWorkerEnv } from "./sandbox/deferred-calls.ts";
 import type { Connection } from "./sockets/presence.ts";
 
@@ -25,6 +25,15 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
    * a node is away, calls can wait until a majority has the same code.
    */
   static readonly version: number = 1;
+  /**
+   * When the setup runs, which is what the constructor passes to `blockConcurrencyWhile`.
+   *
+   * - `"every-start"`: on each instance, as in a plain object. It can load fields, and its writes must be safe to repeat.
+   * - `"once-per-version"`: in a new object, and when `version` rises. It can't load fields.
+   *
+   * If it is missing, the rules of earlier releases apply, and `$admin.status()` reports a setup for which the choice matters.
+   */
+  static readonly setupRuns: SetupRuns | undefined;
   /** The methods that only read. Any node can answer them. */
   static readonly reads: readonly string[] = [];
   /** The methods that delete more than they write. An object whose storage is nearly full still runs them, and no others. */
@@ -36,12 +45,15 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
   constructor(ctx: DurableObjectState, env: Environment) {
     super(ctx, env);
     const host = ClassHost.of(ctx);
-    const { version, reads, deletes } = new.target;
+    const { version, setupRuns, reads, deletes } = new.target;
     const construct = (): object => Reflect.construct(new.target, [ctx, env]) as object;
-    const definition = { sample: this, base: Replicated.prototype, version, reads, deletes, construct };
+    const definition = { sample: this, base: Replicated.prototype, version, setupRuns, reads, deletes, construct };
     this.#host = host ?? new ClassHost(ctx, env as object, definition);
     if (host === undefined) this.#takeEvents();
     else host.adopt(ctx);
+    if (![undefined, "once-per-version", "every-start"].includes(setupRuns)) {
+      this.#host.mistake ??= new TypeError(`${new.target.name}.setupRuns must be "once-per-version" or "every-start".`);
+    }
   }
 
   /**

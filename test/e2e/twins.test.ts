@@ -41,7 +41,7 @@ async function start(more: object) {
   return { tell, lines, stop: () => miniflare.dispose() };
 }
 
-const { tell, lines, stop } = await start(steady);
+const { tell, lines, stop } = await start({ ...steady, RAFT_FORMAT: "0.4" });
 afterAll(stop);
 
 const naming = (text: string): unknown => expect.stringContaining(text);

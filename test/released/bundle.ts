@@ -51,7 +51,8 @@ export function writeApplication(commit: string | undefined, folder: string): st
   return entryPath;
 }
 
-function unpack(name: string, folder: string): string {
+/** Returns the path of a module with the stored script of this name. */
+export function unpack(name: string, folder: string): string {
   const path = join(folder, `${name}.js`);
   writeFileSync(path, brotliDecompressSync(readFileSync(resolve(import.meta.dirname, `${name}.js.br`))));
   return path;

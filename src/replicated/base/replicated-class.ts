@@ -83,7 +83,12 @@ export class Unfinished {
   }
 }
 
+/** When the callbacks run that a constructor passes to `blockConcurrencyWhile`. */
+export type SetupRuns = "once-per-version" | "every-start";
+
 export interface ClassConstructor {
+  /** Undefined if the class does not say it. */
+  readonly setupRuns: SetupRuns | undefined;
   /** Sets the object of the scope's instance. */
   readonly construct: Code;
   readonly hasCallbacks: boolean;
@@ -115,6 +120,8 @@ export interface ReplicatedClass extends Transactions {
   readonly instances: Instances;
   /** Missing: an instance needs no code. */
   readonly code?: ClassConstructor;
+  /** Whether `RAFT_FORMAT` still allows a rollback to 0.3.0. */
+  readonly hasFirstFormat?: boolean;
   readonly leads: () => boolean;
   /** What this node has in the key-value storage of the platform, where a constructor could write in 0.2.0. */
   readonly earlierValues?: () => Iterable<[string, unknown]>;

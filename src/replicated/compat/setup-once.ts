@@ -1,13 +1,56 @@
 /**
- * Recognizes the setup that 0.3.0 ran once for each version: a constructor's `blockConcurrencyWhile` in a class without `onCreate`.
+ * Decides whether the setup writes on each instance, for a class that has neither `setupRuns` nor `onCreate`.
  *
- * It can insert a first row or reset a value without any condition, so its writes must not be repeated. That release refused a
- * callback that sets fields, so such a one writes on each instance, as in a plain object. So does one that changes what it has read.
+ * 0.3.0 ran it once for each version, and refused one that sets fields. 0.4.0 repeated the writes of a setup that sets a public
+ * field, or that changes what it has read. Neither recorded which of them had created an object, so the format of the deployment
+ * decides between them, and a mark keeps that decision.
  */
 
+import type { Sql } from "../../state-machine.ts";
+import { readMark } from "../base/marks.ts";
+import type { ReplicatedClass } from "../base/replicated-class.ts";
 import { writtenTable, withViews } from "../tables/reach.ts";
 import type { Statement } from "../tables/statement.ts";
 import type { WatchedSchema } from "../tables/watched-schema.ts";
+
+/** Earlier releases store and ignore both. */
+export const setupMarks = {
+  /** The object has run a command under the format of 0.3.0. */
+  firstFormat: "setup of 0.3",
+  /** 0.5.0 or later has created the object. Earlier objects can rely on an assignment of the same value going unnoticed. */
+  assignments: "setup assignments",
+} as const;
+
+export interface SetupRules {
+  /** Whether `Updates` make a setup write again, as in 0.4.0. */
+  readonly repeatsUpdates: boolean;
+  /** Whether a field counts as set even if it keeps its value. Otherwise a counter that is loaded as 0 goes unnoticed. */
+  readonly countsAssignments: boolean;
+}
+
+export function isSetupUnstated({ code, isWrapped }: ReplicatedClass): boolean {
+  return isWrapped !== true && code?.hasCallbacks === true && !code.hasOnCreate && code.setupRuns === undefined;
+}
+
+/** Returns null if the class leaves nothing to decide. */
+export function setupRules(sql: Sql, object: ReplicatedClass): SetupRules | null {
+  if (!isSetupUnstated(object)) return null;
+  return {
+    repeatsUpdates: object.hasFirstFormat !== true && readMark(sql, setupMarks.firstFormat) === undefined,
+    countsAssignments: readMark(sql, setupMarks.assignments) !== undefined,
+  };
+}
+
+const once = '`static readonly setupRuns = "once-per-version";`';
+const always = '`static readonly setupRuns = "every-start";`';
+
+export const skippedSetup =
+  "The writes of the constructor's blockConcurrencyWhile() were skipped, because this version has made them before. " +
+  `To keep that, add ${once} to the class. If the callback loads fields or must write each time, add ${always} instead.`;
+
+export const repeatedSetup =
+  "The constructor's blockConcurrencyWhile() writes again on each instance. " +
+  `To keep that, add ${always} to the class. If it must write only once and loads no fields, add ${once} instead.`;
 
 /** Notices a write to what was read before. Its outcome can be in private fields, closures or a library, which nothing can watch. */
 export class Updates {
@@ -50,42 +93,4 @@ export class Updates {
     this.hasUpdated ||= has("returning") && (has("update") || has("delete"));
     this.hasUpdated ||= this.names.has(writtenTable(tokens) ?? "");
   }
-}
-
-/** Returns a test whether any public field has changed since. */
-export function watchFields(object: object): () => boolean {
-  const before = contentOf(object);
-  return () => {
-    const after = contentOf(object);
-    return after.length !== before.length || after.some((value, at) => !Object.is(value, before[at]));
-  };
-}
-
-export const skippedSetup =
-  "The writes of blockConcurrencyWhile() were skipped: a callback that changes neither a public field nor what it has read " +
-  "writes once for each version. Raise the version to run it again, or define onCreate() to let it write on each instance.";
-
-/** Lists the fields with all that their maps, sets, arrays and plain objects hold. Objects of libraries can have caches. */
-function contentOf(object: object): readonly unknown[] {
-  const content = valuesOf(object).flatMap(([name, value]) => (name === "env" ? [] : [name, value]));
-  const seen = new Set<unknown>();
-  for (const one of content) {
-    if (seen.has(one) || !isContainer(one)) continue;
-    seen.add(one);
-    for (const pair of one instanceof Map || one instanceof Set ? one.entries() : valuesOf(one)) {
-      content.push(...pair);
-    }
-  }
-  return content;
-}
-
-/** A getter holds nothing: `databaseSize` of a kept `ctx.storage` grows with the tables. */
-function valuesOf(holder: object): readonly (readonly unknown[])[] {
-  return Object.keys(holder).map((name) => [name, Object.getOwnPropertyDescriptor(holder, name)?.value as unknown]);
-}
-
-function isContainer(value: unknown): value is object {
-  if (typeof value !== "object" || value === null) return false;
-  const prototypes: unknown[] = [Map.prototype, Set.prototype, Array.prototype, Object.prototype, null];
-  return prototypes.includes(Object.getPrototypeOf(value));
 }

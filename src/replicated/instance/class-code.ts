@@ -1,6 +1,6 @@
 /** Finds the constructor, the methods and the hooks of a class, for any of its instances. */
 
-import type { ClassConstructor, Code } from "../base/replicated-class.ts";
+import type { ClassConstructor, Code, SetupRuns } from "../base/replicated-class.ts";
 import { alarmMethod } from "../effects/schedules.ts";
 import { Loan } from "../sandbox/global-patch.ts";
 import { presentRun } from "../sandbox/late-code.ts";
@@ -20,6 +20,7 @@ export interface ClassDefinition {
   /** The prototype at which the class's own members end. */
   readonly base: object;
   readonly version: number;
+  readonly setupRuns?: SetupRuns | undefined;
   readonly reads: readonly string[];
   readonly deletes: readonly string[];
   readonly construct: () => object;
@@ -48,6 +49,10 @@ export class ClassCode implements ClassConstructor {
       instance.object = withTimersOf(instance, this.definition.construct);
     };
     return { run, isAsync: this.hasCallbacks || this.access.constructorGoesOn, reachesOutside: true };
+  }
+
+  get setupRuns(): SetupRuns | undefined {
+    return this.definition.setupRuns;
   }
 
   get migratesAtOnce(): boolean {

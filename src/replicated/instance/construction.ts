@@ -1,7 +1,7 @@
 /** Constructs an instance of the class within a call, so that its constructor meets the rows that its methods will. */
 
 import { lacksDefinition } from "../compat/missed-definitions.ts";
-import { skippedSetup, watchFields } from "../compat/setup-once.ts";
+import { repeatedSetup, setupRules, skippedSetup } from "../compat/setup-once.ts";
 import { type ClassConstructor, type Code, StorageFailure } from "../base/replicated-class.ts";
 import { attempt, MustAwait, type Steps } from "../base/steps.ts";
 import { type DeferredCall, dropCalls } from "../sandbox/deferred-calls.ts";
@@ -9,6 +9,7 @@ import type { MethodsHost } from "../machine/methods-host.ts";
 import { thrownText } from "../base/thrown-text.ts";
 import { type ConstructorMode, ConstructorSql, isDuplicateColumn } from "./constructor-sql.ts";
 import { Instance } from "./instances.ts";
+import { setsFields } from "./set-fields.ts";
 
 export const constructorName = "constructor";
 
@@ -25,6 +26,10 @@ export interface Constructed {
 const writing = { skipsWrites: false, isLenient: false };
 /** The second is for a setup of 0.3.0 that fails when it runs again. */
 const skipping = [false, true].map((isLenient) => ({ skipsWrites: true, isLenient }));
+
+const lostFields =
+  'The setup has set a field that no call will see, because setupRuns is "once-per-version". ' +
+  'To load fields, use "every-start", and move one-time writes to onCreate() and onMigrate().';
 
 class RepeatedSetup extends Error {}
 
@@ -54,7 +59,6 @@ export class Construction {
         constructed.instance.end();
         throw failureOf(error);
       }
-      if (constructed.hasEffects) this.host.refusals.warn(constructorName, skippedSetup);
       return constructed;
     }
   }
@@ -83,7 +87,8 @@ export class Construction {
       if (isLenient || !isDuplicateColumn(error)) throw error;
       return yield* this.forMigration(true);
     }
-    if (!this.code.hasOnCreate || instance.callbacks.length === 0) return instance;
+    if (this.runsOnce) this.warnOfFields(instance);
+    if (this.runsOnce || !this.code.hasOnCreate || instance.callbacks.length === 0) return instance;
     // A callback can load what the hook has yet to create. This instance runs no method.
     const run = (): Promise<void> =>
       instance.runCallbacks().catch((error: unknown) => {
@@ -93,25 +98,52 @@ export class Construction {
     return instance;
   }
 
+  /** Call it when `onCreate` or `onMigrate` has run on the instance. Returns the calls of bindings that are left. */
+  *afterHook(instance: Instance): Steps<DeferredCall[]> {
+    const { hasOnCreate, hasOnMigrate } = this.code;
+    const callbacks = { run: () => instance.runCallbacks(), isAsync: true };
+    const deferred = this.runsOnce && hasOnCreate ? yield* this.run(callbacks, instance) : [];
+    // The constructor has seen the rows before the hook. And fields from a setup that runs once would only last until a restart.
+    if (hasOnCreate || hasOnMigrate || this.runsOnce) this.host.object.instances.drop("migration");
+    return deferred;
+  }
+
+  private get runsOnce(): boolean {
+    return this.code.setupRuns === "once-per-version";
+  }
+
+  private warnOfFields({ object, callbacks }: Instance): void {
+    for (const [at, callback] of callbacks.entries()) {
+      callbacks[at] = async (mayFail) => {
+        const hasSet = await setsFields(object, () => callback(mayFail), true);
+        if (hasSet) this.host.refusals.warn(constructorName, lostFields);
+      };
+    }
+  }
+
   private *construct(mode: ConstructorMode): Steps<Constructed> {
     const [instance, setup] = [new Instance(), new ConstructorSql(this.host, mode)];
     const writes = (): number => this.host.recorder.length + setup.skipped;
     const before = writes();
     yield* this.run(this.code.construct, instance, setup);
-    let isSetupOnce = !this.code.hasOnCreate && writes() === before;
+    const [rules, beforeCallbacks] = [setupRules(this.host.sql, this.host.object), writes()];
+    let isSetupOnce = rules !== null && beforeCallbacks === before;
     let deferred: DeferredCall[] = [];
     if (instance.callbacks.length > 0) {
+      // A setup of 0.3.0 can fail because it reads a row whose insertion was skipped. That release would not have run it at all.
+      const missesWrite = (): boolean => mode.isLenient && setup.skipped > 0 && rules?.repeatsUpdates === false;
+      const runCallbacks = (): Promise<void> => instance.runCallbacks(() => setup.hasClashed || missesWrite());
       const run = async (): Promise<void> => {
-        const hasSetFields = isSetupOnce ? watchFields(instance.object) : null;
-        await instance.runCallbacks().catch((error: unknown) => {
-          if (!setup.hasClashed) throw error;
-        });
-        isSetupOnce = hasSetFields?.() === false;
+        if (isSetupOnce) isSetupOnce = !(await setsFields(instance.object, runCallbacks, rules?.countsAssignments));
+        else await runCallbacks();
       };
       deferred = yield* this.run({ run, isAsync: true, reachesOutside: this.code.hasOnCreate }, instance, setup);
     }
     // A setup that fails when it runs again was not written for that, whatever it reads.
-    if (setup.updates.hasAny && !mode.isLenient) isSetupOnce = false;
+    if (rules?.repeatsUpdates === true && setup.updates.hasAny && !mode.isLenient) isSetupOnce = false;
+    if (rules !== null && (writes() > beforeCallbacks || deferred.length > 0)) {
+      this.host.refusals.warn(constructorName, isSetupOnce ? skippedSetup : repeatedSetup);
+    }
     const hasEffects = writes() > before || deferred.length > 0;
     if (mode.skipsWrites || isSetupOnce) dropCalls(deferred);
     if (!mode.skipsWrites && isSetupOnce && hasEffects) {

@@ -13,6 +13,7 @@ import type { MethodsHost } from "./methods-host.ts";
 import { namesPartTable } from "./part-tables.ts";
 import { dropEarlierValues, hasEarlierValues, keepEarlierValues } from "../compat/earlier-values.ts";
 import { markMigrated, mayHaveLeftovers, takeOverLeftovers } from "../compat/leftovers.ts";
+import { isSetupUnstated, setupMarks } from "../compat/setup-once.ts";
 import { type Change, maxChangeBytes } from "../tables/recorder.ts";
 import { isStorageFailure } from "../base/replicated-class.ts";
 import type { Moment } from "../sandbox/deterministic-globals.ts";
@@ -58,6 +59,8 @@ export class ClassState {
   private highestVersion: number;
   /** The applied value of `goneBackMark`. */
   private goneBackFrom: number | undefined;
+  /** Whether `setupMarks.firstFormat` is applied. */
+  private hasSetupMark = false;
   private readonly sql: Sql;
   private readonly host: MethodsHost;
   private readonly methods: Methods;
@@ -114,9 +117,17 @@ export class ClassState {
     else deleteMarks(sql, goneBackMark);
   }
 
+  /** Adds to the record of a command that the object follows 0.3.0, so that a later `RAFT_FORMAT` does not repeat its setup. */
+  recordSetup(): void {
+    const { object, recorder } = this.host;
+    if (this.hasSetupMark || object.hasFirstFormat !== true || !isSetupUnstated(object)) return;
+    writeMark(recorder.watch(this.sql), setupMarks.firstFormat, 1);
+  }
+
   /** Call it when a command of the log has changed a mark. */
   readMarks(): void {
     this.goneBackFrom = readMark(this.sql, goneBackMark);
+    this.hasSetupMark = readMark(this.sql, setupMarks.firstFormat) !== undefined;
     this.isErased = readMark(this.sql, erasedMark) !== undefined;
   }
 
@@ -279,6 +290,7 @@ export class ClassState {
         if (recorder.bytes > maxChangeBytes) throw new RangeError(`It wrote more than ${maxChangeBytes} bytes.`);
       }
       restoreLaterWrites?.();
+      if (isNew && isSetupUnstated(this.host.object)) writeMark(recorder.watch(sql), setupMarks.assignments, 1);
       requireContent(this.host.capture.watch());
       markMigrated(recorder.watch(sql), this.host.capture.watch());
       // The log of an object that replaces a deleted one begins at such an index.

@@ -130,8 +130,7 @@ export class Methods {
     const instance = construction === null ? new Instance() : yield* construction.forMigration();
     object.instances.writer = instance;
     this.deferred.push(...(yield* run(object.migration(from), instance)));
-    // The constructor has seen the rows before the hook.
-    if (object.code?.hasOnCreate === true || object.code?.hasOnMigrate === true) object.instances.drop("migration");
+    if (construction !== null) this.deferred.push(...(yield* construction.afterHook(instance)));
   }
 
   private *writer(moment: Moment, command: CommandContext): Steps<Instance> {
