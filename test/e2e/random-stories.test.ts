@@ -1,0 +1,17 @@
+/** Tests that a wrapped object lives as a plain one does. `STORY_SEEDS=3,17` selects the stories. */
+
+import { expect, test } from "vitest";
+import { isLong } from "../support/extent.ts";
+import { type Setting, tellStories } from "./random-stories/tell.ts";
+
+const seeds =
+  process.env["STORY_SEEDS"]?.split(",").map(Number) ?? Array.from({ length: isLong ? 16 : 8 }, (_, at) => at + 1);
+
+test.each<Setting>([{ format: "0.4", sockets: "relayed" }])(
+  "clients and storage see the same in a plain object and its wrapped twin, under format $format",
+  async (setting) => {
+    const differences = await tellStories(setting, seeds, isLong ? 6 : 2);
+    expect(differences.join("\n\n")).toBe("");
+  },
+  isLong ? 900_000 : 300_000,
+);

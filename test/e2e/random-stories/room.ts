@@ -1,0 +1,149 @@
+/** An ordinary Durable Object that keeps a journal of its events, with the sockets that it saw in each. */
+
+import { DurableObject } from "cloudflare:workers";
+import { type Action, vanishedCode } from "./story.ts";
+
+export interface Stored {
+  readonly journal: readonly string[];
+  readonly values: readonly (readonly [string, number | object])[];
+  readonly alarm: number | null;
+}
+
+export interface RoomState extends Stored {
+  readonly sockets: readonly { readonly name: string; readonly sent: number }[];
+}
+
+/** The outcome of each alarm's latest run, by its label. A call that asked the object would construct it before the alarm does. */
+export const alarmRuns = new Map<string, "failed" | "done">();
+
+export class Room extends DurableObject {
+  constructor(ctx: DurableObjectState, env: Cloudflare.Env) {
+    super(ctx, env);
+    ctx.setWebSocketAutoResponse(new WebSocketRequestResponsePair("ping", "pong"));
+    void ctx.blockConcurrencyWhile(() => this.checkAlarm("the constructor"));
+  }
+
+  override fetch(request: Request): Response {
+    const { 0: client, 1: server } = new WebSocketPair();
+    this.ctx.acceptWebSocket(server, new URL(request.url).searchParams.getAll("tag"));
+    this.note(`${this.nameOf(server)} joined`);
+    this.send(server, "welcome");
+    return new Response(null, { status: 101, webSocket: client });
+  }
+
+  override async webSocketMessage(socket: WebSocket, message: string): Promise<void> {
+    await this.act(JSON.parse(message) as Action);
+    this.send(socket, "done");
+  }
+
+  override webSocketClose(socket: WebSocket, code: number, reason: string, wasClean: boolean): void {
+    if (code === vanishedCode) return socket.close(code);
+    this.note(`${this.nameOf(socket)} left with ${code} "${reason}", ${wasClean ? "clean" : "unclean"}`);
+    if (code !== 1006) socket.close(code, reason);
+    this.broadcast(`${this.nameOf(socket)} left`);
+  }
+
+  override webSocketError(socket: WebSocket): void {
+    this.note(`${this.nameOf(socket)} failed`);
+  }
+
+  override async alarm(): Promise<void> {
+    const { storage } = this.ctx;
+    const due = storage.kv.get<{ label: string; failsOnce: boolean }>("due");
+    // An alarm runs at least once, so a restart can repeat it.
+    if (due === undefined) return;
+    alarmRuns.set(due.label, due.failsOnce ? "failed" : "done");
+    if (due.failsOnce) {
+      storage.kv.put("due", { ...due, failsOnce: false });
+      throw new Error("The alarm fails once.");
+    }
+    storage.kv.delete("due");
+    this.write(`the alarm ran, and getAlarm() was ${await storage.getAlarm()}`);
+  }
+
+  async ringIn(delayMs: number, label: string, failsOnce: boolean): Promise<void> {
+    this.ctx.storage.kv.put("due", { label, failsOnce });
+    await this.ctx.storage.setAlarm(Date.now() + delayMs);
+  }
+
+  /** Writes nothing while all is well, so it does not matter when or how often an instance starts. */
+  async checkAlarm(place: string): Promise<void> {
+    const { storage } = this.ctx;
+    if (storage.kv.get("due") !== undefined && (await storage.getAlarm()) === null) this.write(`${place} saw no alarm`);
+  }
+
+  async act(action: Action): Promise<void> {
+    const { storage } = this.ctx;
+    this.note(action.kind);
+    switch (action.kind) {
+      case "put":
+        return await storage.put(action.key, action.value);
+      case "broadcast":
+        return this.broadcast(action.text, action.tag);
+      case "setAlarm":
+        return await storage.setAlarm(action.timeMs);
+      case "deleteAlarm":
+        return await storage.deleteAlarm();
+      case "deleteAll":
+        return await storage.deleteAll();
+      case "throw":
+        await this.act(action.after);
+        throw new Error("thrown");
+      case "abort":
+        await this.act(action.after);
+        await storage.sync();
+        this.write("a write that the abort undoes");
+        return this.ctx.abort("aborted");
+    }
+  }
+
+  kick(name: string): void {
+    this.ctx.getWebSockets(name)[0]?.close(4001, "kicked");
+    this.note(`${name} was kicked`);
+  }
+
+  async state(): Promise<RoomState> {
+    const { storage } = this.ctx;
+    const alarm = await storage.getAlarm();
+    return {
+      alarm,
+      journal: Array.from(this.sql().exec<{ line: string }>("SELECT line FROM journal"), ({ line }) => line),
+      values: [...storage.kv.list<number | object>()],
+      sockets: this.ctx.getWebSockets().map((socket) => ({ name: this.nameOf(socket), sent: sentTo(socket) })),
+    };
+  }
+
+  protected write(line: string): void {
+    this.sql().exec("INSERT INTO journal VALUES (?)", line);
+  }
+
+  private note(event: string): void {
+    const list = (tag?: string): string[] =>
+      this.ctx.getWebSockets(tag).map((socket) => `${this.nameOf(socket)}:${socket.readyState}`);
+    this.write(`${event}; all [${list().join()}]; red [${list("red").join()}]`);
+  }
+
+  /** `deleteAll` drops the table. */
+  private sql(): SqlStorage {
+    this.ctx.storage.sql.exec("CREATE TABLE IF NOT EXISTS journal (line TEXT)");
+    return this.ctx.storage.sql;
+  }
+
+  private broadcast(text: string, tag?: string): void {
+    for (const socket of this.ctx.getWebSockets(tag)) if (socket.readyState === WebSocket.OPEN) this.send(socket, text);
+  }
+
+  /** The count shows the test whether messages are still on their way. */
+  private send(socket: WebSocket, text: string): void {
+    socket.serializeAttachment(sentTo(socket) + 1);
+    socket.send(text);
+  }
+
+  private nameOf(socket: WebSocket): string {
+    return this.ctx.getTags(socket)[0] ?? "";
+  }
+}
+
+function sentTo(socket: WebSocket): number {
+  return (socket.deserializeAttachment() as number | null) ?? 0;
+}

@@ -1,0 +1,80 @@
+/** Draws the steps in the life of a room. */
+
+import type { Random } from "../../sim/random.ts";
+
+export const nodes = ["n1", "n2", "n3"] as const;
+
+/** A plain object can't lose only some of its sockets without an event. So the room ignores a socket that closes with this code. */
+export const vanishedCode = 4999;
+
+type Write =
+  | { readonly kind: "put"; readonly key: string; readonly value: number }
+  | { readonly kind: "setAlarm"; readonly timeMs: number }
+  | { readonly kind: "deleteAlarm" | "deleteAll" };
+
+/** The work of a method or a message handler. */
+export type Action =
+  | Write
+  | { readonly kind: "broadcast"; readonly text: string; readonly tag: string }
+  | { readonly kind: "throw" | "abort"; readonly after: Action };
+
+/** `client` and `node` count around those that are connected or running at the time. A step without a client does nothing. */
+export type Step =
+  | { readonly kind: "join"; readonly node: number; readonly tag: string }
+  | { readonly kind: "call"; readonly action: Action }
+  | { readonly kind: "send"; readonly client: number; readonly action: Action }
+  | { readonly kind: "leave" | "drop" | "kick" | "ping" | "loseNodeOf"; readonly client: number }
+  | { readonly kind: "alarm" | "failingAlarm" | "wakingAlarm" }
+  | { readonly kind: "backUp" | "restore" | "hibernate" | "loseLeader" | "returnNode" };
+
+const tags = ["red", "blue"];
+/** An alarm that never runs has the same time in both twins. */
+const distantMs = Date.UTC(2100, 0);
+
+/** Draws the steps between two deploys. Few of them take seconds, so that the chapters of all stories end at about the same time. */
+export function drawChapter(random: Random): Step[] {
+  const some = (): Step[] => [drawOrdinary, drawJoin, drawOrdinary, drawOrdinary, drawJoin].map((draw) => draw(random));
+  const faults = random.shuffle([drawEnding(random), drawRest(random), drawLoss(random)]);
+  const opening: Step[] = [drawJoin(random), { kind: "call", action: drawWrite(random) }, { kind: "backUp" }];
+  return [...opening, ...faults.flatMap((fault) => [...some(), fault]), ...some()];
+}
+
+function drawJoin(random: Random): Step {
+  return { kind: "join", node: random.below(6), tag: random.pick(tags) };
+}
+
+function drawOrdinary(random: Random): Step {
+  const client = random.below(60);
+  const broadcast = { kind: "broadcast", text: `news ${random.below(1000)}`, tag: random.pick(tags) } as const;
+  const action = random.pick([drawWrite(random), broadcast]);
+  return random.pick<Step>([
+    drawJoin(random),
+    { kind: "call", action: random.pick<Action>([action, { kind: "throw", after: action }]) },
+    { kind: "send", client, action },
+    { kind: "leave", client },
+    { kind: random.pick(["drop", "kick", "ping"] as const), client },
+    { kind: random.pick(["alarm", "backUp", "returnNode"] as const) },
+  ]);
+}
+
+function drawWrite(random: Random): Write {
+  return random.pick<Write>([
+    { kind: "put", key: random.pick(["board", "score"]), value: random.below(1000) },
+    { kind: "setAlarm", timeMs: distantMs + random.below(1000) },
+    { kind: "deleteAlarm" },
+    { kind: "deleteAll" },
+  ]);
+}
+
+function drawEnding(random: Random): Step {
+  const action = { kind: "abort", after: drawWrite(random) } as const;
+  return random.pick<Step>([{ kind: "restore" }, { kind: "call", action }, { kind: "send", client: 0, action }]);
+}
+
+function drawRest(random: Random): Step {
+  return { kind: random.pick(["hibernate", "wakingAlarm", "failingAlarm"] as const) };
+}
+
+function drawLoss(random: Random): Step {
+  return random.pick<Step>([{ kind: "loseLeader" }, { kind: "loseNodeOf", client: random.below(60) }]);
+}
