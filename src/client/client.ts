@@ -8,14 +8,7 @@ import { copy, type CopyOptions, type CopyResult, type CopySource, type MoveOpti
 import { RaftError } from "./errors.ts";
 import { readHistory, revert } from "./history.ts";
 import { bindingUrl, type CacheMode, type CallOptions, type Fetch, withAdvice } from "./http.ts";
-import {
-  type KeepOptions,
-  type KeptLease,
-  type KeptPlace,
-  type PlaceOptions,
-  withLease,
-  whileHeld,
-} from "./kept-lease.ts";
+import { type KeepOptions, type KeptLease, type KeptPlace, withLease } from "./kept-lease.ts";
 import { timeoutOf } from "./limit.ts";
 import { type Leadership, RaftObserver } from "./observer.ts";
 import { checkOpaque, jsonText } from "./json.ts";
@@ -24,7 +17,7 @@ import { once, type OnceOptions } from "./once.ts";
 import { transaction, type TransactionOptions, update, type UpdateOptions } from "./optimistic.ts";
 import { partitionName } from "./partition-name.ts";
 import { partitionCount, partitionIndex, type Tenant } from "./partitions.ts";
-import { type PermitOptions, withPermit } from "./permit.ts";
+import { type PermitOptions, type PlaceOptions, whileHeld, withPermit } from "./place.ts";
 import {
   limit,
   type LimitOptions,

@@ -99,7 +99,9 @@ export async function hold(api: Api, kind: QueueKind, name: string, given: HoldO
   } as const;
   try {
     return await api.call(wanted, options, (text) => {
-      const { value: _, ...place } = holderOf(waitMs > 0 ? heldIn(text) : jsonWith<WaiterJson>(text));
+      const { value: _, ...place } = holderOf(
+        waitMs > 0 ? (eventIn(text, "held") as WaiterJson) : jsonWith<WaiterJson>(text),
+      );
       return { held: true, ...place };
     });
   } catch (error) {
@@ -109,9 +111,9 @@ export async function hold(api: Api, kind: QueueKind, name: string, given: HoldO
 }
 
 /** The stream has comments during the wait, and one event at its end. */
-function heldIn(text: string): WaiterJson {
+export function eventIn(text: string, name: string): unknown {
   const [event] = parseEvents(text);
-  if (event?.event === "held") return event.data as WaiterJson;
+  if (event?.event === name) return event.data;
   if (event !== undefined) throw lineError(event.data as JsonObject, false);
   if (!/^(:|retry:|event:|$)/.test(text)) throw unexpected(true);
   throw new RaftError("unreachable", "The connection ended.", { ambiguous: true });
@@ -194,10 +196,14 @@ export function prefixOf(name: string | number): string {
 }
 
 export function pathOf(kind: QueueKind | "limits", name: string | number): string {
+  checkName(name);
+  return `/${kind}/${percent(String(name))}`;
+}
+
+export function checkName(name: string | number): void {
   checkArguments({ name });
   // A URL would resolve these to another path.
   if (/^\.{0,2}$/.test(String(name))) throw new RaftError("invalid_name", "A name must not be empty, . or ..");
-  return `/${kind}/${percent(String(name))}`;
 }
 
 function waiterQuery(waiter: PlaceName): Record<string, string> {

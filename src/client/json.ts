@@ -172,7 +172,7 @@ export function entryOf(json: unknown): types.ClientEntry {
   return Object.defineProperties(entry, entryMethods) as types.ClientEntry;
 }
 
-const entryMethods = { text: hidden(entryText), json: hidden(entryJson) };
+export const entryMethods = { text: hidden(entryText), json: hidden(entryJson) };
 
 /** A method that comparisons and copies skip. A class would do that too, but Workers RPC refuses its instances. */
 function hidden(method: () => unknown): PropertyDescriptor {

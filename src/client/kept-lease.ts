@@ -2,26 +2,19 @@
 
 import type { Api, Released } from "./api.ts";
 import { checkArguments, checked } from "./arguments.ts";
-import { snapshot } from "./bytes.ts";
-import { grantLease, hold, holder, keepAlive, type QueueKind, renewWaiter, revokeOnce, words } from "./coordination.ts";
-import { isAccessLost, isTransient, RaftError } from "./errors.ts";
+import { grantLease, holder, keepAlive, type QueueKind, renewWaiter, revokeOnce } from "./coordination.ts";
+import { isAccessLost, RaftError } from "./errors.ts";
+import type { CallOptions } from "./http.ts";
 import { Limit, pause } from "./limit.ts";
 import { outlive } from "./outlive.ts";
-import type { Bytes, Held, HoldOptions } from "./types.ts";
 import { RaftWatch } from "./watch.ts";
+import { transact } from "./writing.ts";
 
 export interface KeepOptions {
   /** How long the lease lives if this client fails. At least 1,000, default 60,000. */
   readonly ttlMs?: number;
   /** Ends the wait, and aborts the signal of the work. */
   readonly signal?: AbortSignal;
-}
-
-export interface PlaceOptions extends KeepOptions {
-  /** How long to wait. Default: without limit. */
-  readonly waitMs?: number;
-  /** A value that other clients can read. */
-  readonly value?: Bytes;
 }
 
 export interface KeptLease {
@@ -36,9 +29,7 @@ export interface KeptPlace extends KeptLease {
   readonly key: string;
 }
 
-const defaultTtlMs = 60_000;
-/** One request waits this long. The next one keeps the position in the queue. */
-const maxPollMs = 30_000;
+export const defaultTtlMs = 60_000;
 /**
  * The client counts from before its request, and the store from after it. The remainder of the lease covers clock drift,
  * and gives the work time to stop.
@@ -46,7 +37,8 @@ const maxPollMs = 30_000;
 const safeShare = 0.85;
 const renewedShare = 1 / 3;
 const ticks = 30;
-const retryMs = 1000;
+/** A revocation in the background keeps a program from exiting for at most this long. */
+export const maxRevokeMs = 2000;
 /** The result of the work waits no longer than this for the check that its place still exists. */
 const confirmMs = 2000;
 /** Work that is shorter than this does not pay for a watch. */
@@ -58,16 +50,14 @@ export async function withLease<Result>(
   work: (held: KeptLease) => Result | Promise<Result>,
 ): Promise<Result> {
   checkArguments({ work });
-  return await keeping(api, checked(options, ["ttlMs", "signal"]), "lease_not_found", async (keeper) => {
+  const kept = keeping(api, checked(options, ["ttlMs", "signal"]), "lease_not_found", async (keeper) => {
     keeper.begin();
     return await work({ lease: keeper.lease, signal: keeper.signal });
   });
+  return await outlive(kept);
 }
 
-/**
- * Revokes the lease after the work. If the lease was lost earlier, throws an error with the code `lost`, even if the work
- * continued: the caller has no other way to learn that the work was unprotected.
- */
+/** Grants a lease, and keeps it during the work. */
 export async function keeping<Result>(
   api: Api,
   { ttlMs = defaultTtlMs, signal }: KeepOptions,
@@ -77,59 +67,7 @@ export async function keeping<Result>(
   const clock = new Clock();
   const { id } = await grantLease(api, ttlMs, { signal });
   const keeper = new Keeper(api, { lease: id, ttlMs, lost }, clock, signal);
-  try {
-    return await work(keeper);
-  } finally {
-    // Its error replaces the outcome of the work.
-    await outlive(keeper.release());
-  }
-}
-
-/** Waits for the lock or the leadership, and gives it up after the work. */
-export async function whileHeld<Result>(
-  api: Api,
-  kind: QueueKind,
-  name: string,
-  given: PlaceOptions,
-  work: (held: KeptPlace) => Result | Promise<Result>,
-): Promise<Result> {
-  checkArguments({ name, work });
-  const {
-    waitMs = Infinity,
-    value = "",
-    ...options
-  } = snapshot(checked(given, ["ttlMs", "waitMs", "value", "signal"]));
-  // oxlint-disable-next-line typescript/no-unnecessary-type-conversion -- It may be text from a variable.
-  const endMs = Date.now() + Number(waitMs);
-  return await keeping(api, options, words[kind].missing, async (keeper) => {
-    const { lease, signal } = keeper;
-    for (;;) {
-      const pollMs = Math.max(0, Math.min(maxPollMs, endMs - Date.now()));
-      const waiter = await take(api, kind, name, { lease, value, waitMs: Math.floor(pollMs), signal });
-      if (waiter?.held === true) {
-        keeper.begin({ kind, name, token: waiter.token, key: waiter.key });
-        return await work({ lease, signal, token: waiter.token, key: waiter.key });
-      }
-      if (Date.now() < endMs) continue;
-      throw new RaftError(words[kind].behind, "Another client is ahead.", { facts: { ahead: waiter?.ahead ?? null } });
-    }
-  });
-}
-
-/** Returns undefined during an outage. The lease keeps the position in the queue meanwhile. */
-async function take(
-  api: Api,
-  kind: QueueKind,
-  name: string,
-  options: HoldOptions & { readonly signal: AbortSignal },
-): Promise<Held | undefined> {
-  try {
-    return await hold(api, kind, name, options);
-  } catch (error) {
-    if (!(error instanceof RaftError) || !isTransient(error) || options.signal.aborted) throw error;
-    await pause(retryMs * Math.random(), options.signal);
-    return undefined;
-  }
+  return await keeper.during(() => work(keeper));
 }
 
 interface Kept {
@@ -140,14 +78,16 @@ interface Kept {
 }
 
 interface Waiter {
-  readonly kind: QueueKind;
+  readonly kind: QueueKind | "permits";
   readonly name: string;
   readonly token: number;
   readonly key: string;
 }
 
-class Keeper {
-  /** Set once the lock or leadership is held. Another client can release it without revoking the lease. */
+export class Keeper {
+  /** How the lease is revoked after the work. Without a revocation it expires. */
+  revocation: "awaited" | "background" | "none" = "awaited";
+  /** Set once the lock, leadership or permit is held. Another client can release it without revoking the lease. */
   #waiter: Waiter | undefined;
   #isWorking = false;
   /** The calls with which this client has given up the lease or the place, while it still had them. */
@@ -197,6 +137,19 @@ class Keeper {
     return !this.#stopped.signal.aborted && this.#lost === undefined;
   }
 
+  /**
+   * Revokes the lease after the work. If the lease was lost earlier, throws an error with the code `lost`, even if the work
+   * continued: the caller has no other way to learn that the work was unprotected.
+   */
+  async during<Result>(work: () => Promise<Result>): Promise<Result> {
+    try {
+      return await work();
+    } finally {
+      // Its error replaces the outcome of the work.
+      await this.#release();
+    }
+  }
+
   /** Call it before the work. Throws if the lease is lost. */
   begin(waiter?: Waiter): void {
     this.#waiter = waiter;
@@ -212,13 +165,15 @@ class Keeper {
   }
 
   /** Revokes the lease. Throws if it, or its place, was lost before. A release by the work itself is no loss. */
-  async release(): Promise<void> {
+  async #release(): Promise<void> {
     this.#readClock();
     this.#stopped.abort();
     this.#end.release();
     const [api, waiter, lease] = [this.#api, this.#waiter, this.lease];
     api.onRelease.delete(this.#noteRelease);
+    if (this.revocation === "none") return this.#check();
     const key = api.nextKey();
+    if (this.revocation === "background") return void outlive(revokeOnce(api, lease, key, { timeoutMs: maxRevokeMs }));
     const isRevoked = waiter !== undefined && this.#lost === undefined && (await this.#checkAndRevoke(waiter, key));
     if (!isRevoked) {
       const options = this.#lost === undefined ? {} : { timeoutMs: confirmMs };
@@ -241,11 +196,16 @@ class Keeper {
       if (error instanceof RaftError && error.ambiguous) return false;
     }
     // A store that is full, overloaded or older than 0.4.0 takes only the plain revocation.
-    const first = await holder(api, waiter.kind, waiter.name, options).catch((error: unknown) => {
+    const exists = await this.#exists(waiter, options).catch((error: unknown) => {
       if (isAccessLost(error)) this.#loseIfEarly(error);
     });
-    if (first !== undefined && first?.token !== waiter.token) this.#loseIfEarly();
+    if (exists === false) this.#loseIfEarly();
     return false;
+  }
+
+  async #exists({ kind, name, key, token }: Waiter, options: CallOptions): Promise<boolean> {
+    if (kind !== "permits") return (await holder(this.#api, kind, name, options))?.token === token;
+    return (await transact(this.#api, { if: [{ key, target: "createRevision", to: token }] }, options)).succeeded;
   }
 
   /** Later, the lease may have expired after the work. */
@@ -275,14 +235,14 @@ class Keeper {
   }
 
   /** A renewal notices a release only after a part of the lifetime. It still does if this watch fails. */
-  async #watch({ key }: Waiter): Promise<void> {
+  async #watch(waiter: Waiter): Promise<void> {
     const { signal } = this.#stopped;
     await pause(unwatchedMs, signal);
     while (this.#isKept) {
       try {
-        const watch = await new RaftWatch(this.#api.server, { key, signal }).start();
+        const watch = await new RaftWatch(this.#api.server, { key: waiter.key, signal }).start();
         // The place may have ended before the watch began.
-        void this.#renew(new Clock());
+        void (waiter.kind === "permits" ? this.#checkPermit(waiter) : this.#renew(new Clock()));
         for await (const message of watch) {
           if (message.type === "changes" && message.changes.some(({ type }) => type === "delete")) this.#failed();
         }
@@ -293,16 +253,24 @@ class Keeper {
     }
   }
 
-  /** After the work, `release` decides. */
+  /** After the work, `#release` decides. */
   #failed(cause?: RaftError): void {
     if (this.#isKept) this.#lose(cause);
+  }
+
+  /** The renewal of a lease does not show whether its key still exists. If this read fails, the next renewal repeats it. */
+  async #checkPermit(waiter: Waiter): Promise<void> {
+    if (!(await this.#exists(waiter, { signal: this.#stopped.signal }).catch(() => true))) this.#failed();
   }
 
   async #renew(sent: Clock): Promise<void> {
     const [api, waiter, lease] = [this.#api, this.#waiter, this.lease];
     const options = { timeoutMs: this.#kept.ttlMs * renewedShare, signal: this.#stopped.signal };
+    if (waiter?.kind === "permits") void this.#checkPermit(waiter);
     try {
-      await (waiter ? renewWaiter(api, waiter.kind, waiter.name, waiter, options) : keepAlive(api, lease, options));
+      await (waiter && waiter.kind !== "permits"
+        ? renewWaiter(api, waiter.kind, waiter.name, waiter, options)
+        : keepAlive(api, lease, options));
       // A late response proves only that the lease was alive when the request was sent.
       if (sent.elapsedMs < this.#renewed.elapsedMs) this.#renewed = sent;
     } catch (error) {
@@ -320,7 +288,7 @@ class Keeper {
 }
 
 /** Measures time with two clocks, because one stops while the machine sleeps and the other can be set back. */
-class Clock {
+export class Clock {
   readonly #startMs = performance.now();
   readonly #startDateMs = Date.now();
 

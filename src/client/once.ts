@@ -1,13 +1,16 @@
 /** Runs work for one of many callers, under a key that is empty and has a lease during the work, and then holds the outcome. */
 
 import type { Api } from "./api.ts";
-import { checkArguments, checkCounts, checked } from "./arguments.ts";
-import { textOf, utf8 } from "./bytes.ts";
+import { checkArguments, checkCounts, checked, warn } from "./arguments.ts";
+import { textOf } from "./bytes.ts";
 import { prefixOf } from "./coordination.ts";
-import { RaftError } from "./errors.ts";
-import { checkOpaque, jsonText } from "./json.ts";
-import { keeping, type KeptPlace } from "./kept-lease.ts";
-import type { GetOperationResult } from "./types.ts";
+import { isTransient, RaftError, sentenceOf } from "./errors.ts";
+import { jsonText } from "./json.ts";
+import { defaultTtlMs, type Keeper, type KeptPlace } from "./kept-lease.ts";
+import { pause } from "./limit.ts";
+import { failedOutcome, outcomeOf, resultIn } from "./once-outcome.ts";
+import { endOf, inPlace, type Work } from "./place.ts";
+import type { Entry, GetOperationResult } from "./types.ts";
 import { untilChanged } from "./waiting.ts";
 import { transact } from "./writing.ts";
 
@@ -22,26 +25,25 @@ export interface OnceOptions {
   readonly signal?: AbortSignal;
 }
 
-type Work<Result> = (held: KeptPlace) => Result | Promise<Result>;
-
-const defaultLeaseTtlMs = 60_000;
-const maxValueBytes = 1024 * 1024;
+const retryMs = 2000;
 
 export async function once<Result>(api: Api, name: string, given: OnceOptions, work: Work<Result>): Promise<Result> {
-  const { waitMs = Infinity, ...options } = checked(given, ["ttlMs", "leaseTtlMs", "waitMs", "signal"]);
+  const { waitMs, ...options } = checked(given, ["ttlMs", "leaseTtlMs", "waitMs", "signal"]);
   checkArguments({ name, work });
   if (options.ttlMs !== undefined) checkCounts({ ttlMs: options.ttlMs });
-  // oxlint-disable-next-line typescript/no-unnecessary-type-conversion -- It may be text from a variable.
-  const [key, endMs, { signal }] = [`${prefixOf(name)}once`, Date.now() + Number(waitMs), options];
+  if (name === "") {
+    warn("`once` got an empty name, so all such callers share one result. Is an id or a header missing?");
+  }
+  const [key, endMs, { signal }] = [`${prefixOf(name)}once`, endOf(waitMs), options];
   for (;;) {
     const { results, revision } = await transact(api, { success: [{ get: { key } }] }, { signal });
     const [entry] = (results[0] as GetOperationResult).entries;
-    let outcome = entry?.value ? textOf(entry.value) : await run(api, key, options, work);
+    let outcome = entry === undefined ? await run(api, name, options, work) : outcomeIn(entry);
     if (entry !== undefined && outcome === "") {
       if (Date.now() >= endMs) throw new RaftError("lock_held", "Another caller is running the work.");
       // A result with a short TTL may be gone before another read.
-      await untilChanged(api, { key, from: revision + 1 }, { endMs, signal }, ({ entry: { value } }) => {
-        outcome = value ? textOf(value) : "";
+      await untilChanged(api, { key, from: revision + 1 }, { endMs, signal }, (change) => {
+        outcome = outcomeIn(change.entry);
         return true;
       });
     }
@@ -49,53 +51,88 @@ export async function once<Result>(api: Api, name: string, given: OnceOptions, w
   }
 }
 
+/** Empty during the work, and for a deleted key. */
+function outcomeIn({ value, metadata }: Entry): string {
+  return (value ? textOf(value) : "") || (metadata === null ? "" : jsonText(metadata));
+}
+
 /** Returns the stored outcome. Empty if another caller has claimed the key first. */
 async function run(
   api: Api,
-  key: string,
-  { ttlMs, leaseTtlMs = defaultLeaseTtlMs, ...options }: OnceOptions,
+  name: string,
+  { ttlMs, leaseTtlMs = defaultTtlMs, ...options }: OnceOptions,
   work: Work<unknown>,
 ): Promise<string> {
   let stored = "";
-  await keeping(api, { ...options, ttlMs: leaseTtlMs }, "lock_not_held", async (keeper) => {
-    const { lease, signal } = keeper;
-    const claim = { if: [{ key, exists: false }], success: [{ put: { key, value: "", lease } }] };
-    const { succeeded, revision: token } = await transact(api, claim, { signal });
-    if (!succeeded) return;
-    keeper.begin();
-    const value = outcomeOf(await work({ lease, signal, token, key }));
-    const put = { key, value, contentType: "application/json", ...(ttlMs !== undefined && { ttlMs }) };
-    // The work is done, so an aborted signal must not keep its result from the others.
-    const timeoutMs = Math.max(leaseTtlMs, api.server.timeoutMs);
-    const saved = await transact(api, { if: [{ key, target: "lease", to: lease }], success: [{ put }] }, { timeoutMs });
-    if (!saved.succeeded) {
-      throw new RaftError("lock_not_held", "The lease was lost before the work was done.", { ambiguous: true });
-    }
-    stored = value;
-  }).catch((error: unknown) => {
+  const held = async (claim: KeptPlace, keeper: Keeper): Promise<void> => {
+    // Only work that knows the lease can attach keys to it. Those must be deleted when the call returns.
+    let afterSuccess: Keeper["revocation"] = "background";
+    const result = await work({
+      ...claim,
+      get lease() {
+        afterSuccess = "awaited";
+        return claim.lease;
+      },
+    });
+    // If no outcome can be stored, the claim keeps other callers from repeating the work for as long as possible.
+    keeper.revocation = "none";
+    stored = await store(api, claim, outcomeOf(result), ttlMs, Math.max(leaseTtlMs, api.server.timeoutMs));
+    keeper.revocation = afterSuccess;
+  };
+  try {
+    await inPlace(api, { kind: "once", name, endMs: 0 }, { ...options, ttlMs: leaseTtlMs }, { held, refused() {} });
+  } catch (error) {
     // A stored result proves that no other caller has taken over, whatever the clock says about the lease.
     if (stored === "") throw error;
-  });
+  }
   return stored;
 }
 
-/** Work whose result cannot be stored has still run, and must not run again. */
-function outcomeOf(result: unknown): string {
-  try {
-    const text = result === undefined ? "{}" : `{"result":${jsonText(result, checkOpaque)}}`;
-    return utf8(text).length <= maxValueBytes ? text : '{"error":"too_large"}';
-  } catch {
-    return '{"error":"invalid_body"}';
+/**
+ * Replaces the claim with the outcome, or with the code of its refusal, and returns what it has stored. The work is done, so
+ * an aborted signal does not end this.
+ */
+async function store(
+  api: Api,
+  { key, lease }: KeptPlace,
+  outcome: string,
+  ttlMs: number | undefined,
+  timeoutMs: number,
+): Promise<string> {
+  const endMs = Date.now() + timeoutMs;
+  const tryPut = async (content: { value: string; metadata?: { error: string } }): Promise<RaftError | undefined> => {
+    const put = { key, ...content, contentType: "application/json", ...(ttlMs !== undefined && { ttlMs }) };
+    try {
+      const saved = await transact(
+        api,
+        { if: [{ key, target: "lease", to: lease }], success: [{ put }] },
+        { timeoutMs },
+      );
+      if (saved.succeeded) return undefined;
+    } catch (error) {
+      if (error instanceof RaftError) return error;
+      throw error;
+    }
+    throw new RaftError("lock_not_held", "The lease was lost before the work was done.", { ambiguous: true });
+  };
+  for (;;) {
+    const error = await tryPut({ value: outcome });
+    if (error === undefined) return outcome;
+    const { code, facts } = error;
+    // A rate admits the whole result a moment later.
+    const isRate = facts["unit"] === "requests_per_second";
+    if (!isRate && !isTransient(error)) {
+      const value = failedOutcome(code);
+      if ((await tryPut({ value })) === undefined) return value;
+      // A quota may have no room even for the code. It does not count metadata, which clients before 0.5.0 don't read.
+      if (code === "quota_exceeded" && (await tryPut({ value: "", metadata: { error: code } })) === undefined) {
+        return value;
+      }
+    }
+    if (!(isRate || code === "store_full") || Date.now() >= endMs) {
+      const sentence = `The work has run, but that could not be recorded, so it may run again. ${sentenceOf(error)}`;
+      throw new RaftError(code, sentence, { ambiguous: true, facts, cause: error });
+    }
+    await pause(retryMs, undefined);
   }
-}
-
-function resultIn(outcome: string): unknown {
-  const { result, error } = JSON.parse(outcome) as { readonly result?: unknown; readonly error?: string };
-  if (error !== undefined) {
-    throw new RaftError(
-      error,
-      "The work has run, but its result was not stored. A result must be JSON of less than 1 MiB.",
-    );
-  }
-  return result;
 }

@@ -17,12 +17,49 @@ async function extendRequest(work: Promise<unknown>): Promise<void> {
   try {
     if (platform.waitUntil === undefined && navigator.userAgent === "Cloudflare-Workers") {
       // Bundlers for other runtimes fail on a module that they cannot resolve, and Miniflare on a name in a variable.
-      // oxlint-disable-next-line no-useless-concat
-      const workers = (await import(/* webpackIgnore: true */ /* @vite-ignore */ "cloudflare:" + "workers")) as Platform;
+      const workers = (await import(
+        // oxlint-disable-next-line no-useless-concat
+        /* webpackIgnore: true */ /* @vite-ignore */ "cloudflare:" + "workers"
+      )) as Platform;
       platform.waitUntil = workers.waitUntil;
     }
     platform.waitUntil?.(work);
   } catch {
     // Node 20 has no `navigator`, and a Worker that is loading its modules has no request. The work runs in any case.
+  }
+}
+
+/** Within this time a request has reached the server. */
+const arrivalMs = 1000;
+
+/** Keeps the present request of a Worker alive from its construction until `end`. */
+export class RequestHold {
+  #release: (() => void) | undefined;
+
+  constructor() {
+    this.#begin();
+  }
+
+  /**
+   * Lets the platform cancel the request during a wait at the server, which then sees the connection close and deletes the
+   * place. A waiter that stayed alive could get its turn just before its 30 seconds end, and die in the middle of the work.
+   */
+  async except<Result>(waiting: Promise<Result>): Promise<Result> {
+    const timer = setTimeout(() => this.end(), arrivalMs);
+    try {
+      return await waiting;
+    } finally {
+      clearTimeout(timer);
+      this.#begin();
+    }
+  }
+
+  end(): void {
+    this.#release?.();
+    this.#release = undefined;
+  }
+
+  #begin(): void {
+    if (this.#release === undefined) void outlive(new Promise<void>((resolve) => void (this.#release = resolve)));
   }
 }

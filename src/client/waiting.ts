@@ -1,12 +1,35 @@
-/** Waits for the keys of permits and of `once` to change. */
+/** The shared parts of the calls that wait for a place. */
 
 import type { Api } from "./api.ts";
 import { endedError, isTransient, RaftError } from "./errors.ts";
 import { Limit, pause } from "./limit.ts";
-import type { Change, WatchOptions } from "./types.ts";
+import type { Bytes, Change, WatchOptions } from "./types.ts";
 import { RaftWatch } from "./watch.ts";
 
-export interface Wait {
+export interface WantedPlace {
+  readonly kind: "locks" | "elections" | "permits" | "once";
+  readonly name: string;
+  readonly slots?: number;
+  readonly value?: Bytes | undefined;
+  /** The end of the wait, by `Date.now()`. */
+  readonly endMs: number;
+}
+
+interface PlaceJson {
+  readonly key: string;
+  readonly token: number;
+  readonly mod_revision?: number;
+}
+
+/** A caller without a place has been refused. `ahead` is null if the store could not be reached. */
+export type Standing =
+  | { readonly held: true; readonly place: PlaceJson }
+  | { readonly held: false; readonly ahead: number | null; readonly place: PlaceJson | null };
+
+/** One request waits this long. The next one keeps the position in the queue. */
+export const maxPollMs = 30_000;
+
+interface Wait {
   /** By `Date.now()`. */
   readonly endMs: number;
   readonly signal: AbortSignal | undefined;

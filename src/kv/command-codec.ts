@@ -50,7 +50,7 @@ const kinds = [
   ...(["timer", "sessionOpen", "trimIdempotency", "trimSessions", "reclaim", "raise"] as const),
   ...(["timerWithGrace", "sparingRevoke", "waiter", "limit"] as const),
 ];
-const waiterActions = ["leave", "renew", "renewOwn", "addMargin", "dropMargin"] as const;
+const waiterActions = ["leave", "renew", "renewOwn", "addMargin", "dropMargin", "giveUp"] as const;
 const limitActions = ["take", "refund"] as const;
 /** The head has four bits for the kind. This value means that the body begins with a byte for it. */
 const laterKind = 15;
@@ -180,6 +180,7 @@ function writeBody(writer: ByteWriter, body: CommandBody): void {
       break;
     case "waiter":
       writeSpan(writer, body).u53(body.createRevision).u8(waiterActions.indexOf(body.action));
+      if (body.action === "giveUp") writer.u53(body.slots ?? 1);
       break;
     case "limit":
       writer.bytes(body.name).u53(body.windowMs).flag(body.sliding);
@@ -248,8 +249,10 @@ function readBody(reader: ByteReader, kind: Kind): CommandBody {
       return { kind: "leaseRevoke", id: readLease(reader), spared: readKeyBounds(reader) };
     case "leaseKeepAlive":
       return { kind, ids: reader.list(readLease) };
-    case "waiter":
-      return { kind, ...readSpan(reader), createRevision: reader.u53(), action: reader.choice(waiterActions) };
+    case "waiter": {
+      const body = { kind, ...readSpan(reader), createRevision: reader.u53(), action: reader.choice(waiterActions) };
+      return body.action === "giveUp" ? { ...body, slots: reader.u53() } : body;
+    }
     case "timer":
     case "trimIdempotency":
     case "reclaim":

@@ -496,7 +496,7 @@ function* capabilitiesOf({ origin, body, isLine, hasId }: Command): Generator<Ca
   if (origin !== undefined) yield "origins";
   if (body.kind === "raise" || body.kind === "trimIdempotency") yield body.kind;
   if (body.kind === "reclaim" || body.kind === "trimSessions") yield "reclaim";
-  if (body.kind === "waiter") yield "waiters";
+  if (body.kind === "waiter") yield body.action === "giveUp" ? "givingUp" : "waiters";
   if (body.kind === "limit") yield "rateLimits";
   if (body.kind === "timer" && body.graceMs !== undefined) yield "leaseGrace";
   if (body.kind === "leaseRevoke" && body.spared !== undefined) yield "owners";

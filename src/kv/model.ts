@@ -162,7 +162,9 @@ export type KeyBounds = readonly [from: Uint8Array, to: Uint8Array];
 export interface WaiterCommand extends KeySpan {
   readonly kind: "waiter";
   readonly createRevision: number;
-  readonly action: "leave" | "renew" | "renewOwn" | "addMargin" | "dropMargin";
+  readonly action: "leave" | "giveUp" | "renew" | "renewOwn" | "addMargin" | "dropMargin";
+  /** Only for `giveUp`, which deletes the key if at least so many were created earlier, and otherwise has no effect. */
+  readonly slots?: number;
 }
 
 /** Identifies one count of a rate limit. `rate-window.ts` describes its keys. */

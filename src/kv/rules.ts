@@ -56,6 +56,8 @@ export const since = {
   keyRuns: runRules,
   /** One command decides a call of a rate limit. */
   rateLimits: decisionRules,
+  /** One command removes a waiter unless it is among the oldest. */
+  givingUp: decisionRules,
 } as const;
 
 export type Capability = keyof typeof since;

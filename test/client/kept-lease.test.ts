@@ -31,7 +31,6 @@ class LockServer {
     if (method === "GET") {
       return Response.json({ holder: isHeld ? place : null, leader: isHeld ? place : null, revision: 9 });
     }
-    if (/\/l(\/campaign)?$/.test(pathname)) return new Response(`event: held\ndata: ${JSON.stringify(place)}\n\n`);
     if (pathname.endsWith("/renew") && !isHeld) return refusal("lock_not_held");
     if (hasEnded) return refusal("lease_not_found");
     if (method === "DELETE") {
@@ -40,7 +39,7 @@ class LockServer {
     }
     this.leaseEndMs = Date.now() + ttlMs;
     if (this.answerMs > 0) await new Promise((resolve) => setTimeout(resolve, this.answerMs));
-    return Response.json({ id: "7", ttl_ms: ttlMs });
+    return Response.json(pathname.endsWith("/place") ? { held: true, place } : { id: "7", ttl_ms: ttlMs });
   };
 
   private openWatch(): Response {

@@ -48,12 +48,15 @@ describe.each<[string, Fetch]>([
   });
 });
 
-test.each(["l", "a/b", "a+b&c#ü %"])("the lock %s is checked and released in one request", async (name) => {
-  const methods: unknown[] = [];
-  const recording: Fetch = (input, init) => {
-    methods.push(init.method);
-    return fetch(input, init);
-  };
-  await connect({ fetch: recording }).withLock(name, () => {});
-  expect(methods).toEqual(["POST", "POST", "DELETE"]);
-});
+test.each(["l", "a/b", "a+b&c#ü %"])(
+  "the lock %s is taken in one request, and checked and released in another",
+  async (name) => {
+    const methods: unknown[] = [];
+    const recording: Fetch = (input, init) => {
+      methods.push(init.method);
+      return fetch(input, init);
+    };
+    await connect({ fetch: recording }).withLock(name, () => {});
+    expect(methods).toEqual(["POST", "DELETE"]);
+  },
+);

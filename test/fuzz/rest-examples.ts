@@ -110,6 +110,7 @@ export const keyExamples: readonly Example[] = [
 ];
 
 const place = { ttl: ["30s", "1m"], lease: ["7", "8"], wait: ["1ms", "20ms"] };
+const queued = { kind: ["permits", "locks", "once"], name: ["a"], slots: ["2"], stay: ["true"] };
 const claim = { token: ["2", "15"], lease: ["7"] };
 const events = { accept: ["text/event-stream", "application/json"] };
 
@@ -123,6 +124,12 @@ export const coordinationExamples: readonly Example[] = [
   { method: "GET", path: "/v1/leases" },
   { method: "GET", path: "/v1/leases/7", query: { keys: ["true"] } },
   { method: "POST", path: "/v1/leases/8/keepalive" },
+  { method: "POST", path: "/v1/leases/8/place", query: { ...queued, ttl: ["30s"] }, body: "worker 1" },
+  {
+    method: "POST",
+    path: "/v1/leases/8/place/wait",
+    query: { ...queued, token: ["2"], mod_revision: ["2"], wait: ["1ms"] },
+  },
   { method: "DELETE", path: "/v1/leases/7" },
   { method: "POST", path: "/v1/locks/*", query: place, headers: events, body: "worker 1" },
   { method: "GET", path: "/v1/locks/*" },

@@ -157,6 +157,12 @@ export const body: fc.Arbitrary<CommandBody> = fc.oneof(
     max: whole,
     cost: fc.integer({ min: 1 }),
   }),
+  fc
+    .tuple(span, whole, whole)
+    .map(
+      ([keys, createRevision, slots]) =>
+        ({ kind: "waiter", ...keys, createRevision, action: "giveUp", slots }) as const,
+    ),
   fc.record({ kind: constant("trimIdempotency") }),
   fc.record({ kind: constant("sessionOpen"), ttlMs: fc.integer({ min: 1, max: 604_800_000 }) }),
 );

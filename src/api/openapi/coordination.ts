@@ -75,6 +75,13 @@ const [renewed, givenUp] = [ok("Renewed.", "Renewed"), ok("Deleted.", "GivenUp")
 
 const leaseId = textThat("A whole number of 64 bits in decimal digits.", { pattern: "^-?[1-9][0-9]{0,18}$" });
 
+const placeParameters = {
+  kind: { ...described(oneOf("locks", "elections", "permits", "once"), "What the place is for."), required: true },
+  name: { ...textThat("The name of the lock, the election, the permits or the work."), required: true },
+  slots: described(whole, "How many permits there are. Required for `permits`."),
+  stay: flag("`true` keeps a place that is not admitted in the queue. By default it is given up."),
+};
+
 export const leasesDescription: ResourceDescription = {
   name: "leases",
   description: "Leases are times to live that several keys share. Keys are deleted when their lease ends.",
@@ -88,6 +95,8 @@ export const leasesDescription: ResourceDescription = {
       "keys?": listOf(objectOf({ key: text, "key_encoding?": text })),
       revision: whole,
     }),
+    LeasePlace: objectOf({ key: text, token: waiter.token, mod_revision: whole }),
+    Standing: objectOf({ held: truth, "ahead?": whole, place: nullable("LeasePlace") }),
     LeaseRevoked: objectOf({ id: leaseId, revision: whole, "held?": truth }),
   },
   operations: {
@@ -122,6 +131,31 @@ export const leasesDescription: ResourceDescription = {
       },
       headers: idempotencyHeaders,
       answers: ok("Revoked.", "LeaseRevoked"),
+    },
+    "POST /leases/{lease}/place": {
+      id: "takePlace",
+      summary: "Takes a lock, a leadership or a permit for a lease, or a place in its queue.",
+      description: "The optional body is the value of the place. Revoke the lease after the work, or after a refusal.",
+      query: { ...placeParameters, ttl: described(ttlParameter, "Grants the lease with this TTL, unless it exists.") },
+      headers: keyHeader,
+      body: binaryBody,
+      answers: ok("The place is held, waits, or was refused.", "Standing"),
+      errors: ["invalid_name", "too_many_leases", ...capacityErrors],
+    },
+    "POST /leases/{lease}/place/wait": {
+      id: "awaitPlace",
+      summary: "Waits until a place is admitted.",
+      description:
+        "The stream ends with one event, `standing` or `failure`. If the connection closes earlier, the place is " +
+        "deleted after a second unless it is taken again. Never repeat this request without taking the place again.",
+      query: {
+        ...placeParameters,
+        token: { ...described(whole, "The `token` of the place."), required: true },
+        mod_revision: { ...described(whole, "The `mod_revision` of the place."), required: true },
+        wait: described(duration, "Maximum time to wait, up to `60s`. Default: `0s`."),
+      },
+      answers: { 200: events },
+      errors: ["invalid_name"],
     },
     "POST /leases/{lease}/keepalive": {
       id: "keepLeaseAlive",

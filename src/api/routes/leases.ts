@@ -41,7 +41,7 @@ async function listLeases({ store }: GroupRequest): Promise<Response> {
 
 /** `keys=true` adds the lease's keys. */
 async function showLease({ c, store, parameters }: GroupRequest): Promise<Response> {
-  const id = idOf(c);
+  const id = leaseInPath(c);
   const withKeys = parameters.flag("keys");
   const { lease, keys, revision, position } = await store.query("lease", { kind: "lease", id, withKeys });
   if (lease === null) throw storeRefusal({ reason: "lease_not_found" }, { position });
@@ -57,7 +57,7 @@ async function showLease({ c, store, parameters }: GroupRequest): Promise<Respon
 
 /** Renews a lease. */
 async function keepAlive({ c, store }: GroupRequest): Promise<Response> {
-  const id = idOf(c);
+  const id = leaseInPath(c);
   const { ttlsMs, position } = await store.keepAlive([id]);
   const [ttlMs] = ttlsMs;
   if (ttlMs === undefined || ttlMs === null) throw storeRefusal({ reason: "lease_not_found" }, { position });
@@ -66,7 +66,7 @@ async function keepAlive({ c, store }: GroupRequest): Promise<Response> {
 
 /** Deletes the lease's keys, too. With the `key` and the `token` of a holder, `held` says whether it still existed. */
 async function revokeLease({ c, headers, store, parameters }: GroupRequest): Promise<Response> {
-  const id = idOf(c);
+  const id = leaseInPath(c);
   if (parameters.has("key") || parameters.has("token")) {
     const [key, token] = [parameters.firmBound("key"), parseCount(parameters.text("token") ?? "") ?? 0];
     if (key === null || token === 0) {
@@ -90,6 +90,6 @@ export function leaseTtlMsOf(parameters: Parameters): number | undefined {
   return parameters.number("ttl", parseTtlMs, minTtlMs, maxTtlMs, rule);
 }
 
-function idOf(c: ApiContext): LeaseId {
+export function leaseInPath(c: ApiContext): LeaseId {
   return parseLease(c.req.param("id") ?? "") ?? refuseParameter("A lease id", leaseRule);
 }

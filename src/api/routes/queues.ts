@@ -109,7 +109,7 @@ export function nameOf(segment: string): string {
 const maxSilentWaitMs = 60_000;
 const maxStreamWaitMs = 60 * 60 * 1000;
 /** How soon a disconnected reader of a stream is detected. */
-const keepAliveMs = 2000;
+export const keepAliveMs = 2000;
 
 /** Renews the lease of a waiter. */
 async function renewWaiter({ kind, name, queue, parameters }: QueueRequest): Promise<Response> {

@@ -6,10 +6,11 @@ import { batchRoutes } from "./batch.ts";
 import { kvRoutes } from "./kv.ts";
 import { leaseRoutes } from "./leases.ts";
 import { limitRoutes } from "./limits.ts";
+import { placeRoutes } from "./places.ts";
 import { txnRoutes } from "./txn.ts";
 import { watchRoutes } from "./watch.ts";
 
 const ofKeys = [kvRoutes, copyRoutes, txnRoutes, batchRoutes, watchRoutes];
-const ofCoordination = [leaseRoutes, lockRoutes, electionRoutes, limitRoutes];
+const ofCoordination = [leaseRoutes, placeRoutes, lockRoutes, electionRoutes, limitRoutes];
 
 export const storeRoutes = [...ofKeys, ...ofCoordination].flat();

@@ -3,15 +3,15 @@
 import { newWaiterId } from "../../kv/waiter-id.ts";
 import { equalBytes } from "../../bytes/compare.ts";
 import type { LeaseId } from "../../kv/model.ts";
-import { oneKey } from "../../kv/operations.ts";
 import type { Slot } from "../../support/slots.ts";
 import { pause } from "../../support/time.ts";
-import { ApiError, hasCode, ignoring, storeRefusal } from "../errors.ts";
+import { type ApiError, hasCode, storeRefusal } from "../errors.ts";
 import type { Position } from "../routing/transport/node-call.ts";
 import type { StoreClient } from "../store/store.ts";
-import { enterWatch, openWatch, type StoreWatch } from "../watch/store-watch.ts";
+import { enterWatch } from "../watch/store-watch.ts";
 import { OwnLease } from "./own-lease.ts";
-import type { Contender, EnterResult, QueueMoment, Rank, Waiter, WaitQueue } from "./wait-queue.ts";
+import { untilFirst } from "./turn.ts";
+import type { Contender, EnterResult, Waiter, WaitQueue } from "./wait-queue.ts";
 
 export interface AcquireRequest extends Contender {
   /** How long to wait. With 0, no waiter is added if others are in the queue. */
@@ -104,111 +104,6 @@ async function settle(
   return ranked?.held === false && request.waitMs > 0 ? await awaitTurn(queue, { ...ranked, waiter }, request) : ranked;
 }
 
-/** The pause after a watch has ended without an event. */
-const pauseMs = 100;
-
-const deletions = { noPut: true, isCounted: true } as const;
-
-/** The leader has just responded. If it takes longer to open a watch, another node does. */
-const leaderOpeningMs = 1000;
-
-/**
- * Returns the moment at which the waiter was first, and whether its own lease has its whole TTL. Undefined if the waiter is gone,
- * for example with its lease. Throws the signal's reason, and an `ApiError` if the store does not respond.
- */
-async function untilFirst(
-  queue: WaitQueue,
-  waiter: Waiter,
-  own: OwnLease | undefined,
-  signal: AbortSignal,
-): Promise<(QueueMoment & { readonly isFresh?: boolean }) | undefined> {
-  const { token } = waiter;
-  for (;;) {
-    signal.throwIfAborted();
-    const rank = await unlessAborted(queue.rank(token), signal);
-    if (rank.waiter === undefined) return undefined;
-    const [previous, second = previous] = rank.before;
-    if (previous === undefined || second === undefined) return rank;
-    const isNear = rank.ahead === rank.before.length;
-    if (isNear) own?.addMargin();
-    const turn = isNear ? await unlessAborted(watchAtLeader(queue, waiter, rank, signal), signal) : undefined;
-    if (turn === "gone") return undefined;
-    if (turn === undefined) {
-      // A waiter wakes one turn early, to add the margin and to move its watch to the leader.
-      const watched = isNear ? previous : second;
-      if (!(await awaitDeletion(queue, watched, rank, signal)) || own === undefined || rank.ahead > 1) continue;
-    } else if (own === undefined || (await unlessAborted(own.isFresh(), signal))) return { ...turn, isFresh: true };
-    const renewed = await unlessAborted(queue.renew({ token }), signal);
-    if (renewed === undefined || renewed.ahead === 0) return renewed && { ...renewed, isFresh: true };
-  }
-}
-
-/** Watches one waiter at any node, so a waiter that leaves a long queue wakes few clients. False if the watch ends first. */
-async function awaitDeletion({ store }: WaitQueue, { key }: Waiter, rank: Rank, signal: AbortSignal): Promise<boolean> {
-  const from = { revision: rank.revision + 1, events: 0 };
-  const opened = openWatch(store.cluster, store.target, { ...oneKey(key), ...deletions, from, signal });
-  // If the events were compacted, the current state can still be read.
-  const watch = await unlessAborted(opened, signal).catch(ignoring("compacted"));
-  if (watch === undefined) return false;
-  try {
-    if ((await unlessAborted(watch.next(), signal))?.type === "events") return true;
-    await unlessAborted(pause(pauseMs), signal);
-    return false;
-  } finally {
-    await watch.close();
-  }
-}
-
-/**
- * Follows all deletions in the queue at the node that knows them first. Returns a moment at which the waiter existed, and those
- * in `rank.before` were gone. Undefined if the watch fails.
- */
-async function watchAtLeader(
-  { store, span }: WaitQueue,
-  waiter: Waiter,
-  rank: Rank,
-  signal: AbortSignal,
-): Promise<QueueMoment | "gone" | undefined> {
-  const from = { revision: rank.revision + 1, events: 0 };
-  const atLeader = { node: rank.position.node, endsWithNode: true, withIndex: true } as const;
-  const target = { ...store.target, timeoutMs: leaderOpeningMs };
-  let watch: StoreWatch | undefined;
-  try {
-    watch = await openWatch(store.cluster, target, { ...span, ...atLeader, ...deletions, from, signal });
-    for (let { before } = rank; ;) {
-      const message = await watch.next();
-      if (message?.type === "events") {
-        const isDeleted = ({ key }: Waiter): boolean => message.events.some(({ item }) => equalBytes(item.key, key));
-        if (isDeleted(waiter)) return "gone";
-        before = before.filter((one) => !isDeleted(one));
-      } else if (message?.type !== "progress") return undefined;
-      else if (before.length === 0) {
-        // Only now is the revision complete. With the index, the holder's stale reads include the writes of the one before.
-        const { revision, index = 0 } = message;
-        return index === 0 ? undefined : { revision, position: { ...watch.position, index: String(index) } };
-      }
-    }
-  } catch (error) {
-    if (error instanceof ApiError) return undefined;
-    throw error;
-  } finally {
-    await watch?.close();
-  }
-}
-
-/** Awaits a promise, and throws the signal's reason if that comes first. The work behind the promise may continue. */
-async function unlessAborted<Value>(promise: Promise<Value>, signal: AbortSignal): Promise<Value> {
-  const stop = Promise.withResolvers<never>();
-  const abort = (): void => stop.reject(signal.reason as Error);
-  signal.addEventListener("abort", abort, { once: true });
-  if (signal.aborted) abort();
-  try {
-    return await Promise.race([promise, stop.promise]);
-  } finally {
-    signal.removeEventListener("abort", abort);
-  }
-}
-
 /** Checks whether a waiter is first now. Undefined if the waiter is gone. */
 async function checkFirst(queue: WaitQueue, waiter: Waiter): Promise<Acquired | undefined> {
   const { waiter: present, before, ahead, revision, position } = await queue.rank(waiter.token);
@@ -231,6 +126,7 @@ async function awaitTurn(
   const onEnd = (denial?: unknown): void => over.abort(denial ?? leaseEnded());
   const own = isOwn ? new OwnLease(queue, waiter, request.lease.ttlMs, onEnd) : undefined;
   let isKept = !isOwn;
+  const end = { hasLeft: false };
   // The client leaves the queue in any case, and a busy group should not hear from it again.
   const asEntered = (error: unknown): Acquired => {
     if (isOwn && hasCode(error, "overloaded")) return entered;
@@ -250,7 +146,11 @@ async function awaitTurn(
       async (error: unknown) => {
         if (!(error instanceof WaitTimeout) && request.signal?.aborted !== true) throw error;
         // The waiter may have become first just before the deadline.
-        return await checkFirst(queue, waiter).catch(asEntered);
+        if (!isOwn || request.signal?.aborted === true) return await checkFirst(queue, waiter).catch(asEntered);
+        return await queue.giveUp(waiter, 1).then((standing): Acquired => {
+          end.hasLeft = standing.waiter === undefined;
+          return end.hasLeft ? { ...standing, held: false } : { ...standing, held: true, waiter };
+        }, asEntered);
       },
     );
     if (acquired === undefined) throw leaseEnded();
@@ -260,7 +160,7 @@ async function awaitTurn(
   } finally {
     clearTimeout(timer);
     own?.stop();
-    const lastStep = isKept ? own?.dropMargin() : queue.abandon(waiter);
+    const lastStep = isKept ? own?.dropMargin() : end.hasLeft ? undefined : queue.abandon(waiter);
     if (lastStep === undefined) slot?.release();
     else request.background(lastStep.finally(() => slot?.release()));
   }

@@ -10,7 +10,19 @@ import { concatenate } from "../../bytes/records.ts";
 import { type Access, covers } from "../access/access.ts";
 import { tryQuery } from "../compat.ts";
 import { ApiError, inDoubt } from "../errors.ts";
-import type { Item, KeySpan, LeaseId, Operation, RangeOperation, TxnOperation, WaiterCommand } from "../../kv/model.ts";
+import type {
+  Compare,
+  Item,
+  KeySpan,
+  LeaseId,
+  Operation,
+  RangeOperation,
+  TxnOperation,
+  WaiterCommand,
+} from "../../kv/model.ts";
+import { maxOperations } from "../../kv/limits.ts";
+import { mayWrite } from "../../settings/format.ts";
+import { pause } from "../../support/time.ts";
 import { deleteOperation, keyHas, oneKey, putOperation, rangeOperation, single } from "../../kv/operations.ts";
 import type { Position } from "../routing/transport/node-call.ts";
 import { exactlyOnce, type Repetition, StoreClient, type StoreOutcome } from "../store/store.ts";
@@ -77,6 +89,12 @@ export interface Rank extends QueueMoment {
   readonly ahead: number;
 }
 
+/** The position of a caller. */
+export interface Standing extends QueueMoment, Pick<Rank, "ahead"> {
+  /** Undefined if the caller is refused. */
+  readonly waiter: Waiter | undefined;
+}
+
 /** A waiter whose lease was renewed. */
 export interface Renewed extends QueueMoment, Pick<Rank, "ahead"> {
   readonly waiter: WaiterName;
@@ -92,6 +110,10 @@ export interface QueueRank extends QueueMoment {
 
 const oldestFirst = { sortTarget: "create", sortOrder: "ascend" } as const;
 const newestFirst = { sortTarget: "create", sortOrder: "descend" } as const;
+/** How likely `giveUpInSteps` is to make another attempt. */
+const retryShare = 0.6;
+/** About as long as a distant caller takes to revoke its lease. */
+const lingerMs = 200;
 const nothing = new Uint8Array(0);
 const encoder = new TextEncoder();
 
@@ -226,6 +248,61 @@ export class WaitQueue {
     return { existed: txn.succeeded || ambiguous, revision, position };
   }
 
+  /**
+   * Deletes a waiter unless it is among the oldest `slots`, in one step. If a waiter decided first and left a round trip later,
+   * a free slot could pass to it meanwhile. In a rush each slot would pass from one such waiter to the next, and none would work.
+   *
+   * With several slots, a refused caller must still revoke its lease: see `giveUpInSteps`.
+   */
+  async giveUp(waiter: Waiter, slots: number): Promise<Standing> {
+    if (slots === 1) return await this.giveUpUnlessFirst(waiter);
+    const command = { kind: "waiter", ...this.span, createRevision: waiter.token, action: "giveUp", slots } as const;
+    const isAllowed = mayWrite(this.store.target.env, "0.5");
+    const done = isAllowed ? await this.store.tryCommand("waiter", command, { harmless: true }) : undefined;
+    if (done === undefined) return await this.giveUpInSteps(waiter, slots);
+    return { ...done, waiter: done.ahead < slots && equalBytes(done.key, waiter.key) ? waiter : undefined };
+  }
+
+  /** A waiter is first if all other keys are newer, which a transaction can compare under any rules. */
+  private async giveUpUnlessFirst(waiter: Waiter): Promise<Standing> {
+    const { key, token } = waiter;
+    const noneOlder = { ...this.span, target: "create", result: "greater", operand: token - 1 } as const;
+    const compares = [keyHas(key, "create", token), noneOlder];
+    const failure = [ifExists(waiter, deleteOperation(oneKey(key)))];
+    const [{ txn, revision, position }, { ahead, before }] = await Promise.all([
+      this.store.txn({ kind: "txn", compares, success: [], failure }, { harmless: true }),
+      this.rank(token),
+    ]);
+    if (txn.succeeded && before[0]?.token !== token) return { waiter, ahead: 0, revision, position };
+    return { waiter: undefined, ahead: Math.max(1, ahead), revision, position };
+  }
+
+  /**
+   * Before the rules of 0.5.0 no command counts the earlier keys, so the waiter is deleted only if all holders still exist. That
+   * fails if they change faster than a round trip, or are too many to compare. The waiter is then refused after a random number
+   * of attempts, and leaves with its lease. Because waiters don't leave in their order, a free slot soon reaches one that uses it.
+   */
+  private async giveUpInSteps(waiter: Waiter, slots: number): Promise<Standing> {
+    for (let isFirst = true; ; isFirst = false) {
+      const [rank, holders] = await Promise.all([
+        this.rank(waiter.token),
+        slots < maxOperations ? this.list(slots) : undefined,
+      ]);
+      const refused = { ...rank, waiter: undefined };
+      if (rank.waiter === undefined || !equalBytes(rank.waiter.key, waiter.key)) return refused;
+      if (rank.ahead < slots) return { ...rank, waiter };
+      const earlier = holders?.waiters.filter(({ token }) => token < waiter.token) ?? [];
+      // The last step before a refusal is a read, so that the decision is as recent as possible.
+      if (!isFirst && Math.random() >= retryShare) return refused;
+      if (earlier.length === slots) {
+        const compares = [waiter, ...earlier].map(({ key, token }) => keyHas(key, "create", token));
+        const deletion = { ...single(deleteOperation(oneKey(waiter.key))), compares };
+        if ((await this.store.txn(deletion, { harmless: true })).txn.succeeded) return refused;
+      }
+      if (holders === undefined) await pause(lingerMs);
+    }
+  }
+
   /** Deletes the waiter with this token, or the first with this lease. Undefined if there is none. */
   async release(by: WaiterId): Promise<(QueueMoment & { readonly waiter: WaiterName }) | undefined> {
     // With its key, a repetition still learns which waiter it has deleted.
@@ -263,11 +340,11 @@ export class WaitQueue {
   }
 
   /** Deletes a waiter that only this request knows. Uses the rights with which the request began, which may have ended since. */
-  async abandon(waiter: Waiter): Promise<void> {
+  async abandon(waiter: Waiter, condition: Compare = keyHas(waiter.key, "create", waiter.token)): Promise<void> {
     const { cluster, target } = this.store;
     const access = target.access && { ...target.access, expiresAtMs: null, renew: undefined };
-    await new WaitQueue(new StoreClient(cluster, { ...target, access }), this.name)
-      .leave(waiter)
+    await new StoreClient(cluster, { ...target, access })
+      .txn({ ...single(deleteOperation(oneKey(waiter.key))), compares: [condition] }, { harmless: true })
       .catch(() => undefined);
   }
 

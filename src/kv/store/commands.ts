@@ -231,6 +231,7 @@ export class Commands {
     const found = findWaiter(this.parts, command);
     if (found === null) return refused({ reason: "key_not_found" });
     const { step, ...waiter } = found;
+    if (step === null) return { result: { status: "waiter", ...waiter }, hasEffect: false };
     const { action } = command;
     const effect =
       action === "addMargin" || action === "dropMargin"

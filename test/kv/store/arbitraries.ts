@@ -198,6 +198,15 @@ export const body: fc.Arbitrary<CommandBody> = fc.oneof(
       cost: fc.integer({ min: 1, max: 2 }),
     }),
   },
+  {
+    weight: 2,
+    arbitrary: fc
+      .tuple(span, fc.integer({ min: 1, max: 8 }), fc.integer({ min: 1, max: 2 }))
+      .map(
+        ([keys, createRevision, slots]) =>
+          ({ kind: "waiter", ...keys, createRevision, action: "giveUp", slots }) as const,
+      ),
+  },
   { weight: 2, arbitrary: fc.constant({ kind: "timer" as const }) },
   { weight: 1, arbitrary: fc.record({ kind: fc.constant("sessionOpen" as const), ttlMs: fc.constantFrom(1, 3000) }) },
 );

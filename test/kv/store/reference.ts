@@ -372,6 +372,11 @@ export class ReferenceStore {
         if (found === undefined || tied.length > 0) throw new RefusedError("key_not_found");
         const [key, { lease }] = [fromHex(found[0]), found[1]];
         const ahead = queue.filter(([, item]) => item.createRevision < body.createRevision).length;
+        if (body.action === "giveUp") {
+          const changed = ahead >= body.slots!;
+          if (changed) this.perform(single(deleteOperation(oneKey(key))), draft, index, timeMs);
+          return { result: { status: "waiter", revision: this.revision, key, lease, ahead, ttlMs: 0 }, changed };
+        }
         const terms = body.action === "leave" ? { ttlMs: 0, ownKey: null } : draft.leases.get(lease);
         if (terms === undefined || (!["leave", "renew"].includes(body.action) && terms.ownKey === null)) {
           throw new RefusedError("key_not_found");

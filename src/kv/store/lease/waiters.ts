@@ -9,19 +9,23 @@ export interface FoundWaiter {
   readonly key: Uint8Array;
   readonly lease: LeaseId;
   readonly ahead: number;
-  /** 0 if it leaves. */
+  /** 0 unless its lease is renewed. */
   readonly ttlMs: number;
-  readonly step: CommandBody;
+  /** Null if nothing is to be done. */
+  readonly step: CommandBody | null;
 }
 
 /** Null if the command is to be refused. */
 export function findWaiter({ present, leases }: StoreParts, command: WaiterCommand): FoundWaiter | null {
-  const { createRevision, action } = command;
+  const { createRevision, action, slots = 1 } = command;
   const { newest, earlier: ahead } = present.rank(keyRange(command), createRevision);
   const [state, ...tied] = newest.filter((one) => one.createRevision === createRevision);
   if (state === undefined || tied.length > 0) return null;
   const waiter = { key: bytesFromLatin1(state.key), lease: state.lease, ahead };
-  if (action === "leave") return { ...waiter, ttlMs: 0, step: single(deleteOperation(oneKey(waiter.key))) };
+  if (action === "giveUp" && ahead < slots) return { ...waiter, ttlMs: 0, step: null };
+  if (action === "leave" || action === "giveUp") {
+    return { ...waiter, ttlMs: 0, step: single(deleteOperation(oneKey(waiter.key))) };
+  }
   const lease = leases.find(state.lease);
   if (lease === undefined || (action !== "renew" && lease.ownKey === null)) return null;
   return { ...waiter, ttlMs: lease.ttlMs, step: { kind: "leaseKeepAlive", ids: [lease.id] } };

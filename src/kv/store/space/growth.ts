@@ -183,7 +183,7 @@ export class Growth {
     const at = { index: 0, timeMs: this.parts.meta.timeMs, rules, origin };
     if (body.kind === "waiter") {
       const found = findWaiter(this.parts, body);
-      const step = found === null ? nothing : this.forecast({ ...command, body: found.step }, maxResultBytes, rules);
+      const step = found?.step ? this.forecast({ ...command, body: found.step }, maxResultBytes, rules) : nothing;
       return { ...step, rememberedBytes: rememberedBytes(idempotency, resultBytes + (found?.key.length ?? 0)) };
     }
     if (body.kind === "limit") {
@@ -270,7 +270,7 @@ export class Growth {
 }
 
 function isRenewal(body: CommandBody): boolean {
-  return body.kind === "leaseKeepAlive" || (body.kind === "waiter" && body.action !== "leave");
+  return body.kind === "leaseKeepAlive" || (body.kind === "waiter" && !["leave", "giveUp"].includes(body.action));
 }
 
 /** The owner of a lease is in a table, and in its index. */

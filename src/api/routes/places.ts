@@ -1,0 +1,100 @@
+/** `/leases/{lease}/place`: the place of a lease at a lock, an election, a semaphore or work that runs once. */
+
+import { concatenate } from "../../bytes/records.ts";
+import { Place, type PlaceRequest } from "../../cluster/coordination/place.ts";
+import { checkedName, type Standing, storedName, WaitQueue } from "../../cluster/coordination/wait-queue.ts";
+import { ApiError, storeRefusal } from "../../cluster/errors.ts";
+import { keyJson } from "../../kv/item-json.ts";
+import { maxKeyBytes } from "../../kv/limits.ts";
+import type { LeaseId } from "../../kv/model.ts";
+import { writesOf } from "../auth/caller.ts";
+import { readBody, refuseCompression } from "../body/body.ts";
+import { memoryOf } from "../body/request-memory.ts";
+import { eventStreamResponse, outcomeEvents } from "../event-stream.ts";
+import { type GroupRequest, keepAliveOf } from "../group-request.ts";
+import { idempotencyKeyOf } from "../headers.ts";
+import { refuseParameter } from "../parameters.ts";
+import { parseDurationMs } from "../parse.ts";
+import { jsonResponse } from "../respond.ts";
+import { leaseInPath, leaseTtlMsOf } from "./leases.ts";
+import { keepAliveMs } from "./queues.ts";
+import { resource } from "./resource.ts";
+
+export const placeRoutes = [
+  resource("/leases/:id/place", { POST: takePlace }),
+  resource("/leases/:id/place/wait", { POST: awaitTurn }),
+];
+
+const kinds = ["locks", "elections", "permits", "once"] as const;
+const maxWaitMs = 60_000;
+const encoder = new TextEncoder();
+const decoder = new TextDecoder("utf-8", { fatal: false, ignoreBOM: true });
+
+/** The body is the value of the place. With `ttl`, the lease is granted in the same round trip. */
+async function takePlace(call: GroupRequest): Promise<Response> {
+  const { request, headers, parameters } = call;
+  refuseCompression(headers);
+  const value = await readBody(request);
+  const [wanted, ttlMs] = [placeRequestOf(call, request.signal), leaseTtlMsOf(parameters)];
+  const idempotencyKey = { key: idempotencyKeyOf(headers) ?? crypto.randomUUID(), session: "" };
+  const taking = new Place(wanted).take(value, ttlMs === undefined ? undefined : { ttlMs, idempotencyKey });
+  const standing = await outliving(call, taking);
+  return jsonResponse(200, standingJson(standing, wanted), standing.position);
+}
+
+/** Returns a stream of one event, `standing` or `failure`. The comments before it reveal that the client has disconnected. */
+async function awaitTurn(call: GroupRequest): Promise<Response> {
+  const { request, parameters } = call;
+  memoryOf(request).use = "waiters";
+  const end = new AbortController();
+  const wanted = placeRequestOf(call, AbortSignal.any([request.signal, end.signal]));
+  if (!Number.isFinite(wanted.slots)) refuseParameter("kind", "must name a queue. For once, watch the key");
+  const required = (name: string): number => parameters.revision(name) || refuseParameter(name, "is required");
+  const taken = { token: required("token"), modRevision: required("mod_revision") };
+  const waitMs = parameters.number("wait", parseDurationMs, 0, maxWaitMs, "must be a duration of at most 60s") ?? 0;
+  const waiting = outliving(call, new Place(wanted).wait(taken, waitMs));
+  memoryOf(request).keepUntil(waiting);
+  const outcome = async (): Promise<object> => {
+    const standing = await waiting;
+    if (standing !== undefined) return standingJson(standing, wanted);
+    if (parameters.text("kind") === "permits") throw new ApiError("lock_not_held", "The place in the queue was lost.");
+    throw storeRefusal({ reason: "lease_not_found" }, { isConclusive: true });
+  };
+  const events = outcomeEvents("standing", outcome, writesOf(request));
+  return eventStreamResponse(request, events, end, undefined, keepAliveMs);
+}
+
+/** The platform ends the work of a client that has disconnected, even before it could delete the place. */
+function outliving<Result>({ c }: GroupRequest, work: Promise<Result>): Promise<Result> {
+  const settled = work.catch(() => undefined);
+  keepAliveOf(c)?.(settled);
+  return work;
+}
+
+function placeRequestOf(call: GroupRequest, signal: AbortSignal): PlaceRequest {
+  const lease = leaseInPath(call.c);
+  const { name, ending, slots } = layoutOf(call, lease);
+  const queue = new WaitQueue(call.store, name);
+  const key = queue.keyOf(ending);
+  if (key.length > maxKeyBytes) refuseParameter("name", `is too long for a key of ${maxKeyBytes} bytes`);
+  return { queue, key, lease, slots, stays: call.parameters.flag("stay"), signal };
+}
+
+/** etcd's clients, and ours before 0.5.0, write the same keys. */
+function layoutOf({ parameters }: GroupRequest, lease: LeaseId): { name: Uint8Array; ending: string; slots: number } {
+  const kind = parameters.choice("kind", kinds) ?? refuseParameter("kind", "is required");
+  const given = decoder.decode(parameters.bytes("name") ?? refuseParameter("name", "is required"));
+  if (kind === "permits") {
+    const name = concatenate([storedName("_raft", given), encoder.encode("/permits")]);
+    return { name, ending: lease, slots: parameters.revision("slots") || refuseParameter("slots", "is required") };
+  }
+  if (parameters.has("slots")) refuseParameter("slots", "is only for permits");
+  if (kind === "once") return { name: storedName("_raft", given), ending: "once", slots: Number.POSITIVE_INFINITY };
+  return { name: storedName(kind, checkedName(given)), ending: BigInt(lease).toString(16), slots: 1 };
+}
+
+function standingJson({ waiter, ahead }: Standing, { slots }: PlaceRequest): object {
+  if (waiter === undefined) return { held: false, ahead, place: null };
+  const place = { ...keyJson(waiter.key), token: waiter.token, mod_revision: waiter.modRevision };
+  return ahead < slots ? { held: true, place } : { held: false, ahead, place };
+}

@@ -1,0 +1,55 @@
+/** The times and prices of `withLock`, `withPermit` and `once`, and the use of their slots in a rush. */
+
+import { type Hold, holds, rush } from "../rush.ts";
+import { atRandom, every, type Figure } from "../scenes.ts";
+import { onStage, type Stage, within } from "../stage.ts";
+
+const count = 100;
+
+async function timesOf(stage: Stage, hold: Hold): Promise<Record<"until the work" | "whole", number[]>> {
+  const untilMs: number[] = [];
+  const whole = await stage.fromEach((worker) => {
+    const sinceMs = stage.nowMs;
+    return worker.request((raft) =>
+      hold(raft, async () => void untilMs.push(stage.nowMs - sinceMs), `n${untilMs.length}`),
+    );
+  });
+  return { "until the work": untilMs, whole };
+}
+
+function figuresOf([call, hold]: [string, Hold]): Figure[] {
+  const times = (["until the work", "whole"] as const).map((part, at): Figure => ({
+    name: `places, ${call}, ${part}`,
+    unit: "ms",
+    targetsOn: within(({ read, write, commit }) => (call === "once" ? read : 0) + (at + 1) * (write + commit)),
+    measure: (conditions) =>
+      onStage({ ...conditions, isAged: true }, async (stage) => ({
+        values: (await timesOf(stage, hold))[part],
+        detail: "",
+      })),
+  }));
+  const price: Figure = {
+    name: `places, a million of ${call} at 10 a second`,
+    unit: "$",
+    measure: (conditions) =>
+      onStage({ ...conditions, isAged: true }, async (stage) => {
+        const one = (at: number) => stage.worker(at).request((raft) => hold(raft, async () => {}, `n${at}`));
+        const bill = await stage.metered(count, () => every(stage, atRandom(stage, 10), count, one));
+        return { values: [bill.dollarsPerMillion], detail: `${bill.rows.toFixed(1)} rows each` };
+      }),
+  };
+  return [...times, price];
+}
+
+const handOver: Figure = {
+  name: "places, pause of a permit between two holders, 50 calls a second",
+  unit: "ms",
+  measure: (conditions) =>
+    onStage({ ...conditions, isAged: true }, async (stage) => {
+      const workMs = 500;
+      const { busyShare } = await rush(stage, { slots: 3, waitMs: 0, perSecond: 50, seconds: 20, workMs });
+      return { values: [workMs / busyShare - workMs], detail: "" };
+    }),
+};
+
+export const figures: readonly Figure[] = [...Object.entries(holds).flatMap(figuresOf), handOver];
