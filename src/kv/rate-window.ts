@@ -4,7 +4,7 @@
  * The keys of a window begin with `_raft/NAME/limit/WINDOW`. For a fixed window that is the only key: a counter, with the
  * end of the window as its metadata. For a sliding window the command keeps a list of `[cost, end]` in `/uses`. Under
  * earlier rules the Worker keeps a counter for each slice, named after the slice's start, and their sum in `/total`. Both
- * read both forms, so counts survive a change of `RAFT_FORMAT` in either direction.
+ * read both forms, so counts hold while isolates with different values of `RAFT_FORMAT` run side by side.
  *
  * All of this is part of the rules of the replicated state. TTLs only clean up: a lease ends too late to measure a window.
  */
