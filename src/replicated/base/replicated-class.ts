@@ -1,6 +1,6 @@
 /** The contract between a replicated object and the machine that runs its methods. */
 
-import type { Updates } from "../compat/setup-once.ts";
+import type { Updates } from "../compat/setup-updates.ts";
 import type { Sink, Sql, Subscription } from "../../state-machine.ts";
 import type { Circumstances } from "../codec/call-codec.ts";
 import type { CallQueue, DeferredCall } from "../sandbox/deferred-calls.ts";

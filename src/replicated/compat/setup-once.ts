@@ -9,9 +9,6 @@
 import type { Sql } from "../../state-machine.ts";
 import { readMark } from "../base/marks.ts";
 import type { ReplicatedClass } from "../base/replicated-class.ts";
-import { writtenTable, withViews } from "../tables/reach.ts";
-import type { Statement } from "../tables/statement.ts";
-import type { WatchedSchema } from "../tables/watched-schema.ts";
 
 /** Earlier releases store and ignore both. */
 export const setupMarks = {
@@ -51,46 +48,3 @@ export const skippedSetup =
 export const repeatedSetup =
   "The constructor's blockConcurrencyWhile() writes again on each instance. " +
   `To keep that, add ${always} to the class. If it must write only once and loads no fields, add ${once} instead.`;
-
-/** Notices a write to what was read before. Its outcome can be in private fields, closures or a library, which nothing can watch. */
-export class Updates {
-  private hasUpdated = false;
-  /** A setup asks for a new row to insert others that refer to it. What the last write returns can only be kept in memory. */
-  private hasReturnedLast = false;
-  private readonly names = new Set<string>();
-  private readonly keys = new Set<string | null>();
-  private readonly prefixes = new Set<string>();
-
-  get hasAny(): boolean {
-    return this.hasUpdated || this.hasReturnedLast;
-  }
-
-  /** @param key null for the alarm */
-  readKey(key: string | null): void {
-    this.keys.add(key);
-  }
-
-  listed(prefix: string): void {
-    this.prefixes.add(prefix);
-  }
-
-  wroteKey(key: string | null): void {
-    this.hasReturnedLast = false;
-    this.hasUpdated ||= this.keys.has(key) || [...this.prefixes].some((prefix) => key?.startsWith(prefix) === true);
-  }
-
-  erased(): void {
-    this.hasUpdated ||= this.names.size + this.keys.size + this.prefixes.size > 0;
-  }
-
-  readRows({ tokens }: Statement, schema: WatchedSchema): void {
-    for (const { kind, value } of withViews(tokens, schema)) if (kind !== "string") this.names.add(value);
-  }
-
-  changedRows({ tokens }: Statement): void {
-    const has = (word: string): boolean => tokens.some(({ key }) => key === word);
-    this.hasReturnedLast = has("returning");
-    this.hasUpdated ||= has("returning") && (has("update") || has("delete"));
-    this.hasUpdated ||= this.names.has(writtenTable(tokens) ?? "");
-  }
-}

@@ -2,7 +2,7 @@
 
 import type { Value } from "../../sql/insert-rows.ts";
 import type { Sql, SqlCursor, SqlRow } from "../../state-machine.ts";
-import { Updates } from "../compat/setup-once.ts";
+import { Updates } from "../compat/setup-updates.ts";
 import { failureOf } from "../base/replicated-class.ts";
 import type { SqlHost } from "../tables/class-sql.ts";
 import { withinFence } from "../tables/fence.ts";
