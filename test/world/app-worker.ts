@@ -111,9 +111,9 @@ export class AppWorker {
         const callee = this.timeline.request.getStore() as WorkerRequest;
         signal?.addEventListener("abort", () => {
           reject(signal.reason as Error);
-          callee.release();
+          callee.disconnect();
         });
-        return binding.fetch(new Request(url, withLength({ ...init, signal: null })));
+        return binding.fetch(new Request(url, withLength({ ...init, signal: callee.disconnection.signal })));
       };
       this.rpc(send, isStream).then(resolve, reject);
     });

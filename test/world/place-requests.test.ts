@@ -143,3 +143,14 @@ test("once warns of an empty name", () =>
     expect(warn).toHaveBeenCalledWith(expect.stringContaining("empty name"));
     warn.mockRestore();
   }));
+
+test.each([["0.5", 1], ["0.5", 2], ["0.4", 2]])("under format %s with %i slots, a waiter whose turn comes at its deadline works", (format, slots) =>
+  inProject({ vars: { RAFT_FORMAT: format } }, async (project) => {
+    const raft = clientOf(project);
+    for (let slot = 0; slot < slots; slot += 1) await raft.put(`_raft/p/permits/${slot}`, "");
+    const late = clientOf(project, async (send, url, init) => {
+      if (url.includes("/wait")) await raft.delete("_raft/p/permits/0");
+      return await send(url.replace(/wait=\d+/, "wait=0"), init);
+    });
+    expect(await late.withPermit("p", { slots, waitMs: 1000 }, () => "worked")).toBe("worked");
+  }));

@@ -11,6 +11,8 @@ export class WorkerRequest extends Invocation {
     waitUntil: (work: Promise<unknown>) => this.waitUntil(work),
     passThroughOnException: () => {},
   } as unknown as ExecutionContext;
+  /** Aborted if the caller leaves or ends, as the signal of a request is with `enable_request_signal`. */
+  readonly disconnection = new AbortController();
   private readonly timeline: Timeline;
   /** The owner of its six calls. A request over a binding shares those of its caller. */
   private readonly slots: Invocation;
@@ -21,7 +23,7 @@ export class WorkerRequest extends Invocation {
     super();
     this.timeline = timeline;
     this.slots = caller?.slots ?? new Invocation();
-    caller?.onEnd.add(() => this.release());
+    caller?.onEnd.add(() => this.disconnect());
   }
 
   get hasEnded(): boolean {
@@ -39,6 +41,11 @@ export class WorkerRequest extends Invocation {
     };
     this.holds += 1;
     work.then(settled, settled);
+  }
+
+  disconnect(): void {
+    if (!this.isReleased) this.timeline.request.run(this, () => this.disconnection.abort());
+    this.release();
   }
 
   /** Call it when the response is sent or the caller has left. From then on, only `waitUntil` keeps the request alive. */
