@@ -1,4 +1,4 @@
-/** Tests that a wrapped object lives as a plain one does. `STORY_SEEDS=3,17` selects the stories. */
+/** Tests that a wrapped object lives as a plain one does, on test/e2e/random-stories/worker.ts. */
 
 import { expect, test } from "vitest";
 import { isLong } from "../support/extent.ts";

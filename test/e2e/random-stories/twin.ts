@@ -1,4 +1,4 @@
-/** Drives one room, plain or wrapped, as its clients do. Each method returns when its effect has arrived. */
+/** Drives one room, plain or wrapped, as its clients do. */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { WebSocket } from "ws";
@@ -19,6 +19,7 @@ const patienceMs = 25_000;
 /** The platform cuts the connections of an object that restarts, and a node that still runs sends "service restart". */
 const restartCodes = new Set([1006, 1012]);
 
+/** Each method returns when its effect has arrived. */
 export class Twin {
   private readonly cluster: TestCluster;
   private readonly path: string;
