@@ -14,7 +14,7 @@ import { type Leadership, RaftObserver } from "./observer.ts";
 import { checkOpaque, jsonText } from "./json.ts";
 import { getMany, list, type Listing } from "./reading.ts";
 import { once, type OnceOptions } from "./once.ts";
-import { transaction, type TransactionOptions, update, type UpdateOptions } from "./optimistic.ts";
+import { transaction, type TransactionOptions } from "./optimistic.ts";
 import { partitionName } from "./partition-name.ts";
 import { partitionCount, partitionIndex, type Tenant } from "./partitions.ts";
 import { type PermitOptions, type PlaceOptions, whileHeld, withPermit } from "./place.ts";
@@ -30,6 +30,8 @@ import type { Transaction } from "./transaction.ts";
 import { TxnBuilder } from "./txn-builder.ts";
 import type { TypedTxnResult } from "./typed-txn.ts";
 import type * as types from "./types.ts";
+import { update, type Updated, type UpdateOptions } from "./update.ts";
+import type { Sharing } from "./update-queue.ts";
 import { RaftWatch } from "./watch.ts";
 import { batch, type BatchResult, change, transact, withBound } from "./writing.ts";
 
@@ -279,9 +281,27 @@ export class RaftClient {
   update<Value = any>(
     key: types.Bytes,
     modify: (value: Value | undefined) => NoInfer<Value> | Promise<NoInfer<Value>>,
-    options: UpdateOptions = {},
-  ): Promise<Value> {
-    return update(this.api, key, modify, options);
+    options?: UpdateOptions,
+  ): Promise<Value>;
+  /** `modify` may also return `skip` or `remove`. The result is undefined if the key is missing afterwards. */
+  update<Value>(
+    key: types.Bytes,
+    modify: (value: Value | undefined) => Updated<NoInfer<Value>> | Promise<Updated<NoInfer<Value>>>,
+    options?: UpdateOptions,
+  ): Promise<Value | undefined>;
+  update(key: types.Bytes, modify: (value: never) => unknown, options: UpdateOptions = {}): Promise<unknown> {
+    return update(this.api, this.sharing(), key, modify, options);
+  }
+
+  /** A `fetch` function may add credentials of its own, and a stream has its own order. Such a client shares with no other. */
+  private sharing(): Sharing {
+    const [{ fetch: given, session }, { server, pipeline }] = [this.options(), this.api];
+    const isCommon = pipeline === null && (given === undefined || isBinding(given));
+    const settings = [server.url, server.group, server.isPartition, server.token(), session, server.attempts];
+    return {
+      route: isCommon ? (given ?? RaftClient) : this.api,
+      settings: settings.map((one) => `${typeof one} ${one}`).join("\n"),
+    };
   }
 
   /**
@@ -475,8 +495,7 @@ export function connect(store?: RaftBinding | string | URL | ConnectOptions, opt
   const given = checked(options, connectOptions);
   if (isUrl) return new RaftClient({ ...given, url: store });
   if (given.token !== undefined) warn("A binding ignores `token`. Its props set its rights.");
-  const send: Fetch = (input, init) => store.fetch(input, init as never);
-  return new RaftClient({ ...given, url: bindingUrl, fetch: send });
+  return new RaftClient({ ...given, url: bindingUrl, fetch: store });
 }
 
 function isBinding(store: unknown): store is RaftBinding {

@@ -1,32 +1,36 @@
 /** Runs a transaction until it commits without a conflict. */
 
 import type { Api } from "./api.ts";
-import { callOptions, checkArguments, checked, invalid } from "./arguments.ts";
-import { snapshot } from "./bytes.ts";
+import { callOptions, checkArguments, checked } from "./arguments.ts";
+import { type Call, hasSucceeded, inCall } from "./commit.ts";
 import { endedError, RaftError } from "./errors.ts";
-import { withAmbiguity } from "./http.ts";
-import { Limit, pause, timeoutOf } from "./limit.ts";
-import { maxOperations, type Transaction, type TransactionPutOptions, TransactionRun } from "./transaction.ts";
-import type { Bytes, Operation, Txn } from "./types.ts";
-import { transact } from "./writing.ts";
+import type { KeyId } from "./key-id.ts";
+import { Receipt, type ReceiptOptions, receiptOptions } from "./receipt.ts";
+import { maxOperations, type Transaction, TransactionRun } from "./transaction.ts";
+import { conflictTimeout, Turns } from "./turns.ts";
+import type { Compare, Operation, Txn } from "./types.ts";
 
-export interface TransactionOptions {
+export interface TransactionOptions extends ReceiptOptions {
   /** Ends the call. If the commit was already sent, the error is `ambiguous`. */
   readonly signal?: AbortSignal | undefined;
   /** How long the call may take, with all its retries, or `Infinity`. Default 60,000. */
   readonly timeoutMs?: number | undefined;
 }
 
-/** Without these options, the key keeps its TTL or lease, and its metadata. */
-export type UpdateOptions = TransactionOptions &
-  Pick<TransactionPutOptions, "ttlMs" | "expiresAt" | "lease" | "metadata">;
+type Work = (tx: Transaction) => unknown;
 
-const defaultTimeoutMs = 60_000;
-const maxPauseMs = 5000;
+interface Context {
+  readonly api: Api;
+  readonly call: Call;
+  readonly turns: Turns;
+  readonly receipt: Receipt | undefined;
+}
+
 /** A nested transaction may use the operations that the outer one leaves. */
 const chunkLength = maxOperations / 2;
-/** Their chunks and those of the writes fit into one outer transaction. */
+/** Their chunks and those of the turns and the writes fit into one outer transaction. */
 const maxCompares = 3000;
+const maxGuards = 2 * maxOperations;
 
 export async function transaction<Result>(
   api: Api,
@@ -34,55 +38,81 @@ export async function transaction<Result>(
   given: TransactionOptions,
 ): Promise<Result> {
   checkArguments({ work });
-  const options = checked(given, callOptions, true);
-  const end = new Limit(options.signal, timeoutOf(options, defaultTimeoutMs));
-  // A commit that fails stores no key. All runs share one, so that a delayed commit cannot take effect beside a later one.
-  const idempotencyKey = api.nextKey();
-  const { signal } = end;
+  const options = checked(given, [...callOptions, ...receiptOptions], true);
+  const receipt = Receipt.of(options);
+  return (await inCall(options, (call) =>
+    untilCommitted({ api, call, receipt, turns: new Turns(api, call) }, work),
+  )) as Result;
+}
+
+async function untilCommitted(context: Context, work: Work): Promise<unknown> {
+  const { api, call, turns, receipt } = context;
+  const contested = new Set<KeyId>();
+  let run = new TransactionRun(api, call);
+  let previous = run;
   try {
-    for (let conflicts = 0; !end.isOver; conflicts += 1) {
-      const startMs = Date.now();
-      const run = new TransactionRun(api, { signal });
-      try {
-        const result = await work(run);
-        run.hasEnded = true;
-        if (run.writes.size === 0 || (await transact(api, commitOf(run), { signal, idempotencyKey })).succeeded) {
-          return result;
-        }
-      } catch (error) {
-        if (!isConflict(error, run)) throw error;
-      }
-      // About one run can commit in the time that a run takes, so that time is the unit of the backoff.
-      await pause(Math.random() * Math.min(maxPauseMs, (Date.now() - startMs + 5) * 2 ** (conflicts + 1)), signal);
+    while (!call.signal.aborted) {
+      const outcome = (await receipt?.find(api, call)) ?? (await attempt(context, run, work));
+      if (outcome !== undefined) return outcome.result;
+      turns.release();
+      for (const id of run.contestedSince(previous)) contested.add(id);
+      const reads = await turns.afterLoss([...contested].toReversed(), run.smallReads());
+      [previous, run] = [run, new TransactionRun(api, call, reads)];
     }
-    if (options.signal?.aborted === true) throw endedError(options.signal, false);
-    throw new RaftError("timeout", "Other writes kept changing what the transaction had read. Nothing was written.");
+    throw endedError(undefined, false);
   } catch (error) {
-    // The requests know only the signal, and so take the end of the time for an abort.
-    const isLate = error instanceof RaftError && error.code === "aborted" && end.isOver;
-    throw isLate ? endedError(options.signal, error.ambiguous) : error;
+    const isLate = error instanceof RaftError && !error.ambiguous && ["aborted", "timeout"].includes(error.code);
+    throw isLate && call.signal.aborted && turns.losses > 0 ? conflictTimeout() : error;
   } finally {
-    end.release();
+    turns.release();
   }
 }
 
-/** Whether another run may succeed. Throws if the delayed commit of an earlier run has taken effect. */
-function isConflict(error: unknown, { hasEnded }: TransactionRun): boolean {
-  if (!(error instanceof RaftError)) return false;
-  if (hasEnded && error.code === "idempotency_key_reused") throw withAmbiguity(error, true);
-  return error.code === (hasEnded ? "future_revision" : "compacted");
+/** Runs the work, and commits its writes. Undefined after a conflict. */
+async function attempt(
+  context: Context,
+  run: TransactionRun,
+  work: Work,
+): Promise<{ readonly result?: unknown } | undefined> {
+  const { api, call, receipt } = context;
+  let result: unknown;
+  try {
+    result = await run.perform(work);
+  } catch (error) {
+    if (error instanceof RaftError && error.code === "compacted") return undefined;
+    // A concurrent call with the same key may have committed since the lookup, and the work may have failed on its writes.
+    const first = await receipt?.find(api, call).catch(() => undefined);
+    if (first === undefined) throw error;
+    return first;
+  }
+  const writes = [...run.writes.values()].map(({ operation }) => operation);
+  const record = receipt?.record(result);
+  if (record !== undefined) writes.push(record.write);
+  return writes.length === 0 || (await commit(context, run, writes)) ? (record ?? { result }) : undefined;
 }
 
-function commitOf(run: TransactionRun): Txn {
-  const compares = [...run.compares.values()];
-  const writes = [...run.writes.values()].map(({ operation }) => operation);
-  if (compares.length <= maxOperations) return { if: compares, success: writes };
-  if (compares.length > maxCompares) {
+/** Returns false after a conflict. */
+async function commit(context: Context, run: TransactionRun, writes: readonly Operation[]): Promise<boolean> {
+  const { api, call, turns, receipt } = context;
+  if (run.compares.size > maxCompares) {
     throw new RaftError(
       "too_many_operations",
       `A transaction that writes can read at most ${maxCompares} keys and ranges.`,
     );
   }
+  // The turn of a range has the name of its first key. It holds back the transactions that list the same range.
+  const guards = turns.guards([...run.writes.keys(), ...run.listed.keys()].slice(0, maxGuards));
+  const compares = [...run.compares.values(), ...guards, ...(receipt === undefined ? [] : [receipt.isAbsent])];
+  const [outcome] = await turns.commit([txnOf(compares, writes)]).send(api, call);
+  if (!(outcome instanceof RaftError)) return hasSucceeded(outcome);
+  if (outcome.code === "future_revision") return false;
+  if (outcome.code !== "forbidden" || outcome.ambiguous || !turns.areAllowed) throw outcome;
+  turns.areAllowed = false;
+  return await commit(context, run, writes);
+}
+
+function txnOf(compares: readonly Compare[], writes: readonly Operation[]): Txn {
+  if (Math.max(compares.length, writes.length) < maxOperations) return { if: compares, success: writes };
   // More compares fit only side by side. A chunk that fails reads a future revision, so the store refuses the whole commit.
   const key = compares[0]?.key ?? compares[0]?.start ?? "";
   const failure: Operation[] = [{ get: { key, revision: Number.MAX_SAFE_INTEGER } }];
@@ -93,36 +123,4 @@ function commitOf(run: TransactionRun): Txn {
 function chunksOf<Item>(items: readonly Item[]): Item[][] {
   const length = Math.ceil(items.length / chunkLength);
   return Array.from({ length }, (_, at) => items.slice(at * chunkLength, (at + 1) * chunkLength));
-}
-
-export async function update<Value>(
-  api: Api,
-  name: Bytes,
-  change: (value: Value | undefined) => Value | Promise<Value>,
-  given: UpdateOptions,
-): Promise<Value> {
-  const { signal, timeoutMs, ...options } = checked(
-    given,
-    [...callOptions, "ttlMs", "expiresAt", "lease", "metadata"],
-    true,
-  );
-  checkArguments({ work: change });
-  const { key } = snapshot({ key: name });
-  const work = async (tx: Transaction): Promise<Value> => {
-    const entry = await tx.get(key);
-    const value = await change(entry?.json<Value>());
-    if (value === undefined) throw invalid("The function of update must return the new value.");
-    if (Number.isNaN(value)) {
-      throw invalid("The function of update returned NaN. A missing key is passed as undefined.");
-    }
-    const keepsLease = entry !== null && (options.ttlMs ?? options.expiresAt ?? options.lease) === undefined;
-    const { metadata = entry?.metadata ?? null } = options;
-    await tx.putJson(key, value, {
-      ...options,
-      ...(metadata !== null && { metadata }),
-      ...(keepsLease && { keepLease: true }),
-    });
-    return value;
-  };
-  return await transaction(api, work, { signal, timeoutMs });
 }

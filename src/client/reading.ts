@@ -5,8 +5,9 @@ import { checkArguments, checked, readOptions } from "./arguments.ts";
 import { percent, snapshot } from "./bytes.ts";
 import { type CallOptions, jsonWith } from "./http.ts";
 import { entryOf, toApi } from "./json.ts";
+import { type KeyId, keyOf } from "./key-id.ts";
 import { transact, withoutPath } from "./writing.ts";
-import type { Bytes, ClientEntry, GetOptions, ListOptions, ListResult } from "./types.ts";
+import type { Bytes, ClientEntry, GetOptions, ListOptions, ListResult, OperationResult } from "./types.ts";
 
 /** A page, or all entries: `await` returns the first page, and `for await` yields the entries of all pages. */
 export type Listing = Promise<ListResult<ClientEntry>> & AsyncIterable<ClientEntry>;
@@ -36,6 +37,29 @@ export async function getMany(
     if (items.length !== sent.length) throw new TypeError("unknown result");
     return items.map((item) => (item === null ? null : entryOf(item)));
   });
+}
+
+/** Keys at one revision. A missing key has null. */
+export interface Reads {
+  readonly revision: number;
+  readonly entries: ReadonlyMap<KeyId, ClientEntry | null>;
+}
+
+/** Unlike `getMany`, it returns the store's revision too. */
+export async function readKeys(
+  api: Api,
+  ids: readonly KeyId[],
+  options: CallOptions,
+  at: { readonly revision?: number } = {},
+): Promise<Reads> {
+  const success = ids.map((id) => ({ get: { key: keyOf(id), ...at } }));
+  const { results, revision } = await transact(api, { success }, options).catch(withoutPath);
+  return { revision, entries: entriesIn(results, ids) };
+}
+
+/** @param ids the keys that the first operations have read */
+export function entriesIn(results: readonly OperationResult<ClientEntry>[], ids: readonly KeyId[]): Reads["entries"] {
+  return new Map(ids.map((id, at) => [id, results[at]?.kind === "get" ? (results[at].entries[0] ?? null) : null]));
 }
 
 export function list(api: Api, options: ListOptions & CallOptions): Listing {

@@ -141,12 +141,27 @@ export async function batch(
   if (api.pipeline?.isStreaming === true && idempotencyKey === undefined) {
     return await Promise.all(operations.map((operation) => streamOne(api, operation, options)));
   }
+  return await sendBatch(api, operations, options);
+}
+
+/** @param firstSentMs when an earlier request with the same idempotency key was sent, if it may have taken effect */
+export async function sendBatch(
+  api: Api,
+  operations: readonly Operation[],
+  options: WriteOptions & CallOptions,
+  firstSentMs?: number,
+): Promise<BatchResult[]> {
   const sent = operations.map((operation) => jsonText(toApi(operation)));
-  return await api.write({ method: "POST", path: "/batch", body: sent.join("\n") }, options, (text, isRepeated) => {
-    const lines = text.trimEnd().split("\n");
-    if (lines.length !== sent.length) throw new TypeError("unknown result");
-    return lines.map((line) => batchResultOf(line, isRepeated));
-  });
+  const headers = firstSentMs === undefined ? {} : { "x-raft-retry-ms": `${Math.max(0, Date.now() - firstSentMs)}` };
+  return await api.write(
+    { method: "POST", path: "/batch", body: sent.join("\n"), headers },
+    options,
+    (text, isRepeated) => {
+      const lines = text.trimEnd().split("\n");
+      if (lines.length !== sent.length) throw new TypeError("unknown result");
+      return lines.map((line) => batchResultOf(line, isRepeated || firstSentMs !== undefined));
+    },
+  );
 }
 
 async function streamOne(api: Api, operation: Operation, options: CallOptions): Promise<BatchResult> {

@@ -244,6 +244,6 @@ test("options may come before or after the work", async () => {
 
 test("an update that adds to a missing key stores nothing", async () => {
   const raft = clientOf([]);
-  await expect(raft.update("n", (count) => Number(count) + 1)).rejects.toThrow("returned NaN");
+  await expect(raft.update("n", (count) => Number(count) + 1)).rejects.toThrow("is NaN");
   expect(await raft.get("n")).toBeNull();
 });

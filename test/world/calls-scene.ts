@@ -34,7 +34,7 @@ export class Scene {
     };
     // The Worker builds the commands, so its clock is the one that could matter.
     caller.isolate.actor.skewMs = -7000 * (at % 4);
-    const raft = connect({ fetch, token, timeoutMs: 60_000 });
+    const raft = connect({ fetch, token });
     return raft;
   }
 

@@ -136,10 +136,12 @@ export function requireWholeDeployment(access: Access | undefined): void {
 }
 
 /** @param what completes "You may not …" */
-export function forbidden({ name, scope }: Access, what: Sentence): ApiError {
+export function forbidden({ name, scope }: Access, what: Sentence, facts = {}): ApiError {
   logAccess({ event: "forbidden", name, token: scope, reason: `may not ${spell(what)}` });
   const advice = " GET /v1/token shows what you may do.";
-  return new ApiError("forbidden", (terms) => `You may not ${spell(what, terms)}.${terms.isHttp ? advice : ""}`);
+  return new ApiError("forbidden", (terms) => `You may not ${spell(what, terms)}.${terms.isHttp ? advice : ""}`, {
+    facts,
+  });
 }
 
 /** Whether all keys of a span are in the ranges. */

@@ -283,7 +283,10 @@ function permitOperation(access: Access, operation: Operation, leases: UsedLease
 }
 
 function permitRead(access: Access, span: KeySpan): void {
-  if (!covers(access.reads, span)) throw forbidden(access, beyond.read);
+  if (covers(access.reads, span)) return;
+  // The client keeps the result of a transaction below `_raft/`, and learns here which names it may use for that.
+  const [prefix] = latin1FromBytes(span.key).startsWith("_raft/") ? access.prefixes : [];
+  throw forbidden(access, beyond.read, prefix && { name_prefix: new TextDecoder().decode(prefix) });
 }
 
 function permitWrite(access: Access, span: KeySpan): void {

@@ -1,0 +1,24 @@
+/** Keys as text that can be compared, sorted and used in maps. */
+
+import { checkArguments } from "./arguments.ts";
+import { bytesOf, toHex } from "./bytes.ts";
+import type { Bytes } from "./types.ts";
+
+/** A key in hexadecimal digits, which sort as its bytes do. */
+export type KeyId = string;
+
+export function idOf(key: Bytes): KeyId {
+  checkArguments({ key });
+  return toHex(bytesOf(key) ?? []);
+}
+
+export function keyOf(id: KeyId): Uint8Array {
+  return Uint8Array.from(id.match(/../g) ?? [], (digits) => Number.parseInt(digits, 16));
+}
+
+const escapes: Readonly<Record<string, string>> = { "25": "253235", "2f": "253246" };
+
+/** The key `prefixOf(name) + rest`, for a name of any bytes. A token that may write the key `name` may write this one too. */
+export function companionOf(name: KeyId, rest: string): Uint8Array {
+  return keyOf(idOf("_raft/") + name.replaceAll(/../g, (byte) => escapes[byte] ?? byte) + idOf(`/${rest}`));
+}

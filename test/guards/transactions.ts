@@ -1,0 +1,34 @@
+/** The rules of `transaction` and `update`, each with the test that needs it. */
+
+import type { Guard } from "../support/guard-mutants.ts";
+
+export const folder = "client";
+
+const [queue, round] = ["update-queue", "update-round"];
+const [whole, hot] = ["world/transactions", "world/hot-key"];
+
+export const guards: Readonly<Record<string, Guard>> = {
+  "receipt of a transaction": ["optimistic", "[receipt.isAbsent]", "[]", whole, "deliveries"],
+  "receipt of an update": [round, ", receipt.isAbsent]", "]", whole, "deliveries"],
+  "receipt of a tenant": ["receipt", '"name_prefix"', '""', whole, "tenants"],
+  "joined increments": ["drafts", "first[name] + second.by", "first[name]", whole, "builds on"],
+  "whole timeout": ["commit", "Math.max(1, endMs - Date.now())", "10_000", whole, "outlast"],
+  "read in flight": ["transaction", "&& this.writes.size > 0", "&& false", whole, "forgotten"],
+  "late write": ["transaction", "settlingTicks = 64", "settlingTicks = 0", whole, "forgotten"],
+  "hidden NaN": ["transaction", '"field" in error.facts', "false", whole, "JSON lacks"],
+  "shared reads": ["transaction", "ids.length === maxOperations", "ids.length === 1", whole, "begin together"],
+  skip: ["update", "value === skip ||", "", whole, "can skip"],
+  turns: ["turns", "lossesBeforeTurn = 2", "lossesBeforeTurn = 99", hot, "distant"],
+  "turn of a range": ["optimistic", ", ...run.listed.keys()", "", hot, "with a list"],
+  "end of a turn": ["turns", "...lines, ...this.#ending()", "...lines, ...this.#ending().slice(1)", hot, "two calls"],
+  "shared commits": [queue, "named.get(name) ?? ", "", hot, "two calls"],
+  "own rights": ["client", "server.token(), session", "session", hot, "different bindings"],
+  "silent sender": [queue, "sinceMs > patienceMs", "sinceMs > 9000", hot, "sender's request"],
+  "repeated round": [queue, "caller.sent = round", "caller.sent = undefined", hot, "sender's request"],
+  "caller that has left": [queue, "left < 0 ?", "true ?", hot, "whose time ends"],
+  "slow function": [queue, "this.#queue.callers.size > 1", "false", hot, "slow function"],
+  "own refusal": [queue, "writers.length > 1", "false", hot, "own options"],
+  chain: [round, ", ...chain.map(({ isTaken }) => isTaken)", "", hot, "never stored"],
+  "late skip": [round, "!isLate ||", "true ||", hot, "that skips"],
+  "visitor that leaves": ["commit", "outlive(run(call))", "run(call)", hot, "although its visitor"],
+};
