@@ -106,6 +106,17 @@ test("resets data, faults and the release, at the same address", async () => {
   expect(await count()).toBe(1);
 });
 
+test("a client outlasts a restart when the store is in another Worker", async () => {
+  const config = join(folder, "front.toml");
+  writeFileSync(join(folder, "front.js"), "export default { fetch: () => new Response() };");
+  writeFileSync(config, 'name = "front"\nmain = "front.js"\ncompatibility_date = "2026-10-01"');
+  await using pair = await startCluster({ config, workers: [join(folder, "wrangler.toml")] });
+  const client = pair.connect();
+  await client.put("key", "value");
+  await pair.restart();
+  expect(await client.getText("key")).toBe("value");
+});
+
 test("the rules of the network leave the random values of a method alone", async ({ onTestFinished }) => {
   const distant = await startCluster({ config: join(folder, "wrangler.toml"), env: "staging", network: true });
   onTestFinished(() => distant.stop());
