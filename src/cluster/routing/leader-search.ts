@@ -5,6 +5,7 @@ import { epochOf } from "../../protocol/membership.ts";
 import { isOwnLimit } from "../../protocol/platform-refusals.ts";
 import type { Target } from "../target.ts";
 import { askForLeader } from "./health/discovery.ts";
+import { maxSilenceMs } from "./health/node-health.ts";
 import { maySearch } from "./inquiries.ts";
 import { type OpenCalls, statusCall } from "./node-client.ts";
 import { failureMessages, overloadError } from "./refusals.ts";
@@ -17,7 +18,8 @@ import {
   needsRecords,
   type RetryDecision,
 } from "./retry-policy.ts";
-import { callerOf } from "./transport/caller.ts";
+import { isBundled } from "./transport/call-bundler.ts";
+import { callerOf, mayBeBlocked } from "./transport/caller.ts";
 import {
   type CallResult,
   type GroupStatus,
@@ -108,10 +110,20 @@ export class LeaderSearch implements Route<Answer> {
   }
 
   private admit(leader: MemberSpecification): RouteStep {
+    if (this.isHeldAt(leader)) return "response";
     const { path } = this.loop.call;
     // A crowd of these calls reaches the leader in a few bundles.
-    const isBundled = path === internalPath.propose || path === internalPath.query;
-    return isBundled || this.loop.view.windowOf(leader.id).admit() ? leader : "window";
+    const sharesRequests = path === internalPath.propose || path === internalPath.query;
+    return sharesRequests || this.loop.view.windowOf(leader.id).admit() ? leader : "window";
+  }
+
+  /** See `FirstCalls`. A call with little time left does not wait, because it needs that time for itself. */
+  private isHeldAt({ id }: MemberSpecification): boolean {
+    const { target, view, call, remainingMs, attemptMs } = this.loop;
+    if (!mayBeBlocked(target) || !view.isUnheard(id) || remainingMs < 3 * maxSilenceMs) return false;
+    const joinsBundle = isBundled({ ...target, ...call, consistency: "linearizable", timeoutMs: attemptMs });
+    const { firstCalls, silentSinceMs } = view.node(id);
+    return !firstCalls.admit(joinsBundle, silentSinceMs);
   }
 
   private async prepare(known: MemberSpecification | undefined): Promise<RouteStep> {

@@ -7,7 +7,7 @@ import { type DeletedRefusal, epochOf, memberRecord, regionalRecord } from "../.
 import { isOwnLimit } from "../../protocol/platform-refusals.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
 import { estimateRoundTripMs, type Location, locationOf, remoteness } from "../../support/distances.ts";
-import { pause } from "../../support/time.ts";
+import { Deadline, pause } from "../../support/time.ts";
 import { logAccess } from "../access/log.ts";
 import type { Target } from "../target.ts";
 import { GroupView } from "./group-view.ts";
@@ -17,7 +17,7 @@ import { probeNominee } from "./health/nominee-probe.ts";
 import { isOneTooMany, shareOfSearch } from "./inquiries.ts";
 import { firstDiscoveryMs, maxDiscoveryMs } from "./retry-policy.ts";
 import { Turns } from "./transport/call-window.ts";
-import { Backlog, callerOf, mayBeBlocked } from "./transport/caller.ts";
+import { ageOf, Backlog, callerOf, mayBeBlocked } from "./transport/caller.ts";
 import {
   type CallResult,
   isMember,
@@ -53,6 +53,7 @@ const maxGroups = 10_000;
 const maxLoggedErrors = 100;
 /** Leaves a request two of its six calls. */
 const maxMeasured = 4;
+const turnPollMs = 50;
 
 /** The first call to an object decides where it runs, so each call names the region. */
 export const regionalRecords = regions.map((region): MemberSpecification => {
@@ -174,7 +175,34 @@ export class NodeClient {
     return msTo(leader) - msTo(quickest) >= estimateRoundTripMs(near, far) / 2 ? near : null;
   }
 
-  async call(member: MemberSpecification, call: NodeCall): Promise<CallResult> {
+  call(member: MemberSpecification, call: NodeCall): Promise<CallResult> {
+    const takesTurns = call.path === internalPath.status && mayBeBlocked(call);
+    return takesTurns ? this.askInTurn(member, call) : this.callNow(member, call);
+  }
+
+  /**
+   * The calls of one request search, report and check at the same time. If each asked a node that hangs, two such nodes would
+   * take all six calls. So a node that is in doubt gets one such call at a time. That call may end with its request, so it counts for a second.
+   */
+  private async askInTurn(member: MemberSpecification, call: NodeCall): Promise<CallResult> {
+    const view = this.view(call);
+    const node = view.node(member.id);
+    const deadline = new Deadline(call.timeoutMs);
+    const isTaken = (): boolean => ageOf(node.openStatus?.sinceMs ?? -Infinity) < promptMs && view.doubts(member.id);
+    let { timeoutMs } = call;
+    while (isTaken()) {
+      await pause(Math.min(turnPollMs, timeoutMs));
+      timeoutMs = deadline.remainingMs;
+      if (timeoutMs <= 0) return timedOut;
+    }
+    const own = { sinceMs: Date.now() };
+    if (view.blocked.find(call) === undefined) node.openStatus = own;
+    const result = await this.callNow(member, { ...call, timeoutMs });
+    if (node.openStatus === own) node.openStatus = undefined;
+    return result;
+  }
+
+  private async callNow(member: MemberSpecification, call: NodeCall): Promise<CallResult> {
     const startMs = Date.now();
     // A request that waited for its next answer while it holds the last one could wait for itself.
     call.memory?.holdAnswer(undefined);

@@ -9,6 +9,7 @@ import type { Target } from "../target.ts";
 import { Attempts } from "./attempts.ts";
 import type { GroupView } from "./group-view.ts";
 import { LeaderMonitor } from "./health/leader-monitor.ts";
+import { maxSilenceMs } from "./health/node-health.ts";
 import { nodeCall, type NodeClient } from "./node-client.ts";
 import { failureMessages, type FinalError, overloadError } from "./refusals.ts";
 import {
@@ -36,8 +37,8 @@ export interface LeaderCall extends Pick<NodeCall, "path" | "body" | "areLines" 
   readonly timeouts?: number;
 }
 
-/** A request pauses after a failure, for the search of another request, or for room in a `CallWindow`. */
-export type Pause = "backoff" | "search" | "window";
+/** A request pauses after a failure, for the search of another request, for the response to the `FirstCalls`, or for room in a `CallWindow`. */
+export type Pause = "backoff" | "search" | "response" | "window";
 export type RouteStep = MemberSpecification | Pause;
 export type Served = { readonly kind: "answer" | "open" };
 
@@ -141,6 +142,7 @@ export class RetryLoop {
 
   /** Throws if no time would be left for the next attempt. */
   private async wait(reason: Pause): Promise<void> {
+    if (reason === "response") return await this.view.searches.wait(this.target, maxSilenceMs);
     if (reason === "window") {
       this.explain({ failure: "overloaded", reason: overloadError.message });
       await pause(Math.max(0, Math.min(this.nodes.turns.nextMs(), this.remainingMs)));

@@ -249,7 +249,6 @@ export function needsRecords({ answered, leader }: Discovered, passedMs: number,
 /** What an isolate has learned while an attempt waits for its leader. */
 export interface OpenAttempt {
   readonly kind: CallKind;
-  readonly timeoutMs: number;
   readonly passedMs: number;
   readonly isDoubted: boolean;
   readonly hasSuccessor: boolean;
@@ -261,8 +260,7 @@ export interface OpenAttempt {
 /** Whether the request stops waiting for this attempt, and makes another. */
 export function abandons(attempt: OpenAttempt): boolean {
   const { kind, hasSuccessor } = attempt;
-  const endsSoon = kind === "commandStream" || (kind === "read" && attempt.timeoutMs <= maxAttemptMs);
-  if (endsSoon || !callKinds[kind].mayRepeat) return false;
+  if (kind === "commandStream" || !callKinds[kind].mayRepeat) return false;
   // A confirmation has no outcome that only this node can return.
   if (hasSuccessor && (attempt.isDoubted || kind === "confirmation")) return true;
   return (attempt.isDeposed || attempt.isBlocking) && attempt.passedMs >= maxDeposedMs;

@@ -117,11 +117,11 @@ test.each<[CallKind, Partial<OpenAttempt>, boolean]>([
   ["keyedWrite", { hasSuccessor: true, isDoubted: true }, true],
   ["confirmation", { hasSuccessor: true }, true],
   ["unrepeatable", { hasSuccessor: true, isDoubted: true }, false],
-  ["read", { hasSuccessor: true, isDoubted: true, timeoutMs: 2500 }, false],
+  ["read", { hasSuccessor: true, isDoubted: true }, true],
   ["keylessWrite", { isDeposed: true }, false],
   ["keylessWrite", { isDeposed: true, passedMs: 2500 }, true],
   ["keylessWrite", { isBlocking: true, passedMs: 2500 }, true],
 ])("an open %s with %j is abandoned: %s", (kind, evidence, expected) => {
   const none = { isDoubted: false, hasSuccessor: false, isDeposed: false, isBlocking: false };
-  expect(abandons({ kind, timeoutMs: 10_000, passedMs: 1000, ...none, ...evidence })).toBe(expected);
+  expect(abandons({ kind, passedMs: 1000, ...none, ...evidence })).toBe(expected);
 });

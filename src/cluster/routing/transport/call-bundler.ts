@@ -175,7 +175,7 @@ function awaitAnswer({ timeoutMs }: NodeCall): Pick<WaitingCall, "settle"> & { a
   return { answer: answer.finally(() => clearTimeout(timer)), settle };
 }
 
-function isBundled(call: NodeCall): boolean {
+export function isBundled(call: Omit<NodeCall, "rate">): boolean {
   const { path, consistency, body, timeoutMs } = call;
   if (call.sinceIndex !== undefined || call.keepAlive === undefined) return false;
   const { isWorker, isNode } = callerOf(call);

@@ -1,6 +1,8 @@
 /** Limits the calls of an isolate that can be in the queue of one node. */
 
+import { maxAttemptMs } from "../../../protocol/calls.ts";
 import { isolate, maxOpenRequests } from "../../../support/memory.ts";
+import { ageOf } from "./caller.ts";
 
 /** An object takes about 1,000 requests a second, and the heartbeats of its group wait in the same queue. */
 export const maxQueuedCalls = 128;
@@ -44,6 +46,41 @@ export class CallWindow {
 
   private count(): void {
     this.share.hold(Math.min(maxQueuedCalls, this.sent - this.taken) * callBytes, countedMs);
+  }
+}
+
+/** A node gets so many calls before it has responded. Its status takes one more of the six, and the other nodes need the rest. */
+const maxFirstCalls = 2;
+/** Calls that begin within this time fill one or two bundles. */
+const togetherMs = 5;
+/** For so long after a response, a node gets any number of calls. */
+const trustedForMs = 3000;
+
+/**
+ * A request may make many calls at once. If the leader hangs, they would take all of its six, and its search for the next leader
+ * would queue behind them. The platform does not say which request makes a call. So until the node has responded, further
+ * calls of the whole isolate wait, outside of the platform's queue.
+ */
+export class FirstCalls {
+  private respondedAtMs = -Infinity;
+  private beganAtMs = -Infinity;
+  private count = 0;
+
+  /**
+   * Whether a further call may be made now. If so, it counts.
+   *
+   * @param silentSinceMs see `NodeHealth`. If an earlier call is open, its response is near, and a bundle waits for it
+   */
+  admit(joinsBundle: boolean, silentSinceMs: number): boolean {
+    if (ageOf(this.respondedAtMs) < trustedForMs) return true;
+    // The first calls may have ended with their request.
+    if (ageOf(this.beganAtMs) >= maxAttemptMs) [this.beganAtMs, this.count] = [Date.now(), 0];
+    this.count += 1;
+    return this.count <= maxFirstCalls || (joinsBundle && ageOf(Math.min(silentSinceMs, this.beganAtMs)) <= togetherMs);
+  }
+
+  responded(): void {
+    this.respondedAtMs = Date.now();
   }
 }
 

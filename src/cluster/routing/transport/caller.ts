@@ -92,6 +92,6 @@ export class Backlog {
 }
 
 /** Requests and objects of one isolate have different clocks, so a time can lie ahead. */
-function ageOf(timeMs: number): number {
+export function ageOf(timeMs: number): number {
   return Math.abs(Date.now() - timeMs);
 }
