@@ -45,7 +45,7 @@ export const guards: Readonly<Record<string, Guard>> = {
     "client/own-release",
     "retry",
   ],
-  hearsay: ["leader-search", "hearsay !== undefined", "false", "world/world", "resting group while"],
+  hearsay: ["leader-search", "!isLost", "true", "world/world", "resting group while"],
   "members for a read": [rounds, "if (isLate)", "if (false)", "world/later-members", "replaced founders hang"],
   "look ahead": [rounds, "unasked.map", "[].map", "world/five-voters", "only once"],
   "proof of a leader": [

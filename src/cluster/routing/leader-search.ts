@@ -47,8 +47,10 @@ export class LeaderSearch implements Route<Answer> {
   private hasJustFailed = false;
   /** How many leaders were called without a pause. */
   private hops = 0;
-  /** The discovery on whose hearsay the last attempt was made. If that has failed, its nodes can start an election at once. */
-  private hearsay: Discovered | undefined;
+  /** Whether only quiescent followers had named the leader of the last attempt. If it is silent, they can start an election at once. */
+  private isOnHearsay = false;
+  /** The nodes that responded to the discovery which has found that hearsay, unless another search has made it. */
+  private witnesses: Discovered["answered"] | undefined;
   private ownCalls: OpenCalls | undefined;
 
   constructor(loop: RetryLoop, host: SearchHost) {
@@ -75,7 +77,8 @@ export class LeaderSearch implements Route<Answer> {
   }
 
   send(leader: MemberSpecification): Promise<CallResult> {
-    const { monitor, target, kind, call } = this.loop;
+    const { monitor, target, kind, call, view } = this.loop;
+    this.isOnHearsay = view.leader !== leader.id;
     const sent = monitor.watch(leader, this.loop.nextCall("linearizable"), kind, this.host.send);
     return target.writes?.track(call.path, sent) ?? sent;
   }
@@ -169,23 +172,27 @@ export class LeaderSearch implements Route<Answer> {
   discover(): Promise<MemberSpecification | undefined> {
     this.isBehindOthers = true;
     if (!maySearch()) return Promise.resolve(undefined);
-    return this.loop.view.discover(this.loop.target, 2 * this.discoveryMs, () => this.askNodes());
+    const { monitor, target, view } = this.loop;
+    const search = () => view.discover(target, 2 * this.discoveryMs, () => this.askNodes());
+    const isLost = this.isOnHearsay && monitor.suspect !== null && this.hasTimedOut;
+    this.isOnHearsay = false;
+    if (!isLost || !view.may("requestElection")) return search();
+    // Another call may have the turn to search, but it lacks this evidence. Without an election now, all followers would act on
+    // the reports of the silent leader together, and split the vote.
+    const voters = this.witnesses ?? view.nearest(view.members?.filter(({ id }) => !view.isUnheard(id)) ?? []);
+    return monitor.requestElection(voters, monitor.suspect, statusCall(target, this.discoveryMs)).then(search);
   }
 
   private async askNodes(): Promise<MemberSpecification | undefined> {
-    const { loop, openCalls, hearsay } = this;
+    const { loop, openCalls } = this;
     const { nodes, target, monitor } = loop;
     this.isBehindOthers = false;
-    this.hearsay = undefined;
-    if (hearsay !== undefined && monitor.suspect !== null && this.hasTimedOut) {
-      await monitor.requestElection(hearsay.answered, monitor.suspect, statusCall(target, this.discoveryMs));
-    }
     const inquiry = { suspect: monitor.suspect, openCalls, knownLeader: () => this.knownLeader() };
     const found = await askForLeader(nodes, target, this.discoveryMs, inquiry);
     const { leader, failure, failed } = found;
     if (failure === "group_deleted" && (await nodes.hasSuccessor(target, this.discoveryMs, failed))) return undefined;
     if (leader === undefined) this.share(found);
-    else if (leader.id !== loop.view.leader) this.hearsay = found;
+    else if (leader.id !== loop.view.leader) this.witnesses = found.answered;
     loop.follow(afterDiscovery(loop.state, found, loop.passedMs));
     if (needsRecords(found, loop.passedMs, target.timeoutMs)) {
       await nodes.askRecorded(target, this.discoveryMs, { skipsRegions: found.hasMajority, until: isMember });
