@@ -39,8 +39,20 @@ export function sentenceOf({ code, message }: RaftError): string {
   return message.slice(code.length + 2);
 }
 
-/** Whether another attempt may succeed. */
-export function isTransient({ code }: RaftError): boolean {
+/** Whether another attempt may soon succeed. */
+export function isTransient(error: RaftError): boolean {
+  // If the store has used up the subrequests of its own request, the code is another one, and a retry gets new subrequests.
+  const isLasting = isOfAccount(error) || (error.code === "unreachable" && error.facts["platform"] === "subrequests");
+  return isUnserved(error) && !isLasting;
+}
+
+/** Whether Cloudflare refuses all calls of the account, until the next day or until its owner raises a limit. */
+export function isOfAccount({ facts }: RaftError): boolean {
+  return facts["platform"] === "quota" || facts["platform"] === "spending_limit";
+}
+
+/** Whether the error is no decision of the store about the request. */
+export function isUnserved({ code }: RaftError): boolean {
   return ["unreachable", "timeout", "unavailable", "no_leader", "overloaded"].includes(code);
 }
 

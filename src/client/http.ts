@@ -1,7 +1,7 @@
 /** Sends requests to the HTTP API, and retries them where that is safe. */
 
 import { invalid } from "./arguments.ts";
-import { endedError, errorOf, isTransient, RaftError, sentenceOf } from "./errors.ts";
+import { endedError, errorOf, isTransient, isUnserved, RaftError, sentenceOf } from "./errors.ts";
 import { isObject, type JsonObject, parseJson } from "./json.ts";
 import { backoffMs, Limit, pause, timeoutOf } from "./limit.ts";
 
@@ -129,7 +129,7 @@ export function lineError(json: JsonObject, isRepeated: boolean): RaftError {
   if (typeof json["code"] !== "string") throw new TypeError("unknown result");
   const error = errorOf(json);
   const isOfToken = error.code === "forbidden" || error.facts["unit"] === "requests_per_second";
-  return withAmbiguity(error, isRepeated && (isOfToken || isTransient(error)));
+  return withAmbiguity(error, isRepeated && (isOfToken || isUnserved(error)));
 }
 
 interface Failed {
@@ -251,6 +251,12 @@ function wasRefused(error: unknown): boolean {
 }
 
 export function unreachable({ url }: Server, cause: unknown, writes: boolean, isLate: boolean): RaftError {
+  // Cloudflare's error has no code (reports, 2026-12). It is thrown before the call leaves the Worker.
+  if (/too many (?:subrequests|API requests)/i.test(String(cause))) {
+    const sentence =
+      "Cloudflare refused the call, because this request has used up its subrequests. The Free plan allows 50. On Workers Paid, raise limits.subrequests.";
+    return new RaftError("unreachable", sentence, { facts: { platform: "subrequests" }, cause });
+  }
   const reason = isLate ? "did not respond in time" : "could not be reached";
   return new RaftError("unreachable", `${url === bindingUrl ? "The binding" : url} ${reason}.`, {
     ambiguous: writes && !wasRefused(cause),

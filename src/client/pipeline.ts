@@ -1,6 +1,6 @@
 /** Pipelines commands in order over one WebSocket. */
 
-import { endedError, errorOf, isAccessLost, isTransient, RaftError } from "./errors.ts";
+import { endedError, errorOf, isAccessLost, isUnserved, RaftError } from "./errors.ts";
 import { type CallOptions, decoded, jsonWith, lineError, request, type Server, withAmbiguity } from "./http.ts";
 import { type JsonObject, jsonText } from "./json.ts";
 import { Limit, pause, timeoutOf } from "./limit.ts";
@@ -255,5 +255,5 @@ function isAmbiguous({ writes, wasSent }: Command): boolean {
 }
 
 function isResponse(error: unknown): boolean {
-  return error instanceof RaftError && !isTransient(error) && error.code !== "aborted";
+  return error instanceof RaftError && !isUnserved(error) && error.code !== "aborted";
 }

@@ -1,7 +1,7 @@
 /** Reads a stream of messages, and reconnects after each failure. */
 
 import { addressOf, fetchOnce, type Query, refusalIn, type Server, unexpected, unreachable } from "./http.ts";
-import { endedError, isTransient, RaftError } from "./errors.ts";
+import { endedError, isOfAccount, isTransient, RaftError } from "./errors.ts";
 import { readEvents, type ServerEvent } from "./events.ts";
 import { backoffMs, Limit, pause } from "./limit.ts";
 
@@ -22,11 +22,13 @@ export async function* resume<Message>(
   const beginning = new Limit(undefined, timeoutMs);
   beginning.signal.addEventListener("abort", end.abort);
   let failure: RaftError | undefined;
+  let hasBegun = false;
   try {
     for (let retries = 0; !signal.aborted; retries += 1) {
       try {
         for await (const message of open()) {
           beginning.release();
+          hasBegun = true;
           retries = 0;
           yield message;
         }
@@ -34,7 +36,8 @@ export async function* resume<Message>(
         if (end.isOver) break;
         // Only the decoding of messages throws other errors.
         failure = error instanceof RaftError ? error : unexpected(false, error);
-        if (!isTransient(failure)) throw failure;
+        // A program may watch for months, so it waits for the end of its account's limit.
+        if (!isTransient(failure) && !(hasBegun && isOfAccount(failure))) throw failure;
       }
       await pause(backoffMs(retries, firstPauseMs, maxPauseMs), signal);
     }
