@@ -2,10 +2,12 @@
 
 import { Hono } from "hono";
 import { TrieRouter } from "hono/router/trie-router";
+import { keyRunsHeader } from "../client/numbered-keys.ts";
 import type { Access } from "../cluster/access/access.ts";
 import type { ClusterClient } from "../cluster/cluster-client.ts";
 import { ApiError, internalError, type Terms } from "../cluster/errors.ts";
 import type { GroupRegistrar } from "../cluster/groups/registrar.ts";
+import { mayWrite } from "../settings/format.ts";
 import { isAdministration, logAdministration, mayUseGroup, setCaller, writesOf } from "./auth/caller.ts";
 import { discardBody } from "./body/discard.ts";
 import { withMemory } from "./body/request-memory.ts";
@@ -61,7 +63,8 @@ export function guardRoutes(
 ): void {
   app.use(async (c, next) => {
     const { raw } = c.req;
-    setCaller(raw, await authorize(c));
+    const access = await authorize(c);
+    setCaller(raw, access);
     await next();
     const { group, rest } = splitPath(c.req.path);
     const { status } = c.res;
@@ -70,6 +73,8 @@ export function guardRoutes(
     // The bookmark belongs to another group, and the headers of an upgraded connection can't be changed.
     const isForeign = c.error instanceof ApiError && c.error.code === "future_index";
     if (status !== 101 && !isForeign) keepBookmark(raw, c.res);
+    const hasHashedKey = (access?.scope ?? "") !== "" && raw.headers.has("idempotency-key");
+    if (hasHashedKey && c.res.ok && mayWrite(c.env, "0.5")) c.res.headers.set(keyRunsHeader, "true");
   });
   app.use((c, next) => {
     // Ignoring a condition could lose data.

@@ -1,8 +1,9 @@
-/** The state of a client: its server, its idempotency keys and its bookmark. */
+/** The state of a client: its server, its session and its bookmark. */
 
 import { callOptions, checked, warn } from "./arguments.ts";
-import { fieldsOf, toHex } from "./bytes.ts";
+import { fieldsOf } from "./bytes.ts";
 import { type ApiRequest, type CallOptions, decoded, jsonWith, request, type Server, withAdvice } from "./http.ts";
+import { keyRunsHeader, seriesOf } from "./numbered-keys.ts";
 import { Pipeline, type Transports } from "./pipeline.ts";
 import type { ReadOptions, WriteOptions } from "./types.ts";
 
@@ -36,12 +37,6 @@ export class Api {
   /** The latest bookmark. */
   bookmark: string | undefined;
   #index = 0;
-  /**
-   * The prefix of the idempotency keys. Empty until the first write, because a Worker cannot draw random numbers at
-   * startup.
-   */
-  #name = "";
-  #writes = 0;
 
   constructor(server: Server, { bookmark, session = "", stream = false }: ApiOptions) {
     this.server = server;
@@ -108,6 +103,8 @@ export class Api {
       const { text, headers, isRepeated } = await request(this.server, sent, options);
       const result = decoded(sent.writes, () => decode(text, isRepeated));
       this.#see(headers);
+      if (wanted.headers?.["idempotency-key"] !== undefined)
+        seriesOf(this.server).usesRunKeys = headers.has(keyRunsHeader);
       return result;
     });
   }
@@ -122,9 +119,7 @@ export class Api {
   }
 
   nextKey(): string {
-    this.#name ||= toHex(crypto.getRandomValues(new Uint8Array(12)));
-    this.#writes += 1;
-    return `${this.#name}-${this.#writes}`;
+    return seriesOf(this.server).next();
   }
 }
 

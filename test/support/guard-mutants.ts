@@ -1,4 +1,4 @@
-/** Switches off one rule of the product at a time, and runs the test that needs it. The lists are in `test/guards`. */
+/** Switches off one rule of the lists in `test/guards` at a time, and runs the test that needs it. */
 
 import { spawnSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";

@@ -2,6 +2,7 @@
 
 import { createHash, pbkdf2Sync } from "node:crypto";
 import { jsonBody } from "../../src/api/respond.ts";
+import { allSeries } from "../../src/client/numbered-keys.ts";
 import { callContext } from "../../src/support/observed.ts";
 import { ObjectTimers } from "../../src/node/timers.ts";
 import { isolate, MemoryBudget } from "../../src/support/memory.ts";
@@ -25,6 +26,8 @@ export function installPlatform(
   { note }: Pick<Runtime, "note">,
   mayDiffer = false,
 ): Undo {
+  // A series from an earlier run would save this one a random draw.
+  allSeries.clear();
   const undo: Undo[] = [];
   const replace = (target: object, name: string, value: unknown): void => {
     const before = Object.getOwnPropertyDescriptor(target, name);

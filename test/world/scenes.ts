@@ -71,8 +71,12 @@ export async function warm(world: World, place: Place): Promise<User> {
 
 /** The headers of a caller with a stored token. */
 export async function bearer(world: World): Promise<Record<string, string>> {
-  const created = await new User(world, homeOf(world)).ask("POST", "tokens", { body: '{"name":"t","role":"writer"}' });
-  return { authorization: `Bearer ${tokenIn(created)}` };
+  return { authorization: `Bearer ${await namedToken(world)}` };
+}
+
+export async function namedToken(world: World, name = "t"): Promise<string> {
+  const body = JSON.stringify({ name, role: "writer" });
+  return tokenIn(await new User(world, homeOf(world)).ask("POST", "tokens", { body }));
 }
 
 export function tokenIn(answer: Answer): string {

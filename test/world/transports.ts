@@ -2,7 +2,7 @@
 
 import { registerHooks } from "node:module";
 import type { Raft } from "../../src/binding/entrypoint.ts";
-import { connect, type RaftClient } from "../../src/client/index.ts";
+import { connect, type Fetch, type RaftClient } from "../../src/client/index.ts";
 import { type Callee, exchange } from "../system/exchange.ts";
 import { Invocation } from "../system/invocation.ts";
 import { Isolate, platformContext } from "../system/isolate.ts";
@@ -34,7 +34,7 @@ export function withLength({ method = "GET", headers, body, signal }: RequestIni
   return { method, body: bytes, headers: all, ...(signal && { signal }) };
 }
 
-function fetchFrom(world: World, place: Place, callee: Callee) {
+export function fetchFrom(world: World, place: Place, callee: Callee) {
   const actor = new Actor(`${place}.client`);
   return async (url: string, given: RequestInit): Promise<Response> => {
     // The client can't use the simulated WebSocket, so its watches are streams.
@@ -45,13 +45,18 @@ function fetchFrom(world: World, place: Place, callee: Callee) {
   };
 }
 
-export function overHttp(world: World, place: Place, token?: string): RaftClient {
+/** Sends requests to the HTTP API of a new isolate. */
+export function fetchOfIsolate(world: World, place: Place): Fetch {
   const name = world.nameIsolate(place);
   const isolate = new Isolate(name, world.envOf(name), world.timeline);
   isolate.cf = callers[place];
+  return fetchFrom(world, place, isolate);
+}
+
+export function overHttp(world: World, place: Place, token?: string): RaftClient {
   return connect({
     url: "http://localhost",
-    fetch: fetchFrom(world, place, isolate),
+    fetch: fetchOfIsolate(world, place),
     ...(token !== undefined && { token }),
   });
 }

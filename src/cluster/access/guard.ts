@@ -1,6 +1,7 @@
 /** Checks encoded commands, queries and watches against the rights of their caller. */
 
 import { encodeHex, sha256 } from "../../bytes/digest.ts";
+import { runKey } from "../../client/numbered-keys.ts";
 import { decodeCommand, encodeCommand } from "../../kv/command-codec.ts";
 import {
   type Command,
@@ -345,7 +346,10 @@ function rangeOfList({ prefix, start, end }: ListQuery): KeyRange {
 
 /** Replaces a name that a caller has chosen by one that callers of other scopes do not use. */
 export async function scopedName({ scope }: Access, name: string): Promise<string> {
-  return scope === "" ? name : encodeHex(await sha256(`${scope}\n${name}`));
+  if (scope === "") return name;
+  // The result depends on no setting, so a retry finds its key while `RAFT_FORMAT` is raised or lowered.
+  const [, hashed = name, number = ""] = runKey.exec(name) ?? [];
+  return encodeHex(await sha256(`${scope}\n${hashed}`)) + number;
 }
 
 /** Whether a lease has keys in one of the ranges. False for an unknown lease. */
