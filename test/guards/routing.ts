@@ -46,6 +46,7 @@ export const guards: Readonly<Record<string, Guard>> = {
     "retry",
   ],
   hearsay: ["leader-search", "!isLost", "true", "world/world", "resting group while"],
+  "no early report": [monitor, "!isEarly", "true", "world/shared-search", "one election"],
   "members for a read": [rounds, "if (isLate)", "if (false)", "world/later-members", "replaced founders hang"],
   "look ahead": [rounds, "unasked.map", "[].map", "world/five-voters", "only once"],
   "proof of a leader": [

@@ -69,3 +69,13 @@ describe.each([1, 2, 5])("the leader and two others of seven voters hang, seed %
     expect(errors).toEqual([]);
   });
 });
+
+test("twenty calls get a resting object a new leader in one election, although that needs all four remaining voters", () =>
+  withSeven({ seed: 2, nodeClass: cartClass }, async (world) => {
+    await new User(world, "us").addToEach(1);
+    const hang = prepareHang(world, "cart0");
+    await world.sleep(restMs);
+    hang();
+    await withContext(new User(world, "us")).addToEach(1, 20);
+    expect(world.leaders.get("cart0")?.map(({ term }) => term)).toEqual([1, 2]);
+  }));
