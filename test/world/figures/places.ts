@@ -4,17 +4,23 @@ import { type Hold, holds, rush } from "../rush.ts";
 import { atRandom, every, type Figure } from "../scenes.ts";
 import { onStage, type Stage, within } from "../stage.ts";
 
-const count = 100;
+const count = 60;
 
+/** Each time is the median of three calls, because one call may wait for a commit that the group makes by itself. */
 async function timesOf(stage: Stage, hold: Hold): Promise<Record<"until the work" | "whole", number[]>> {
   const untilMs: number[] = [];
-  const whole = await stage.fromEach((worker) => {
-    const sinceMs = stage.nowMs;
-    return worker.request((raft) =>
-      hold(raft, async () => void untilMs.push(stage.nowMs - sinceMs), `n${untilMs.length}`),
-    );
-  });
-  return { "until the work": untilMs, whole };
+  const wholeMs: number[] = [];
+  for (let round = 0; round < 3; round += 1) {
+    const timesMs = await stage.fromEach((worker) => {
+      const sinceMs = stage.nowMs;
+      const work = async (): Promise<void> => void untilMs.push(stage.nowMs - sinceMs);
+      return worker.request((raft) => hold(raft, work, `n${untilMs.length}`));
+    });
+    wholeMs.push(...timesMs);
+  }
+  const medians = (all: number[]): number[] =>
+    stage.workers.map((worker) => all.filter((_, at) => stage.worker(at) === worker).toSorted((a, b) => a - b)[1]!);
+  return { "until the work": medians(untilMs), whole: medians(wholeMs) };
 }
 
 function figuresOf([call, hold]: [string, Hold]): Figure[] {
@@ -47,7 +53,7 @@ const handOver: Figure = {
   measure: (conditions) =>
     onStage({ ...conditions, isAged: true }, async (stage) => {
       const workMs = 500;
-      const { busyShare } = await rush(stage, { slots: 3, waitMs: 0, perSecond: 50, seconds: 20, workMs });
+      const { busyShare } = await rush(stage, { slots: 3, waitMs: 0, perSecond: 50, seconds: 6, workMs });
       return { values: [workMs / busyShare - workMs], detail: "" };
     }),
 };

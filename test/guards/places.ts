@@ -1,0 +1,24 @@
+/** The rules of locks, permits and `once`, each with the test that needs it. */
+
+import type { Guard } from "../support/guard-mutants.ts";
+
+const [place, queue] = ["cluster/coordination/place", "cluster/coordination/wait-queue"];
+const [scenes, requests] = ["world/places", "world/place-requests"];
+
+export const guards: Readonly<Record<string, Guard>> = {
+  "admitted waiter stays": ["kv/store/lease/waiters", "&& ahead < slots", "&& false", requests, "at its deadline"],
+  "first waiter stays": [queue, "operand: token - 1", "operand: token", requests, "at its deadline"],
+  "one command gives up": [queue, "done = isAllowed", "done = false", requests, "refused caller"],
+  "earlier formats give up": [queue, "earlier.length === slots", "false", requests, "refused caller"],
+  "departed waiter": [place, "!this.request.signal.aborted", "true", scenes, "0.5.*a waiter of withLock"],
+  "time to reconnect": [place, "reconnectMs = 1000", "reconnectMs = 0", requests, "connections break"],
+  "place taken again": [place, '"mod", waiter.modRevision', '"create", waiter.token', requests, "connections break"],
+  "work outlives": ["client/outlive", "platform.waitUntil?.(work)", "", scenes, "0.5.*work of once"],
+  "waiter does not outlive": ["client/outlive", "() => this.end()", "() => {}", scenes, "0.5.*a waiter of withLock"],
+  "deleted permit": ["client/place", 'kind === "once" ?', 'kind !== "locks" ?', scenes, "key is deleted"],
+  "earlier server": ["client/place", '=== "not_found"', '=== ""', requests, "without the routes"],
+  "refused result": ["client/once", "!isRate && !isTransient(error)", "false", requests, "a quota of"],
+  "no room for the refusal": ["client/once", 'code === "quota_exceeded"', "false", requests, "a quota of"],
+  "kept claim": ["client/once", 'keeper.revocation = "none"', "", requests, "a full store"],
+  "bytes of a result": ["client/once-outcome", "bytes.push(path)", "", requests, "sums, entries"],
+};
