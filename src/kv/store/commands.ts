@@ -351,6 +351,8 @@ function isBounded({ rules }: CommandContext): boolean {
 /** True for a transaction of a few operations, each on a single key. */
 function isSmall({ compares, success, failure }: TxnOperation): boolean {
   const operations = [...success, ...failure];
+  // A line of a batch wraps its transaction in another one.
+  if (compares.length === 0 && operations.length === 1 && operations[0]?.kind === "txn") return isSmall(operations[0]);
   if (compares.length + operations.length > maxPredictedOperations) return false;
   const isOfKey = (part: Operation | Compare): boolean => !("rangeEnd" in part) || part.rangeEnd === null;
   return compares.every(isOfKey) && operations.every((operation) => operation.kind !== "txn" && isOfKey(operation));

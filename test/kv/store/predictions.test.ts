@@ -24,6 +24,13 @@ test("a put that follows one that may be refused for its answer is not predicted
   expect([null, applied]).toContainEqual(predicted);
 });
 
+test("a small transaction is also predicted as the line of a batch", () => {
+  const machine = new KeyValueMachine(new NodeSql());
+  const command = encodeCommand({ body: txn([txn([put("a", "1")])]), idempotency: null });
+  const entry = { index: 1, term: 1, timeMs: 1000, command };
+  expect([machine.predictResult(entry)]).toEqual(machine.apply([entry]));
+});
+
 test("a prediction that fails leaves no trace", () => {
   const database = new NodeSql();
   let fails = false;
