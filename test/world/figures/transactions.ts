@@ -12,7 +12,7 @@ function alone(name: string, bound: (trips: Trips) => number, act: (raft: RaftCl
     unit: "ms",
     targetsOn: within(bound),
     measure: (conditions) =>
-      onStage({ ...conditions, isAged: true }, async (stage) => ({
+      onStage(conditions, async (stage) => ({
         values: await stage.fromEach((worker) => worker.request(act)),
         detail: "",
       })),
