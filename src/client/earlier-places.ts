@@ -1,4 +1,4 @@
-/** Takes a place in several requests, at a server before 0.5.0. The caller gives it up by revoking the lease. */
+/** Takes a place in several requests, at a server before 0.5.0. */
 
 import type { Api } from "./api.ts";
 import { hold, prefixOf, type QueueKind } from "./coordination.ts";
@@ -6,17 +6,17 @@ import { isTransient, RaftError } from "./errors.ts";
 import type { KeptLease } from "./kept-lease.ts";
 import { pause } from "./limit.ts";
 import type { GetOperationResult } from "./types.ts";
-import { maxPollMs, type Standing, untilChanged, type WantedPlace } from "./waiting.ts";
+import { maxPollMs, type Standing, untilChanged, type Contender } from "./waiting.ts";
 import { transact } from "./writing.ts";
 
 const retryMs = 1000;
 
-export function takeInSteps(api: Api, wanted: WantedPlace, kept: KeptLease): Promise<Standing> {
+export function takeInSteps(api: Api, wanted: Contender, kept: KeptLease): Promise<Standing> {
   if (wanted.kind === "once") return claim(api, wanted, kept);
   return wanted.kind === "permits" ? takePermit(api, wanted, kept) : takeFirst(api, wanted.kind, wanted, kept);
 }
 
-async function claim(api: Api, { name }: WantedPlace, { lease, signal }: KeptLease): Promise<Standing> {
+async function claim(api: Api, { name }: Contender, { lease, signal }: KeptLease): Promise<Standing> {
   const key = `${prefixOf(name)}once`;
   const txn = { if: [{ key, exists: false }], success: [{ put: { key, value: "", lease } }] };
   const { succeeded, revision: token } = await transact(api, txn, { signal });
@@ -26,7 +26,7 @@ async function claim(api: Api, { name }: WantedPlace, { lease, signal }: KeptLea
 async function takeFirst(
   api: Api,
   kind: QueueKind,
-  { name, value = "", endMs }: WantedPlace,
+  { name, value = "", endMs }: Contender,
   { lease, signal }: KeptLease,
 ): Promise<Standing> {
   for (;;) {
@@ -44,7 +44,7 @@ async function takeFirst(
 
 async function takePermit(
   api: Api,
-  { name, slots = 1, endMs }: WantedPlace,
+  { name, slots = 1, endMs }: Contender,
   { lease, signal }: KeptLease,
 ): Promise<Standing> {
   const prefix = `${prefixOf(name)}permits/`;

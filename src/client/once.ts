@@ -9,7 +9,7 @@ import { jsonText } from "./json.ts";
 import { defaultTtlMs, type Keeper, type KeptPlace } from "./kept-lease.ts";
 import { pause } from "./limit.ts";
 import { failedOutcome, outcomeOf, resultIn } from "./once-outcome.ts";
-import { endOf, inPlace, type Work } from "./place.ts";
+import { endOf, contend, type Work } from "./place.ts";
 import type { Entry, GetOperationResult } from "./types.ts";
 import { untilChanged } from "./waiting.ts";
 import { transact } from "./writing.ts";
@@ -80,7 +80,7 @@ async function run(
     keeper.revocation = afterSuccess;
   };
   try {
-    await inPlace(api, { kind: "once", name, endMs: 0 }, { ...options, ttlMs: leaseTtlMs }, { held, refused() {} });
+    await contend(api, { kind: "once", name, endMs: 0 }, { ...options, ttlMs: leaseTtlMs }, { held, refused() {} });
   } catch (error) {
     // A stored result proves that no other caller has taken over, whatever the clock says about the lease.
     if (stored === "") throw error;
@@ -124,7 +124,7 @@ async function store(
     if (!isRate && !isTransient(error)) {
       const value = failedOutcome(code);
       if ((await tryPut({ value })) === undefined) return value;
-      // A quota may have no room even for the code. It does not count metadata, which clients before 0.5.0 don't read.
+      // A quota may have no space even for the code. It does not count metadata, which clients before 0.5.0 don't read.
       if (code === "quota_exceeded" && (await tryPut({ value: "", metadata: { error: code } })) === undefined) {
         return value;
       }

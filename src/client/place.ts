@@ -11,7 +11,7 @@ import { Clock, defaultTtlMs, Keeper, keeping, type KeepOptions, type KeptPlace,
 import { backoffMs, pause } from "./limit.ts";
 import { outlive, RequestHold } from "./outlive.ts";
 import type { Bytes } from "./types.ts";
-import { maxPollMs, type Standing, type WantedPlace } from "./waiting.ts";
+import { maxPollMs, type Standing, type Contender } from "./waiting.ts";
 
 export interface PlaceOptions extends KeepOptions {
   /** How long to wait. Default: without limit. */
@@ -50,7 +50,7 @@ export async function whileHeld<Result>(
   const { waitMs, ...options } = snapshot(checked(given, ["ttlMs", "waitMs", "value", "signal"]));
   checkName(name);
   const outcomes = workOrThrow(work, words[kind].behind, "Another client is ahead.");
-  return await inPlace(api, { kind, name, value: options.value, endMs: endOf(waitMs) }, options, outcomes);
+  return await contend(api, { kind, name, value: options.value, endMs: endOf(waitMs) }, options, outcomes);
 }
 
 /** A fair semaphore: each caller queues a key with its lease, and the oldest keys hold the permits. */
@@ -64,7 +64,7 @@ export async function withPermit<Result>(
   checkArguments({ name, work });
   checkCounts({ slots });
   const outcomes = workOrThrow(work, "lock_held", "All permits are in use.");
-  return await inPlace(api, { kind: "permits", name, slots, endMs: endOf(waitMs) }, options, outcomes);
+  return await contend(api, { kind: "permits", name, slots, endMs: endOf(waitMs) }, options, outcomes);
 }
 
 /** The option may be text from a variable. */
@@ -82,9 +82,9 @@ function workOrThrow<Result>(work: Work<Result>, code: string, sentence: string)
 }
 
 /** Takes a place with a new lease, waits for its turn, and revokes the lease after the outcome. */
-export async function inPlace<Result>(
+export async function contend<Result>(
   api: Api,
-  wanted: WantedPlace,
+  wanted: Contender,
   options: KeepOptions,
   outcomes: Outcomes<Result>,
 ): Promise<Result> {
@@ -99,7 +99,7 @@ export async function inPlace<Result>(
     keeper.begin(kind === "once" ? undefined : { kind, name, token, key });
     return await outcomes.held({ lease: keeper.lease, signal: keeper.signal, token, key }, keeper);
   };
-  const [hold, clock, calls] = [new RequestHold(), new Clock(), new PlaceCalls(api, wanted)];
+  const [hold, clock, calls] = [new RequestHold(), new Clock(), new WaiterCalls(api, wanted)];
   try {
     const first = await calls.grantAndTake(ttlMs, signal);
     const keeper = new Keeper(api, { lease: calls.lease, ttlMs, lost }, clock, signal);
@@ -125,13 +125,13 @@ function isUnknownRoute(error: unknown): error is RaftError {
 }
 
 /** The requests for one place. */
-class PlaceCalls {
+class WaiterCalls {
   /** The client draws the id, so that it can revoke a lease whose grant got no response. Ids from 2^52 on are the store's. */
   readonly lease = String(Number.parseInt(toHex(crypto.getRandomValues(new Uint8Array(7))).slice(1), 16) || 1);
   readonly #api: Api;
-  readonly #wanted: WantedPlace;
+  readonly #wanted: Contender;
 
-  constructor(api: Api, wanted: WantedPlace) {
+  constructor(api: Api, wanted: Contender) {
     this.#api = api;
     this.#wanted = wanted;
   }

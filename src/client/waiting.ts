@@ -6,7 +6,7 @@ import { Limit, pause } from "./limit.ts";
 import type { Bytes, Change, WatchOptions } from "./types.ts";
 import { RaftWatch } from "./watch.ts";
 
-export interface WantedPlace {
+export interface Contender {
   readonly kind: "locks" | "elections" | "permits" | "once";
   readonly name: string;
   readonly slots?: number;
@@ -15,7 +15,7 @@ export interface WantedPlace {
   readonly endMs: number;
 }
 
-interface PlaceJson {
+interface QueuedKey {
   readonly key: string;
   readonly token: number;
   readonly mod_revision?: number;
@@ -23,8 +23,8 @@ interface PlaceJson {
 
 /** A caller without a place has been refused. `ahead` is null if the store could not be reached. */
 export type Standing =
-  | { readonly held: true; readonly place: PlaceJson }
-  | { readonly held: false; readonly ahead: number | null; readonly place: PlaceJson | null };
+  | { readonly held: true; readonly place: QueuedKey }
+  | { readonly held: false; readonly ahead: number | null; readonly place: QueuedKey | null };
 
 /** One request waits this long. The next one keeps the position in the queue. */
 export const maxPollMs = 30_000;

@@ -75,11 +75,11 @@ const restSamples: Readonly<Record<string, readonly Operation[]>> = {
   deleteGroup: [rest("DELETE", "groups/copy?confirm=copy", undefined, { endsLater: true })],
   grantLease: [rest("POST", "leases?ttl=60s"), rest("POST", "leases?ttl=60s&id=99")],
   keepLeaseAlive: [rest("POST", "leases/7/keepalive")],
-  takePlace: [
+  enterQueue: [
     rest("POST", "leases/99/place?kind=locks&name=free&ttl=60s"),
     rest("POST", "leases/8/place?kind=permits&name=p&slots=2"),
   ],
-  awaitPlace: [],
+  awaitTurn: [],
   revokeLease: [rest("DELETE", "leases/7"), keyed("DELETE", "leases/7")],
   takeLock: [
     ...["free?ttl=60s", "free?lease=8", "held?lease=8", "held?lease=8&wait=20ms", "held?ttl=60s&wait=20ms"].map(

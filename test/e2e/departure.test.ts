@@ -22,14 +22,20 @@ function visit(path: string): () => void {
   return () => void socket.resetAndDestroy();
 }
 
-test.concurrent.for(["lock", "permit", "once"])("%s: the work ends after its visitor has left", async (call, { expect }) => {
-  const leave = visit(`/${call}/working`);
-  await expect.poll(() => raft.getText(`${call}/working`), patience).not.toBeNull();
-  leave();
-  await expect.poll(() => raft.getText(`${call}/working`), patience).toBe("ended");
-});
+test.concurrent.for(["lock", "permit", "once"])(
+  "%s: the work ends after its visitor has left",
+  async (call, { expect }) => {
+    const leave = visit(`/${call}/working`);
+    await expect.poll(() => raft.getText(`${call}/working`), patience).not.toBeNull();
+    leave();
+    await expect.poll(() => raft.getText(`${call}/working`), patience).toBe("ended");
+  },
+);
 
-test.concurrent.for([["lock", "locks/busy/"], ["permit", "_raft/busy/permits/"]] as const)("%s: a waiter leaves the queue with its visitor", async ([call, prefix], { expect }) => {
+test.concurrent.for([
+  ["lock", "locks/busy/"],
+  ["permit", "_raft/busy/permits/"],
+] as const)("%s: a waiter leaves the queue with its visitor", async ([call, prefix], { expect }) => {
   for (const holder of ["a", "b"]) await raft.put(prefix + holder, "");
   const leave = visit(`/${call}/busy`);
   await expect.poll(() => count(prefix), patience).toBe(3);

@@ -126,7 +126,7 @@ export const applications: readonly Figure[] = [
   figure(
     "app, client: withLock around a put",
     client,
-    ({ write, commit }) => 4 * write + 3 * commit,
+    ({ write, commit }) => 3 * write + 3 * commit,
     after<RaftClient>(1, put, (raft) => raft.withLock("l", () => put(raft))),
   ),
   figure("app, client: hand-over to withLock", client, wakingWrite, handOver),

@@ -144,7 +144,11 @@ test("once warns of an empty name", () =>
     warn.mockRestore();
   }));
 
-test.each([["0.5", 1], ["0.5", 2], ["0.4", 2]])("under format %s with %i slots, a waiter whose turn comes at its deadline works", (format, slots) =>
+test.each([
+  ["0.5", 1],
+  ["0.5", 2],
+  ["0.4", 2],
+])("under format %s with %i slots, a waiter whose turn comes at its deadline works", (format, slots) =>
   inProject({ vars: { RAFT_FORMAT: format } }, async (project) => {
     const raft = clientOf(project);
     for (let slot = 0; slot < slots; slot += 1) await raft.put(`_raft/p/permits/${slot}`, "");
@@ -153,4 +157,5 @@ test.each([["0.5", 1], ["0.5", 2], ["0.4", 2]])("under format %s with %i slots, 
       return await send(url.replace(/wait=\d+/, "wait=0"), init);
     });
     expect(await late.withPermit("p", { slots, waitMs: 1000 }, () => "worked")).toBe("worked");
-  }));
+  }),
+);

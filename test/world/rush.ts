@@ -32,7 +32,10 @@ interface Served {
   readonly errors: ReadonlySet<string>;
 }
 
-export async function rush(stage: Stage, { slots, waitMs, perSecond, seconds, workMs, leaving = 0 }: Rush): Promise<Served> {
+export async function rush(
+  stage: Stage,
+  { slots, waitMs, perSecond, seconds, workMs, leaving = 0 }: Rush,
+): Promise<Served> {
   const seen = { working: 0, most: 0, busyShare: 0, errors: new Set<string>() };
   const [halfMs, endMs] = [seconds * 500, stage.nowMs + seconds * 1000];
   const work = async (): Promise<void> => {

@@ -95,8 +95,8 @@ export const leasesDescription: ResourceDescription = {
       "keys?": listOf(objectOf({ key: text, "key_encoding?": text })),
       revision: whole,
     }),
-    LeasePlace: objectOf({ key: text, token: waiter.token, mod_revision: whole }),
-    Standing: objectOf({ held: truth, "ahead?": whole, place: nullable("LeasePlace") }),
+    LeaseWaiter: objectOf({ key: text, token: waiter.token, mod_revision: whole }),
+    Standing: objectOf({ held: truth, "ahead?": whole, place: nullable("LeaseWaiter") }),
     LeaseRevoked: objectOf({ id: leaseId, revision: whole, "held?": truth }),
   },
   operations: {
@@ -133,7 +133,7 @@ export const leasesDescription: ResourceDescription = {
       answers: ok("Revoked.", "LeaseRevoked"),
     },
     "POST /leases/{lease}/place": {
-      id: "takePlace",
+      id: "enterQueue",
       summary: "Takes a lock, a leadership or a permit for a lease, or a place in its queue.",
       description: "The optional body is the value of the place. Revoke the lease after the work, or after a refusal.",
       query: { ...placeParameters, ttl: described(ttlParameter, "Grants the lease with this TTL, unless it exists.") },
@@ -143,7 +143,7 @@ export const leasesDescription: ResourceDescription = {
       errors: ["invalid_name", "too_many_leases", ...capacityErrors],
     },
     "POST /leases/{lease}/place/wait": {
-      id: "awaitPlace",
+      id: "awaitTurn",
       summary: "Waits until a place is admitted.",
       description:
         "The stream ends with one event, `standing` or `failure`. If the connection closes earlier, the place is " +

@@ -1,7 +1,7 @@
 /** `/leases/{lease}/place`: the place of a lease at a lock, an election, a semaphore or work that runs once. */
 
 import { concatenate } from "../../bytes/records.ts";
-import { Place, type PlaceRequest } from "../../cluster/coordination/place.ts";
+import { Place, type WaiterRequest } from "../../cluster/coordination/place.ts";
 import { checkedName, type Standing, storedName, WaitQueue } from "../../cluster/coordination/wait-queue.ts";
 import { ApiError, storeRefusal } from "../../cluster/errors.ts";
 import { keyJson } from "../../kv/item-json.ts";
@@ -21,7 +21,7 @@ import { keepAliveMs } from "./queues.ts";
 import { resource } from "./resource.ts";
 
 export const placeRoutes = [
-  resource("/leases/:id/place", { POST: takePlace }),
+  resource("/leases/:id/place", { POST: enterQueue }),
   resource("/leases/:id/place/wait", { POST: awaitTurn }),
 ];
 
@@ -31,11 +31,11 @@ const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: false, ignoreBOM: true });
 
 /** The body is the value of the place. With `ttl`, the lease is granted in the same round trip. */
-async function takePlace(call: GroupRequest): Promise<Response> {
+async function enterQueue(call: GroupRequest): Promise<Response> {
   const { request, headers, parameters } = call;
   refuseCompression(headers);
   const value = await readBody(request);
-  const [wanted, ttlMs] = [placeRequestOf(call, request.signal), leaseTtlMsOf(parameters)];
+  const [wanted, ttlMs] = [waiterRequestOf(call, request.signal), leaseTtlMsOf(parameters)];
   const idempotencyKey = { key: idempotencyKeyOf(headers) ?? crypto.randomUUID(), session: "" };
   const taking = new Place(wanted).take(value, ttlMs === undefined ? undefined : { ttlMs, idempotencyKey });
   const standing = await outliving(call, taking);
@@ -47,7 +47,7 @@ async function awaitTurn(call: GroupRequest): Promise<Response> {
   const { request, parameters } = call;
   memoryOf(request).use = "waiters";
   const end = new AbortController();
-  const wanted = placeRequestOf(call, AbortSignal.any([request.signal, end.signal]));
+  const wanted = waiterRequestOf(call, AbortSignal.any([request.signal, end.signal]));
   if (!Number.isFinite(wanted.slots)) refuseParameter("kind", "must name a queue. For once, watch the key");
   const required = (name: string): number => parameters.revision(name) || refuseParameter(name, "is required");
   const taken = { token: required("token"), modRevision: required("mod_revision") };
@@ -71,7 +71,7 @@ function outliving<Result>({ c }: GroupRequest, work: Promise<Result>): Promise<
   return work;
 }
 
-function placeRequestOf(call: GroupRequest, signal: AbortSignal): PlaceRequest {
+function waiterRequestOf(call: GroupRequest, signal: AbortSignal): WaiterRequest {
   const lease = leaseInPath(call.c);
   const { name, ending, slots } = layoutOf(call, lease);
   const queue = new WaitQueue(call.store, name);
@@ -93,7 +93,7 @@ function layoutOf({ parameters }: GroupRequest, lease: LeaseId): { name: Uint8Ar
   return { name: storedName(kind, checkedName(given)), ending: BigInt(lease).toString(16), slots: 1 };
 }
 
-function standingJson({ waiter, ahead }: Standing, { slots }: PlaceRequest): object {
+function standingJson({ waiter, ahead }: Standing, { slots }: WaiterRequest): object {
   if (waiter === undefined) return { held: false, ahead, place: null };
   const place = { ...keyJson(waiter.key), token: waiter.token, mod_revision: waiter.modRevision };
   return ahead < slots ? { held: true, place } : { held: false, ahead, place };

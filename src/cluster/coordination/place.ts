@@ -1,6 +1,7 @@
 /**
- * Takes a place in a queue for a client that renews the lease itself. The oldest `slots` places are admitted. No key can join
- * ahead of an existing one, so an admitted place stays admitted.
+ * Takes a place in a queue for a client that renews the lease itself.
+ *
+ * The oldest `slots` places are admitted. No key can join ahead of an existing one, so an admitted place stays admitted.
  *
  * If a request ends before its client has learned the outcome, the place is deleted, unless its key has been put since. A
  * client that has only lost its connection must therefore call `take` again, which puts the key, before it relies on the place.
@@ -17,7 +18,7 @@ import { enterWatch } from "../watch/store-watch.ts";
 import { isRankOf, untilAdmitted, untilFirst } from "./turn.ts";
 import { type QueueMoment, type Standing, type Waiter, waiterOf, type WaitQueue } from "./wait-queue.ts";
 
-export interface PlaceRequest {
+export interface WaiterRequest {
   readonly queue: WaitQueue;
   readonly key: Uint8Array;
   readonly lease: LeaseId;
@@ -39,9 +40,9 @@ export interface Grant {
 const reconnectMs = 1000;
 
 export class Place {
-  private readonly request: PlaceRequest;
+  private readonly request: WaiterRequest;
 
-  constructor(request: PlaceRequest) {
+  constructor(request: WaiterRequest) {
     this.request = request;
   }
 
