@@ -1,9 +1,11 @@
 /** Tests the ticket shop of the examples, and with it the five calls over a binding. */
 
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, expect, test } from "vitest";
 import { startCluster } from "../../src/local/testing.ts";
 import { projectPath } from "../support/source-tree.ts";
+import { visit } from "../support/visitor.ts";
 
 const cluster = await startCluster({ config: join(projectPath, "docs/examples/tickets/wrangler.toml") });
 afterAll(() => cluster.stop());
@@ -54,4 +56,21 @@ test("the eleventh request of a minute is refused, with the time to wait", async
   const refused = responses.filter(({ status }) => status === 429).map(({ headers }) => Object.fromEntries(headers));
   expect(refused).toMatchObject([{ "ratelimit-policy": '"10-in-60s";q=10;w=60' }]);
   expect(refused[0]?.["ratelimit"]).toBe(`"10-in-60s";r=0;t=${refused[0]?.["retry-after"]}`);
+});
+
+test("the shop sells out exactly, although its visitors reload and the leader stops", async () => {
+  const seats = async () => await (await cluster.fetch("/seats")).json<{ seat: string; buyer: string | null }[]>();
+  const free = (await seats()).filter(({ buyer }) => buyer === null).map(({ seat }) => seat);
+  const rush = [...free, ...free].map(async (seat, at) => {
+    const leave = visit(cluster.url, `/buyers/hasty${at}/seats/${seat}`, "PUT");
+    await sleep(40 * (at + 1));
+    leave();
+    return await buy(`hasty${at}`, seat);
+  });
+  await Promise.race(rush);
+  await cluster.stopLeader();
+  const sold = (await Promise.all(rush)).filter(({ status }) => status !== 409);
+  expect(sold.map(({ seat, status }) => `${seat} ${status}`).toSorted()).toEqual(free.map((seat) => `${seat} 200`));
+  expect(await seats()).toEqual(expect.arrayContaining(sold.map(({ seat, buyer }) => ({ seat, buyer }))));
+  expect(await Promise.all(sold.map(({ buyer, seat }) => buy(buyer, seat)))).toEqual(sold);
 });
