@@ -103,8 +103,8 @@ export class Api {
       const { text, headers, isRepeated } = await request(this.server, sent, options);
       const result = decoded(sent.writes, () => decode(text, isRepeated));
       this.#see(headers);
-      if (wanted.headers?.["idempotency-key"] !== undefined)
-        seriesOf(this.server).usesRunKeys = headers.has(keyRunsHeader);
+      const hasKey = wanted.headers?.["idempotency-key"] !== undefined;
+      if (hasKey) seriesOf(this.server).usesRunKeys = headers.has(keyRunsHeader);
       return result;
     });
   }

@@ -37,11 +37,11 @@ test.each<[string, (raft: RaftClient) => Promise<unknown>]>([
 
 test("a refused retry of a write whose response was lost is ambiguous", async () => {
   const fetch = vi.fn<typeof usedUp>(usedUp).mockRejectedValueOnce(new Error("Network connection lost."));
-  const error = over(fetch)
+  const outcome = over(fetch)
     .put("a", "")
-    .catch((thrown: unknown) => thrown);
+    .catch((error: unknown) => error);
   await vi.advanceTimersByTimeAsync(1000);
-  expect(await error).toMatchObject({ ambiguous: true, facts: { platform: "subrequests" } });
+  expect(await outcome).toMatchObject({ ambiguous: true, facts: { platform: "subrequests" } });
 });
 
 test.each(["subrequests", "depth", "memory"])(

@@ -32,8 +32,9 @@ test("64 puts of a named token take four rows", () =>
 test("two tokens that send the same numbered key both write", () =>
   onStage({ isolates: 0 }, async (stage) => {
     const options = { idempotencyKey: `${"a".repeat(24)}.run-1` };
-    for (const name of ["one", "other"])
+    for (const name of ["one", "other"]) {
       await overHttp(stage, "eu", await namedToken(stage, name)).increment("n", 1, options);
+    }
     expect(await overHttp(stage, "eu").getText("n")).toBe("2");
   }));
 

@@ -28,7 +28,14 @@ export async function loadBinding(): Promise<typeof Raft> {
 }
 
 /** A request of the client as it arrives. */
-export function withLength({ method = "GET", headers, body, signal }: RequestInit) {
+interface Arriving {
+  readonly method: string;
+  readonly body: Uint8Array;
+  readonly headers: Record<string, string>;
+  readonly signal?: AbortSignal;
+}
+
+export function withLength({ method = "GET", headers, body, signal }: RequestInit): Arriving {
   const bytes = body instanceof Uint8Array ? body : new TextEncoder().encode((body ?? "") as string);
   const all = { ...(headers as Record<string, string>), "content-length": String(bytes.length) };
   return { method, body: bytes, headers: all, ...(signal && { signal }) };
