@@ -31,7 +31,7 @@ export interface WaiterRequest {
 }
 
 /** Grants the lease in the same call of the leader. */
-export interface Grant {
+interface Grant {
   readonly ttlMs: number;
   readonly idempotencyKey: IdempotencyKey;
 }
