@@ -91,6 +91,15 @@ test("a deploy forgets all sockets without a close handler", async () => {
   await expect.poll(() => listsOf("deploy"), patience).toEqual(forgotten);
 });
 
+test("the fields keep the clients that return after a deploy, while the old sockets are forgotten", async () => {
+  await enterAndEcho("return");
+  await cluster.restart();
+  const [first] = await enterAndEcho("return");
+  first.send("entered");
+  first.send("count");
+  await expect.poll(() => first.seen, patience).toEqual(["entered n1,n2,n3", "3 open"]);
+});
+
 test("a restore closes all sockets without a close handler", async () => {
   const clients = await enterAndEcho("restore");
   expect(await (await cluster.fetch("/restore/restore")).json()).toEqual(forgotten);

@@ -20,6 +20,8 @@ ReplicatedObject.prototype.fetch = async function (request) {
 };
 
 export class PlainRoom extends DurableObject {
+  private readonly entered: string[] = [];
+
   constructor(ctx: DurableObjectState, env: Cloudflare.Env) {
     super(ctx, env);
     ctx.setWebSocketAutoResponse(new WebSocketRequestResponsePair("marco", "polo"));
@@ -46,6 +48,7 @@ export class PlainRoom extends DurableObject {
     const { 0: client, 1: server } = new WebSocketPair();
     this.ctx.acceptWebSocket(server, [name, "all"]);
     server.serializeAttachment(new Map([["count", 0]]));
+    this.entered.push(name);
     server.send(`hello ${name}`);
     return new Response(null, { status: 101, webSocket: client, headers: { "sec-websocket-protocol": "chat" } });
   }
@@ -54,6 +57,7 @@ export class PlainRoom extends DurableObject {
     if (typeof message !== "string") return socket.send(new Uint8Array(message).subarray(1));
     if (message === "kick") return socket.close(4001, "kicked");
     if (message === "count") return socket.send(`${this.ctx.getWebSockets().length} open`);
+    if (message === "entered") return socket.send(`entered ${this.entered.join()}`);
     if (message === "check") {
       const verdict = (this.env as unknown as Env).PLAIN.getByName("judge").verdict();
       return void verdict.then((code) => socket.close(code));

@@ -171,6 +171,7 @@ export interface ReplicatedClass extends Transactions {
 interface HibernationHooks {
   store(scope: Scope): void;
   keepMessages(scope: Scope): (() => void) | undefined;
+  hasMet(instance: Instance, id: string): boolean;
   readonly relay: {
     attach(rows: SocketRows, results: KeptResults): void;
     subscribe(request: Uint8Array, sink: Sink): Subscription;
