@@ -270,7 +270,8 @@ class Sender {
     };
     const results = await (round.commit?.send(api, call) ?? Promise.resolve([])).catch((error: unknown) => {
       if (!(error instanceof RaftError) || error.ambiguous) throw error;
-      if (!isTransient(error) && !call.signal.aborted) return [error];
+      const isOfSender = isTransient(error) || call.signal.aborted || "platform" in error.facts;
+      if (!isOfSender) return [error];
       if (queue.sender === this) close();
       throw error;
     });
