@@ -1,10 +1,10 @@
 /** Tests visitors that leave, on test/support/departure-worker.ts. */
 
-import { connect } from "node:net";
 import { join } from "node:path";
 import { afterAll, test } from "vitest";
 import { startCluster } from "../../src/local/testing.ts";
 import { projectPath } from "../support/source-tree.ts";
+import { visit } from "../support/visitor.ts";
 
 const cluster = await startCluster({ config: join(projectPath, "test/support/departure.toml"), onLog() {} });
 afterAll(() => cluster.stop());
@@ -14,18 +14,10 @@ const raft = cluster.connect({ timeoutMs: 60_000 });
 const patience = { timeout: 25_000, interval: 200 };
 const count = async (prefix: string): Promise<number> => (await raft.list({ prefix })).entries.length;
 
-/** Returns the function that leaves. Local workerd notices only a connection that is reset. */
-function visit(path: string): () => void {
-  const { port, hostname, host } = new URL(cluster.url);
-  const socket = connect(Number(port), hostname).on("error", () => {});
-  socket.write(`GET ${path} HTTP/1.1\r\nHost: ${host}\r\n\r\n`);
-  return () => void socket.resetAndDestroy();
-}
-
 test.concurrent.for(["lock", "permit", "once"])(
   "%s: the work ends after its visitor has left",
   async (call, { expect }) => {
-    const leave = visit(`/${call}/working`);
+    const leave = visit(cluster.url, `/${call}/working`);
     await expect.poll(() => raft.getText(`${call}/working`), patience).not.toBeNull();
     leave();
     await expect.poll(() => raft.getText(`${call}/working`), patience).toBe("ended");
@@ -37,7 +29,7 @@ test.concurrent.for([
   ["permit", "_raft/busy/permits/"],
 ] as const)("%s: a waiter leaves the queue with its visitor", async ([call, prefix], { expect }) => {
   for (const holder of ["a", "b"]) await raft.put(prefix + holder, "");
-  const leave = visit(`/${call}/busy`);
+  const leave = visit(cluster.url, `/${call}/busy`);
   await expect.poll(() => count(prefix), patience).toBe(3);
   leave();
   await expect.poll(() => count(prefix), patience).toBe(2);
