@@ -5,6 +5,15 @@ import { checked, type EitherOrder, invalid, optionsAndWork, warn, warnOfPlainTe
 import { bytesOf, snapshot } from "./bytes.ts";
 import * as coordination from "./coordination.ts";
 import { copy, type CopyOptions, type CopyResult, type CopySource, type MoveOptions } from "./copy.ts";
+import {
+  defaultUrl,
+  fetchDefault,
+  isBinding,
+  LateBinding,
+  type RaftBinding,
+  routeOf,
+  workerStore,
+} from "./default-store.ts";
 import { RaftError } from "./errors.ts";
 import { readHistory, revert } from "./history.ts";
 import { bindingUrl, type CacheMode, type CallOptions, type Fetch, withAdvice } from "./http.ts";
@@ -26,6 +35,7 @@ import {
   type RefundOptions,
   resetLimit,
 } from "./rate-limit.ts";
+import { isWorkerd } from "./runtime.ts";
 import type { Transaction } from "./transaction.ts";
 import { TxnBuilder } from "./txn-builder.ts";
 import type { TypedTxnResult } from "./typed-txn.ts";
@@ -36,7 +46,7 @@ import { RaftWatch } from "./watch.ts";
 import { batch, type BatchResult, change, transact, withBound } from "./writing.ts";
 
 export interface ConnectOptions {
-  /** Default `http://localhost:8787`, where `npm start` serves. Over a service binding any address will do. */
+  /** Outside Workers, the default is `http://localhost:8787`, where `npm start` serves. Over a service binding any address will do. */
   readonly url?: string | URL;
   /** The deployment's `API_TOKEN`, or another token that it accepts. */
   readonly token?: string | undefined;
@@ -66,14 +76,6 @@ export interface ConnectOptions {
   readonly cache?: CacheMode | undefined;
 }
 
-/** A service binding to the entrypoint `Raft`, such as `env.RAFT` or `ctx.exports.Raft`. */
-export interface RaftBinding {
-  fetch(input: string, init: never): Promise<Response>;
-  /** Every service binding has this method, which distinguishes it from options with a `fetch`. */
-  connect(...parameters: never[]): unknown;
-}
-
-const defaultUrl = "http://localhost:8787";
 const defaultTimeoutMs = 10_000;
 const connectOptions = "url token group partitions fetch timeoutMs attempts bookmark session stream cache".split(" ");
 
@@ -299,7 +301,7 @@ export class RaftClient {
     const isCommon = pipeline === null && (given === undefined || isBinding(given));
     const settings = [server.url, server.group, server.isPartition, server.token(), session, server.attempts];
     return {
-      route: isCommon ? (given ?? RaftClient) : this.api,
+      route: isCommon ? routeOf(given ?? RaftClient) : this.api,
       settings: settings.map((one) => `${typeof one} ${one}`).join("\n"),
     };
   }
@@ -479,28 +481,43 @@ export class RaftClient {
   }
 }
 
+/** A function is called for each request to the store, for a binding that does not exist while modules load. */
+type Store = RaftBinding | (() => RaftBinding | undefined) | string | URL;
+
 /**
- * Returns a client for a binding or a URL. It opens no connection, so a Worker may call it for each request or at module level.
- * Throws a `RaftError` for an invalid option.
+ * Returns a client for a binding or a URL. Without either, a Worker gets its binding `RAFT`, or else the store that it exports,
+ * and other programs get `http://localhost:8787`.
+ *
+ * It opens no connection, so a Worker may call it for each request or at module level. Throws a `RaftError` for an invalid option.
  */
-export function connect(store: RaftBinding | string | URL, options?: Omit<ConnectOptions, "url">): RaftClient;
+export function connect(store: Store, options?: Omit<ConnectOptions, "url">): RaftClient;
 export function connect(options?: ConnectOptions): RaftClient;
-export function connect(store?: RaftBinding | string | URL | ConnectOptions, options: ConnectOptions = {}): RaftClient {
+export function connect(store?: Store | ConnectOptions, options: ConnectOptions = {}): RaftClient {
   if (store === undefined) {
-    if (arguments.length > 0) warn(`The binding or URL is undefined, so the client uses ${defaultUrl}.`);
+    if (arguments.length === 0) return connect({});
+    if (!isWorkerd()) warn(`The binding or URL is undefined, so the client uses ${defaultUrl}.`);
     return new RaftClient(options);
   }
   const isUrl = typeof store === "string" || store instanceof URL;
-  if (!isUrl && !isBinding(store)) return new RaftClient(store);
+  if (!isUrl && !isBinding(store)) {
+    if (typeof store === "function") return connect(new LateBinding(store), options);
+    return isWorkerd() && namesNoStore(store) ? connect(workerStore, store) : new RaftClient(store);
+  }
   const given = checked(options, connectOptions);
   if (isUrl) return new RaftClient({ ...given, url: store });
   if (given.token !== undefined) warn("A binding ignores `token`. Its props set its rights.");
   return new RaftClient({ ...given, url: bindingUrl, fetch: store });
 }
 
-function isBinding(store: unknown): store is RaftBinding {
-  const { fetch: send, connect: open } = Object(store) as Record<string, unknown>;
-  return typeof send === "function" && typeof open === "function";
+/**
+ * Whether the options leave the store open. A `url` that is undefined or misspelled was meant for another store, and a `token`
+ * for fewer rights than the Worker has in its own.
+ */
+function namesNoStore(options: ConnectOptions): boolean {
+  const names = Object.keys(checked(options, connectOptions));
+  return (
+    names.every((name) => connectOptions.includes(name)) && !["url", "fetch", "token"].some((name) => name in options)
+  );
 }
 
 /** A promise of a stream, which a loop can read without waiting for it. */
@@ -514,8 +531,8 @@ function opening<Stream extends AsyncIterable<Message>, Message>(opened: Promise
   });
 }
 
-function fetchOf({ fetch: given }: ConnectOptions): Fetch {
-  if (given === undefined) return (input, init) => fetch(input, init);
+function fetchOf({ url, fetch: given }: ConnectOptions): Fetch {
+  if (given === undefined) return url === undefined ? fetchDefault : (input, init) => fetch(input, init);
   if (typeof given === "function") return given;
   return (input, init) => given.fetch(input, init);
 }

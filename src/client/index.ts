@@ -10,8 +10,9 @@
 
 export { RaftAdmin } from "./admin.ts";
 export type * from "./admin-types.ts";
-export { connect, type ConnectOptions, type Opening, type RaftBinding, RaftClient } from "./client.ts";
+export { connect, type ConnectOptions, type Opening, RaftClient } from "./client.ts";
 export type { CopyOptions, CopyResult, CopySource, MoveOptions } from "./copy.ts";
+export type { RaftBinding } from "./default-store.ts";
 export type { KeepOptions, KeptLease, KeptPlace } from "./kept-lease.ts";
 export type { Leadership, RaftObserver } from "./observer.ts";
 export { key, type Key } from "./key.ts";

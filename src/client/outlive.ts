@@ -1,5 +1,7 @@
 /** Lets work outlive the request of a Worker, which Cloudflare cancels without running `finally` when its visitor leaves. */
 
+import { isWorkerd, workersModule } from "./runtime.ts";
+
 interface Platform {
   waitUntil?: ((work: Promise<unknown>) => void) | undefined;
 }
@@ -15,17 +17,10 @@ export function outlive<Result>(work: Promise<Result>): Promise<Result> {
 
 async function extendRequest(work: Promise<unknown>): Promise<void> {
   try {
-    if (platform.waitUntil === undefined && navigator.userAgent === "Cloudflare-Workers") {
-      // Bundlers for other runtimes fail on a module that they cannot resolve, and Miniflare on a name in a variable.
-      const workers = (await import(
-        // oxlint-disable-next-line no-useless-concat
-        /* webpackIgnore: true */ /* @vite-ignore */ "cloudflare:" + "workers"
-      )) as Platform;
-      platform.waitUntil = workers.waitUntil;
-    }
+    if (isWorkerd()) platform.waitUntil ??= (await workersModule()).waitUntil;
     platform.waitUntil?.(work);
   } catch {
-    // Node 20 has no `navigator`, and a Worker that is loading its modules has no request. The work runs in any case.
+    // A Worker that is loading its modules has no request. The work runs in any case.
   }
 }
 

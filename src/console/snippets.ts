@@ -52,7 +52,7 @@ export function snippetsFor({
   const word = `${key.startsWith("-") ? "-- " : ""}${quoted(key)}`;
   return {
     curl: lines(`${curl} -X PUT ${address} -d world`, `${curl} ${address}`),
-    Worker: program(isDefault ? "env.RAFT" : `env.RAFT, { group: ${JSON.stringify(group)} }`),
+    Worker: program(isDefault ? "" : `{ group: ${JSON.stringify(group)} }`),
     JavaScript: program(`{ ${options.join(", ")} }`),
     raftctl: lines(`${raftctl} put ${word} world`, `${raftctl} get ${word}`),
   };

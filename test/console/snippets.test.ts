@@ -15,7 +15,7 @@ test("a local cluster needs neither a group nor a token", () => {
 test("a reader gets a read of its own keys in its group", () => {
   const snippets = snippetsFor({ ...local, group: "shop", needsToken: true, prefix: "a/", mayWrite: false });
   expect(Object.keys(snippets)).toHaveLength(4);
-  expect(snippets["Worker"]).toContain('connect(env.RAFT, { group: "shop" })');
+  expect(snippets["Worker"]).toContain('connect({ group: "shop" })');
   for (const code of Object.values(snippets)) {
     expect(code).toMatch(/shop[^]*a(?:\/|%2F)hello/);
     expect(code).not.toMatch(/put/i);

@@ -1,6 +1,6 @@
 /** A Worker whose requests all update one key, each with a function that uses the I/O objects of its own request. */
 
-import { connect, type RaftBinding } from "../../src/client/index.ts";
+import { connect } from "../../src/client/index.ts";
 import { platform } from "../../src/client/outlive.ts";
 
 export { KeyValueNode, Raft } from "../../src/index.ts";
@@ -9,12 +9,12 @@ export { KeyValueNode, Raft } from "../../src/index.ts";
 platform.waitUntil = () => {};
 
 export default {
-  async fetch(request: Request, env: { readonly RAFT: RaftBinding }): Promise<Response> {
+  async fetch(request: Request): Promise<Response> {
     const { pathname, searchParams } = new URL(request.url);
     const started = Promise.withResolvers<null>();
     let item: string | undefined;
     let runs = 0;
-    const updated = connect(env.RAFT).update<string[]>(pathname, async (list = []) => {
+    const updated = connect().update<string[]>(pathname, async (list = []) => {
       runs += 1;
       item ??= await request.text();
       started.resolve(null);

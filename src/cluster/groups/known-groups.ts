@@ -100,7 +100,7 @@ export class KnownGroups {
       throw new ApiError("group_not_found", (await countMismatch(cluster, system(), partition)) ?? missing);
     }
     throw new ApiError("group_not_found", ({ isHttp }) => {
-      const call = isHttp ? `PUT /v1/groups/${group}` : `new RaftAdmin(connect(env.RAFT)).putGroup("${group}")`;
+      const call = isHttp ? `PUT /v1/groups/${group}` : `new RaftAdmin(connect()).putGroup("${group}")`;
       return `There is no group ${group}. ${call} creates it.`;
     });
   }

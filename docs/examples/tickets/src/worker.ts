@@ -1,22 +1,19 @@
 /** A ticket shop that never sells a seat twice. */
 
-import { connect, type RaftBinding, type Transaction } from "durable-raft/client";
+import { connect, type Transaction } from "durable-raft/client";
 import { rateLimit } from "durable-raft/hono";
 import { Hono } from "hono";
 
 export { KeyValueNode, Raft } from "durable-raft";
 
-interface Shop {
-  Bindings: { RAFT: RaftBinding };
-}
-
 const seats = ["A", "B", "C", "D"].flatMap((row) => [1, 2, 3, 4, 5, 6].map((number) => `${row}${number}`));
 const seatsPerBuyer = 2;
 
-const app = new Hono<Shop>();
+const raft = connect();
+const app = new Hono();
 
 app.get("/seats", async (c) => {
-  const { entries } = await connect(c.env.RAFT).list({ prefix: "seats/" });
+  const { entries } = await raft.list({ prefix: "seats/" });
   const buyers = new Map(entries.map((entry) => [entry.key, entry.text()]));
   return c.json(seats.map((seat) => ({ seat, buyer: buyers.get(`seats/${seat}`) ?? null })));
 });
@@ -24,8 +21,8 @@ app.get("/seats", async (c) => {
 // A real shop takes the buyer from its session.
 app.use(
   "/buyers/:buyer/*",
-  rateLimit<Shop>({
-    raft: (c) => connect(c.env.RAFT),
+  rateLimit({
+    raft,
     name: (c) => `buyers/${c.req.param("buyer")}`,
     max: 10,
     windowMs: 60_000,
@@ -38,7 +35,6 @@ app.use(
 app.put("/buyers/:buyer/seats/:seat", async (c) => {
   const { buyer, seat } = c.req.param();
   if (!seats.includes(seat)) return c.json({ error: "There is no such seat." }, 404);
-  const raft = connect(c.env.RAFT);
   const error = await raft.transaction((tx) => book(tx, buyer, seat));
   if (error !== null) return c.json({ error }, 409);
   const ticket = await raft.once(`tickets/${seat}`, {}, () =>
@@ -49,7 +45,7 @@ app.put("/buyers/:buyer/seats/:seat", async (c) => {
 
 app.put("/buyers/:buyer/waitlist", async (c) => {
   const { buyer } = c.req.param();
-  const waiting = await connect(c.env.RAFT).update<string[]>("waitlist", (list = []) => [...new Set([...list, buyer])]);
+  const waiting = await raft.update<string[]>("waitlist", (list = []) => [...new Set([...list, buyer])]);
   return c.json({ place: waiting.indexOf(buyer) + 1 });
 });
 
