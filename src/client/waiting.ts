@@ -46,7 +46,9 @@ export async function untilChanged(
 ): Promise<void> {
   const end = new Limit(signal, endMs - Date.now());
   try {
-    for await (const message of await new RaftWatch(api.server, { ...watched, signal: end.signal }).start()) {
+    // If its node hangs, a WebSocket is silent for 15 seconds or more. The server moves a stream to another node much sooner.
+    const watch = new RaftWatch(api.server, { ...watched, signal: end.signal }, { usesSocket: false });
+    for await (const message of await watch.start()) {
       if (message.type === "changes" && message.changes.some(isEnough)) return;
     }
   } catch (error) {

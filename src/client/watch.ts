@@ -28,15 +28,17 @@ export class RaftWatch implements AsyncIterable<WatchMessage<ClientEntry>> {
   private readonly server: Server;
   private readonly query: Query;
   private readonly timeoutMs: number;
+  private readonly usesSocket: boolean;
   private readonly end: Limit;
   private readonly messages: Feed;
   /** The position after the last message, as the id of its last change. Undefined before the first. */
   private id: string | undefined;
 
-  constructor(server: Server, given: WatchOptions & CallOptions) {
+  constructor(server: Server, given: WatchOptions & CallOptions, { usesSocket = true } = {}) {
     const { after, signal, timeoutMs, ...options } = checked(given, watchOptions);
     this.timeoutMs = timeoutMs ?? server.timeoutMs;
     this.server = server;
+    this.usesSocket = usesSocket;
     this.query = queryOf(options);
     this.id = after;
     this.end = new Limit(signal);
@@ -93,12 +95,8 @@ export class RaftWatch implements AsyncIterable<WatchMessage<ClientEntry>> {
     const start = id === undefined ? undefined : pointOf(id);
     // If a proxy swallows WebSockets, half of the time is left for a stream.
     const withinMs = this.revision === 0 ? this.timeoutMs / 2 : Infinity;
-    const socket = await openSocket(
-      server,
-      { path: "/watch", query: { ...query, from: start?.revision ?? query["from"] } },
-      end.signal,
-      withinMs,
-    );
+    const request = { path: "/watch", query: { ...query, from: start?.revision ?? query["from"] } };
+    const socket = this.usesSocket ? await openSocket(server, request, end.signal, withinMs) : undefined;
     const feed =
       socket === undefined
         ? eventFeed(openEvents(server, "/watch", query, id, end.signal))

@@ -84,3 +84,20 @@ test("a permit whose key is deleted aborts its work within a second", () =>
     await expect(held).rejects.toThrow("lock_not_held");
     expect(isAborted).toBe(true);
   }));
+
+test.each([1000, 30_000])(
+  "a caller that has waited %i ms for `once` gets the result soon if its node hangs",
+  (waitedMs) =>
+    onStage({}, async (stage) => {
+      const first = stage
+        .worker(0)
+        .request((raft) => raft.once("report", () => stage.sleep(waitedMs + 1000).then(() => 1)));
+      await stage.sleep(500);
+      const second = stage.worker(1).request((raft) => raft.once("report", () => 2));
+      await stage.sleep(waitedMs);
+      stage.network.faults.set(stage.placeOf("default/n2"), "hanging");
+      await first;
+      expect(await stage.timed(() => second)).toBeLessThan(5000);
+      expect(await second).toBe(1);
+    }),
+);
