@@ -1,5 +1,6 @@
 /** `npm start`: runs a local cluster until Ctrl-C. */
 
+import { emulate } from "../src/local/emulate.ts";
 import type { Project } from "../src/local/project.ts";
 import { serve } from "../src/local/serve.ts";
 import { messageOf, print } from "../src/local/start-messages.ts";
@@ -12,7 +13,7 @@ try {
   else {
     const options = readStartOptions(flags, projectPath);
     const token = options.token ?? readDeployment().token;
-    const url = await serve({ ...options, token }, readProject);
+    const url = await serve({ ...options, token }, async () => await emulate(await readProject(), options));
     if (flags.grpc === true) await serveGrpc(url, options.port === 0 ? 0 : 2379);
   }
 } catch (error) {

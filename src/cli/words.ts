@@ -55,6 +55,14 @@ function isMistypedOption(command: Command, word: string): boolean {
   return name !== undefined && (findOption(command, `--${name}`) ?? findOption(command, `-${name}`)) !== undefined;
 }
 
+/** `lock` and `dev` run another program. Throws for a flag that follows the name of that program. */
+function checkOwnerOf(flag: string, command: string, operands: readonly string[]): void {
+  const program = { lock: operands[1], dev: operands[0] }[command];
+  if (program === undefined) return;
+  const hint = `Write raftctl ${command} [options] ${command === "lock" ? "NAME " : ""}-- COMMAND...`;
+  throw new CliError(`${withoutValue(flag)} can belong to raftctl or to ${program}.`, exitCode.usage, hint);
+}
+
 /** Spells `--prefix=true` as commander knows it. Throws if a flag can be meant for something else. */
 export function prepareWords(program: Command, given: readonly string[], warn?: (sentence: string) => void): string[] {
   const left = [...given];
@@ -76,10 +84,7 @@ export function prepareWords(program: Command, given: readonly string[], warn?: 
       words.push(word);
       continue;
     }
-    if (command.name() === "lock" && operands.length > 1) {
-      const hint = "Write raftctl lock [options] NAME -- COMMAND...";
-      throw new CliError(`${withoutValue(word)} can belong to raftctl or to ${operands[1]}.`, exitCode.usage, hint);
-    }
+    checkOwnerOf(word, command.name(), operands);
     if (word === "--") {
       operands.push(...left);
       words.push(word, ...left.splice(0));

@@ -45,6 +45,11 @@ interface Configuration {
   };
 }
 
+/** A configuration has no `main`, which some frameworks set in their build. */
+export class NoEntryError extends Error {
+  override readonly name = "NoEntryError";
+}
+
 /** Returns the Wrangler configuration in a folder, in Wrangler's order of preference. */
 export function findConfiguration(folder: string): string | undefined {
   return ["json", "jsonc", "toml"].map((ending) => join(folder, `wrangler.${ending}`)).find(existsSync);
@@ -62,16 +67,27 @@ export function readShippedProject(path: string): Project {
   return { ...project, worker: { ...worker, entry, buckets: ["RAFT_BACKUPS"] }, isShipped: true };
 }
 
-/** Reads a project with the Workers that run beside it. The store of `raftctl add --separate` is always one of them. */
-export function readProjects(file: string, workers: readonly string[] = [], environment?: string): Project {
-  const project = readProject(file, environment);
-  const separate = hasStore(project) ? undefined : findConfiguration(join(dirname(file), "raft"));
+/** Returns the configuration of the store that `raftctl add --separate` has put beside a project's own. */
+export function findSeparateStore(file: string): string | undefined {
+  return findConfiguration(join(dirname(file), "raft"));
+}
+
+/** Another Worker need not have the environment of the main one, and then runs its top level. */
+export function environmentIn(file: string, environment: string | undefined): string | undefined {
+  return environment !== undefined && environment in (readRaw(file, dirname(file)).env ?? {}) ? environment : undefined;
+}
+
+/** Reads a project with the Workers that run beside it. A separate store is always one of them. */
+export function readProjects(
+  file: string,
+  workers: readonly string[] = [],
+  environment?: string,
+  project = readProject(file, environment),
+): Project {
+  const separate = hasStore(project) ? undefined : findSeparateStore(file);
   const files = new Set(workers.concat(separate ?? []).map((other) => resolve(other)));
   files.delete(file);
-  const others = [...files].map((other) => {
-    const hasEnvironment = environment !== undefined && environment in (readRaw(other, dirname(other)).env ?? {});
-    return readProject(other, hasEnvironment ? environment : undefined);
-  });
+  const others = [...files].map((other) => readProject(other, environmentIn(other, environment)));
   return { ...project, others };
 }
 
@@ -116,8 +132,9 @@ export function readProject(file: string, environment?: string, path = dirname(f
   if (Array.isArray(config.assets?.run_worker_first)) admitControl(config.assets.run_worker_first);
   const { workerOptions, main, define } = wrangler.unstable_getMiniflareWorkerOptions(config as never, environment);
   const { name, compatibility_date: compatibilityDate, compatibility_flags: compatibilityFlags, assets } = config;
-  if (name === undefined || main === undefined || compatibilityDate === undefined) {
-    throw new Error(`${file} must have a name, a main and a compatibility_date`);
+  if (main === undefined) throw new NoEntryError(`${file} must have a main`);
+  if (name === undefined || compatibilityDate === undefined) {
+    throw new Error(`${file} must have a name and a compatibility_date`);
   }
   // The bundle is one script, so it needs no rules for modules.
   const { bindings = {}, modulesRules: _rules, ...rest } = workerOptions as Record<string, Record<string, unknown>>;

@@ -5,7 +5,7 @@ import { dirname, relative, resolve } from "node:path";
 import { isSettingError } from "../settings/mistakes.ts";
 import { readClusterStatus } from "./cluster-status.ts";
 import { type Address, servesStore, storeAddress } from "./control.ts";
-import { emulate, variablesOf } from "./emulate.ts";
+import { variablesOf } from "./emulate.ts";
 import { type LocalCluster, runCluster } from "./local-cluster.ts";
 import { parseRoleChange } from "./node-log.ts";
 import { onOrphaned } from "./npm-parent.ts";
@@ -20,16 +20,22 @@ import { whenChanged } from "./watch-files.ts";
 /** How long a group may have no leader before its nodes are described. */
 const patienceMs = 5000;
 
+interface Mode {
+  /** Whether the Worker is the user's: a change of its files then restarts the cluster, and its log is printed. */
+  readonly isOwn?: boolean;
+  /** Whether another program reads the keys of the terminal. */
+  readonly sharesTerminal?: boolean;
+}
+
 /**
  * Returns its address when the cluster serves. Throws an `Error` with a message for the terminal.
  *
- * @param readProject is called for each start
- * @param isOwn whether the Worker is the user's: a change of its files then restarts the cluster, and its log is printed
+ * @param build bundles the project for each start
  */
 export async function serve(
   options: StartOptions,
-  readProject: () => Project | Promise<Project>,
-  isOwn = false,
+  build: () => Promise<Project>,
+  { isOwn = false, sharesTerminal = false }: Mode = {},
 ): Promise<URL> {
   const { nodes, statePath, fresh, regions, network, demo } = options;
   endWithOthers();
@@ -38,7 +44,6 @@ export async function serve(
   const members = chooseMembers(statePath, nodes, regions || network);
   const log = openLog(resolve(statePath, "nodes.log"), isOwn);
   const onCrash = (): void => print("workerd has crashed, and was started again. nodes.log may have the cause.");
-  const build = async (): Promise<Project> => await emulate(await readProject(), options);
   const start = (built: Project, port: number): Promise<LocalCluster> => {
     const settings = { statePath, port, variables: variablesOf(built, options), onLog: log.write, onCrash };
     return runCluster(built, { ...settings, joinsDevServers: isOwn, ...(members && { members }) }).catch(
@@ -60,7 +65,7 @@ export async function serve(
   for (const warning of warnOfSettings(host.worker.variables ?? {})) print(`  ${warning}\n`);
   if (network) printNetworkHelp(cluster.host, isStore ? "v1/kv/greeting" : "");
   const ids = cluster.members.map(({ id }) => id);
-  if (hasStore(host)) listenForKeys(() => cluster, ids);
+  if (hasStore(host) && !sharesTerminal) listenForKeys(() => cluster, ids);
   log.announceLeaders();
   if (!isOwn) return cluster.url;
   let isRunning = true;
@@ -112,7 +117,7 @@ async function untilLed(cluster: LocalCluster): Promise<void> {
  * Miniflare stops workerd in its handler of "exit", which is synchronous. Its own signal handlers run too late to set
  * another exit code.
  */
-function endWithOthers(): void {
+export function endWithOthers(): void {
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.once(signal, () => process.exit(0));
   onOrphaned(() => process.exit(0));
 }

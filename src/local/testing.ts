@@ -7,10 +7,11 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { connect, type ConnectOptions, type RaftClient } from "../client/index.ts";
 import { readMembers } from "../env.ts";
+import { buildProjects } from "./built.ts";
 import { control, servesStore, storeAddress } from "./control.ts";
 import { emulate, variablesOf } from "./emulate.ts";
 import { type ClusterSettings, type LocalCluster, runCluster } from "./local-cluster.ts";
-import { classesOf, findConfiguration, hostOf, type Project, readProjects, readShippedProject } from "./project.ts";
+import { classesOf, findConfiguration, hostOf, type Project, readShippedProject } from "./project.ts";
 import { print, warnOfSettings } from "./start-messages.ts";
 
 export interface TestClusterOptions {
@@ -117,9 +118,9 @@ async function build(options: TestClusterOptions): Promise<Release> {
   if (config === null && options.workers !== undefined) {
     throw new Error("`workers` needs the `config` of your own Worker");
   }
-  const read =
-    config === null ? readShippedProject(process.cwd()) : readProjects(resolve(config), options.workers, env);
-  const project = await emulate(read, { network });
+  const project = await (config === null
+    ? emulate(readShippedProject(process.cwd()), { network })
+    : buildProjects({ file: resolve(config), workers: options.workers, environment: env }, { network }));
   const host = hostOf(project);
   const variables = { ...variablesOf(project, { network, token }), ...options.vars };
   for (const warning of warnOfSettings({ ...host.worker.variables, ...options.vars })) print(warning);

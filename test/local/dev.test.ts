@@ -4,6 +4,8 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { connect } from "../../src/client/index.ts";
+import { buildProjects } from "../../src/local/built.ts";
 import { locateProject } from "../../src/local/dev.ts";
 import { startWorkers } from "../../src/local/local-worker.ts";
 import { readProject } from "../../src/local/project.ts";
@@ -53,13 +55,47 @@ test("secrets in UTF-16 do not leave the cluster open", () => {
   expect(() => readProject(file)).toThrow("UTF-8");
 });
 
-test("a Worker starts although a Worker that it binds does not run", async () => {
+test("a Worker starts although a Worker that it binds does not run, and a client names that cause", async () => {
   vi.stubEnv("WRANGLER_REGISTRY_PATH", join(folder, "registry"));
   const runtime = await startWorkers([readProject(file).worker], { joinsDevServers: true });
   try {
     const response = await fetch(await runtime.unsafeGetDirectURL("app"));
     expect([response.status, await response.text()]).toEqual([503, expect.stringContaining('"other"')]);
+    const { OTHER } = await runtime.getBindings<{ OTHER: Fetcher }>();
+    await expect(connect(OTHER, { attempts: 1 }).get("key")).rejects.toThrow(/may not be running.*"other"/);
   } finally {
     await runtime.dispose();
   }
+});
+
+const build = (environment?: string) => buildProjects({ file, workers: [], environment }, { network: false });
+const head = 'name = "app"\ncompatibility_date = "2026-01-01"\n';
+const builtFiles = {
+  ".wrangler/deploy/config.json": '{ "configPath": "../../out/wrangler.json" }',
+  "out/wrangler.json": '{ "name": "app", "main": "index.js", "compatibility_date": "2026-01-01" }',
+  "out/index.js": "export default {};",
+  "raft/wrangler.json": '{ "name": "app-raft", "main": "../out/index.js", "compatibility_date": "2026-01-01" }',
+};
+
+test.each([
+  ["a virtual module", { "src/app.js": 'export { default } from "virtual:server";' }],
+  ["an import of generated code", { "src/app.js": 'export { default } from "../.open-next/worker.js";' }],
+  ["an entry in a package", { "wrangler.toml": `${head}main = "@framework/entry"\nassets.directory = "dist"` }],
+  ["no entry", { "wrangler.toml": head }],
+])("an application with %s asks for a build, and then runs it with the separate store", async (_, files) => {
+  writeFiles(folder, files);
+  await expect(build()).rejects.toThrow("The application is not built");
+  writeFiles(folder, builtFiles);
+  expect(await build()).toMatchObject({
+    worker: { entry: join(folder, "out/index.js") },
+    others: [{ worker: { name: "app-raft" } }],
+  });
+  await expect(build("staging")).rejects.toThrow("Build it with CLOUDFLARE_ENV=staging");
+});
+
+test("an earlier build replaces neither sources that compile nor sources with a mistake", async () => {
+  writeFiles(folder, builtFiles);
+  expect((await build()).worker.entry).toBe(join(folder, "src/app.js"));
+  writeFiles(folder, { "src/app.js": 'export { default } from "./misspelled.js";' });
+  await expect(build()).rejects.toThrow('Could not resolve "./misspelled.js"');
 });

@@ -6,6 +6,7 @@ import { pathToFileURL } from "node:url";
 import { stripVTControlCharacters } from "node:util";
 import type { Command } from "commander";
 import { CliError, exitCode } from "../exit.ts";
+import { runDevServer } from "./dev-server.ts";
 
 /** `src/local/dev.ts`, which is not part of this program's bundle. */
 interface DevModule {
@@ -19,6 +20,7 @@ export function addDevCommand(program: Command): void {
   const dev = program
     .command("dev")
     .description("run the project in this folder, with all its nodes, on this machine")
+    .argument("[command...]", "after --, a dev server to run beside the store, such as npm run dev")
     .option("--port <port>", "port of 127.0.0.1 to listen on (8787)")
     .option("--network", "follow the rules of Cloudflare's network: distances, commits, clock, limits and errors")
     .option("--regions", "let messages take as long as between the regions of the nodes")
@@ -29,10 +31,12 @@ export function addDevCommand(program: Command): void {
     .option("--config <file>", "the Wrangler configuration; by default the nearest one, in this folder or above")
     .option("--worker <files...>", "the configurations of other Workers to run beside it")
     .addHelpText("after", "\nWith --token the cluster requires that token. POST /live/cron fires the cron trigger.")
-    .action(async () => {
+    .action(async (command: string[]) => {
       const local = await loadFromProject();
       try {
-        await local.develop(dev.optsWithGlobals());
+        const flags = { ...dev.optsWithGlobals<{ env?: string }>(), hasCommand: command.length > 0 };
+        await local.develop(flags);
+        if (flags.hasCommand) process.exit(await runDevServer(command, flags.env));
       } catch (error) {
         // A failure may leave workerd running, which would keep this process alive.
         setImmediate(() => process.exit());
