@@ -285,7 +285,7 @@ export class RaftAdmin {
         : unreachable(this.server, error, writes, limit.isOver);
     });
     if (response.ok) return response;
-    throw refusalIn(response, await response.text().catch(() => ""), writes, String);
+    throw refusalIn(this.server, response, await response.text().catch(() => ""), writes, String);
   }
 
   private addressOf(path: string, { query = {}, timeoutMs }: types.RequestOptions): string {

@@ -162,7 +162,7 @@ async function send(
     const text = await response.text();
     if (response.ok) return { text, headers: response.headers };
     return {
-      error: refusalIn(response, text, writes),
+      error: refusalIn(server, response, text, writes),
       waitMs: Number(response.headers.get("retry-after")) * 1000 || 0,
       timeoutMs: Number(response.headers.get(bindingTimeoutHeader)),
     };
@@ -258,7 +258,10 @@ export function unreachable({ url }: Server, cause: unknown, writes: boolean, is
     return new RaftError("unreachable", sentence, { facts: { platform: "subrequests" }, cause });
   }
   const reason = isLate ? "did not respond in time" : "could not be reached";
-  return new RaftError("unreachable", `${url === bindingUrl ? "The binding" : url} ${reason}.`, {
+  const advice = isLate
+    ? ""
+    : ` The store's Worker may not be running. ${startAdvice} Both need the same version of Wrangler.`;
+  return new RaftError("unreachable", url === bindingUrl ? `The binding ${reason}.${advice}` : `${url} ${reason}.`, {
     ambiguous: writes && !wasRefused(cause),
     cause,
   });
@@ -266,7 +269,8 @@ export function unreachable({ url }: Server, cause: unknown, writes: boolean, is
 
 /** Reads the error of the API, or of a proxy in front of it. `rename` is passed to `errorOf`. */
 export function refusalIn(
-  { status, url }: { readonly status: number; readonly url?: string },
+  { url }: Server,
+  { status }: { readonly status: number },
   text: string,
   writes: boolean,
   rename?: (message: string) => string,
@@ -274,10 +278,18 @@ export function refusalIn(
   const refusal = errorIn(text);
   if (refusal !== undefined) return errorOf(refusal, rename);
   const code = status === 429 || status >= 500 ? "unreachable" : "unexpected_response";
-  const advice =
-    url?.startsWith(bindingUrl) === true ? ' Check that the bound Worker runs, and that its entrypoint is "Raft".' : "";
+  const advice = url === bindingUrl ? ` ${adviceOnBinding(status, text)}` : "";
   const sentence = `The response is not from durable-raft: status ${status}.${advice}`;
   return new RaftError(code, sentence, { ambiguous: writes && status >= 500 });
+}
+
+const startAdvice = "In development, `raftctl dev -- npm run dev` runs the store beside the application.";
+
+/** A dev server responds with 503 in place of a Worker that does not run, or runs in another version of it (2026-12). */
+function adviceOnBinding(status: number, text: string): string {
+  if (status !== 503) return 'Check that the entrypoint of the binding is "Raft".';
+  const said = /^[^<\n]{1,200}$/.test(text) ? ` (${text})` : "";
+  return `The store's Worker may not be running${said}. ${startAdvice}`;
 }
 
 function errorIn(text: string): JsonObject | undefined {

@@ -64,7 +64,7 @@ export async function* openEvents(
     const headers = lastId === undefined ? {} : { "last-event-id": lastId };
     const address = addressOf(server, path, query);
     const response = await fetchOnce(server, address, { signal: opening.signal }, { headers }).catch(fail);
-    if (!response.ok) throw refusalIn(response, await response.text().catch(fail), false);
+    if (!response.ok) throw refusalIn(server, response, await response.text().catch(fail), false);
     opening.stopClock();
     const body: ReadableStream<Uint8Array> | null = response.body;
     let isStream = response.headers.get("content-type")?.startsWith("text/event-stream") === true;
