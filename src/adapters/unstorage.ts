@@ -7,11 +7,15 @@ import {
   type ConnectOptions,
   type Entry,
   type PutOptions,
+  type RaftBinding,
   type RaftClient,
   RaftError,
 } from "../client/index.ts";
+import { bindingOf } from "./named-binding.ts";
 
 export interface RaftDriverOptions extends ConnectOptions {
+  /** A service binding to the store, in place of `url`. The configuration of Nitro or Nuxt gives its name, such as `RAFT`. */
+  readonly binding?: string | RaftBinding;
   /** The prefix of all keys in the store, used verbatim. End it with a separator, as in `app:`. Default: none. */
   readonly base?: string;
   /**
@@ -89,7 +93,7 @@ class Namespace {
 export function raftDriver(options: RaftDriverOptions = {}): RaftDriver {
   // Nitro passes the name of the driver along.
   const { driver: _, ...own }: RaftDriverOptions & { readonly driver?: unknown } = checked(options);
-  const { base = "", ownsPrefix = false, ttl: defaultTtl = 0, ...connection } = own;
+  const { base = "", ownsPrefix = false, ttl: defaultTtl = 0, binding, ...connection } = own;
   if (typeof base !== "string" && !Number.isFinite(base)) throw invalid("`base` must be text.");
   if (typeof ownsPrefix !== "boolean") throw invalid("`ownsPrefix` must be true or false.");
   // Other drivers have these names for it. Without a base, `clear` would delete the items of other storages.
@@ -98,7 +102,14 @@ export function raftDriver(options: RaftDriverOptions = {}): RaftDriver {
   );
   const mistake = base === "" && foreign !== undefined ? `Unknown option \`${foreign}\`. Use base.` : undefined;
   if (mistake !== undefined) warn(mistake);
-  const raft = connect(connection);
+  if (binding !== undefined && (connection.url ?? connection.fetch) !== undefined) {
+    throw invalid("Give either `binding`, or `url` and `fetch`.");
+  }
+  // A binding that is undefined was meant for another store than the default one, as a `url` that is undefined.
+  const raft =
+    binding === undefined
+      ? connect({ ...("binding" in own && { url: undefined as never }), ...connection })
+      : connect(bindingOf(binding), connection);
   const namespace = new Namespace(base, ownsPrefix);
   if (namespace.isShared) {
     // oxlint-disable-next-line no-console -- A driver has no other way to its user.

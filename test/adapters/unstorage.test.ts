@@ -1,6 +1,7 @@
 /** Tests the driver without unstorage, which test/e2e/adapters.test.ts adds. */
 
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { bindingUrl } from "../../src/client/http.ts";
 import { connect, type Fetch } from "../../src/client/index.ts";
 import { type RaftDriver, type RaftDriverOptions, raftDriver } from "../../src/adapters/unstorage.ts";
 import { TestWorker } from "../cluster/test-worker.ts";
@@ -127,4 +128,22 @@ test("getItems keeps a byte order mark, as getItem does", async () => {
   const driver = driverOf({ base: "app:" });
   await driver.setItem("a", "\uFEFFx");
   expect(await driver.getItems([{ key: "a" }])).toEqual([{ key: "a", value: "\uFEFFx" }]);
+});
+
+test("a driver takes a binding, or the name of one that Nitro provides later", async ({ onTestFinished }) => {
+  const binding = {
+    fetch: (input: string, init: RequestInit) => send(input.replace(bindingUrl, ""), init),
+    connect() {},
+  };
+  const named = raftDriver({ binding: "STORE" });
+  await expect(named.setItem("x", "0")).rejects.toMatchObject({
+    message: expect.stringContaining("There is no service binding STORE."),
+    ambiguous: false,
+  });
+  vi.stubGlobal("__env__", Promise.resolve({ STORE: binding }));
+  onTestFinished(() => void vi.unstubAllGlobals());
+  await named.setItem("x", "1");
+  expect(await raftDriver({ binding }).getItem("x")).toBe("1");
+  expect(() => raftDriver({ binding, url: "https://raft.example.com" })).toThrow("either `binding`");
+  expect(() => raftDriver({ binding: {} as never })).toThrow("must be a service binding");
 });

@@ -1,0 +1,29 @@
+/** Finds a binding by its name, for a framework whose configuration can hold only JSON. */
+
+import { invalid } from "../client/arguments.ts";
+import { isBinding, type RaftBinding } from "../client/default-store.ts";
+import { workersModule } from "../client/runtime.ts";
+
+type Bindings = Readonly<Record<string, unknown>>;
+
+/** Each call looks a name up, because Nitro creates its drivers before it has bindings. */
+export function bindingOf(given: string | RaftBinding): RaftBinding {
+  if (isBinding(given)) return given;
+  if (typeof given !== "string") throw invalid("`binding` must be a service binding or its name.");
+  return {
+    async fetch(input, init) {
+      const found = await lookUp(given);
+      if (isBinding(found)) return await found.fetch(input, init);
+      // The client would retry an exception, and report that a write may have taken effect.
+      const message = `There is no service binding ${given}. Check the Wrangler configuration, and that Nitro has the preset cloudflare_module.`;
+      return Response.json({ error: { code: "invalid_parameter", message, ambiguous: false } }, { status: 400 });
+    },
+    connect() {},
+  };
+}
+
+/** Nitro provides `__env__` for unstorage's Cloudflare drivers. It is a promise while the dev server starts. */
+async function lookUp(name: string): Promise<unknown> {
+  const ofNitro = await (Reflect.get(globalThis, "__env__") as Bindings | Promise<Bindings> | undefined);
+  return ofNitro?.[name] ?? (await workersModule()).env?.[name];
+}
