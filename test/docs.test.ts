@@ -68,7 +68,8 @@ describe.each([...pages, "test/README.md"])("%s", (page) => {
     const commands = [...text.matchAll(/\bnpm (?:run ([\w-]+(?::[\w-]+)*)|(start|test)\b)/g)].map(
       ([, run, plain]) => run ?? plain,
     );
-    expect(commands.filter((command) => command === undefined || !(command in scripts))).toEqual([]);
+    // `dev` is a script of the reader's application.
+    expect(commands.filter((command = "") => command !== "dev" && !(command in scripts))).toEqual([]);
     const files = [...text.matchAll(/`((?:src|test|scripts|docs)\/[\w./-]*)`/g)].map(([, file = ""]) => file);
     expect(files.filter((file) => !existsSync(resolve(projectPath, file)))).toEqual([]);
   });

@@ -16,6 +16,8 @@ export class CommandError extends Error {
 
 export class Project {
   readonly folder: string;
+  /** Returns what the latest server has printed so far. */
+  serverOutput = (): string => "";
   private readonly servers = new Set<ChildProcess>();
 
   constructor(folder: string) {
@@ -64,6 +66,7 @@ export class Project {
     const child = this.spawn(command);
     this.servers.add(child);
     const output = collect(child);
+    this.serverOutput = output;
     for (const untilMs = performance.now() + startMs; performance.now() < untilMs; await sleep(100)) {
       const [, address] = ready.exec(output()) ?? [];
       if (address !== undefined) return new URL(address);
