@@ -69,6 +69,7 @@ export type * as binding from "./binding/types.ts";
 export { announceHealth, createApp, finishDeletions } from "./app.ts";
 export type { ConsoleFiles } from "./api/mount-point.ts";
 export { type MountedStore, type MountOptions, mountStore } from "./mount.ts";
+export { withCron, withMount } from "./handlers.ts";
 export { scheduled } from "./scheduled.ts";
 export { runBackups } from "./backup/archive/schedule.ts";
 export { ApiError } from "./cluster/errors.ts";

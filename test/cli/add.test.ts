@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { parse as parseJsonc } from "jsonc-parser";
 import { parse as parseToml } from "smol-toml";
 import { afterAll, expect, test } from "vitest";
-import type { AddFlags } from "../../src/cli/init/add.ts";
+import type { AddFlags } from "../../src/cli/init/choices.ts";
 import { presets } from "../../src/cli/init/layouts.ts";
 import type { WranglerConfig } from "../../src/cli/init/store-settings.ts";
 import { wranglerToml } from "../../src/cli/init/wrangler-toml.ts";
@@ -46,8 +46,8 @@ test.each([
   const folder = project({ [name]: text });
   await add(folder);
   const config = read(folder, name);
-  for (const [service, scope] of Object.entries({ app: config, "app-test": config.env?.["test"] ?? {} })) {
-    expect(scope.services).toContainEqual({ binding: "RAFT", service, entrypoint: "Raft" });
+  for (const scope of [config, config.env?.["test"] ?? {}]) {
+    expect(scope.services ?? []).not.toContainEqual(expect.objectContaining({ entrypoint: "Raft" }));
     expect(scope.durable_objects?.bindings).toContainEqual({ name: "RAFT_NODE", class_name: "KeyValueNode" });
     expect(scope.vars?.["RAFT_MEMBERS"]).toHaveLength(3);
     expect(settingFindings(scope.vars ?? {})).toEqual([]);

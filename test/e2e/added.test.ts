@@ -21,13 +21,15 @@ const files = {
     export default {
       async fetch(request, env) {
         const greeting = await (await env.GREETER.fetch(request)).text();
-        return new Response(greeting + (await connect(env.RAFT).increment("visits")).value);
+        return new Response(greeting + (await connect().increment("visits")).value);
       },
-      scheduled: ({ cron }, env) => connect(env.RAFT).put("cron", cron),
+      scheduled: ({ cron }) => connect().put("cron", cron),
     };`,
   "greeter/wrangler.json": JSON.stringify({ ...settings, name: "greeter" }),
   "greeter/worker.js": 'export default { fetch: () => new Response("Visit ") };',
   "node_modules/durable-raft/index.js": `export * from "${join(projectPath, "src/index.ts")}";`,
+  "node_modules/durable-raft/console.js":
+    'export const consoleFiles = { "/console/index.html": { type: "text/html", text: "Console" } };',
   "node_modules/durable-raft/client.js": `export * from "${join(projectPath, "src/client/index.ts")}";`,
 };
 

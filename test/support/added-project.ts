@@ -3,7 +3,8 @@
 import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { vi } from "vitest";
-import { type AddFlags, addStore } from "../../src/cli/init/add.ts";
+import { addStore } from "../../src/cli/init/add.ts";
+import type { AddFlags } from "../../src/cli/init/choices.ts";
 import { Output } from "../../src/cli/terminal/output.ts";
 
 /** Texts by path. */

@@ -2,8 +2,7 @@
 
 import { type Command, Option } from "commander";
 import { Output } from "../terminal/output.ts";
-import type { AddFlags } from "../init/add.ts";
-import type { InitFlags } from "../init/choices.ts";
+import type { AddFlags, InitFlags } from "../init/choices.ts";
 
 export function addInitCommand(program: Command): void {
   const init = program
@@ -20,8 +19,10 @@ export function addInitCommand(program: Command): void {
     .command("add")
     .description("add the store to the Worker in this folder")
     .option("--config <file>", "the Wrangler configuration; by default the one in this folder")
-    .option("--binding <name>", "the name of the binding (RAFT)")
+    .option("--binding <name>", "reach the store through a service binding of this name")
     .option("--separate", "run the store in a second Worker, in the folder raft")
+    .option("--backups", "make hourly backups to an R2 bucket")
+    .option("--console", "serve the console and the HTTP API at /store")
     .action(async () => {
       const flags = add.optsWithGlobals<AddFlags & { readonly color: boolean }>();
       const { addStore } = await import("../init/add.ts");

@@ -22,6 +22,14 @@ export interface InitFlags {
   readonly yes?: boolean;
 }
 
+export interface AddFlags extends InitFlags {
+  readonly config?: string;
+  readonly binding?: string;
+  readonly separate?: boolean;
+  readonly backups?: boolean;
+  readonly console?: boolean;
+}
+
 export type Template = "store" | "replicated";
 
 export interface Choices {
@@ -38,6 +46,11 @@ export async function choose(flags: InitFlags, output: Output, only?: Template):
   const layout = regions === undefined ? undefined : parseLayout(regions);
   const template = replicated ? "replicated" : (only ?? (yes ? "store" : await askForTemplate(output)));
   return { template, layout: layout ?? (yes ? presets.europe : await askForLayout(template, output)), isFree };
+}
+
+/** Asks whether to add an optional part. With `--yes` or without a terminal, the answer is no. */
+export async function offer(question: string, { yes = false }: InitFlags): Promise<boolean> {
+  return !yes && canAsk() && /^y(?:es)?$/i.test((await ask(`${question} [y/N]`))?.trim() ?? "");
 }
 
 function askForTemplate(output: Output): Promise<Template> {

@@ -7,6 +7,7 @@ import type { Output } from "../terminal/output.ts";
 import { type Choices, choose, type InitFlags } from "./choices.ts";
 import { describeLayout } from "./layouts.ts";
 import { chooseSource, findPackage, foldersAround, packageManagerOf, readManifest } from "./origin.ts";
+import { writeAll } from "./plan.ts";
 import { wranglerToml } from "./wrangler-toml.ts";
 
 /** R2 allows 63 characters, and the name of the longest bucket adds `-staging-backups`. */
@@ -25,7 +26,7 @@ export async function createProject(folder: string, flags: InitFlags, output: Ou
   const packagePath = findPackage();
   const source = chooseSource(flags.from);
   const choices = await choose(flags, output);
-  source.provide(folder);
+  writeAll(source.filesFor(folder));
   const templates = join(packagePath, "docs/template");
   cpSync(join(templates, choices.template), folder, { recursive: true });
   cpSync(join(templates, "tsconfig.json"), join(folder, "tsconfig.json"));

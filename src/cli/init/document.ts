@@ -30,20 +30,26 @@ export class Document<Content> implements FileChange {
     this.byteOrderMark = text.startsWith("\uFEFF") ? "\uFEFF" : "";
     this.lineEnd = text.includes("\r\n") ? "\r\n" : "\n";
     this.body = text.slice(this.byteOrderMark.length).replaceAll("\r\n", "\n");
-    this.original = (this.get([]) ?? {}) as Content;
+    this.original = this.current;
+  }
+
+  /** What the file contains with the edits so far. */
+  get current(): Content {
+    return (this.get([]) ?? {}) as Content;
   }
 
   get text(): string {
     return this.byteOrderMark + this.body.replaceAll("\n", this.lineEnd);
   }
 
-  /** Creates missing tables on the way. Only JSON can replace a value. */
+  /** Creates missing tables on the way. In TOML it can replace only a plain value. */
   set(path: Path, value: unknown): void {
+    const before = this.get(path);
     this.body = this.syntax.set(this.body, path, value);
     const name = path.filter((key) => typeof key === "string").join(".");
     const json = JSON.stringify(value);
     if (JSON.stringify(this.get(path)) !== json) throw this.error(`${name} could not be set`);
-    this.changes.push(`${name}: ${json}`);
+    this.changes.push(`${name}: ${json}${before === undefined ? "" : ` (was ${JSON.stringify(before)})`}`);
   }
 
   setDefault(path: Path, value: unknown): void {

@@ -1,6 +1,6 @@
 /** Gives a project this package in a form that installs on any machine, without a build. */
 
-import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, dirname, join, resolve } from "node:path";
 import spawn from "cross-spawn";
@@ -9,15 +9,16 @@ import { CliError, exitCode } from "../exit.ts";
 export interface Source {
   /** The entry for `dependencies`. */
   readonly specifier: string;
-  /** Writes the file that the specifier names, if it names one. */
-  provide(project: string): void;
+  /** Returns the files that the project needs for that specifier. */
+  filesFor(project: string): { readonly file: string; readonly text: string | Uint8Array }[];
 }
 
 export interface Manifest {
   readonly name?: string;
   readonly version?: string;
   readonly files?: readonly string[];
-  readonly peerDependencies?: Readonly<Record<string, string>>;
+  readonly scripts?: Readonly<Record<string, string>>;
+  readonly packageManager?: string;
   readonly dependencies?: Readonly<Record<string, string>>;
   readonly devDependencies?: Readonly<Record<string, string>>;
 }
@@ -34,14 +35,14 @@ export function findPackage(): string {
 export function chooseSource(from: string | undefined, packagePath = findPackage()): Source {
   const named = from ?? registryRangeOf(packagePath);
   if (named === undefined) {
-    return vendored(`durable-raft-${readManifest(packagePath).version}.tgz`, (file) => pack(packagePath, file));
+    return vendored(`durable-raft-${readManifest(packagePath).version}.tgz`, (name) => pack(packagePath, name));
   }
   const isPath = /^(?:file:(?!\/\/)|\.|\/)/.test(named) || /^[^:]+\.tgz$/.test(named);
   const path = resolve(named.replace(/^file:/, ""));
   if (isPath && path.endsWith(".tgz") && existsSync(path)) {
-    return vendored(basename(path), (file) => writeFileSync(file, readFileSync(path)));
+    return vendored(basename(path), () => readFileSync(path));
   }
-  return { specifier: isPath ? `file:${path}` : named, provide: () => {} };
+  return { specifier: isPath ? `file:${path}` : named, filesFor: () => [] };
 }
 
 /** Whether a dependency names a place on this machine outside of the project. */
@@ -52,24 +53,24 @@ export function isOutside(specifier: string): boolean {
 /** The range by which a project, or the cache of npx, got the package from a registry. */
 function registryRangeOf(packagePath: string): string | undefined {
   if (basename(dirname(packagePath)) !== "node_modules") return undefined;
-  const { dependencies, devDependencies } = readManifest(resolve(packagePath, "../.."));
-  const source = dependencies?.["durable-raft"] ?? devDependencies?.["durable-raft"];
+  const source = dependenciesOf(resolve(packagePath, "../.."))["durable-raft"];
   return /^[~^]?\d[^/]*$/.test(source ?? "") ? source : undefined;
 }
 
-function vendored(name: string, write: (file: string) => void): Source {
-  const provide = (project: string): void => {
-    const folder = resolve(project, "vendor");
-    mkdirSync(folder, { recursive: true });
-    write(join(folder, name));
-    // The usual .gitignore of a Node project has `*.tgz`.
-    if (!existsSync(join(folder, ".gitignore"))) writeFileSync(join(folder, ".gitignore"), "!*.tgz\n");
+function vendored(name: string, read: (name: string) => Uint8Array): Source {
+  return {
+    specifier: `file:vendor/${name}`,
+    filesFor(project) {
+      const packed = { file: resolve(project, "vendor", name), text: read(name) };
+      // The usual .gitignore of a Node project has `*.tgz`.
+      const exception = { file: resolve(project, "vendor/.gitignore"), text: "!*.tgz\n" };
+      return existsSync(exception.file) ? [packed] : [packed, exception];
+    },
   };
-  return { specifier: `file:vendor/${name}`, provide };
 }
 
 /** Packs a copy without scripts, because `prepare` would build again, or need the user's approval. */
-function pack(packagePath: string, file: string): void {
+function pack(packagePath: string, fileName: string): Uint8Array {
   const copy = mkdtempSync(join(tmpdir(), "durable-raft-pack-"));
   try {
     const manifest = readManifest(packagePath);
@@ -86,7 +87,7 @@ function pack(packagePath: string, file: string): void {
         "Name the package with --from.",
       );
     }
-    cpSync(join(copy, basename(file)), file);
+    return readFileSync(join(copy, fileName));
   } finally {
     rmSync(copy, { recursive: true, force: true });
   }
@@ -94,10 +95,12 @@ function pack(packagePath: string, file: string): void {
 
 const lockFiles = { npm: "package-lock.json", pnpm: "pnpm-lock.yaml", yarn: "yarn.lock", bun: "bun.lock" };
 
-/** The one whose lock file is nearest, or else the one that has started this program. */
+/** The one that the nearest lock file or `packageManager` names, or else the one that has started this program. */
 export function packageManagerOf(project: string): string {
   for (const folder of foldersAround(project)) {
     for (const [name, file] of Object.entries(lockFiles)) if (existsSync(join(folder, file))) return name;
+    const [named = ""] = readManifest(folder).packageManager?.split("@") ?? [];
+    if (named in lockFiles) return named;
   }
   return /^(?:pnpm|yarn|bun)/.exec(process.env["npm_config_user_agent"] ?? "")?.[0] ?? "npm";
 }
@@ -106,6 +109,11 @@ export function packageManagerOf(project: string): string {
 export function foldersAround(path: string): string[] {
   const folder = resolve(path);
   return folder === dirname(folder) ? [] : [folder, ...foldersAround(dirname(folder))];
+}
+
+export function dependenciesOf(folder: string): Readonly<Record<string, string>> {
+  const { dependencies, devDependencies } = readManifest(folder);
+  return { ...devDependencies, ...dependencies };
 }
 
 export function readManifest(folder: string): Manifest {

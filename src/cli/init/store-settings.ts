@@ -17,28 +17,46 @@ export interface WranglerConfig {
   readonly services?: readonly { readonly binding: string; readonly service: string; readonly entrypoint?: string }[];
   readonly migrations?: readonly { readonly tag: string; readonly new_sqlite_classes?: readonly string[] }[];
   readonly exports?: Readonly<Record<string, { readonly type: string }>>;
-  readonly limits?: object;
+  readonly limits?: Readonly<Record<string, number>>;
+  readonly assets?: { readonly not_found_handling?: string; readonly run_worker_first?: boolean | readonly string[] };
+  readonly triggers?: { readonly crons?: readonly string[] };
+  readonly r2_buckets?: readonly { readonly binding: string }[];
+  readonly previews?: WranglerConfig;
   readonly observability?: { readonly enabled?: boolean; readonly logs?: { readonly invocation_logs?: boolean } };
   readonly vars?: Readonly<Record<string, unknown>>;
   readonly env?: Readonly<Record<string, WranglerConfig>>;
 }
 
-/** The top level of a configuration, or one of its environments. */
+/** The top level of a configuration, one of its environments, or the `previews` of either. */
 export interface Scope {
   readonly path: Path;
   readonly own: WranglerConfig;
   /** With what it inherits. Bindings and variables are never inherited, so read those from `own`. */
   readonly all: WranglerConfig;
   readonly workerName: string;
+  readonly isPreview: boolean;
 }
 
 export const nodeClass = "KeyValueNode";
 
-export function scopesOf({ original: { env = {}, ...top } }: Document<WranglerConfig>): Scope[] {
+/** A leader calls its peers for as long as it leads, and a large backup needs more CPU time than the default of 30 s. */
+const limits = { subrequests: 10_000_000, cpu_ms: 300_000 };
+
+export function scopesOf({ env = {}, ...top }: WranglerConfig): Scope[] {
   const environments = Object.entries(env).map(([name, own]) => {
     return { path: ["env", name], own, all: { ...top, ...own }, workerName: own.name ?? `${top.name}-${name}` };
   });
-  return [{ path: [], own: top, all: top, workerName: top.name ?? "" }, ...environments];
+  return [{ path: [], own: top, all: top, workerName: top.name ?? "" }, ...environments].flatMap((scope) => {
+    const { previews, ...own } = scope.own;
+    const worker = { ...scope, own, isPreview: false };
+    if (previews === undefined) return worker;
+    return [worker, { ...scope, path: [...scope.path, "previews"], own: previews, isPreview: true }];
+  });
+}
+
+/** Whether an inheritable setting has to be written in this scope. */
+export function overrides({ path, own }: Scope, key: keyof WranglerConfig): boolean {
+  return path.length === 0 || key in own;
 }
 
 export function hasNodes({ own }: Scope): boolean {
@@ -57,11 +75,15 @@ export function boundWorker({ own }: Scope, name: string): string | undefined {
 
 export function addBinding(config: Document<WranglerConfig>, scope: Scope, binding: string, service: string): void {
   if (boundWorker(scope, binding) !== undefined) return;
+  requireFreeName(config, scope, binding);
+  config.append([...scope.path, "services"], { binding, service, entrypoint: "Raft" });
+}
+
+export function requireFreeName(config: Document<WranglerConfig>, scope: Scope, binding: string): void {
   const { vars = {}, name: _, ...tables } = scope.own;
   if (binding in vars || declares(tables, binding)) {
     throw config.error(`the name ${binding} is taken`, "Choose another name with --binding.");
   }
-  config.append([...scope.path, "services"], { binding, service, entrypoint: "Raft" });
 }
 
 function declares(table: unknown, name: string): boolean {
@@ -79,31 +101,42 @@ function declares(table: unknown, name: string): boolean {
 export function addNodes(config: Document<WranglerConfig>, scope: Scope, variables: object, isFree: boolean): void {
   if (hasNodes(scope)) return;
   const { path, own, all } = scope;
-  const overrides = (key: keyof WranglerConfig): boolean => path.length === 0 || key in own;
-  if (overrides("compatibility_flags")) addFlags(config, scope);
+  addFlags(config, scope);
   // This applies to all classes of the Worker.
-  if (own.durable_objects === undefined) {
+  if (own.durable_objects === undefined && !scope.isPreview) {
     config.set([...path, "durable_objects", "code_update_strategy"], { mode: "immediate" });
   }
   config.append([...path, "durable_objects", "bindings"], { name: "RAFT_NODE", class_name: nodeClass });
   // Wrangler refuses a configuration that declares classes in both ways.
   const usesExports = Object.values(all.exports ?? {}).some(({ type }) => type === "durable-object");
-  if (usesExports && overrides("exports")) {
+  if (usesExports && overrides(scope, "exports")) {
     config.setDefault([...path, "exports", nodeClass], { type: "durable-object", storage: "sqlite" });
   }
-  if (!usesExports && overrides("migrations")) addMigration(config, scope);
-  if (!isFree && overrides("limits")) config.setDefault([...path, "limits", "subrequests"], 10_000_000);
+  if (!usesExports && overrides(scope, "migrations")) addMigration(config, scope);
+  for (const [name, needed] of Object.entries(!isFree && overrides(scope, "limits") ? limits : {})) {
+    if ((own.limits?.[name] ?? 0) < needed) config.set([...path, "limits", name], needed);
+  }
   for (const [name, value] of Object.entries(variables)) config.setDefault([...path, "vars", name], value);
 }
 
 /** Leaves a feature that the project has enabled or disabled as it is. */
-function addFlags(config: Document<WranglerConfig>, { path, own, all }: Scope): void {
-  // Without `ctx.exports`, Cloudflare's vitest plugin does not find the entrypoint `Raft`.
-  const features = ["request_signal", ...((all.compatibility_date ?? "") < "2025-11-17" ? ["ctx_exports"] : [])];
-  for (const feature of features) {
-    if (own.compatibility_flags?.some((flag) => flag.endsWith(`able_${feature}`))) continue;
-    config.append([...path, "compatibility_flags"], `enable_${feature}`);
+export function addFlags(config: Document<WranglerConfig>, scope: Scope): void {
+  const { path, all } = scope;
+  const present = all.compatibility_flags ?? [];
+  const missing = featuresFor(all)
+    .filter((feature) => !present.some((flag) => flag.endsWith(`able_${feature}`)))
+    .map((feature) => `enable_${feature}`);
+  if (overrides(scope, "compatibility_flags")) {
+    for (const flag of missing) config.append([...path, "compatibility_flags"], flag);
+  } else if (!scope.isPreview && featuresFor(all).length !== featuresFor(config.original).length) {
+    // The environment has a date of its own, which the inherited flags don't suit.
+    config.set([...path, "compatibility_flags"], [...present, ...missing]);
   }
+}
+
+/** `connect()` finds the entrypoint `Raft` among the Worker's exports. The runtime may refuse a flag that the date implies. */
+function featuresFor({ compatibility_date: date = "" }: WranglerConfig): string[] {
+  return ["request_signal", ...(date < "2025-11-17" ? ["ctx_exports"] : [])];
 }
 
 function addMigration(config: Document<WranglerConfig>, { path, own: { migrations = [] } }: Scope): void {

@@ -1,4 +1,4 @@
-/** Adds a value to TOML, in the notation that its table already has. */
+/** Sets a value in TOML, in the notation that its table already has. */
 
 import { type AST, getStaticTOMLValue, type ParseError, parseTOML } from "toml-eslint-parser";
 import { insert, nest, type Path, type Syntax } from "./syntax.ts";
@@ -19,8 +19,10 @@ export const toml: Syntax = {
     const missing = keys.slice(known.length);
     const content = nest(path.slice(keys.length), value);
     if (node.type === "TOMLArray") return addInline(text, node, node.elements, format(value));
+    const pairs = [...node.body].filter((child) => child.type === "TOMLKeyValue");
+    const present = pairs.find(({ key }) => dotted(getStaticTOMLValue(key)) === dotted(missing))?.value.range;
+    if (present !== undefined) return text.slice(0, present[0]) + format(content) + text.slice(present[1]);
     if (node.type === "TOMLInlineTable") return addInline(text, node, node.body, pair(missing, content));
-    const pairs = node.body.filter((child) => child.type === "TOMLKeyValue");
     const isDotted = pairs.some(({ key }) => getStaticTOMLValue(key)[0] === missing[0]);
     const withTable = (...lines: string[]): string => `${text.trimEnd()}\n\n${lines.join("\n")}\n`;
     if (isItem && typeof value === "object" && !isDotted) return withTable(`[[${dotted(keys)}]]`, ...pairsOf(value));

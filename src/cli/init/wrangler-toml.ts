@@ -4,20 +4,24 @@ import { newestFormat } from "../../settings/format.ts";
 import type { Choices } from "./choices.ts";
 import { describeLayout, freeStoreBytes, type Layout, spareRegionsOf } from "./layouts.ts";
 
-export const compatibilityDate = "2026-10-01";
-export const compatibilityFlags = ["enable_request_signal", "no_nodejs_global_timers", "global_fetch_strictly_public"];
+const compatibilityDate = "2026-10-01";
+const compatibilityFlags = ["enable_request_signal", "no_nodejs_global_timers", "global_fetch_strictly_public"];
 
 /** The tables that an environment does not inherit. */
 interface Scope {
   /** Precedes the name of each table: empty, or such as `env.staging.`. */
   readonly prefix: string;
-  readonly workerName: string;
+  /** A preview has none. */
+  readonly workerName?: string;
 }
 
 export function wranglerToml(name: string, choices: Choices): string {
   const staging = ownTables({ prefix: "env.staging.", workerName: `${name}-staging` }, choices);
+  const previews = ownTables({ prefix: "previews." }, choices);
   return `${sharedTables(name, choices)}
 ${ownTables({ prefix: "", workerName: name }, choices)}
+# Each preview has nodes and data of its own: \`npx wrangler preview\`.
+${previews.replaceAll(/^(?:#|code_update_strategy).*\n/gm, "")}
 # A second Worker with data of its own: \`npm run deploy:staging\`. It inherits neither variables nor bindings.
 ${staging.replaceAll(/^#.*\n/gm, "")}`;
 }
@@ -98,15 +102,9 @@ RAFT_HISTORY = { keepRevisions = 100_000 }
 # Shows which deploy each node runs.
 [${prefix}version_metadata]
 binding = "RAFT_VERSION"
-
-# For \`connect(env.RAFT)\` in this Worker.
-[[${prefix}services]]
-binding = "RAFT"
-service = "${workerName}"
-entrypoint = "Raft"
 `;
-  // R2 needs a subscription of its own.
-  if (isFree) return store + others;
+  // R2 needs a subscription of its own, and Cloudflare runs no cron trigger in a preview.
+  if (isFree || workerName === undefined) return store + others;
   return `${store}RAFT_BACKUP_PLAN = { groups = ["default", "*"], copyEveryDays = 1, keepDays = 30 }
 # For the metrics of requests by status and token. It costs a call in five seconds for each busy isolate.
 RAFT_COUNT_REQUESTS = true

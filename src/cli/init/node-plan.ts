@@ -1,0 +1,65 @@
+/** Plans the nodes of each environment, without changing a variable that existing data depends on. */
+
+import { dirname } from "node:path";
+import { canAsk } from "../input.ts";
+import type { Output } from "../terminal/output.ts";
+import { type AddFlags, choose } from "./choices.ts";
+import type { Document } from "./document.ts";
+import { describeLayout } from "./layouts.ts";
+import { dependenciesOf, foldersAround } from "./origin.ts";
+import { addNodes, hasNodes, hasOwnClasses, scopesOf, variablesFor, type WranglerConfig } from "./store-settings.ts";
+
+/** Of the variables that are added, replicated classes read these too. */
+const sharedVariables = ["RAFT_MEMBERS", "RAFT_JURISDICTION", "RAFT_REPAIR", "RAFT_STORE", "RAFT_FORMAT"];
+const isSharedVariable = (name: string): boolean => sharedVariables.includes(name);
+
+/** Returns the notes for the user. */
+export async function planNodes(config: Document<WranglerConfig>, flags: AddFlags, output: Output): Promise<string[]> {
+  const { vars = {}, limits, observability } = config.original;
+  const scopes = scopesOf(config.original);
+  const hasStore = scopes.some(hasNodes);
+  // Only running the code would show whether a class is replicated.
+  const shared = usesPackage(dirname(config.file))
+    ? scopes.filter((scope) => !hasNodes(scope) && hasOwnClasses(scope))
+    : [];
+  const isPlaced =
+    hasStore || shared.length > 0 || scopes.some(({ own }) => Object.keys(own.vars ?? {}).some(isSharedVariable));
+  // Without a terminal the changes are still shown, and the confirmation fails.
+  const choices = await choose({ ...flags, yes: flags.yes === true || isPlaced || !canAsk() }, output, "store");
+  const chosen = variablesFor(choices);
+  const isFree = flags.free === true;
+  if (isFree && limits !== undefined) {
+    throw config.error("the Free plan refuses `limits`", "Remove it, or omit --free.");
+  }
+  if (isPlaced) {
+    const differs = (name: string): boolean => JSON.stringify(vars[name]) !== JSON.stringify(chosen[name]);
+    if ((flags.regions ?? flags.jurisdiction) !== undefined && ["RAFT_MEMBERS", "RAFT_JURISDICTION"].some(differs)) {
+      const reason = hasStore ? "" : " for any replicated classes of this Worker";
+      const hint = `Before the first deploy, you can edit RAFT_MEMBERS.${hasStore ? "" : " With --separate, the store gets its own."}`;
+      throw config.error(`the regions are already chosen${reason}`, hint);
+    }
+    // Replicated classes read the same variables, so only a new environment gets those of the top level.
+    const own = { RAFT_HISTORY: vars["RAFT_HISTORY"] ?? chosen["RAFT_HISTORY"] };
+    const copied = Object.fromEntries(Object.entries(vars).filter(([name]) => hasStore && isSharedVariable(name)));
+    for (const scope of scopes) addNodes(config, scope, shared.includes(scope) ? own : { ...copied, ...own }, isFree);
+    return shared.map(
+      ({
+        workerName,
+      }) => `${workerName} may have replicated classes, so the variables that the store shares with them stay as they are.
+If it has none, set ${sharedVariables.join(", ")} as needed before you deploy.`,
+    );
+  }
+  for (const scope of scopes) addNodes(config, scope, chosen, isFree);
+  const logsHeartbeats = observability?.enabled === true && observability.logs?.invocation_logs !== false;
+  return [
+    describeLayout(choices.layout),
+    !isFree && "`limits` applies to the whole Worker, and needs Workers Paid. For the Free plan, use --free.",
+    logsHeartbeats &&
+      "Your invocation logs will include the heartbeats of a store in use. To avoid that, use --separate,\nor set observability.logs.invocation_logs to false.",
+  ].filter((note) => note !== false);
+}
+
+/** In a workspace, a folder further up may have the dependency. */
+function usesPackage(project: string): boolean {
+  return foldersAround(project).some((folder) => "durable-raft" in dependenciesOf(folder));
+}

@@ -1,0 +1,228 @@
+/** Plans the store for a project with a Wrangler configuration: inside its Worker if possible, or else beside it. */
+
+import { existsSync, readFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import type { Output } from "../terminal/output.ts";
+import { type AddFlags, offer } from "./choices.ts";
+import { Document } from "./document.ts";
+import { type Entry, readEntry, withExports } from "./entry.ts";
+import { addBackups, addConsole, backupNote, hiddenConsoleNotes, tokenNote } from "./extras.ts";
+import { planNodes } from "./node-plan.ts";
+import { dependenciesOf, findPackage, packageManagerOf, readManifest } from "./origin.ts";
+import { firstClassNote, manual, type Plan } from "./plan.ts";
+import {
+  addBinding,
+  addFlags,
+  boundWorker,
+  hasNodes,
+  hasOwnClasses,
+  nodeClass,
+  requireFreeName,
+  type Scope,
+  scopesOf,
+  type WranglerConfig,
+} from "./store-settings.ts";
+import { requireWrangler } from "./wrangler-version.ts";
+
+type Config = Document<WranglerConfig>;
+
+/** From this date on, a request may resolve the promise of another one, which shared calls need. */
+const minCompatibilityDate = "2024-10-14";
+/** Without Cloudflare's Vite plugin, their dev servers run the application in Node, where its own Durable Objects don't exist. */
+const nodeDevServers = [
+  "@astrojs/cloudflare",
+  "@hono/vite-dev-server",
+  "@opennextjs/cloudflare",
+  "@react-router/dev",
+  "@remix-run/dev",
+  "@sveltejs/kit",
+  "nuxt",
+];
+const separateConfig = "raft/wrangler.jsonc";
+const separateSettings = {
+  main: "worker.ts",
+  // The runtime of the oldest supported Wrangler knows this date and these flags.
+  compatibility_date: "2025-11-17",
+  compatibility_flags: ["enable_request_signal", "global_fetch_strictly_public"],
+  minify: true,
+  upload_source_maps: true,
+  observability: { logs: { enabled: true, invocation_logs: false } },
+};
+const backupQuestion = "Make hourly backups to an R2 bucket?";
+const noBackups = "The store has no backups. To add them: npx raftctl add --backups";
+
+export async function planForWrangler(config: Config, flags: AddFlags, output: Output): Promise<Plan> {
+  const { binding = "RAFT" } = flags;
+  const folder = dirname(config.file);
+  const scopes = scopesOf(config.original);
+  const isInside = scopes.some(hasNodes);
+  const isSeparate =
+    scopes.some((scope) => boundWorker(scope, binding) === separateName(scope)) &&
+    existsSync(join(folder, separateConfig));
+  const usesOther = (scope: Scope): boolean => ![undefined, scope.workerName].includes(boundWorker(scope, binding));
+  // The project uses the store of another project.
+  if (!isInside && !isSeparate && scopes.every((scope) => scope.isPreview || usesOther(scope))) {
+    return { files: [], notes: sharedDataNotes(config), nextSteps: [] };
+  }
+  requireWrangler(folder);
+  if (isSeparate) return await planSeparate(config, flags, output);
+  if (isInside && flags.separate === true) {
+    throw config.error("the Worker already has nodes, so --separate can't apply");
+  }
+  const mains = flags.separate === true ? [] : [...new Set(scopes.map(({ all }) => all.main))];
+  const entries = mains.map((main) => readEntry(folder, main));
+  const obstacle = isInside ? undefined : findObstacle(folder, scopes, entries);
+  if (flags.separate === true || obstacle !== undefined) {
+    if (existsSync(join(folder, "raft"))) throw config.error("a separate store needs the folder raft, which exists");
+    return await planSeparate(config, flags, output, obstacle);
+  }
+  const isKeyValue = (scope: Scope): boolean =>
+    !hasNodes(scope) || boundWorker(scope, binding) !== undefined || bindsNodeClass(scope);
+  if (!scopes.every(isKeyValue)) throw config.error(`RAFT_NODE is bound to a class other than ${nodeClass}`);
+  return await planInside(
+    config,
+    entries.filter((entry) => entry !== undefined),
+    flags,
+    output,
+  );
+}
+
+function bindsNodeClass({ own }: Scope): boolean {
+  return own.durable_objects?.bindings?.some(({ class_name: name }) => name === nodeClass) === true;
+}
+
+/** Returns why the nodes can't run in the project's own Worker. */
+function findObstacle(
+  folder: string,
+  scopes: readonly Scope[],
+  entries: readonly (Entry | undefined)[],
+): string | undefined {
+  for (const entry of entries) {
+    if (entry === undefined) return "your Worker's entry is not a JavaScript or TypeScript source file of the project";
+    if (!entry.exports.has("default")) return "your Worker has no default export";
+    const taken = [nodeClass, "Raft"].find((name) => entry.exports.get(name) === false);
+    if (taken !== undefined) return `your Worker already exports the name ${taken}`;
+  }
+  if (scopes.some(bindsNodeClass)) return `your Worker already has a class ${nodeClass}`;
+  const dependencies = dependenciesOf(folder);
+  const devServer = nodeDevServers.find((name) => name in dependencies && !("@cloudflare/vite-plugin" in dependencies));
+  if (devServer !== undefined) return `the dev server of ${devServer} does not run your Worker's Durable Objects`;
+  if (scopes.some(({ all }) => all.compatibility_flags?.includes("disable_ctx_exports"))) {
+    return "your Worker has the flag disable_ctx_exports";
+  }
+  const isOld = scopes.some(({ all }) => (all.compatibility_date ?? "") < minCompatibilityDate);
+  return isOld ? `your Worker's compatibility_date is before ${minCompatibilityDate}` : undefined;
+}
+
+async function planInside(config: Config, sources: Entry[], flags: AddFlags, output: Output): Promise<Plan> {
+  const scopes = scopesOf(config.original);
+  const isNew = !scopes.some(hasNodes);
+  connectInside(config, flags);
+  const notes = await planNodes(config, flags, output);
+  if (!scopes.some(hasOwnClasses)) notes.push(`${firstClassNote} --separate avoids both.`);
+  const canOffer = isNew && sources.every(({ defaultRange }) => defaultRange !== undefined);
+  const hasBackups = flags.backups ?? (canOffer && flags.free !== true && (await offer(backupQuestion, flags)));
+  const hasConsole = flags.console ?? (canOffer && (await offer("Serve the console and the HTTP API?", flags)));
+  if ((hasBackups || hasConsole) && sources.length === 0) {
+    throw config.error("main is not a source file that can take handlers", `See ${manual}/start/mount.md`);
+  }
+  const backed = hasBackups ? addBackups(config, sources) : sources;
+  const entries = hasConsole ? addConsole(config, backed) : backed;
+  return {
+    files: [config, ...entries.map((entry) => withExports(entry, isNew ? [nodeClass, "Raft"] : ["Raft"]))],
+    notes: [...notes, ...sharedDataNotes(config)],
+    nextSteps: [
+      hasBackups ? backupNote : isNew && noBackups,
+      hasConsole ? tokenNote : isNew && "For the console and `raftctl check`: npx raftctl add --console",
+      ...(hasConsole ? hiddenConsoleNotes(config.original) : []),
+    ].filter((step) => step !== false),
+  };
+}
+
+/**
+ * A Worker reaches its own store through its exports. It gets a service binding only if its code expects one: another
+ * environment has it, or the user names it. A preview never does, because the binding would lead to production.
+ */
+function connectInside(config: Config, { binding: named }: AddFlags): void {
+  const binding = named ?? "RAFT";
+  const scopes = scopesOf(config.original);
+  const unbound = scopes.filter((scope) => boundWorker(scope, binding) === undefined);
+  const isExpected = named !== undefined || scopes.some((scope) => boundWorker(scope, binding) === scope.workerName);
+  for (const scope of unbound) {
+    // `connect()` prefers a binding of this name to the Worker's exports.
+    requireFreeName(config, scope, binding);
+    if (isExpected && !scope.isPreview) addBinding(config, scope, binding, scope.workerName);
+    else if (hasNodes(scope)) addFlags(config, scope);
+  }
+}
+
+/** Warns of each service binding through which a copy or a preview of the Worker reaches the original's data. */
+function sharedDataNotes(config: Config): string[] {
+  const scopes = scopesOf(config.current);
+  const notes = scopes.flatMap(({ own: { services = [] }, workerName, isPreview }) =>
+    services.flatMap(({ binding, service, entrypoint }) => {
+      if (entrypoint !== "Raft") return [];
+      if (service === workerName) {
+        return `Warning: env.${binding} names this Worker, so a preview or a copy under another name would use production's data.
+To give each its own store, call connect() without env.${binding}, and delete that binding from \`services\`.`;
+      }
+      const original = scopes.find((scope) => scope.workerName === workerName);
+      if (!isPreview || original === undefined || boundWorker(original, binding) !== service) return [];
+      return `Warning: the previews of ${workerName} use its data in ${service}. Bind ${binding} to another store in \`previews\`.`;
+    }),
+  );
+  return [...new Set(notes)];
+}
+
+function separateName({ workerName, isPreview }: Scope): string {
+  return `${workerName}${isPreview ? "-previews" : ""}-raft`;
+}
+
+/** A service binding can't lead to a preview of the store's Worker, so previews get an environment of it. */
+function separateEnvironment({ path }: Scope): string {
+  return path.slice(path[0] === "env" ? 1 : 0).join("-");
+}
+
+function devCommand(folder: string): string {
+  const hasDevServer = readManifest(folder).scripts?.["dev"] !== undefined;
+  return `npx raftctl dev${hasDevServer ? ` -- ${packageManagerOf(folder)} run dev` : ""}`;
+}
+
+/** Plans a second Worker for the store, with the same environments as the first. */
+async function planSeparate(config: Config, flags: AddFlags, output: Output, reason?: string): Promise<Plan> {
+  const file = join(dirname(config.file), separateConfig);
+  const isNew = !existsSync(file);
+  const frame = new Document<WranglerConfig>(file, isNew ? "{}\n" : undefined);
+  const scopes = scopesOf(config.original);
+  for (const scope of scopes) {
+    const path = scope.path.length === 0 ? [] : ["env", separateEnvironment(scope)];
+    addBinding(config, scope, flags.binding ?? "RAFT", separateName(scope));
+    frame.setDefault([...path, "name"], separateName(scope));
+    const { account_id: account } = scope.isPreview ? scope.all : scope.own;
+    if (account !== undefined) frame.setDefault([...path, "account_id"], account);
+    if (isNew) for (const [name, value] of Object.entries(separateSettings)) frame.setDefault([name], value);
+  }
+  const store = new Document<WranglerConfig>(file, frame.text);
+  store.changes.push(...frame.changes);
+  const notes = await planNodes(store, flags, output);
+  const hasBackups = flags.backups ?? (isNew && flags.free !== true && (await offer(backupQuestion, flags)));
+  if (hasBackups) addBackups(store, []);
+  const text = readFileSync(join(findPackage(), "docs/template/separate.ts"), "utf8");
+  const entry = { file: join(dirname(file), "worker.ts"), text, changes: isNew ? ["the store and its console"] : [] };
+  const layout = `The store gets a Worker of its own${reason === undefined ? "" : `, because ${reason}`}.
+A version or a copy of your Worker shares that store. Each environment gets another one, and so does \`previews\`.`;
+  const deploys = scopes
+    .map(separateEnvironment)
+    .map((name) => `  npx wrangler deploy -c ${separateConfig}${scopes.length > 1 ? ` --env=${name}` : ""}`);
+  return {
+    files: [config, store, entry],
+    notes: [...notes, ...(isNew ? [layout] : []), ...sharedDataNotes(config)],
+    nextSteps: [
+      `To run your application with the store: ${devCommand(dirname(config.file))}`,
+      `For the lines of your framework, see ${manual}/start/frameworks.md`,
+      `Deploy the store before your application:\n${deploys.join("\n")}`,
+      `Its console needs a token: npx wrangler secret put API_TOKEN -c ${separateConfig}`,
+      hasBackups ? backupNote : isNew && noBackups,
+    ].filter((step) => step !== false),
+  };
+}
