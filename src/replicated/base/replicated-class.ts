@@ -5,7 +5,7 @@ import type { Sink, Sql, Subscription } from "../../state-machine.ts";
 import type { Circumstances } from "../codec/call-codec.ts";
 import type { CallQueue, DeferredCall } from "../sandbox/deferred-calls.ts";
 import type { EffectQueue, Effects } from "../effects/effects.ts";
-import type { SocketRows } from "../hibernation/socket-rows.ts";
+import type { SocketRows } from "../compat/relay/socket-rows.ts";
 import type { Instance, Instances } from "../instance/instances.ts";
 import type { Statement } from "../tables/statement.ts";
 import type { MethodRun } from "../sandbox/late-code.ts";

@@ -1,7 +1,7 @@
 /** Carries the requests and responses of a wrapped class as values, so that `fetch` is a call like any other. */
 
 import { concatenate } from "../../bytes/records.ts";
-import type { Ticket } from "../hibernation/ticket.ts";
+import type { Ticket } from "../compat/relay/ticket.ts";
 import { Unfinished } from "../base/replicated-class.ts";
 
 /** The name by which `fetch` runs. No class can have a method of this name. */

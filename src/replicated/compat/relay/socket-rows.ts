@@ -1,9 +1,9 @@
 /** Stores the WebSockets of a wrapped class and its messages to them. */
 
-import { type ByteReader, ByteWriter } from "../../bytes/records.ts";
-import type { Sql } from "../../state-machine.ts";
-import type { CommandContext, Part } from "../base/parts.ts";
-import type { Messages } from "../sockets/messages.ts";
+import { type ByteReader, ByteWriter } from "../../../bytes/records.ts";
+import type { Sql } from "../../../state-machine.ts";
+import type { CommandContext, Part } from "../../base/parts.ts";
+import type { Messages } from "../../sockets/messages.ts";
 
 /** The call that takes the id of a socket and a `SocketEvent`. No class can have a method of this name. */
 export const socketMethod = "#socket";

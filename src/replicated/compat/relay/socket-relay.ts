@@ -1,12 +1,12 @@
 /** Serves the real WebSockets of a wrapped class that end at this node: applied rows go out, and events become calls. */
 
-import { decodeBase64 } from "../../bytes/base64.ts";
-import { utf8Bytes } from "../../bytes/records.ts";
-import type { Sink, Subscription } from "../../state-machine.ts";
-import { callIdBytes, decodeResult, encodePartCommand, encodeWrite, nameOfCall } from "../codec/call-codec.ts";
-import { partNumbers } from "../base/parts.ts";
-import type { KeptResults } from "../machine/kept-results.ts";
-import type { CommandContext } from "../base/parts.ts";
+import { decodeBase64 } from "../../../bytes/base64.ts";
+import { utf8Bytes } from "../../../bytes/records.ts";
+import type { Sink, Subscription } from "../../../state-machine.ts";
+import { callIdBytes, decodeResult, encodePartCommand, encodeWrite, nameOfCall } from "../../codec/call-codec.ts";
+import { partNumbers } from "../../base/parts.ts";
+import type { KeptResults } from "../../machine/kept-results.ts";
+import type { CommandContext } from "../../base/parts.ts";
 import { maxMessageBytes } from "./instance-sockets.ts";
 import {
   type Closing,

@@ -1,12 +1,12 @@
 /** Tests how an object finds the WebSockets that it has lost. */
 
 import { beforeEach, expect, test } from "vitest";
-import { ByteReader } from "../../../src/bytes/records.ts";
-import { encodeReport, SocketRows } from "../../../src/replicated/hibernation/socket-rows.ts";
-import type { CommandContext } from "../../../src/replicated/base/parts.ts";
-import { Messages } from "../../../src/replicated/sockets/messages.ts";
-import { NodeSql } from "../../support/node-sql.ts";
-import { PresentConnections } from "../../../src/replicated/sockets/presence.ts";
+import { ByteReader } from "../../../../src/bytes/records.ts";
+import { encodeReport, SocketRows } from "../../../../src/replicated/compat/relay/socket-rows.ts";
+import type { CommandContext } from "../../../../src/replicated/base/parts.ts";
+import { Messages } from "../../../../src/replicated/sockets/messages.ts";
+import { NodeSql } from "../../../support/node-sql.ts";
+import { PresentConnections } from "../../../../src/replicated/sockets/presence.ts";
 
 let rows: SocketRows;
 let droppedInstances: number;

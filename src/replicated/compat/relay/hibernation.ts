@@ -1,12 +1,12 @@
 /** The WebSocket hibernation API of a wrapped class: the leader runs the handlers, and any node can hold the connections. */
 
-import type { Target } from "../../cluster/target.ts";
-import { requestKept } from "../../node/streams/socket-connection.ts";
-import { clientOf } from "../calls/object-calls.ts";
-import type { Access } from "../instance/access.ts";
-import type { Instance } from "../instance/instances.ts";
-import type { Code, Scope } from "../base/replicated-class.ts";
-import { presentState } from "../sandbox/late-code.ts";
+import type { Target } from "../../../cluster/target.ts";
+import { requestKept } from "../../../node/streams/socket-connection.ts";
+import { clientOf } from "../../calls/object-calls.ts";
+import type { Access } from "../../instance/access.ts";
+import type { Instance } from "../../instance/instances.ts";
+import type { Code, Scope } from "../../base/replicated-class.ts";
+import { presentState } from "../../sandbox/late-code.ts";
 import { InstanceSockets, isSendable, type SocketCalls } from "./instance-sockets.ts";
 import { SocketRelay } from "./socket-relay.ts";
 import type { SocketEvent } from "./socket-rows.ts";

@@ -1,9 +1,9 @@
 /** Gives an instance of a wrapped class its WebSockets, and stores what it has done with them at the end of each call. */
 
-import { decodeBase64, encodeBase64 } from "../../bytes/base64.ts";
-import { utf8Bytes } from "../../bytes/records.ts";
-import { decodeValue, encodeValue } from "../codec/values.ts";
-import type { CommandContext } from "../base/parts.ts";
+import { decodeBase64, encodeBase64 } from "../../../bytes/base64.ts";
+import { utf8Bytes } from "../../../bytes/records.ts";
+import { decodeValue, encodeValue } from "../../codec/values.ts";
+import type { CommandContext } from "../../base/parts.ts";
 import type { Delivery, Payload, SocketEvent, SocketRows, SocketState } from "./socket-rows.ts";
 
 /** In both directions. A message must fit into a row, and into a command. */

@@ -1,7 +1,7 @@
 /** Opens the real WebSocket for one that a wrapped class has accepted, at the node nearest to the client. */
 
-import type { Target } from "../../cluster/target.ts";
-import { clientOf } from "../calls/object-calls.ts";
+import type { Target } from "../../../cluster/target.ts";
+import { clientOf } from "../../calls/object-calls.ts";
 
 /** The node also keeps it while it hibernates. */
 export interface Ticket {
