@@ -5,15 +5,7 @@ import { checked, type EitherOrder, invalid, optionsAndWork, warn, warnOfPlainTe
 import { bytesOf, snapshot } from "./bytes.ts";
 import * as coordination from "./coordination.ts";
 import { copy, type CopyOptions, type CopyResult, type CopySource, type MoveOptions } from "./copy.ts";
-import {
-  defaultUrl,
-  fetchDefault,
-  isBinding,
-  LateBinding,
-  type RaftBinding,
-  routeOf,
-  workerStore,
-} from "./default-store.ts";
+import { defaultUrl, fetchDefault, isBinding, type RaftBinding, workerStore } from "./default-store.ts";
 import { RaftError } from "./errors.ts";
 import { readHistory, revert } from "./history.ts";
 import { bindingUrl, type CacheMode, type CallOptions, type Fetch, withAdvice } from "./http.ts";
@@ -301,7 +293,7 @@ export class RaftClient {
     const isCommon = pipeline === null && (given === undefined || isBinding(given));
     const settings = [server.url, server.group, server.isPartition, server.token(), session, server.attempts];
     return {
-      route: isCommon ? routeOf(given ?? RaftClient) : this.api,
+      route: isCommon ? (given ?? RaftClient) : this.api,
       settings: settings.map((one) => `${typeof one} ${one}`).join("\n"),
     };
   }
@@ -481,18 +473,15 @@ export class RaftClient {
   }
 }
 
-/** A function is called for each request to the store, for a binding that does not exist while modules load. */
-type Store = RaftBinding | (() => RaftBinding | undefined) | string | URL;
-
 /**
  * Returns a client for a binding or a URL. Without either, a Worker gets its binding `RAFT`, or else the store that it exports,
  * and other programs get `http://localhost:8787`.
  *
  * It opens no connection, so a Worker may call it for each request or at module level. Throws a `RaftError` for an invalid option.
  */
-export function connect(store: Store, options?: Omit<ConnectOptions, "url">): RaftClient;
+export function connect(store: RaftBinding | string | URL, options?: Omit<ConnectOptions, "url">): RaftClient;
 export function connect(options?: ConnectOptions): RaftClient;
-export function connect(store?: Store | ConnectOptions, options: ConnectOptions = {}): RaftClient {
+export function connect(store?: RaftBinding | string | URL | ConnectOptions, options: ConnectOptions = {}): RaftClient {
   if (store === undefined) {
     if (arguments.length === 0) return connect({});
     if (!isWorkerd()) warn(`The binding or URL is undefined, so the client uses ${defaultUrl}.`);
@@ -500,7 +489,6 @@ export function connect(store?: Store | ConnectOptions, options: ConnectOptions 
   }
   const isUrl = typeof store === "string" || store instanceof URL;
   if (!isUrl && !isBinding(store)) {
-    if (typeof store === "function") return connect(new LateBinding(store), options);
     return isWorkerd() && namesNoStore(store) ? connect(workerStore, store) : new RaftClient(store);
   }
   const given = checked(options, connectOptions);

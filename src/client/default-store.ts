@@ -1,4 +1,4 @@
-/** Finds the store of a client at the time of a call. */
+/** Finds the store of a client that got neither a binding nor a URL. */
 
 import { warn } from "./arguments.ts";
 import { bindingUrl, type Fetch } from "./http.ts";
@@ -40,38 +40,6 @@ export const workerStore: RaftBinding = {
 
 const missingBinding =
   "The binding or URL that connect() needs is undefined. Check the configuration of this environment or preview.";
-
-/** The binding that a function returns at the time of each request. */
-export class LateBinding implements RaftBinding {
-  readonly #find: () => RaftBinding | undefined;
-
-  constructor(find: () => RaftBinding | undefined) {
-    this.#find = find;
-  }
-
-  async fetch(input: string, init: never): Promise<Response> {
-    const store = this.current();
-    return typeof store === "string" ? refusal(store) : await store.fetch(input, init);
-  }
-
-  connect(): void {}
-
-  /** Returns the binding, or the reason why there is none. */
-  current(): RaftBinding | string {
-    try {
-      const store = this.#find();
-      return isBinding(store) ? store : missingBinding;
-    } catch (error) {
-      return `The function that connect() got has thrown: ${String(error)}`;
-    }
-  }
-}
-
-/** Returns the binding that a call would use now. A function may return another one for each request. */
-export function routeOf(binding: object): object {
-  const store = binding instanceof LateBinding ? binding.current() : binding;
-  return typeof store === "string" ? {} : store;
-}
 
 /** The `fetch` for the default address. */
 export const fetchDefault: Fetch = (input, init) =>

@@ -7,7 +7,7 @@ import { projectPath } from "../support/source-tree.ts";
 
 async function scriptOf(exported: string, mode = "production"): Promise<string> {
   const contents = `
-    import { env, exports, WorkerEntrypoint } from "cloudflare:workers";
+    import { env, WorkerEntrypoint } from "cloudflare:workers";
     import { connect } from "./src/client/index.ts";
     const refuse = (message) => Response.json({ error: { code: "reached", message, ambiguous: false } }, { status: 400 });
     globalThis.fetch = async (url) => refuse(url);
@@ -15,9 +15,7 @@ async function scriptOf(exported: string, mode = "production"): Promise<string> 
       fetch() { return refuse(env.NAME); }
     }
     const raft = connect();
-    const late = connect(() => exports.Raft);
     const calls = {
-      late: () => late.update("a", () => 1),
       put: () => raft.put("a", "1"),
       watch: () => raft.watch({ all: true }),
       stream: () => connect({ stream: true }).put("a", "1"),
@@ -65,11 +63,6 @@ test.each(["bound", "oldest"])("the Worker %s prefers its binding RAFT to its ow
 
 test("a deployed Worker without a store names what is missing", async () => {
   for (const call of calls) expect(await outcomeOf("empty", call)).toMatch(/^invalid_parameter: .*nor an export Raft/);
-});
-
-test("a function supplies the binding at the time of a call", async () => {
-  expect(await outcomeOf("shop", "late")).toBe("reached: shop");
-  expect(await outcomeOf("empty", "late")).toMatch(/^invalid_parameter: The binding or URL/);
 });
 
 test.each(["binding", "url", "token"])(
