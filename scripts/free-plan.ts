@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { presets } from "../src/cli/init/layouts.ts";
+import { presets } from "../src/config/defaults.ts";
 import { wranglerToml } from "../src/cli/init/wrangler-toml.ts";
 import type { Cost } from "../src/client/admin-types.ts";
 import { startCluster, type TestCluster } from "../src/local/testing.ts";

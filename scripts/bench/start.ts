@@ -4,7 +4,7 @@ import { execFileSync } from "node:child_process";
 import { readFileSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { parse } from "smol-toml";
-import { presets } from "../../src/cli/init/layouts.ts";
+import { presets } from "../../src/config/defaults.ts";
 import type * as Init from "../../src/cli/init/wrangler-toml.ts";
 import { bundle, stopBundler } from "../../src/local/bundle.ts";
 import { projectPath } from "../lib/deployment.ts";

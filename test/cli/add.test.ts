@@ -7,7 +7,7 @@ import { parse as parseJsonc } from "jsonc-parser";
 import { parse as parseToml } from "smol-toml";
 import { afterAll, expect, test } from "vitest";
 import type { AddFlags } from "../../src/cli/init/choices.ts";
-import { presets } from "../../src/cli/init/layouts.ts";
+import { presets } from "../../src/config/defaults.ts";
 import type { WranglerConfig } from "../../src/cli/init/store-settings.ts";
 import { wranglerToml } from "../../src/cli/init/wrangler-toml.ts";
 import { settingFindings } from "../../src/cluster/health/setting-warnings.ts";

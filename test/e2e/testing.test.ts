@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
-import { jurisdictions } from "../../src/cli/init/layouts.ts";
+import { jurisdictions } from "../../src/config/defaults.ts";
 import { readProject } from "../../src/local/project.ts";
 import { wranglerToml } from "../../src/cli/init/wrangler-toml.ts";
 import { startCluster, type TestCluster } from "../../src/local/testing.ts";

@@ -2,7 +2,7 @@
 
 import { parse } from "smol-toml";
 import type { LocalClusterOptions } from "../../scripts/lib/local-cluster.ts";
-import { presets } from "../../src/cli/init/layouts.ts";
+import { presets } from "../../src/config/defaults.ts";
 import { wranglerToml } from "../../src/cli/init/wrangler-toml.ts";
 import { type LocalCluster, startCalmCluster } from "./calm-cluster.ts";
 

@@ -1,6 +1,6 @@
 /** Measures one cron trigger that finds many changed groups. */
 
-import { presets } from "../../src/cli/init/layouts.ts";
+import { presets } from "../../src/config/defaults.ts";
 import { inProject, minute, type Project } from "./project.ts";
 import type { Figure } from "./scenes.ts";
 

@@ -3,7 +3,7 @@
 import { gunzipSync, gzipSync } from "node:zlib";
 import { parse } from "smol-toml";
 import { concatenate } from "../../src/bytes/records.ts";
-import { type Layout, presets } from "../../src/cli/init/layouts.ts";
+import { type Layout, presets } from "../../src/config/defaults.ts";
 import { wranglerToml } from "../../src/cli/init/wrangler-toml.ts";
 import { type Region, roundTripMs } from "../../src/emulator/network/rules.ts";
 import type { Env } from "../../src/env.ts";

@@ -1,17 +1,10 @@
 /** Takes the choices for a new project from the flags, from answers on a terminal, or from the defaults. */
 
+import { jurisdictions, type Layout, presets } from "../../config/defaults.ts";
 import { CliError, exitCode } from "../exit.ts";
 import { ask, canAsk } from "../input.ts";
 import type { Output } from "../terminal/output.ts";
-import {
-  describeLatency,
-  describeRegions,
-  describeTolerance,
-  jurisdictions,
-  type Layout,
-  parseLayout,
-  presets,
-} from "./layouts.ts";
+import { describeLatency, describeRegions, describeTolerance, parseLayout } from "./layouts.ts";
 
 export interface InitFlags {
   readonly replicated?: boolean;

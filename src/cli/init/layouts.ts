@@ -1,27 +1,8 @@
 /** Chooses the regions of a project's nodes, and says what to expect of them. */
 
+import { type Layout, presets, spareRegionsOf } from "../../config/defaults.ts";
 import { isRegion, type Region, regions, roundTripMs } from "../../emulator/network/rules.ts";
 import { CliError, exitCode } from "../exit.ts";
-
-export interface Layout {
-  /** The region of each voter. */
-  readonly regions: readonly Region[];
-  readonly jurisdiction?: string;
-}
-
-/** The first one is the default. */
-export const presets = {
-  europe: { regions: ["weur", "enam", "eeur"] },
-  america: { regions: ["enam", "wnam", "weur"] },
-  asia: { regions: ["apac-se", "apac-ne", "oc"] },
-  world: { regions: ["enam", "weur", "wnam", "eeur", "apac"] },
-} as const satisfies Record<string, Layout>;
-
-/** Each of them has only two regions, so one region holds a majority. */
-export const jurisdictions = {
-  eu: { regions: ["weur", "eeur", "weur"], jurisdiction: "eu" },
-  us: { regions: ["enam", "wnam", "enam"], jurisdiction: "us" },
-} as const satisfies Record<string, Layout>;
 
 /** Reads the name of a preset, or a list of regions. */
 export function parseLayout(text: string): Layout {
@@ -35,18 +16,6 @@ export function parseLayout(text: string): Layout {
   if (listed.length % 2 === 1 && listed.length <= 9) return { regions: listed };
   const hint = "An even number of nodes survives no more losses than one node fewer.";
   throw new CliError(`List 1, 3, 5, 7 or 9 regions, not ${listed.length}.`, exitCode.usage, hint);
-}
-
-/** The others overlap with these, or have no objects of their own. */
-const distinctRegions: readonly Region[] = ["enam", "wnam", "weur", "eeur", "apac-ne", "apac-se", "oc"];
-
-/** The regions of the jurisdiction, or else the two unused ones that are nearest to the voters. */
-export function spareRegionsOf({ regions: voters, jurisdiction }: Layout): readonly Region[] {
-  if (jurisdiction !== undefined) return [...new Set(voters)];
-  const isUsed = (region: Region): boolean => voters.some((voter) => region.startsWith(voter));
-  const distanceMs = (region: Region): number => voters.reduce((sum, voter) => sum + roundTripMs(region, voter), 0);
-  const unused = distinctRegions.filter((region) => !isUsed(region));
-  return unused.toSorted((one, other) => distanceMs(one) - distanceMs(other)).slice(0, 2);
 }
 
 /** The round trip from the leader to its nearest majority, which each write waits for. Any node can become the leader. */
@@ -111,9 +80,4 @@ export function describeLayout(layout: Layout): string {
     layout.jurisdiction === undefined ? repair : ` It stays inside the jurisdiction ${layout.jurisdiction}.`;
   return `The data is stored in ${describeRegions(layout.regions)}.${reach}
 A write waits about ${describeLatency(layout)} for a majority. A group survives ${describeTolerance(layout)}.`;
-}
-
-/** The Free plan stores 5 GB for an account. Two shares are left for a repair and for other objects. */
-export function freeStoreBytes({ regions: voters }: Layout): number {
-  return Math.min(1000, Math.floor(5000 / (voters.length + 2))) * 1_000_000;
 }

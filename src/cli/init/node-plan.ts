@@ -1,13 +1,14 @@
 /** Plans the nodes of each environment, without changing a variable that existing data depends on. */
 
 import { dirname } from "node:path";
+import { variablesFor } from "../../config/defaults.ts";
 import { canAsk } from "../input.ts";
 import type { Output } from "../terminal/output.ts";
 import { type AddFlags, choose } from "./choices.ts";
 import type { Document } from "./document.ts";
 import { describeLayout } from "./layouts.ts";
 import { dependenciesOf, foldersAround } from "./origin.ts";
-import { addNodes, hasNodes, hasOwnClasses, scopesOf, variablesFor, type WranglerConfig } from "./store-settings.ts";
+import { addNodes, hasNodes, hasOwnClasses, scopesOf, type WranglerConfig } from "./store-settings.ts";
 
 /** Of the variables that are added, replicated classes read these too. */
 const sharedVariables = ["RAFT_MEMBERS", "RAFT_JURISDICTION", "RAFT_REPAIR", "RAFT_STORE", "RAFT_FORMAT"];

@@ -1,9 +1,7 @@
 /** Adds the store's settings to each environment of a Wrangler configuration. */
 
-import { newestFormat } from "../../settings/format.ts";
-import type { Choices } from "./choices.ts";
+import { limits, missingFlags } from "../../config/defaults.ts";
 import type { Document } from "./document.ts";
-import { freeStoreBytes, spareRegionsOf } from "./layouts.ts";
 import type { Path } from "./syntax.ts";
 
 /** The part of a Wrangler configuration that is used here. */
@@ -38,9 +36,6 @@ export interface Scope {
 }
 
 export const nodeClass = "KeyValueNode";
-
-/** A leader calls its peers for as long as it leads, and a large backup needs more CPU time than the default of 30 s. */
-const limits = { subrequests: 10_000_000, cpu_ms: 300_000 };
 
 export function scopesOf({ env = {}, ...top }: WranglerConfig): Scope[] {
   const environments = Object.entries(env).map(([name, own]) => {
@@ -123,20 +118,16 @@ export function addNodes(config: Document<WranglerConfig>, scope: Scope, variabl
 export function addFlags(config: Document<WranglerConfig>, scope: Scope): void {
   const { path, all } = scope;
   const present = all.compatibility_flags ?? [];
-  const missing = featuresFor(all)
-    .filter((feature) => !present.some((flag) => flag.endsWith(`able_${feature}`)))
-    .map((feature) => `enable_${feature}`);
+  const missing = missingFlags(all.compatibility_date, present);
   if (overrides(scope, "compatibility_flags")) {
     for (const flag of missing) config.append([...path, "compatibility_flags"], flag);
-  } else if (!scope.isPreview && featuresFor(all).length !== featuresFor(config.original).length) {
+  } else if (
+    !scope.isPreview &&
+    missingFlags(all.compatibility_date).length !== missingFlags(config.original.compatibility_date).length
+  ) {
     // The environment has a date of its own, which the inherited flags don't suit.
     config.set([...path, "compatibility_flags"], [...present, ...missing]);
   }
-}
-
-/** `connect()` finds the entrypoint `Raft` among the Worker's exports. The runtime may refuse a flag that the date implies. */
-function featuresFor({ compatibility_date: date = "" }: WranglerConfig): string[] {
-  return ["request_signal", ...(date < "2025-11-17" ? ["ctx_exports"] : [])];
 }
 
 function addMigration(config: Document<WranglerConfig>, { path, own: { migrations = [] } }: Scope): void {
@@ -145,15 +136,4 @@ function addMigration(config: Document<WranglerConfig>, { path, own: { migration
   let serial = migrations.length + 1;
   while (tags.has(`v${serial}`)) serial += 1;
   config.append([...path, "migrations"], { tag: `v${serial}`, new_sqlite_classes: [nodeClass] });
-}
-
-export function variablesFor({ layout, isFree }: Choices): Readonly<Record<string, unknown>> {
-  return {
-    RAFT_FORMAT: newestFormat,
-    RAFT_MEMBERS: layout.regions.map((locationHint, position) => ({ id: `n${position + 1}`, locationHint })),
-    ...(layout.jurisdiction !== undefined && { RAFT_JURISDICTION: layout.jurisdiction }),
-    RAFT_REPAIR: { spareRegions: spareRegionsOf(layout) },
-    RAFT_HISTORY: { keepRevisions: 100_000 },
-    ...(isFree === true && { RAFT_STORE: { maxBytes: freeStoreBytes(layout) } }),
-  };
 }

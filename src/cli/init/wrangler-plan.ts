@@ -2,6 +2,7 @@
 
 import { existsSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { minCompatibilityDate } from "../../config/defaults.ts";
 import type { Output } from "../terminal/output.ts";
 import { type AddFlags, offer } from "./choices.ts";
 import { Document } from "./document.ts";
@@ -26,8 +27,6 @@ import { requireWrangler } from "./wrangler-version.ts";
 
 type Config = Document<WranglerConfig>;
 
-/** From this date on, a request may resolve the promise of another one, which shared calls need. */
-const minCompatibilityDate = "2024-10-14";
 /** Without Cloudflare's Vite plugin, their dev servers run the application in Node, where its own Durable Objects don't exist. */
 const nodeDevServers = [
   "@astrojs/cloudflare",

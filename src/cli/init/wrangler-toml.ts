@@ -1,8 +1,9 @@
 /** Writes the wrangler.toml of a new project. */
 
+import { freeStoreBytes, type Layout, spareRegionsOf } from "../../config/defaults.ts";
 import { newestFormat } from "../../settings/format.ts";
 import type { Choices } from "./choices.ts";
-import { describeLayout, freeStoreBytes, type Layout, spareRegionsOf } from "./layouts.ts";
+import { describeLayout } from "./layouts.ts";
 
 const compatibilityDate = "2026-10-01";
 const compatibilityFlags = ["enable_request_signal", "no_nodejs_global_timers", "global_fetch_strictly_public"];

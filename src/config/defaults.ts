@@ -1,0 +1,71 @@
+/** The settings of a new store, for `raftctl init`, `raftctl add` and `withStore` alike. */
+
+import { type Region, roundTripMs } from "../emulator/network/rules.ts";
+import { newestFormat } from "../settings/format.ts";
+
+export interface Layout {
+  /** The region of each voter. */
+  readonly regions: readonly Region[];
+  readonly jurisdiction?: string;
+}
+
+/** The first one is the default. */
+export const presets = {
+  europe: { regions: ["weur", "enam", "eeur"] },
+  america: { regions: ["enam", "wnam", "weur"] },
+  asia: { regions: ["apac-se", "apac-ne", "oc"] },
+  world: { regions: ["enam", "weur", "wnam", "eeur", "apac"] },
+} as const satisfies Record<string, Layout>;
+
+/** Each of them has only two regions, so one region holds a majority. */
+export const jurisdictions = {
+  eu: { regions: ["weur", "eeur", "weur"], jurisdiction: "eu" },
+  us: { regions: ["enam", "wnam", "enam"], jurisdiction: "us" },
+} as const satisfies Record<string, Layout>;
+
+/** The others overlap with these, or have no objects of their own. */
+const distinctRegions: readonly Region[] = ["enam", "wnam", "weur", "eeur", "apac-ne", "apac-se", "oc"];
+
+/** The regions of the jurisdiction, or else the two unused ones that are nearest to the voters. */
+export function spareRegionsOf({ regions: voters, jurisdiction }: Layout): readonly Region[] {
+  if (jurisdiction !== undefined) return [...new Set(voters)];
+  const isUsed = (region: Region): boolean => voters.some((voter) => region.startsWith(voter));
+  const distanceMs = (region: Region): number => voters.reduce((sum, voter) => sum + roundTripMs(region, voter), 0);
+  const unused = distinctRegions.filter((region) => !isUsed(region));
+  return unused.toSorted((one, other) => distanceMs(one) - distanceMs(other)).slice(0, 2);
+}
+
+/** The Free plan stores 5 GB for an account. Two shares are left for a repair and for other objects. */
+export function freeStoreBytes({ regions: voters }: Layout): number {
+  return Math.min(1000, Math.floor(5000 / (voters.length + 2))) * 1_000_000;
+}
+
+interface Plan {
+  readonly layout: Layout;
+  readonly isFree?: boolean | undefined;
+}
+
+export function variablesFor({ layout, isFree }: Plan): Readonly<Record<string, unknown>> {
+  return {
+    RAFT_FORMAT: newestFormat,
+    RAFT_MEMBERS: layout.regions.map((locationHint, position) => ({ id: `n${position + 1}`, locationHint })),
+    ...(layout.jurisdiction !== undefined && { RAFT_JURISDICTION: layout.jurisdiction }),
+    RAFT_REPAIR: { spareRegions: spareRegionsOf(layout) },
+    RAFT_HISTORY: { keepRevisions: 100_000 },
+    ...(isFree === true && { RAFT_STORE: { maxBytes: freeStoreBytes(layout) } }),
+  };
+}
+
+/** A leader calls its peers for as long as it leads, and a large backup needs more CPU time than the default of 30 s. */
+export const limits = { subrequests: 10_000_000, cpu_ms: 300_000 };
+
+/** From this date on, a request may resolve the promise of another one, which shared calls need. */
+export const minCompatibilityDate = "2024-10-14";
+
+/** Leaves out a feature that the project has enabled or disabled, or that its date implies. The runtime may refuse that flag. */
+export function missingFlags(date = "", present: readonly string[] = []): string[] {
+  // Without `ctx.exports`, Cloudflare's vitest plugin does not find the entrypoint `Raft`.
+  return ["request_signal", ...(date < "2025-11-17" ? ["ctx_exports"] : [])]
+    .filter((feature) => !present.some((flag) => flag.endsWith(`able_${feature}`)))
+    .map((feature) => `enable_${feature}`);
+}

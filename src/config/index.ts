@@ -1,0 +1,134 @@
+/** `durable-raft/config`: adds the store to a Worker in `cloudflare.config.ts`. */
+
+import { type Region, regions as allRegions } from "../emulator/network/rules.ts";
+import { type Format, formats, newestFormat } from "../settings/format.ts";
+import {
+  jurisdictions,
+  type Layout,
+  limits,
+  minCompatibilityDate,
+  missingFlags,
+  presets,
+  variablesFor,
+} from "./defaults.ts";
+
+export interface StoreOptions {
+  /** The release whose formats the nodes write. It has no default, because raising it ends rollbacks to earlier releases. */
+  readonly format: Format;
+  /** The region of each node of a new group. Default: those of the jurisdiction, or `weur`, `enam` and `eeur`. */
+  readonly regions?: readonly Region[];
+  /** Keeps all nodes inside it. It is part of their identity, so never change it for a store that has data. */
+  readonly jurisdiction?: keyof typeof jurisdictions;
+  /** Leaves out the limits that need Workers Paid, and fits the store into the storage of the Free plan. */
+  readonly free?: boolean;
+}
+
+/** The part of a Worker's configuration that is used here. `defineConfig` checks the rest. */
+interface Worker {
+  name: string;
+  compatibilityDate: string;
+  compatibilityFlags?: string[];
+  limits?: { cpuMs?: number; subrequests?: number };
+  env?: Record<string, { type: string } | false | null | undefined>;
+  exports?: object;
+  // Without these, the compiler would infer readonly lists, which `defineConfig` refuses.
+  assets?: { runWorkerFirst?: string[] | boolean; [other: string]: unknown };
+  domains?: unknown[];
+  triggers?: unknown[];
+  tailConsumers?: unknown[];
+  observability?: { logs?: Destinations; traces?: Destinations; [other: string]: unknown };
+}
+
+interface Destinations {
+  destinations?: string[];
+  [other: string]: unknown;
+}
+
+interface Context {
+  isPreview: boolean;
+  mode: string | undefined;
+}
+
+export interface StorePart {
+  env: { RAFT_NODE: { type: "durable-object"; worker: string; exportName: "KeyValueNode" } };
+  exports: { KeyValueNode: { type: "durable-object"; storage: "sqlite" } };
+}
+
+/**
+ * Returns the `worker` of `defineConfig`, with the store's class, binding, variables, flags and limits. The Worker's own
+ * variables take precedence. Throws a `TypeError` that names an invalid option.
+ */
+export function withStore<const Own extends Worker>(
+  worker: Own | Promise<Own> | ((context: Context) => Own | Promise<Own>),
+  options: StoreOptions,
+): (context: Context) => Promise<Own & StorePart> {
+  const variables = {
+    ...variablesFor({ layout: layoutOf(options), isFree: options.free }),
+    RAFT_FORMAT: options.format,
+  };
+  const bindings = Object.entries(variables).map(([name, value]) => {
+    return [name, { type: typeof value === "string" ? "text" : "json", value }] as const;
+  });
+  return async (context) => {
+    const own = await (typeof worker === "function" ? worker(context) : worker);
+    checkWorker(own);
+    const { cpuMs = limits.cpu_ms, subrequests = 0 } = own.limits ?? {};
+    return {
+      ...own,
+      compatibilityFlags: [
+        ...(own.compatibilityFlags ?? []),
+        ...missingFlags(own.compatibilityDate, own.compatibilityFlags),
+      ],
+      ...(options.free !== true && {
+        limits: { ...own.limits, cpuMs, subrequests: Math.max(subrequests, limits.subrequests) },
+      }),
+      exports: { ...own.exports, KeyValueNode: { type: "durable-object", storage: "sqlite" } },
+      env: { ...Object.fromEntries(bindings), ...own.env, RAFT_NODE: nodeBinding(own, context) },
+    } as Own & StorePart;
+  };
+}
+
+/**
+ * The typed binding must name a Worker, and in a preview that name means production (cf 1.0.0-beta.28). So a preview gets the
+ * binding as Cloudflare's API takes it, without a name. Dev servers can't run that form.
+ */
+function nodeBinding({ name }: Worker, { isPreview }: Context): object {
+  return isPreview
+    ? { type: "unsafe:durable_object_namespace", class_name: "KeyValueNode" }
+    : { type: "durable-object", worker: name, exportName: "KeyValueNode" };
+}
+
+/** `cf` runs a configuration without checking its types. */
+function layoutOf(options: StoreOptions): Layout {
+  const { format, jurisdiction, regions, free: _, ...others } = { ...options };
+  const [unknown] = Object.keys(others);
+  if (unknown !== undefined) fail(`${unknown} is unknown. Use format, regions, jurisdiction or free.`);
+  if (!formats.includes(format))
+    fail(`format must be the number of a release. For a new store, use "${newestFormat}".`);
+  if (jurisdiction !== undefined && !Object.hasOwn(jurisdictions, jurisdiction)) {
+    fail(`jurisdiction must be ${Object.keys(jurisdictions).join(" or ")}.`);
+  }
+  const preset: Layout = jurisdiction === undefined ? presets.europe : jurisdictions[jurisdiction];
+  if (regions === undefined) return preset;
+  const allowed: readonly unknown[] = jurisdiction === undefined ? allRegions : [...new Set(preset.regions)];
+  if (
+    !Array.isArray(regions) ||
+    ![1, 3, 5, 7, 9].includes(regions.length) ||
+    !regions.every((one) => allowed.includes(one))
+  ) {
+    fail(`regions must list 1, 3, 5, 7 or 9 of ${allowed.join(", ")}.`);
+  }
+  return { ...preset, regions };
+}
+
+function checkWorker({ name, compatibilityDate, env = {} }: Worker): void {
+  if (compatibilityDate < minCompatibilityDate) fail(`compatibilityDate must be ${minCompatibilityDate} or later.`);
+  if (env["RAFT_NODE"]) fail("delete your binding RAFT_NODE. It is added for the class KeyValueNode.");
+  if ((Object(env["RAFT"]) as { worker?: unknown }).worker === name) {
+    fail("delete the binding RAFT, and call connect() without it. A preview would reach production's data through it.");
+  }
+}
+
+function fail(mistake: string): never {
+  throw new TypeError(`withStore: ${mistake}`);
+}
