@@ -20,7 +20,7 @@ const generatedModule = /^(?:[\w-]+:|#|(?:\.\.?\/)+(?:build|dist|\.[\w-]+)\/)/;
 /** The sources come first, because a build may be out of date. Throws an `Error` that names a missing build. */
 export async function buildProjects({ file, workers, environment }: Sources, emulation: Emulation): Promise<Project> {
   try {
-    return await emulate(readProjects(file, workers, environment), emulation);
+    return await emulate(await readProjects(file, workers, environment), emulation);
   } catch (error) {
     const missing = describeMissing(error);
     if (missing === undefined) throw error;
@@ -33,7 +33,7 @@ To run the store beside a framework's dev server, use \`raftctl dev -- npm run d
     checkEnvironment(built, environment);
     print(`Running the last build: ${relative(process.cwd(), built)}`);
     const application = readProject(built, undefined, dirname(file));
-    return await emulate(readProjects(file, workers, environment, application), emulation);
+    return await emulate(await readProjects(file, workers, environment, application), emulation);
   }
 }
 

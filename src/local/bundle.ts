@@ -1,15 +1,19 @@
 /** Bundles a Worker's modules into the single script that workerd loads. */
 
 import { builtinModules } from "node:module";
-import { resolve } from "node:path";
+import { isAbsolute, resolve } from "node:path";
 import type { BuildOptions } from "esbuild";
-import { loadTool, packagePath } from "./tools.ts";
+import { findTool, loadTool, packagePath } from "./tools.ts";
 
 export interface Bundle {
   readonly script: string;
   /** The absolute paths of its modules. */
   readonly files: readonly string[];
 }
+
+const conditions = ["workerd", "worker", "browser"];
+/** Wrangler's default rules for text modules. */
+const loader = { ".html": "text", ".sql": "text", ".txt": "text" } as const;
 
 let runningBuilds = 0;
 
@@ -18,8 +22,9 @@ export async function bundleWorker(entry: string): Promise<string> {
   return (await bundle({ entryPoints: [entry] })).script;
 }
 
-/** Bundles with the esbuild of a project. Throws if the modules do not compile. */
+/** Bundles with the tools of a project. Throws if the modules do not compile. */
 export async function bundle(options: BuildOptions, projectPath = packagePath): Promise<Bundle> {
+  if (!hasEsbuild(projectPath)) return await bundleWithRolldown(options, projectPath);
   runningBuilds += 1;
   try {
     const { outputFiles, metafile } = await loadTool("esbuild", projectPath).build({
@@ -27,10 +32,9 @@ export async function bundle(options: BuildOptions, projectPath = packagePath): 
       bundle: true,
       format: "esm",
       target: "es2024",
-      conditions: ["workerd", "worker", "browser"],
+      conditions,
       external: ["cloudflare:*", "node:*", ...builtinModules],
-      // Wrangler's default rules for text modules.
-      loader: { ".html": "text", ".sql": "text", ".txt": "text" },
+      loader,
       logLevel: "silent",
       ...options,
       write: false,
@@ -43,7 +47,38 @@ export async function bundle(options: BuildOptions, projectPath = packagePath): 
   }
 }
 
+function hasEsbuild(projectPath?: string): boolean {
+  return findTool("esbuild", projectPath) !== undefined;
+}
+
+/** A project of `cf init` has no other bundler. It takes only `stdin`, or one entry point. */
+async function bundleWithRolldown({ stdin, entryPoints }: BuildOptions, cwd: string): Promise<Bundle> {
+  const inline = resolve(cwd, stdin?.sourcefile ?? "stdin.js");
+  const { output } = await loadTool("rolldown", cwd).build({
+    cwd,
+    input: stdin === undefined ? (entryPoints as string[]) : inline,
+    plugins: [
+      {
+        name: "stdin",
+        resolveId: (id) => (id === inline ? id : null),
+        load: (id) => (id === inline ? String(stdin?.contents) : null),
+      },
+    ],
+    platform: "browser",
+    resolve: { conditionNames: conditions },
+    transform: { target: "es2024" },
+    external: [/^(?:cloudflare|node):/, ...builtinModules],
+    moduleTypes: loader,
+    onLog: (_, log, report) => {
+      if (log.code === "UNRESOLVED_IMPORT") report("error", log);
+    },
+    write: false,
+    output: { format: "esm", codeSplitting: false },
+  });
+  return { script: output[0].code, files: output[0].moduleIds.filter((id) => isAbsolute(id)) };
+}
+
 /** Ends the bundler's process, unless another cluster is using it. The next call starts another one. */
 export async function stopBundler(projectPath?: string): Promise<void> {
-  if (runningBuilds === 0) await loadTool("esbuild", projectPath).stop();
+  if (runningBuilds === 0 && hasEsbuild(projectPath)) await loadTool("esbuild", projectPath).stop();
 }

@@ -5,10 +5,11 @@ import { dirname, extname, join, resolve } from "node:path";
 import type { WorkerOptions } from "miniflare";
 import { readMembers } from "../env.ts";
 import type { MemberSpecification } from "../protocol/calls.ts";
+import { readCfProject } from "./cf-project.ts";
 import { admitControl } from "./control.ts";
 import type { LocalWorker } from "./local-worker.ts";
 import { print } from "./start-messages.ts";
-import { loadTool, packagePath } from "./tools.ts";
+import { cfConfig, findCf, loadTool, packagePath } from "./tools.ts";
 
 export interface Project {
   /** The folder from which its tools are loaded; by default this package's. */
@@ -50,9 +51,10 @@ export class NoEntryError extends Error {
   override readonly name = "NoEntryError";
 }
 
-/** Returns the Wrangler configuration in a folder, in Wrangler's order of preference. */
+/** Returns the configuration in a folder. If `cf` is installed, a Wrangler file beside its own is left over from `cf migrate`. */
 export function findConfiguration(folder: string): string | undefined {
-  return ["json", "jsonc", "toml"].map((ending) => join(folder, `wrangler.${ending}`)).find(existsSync);
+  const ofWrangler = findCf(folder) === undefined ? ["wrangler.json", "wrangler.jsonc", "wrangler.toml"] : [];
+  return [...ofWrangler, cfConfig].map((name) => join(folder, name)).find(existsSync);
 }
 
 /** The absolute path of a module of this package, such as `worker`: in `dist`, or in `src` if this runs from there. */
@@ -74,21 +76,37 @@ export function findSeparateStore(file: string): string | undefined {
 
 /** Another Worker need not have the environment of the main one, and then runs its top level. */
 export function environmentIn(file: string, environment: string | undefined): string | undefined {
+  if (file.endsWith(".ts")) return environment;
   return environment !== undefined && environment in (readRaw(file, dirname(file)).env ?? {}) ? environment : undefined;
 }
 
 /** Reads a project with the Workers that run beside it. A separate store is always one of them. */
-export function readProjects(
+export async function readProjects(
   file: string,
   workers: readonly string[] = [],
   environment?: string,
-  project = readProject(file, environment),
-): Project {
+  built?: Project,
+): Promise<Project> {
+  const project = built ?? (await readEither(file, environment));
   const separate = hasStore(project) ? undefined : findSeparateStore(file);
   const files = new Set(workers.concat(separate ?? []).map((other) => resolve(other)));
   files.delete(file);
-  const others = [...files].map((other) => readProject(other, environmentIn(other, environment)));
-  return { ...project, others };
+  const others = [...files].map((other) => readEither(other, environmentIn(other, environment)));
+  return { ...project, others: await Promise.all(others) };
+}
+
+/** Reads a configuration of Wrangler or of `cf`, for which the environment is a mode. */
+async function readEither(file: string, environment: string | undefined): Promise<Project> {
+  if (!file.endsWith(".ts")) return readProject(file, environment);
+  const { worker, ...project } = await readCfProject(file, environment);
+  const variables = localVariables(worker.variables);
+  const members = readMembers(variables);
+  return { ...project, path: dirname(file), worker: { ...worker, variables }, companions: [], members };
+}
+
+/** workerd refuses every use of a jurisdiction (2026-12). */
+function localVariables({ RAFT_JURISDICTION: _, ...variables }: Record<string, unknown> = {}): Record<string, unknown> {
+  return { RAFT_STRICT: true, ...variables };
 }
 
 export function classesOf({ classes, worker }: Project): Readonly<Record<string, string>> {
@@ -138,8 +156,7 @@ export function readProject(file: string, environment?: string, path = dirname(f
   }
   // The bundle is one script, so it needs no rules for modules.
   const { bindings = {}, modulesRules: _rules, ...rest } = workerOptions as Record<string, Record<string, unknown>>;
-  // workerd refuses every use of a jurisdiction (2026-12).
-  const { RAFT_JURISDICTION: _, ...variables } = bindings;
+  const variables = localVariables(bindings);
   const own = config.durable_objects.bindings.filter(({ script_name: script = name }) => script === name);
   const [configured] = loadTool("miniflare", path).convertV4MiniflareOptions({
     workers: [{ ...rest, name, modules: true, script: "" }],
@@ -149,7 +166,7 @@ export function readProject(file: string, environment?: string, path = dirname(f
     entry: main,
     compatibilityDate,
     compatibilityFlags,
-    variables: { RAFT_STRICT: true, ...variables },
+    variables,
     ...(configured !== undefined && { configured }),
     // The Worker serves the console itself.
     routesAssets: assets !== undefined && assets.binding !== "RAFT_CONSOLE",

@@ -16,13 +16,13 @@ import { print, warnOfSettings } from "./start-messages.ts";
 
 export interface TestClusterOptions {
   /**
-   * The Wrangler configuration of the Worker to run; by default the one in the current folder. Without one there, or with
-   * null, the store runs as this package ships it.
+   * The Wrangler configuration or `cloudflare.config.ts` of the Worker to run; by default the one in the current folder.
+   * Without one there, or with null, the store runs as this package ships it.
    */
   readonly config?: string | null;
   /** The configurations of other Workers that it binds. If one of them has the store, clients and faults reach that one. */
   readonly workers?: readonly string[];
-  /** The name of an `[env]` in the configuration. */
+  /** The name of an `[env]` in the configuration, or a mode of `cf`. */
   readonly env?: string;
   /** Variables and secrets that extend or override those of the configuration. */
   readonly vars?: Readonly<Record<string, unknown>>;
@@ -94,7 +94,7 @@ interface Running extends LocalCluster {
 const readyMs = 30_000;
 
 /**
- * Starts the project's Worker with its nodes, and returns when it serves. Needs Wrangler in the project.
+ * Starts the project's Worker with its nodes, and returns when it serves. Needs Wrangler or `cf` in the project.
  *
  *     await using cluster = await startCluster();
  *     await cluster.stopLeader();

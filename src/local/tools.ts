@@ -1,14 +1,17 @@
-/** Loads Wrangler, and the Miniflare and esbuild that come with it, from the project that uses them. */
+/** Loads the tools that come with Wrangler or `cf` from the project that uses them. */
 
+import { existsSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join, resolve } from "node:path";
 import type * as Esbuild from "esbuild";
 import type * as Miniflare from "miniflare";
+import type * as Rolldown from "rolldown";
 import type * as Wrangler from "wrangler";
 
 interface Tools {
   readonly esbuild: typeof Esbuild;
   readonly miniflare: typeof Miniflare;
+  readonly rolldown: typeof Rolldown;
   readonly workerd: { readonly default: string };
   readonly wrangler: typeof Wrangler;
 }
@@ -16,16 +19,40 @@ interface Tools {
 /** The folder of this package. `src/local` and `dist/local` are equally deep in it. */
 export const packagePath = resolve(import.meta.dirname, "../..");
 
-/** Wrangler and Miniflare take a second each, so load them late. Throws an `Error` if Wrangler is missing. */
+export const cfConfig = "cloudflare.config.ts";
+
+/** For a project of `cf`, the chain of dependencies that leads to each tool. Vite 7 has esbuild, and Vite 8 has Rolldown. */
+const cfChains: Readonly<Record<keyof Tools, readonly string[]>> = {
+  esbuild: ["vite", "esbuild"],
+  miniflare: ["cf/package.json", "miniflare"],
+  rolldown: ["vite", "rolldown"],
+  workerd: ["cf/package.json", "miniflare", "workerd"],
+  wrangler: ["wrangler"],
+};
+
+/** Wrangler and Miniflare take a second each, so load them late. Throws an `Error` if the tool is missing. */
 export function loadTool<Name extends keyof Tools>(name: Name, projectPath = packagePath): Tools[Name] {
-  return createRequire(findWrangler(projectPath))(name) as Tools[Name];
+  const file = findTool(name, projectPath);
+  if (file === undefined) throw new Error("a local cluster needs Wrangler: run `npm install --save-dev wrangler`");
+  return createRequire(file)(file) as Tools[Name];
 }
 
-function findWrangler(projectPath: string): string {
+export function findTool(name: keyof Tools, projectPath = packagePath): string | undefined {
+  const ofCf = findCf(projectPath) === undefined ? undefined : follow(cfChains[name], projectPath);
+  const chain = ["wrangler/package.json", name];
+  return ofCf ?? follow(chain, projectPath) ?? follow(chain, packagePath);
+}
+
+/** Returns the manifest of `cf`, if the folder has both the package and its configuration. */
+export function findCf(folder: string): string | undefined {
+  return existsSync(join(folder, cfConfig)) ? follow(["cf/package.json"], folder) : undefined;
+}
+
+/** Resolves each module from the one before it, because pnpm shows a package only its own dependencies. */
+function follow(chain: readonly string[], folder: string): string | undefined {
   try {
-    return createRequire(join(projectPath, "package.json")).resolve("wrangler/package.json");
-  } catch (error) {
-    if (projectPath !== packagePath) return findWrangler(packagePath);
-    throw new Error("a local cluster needs Wrangler: run `npm install --save-dev wrangler`", { cause: error });
+    return chain.reduce((from, name) => createRequire(from).resolve(name), join(folder, "package.json"));
+  } catch {
+    return undefined;
   }
 }
