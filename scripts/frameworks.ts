@@ -40,12 +40,8 @@ try {
   for (const [name, framework] of chosenFrameworks) {
     const project = new Project(join(root.folder, name));
     for (const [title, step] of chosenSteps) {
-      // A step finds neither the dev servers of the user, nor those that an earlier step has killed.
-      const registry = mkdtempSync(join(root.folder, "registry-"));
-      process.env["WRANGLER_REGISTRY_PATH"] = process.env["MINIFLARE_REGISTRY_PATH"] = registry;
       const failure = await step({ ...given, name, framework, project }).then(() => undefined, messageOf);
       await project.stop();
-      rmSync(registry, { recursive: true });
       console.log(`${framework.title}, ${title}: ${failure === undefined ? "ok" : `FAILED\n${failure}`}`);
       if (failure === undefined) continue;
       process.exitCode = 1;

@@ -87,8 +87,13 @@ async function send(url: URL, init: RequestInit = {}): Promise<Response> {
   }
 }
 
+/** The tools keep their default registries, but find neither the user's dev servers nor those of an earlier step. */
 function listen(project: Project, command: string, port: number): Promise<URL> {
-  return project.listen(`NO_COLOR=1 ${command}`, new RegExp(`(http://127.0.0.1:${port})`));
+  const settings = join(project.folder, ".wrangler", randomUUID());
+  return project.listen(
+    `XDG_CONFIG_HOME="${settings}" NO_COLOR=1 ${command}`,
+    new RegExp(`(http://127.0.0.1:${port})`),
+  );
 }
 
 function hasSeparateStore({ folder }: Project): boolean {

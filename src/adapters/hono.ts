@@ -9,7 +9,7 @@ export { ipName } from "./ip-name.ts";
 type PerRequest<App extends Env, Value> = (c: Context<App>) => Value | Promise<Value>;
 
 export interface RateLimitOptions<App extends Env> extends Pick<LimitOptions, "windowMs" | "sliding" | "timeoutMs"> {
-  /** The client, such as `(c) => connect(c.env.RAFT)`. */
+  /** The client, such as `connect()`. */
   readonly raft: RaftClient | PerRequest<App, RaftClient>;
   /** The name of the limit that a request counts against, such as `login/` and its user or IP address. */
   readonly name: PerRequest<App, string>;

@@ -3,6 +3,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { dirname, join, relative, resolve } from "node:path";
 import { buildProjects } from "./built.ts";
+import { shareDevRegistry } from "./dev-registry.ts";
 import { emulate } from "./emulate.ts";
 import { environmentIn, findConfiguration, findSeparateStore, readShippedProject } from "./project.ts";
 import { endWithOthers, serve } from "./serve.ts";
@@ -35,6 +36,7 @@ export async function develop(flags: DevFlags): Promise<void> {
     endWithOthers();
     return print("There is no separate store, and Vite runs your Worker with its nodes, so only the command runs.");
   }
+  if (hasCommand) shareDevRegistry(root, usesVitePlugin(root));
   const chosen = store === undefined ? environment : environmentIn(store, environment);
   const sources = { file: store ?? file, workers, environment: chosen };
   print(`Using ${relative(folder, sources.file)}${chosen === undefined ? "" : `, environment ${chosen}`}`);

@@ -3,9 +3,11 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { getDefaultDevRegistryPath } from "miniflare";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { connect } from "../../src/client/index.ts";
 import { buildProjects } from "../../src/local/built.ts";
+import { devRegistryPath, shareDevRegistry } from "../../src/local/dev-registry.ts";
 import { locateProject } from "../../src/local/dev.ts";
 import { startWorkers } from "../../src/local/local-worker.ts";
 import { readProject } from "../../src/local/project.ts";
@@ -66,6 +68,16 @@ test("a Worker starts although a Worker that it binds does not run, and a client
   } finally {
     await runtime.dispose();
   }
+});
+
+test.each([
+  ["Vite's plugin", true, getDefaultDevRegistryPath],
+  ["Wrangler", false, devRegistryPath],
+])("the store and a dev server of %s meet in the registry that this server had before", (_, isVite, pathOf) => {
+  for (const tool of ["CLOUDFLARE_DEV", "WRANGLER", "MINIFLARE"]) vi.stubEnv(`${tool}_REGISTRY_PATH`, undefined);
+  const before = pathOf();
+  shareDevRegistry(folder, isVite);
+  expect([devRegistryPath(), getDefaultDevRegistryPath()]).toEqual([before, before]);
 });
 
 const build = (environment?: string) => buildProjects({ file, workers: [], environment }, { network: false });
