@@ -284,6 +284,12 @@ export interface StateMachineHooks {
    */
   needsRenewalBy?(timeMs: number): boolean;
 
+  /**
+   * Whether clients would be disconnected or interrupted if another node took over. The leader then puts off the transfers that can wait.
+   * If this is defined, the followers of an idle group remember their leader even without `keepLeader`, so that it is elected again.
+   */
+  readonly needsLeader?: (() => boolean) | undefined;
+
   /** The methods of a replicated class that only read. A caller learns them with the leader, from a node's status. */
   readonly readMethods?: readonly string[];
 

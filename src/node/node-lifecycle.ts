@@ -280,7 +280,11 @@ export class NodeLifecycle {
     const machine = createMachine();
     requireUsable(machine, stored.log.lastIndex === 0 ? snapshots : null);
     const keepLeader = timing.keepLeader === true && crash === null;
-    const node: Node = new Node(stored, optionsOf(name, { ...timing, keepLeader }), {
+    const options = {
+      ...optionsOf(name, { ...timing, keepLeader }),
+      rememberLeader: machine.needsLeader !== undefined,
+    };
+    const node: Node = new Node(stored, options, {
       storage: sqlStorage,
       replicaStorage: sqlStorage,
       statements,

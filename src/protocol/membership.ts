@@ -50,6 +50,8 @@ export interface TransferRequest {
   readonly to: string | null;
   /** Whether an operator asks. Then the leadership returns to that voter from now on, and with null to none. */
   readonly isChoice?: boolean;
+  /** Whether a follower asks because its survey blames the leader, which may put that off. Releases up to 0.4.0 ignore it. */
+  readonly isClaim?: boolean;
 }
 
 /** The response to a `transfer` call. */

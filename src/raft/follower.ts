@@ -3,6 +3,7 @@
 import type { Core } from "./core.ts";
 import type { NodeId } from "./entry.ts";
 import type { AppendEntries, Heartbeat, InstallSnapshot, Message } from "./message.ts";
+import { remembersLeader } from "./options.ts";
 import type { Role } from "./role.ts";
 
 export class Follower implements Role {
@@ -222,7 +223,7 @@ export class Follower implements Role {
     raft.timing.setElectionMinMs(electionMinMs);
     // Become quiescent only with a complete log, and only if no later message has arrived.
     if (quiesce && round >= this.newestRound && raft.log.lastIndex === commitIndex) {
-      if (!this.quiescent) raft.clusterTime.quiesce(false, nowMs, raft.options.keepLeader ? { leader: to } : {});
+      if (!this.quiescent) raft.clusterTime.quiesce(false, nowMs, remembersLeader(raft.options) ? { leader: to } : {});
       this.quiesce(round);
     }
     const quiesced = this.quiescent;

@@ -29,6 +29,8 @@ export interface RaftOptions {
    * election, so a group that was active only briefly becomes quiescent long before `idleAfterMs`. Not with `leaseReads`.
    */
   readonly keepLeader?: boolean;
+  /** Quiescent followers know their leader after a restart, so a request wakes that node first. `keepLeader` implies it. */
+  readonly rememberLeader?: boolean;
   /** With `keepLeader`, a group becomes quiescent early even if a lease ends soon. An outage can then end that lease. */
   readonly idleWithLeases?: boolean;
   /** Start an election only after a majority has agreed to vote (pre-vote; thesis, section 9.6). */
@@ -93,4 +95,8 @@ export function assertOptions(options: RaftOptions): void {
   const drift = options.maxClockDriftMs;
   assert(!options.leaseReads || drift < options.electionMinMs, "maxClockDriftMs must be below electionMinMs");
   assert(options.maxInflightMessages >= 1, "maxInflightMessages must be at least 1");
+}
+
+export function remembersLeader({ keepLeader, rememberLeader }: RaftOptions): boolean {
+  return keepLeader === true || rememberLeader === true;
 }

@@ -148,6 +148,7 @@ async function serve({ request, path, body, subscribers, commands }: ClientCall,
     case internalPath.transfer: {
       const transfer = readTransferRequest(body);
       if (transfer === null) return badRequest("The body is not a valid transfer request.", node.answeredBy());
+      if (transfer.isClaim === true && !node.handover.grantsClaim()) return answer(null, node.answeredBy());
       const ended = await node.administration.transfer(transfer.to);
       if (ended.done && transfer.isChoice === true) node.chooseLeader(transfer.to);
       else if (ended.done && ended.body.leader !== node.driver.raft.id) node.handover.startCooldowns();

@@ -22,6 +22,12 @@ export function hasCooledDown(reason: Reason, sinceTransferMs: number): boolean 
   return Math.abs(sinceTransferMs) >= cooldownsMs[reason];
 }
 
+/**
+ * A transfer disconnects the clients that need this leader (`StateMachine.needsLeader`), which costs them more than some slow seconds.
+ * So such a leader yields only to claims that have gone on for `minMs`. Surveys repeat well within `maxPauseMs` while the trouble lasts.
+ */
+export const lastingClaims = { minMs: 30_000, maxPauseMs: 90_000 } as const;
+
 /** A time in which followers report that callers miss the leader, and no caller shows that it hears it. */
 export interface OutageEvidence {
   readonly lastedMs: number;
@@ -30,6 +36,8 @@ export interface OutageEvidence {
   readonly complaints: number;
   /** Whether an outage has recently moved the leadership to or from this node. */
   readonly isRepeated: boolean;
+  /** See `StateMachine.needsLeader`. */
+  readonly isNeeded?: boolean;
 }
 
 /** Callers retry within a few seconds. */
@@ -40,9 +48,15 @@ const minRepeatedOutageMs = 30_000;
 const minComplaints = 3;
 
 /** New isolates can't show that they hear a leader. So while calls arrive, it takes more evidence. */
-export function endsLeadership({ lastedMs, hasCalls, complaints, isRepeated }: OutageEvidence): boolean {
+export function endsLeadership({
+  lastedMs,
+  hasCalls,
+  complaints,
+  isRepeated,
+  isNeeded = false,
+}: OutageEvidence): boolean {
   if (!hasCalls) return lastedMs >= minOutageMs;
-  return complaints >= minComplaints && lastedMs >= (isRepeated ? minRepeatedOutageMs : minOutageMs);
+  return complaints >= minComplaints && lastedMs >= (isRepeated || isNeeded ? minRepeatedOutageMs : minOutageMs);
 }
 
 /** If calls fail everywhere alike, a survey reaches this score about once in a thousand times. */

@@ -78,7 +78,8 @@ export class OutageReports {
     const { sinceMs, hasCalls, complaints } = this.outage;
     const isSuccessor = term === this.lastReport.term + 1 && nowMs - this.lastReport.atMs < calmMs;
     const hasReturned = term !== this.lastHandOver.term && nowMs - this.lastHandOver.atMs < calmMs;
-    const evidence = { lastedMs: nowMs - sinceMs, hasCalls, complaints, isRepeated: isSuccessor || hasReturned };
+    const [isRepeated, { isNeeded }] = [isSuccessor || hasReturned, this.host.handover];
+    const evidence = { lastedMs: nowMs - sinceMs, hasCalls, complaints, isRepeated, isNeeded };
     if (!endsLeadership(evidence) || !this.host.handover.request(follower, "outage")) return;
     if (hasCalls) this.lastHandOver = { term, atMs: nowMs };
   }

@@ -23,8 +23,9 @@ export function readChangeRequest(body: Uint8Array): ChangeRequest | null {
 }
 
 export function readTransferRequest(body: Uint8Array): TransferRequest | null {
-  const { to, isChoice } = fieldsIn(parseJson(body));
-  return to === null || typeof to === "string" ? { to, ...(isChoice === true && { isChoice }) } : null;
+  const { to, isChoice, isClaim } = fieldsIn(parseJson(body));
+  if (to !== null && typeof to !== "string") return null;
+  return { to, ...(isChoice === true && { isChoice }), ...(isClaim === true && { isClaim }) };
 }
 
 export function readEmptyRequest(body: Uint8Array): EmptyRequest | null {

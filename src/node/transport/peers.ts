@@ -103,7 +103,7 @@ export class Peers {
   /** Asks the leader to transfer the leadership to this node. Returns whether it has responded. */
   async askForLeadership(leader: NodeId): Promise<boolean> {
     const { environment, driver } = this.host;
-    return (await environment.calls.ask(leader, internalPath.transfer, { to: driver.raft.id })) !== null;
+    return (await environment.calls.ask(leader, internalPath.transfer, { to: driver.raft.id, isClaim: true })) !== null;
   }
 
   /** Asks a voter to commit and to probe this node. Returns whether it did so in time, or null without its report. */
