@@ -66,10 +66,10 @@ export async function startWorkers(
     joinsDevServers = false,
   }: ProcessOptions = {},
 ): Promise<Miniflare> {
-  const options = await Promise.all(workers.map(toWorkerOptions));
+  const options = await Promise.all(workers.map((worker) => toWorkerOptions(worker, projectPath)));
   await stopBundler(projectPath);
   guardWorkerd(projectPath);
-  const { Log, LogLevel, Miniflare: Runtime } = loadTool("miniflare", projectPath);
+  const { InstanceOptionsSchema, Log, LogLevel, Miniflare: Runtime } = loadTool("miniflare", projectPath);
   const [first] = workers;
   const miniflare = new Runtime({
     host: "127.0.0.1",
@@ -78,7 +78,8 @@ export async function startWorkers(
     cf: {},
     log: new Log(LogLevel.NONE),
     logRequests: false,
-    enableDevRegistry: joinsDevServers,
+    // The Miniflare of Wrangler 4.123 refuses this option, and joins the registry if it has the path.
+    ...("enableDevRegistry" in InstanceOptionsSchema.shape && { enableDevRegistry: joinsDevServers }),
     ...(joinsDevServers && { unsafeDevRegistryPath: devRegistryPath() }),
     ...(statePath !== undefined && { resourcePersistencePath: statePath }),
     ...(withInspector && { inspectorPort: 0 }),
@@ -95,12 +96,18 @@ export async function startWorkers(
   }
 }
 
-async function toWorkerOptions(worker: LocalWorker): Promise<WorkerOptions> {
+async function toWorkerOptions(worker: LocalWorker, projectPath: string | undefined): Promise<WorkerOptions> {
   const { name, compatibilityDate, compatibilityFlags = [], objects = {}, variables = {} } = worker;
   const { services = {}, namespaces = [], buckets = [], configured } = worker;
+  // The fields of these bindings differ between previews of Miniflare 5, but each can convert those of Miniflare 4.
+  const durableObjects = mapValues(objects, (className) => ({ className, useSQLite: true }));
+  const [converted] = loadTool("miniflare", projectPath).convertV4MiniflareOptions({
+    workers: [{ name, modules: true, script: "", durableObjects }],
+  }).workers as readonly WorkerOptions[];
   const options = {
     ...configured,
     config: {
+      ...converted?.config,
       ...configured?.config,
       name,
       compatibilityDate,
@@ -115,14 +122,9 @@ async function toWorkerOptions(worker: LocalWorker): Promise<WorkerOptions> {
         ...mapValues(services, (service) => ({ type: "worker", ...service })),
         ...Object.fromEntries(namespaces.map((id) => [id, { type: "kv", id }])),
         ...Object.fromEntries(buckets.map((bucket) => [bucket, { type: "r2", name: bucket }])),
-        ...mapValues(objects, (exportName) => ({ type: "durable-object", worker: name, exportName })),
+        ...converted?.config.env,
       },
-      exports: {
-        ...configured?.config.exports,
-        ...Object.fromEntries(
-          Object.values(objects).map((className) => [className, { type: "durable-object", storage: "sqlite" }]),
-        ),
-      },
+      exports: { ...configured?.config.exports, ...converted?.config.exports },
     },
     // Through Miniflare's entry Worker each request would take about twice as long.
     dev: {
