@@ -49,7 +49,7 @@ async function build(name: string, project: Project): Promise<void> {
 /** Returns what Wrangler has printed, which lists the bindings. */
 async function dryRun(project: Project, flags = ""): Promise<string> {
   const images = existsSync(join(project.folder, "Dockerfile")) ? "--containers-rollout=none" : "";
-  return await project.run(`npx --no -- wrangler deploy --dry-run ${images} ${flags}`);
+  return await project.run(`node_modules/.bin/wrangler deploy --dry-run ${images} ${flags}`);
 }
 
 async function buildWithStore(name: string, project: Project): Promise<void> {

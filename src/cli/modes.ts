@@ -326,7 +326,18 @@ export const modes: Readonly<Record<string, readonly Mode[]>> = {
   ],
   add: [
     {
-      uses: ["--regions", "--jurisdiction", "--free", "--from", "--yes", "--config", "--binding", "--separate"],
+      uses: [
+        "--regions",
+        "--jurisdiction",
+        "--free",
+        "--from",
+        "--yes",
+        "--config",
+        "--binding",
+        "--separate",
+        "--backups",
+        "--console",
+      ],
       oneOf: [["--regions", "--jurisdiction"]],
     },
   ],

@@ -78,6 +78,11 @@ test("extends the migrations or the exports that the project has", async () => {
 test.each<[string, object, Files]>([
   ["not a JavaScript or TypeScript source", { main: ".open-next/worker.js" }, { ".open-next/worker.js": worker }],
   ["not a JavaScript or TypeScript source", { main: "@tanstack/react-start/server-entry" }, {}],
+  [
+    "dev server of @remix-run/dev",
+    {},
+    { "package.json": '{"devDependencies":{"@remix-run/dev":"2","durable-raft":"^0.4.0"}}' },
+  ],
   ["no default export", {}, { "app.tsx": "addEventListener('fetch', () => {})" }],
   ["exports the name Raft", {}, { "app.tsx": `${worker}\nexport class Raft {}` }],
   ["compatibility_date is before", { compatibility_date: "2023-01-01" }, {}],
@@ -112,12 +117,37 @@ test("--free adds no limits, and neither does the next run", async () => {
   expect([read(folder).limits, read(folder).vars?.["RAFT_STORE"]]).toEqual([undefined, { maxBytes: 1e9 }]);
 });
 
+const packed = join(writeFiles(root, { "package.tgz": "" }), "package.tgz");
+const npmLock = { "package-lock.json": '{"packages":{"node_modules/wrangler":{"version":"4.21.0"}}}' };
+const pnpmLock = { "pnpm-lock.yaml": "importers: { .: { devDependencies: { wrangler: { version: 4.22.0(a@1) } } } }" };
+
+function withWrangler(wrangler: string, files: Files = {}): Files {
+  return { "wrangler.json": json(), "package.json": JSON.stringify({ devDependencies: { wrangler } }), ...files };
+}
+
+test.each([withWrangler("^4.1.0"), withWrangler("4.123.0"), withWrangler("^4.100.0", npmLock)])(
+  "accepts a project whose next installation has a recent Wrangler: case %#",
+  async (files) => expect(await add(project(files))).toContain("The changes are made"),
+);
+
 test.each<[string, Files, AddFlags]>([
   ["There is no wrangler.json", {}, {}],
   ["line 2 is not valid JSON", { "wrangler.json": '{\n"name" 1}' }, {}],
   ["line 4 is not valid TOML", { "wrangler.toml": `${toml}[vars` }, {}],
-  ["RAFT is taken", { "wrangler.json": json({ env: { a: { kv_namespaces: [{ binding: "RAFT" }] } } }) }, {}],
+  ["RAFT is taken", { "wrangler.json": json({ env: { a: { services: [{ binding: "RAFT", service: "b" }] } } }) }, {}],
   ["the Free plan refuses", { "wrangler.json": json({ limits: { cpu_ms: 50 } }) }, { free: true }],
+  ["this project has 3.114.4", withWrangler("^3.114.4"), {}],
+  ["this project has 4.9.0", withWrangler("4.9.0"), {}],
+  [
+    "this project has 4.20.0",
+    withWrangler("^4.1.0", { "node_modules/wrangler/package.json": '{"version":"4.20.0"}' }),
+    {},
+  ],
+  ["this project has 4.21.0", withWrangler("^4.1.0", npmLock), {}],
+  ["this project has 4.22.0", withWrangler("catalog:", pnpmLock), {}],
+  ["need an object", { "wrangler.json": json(), "app.tsx": "class A {}\nexport default A" }, { backups: true }],
+  ["--separate edits a Wrangler", { "cloudflare.config.ts": "" }, { separate: true }],
+  ["A file can't be written", { "wrangler.json": json(), vendor: "a file" }, { separate: true, from: packed }],
   ["Add --yes", { "wrangler.json": json() }, { yes: false }],
 ])("writes nothing and says: %s", async (message, files, flags) => {
   const folder = project(files);
@@ -142,4 +172,66 @@ test.each([
   await expect(add(folder, { jurisdiction: "eu" })).rejects.toThrow("already chosen");
   expect(await add(folder)).toContain("may have replicated classes");
   expect(read(folder).env?.["live"]?.vars).toEqual({ RAFT_HISTORY: { keepRevisions: 100_000 } });
+});
+
+test("previews get nodes of their own, also if they are added later", async () => {
+  const folder = project({ "wrangler.json": json({ previews: {} }) });
+  expect(await add(folder, { regions: "asia" })).toContain("lose their preview URLs");
+  writeFiles(folder, { "wrangler.json": JSON.stringify({ ...read(folder), env: { a: { previews: {} } } }) });
+  await add(folder);
+  const { previews, env, vars } = read(folder);
+  for (const scope of [previews, env?.["a"]?.previews]) expect(scope).toEqual({ ...store, vars });
+});
+
+test("previews of a Worker with a separate store are bound to another store than production", async () => {
+  const folder = project({ "wrangler.json": json({ previews: {} }) });
+  expect(await add(folder, { separate: true })).toContain("--env=previews");
+  expect(read(folder).previews).toEqual({ services: [expect.objectContaining({ service: "app-previews-raft" })] });
+  expect(read(folder, "raft/wrangler.jsonc").env?.["previews"]).toMatchObject({ name: "app-previews-raft", ...store });
+});
+
+test("a project that binds itself keeps env.RAFT outside of previews, and each run warns of it", async () => {
+  const services = [{ binding: "RAFT", service: "app", entrypoint: "Raft" }];
+  const folder = project({ "wrangler.json": json({ ...store, services, previews: {}, env: { a: {} } }) });
+  for (const printed of [await add(folder), await add(folder)]) expect(printed).toContain("production's data");
+  expect(read(folder)).toMatchObject({ services, env: { a: { services: [{ service: "app-a" }] } } });
+  expect(read(folder).previews?.services).toBeUndefined();
+});
+
+test("an environment with a date of its own gets the flags for that date", async () => {
+  const folder = project({ "wrangler.json": json({ env: { a: { compatibility_date: "2025-01-01" } } }) });
+  await add(folder);
+  expect(read(folder).compatibility_flags).toEqual(["enable_request_signal"]);
+  expect(read(folder).env?.["a"]?.compatibility_flags).toEqual(["enable_request_signal", "enable_ctx_exports"]);
+});
+
+test.each(["[limits]\nsubrequests = 100 # a", "limits = { subrequests = 100 }", "limits.subrequests = 100"])(
+  "raises a limit that is too low: %j",
+  async (limits) => {
+    const folder = project({ "wrangler.toml": toml + limits });
+    expect(await add(folder)).toContain("(was 100)");
+    expect(read(folder, "wrangler.toml").limits).toEqual({ subrequests: 10_000_000, cpu_ms: 300_000 });
+  },
+);
+
+test("backups and the console can be added later, beside the Worker's own trigger and routes", async () => {
+  const settings = { triggers: { crons: ["0 * * * *"] }, assets: { run_worker_first: ["/api/*"] }, env: { a: {} } };
+  const folder = project({ "wrangler.json": json(settings), "app.tsx": 'import app from "a";\nexport default app;' });
+  for (const flags of [{ jurisdiction: "eu" }, { backups: true }, { console: true }] as const) await add(folder, flags);
+  expect(read(folder)).toMatchObject({
+    triggers: { crons: ["0 * * * *", "1 * * * *"] },
+    assets: { run_worker_first: ["/api/*", "/store", "/store/*"] },
+    env: { a: { r2_buckets: [{ bucket_name: "app-a-backups", jurisdiction: "eu" }] } },
+  });
+  expect(filesIn(folder)["app.tsx"]).toContain('withMount(withCron(app, "1 * * * *"), "/store",');
+  expect(await add(folder, { backups: true, console: true })).toContain("Nothing was changed");
+});
+
+test("a project with a cloudflare.config.ts gets the package and its lines, and a leftover Wrangler file stays", async () => {
+  const folder = project({ "cloudflare.config.ts": "export default {}", "wrangler.json": json() });
+  const before = filesIn(folder);
+  expect(await add(folder, { jurisdiction: "eu" })).toContain(
+    'regions: ["weur", "eeur", "weur"], jurisdiction: "eu" }',
+  );
+  expect(filesIn(folder)).toEqual({ ...before, "package.json": expect.stringContaining("durable-raft") as string });
 });

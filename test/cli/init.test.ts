@@ -48,6 +48,15 @@ test("the store has valid settings with the shipped timing, and its staging has 
   ]);
 });
 
+test("a preview has nodes of its own, and no binding to production's Worker or bucket", async () => {
+  const project = await init("previewed", {});
+  expect(project).toHaveProperty("previews.durable_objects", {
+    bindings: [{ name: "RAFT_NODE", class_name: "KeyValueNode" }],
+  });
+  expect(project).toHaveProperty("previews.vars.RAFT_MEMBERS", project.vars.RAFT_MEMBERS);
+  for (const path of ["services", "previews.services", "previews.r2_buckets"]) expect(project).not.toHaveProperty(path);
+});
+
 test("a jurisdiction restricts the nodes and the bucket, also in staging", async () => {
   const project = await init("eu", { jurisdiction: "eu" });
   const restricted = { vars: { RAFT_JURISDICTION: "eu" }, r2_buckets: [{ jurisdiction: "eu" }] };

@@ -38,7 +38,7 @@ test.each([false, true])(
   async (separate) => {
     const folder = writeFiles(mkdtempSync(join(tmpdir(), "durable-raft-added-")), files);
     onTestFinished(() => rmSync(folder, { recursive: true }));
-    await add(folder, { separate, regions: "asia" });
+    await add(folder, { separate, regions: "asia", backups: true, console: true });
     const workers = [join(folder, "greeter/wrangler.json")];
     await using cluster = await startCluster({ config: join(folder, "wrangler.jsonc"), workers, token: "secret" });
     expect(await (await cluster.fetch("/")).text()).toBe("Visit 1");
@@ -47,6 +47,10 @@ test.each([false, true])(
     expect(await (await cluster.fetch("/")).text()).toBe("Visit 2");
     expect((await cluster.leader()).id).not.toBe(stopped.id);
     await cluster.runCron("*/5 * * * *");
+    if (!separate) {
+      await cluster.runCron("0 * * * *");
+      expect(await (await cluster.fetch("/store/", { headers: { accept: "text/html" } })).text()).toBe("Console");
+    }
     expect(await cluster.connect().getText("cron")).toBe("*/5 * * * *");
     await cluster.reset();
     expect(await cluster.connect().increment("visits")).toMatchObject({ value: 1n });

@@ -116,7 +116,7 @@ export function withDefaultWrapped(
       `Use --separate, or omit them and follow ${manual}/start/mount.md`,
     );
   }
-  const lines = [importLine(name), ...Object.entries(modules).map((pair) => importLine(...pair))];
+  const lines = Object.entries({ [name]: packageName, ...modules }).map((pair) => importLine(...pair));
   const wrapped = insert(insert(text, defaultRange[1], `, ${rest})`), defaultRange[0], `${name}(`);
   const isLineStart = importsEnd === 0 || text[importsEnd - 1] === "\n";
   return parseEntry({

@@ -148,8 +148,8 @@ function connectInside(config: Config, { binding: named }: AddFlags): void {
   const unbound = scopes.filter((scope) => boundWorker(scope, binding) === undefined);
   const isExpected = named !== undefined || scopes.some((scope) => boundWorker(scope, binding) === scope.workerName);
   for (const scope of unbound) {
-    // `connect()` prefers a binding of this name to the Worker's exports.
-    requireFreeName(config, scope, binding);
+    // `connect()` prefers a service binding of this name to the Worker's exports.
+    if (scope.own.services?.some((service) => service.binding === binding)) requireFreeName(config, scope, binding);
     if (isExpected && !scope.isPreview) addBinding(config, scope, binding, scope.workerName);
     else if (hasNodes(scope)) addFlags(config, scope);
   }

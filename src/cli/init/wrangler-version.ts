@@ -4,14 +4,13 @@ import { existsSync, readFileSync } from "node:fs";
 import { join, relative, sep } from "node:path";
 import { parseAllDocuments } from "yaml";
 import { CliError, exitCode } from "../exit.ts";
-import { dependenciesOf, foldersAround, packageManagerOf, readManifest } from "./origin.ts";
-
-/** The runtime of earlier versions does not let a module import its Worker's `exports`, which `connect()` needs. */
-export const oldestWrangler = "4.50.0";
+import { dependenciesOf, findPackage, foldersAround, packageManagerOf, readManifest } from "./origin.ts";
 
 type Versions = Readonly<Record<string, { readonly version?: string }>>;
 
+/** Below this package's peer range, the runtime does not let a module import its Worker's `exports`, which `connect()` needs. */
 export function requireWrangler(project: string): void {
+  const oldestWrangler = readManifest(findPackage()).peerDependencies?.["wrangler"]?.replace(">=", "") ?? "";
   const version = wranglerVersionOf(project);
   if (version === undefined || version.localeCompare(oldestWrangler, "en", { numeric: true }) >= 0) return;
   // The plugin has a runtime of its own, and npm refuses a Wrangler whose peer has another major version.
