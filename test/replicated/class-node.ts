@@ -34,6 +34,7 @@ export interface ClassOptions {
   readonly version?: number;
   readonly reads?: readonly string[];
   readonly deletes?: readonly string[];
+  readonly hasSearchTables?: boolean;
   readonly earlierValues?: Record<string, unknown>;
   /** Leaves it to the log to create the tables of a new node. */
   readonly isEmpty?: boolean;
@@ -61,6 +62,7 @@ export class ClassNode {
     this.object = {
       version,
       isStrict: false,
+      hasSearchTables: options.hasSearchTables ?? false,
       leads: () => false,
       reads,
       deletes,

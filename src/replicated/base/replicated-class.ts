@@ -122,6 +122,8 @@ export interface ReplicatedClass extends Transactions {
   readonly code?: ClassConstructor;
   /** Whether `RAFT_FORMAT` still allows a rollback to 0.3.0. */
   readonly hasFirstFormat?: boolean;
+  /** Whether `RAFT_FORMAT` allows FTS5 tables with their own rows. */
+  readonly hasSearchTables?: boolean;
   readonly leads: () => boolean;
   /** What this node has in the key-value storage of the platform, where a constructor could write in 0.2.0. */
   readonly earlierValues?: () => Iterable<[string, unknown]>;

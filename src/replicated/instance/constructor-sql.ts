@@ -7,6 +7,7 @@ import { failureOf } from "../base/replicated-class.ts";
 import type { SqlHost } from "../tables/class-sql.ts";
 import { withinFence } from "../tables/fence.ts";
 import { ReadCursor } from "../tables/read-cursor.ts";
+import { redirected } from "../tables/search-rows.ts";
 import { addsColumn, readStatements, type Statement } from "../tables/statement.ts";
 
 export const noRows = "SELECT 1 WHERE 0";
@@ -60,10 +61,11 @@ export class ConstructorSql {
   }
 
   private skip(statement: Statement, values: readonly Value[]): SqlCursor<SqlRow> | null {
-    const { sql, runner } = this.host;
+    const { sql, runner, capture } = this.host;
     try {
+      const { text } = redirected(withinFence(statement), capture.watch().writtenSearches);
       return runner.undone(() => {
-        const cursor = new ReadCursor(sql.exec(withinFence(statement).text, ...values) as SqlStorageCursor<SqlRow>);
+        const cursor = new ReadCursor(sql.exec(text, ...values) as SqlStorageCursor<SqlRow>);
         if (sql.exec("SELECT 1 WHERE changes() > 0").toArray().length === 0) return cursor;
         this.skipped += 1;
         this.updates.changedRows(statement);

@@ -86,7 +86,8 @@ export function dropTables(host: MethodsHost, isChosen = (_name: string): boolea
     for (const { type, name } of entries) {
       if ((type === "view" || type === "trigger") && isChosen(name)) sql.exec(`DROP ${type} IF EXISTS ${quoted(name)}`);
     }
-    for (const name of names) sql.exec(`DROP TABLE ${quoted(name)}`);
+    // An ordinary FTS5 table takes the table of its rows with it.
+    for (const name of names) sql.exec(`DROP TABLE IF EXISTS ${quoted(name)}`);
     sql.finish();
   } finally {
     sql.close();

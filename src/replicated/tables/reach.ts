@@ -3,7 +3,7 @@
 import { shadowEnds } from "../../sql/definitions.ts";
 import type { SchemaEntry } from "../../sql/table-shape.ts";
 import { folded, type Token, tokensOf } from "../../sql/tokens.ts";
-import { beginOf, makesJson, replaces, type Statement } from "./statement.ts";
+import { bodyOf, makesJson, replaces, type Statement, targetOf } from "./statement.ts";
 import { childrenOf, isReal, type WatchedSchema, type WatchedTable } from "./watched-schema.ts";
 
 /** Returns these tokens, and those of all views that they use. */
@@ -152,13 +152,7 @@ function withTriggers({ tokens }: Statement, { entries }: WatchedSchema): readon
     for (const trigger of triggers) {
       if (folded(trigger.tbl_name) !== target) continue;
       triggers.delete(trigger);
-      const all = tokensOf(trigger.sql);
-      let from = beginOf(all) + 1;
-      for (const [at, { key }] of all.entries()) {
-        if (key !== ";") continue;
-        found.push(all.slice(from, at));
-        from = at + 1;
-      }
+      found.push(...bodyOf(tokensOf(trigger.sql)));
     }
   }
   return found;
@@ -166,10 +160,7 @@ function withTriggers({ tokens }: Statement, { entries }: WatchedSchema): readon
 
 /** The table or view to which a statement writes. */
 export function writtenTable(tokens: readonly Token[]): string | undefined {
-  const verb = tokens.findIndex(({ key, depth }) => depth === 0 && ["into", "update", "delete"].includes(key));
-  if (verb < 0) return undefined;
-  const at = verb + (tokens[verb]?.key === "delete" ? 2 : tokens[verb + 1]?.key === "or" ? 3 : 1);
-  return tokens[tokens[at + 1]?.key === "." ? at + 2 : at]?.value;
+  return tokens[targetOf(tokens)]?.value;
 }
 
 /** The names on the left of the assignments of `SET`. */

@@ -83,6 +83,20 @@ export function beginOf(trigger: readonly Token[]): number {
   );
 }
 
+/** Returns the tokens of each statement in a trigger. */
+export function bodyOf(trigger: readonly Token[]): readonly (readonly Token[])[] {
+  const ends = trigger.flatMap(({ key }, at) => (key === ";" ? at : []));
+  return ends.map((end, at) => trigger.slice((ends[at - 1] ?? beginOf(trigger)) + 1, end));
+}
+
+/** The position of the table or view to which a statement writes, or -1. */
+export function targetOf(tokens: readonly Token[]): number {
+  const verb = tokens.findIndex(({ key, depth }) => depth === 0 && ["into", "update", "delete"].includes(key));
+  if (verb < 0) return -1;
+  const at = verb + (tokens[verb]?.key === "delete" ? 2 : tokens[verb + 1]?.key === "or" ? 3 : 1);
+  return tokens[at + 1]?.key === "." ? at + 2 : at;
+}
+
 /** The table of `CREATE`, `DROP` or `ALTER TABLE`, as SQLite compares names. Undefined for other statements. */
 export function tableAfter(verb: "create" | "drop" | "alter", { tokens }: Statement): string | undefined {
   if (tokens[0]?.key !== verb || tokens[1]?.key !== "table") return undefined;

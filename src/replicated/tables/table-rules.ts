@@ -8,6 +8,7 @@ import type { Sql } from "../../state-machine.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
 import { failureOf, isStorageFailure } from "../base/replicated-class.ts";
 import type { RowCapture } from "./row-capture.ts";
+import { hasOwnRows, isSearch, needsFormat } from "./search-rows.ts";
 import { createsFromSelect, type Statement, tableAfter } from "./statement.ts";
 import type { Runner } from "../base/steps.ts";
 import {
@@ -101,11 +102,11 @@ export function requireContent({ entries, tables }: WatchedSchema): void {
     );
   }
   for (const entry of entries.filter(isVirtual)) {
-    const isSearch = tokensOf(entry.sql).some(({ value }, at, all) => value === "fts5" && all[at - 1]?.key === "using");
-    if (isSearch && tables.some(({ name }) => folded(name) === optionOf(entry, "content"))) continue;
+    if (hasOwnRows(entry)) throw needsFormat(entry.name);
+    if (isSearch(entry) && names.has(optionOf(entry, "content") ?? "")) continue;
     throw new Error(
-      `The virtual table ${entry.name} can't be copied to other nodes. Only FTS5 can, as an index of an ordinary table: ` +
-        "USING fts5(…, content = 'table').",
+      `The virtual table ${entry.name} can't be copied to other nodes. Only FTS5 can, with its own rows or as an index of an ` +
+        "ordinary table: USING fts5(…, content = 'table').",
     );
   }
 }

@@ -25,6 +25,7 @@ import type { Sql } from "../../state-machine.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
 import { type ConvertedKey, convertedKeys, type KeyTypes, readKeyTypes } from "./converted-keys.ts";
 import { modeTable } from "./fence.ts";
+import { hasRowsTable } from "./search-rows.ts";
 import { makesJson, mayVary, replaces } from "./statement.ts";
 
 export interface WatchedTable extends TableShape {
@@ -68,6 +69,8 @@ export interface WatchedSchema {
   readonly counting: readonly string[];
   /** The full-text indexes. */
   readonly searches: readonly string[];
+  /** Those that the class has created as tables with their own rows, as SQLite compares names. */
+  readonly writtenSearches: readonly string[];
 }
 
 /** What has happened to a key. An update in place has a digit for each loose column instead: 1 if it has changed. */
@@ -112,7 +115,12 @@ export function readWatchedSchema(sql: Sql): WatchedSchema {
       (hasIndirectDefaults && tables.some(({ varyingDefaults }) => varyingDefaults.length > 0)),
     counting: countingTables(entries),
     searches: searches.map(({ name }) => name),
+    writtenSearches: writtenSearchesIn(searches),
   };
+}
+
+export function writtenSearchesIn(entries: readonly SchemaEntry[]): readonly string[] {
+  return entries.filter(hasRowsTable).map(({ name }) => folded(name));
 }
 
 /**
@@ -131,7 +139,7 @@ export function triggersOn(
     ...(notes ? noting(table, convertedKeys(table, tables)) : []),
     ...guarding(table),
     ...(notes || hasReactions ? mentioning(sql, table) : []),
-    ...searches.flatMap((search) => indexing(sql, search, table)),
+    ...searches.flatMap((search) => indexing(sql, search, table, notes && hasRowsTable(search))),
   ];
   return triggers.map((trigger, at) => `CREATE TRIGGER ${triggerPrefix}${table.number}_${at} ${trigger}`);
 }
@@ -282,17 +290,32 @@ function mentioning(sql: Sql, { name, generated }: WatchedTable): readonly strin
   return [`BEFORE UPDATE ON ${quoted(name)} WHEN 0 BEGIN${mentionOfRow(sql, name)} END`];
 }
 
-/** No trigger can watch a virtual table. So while `indexes` is 1, each node derives a full-text index from its content. */
-function indexing(sql: Sql, search: SchemaEntry, content: WatchedTable): readonly string[] {
+/**
+ * No trigger can watch a virtual table. So while `indexes` is 1, each node derives a full-text index from its content.
+ *
+ * @param followsClass whether the index also follows the statements of the class, whose next query expects their rows
+ */
+function indexing(sql: Sql, search: SchemaEntry, content: WatchedTable, followsClass: boolean): readonly string[] {
   const found = sql.exec<{ name: string }>("SELECT name FROM pragma_table_info(?)", search.name).toArray();
   const columns = found.map(({ name }) => name);
   const indexed = [optionOf(search, "content_rowid") ?? "rowid", ...columns];
   const values = (row: string): string => listed(indexed, row);
   const name = quoted(search.name);
   const add = `INSERT INTO ${name} (rowid, ${listed(columns)}) VALUES (${values("NEW.")});`;
-  const remove = `INSERT INTO ${name} (${name}, rowid, ${listed(columns)}) VALUES ('delete', ${values("OLD.")});`;
-  const on = `ON ${quoted(content.name)} WHEN (SELECT indexes FROM ${modeTable}) = 1`;
+  const command = `INSERT INTO ${name} (${name}, rowid, ${listed(columns)})`;
+  const remove = `${command} VALUES ('delete', ${values("OLD.")});`;
+  const [table, indexes] = [quoted(content.name), `(SELECT indexes FROM ${modeTable})`];
+  const isOfClass = `EXISTS (SELECT 1 FROM ${notesTable})`;
+  const on = `ON ${table} WHEN ${followsClass ? `ifnull(${indexes}, ${isOfClass})` : indexes} = 1`;
+  // `REPLACE` deletes the row in its way without a trigger. Its clause overrides those within triggers, so a conflict with the first
+  // note shows whether the statement has it.
+  const inTheWay = `FROM ${table} WHERE rowid = NEW.rowid`;
+  const replacing = (event: string, other: string): string =>
+    `BEFORE ${event} ON ${table} WHEN NEW.rowid <> ${other} AND ${isOfClass} AND EXISTS (SELECT 1 ${inTheWay}) BEGIN ` +
+    `INSERT OR IGNORE INTO ${notesTable} (rowid) VALUES (1); ${command} SELECT 'delete', ${values("")} ${inTheWay} AND changes() > 0; END`;
   return [
+    // A rowid that SQLite has yet to choose is -1 here.
+    ...(followsClass ? [replacing("INSERT", "-1"), replacing("UPDATE", "OLD.rowid")] : []),
     `AFTER INSERT ${on} BEGIN ${add} END`,
     `AFTER DELETE ${on} BEGIN ${remove} END`,
     // `UPDATE OF` would miss generated columns.

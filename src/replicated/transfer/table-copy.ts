@@ -9,11 +9,17 @@ import { byPrimaryKey } from "../compat/portable-tables.ts";
 import { hasValues, readValues, valuesShape } from "./plain-values.ts";
 import type { TablePage } from "./table-import.ts";
 import { digestOf, type Page, pageOf, readPage, type Row } from "./table-pages.ts";
+import { hasOwnRows, rowsShapeOf } from "../tables/search-rows.ts";
 import { refuseShadowNames } from "../tables/watched-schema.ts";
+
+interface CopiedTable extends TableShape {
+  /** The FTS5 table that has these rows in the plain object. */
+  readonly search?: string;
+}
 
 /** A part of a table as it was sent. */
 interface Range {
-  readonly table: TableShape;
+  readonly table: CopiedTable;
   readonly after: Row | null;
   readonly upTo: Row | null;
   /** Of its page. Null if it was not sent yet. */
@@ -55,7 +61,7 @@ export class TableCopy {
   }
 
   /** The tables that the plain object has now. */
-  tables(): readonly TableShape[] {
+  tables(): readonly CopiedTable[] {
     return [...tablesOf(this.sql), ...(this.kv !== undefined && hasValues(this.kv) ? [valuesShape] : [])];
   }
 
@@ -92,7 +98,7 @@ export class TableCopy {
         const { page, last } =
           table === valuesShape && kv !== undefined
             ? readValues(kv, after, before.upTo)
-            : readPage(sql, table, after, before.upTo);
+            : readPage(sql, { ...table, name: table.search ?? table.name }, after, before.upTo);
         isOver = last === null;
         const upTo = last ?? before.upTo;
         const digest = digestOf(page);
@@ -122,7 +128,7 @@ export class TableCopy {
   private async sendRange(range: Range, page: Page): Promise<Range> {
     const { table, after, upTo } = range;
     try {
-      await this.send({ ...page, copy: this.copy });
+      await this.send({ ...page, table: table.name, copy: this.copy });
       return range;
     } catch (error) {
       const hasRowids = table.hasHiddenKey && String(error).includes(`has no column ${table.key[0]}.`);
@@ -134,15 +140,17 @@ export class TableCopy {
   }
 }
 
-function whole(table: TableShape): Range {
+function whole(table: CopiedTable): Range {
   return { table, after: null, upTo: null, digest: null };
 }
 
 /** All tables of the object's own. A replicated object derives its full-text indexes from them. */
-function tablesOf(sql: Sql): readonly TableShape[] {
-  const virtual = readSchema(sql).find((entry) => isVirtual(entry) && (optionOf(entry, "content") ?? "") === "");
+function tablesOf(sql: Sql): readonly CopiedTable[] {
+  const virtual = readSchema(sql).find(
+    (entry) => isVirtual(entry) && !hasOwnRows(entry) && (optionOf(entry, "content") ?? "") === "",
+  );
   if (virtual !== undefined) {
-    throw new Error(`The virtual table ${virtual.name} has rows of its own, which can't be moved.`);
+    throw new Error(`The virtual table ${virtual.name} can't be moved. Only FTS5 can, and only if it has its content.`);
   }
   refuseShadowNames(readSchema(sql));
   const all = sql.exec<{ name: string }>("SELECT name FROM sqlite_schema WHERE type = 'table'").toArray();
@@ -150,5 +158,9 @@ function tablesOf(sql: Sql): readonly TableShape[] {
   if (reserved !== undefined) {
     throw new Error(`A replicated object reserves the name ${reserved.name}. Rename that table before the move.`);
   }
-  return parentsFirst(machineTables(sql).map((name) => ({ ...readShape(sql, name), table: name })));
+  const searches = readSchema(sql).filter(hasOwnRows);
+  return [
+    ...parentsFirst(machineTables(sql).map((name) => ({ ...readShape(sql, name), table: name }))),
+    ...searches.map(({ name }) => ({ ...rowsShapeOf(sql, name), search: name })),
+  ];
 }

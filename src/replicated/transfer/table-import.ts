@@ -43,6 +43,7 @@ import type { RowCapture } from "../tables/row-capture.ts";
 import { withoutChecks, withoutTriggers } from "../tables/row-edits.ts";
 import type { Runner } from "../base/steps.ts";
 import { createValues } from "../tables/stored-values.ts";
+import { describeTable } from "../tables/search-rows.ts";
 import { keysToIndex, minIndexedRows } from "../tables/searched-keys.ts";
 import type { WatchedTable } from "../tables/watched-schema.ts";
 
@@ -210,7 +211,7 @@ function importPage(
   const { tables, counting } = capture.watch();
   const table = tables.find((one) => one.name === name);
   const advice = adoption === undefined ? "Create it in onCreate()." : "If it is new, retry the move.";
-  if (table === undefined) throw new Error(`The replicated class has no table ${name}. ${advice}`);
+  if (table === undefined) throw new Error(`The replicated class has no table ${describeTable(name)}. ${advice}`);
   if (adoption === undefined && isJournal(table) && keepsJournal(recorder.watch(sql), table, journalIn(page))) {
     return true;
   }

@@ -1,0 +1,104 @@
+/** Creates, renames and drops the rows table of an ordinary FTS5 table together with it (see `search-rows.ts`). */
+
+import { rebuilding } from "../../sql/definitions.ts";
+import { listed, quoted, readSchema, type SchemaEntry } from "../../sql/table-shape.ts";
+import { folded } from "../../sql/tokens.ts";
+import type { Sql } from "../../state-machine.ts";
+import {
+  creatingIndex,
+  hasOwnRows,
+  hasRowsTable,
+  needsFormat,
+  redirected,
+  rowsShapeOf,
+  rowsTableOf,
+  withoutRowsTable,
+} from "./search-rows.ts";
+import { readStatements, type Statement, tableAfter } from "./statement.ts";
+
+export interface DefinitionHost {
+  /** Not recorded. */
+  readonly sql: Sql;
+  /** Runs a definition as it is, and records it. */
+  readonly define: (text: string) => void;
+  /** A leader of 0.4.0 does not redirect writes, and would lose them. So `RAFT_FORMAT` must allow such a table. */
+  readonly mayCreate: boolean;
+}
+
+/** Returns the definition of an index in place of that of an FTS5 table with its own rows. Others are returned as they are. */
+export function asIndex(statement: Statement): Statement {
+  const name = virtualNameOf(statement);
+  if (name === undefined) return statement;
+  const entry = {
+    type: "table",
+    name,
+    tbl_name: name,
+    sql: `CREATE VIRTUAL${statement.text.slice(statement.tokens[1]?.end)}`,
+  };
+  return hasOwnRows(entry) ? (readStatements(creatingIndex(entry))[0] as Statement) : statement;
+}
+
+/** Call it before a definition of the class. Returns the function that completes it afterwards, or null if it needs none. */
+export function completionOf(statement: Statement, host: DefinitionHost): (() => void) | null {
+  const { tokens } = statement;
+  const find = (name: string | undefined): SchemaEntry | undefined =>
+    name === undefined ? undefined : readSchema(host.sql, name).find(({ type }) => type === "table");
+  const created = virtualNameOf(statement);
+  if (created !== undefined) {
+    return find(created) === undefined ? () => completeCreation(find(created), host) : null;
+  }
+  const before = find(tableAfter("drop", statement) ?? tableAfter("alter", statement));
+  if (before === undefined || !hasRowsTable(before)) return null;
+  if (tokens[0]?.key === "drop") return () => completeDrop(before, host);
+  // SQLite allows no other change of a virtual table.
+  return () => completeRenaming(before, find(tokens.at(-1)?.value) ?? before, host);
+}
+
+function virtualNameOf({ tokens }: Statement): string | undefined {
+  if (tokens[0]?.key !== "create" || tokens[1]?.key !== "virtual") return undefined;
+  return tokens[tokens.findIndex(({ key }) => key === "using") - 1]?.value;
+}
+
+/** A restore runs the definitions of its export, which has the index, and the rows table before it. */
+function completeCreation(search: SchemaEntry | undefined, host: DefinitionHost): void {
+  if (search === undefined || !hasRowsTable(search)) return;
+  if (!host.mayCreate) throw needsFormat(search.name);
+  const { name, columns } = rowsShapeOf(host.sql, search.name);
+  host.define(`CREATE TABLE IF NOT EXISTS ${quoted(name)} (${listed(columns.slice(1))})`);
+  redirectTriggers(search, host);
+}
+
+function completeDrop({ name }: SchemaEntry, host: DefinitionHost): void {
+  host.define(`DROP TABLE IF EXISTS ${quoted(rowsTableOf(name))}`);
+  // The class may create another kind of table with this name.
+  changeTriggers(host, (trigger) => withoutRowsTable(trigger.text, name));
+}
+
+/** The options of a virtual table can't be changed, so the index is created again. */
+function completeRenaming(before: SchemaEntry, search: SchemaEntry, host: DefinitionHost): void {
+  host.define(`ALTER TABLE ${quoted(rowsTableOf(before.name))} RENAME TO ${quoted(rowsTableOf(search.name))}`);
+  host.define(`DROP TABLE ${quoted(search.name)}`);
+  host.define(creatingIndex(search));
+  redirectTriggers(search, host);
+  // With `legacy_alter_table`, triggers keep the former names.
+  changeTriggers(host, (trigger) => withoutRowsTable(trigger.text, before.name));
+  // The other nodes build their indexes at the end of the definitions.
+  host.sql.exec(rebuilding(search.name));
+}
+
+/** A trigger can be older than the table to which it writes. */
+function redirectTriggers(search: SchemaEntry, host: DefinitionHost): void {
+  changeTriggers(host, (trigger) => redirected(trigger, [folded(search.name)]).text);
+}
+
+/** SQLite runs triggers by their age. So all that are younger than a changed one are created again, too. */
+function changeTriggers({ sql, define }: DefinitionHost, change: (trigger: Statement) => string): void {
+  let hasChanged = false;
+  for (const trigger of readSchema(sql).filter(({ type }) => type === "trigger")) {
+    const text = change(readStatements(trigger.sql)[0] as Statement);
+    hasChanged ||= text !== trigger.sql;
+    if (!hasChanged) continue;
+    define(`DROP TRIGGER ${quoted(trigger.name)}`);
+    define(text);
+  }
+}
