@@ -1,4 +1,4 @@
-/** `npm run canary`: runs the workerd tests on the newest published workerd, which it installs outside of the project. */
+/** `npm run canary`: runs the workerd tests, and those of the ways out, on the newest published workerd, which it installs outside of the project. */
 
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
@@ -17,6 +17,8 @@ const usage = `npm run canary -- [--workerd VERSION] [WORDS…]
 The tests of the gates then run again with all autogates on, because Cloudflare enables those without a compatibility date.`;
 
 const gateTests = ["output-gate", "observed", "streams", "watch", "orms"].map((name) => `workerd/${name}.test`);
+/** The library wraps members of the runtime for these, which a new runtime can rule out. */
+const waysOut = "e2e/ways-out.test";
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
@@ -27,8 +29,8 @@ if (values.help) console.log(usage);
 else {
   const runtime = { MINIFLARE_WORKERD_PATH: install(values.workerd) };
   const total = addTallies(
-    await runTests(positionals, runtime),
-    await runTests(gateTests, { ...runtime, WORKERD_ALL_AUTOGATES: "1" }),
+    await runTests(positionals.length > 0 ? positionals : ["test/workerd/", waysOut], runtime),
+    await runTests([...gateTests, waysOut], { ...runtime, WORKERD_ALL_AUTOGATES: "1" }),
   );
   console.log(formatTally(total));
   process.exitCode = total.failed === 0 ? 0 : 1;
@@ -52,5 +54,7 @@ function install(version: string): string {
 
 async function runTests(words: readonly string[], variables: NodeJS.ProcessEnv): Promise<Tally> {
   const script = resolve(projectPath, "scripts/test.ts");
-  return parseTally((await runNode(script, ["--project=workerd", ...words], undefined, variables)).output);
+  return parseTally(
+    (await runNode(script, ["--project=workerd", "--project=e2e", ...words], undefined, variables)).output,
+  );
 }

@@ -7,10 +7,12 @@ import { keepHandler, taken } from "./instance/class-members.ts";
 import type { CommandContext } from "./base/parts.ts";
 import { type Scope, type SetupRuns, tableVersionIn } from "./base/replicated-class.ts";
 import { knowWorkerEnv } from "./sandbox/deferred-calls.ts";
+import { holdWaysOut } from "./sandbox/ways-out.ts";
 import type { Connection } from "./sockets/presence.ts";
 
 // Later the Worker or a class can have added objects of its own.
 knowWorkerEnv(workerEnv);
+holdWaysOut(workerEnv);
 
 /**
  * Extend it, and bind your class as a Durable Object with SQLite storage. Callers reach its methods through `replicas`. The

@@ -23,4 +23,6 @@ export class DurableObject {
 export const WorkerEntrypoint = DurableObject;
 
 /** Tests call its methods directly. */
-export const RpcTarget = Object;
+export class RpcTarget {
+  declare readonly isTarget: true;
+}

@@ -6,7 +6,13 @@ import { deployedProtocol } from "../../src/settings/timing.ts";
 export type { LocalCluster };
 
 /** A request replaces a failed leader without waiting for these timeouts. */
-const laptop = { ...deployedProtocol, heartbeatMs: 50, electionMinMs: 3000, electionMaxMs: 3500, idleAfterMs: 3500 };
+export const laptop = {
+  ...deployedProtocol,
+  heartbeatMs: 50,
+  electionMinMs: 3000,
+  electionMaxMs: 3500,
+  idleAfterMs: 3500,
+};
 
 export function startCalmCluster(options: LocalClusterOptions): Promise<LocalCluster> {
   return startLocalCluster({ ...options, variables: { RAFT_TIMINGS: { laptop }, ...options.variables } });

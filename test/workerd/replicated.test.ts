@@ -3,6 +3,7 @@
 import { reset, runInDurableObject } from "cloudflare:test";
 import { env } from "cloudflare:workers";
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
+import { CallBudget } from "../../src/node/transport/call-budget.ts";
 import { type DeferredCall, deferCalls } from "../../src/replicated/sandbox/deferred-calls.ts";
 import { LeftCalls } from "../../src/replicated/sandbox/deferred-call-queue.ts";
 import { replicas } from "../../src/replicated/caller/replicas.ts";
@@ -102,6 +103,9 @@ test.each([
   expect(isolate.memory().usedBytes(use)).toBe(0);
 });
 
+const fourCalls = new CallBudget();
+fourCalls.configure(["peer"], 1000);
+
 test("the calls that a method has left go through its node a few at a time, although other calls fill the memory", async () => {
   const others = isolate.memory().share("shortCalls");
   others.hold(32 * 1024 * 1024, 60_000);
@@ -115,7 +119,7 @@ test("the calls that a method has left go through its node a few at a time, alth
   );
   endMethod();
   const limit = vi.fn(() => CART as unknown as DurableObjectNamespace);
-  const callQueue = new LeftCalls(limit, () => 4);
+  const callQueue = new LeftCalls(limit, fourCalls, () => undefined);
   for (const call of calls) call.make(callQueue);
   await Promise.resolve();
   expect.soft(limit).toHaveBeenCalledTimes(4);
@@ -138,7 +142,8 @@ test("a method can't leave calls without end, and those that exceed the memory t
       calls[0]?.make(
         new LeftCalls(
           (namespace) => namespace,
-          () => 4,
+          fourCalls,
+          () => undefined,
         ),
       ),
     )

@@ -20,6 +20,7 @@ export interface LogLine {
     | "alarm_failed"
     | "method_failed"
     | "writes_undone"
+    | "calls_queued"
     | "effect_failed";
   readonly group: string;
   readonly node: string;

@@ -1,19 +1,34 @@
-/** Makes the calls of replicated objects that methods have left behind, within the calls and the memory of their node. */
+/** Makes the calls that a class has asked for, within the calls and the memory of its node. */
 
+import type { CallBudget } from "../../node/transport/call-budget.ts";
 import { isolate } from "../../support/memory.ts";
 import type { CallQueue, LimitCalls } from "./deferred-calls.ts";
 
+/** Calls that wait for each other would hang without a sign, so a longer wait for a slot is reported. */
+const longWaitMs = 10_000;
+const reportEveryMs = 60_000;
+
 export class LeftCalls implements CallQueue {
   private readonly limit: LimitCalls;
-  private readonly maxRunning: () => number;
+  private readonly budget: Pick<CallBudget, "maxEffects" | "run">;
+  private readonly report: (reason: string) => void;
   private readonly share = isolate.memory().share("leftCalls").withinObject();
-  private readonly waiting: (() => void)[] = [];
+  private readonly waiting: { readonly start: () => void; readonly sinceMs: number }[] = [];
   private running = 0;
+  private timer: ReturnType<typeof setTimeout> | null = null;
 
-  /** @param maxRunning more would spend their timeouts in the queue of the node's six calls */
-  constructor(limit: LimitCalls, maxRunning: () => number) {
-    this.maxRunning = maxRunning;
+  constructor(limit: LimitCalls, budget: LeftCalls["budget"] | (() => number), report = (_: string): void => {}) {
     this.limit = limit;
+    this.budget =
+      typeof budget === "function"
+        ? {
+            get maxEffects() {
+              return budget();
+            },
+            run: (_, make) => make(),
+          }
+        : budget;
+    this.report = report;
   }
 
   run<Result>(bytes: number, work: (limit: LimitCalls) => Promise<Result>): Promise<Result> {
@@ -25,15 +40,44 @@ export class LeftCalls implements CallQueue {
     return this.inTurn(work).finally(() => this.share.holdBeyond(0, this.share.bytes - bytes));
   }
 
-  private async inTurn<Result>(work: (limit: LimitCalls) => Promise<Result>): Promise<Result> {
-    if (this.running < this.maxRunning()) this.running += 1;
-    else await new Promise<void>((resolve) => void this.waiting.push(resolve));
+  call(work: () => Promise<void>): Promise<void> {
+    return this.inTurn(() => this.budget.run("", work));
+  }
+
+  /** More than `maxEffects` would spend their timeouts in the budget's queue, and leave no slot for the node's own commands. */
+  private inTurn<Result>(work: (limit: LimitCalls) => Promise<Result>): Promise<Result> {
+    return new Promise((resolve) => {
+      this.waiting.push({ start: () => resolve(this.occupy(work)), sinceMs: Date.now() });
+      this.startWaiting();
+    });
+  }
+
+  private async occupy<Result>(work: (limit: LimitCalls) => Promise<Result>): Promise<Result> {
+    this.running += 1;
     try {
       return await work(this.limit);
     } finally {
-      const next = this.waiting.shift();
-      if (next === undefined) this.running -= 1;
-      else next();
+      this.running -= 1;
+      this.startWaiting();
     }
   }
+
+  private startWaiting(): void {
+    while (this.waiting.length > 0 && this.running < this.budget.maxEffects) this.waiting.shift()?.start();
+    if (this.waiting.length > 0) this.timer ??= setTimeout(this.checkWait, longWaitMs);
+    else if (this.timer !== null) {
+      clearTimeout(this.timer);
+      this.timer = null;
+    }
+  }
+
+  private readonly checkWait = (): void => {
+    const isLong = Date.now() - (this.waiting[0]?.sinceMs ?? Infinity) >= longWaitMs;
+    this.timer = setTimeout(this.checkWait, isLong ? reportEveryMs : longWaitMs);
+    if (!isLong) return;
+    this.report(
+      `The class can wait for ${this.running} of its calls at once, because Raft needs the rest of the object's six. ` +
+        `Queued: ${this.waiting.length}.`,
+    );
+  };
 }

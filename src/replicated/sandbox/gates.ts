@@ -1,8 +1,8 @@
 /** Connects the code of an instance that may await the outside with its input gate and its output gate. */
 
 import type { Instance } from "../instance/instances.ts";
-import type { DeferredCall } from "./deferred-calls.ts";
-import { presentRun } from "./late-code.ts";
+import type { CallQueue, DeferredCall } from "./deferred-calls.ts";
+import { attachedGates, outsideRuns, presentRun } from "./late-code.ts";
 
 /** Both gates stay shut once their instance is dropped. */
 export interface Gates {
@@ -14,15 +14,16 @@ export interface Gates {
   busy(): () => void;
 }
 
-const attached = new WeakMap<Instance, Gates>();
+/** A method that can't await has only this gate, and only while it runs. */
+export type OutputGate = Pick<Gates, "hold">;
 
 /** Call it before any code of the instance runs. */
 export function attachGates(instance: Instance, gates: Gates): void {
-  attached.set(instance, gates);
+  attachedGates.set(instance, gates);
 }
 
 export function gatesOf(instance: Instance | undefined): Gates | undefined {
-  return instance && attached.get(instance);
+  return instance && attachedGates.get(instance);
 }
 
 /** The gates of the instance to which the present code belongs. */
@@ -39,4 +40,40 @@ export async function arrive<Value>(gates: Gates, promise: PromiseLike<Value>): 
     await gates.turn();
     end();
   }
+}
+
+/** Calls `work` when the gate releases it, as code of the library. Rejects if the method fails before that. */
+export function whenReleased<Result>(
+  gate: OutputGate,
+  work: (callQueue?: CallQueue) => Result | Promise<Result>,
+  isReply = false,
+): Promise<Result> {
+  const { promise, resolve, reject } = Promise.withResolvers<Result>();
+  const refuse = (reason: Error): void => {
+    promise.catch(() => undefined);
+    reject(reason);
+  };
+  gate.hold({ make: (callQueue) => resolve(outsideRuns(() => work(callQueue))), refuse, isReply });
+  return promise;
+}
+
+export function droppedError(): Error {
+  return new Error("The instance of this replicated object was dropped.");
+}
+
+/** The gates of a dropped instance never open, so this rejects then. Otherwise a service that waits for the instance would hang. */
+export function unlessDropped<Value>({ cleanups, hasEnded }: Instance, work: () => Promise<Value>): Promise<Value> {
+  return new Promise((resolve, reject) => {
+    const drop = (): void => reject(droppedError());
+    if (hasEnded) return drop();
+    cleanups.add(drop);
+    void work()
+      .then(resolve, reject)
+      .finally(() => cleanups.delete(drop));
+  });
+}
+
+/** Only for code that has gates. */
+export function presentInstance(): Instance {
+  return presentRun()?.instance as Instance;
 }

@@ -1,4 +1,4 @@
-/** Replaces globals for a while. */
+/** Replaces globals, for a while or for good. */
 
 import { endLostRun } from "./lost-run.ts";
 
@@ -41,4 +41,39 @@ export class Loan {
   end(): void {
     for (const restore of this.undo.splice(0).toReversed()) restore();
   }
+}
+
+/** @param real calls the original with the same receiver */
+export type Interceptor = (real: (...args: unknown[]) => unknown, args: unknown[], self: never) => unknown;
+
+const interceptors = new WeakSet<object>();
+
+/**
+ * Wraps a function, a getter or a class for good, unless it is missing or wrapped already. The wrapper has the name and all
+ * other members of the original.
+ */
+export function intercept(owner: object | undefined, name: string, instead: Interceptor): void {
+  if (owner === undefined) return;
+  // Globals have getters only in order to return their functions.
+  const { get } = (owner === globalThis ? {} : (Object.getOwnPropertyDescriptor(owner, name) ?? {})) as {
+    get?: unknown;
+  };
+  const real: unknown = get ?? Reflect.get(owner, name);
+  if (typeof real !== "function" || interceptors.has(real)) return;
+  const wrapper = new Proxy(real, {
+    apply: (_, self: never, args: unknown[]) =>
+      instead((...given) => Reflect.apply(real, owner === globalThis ? undefined : self, given), args, self),
+    construct: (_, args: unknown[], target): object =>
+      instead(
+        (...given) => Reflect.construct(real, given, target === wrapper ? real : target),
+        args,
+        target as never,
+      ) as object,
+  });
+  interceptors.add(wrapper);
+  const prototype = real.prototype as object | undefined;
+  if (prototype?.constructor === real) Reflect.set(prototype, "constructor", wrapper);
+  if (get !== undefined) Reflect.defineProperty(owner, name, { get: wrapper as () => unknown });
+  else if (Object.hasOwn(owner, name)) Reflect.set(owner, name, wrapper);
+  else Reflect.defineProperty(owner, name, { value: wrapper, configurable: true, writable: true });
 }

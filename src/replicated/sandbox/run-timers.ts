@@ -1,9 +1,12 @@
 /**
  * Fires the timers without a delay that a run of a method starts between its microtasks, so that all its code ends before the next event.
  *
- * `node:timers`, and a timer function that a module has read at its top, remain real timers.
+ * `node:timers`, and a timer function that a module has read before `wrapTimers`, remain real timers.
  */
 
+import { endTimer, startTimer } from "./gated-timers.ts";
+import { presentGates } from "./gates.ts";
+import { intercept } from "./global-patch.ts";
 import { presentRun } from "./late-code.ts";
 import { endLostRun } from "./lost-run.ts";
 import { quiet, quietMicrotasks } from "../base/steps.ts";
@@ -55,7 +58,7 @@ export class RunTimers {
   start(name: string, fire: () => unknown, delayMs: number): object | undefined {
     const { progress, yielded, waits } = this.observer;
     if (delayMs > 0 || this.started === maxInstantTimers) {
-      waits(name);
+      if (presentGates() === undefined) waits(name);
       return undefined;
     }
     this.started += 1;
@@ -71,7 +74,7 @@ export class RunTimers {
 }
 
 let taker: RunTimers | undefined;
-const wrappers = new WeakSet<object>();
+let wrapped: unknown;
 
 /**
  * Gives these the timers of all code, or with undefined each run its own again. Nothing shows which microtask of a run is its last. So
@@ -79,22 +82,26 @@ const wrappers = new WeakSet<object>();
  */
 export function takeAllTimers(timers: RunTimers | undefined): void {
   taker = timers;
-  if (wrappers.has(setTimeout)) return;
-  const start = (name: string, callback: unknown, delayMs: unknown, args: unknown[]): object | undefined => {
-    endLostRun();
-    return (taker ?? presentRun()?.timers)?.start(name, () => (callback as Callback)(...args), Number(delayMs));
-  };
-  wrap("setTimeout", (real, [callback, delayMs, ...args]) => start("setTimeout", callback, delayMs, args) ?? real());
-  wrap("setImmediate", (real, [callback, ...args]) => start("setImmediate", callback, 0, args) ?? real());
-  for (const name of ["clearTimeout", "clearInterval", "clearImmediate"]) {
-    wrap(name, (real, [timer]) => (timer instanceof InstantTimer ? void (timer.isCanceled = true) : real()));
-  }
+  wrapTimers();
 }
 
-function wrap(name: string, instead: (real: () => unknown, args: unknown[]) => unknown): void {
-  const real = Reflect.get(globalThis, name) as Callback | undefined;
-  if (real === undefined || wrappers.has(real)) return;
-  const wrapper = new Proxy(real, { apply: (_real, _self, args: unknown[]) => instead(() => real(...args), args) });
-  wrappers.add(wrapper);
-  Reflect.set(globalThis, name, wrapper);
+export function wrapTimers(): void {
+  if (wrapped === setTimeout) return;
+  for (const name of ["setTimeout", "setImmediate"] as const) {
+    intercept(globalThis, name, (real, args) => {
+      endLostRun();
+      const [callback, ...rest] = args;
+      const delayMs = name === "setTimeout" ? Number(rest.shift()) : 0;
+      const instant = (taker ?? presentRun()?.timers)?.start(name, () => (callback as Callback)(...rest), delayMs);
+      return instant ?? startTimer(name, real, args);
+    });
+  }
+  for (const name of ["clearTimeout", "clearInterval", "clearImmediate"]) {
+    intercept(globalThis, name, (real, [timer]) => {
+      if (timer instanceof InstantTimer) return void (timer.isCanceled = true);
+      endTimer(timer);
+      return real(timer);
+    });
+  }
+  wrapped = setTimeout;
 }

@@ -1,0 +1,188 @@
+/** Makes the calls of an instance with gates: after its commit, in a slot of its node, and with the result in a turn of its own. */
+
+import { asOfNow, isBinding, isStub, kindOf, real, replaceWithin, standIns } from "./binding-values.ts";
+import { gatedCallback, gatedRequest, gatedUpload } from "./channels.ts";
+import { arrive, droppedError, type Gates, presentGates, presentInstance, whenReleased } from "./gates.ts";
+import { intercept } from "./global-patch.ts";
+import { outsideRuns } from "./late-code.ts";
+
+type Callback = (...args: unknown[]) => unknown;
+
+/** Results of R2 and of Workflows whose methods are further calls. */
+const handles = /^(?:R2MultipartUpload|(?:Workflow)?InstanceImpl)$/;
+const bodyReaders = ["json", "text", "arrayBuffer", "bytes", "blob", "formData"];
+
+interface CallOptions {
+  /** Ends the wait for a slot. */
+  readonly signal?: AbortSignal | undefined;
+  /** Frees the slot before the result has come. */
+  readonly responded?: Promise<void>;
+}
+
+/** Settles outside of any turn. */
+function callOut(gates: Gates, make: () => unknown, { signal, responded }: CallOptions = {}): Promise<unknown> {
+  const [instance, endWait] = [presentInstance(), gates.busy()];
+  const { promise, resolve, reject } = Promise.withResolvers<unknown>();
+  const giveUp = (): void => reject(signal?.reason);
+  signal?.addEventListener("abort", giveUp);
+  const start = async (): Promise<void> => {
+    if (instance.hasEnded) throw droppedError();
+    signal?.throwIfAborted();
+    const ended = Promise.resolve(make()).then(resolve, reject);
+    await Promise.race([ended, responded ?? ended]);
+  };
+  whenReleased(gates, (callQueue) => callQueue?.call(start) ?? start()).catch(reject);
+  return promise.finally(() => {
+    signal?.removeEventListener("abort", giveUp);
+    endWait();
+  });
+}
+
+/** If the instance is dropped before the response begins, the request is aborted. Its successor needs the slot. */
+export async function gatedFetch(gates: Gates, send: Callback, given: Request): Promise<unknown> {
+  const [{ cleanups }, request, call] = [presentInstance(), gatedRequest(gates, given), new AbortController()];
+  const signal = AbortSignal.any([request.signal, call.signal]);
+  const drop = (): void => call.abort(droppedError());
+  const response = callOut(gates, () => send(new Request(request, { signal })), { signal });
+  cleanups.add(drop);
+  return incoming(
+    await arrive(
+      gates,
+      response.finally(() => cleanups.delete(drop)),
+    ),
+  );
+}
+
+/** Returns a stand-in for the result. Code can await it, or call its members at once as RPC allows. */
+export function callBinding(gates: Gates, call: (args: unknown[]) => unknown, args: readonly unknown[]): unknown {
+  // A callback can make calls itself. If its own call kept a slot meanwhile, a few of them would wait for each other.
+  const { promise: responded, resolve: calledBack } = Promise.withResolvers<void>();
+  const outgoing = (value: unknown): unknown =>
+    replaceWithin(asOfNow([value])[0], (part) => {
+      if (standIns.has(part) || isRemote(part)) return part;
+      if (part instanceof ReadableStream) return gatedUpload(gates, part);
+      if (part instanceof Request) return gatedRequest(gates, part);
+      return gatedCallback(gates, part, {
+        calledBack,
+        incoming,
+        outgoing: (result) => replaceWithin(outgoing(result), real),
+      });
+    });
+  const held = outgoing(args) as unknown[];
+  let result = (): unknown => {
+    throw new TypeError("The call that returns this value has not been made.");
+  };
+  const make = (): unknown => {
+    try {
+      const made = call(replaceWithin(held, real) as unknown[]);
+      result = () => made;
+    } catch (error) {
+      result = () => {
+        throw error;
+      };
+    }
+    return result();
+  };
+  return pendingResult(gates, callOut(gates, make, { signal: signalOf(held), responded }), () => result());
+}
+
+/** That of a call with the arguments of `fetch`. */
+function signalOf([input, init]: readonly unknown[]): AbortSignal | undefined {
+  const { signal } = (standIns.has(init as object) ? {} : Object(init)) as { readonly signal?: unknown };
+  if (signal instanceof AbortSignal) return signal;
+  return input instanceof Request ? input.signal : undefined;
+}
+
+/** Only a result that code waits for takes a turn. */
+function pendingResult(gates: Gates, settled: Promise<unknown>, valueOf: () => unknown): unknown {
+  const promise = promiseMembers(() => arrive(gates, settled).then(incoming));
+  const proxy = new Proxy(Object.create(Promise.prototype) as object, {
+    get: (_, name) => {
+      if (name === "constructor") return Promise;
+      // From here on, an error reaches the code through the member.
+      settled.catch(() => undefined);
+      return promise(name) ?? remoteMember(valueOf, name);
+    },
+  });
+  standIns.set(proxy, valueOf);
+  return proxy;
+}
+
+/** A member of something remote. Only its use shows whether it is a method, a property to await, or a path to further members. */
+export function remoteMember(ownerOf: () => unknown, name: string | symbol): unknown {
+  if (name === "toJSON" || (typeof name === "symbol" && name !== Reflect.get(Symbol, "dispose"))) return undefined;
+  const valueOf = (): unknown => Reflect.get(ownerOf() as object, name);
+  const promise = promiseMembers(() => Promise.resolve(fromPresentCode(valueOf, [])));
+  const proxy = new Proxy(() => undefined, {
+    get: (_, inner) => promise(inner) ?? remoteMember(valueOf, inner),
+    apply: (_, __, args: unknown[]) =>
+      fromPresentCode((given) => Reflect.apply(valueOf() as Callback, ownerOf(), given), args),
+  });
+  standIns.set(proxy, valueOf);
+  return proxy;
+}
+
+/** A module can keep what a class has taken, and other code can then use it. */
+export function fromPresentCode(call: (args: unknown[]) => unknown, args: unknown[]): unknown {
+  const gates = presentGates();
+  return gates === undefined ? call(args) : callBinding(gates, call, args);
+}
+
+/** Returns `then`, `catch` and `finally` by name, for a promise that is created at its first use. */
+function promiseMembers(create: () => Promise<unknown>): (name: string | symbol) => Callback | undefined {
+  let promise: Promise<unknown> | undefined;
+  return (name) =>
+    name === "then" || name === "catch" || name === "finally"
+      ? (...args) => Reflect.apply(Promise.prototype[name], (promise ??= create()), args) as unknown
+      : undefined;
+}
+
+function isRemote(value: object): boolean {
+  return isStub(value) || /^(?:Js)?Rpc(?:Stub|Promise|Property)$/.test(kindOf(value));
+}
+
+/** What a service returns can contain further ways out. */
+function incoming(value: unknown): unknown {
+  if (typeof value === "object" && value !== null && !isBinding(value)) disposeInOrder(value);
+  return replaceWithin(value, (part) => {
+    if (standIns.has(part)) return part;
+    if (isRemote(part) || handles.test(kindOf(part))) return gatedHandle(part);
+    // Reading a body is the most common wait after a call, and one whole turn costs less than many lazy ones.
+    if ("bodyUsed" in part) for (const name of bodyReaders) intercept(part, name, endInTurn);
+    return part;
+  });
+}
+
+/** Disposing a result ends the stubs within it, whose calls may still be held back. */
+function disposeInOrder(result: object): void {
+  const name = Reflect.get(Symbol, "dispose") as symbol;
+  const dispose: unknown = Reflect.get(result, name);
+  if (typeof dispose === "function")
+    Reflect.set(result, name, () => void fromPresentCode(() => dispose.call(result), []));
+}
+
+function gatedHandle(handle: object): object {
+  const proxy = new Proxy(typeof handle === "function" ? () => undefined : {}, {
+    apply: (_, __, args: unknown[]) => fromPresentCode((given) => (handle as Callback)(...given), args),
+    get: (_, name) => {
+      const member: unknown = outsideRuns(() => Reflect.get(handle, name) as unknown);
+      if (typeof member !== "function") return member;
+      // A callback must duplicate a stub before it returns.
+      if (name === "dup") return () => gatedHandle(Reflect.apply(member, handle, []) as object);
+      return remoteMember(() => handle, name);
+    },
+    ownKeys: () => Object.keys(handle),
+    getOwnPropertyDescriptor: (_, name) => {
+      const own = Reflect.getOwnPropertyDescriptor(handle, name);
+      return own && { ...own, configurable: true };
+    },
+  });
+  standIns.set(proxy, () => handle);
+  return proxy;
+}
+
+/** For a function that waits, but lets nothing out. */
+export function endInTurn(wait: Callback, args: unknown[]): unknown {
+  const gates = presentGates();
+  return gates === undefined ? wait(...args) : arrive(gates, outsideRuns(() => wait(...args)) as Promise<unknown>);
+}

@@ -1,0 +1,93 @@
+/**
+ * Lists the ways by which code of a class reaches the outside, and what holds each one back until a majority has its writes.
+ *
+ * The wrappers stay for the life of the isolate, and pass on the calls of all other code. The table is a list and no proof:
+ * docs/reference/guarantees.md names what it misses. Results and stored rows never depend on it.
+ */
+
+import { mayWrite } from "../../settings/format.ts";
+import {
+  addListener,
+  holdPipe,
+  holdSocket,
+  holdWriter,
+  noteOwnStream,
+  noteTransform,
+  removeListener,
+} from "./connections.ts";
+import { holdBackRpc, presentOutput } from "./deferred-calls.ts";
+import { endInTurn, fromPresentCode, gatedFetch } from "./gated-calls.ts";
+import { startTimer } from "./gated-timers.ts";
+import { presentGates, whenReleased } from "./gates.ts";
+import { intercept, type Interceptor } from "./global-patch.ts";
+import { wrapTimers } from "./run-timers.ts";
+
+type Way = readonly [owner: object | undefined, names: readonly string[], instead: Interceptor];
+
+/** A method without gates is refused the global `fetch`. It gets here through one that a module has kept. */
+const holdFetch: Interceptor = (real, args) => {
+  const [output, gates] = [presentOutput(), presentGates()];
+  if (output === undefined) return real(...args);
+  const send = async (): Promise<unknown> => {
+    const request = new Request(...(args as [RequestInfo, RequestInit]));
+    return await (gates === undefined ? whenReleased(output, () => real(request)) : gatedFetch(gates, real, request));
+  };
+  return send();
+};
+
+const holdCache: Interceptor = (real, args) => {
+  const output = presentOutput();
+  if (output === undefined) return real(...args);
+  if (presentGates() === undefined) return whenReleased(output, () => real(...args));
+  return Promise.resolve(fromPresentCode((given) => real(...given), args));
+};
+
+/** A constructor that connects can't wait for a commit. */
+function refuse(name: string, advice: string): Interceptor {
+  return (real, args) => {
+    if (presentGates() === undefined) return real(...args);
+    throw new TypeError(`new ${name}() can't be used in a replicated object. ${advice}`);
+  };
+}
+
+function commonWays(): Way[] {
+  return [
+    [globalThis, ["fetch"], holdFetch],
+    [globalThis, ["setInterval"], (real, args) => startTimer("setInterval", real, args)],
+    [Reflect.get(globalThis, "scheduler") as object | undefined, ["wait"], endInTurn],
+  ];
+}
+
+function waysOfWorkerd(): Way[] {
+  const transforms = [TransformStream, TextEncoderStream, TextDecoderStream, CompressionStream, DecompressionStream]
+    .map(({ prototype }) => prototype)
+    .filter((prototype) => Object.hasOwn(prototype, "writable"));
+  return [
+    [Cache.prototype, ["match", "put", "delete"], holdCache],
+    [globalThis, ["WebSocket"], refuse("WebSocket", 'Use fetch() with the header "Upgrade: websocket".')],
+    [globalThis, ["EventSource"], refuse("EventSource", "Pass the body of a fetch() to EventSource.from().")],
+    [WebSocket.prototype, ["accept"], holdSocket],
+    [WebSocket.prototype, ["addEventListener"], addListener],
+    [WebSocket.prototype, ["removeEventListener"], removeListener],
+    [WritableStream.prototype, ["getWriter"], holdWriter],
+    [ReadableStream.prototype, ["pipeTo"], holdPipe],
+    [globalThis, ["WritableStream"], noteOwnStream],
+    ...transforms.map((prototype): Way => [prototype, ["readable", "writable"], noteTransform]),
+  ];
+}
+
+/**
+ * Call it when the library loads, because modules keep `fetch` at their top. Call it again with the environment of each object,
+ * because not every Worker can import that. Below the format 0.5 it changes nothing.
+ */
+export function holdWaysOut(env: object, exports: object = {}): void {
+  if (!mayWrite(env, "0.5")) return;
+  wrapTimers();
+  // The simulators run in Node.js.
+  const ways = [
+    ...commonWays(),
+    ...("FixedLengthStream" in globalThis && "Cache" in globalThis ? waysOfWorkerd() : []),
+  ];
+  for (const [owner, names, instead] of ways) for (const name of names) intercept(owner, name, instead);
+  for (const binding of [env, exports].flatMap((owner) => Object.values<object>({ ...owner }))) holdBackRpc(binding);
+}

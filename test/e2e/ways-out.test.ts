@@ -1,0 +1,123 @@
+/** Tests in the real runtime that nothing leaves a class before its writes are committed, and that the ways out still work. */
+
+import { once } from "node:events";
+import { createServer, type ServerResponse } from "node:http";
+import type { AddressInfo } from "node:net";
+import { setTimeout as sleep } from "node:timers/promises";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { readDeployment } from "../../scripts/lib/deployment.ts";
+import { bundleWorker } from "../../src/local/bundle.ts";
+import { startWorkers } from "../../src/local/local-worker.ts";
+import { laptop } from "../support/calm-cluster.ts";
+import type { Order, Turn } from "../support/ways-out-worker.ts";
+
+const heard: string[] = [];
+const waiting = new Map<string, ServerResponse>();
+const service = createServer((request, response) => {
+  const path = request.url ?? "";
+  heard.push(path);
+  if (path.startsWith("/hold/")) waiting.set(path, response);
+  else if (path === "/upload")
+    request.once("data", (url) => response.end(String(heard.push(new URL(String(url)).pathname))));
+  else response.end(path === "/length" ? request.headers["content-length"] : path);
+});
+let miniflare: Awaited<ReturnType<typeof startWorkers>>;
+
+beforeAll(async () => {
+  await once(service.listen(0, "127.0.0.1"), "listening");
+  const API = `http://127.0.0.1:${(service.address() as AddressInfo).port}`;
+  const entry = "test/support/ways-out-worker.ts";
+  const script = await bundleWorker(entry);
+  miniflare = await startWorkers(
+    Object.entries({ present: "0.5", earlier: "0.4" }).map(([name, RAFT_FORMAT]) => ({
+      name,
+      entry,
+      script,
+      objects: { PLAIN: "Plain", WRAPPED: "WrappedPlain", EXTENDED: "Extended" },
+      services: { MAIL: { worker: name, exportName: "Mail" } },
+      buckets: ["BUCKET"],
+      namespaces: ["KV"],
+      variables: { API, RAFT_FORMAT, RAFT_STRICT: false, RAFT_PROFILE: "laptop", RAFT_TIMINGS: { laptop } },
+      compatibilityDate: readDeployment().compatibilityDate,
+    })),
+    { onLog: console.log },
+  );
+});
+
+afterAll(async () => {
+  await miniflare.dispose();
+  service.close().closeAllConnections();
+});
+
+async function order(given: Order, worker = "present"): Promise<unknown> {
+  const body = JSON.stringify(given);
+  return await (await fetch(await miniflare.unsafeGetDirectURL(worker), { method: "POST", body })).json();
+}
+
+const patience = { timeout: 15_000 };
+let objects = 0;
+
+/** Expects that only `early` arrive while the followers are delayed, and each way exactly once in the end. */
+async function expectHeld(
+  on: Order["on"],
+  turn: Turn,
+  ways: string[],
+  worker?: string,
+  early: string[] = [],
+): Promise<void> {
+  const name = `object${(objects += 1)}`;
+  const tell = (action: Order["action"]): Promise<unknown> => order({ on, name, action, ways, turn }, worker);
+  const arrived = (): unknown[] => heard.flatMap((path) => path.split(`/${name}/`).slice(1)).toSorted();
+  await order({ on, name, action: "use", ways: ["globals"] }, worker);
+  if (turn === "first") await tell("delay");
+  const acted = tell("act");
+  if (turn !== "first") {
+    await expect.poll(() => waiting.has(`/hold/${name}`), patience).toBe(true);
+    await tell("delay");
+    waiting.get(`/hold/${name}`)?.end();
+  }
+  await expect.poll(() => tell("written"), patience).toBe(true);
+  await sleep(300);
+  await expect.poll(arrived, patience).toEqual(early.toSorted());
+  await tell("resume");
+  expect(await acted).toBeNull();
+  await expect.poll(arrived, patience).toEqual(ways.toSorted());
+}
+
+const bindings = ["thisEnv", "importedEnv", "ctxExports", "importedExports"];
+const unseen = ["keptFetch", "keptBinding", "connect", "nodeNet", "fetchInListener"];
+
+test("nothing leaves a method of a Replicated class before its commit", async () => {
+  await expectHeld("EXTENDED", "first", [...bindings, ...unseen]);
+});
+
+test("below the format 0.5, only the bindings of env and the exports are held back", async () => {
+  await expectHeld("EXTENDED", "first", [...bindings, ...unseen], "earlier", unseen);
+});
+
+test("a method of a Replicated class can await its own streams, and is refused fetch and new sockets", async () => {
+  const use = (way: string): Promise<unknown> => order({ on: "EXTENDED", name: "uses", action: "use", ways: [way] });
+  expect(await use("ownStreams")).toEqual(["sink", "transform"]);
+  for (const way of ["fetch", "newWebSocket"]) expect(await use(way)).toContain("can't be used in a replicated method");
+});
+
+const uses = [
+  "globals",
+  "ownStreams",
+  "fetch",
+  "rpc",
+  "disposal",
+  "callbacksThatCall",
+  "r2",
+  "kvAndCache",
+  "tcp",
+  "webSocket",
+  "timers",
+];
+
+test.each(uses)("a plain object and a Worker in the same isolate see no difference: %s", async (way) => {
+  const use = { on: "PLAIN", name: "uses", action: "use", ways: [way] } as const;
+  const before = await order(use, "earlier");
+  expect(JSON.stringify(before)).not.toMatch(/^"\w*Error/);
+  expect([await order(use), await order({ ...use, action: "useInWorker" })]).toEqual([before, before]);
+});
