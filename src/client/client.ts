@@ -521,6 +521,7 @@ function opening<Stream extends AsyncIterable<Message>, Message>(opened: Promise
 
 function fetchOf({ url, fetch: given }: ConnectOptions): Fetch {
   if (given === undefined) return url === undefined ? fetchDefault : (input, init) => fetch(input, init);
-  if (typeof given === "function") return given;
+  // An entrypoint of `ctx.exports` is a function too, which takes props.
+  if (typeof given === "function" && !isBinding(given)) return given;
   return (input, init) => given.fetch(input, init);
 }
