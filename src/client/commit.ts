@@ -9,6 +9,8 @@ import type { Txn } from "./types.ts";
 import { type BatchResult, sendBatch } from "./writing.ts";
 
 const defaultTimeoutMs = 60_000;
+/** A request with less time than its round trip would report a healthy store as unavailable. The signal ends it instead. */
+const minRequestMs = 2000;
 
 /** The options of all requests of one call. The signal is aborted when its time is over, or the caller ends it. */
 export interface Call {
@@ -24,7 +26,7 @@ export async function inCall<Result>(options: CallOptions, run: (call: Call) => 
   const call = {
     signal: end.signal,
     get timeoutMs() {
-      return Math.max(1, endMs - Date.now());
+      return Math.max(minRequestMs, endMs - Date.now());
     },
   };
   try {
