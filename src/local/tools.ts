@@ -30,11 +30,16 @@ const cfChains: Readonly<Record<keyof Tools, readonly string[]>> = {
   wrangler: ["wrangler"],
 };
 
-/** Wrangler and Miniflare take a second each, so load them late. Throws an `Error` if the tool is missing. */
+/** Wrangler and Miniflare take a second each, so load them late. Throws an `Error` if the tool is missing or too old. */
 export function loadTool<Name extends keyof Tools>(name: Name, projectPath = packagePath): Tools[Name] {
   const file = findTool(name, projectPath);
   if (file === undefined) throw new Error("a local cluster needs Wrangler: run `npm install --save-dev wrangler`");
-  return createRequire(file)(file) as Tools[Name];
+  const tool = createRequire(file)(file) as Tools[Name];
+  // Miniflare 4 has other options, and no function that converts them.
+  if (name === "miniflare" && !("convertV4MiniflareOptions" in tool)) {
+    throw new Error("a local cluster needs Wrangler 4.123 or later: upgrade it, or run the Worker with `wrangler dev`");
+  }
+  return tool;
 }
 
 export function findTool(name: keyof Tools, projectPath = packagePath): string | undefined {
