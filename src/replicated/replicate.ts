@@ -4,6 +4,7 @@ import { DurableObject } from "cloudflare:workers";
 import { ClassHost } from "./class-host.ts";
 import { isCallable } from "./instance/class-members.ts";
 import { Replicated } from "./replicated.ts";
+import { collectHeader } from "./codec/claim.ts";
 
 declare const plain: unique symbol;
 
@@ -41,7 +42,8 @@ export abstract class Wrapped<Plain = unknown> extends DurableObject<unknown> {
   static readonly deletes: readonly string[] = [];
 
   override async fetch(request: Request): Promise<Response> {
-    return await this.#host.node.fetch(request);
+    const claim = request.headers.get(collectHeader);
+    return claim === null ? await this.#host.node.fetch(request) : this.#host.openCalls.collect(claim);
   }
 
   override async alarm(info?: AlarmInvocationInfo): Promise<void> {
@@ -69,7 +71,7 @@ type PlainClass<Plain> = new (ctx: never, env: never) => Plain;
 
 /**
  * Returns a replicated class for that of a plain Durable Object: `export class Cart extends replicate(PlainCart) {}`. Bind it
- * with SQLite storage, and call it through `replicas`. A call can only await its own storage.
+ * with SQLite storage, and call it through `replicas`. Below `RAFT_FORMAT = "0.5"`, a call can only await its own storage.
  */
 export function replicate<Plain extends object>(
   Class: PlainClass<Plain>,

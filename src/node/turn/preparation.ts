@@ -13,7 +13,25 @@ export function needsElection(machine: StateMachine): boolean {
 /** How often held commands are looked at again. */
 export const heldPollMs = 100;
 
+const answers = new WeakMap<object, Uint8Array>();
+
+/**
+ * What `prepare` returns for a command that has turned out to be a read, unless an earlier one of its batch has entries. The leader
+ * responds with the result once it has proof that it still led (thesis, section 6.4).
+ */
+export function withoutEntry(result: Uint8Array): readonly Uint8Array[] {
+  const entries: Uint8Array[] = [];
+  answers.set(entries, result);
+  return entries;
+}
+
+export function answerIn(entries: readonly Uint8Array[]): Uint8Array | undefined {
+  return answers.get(entries);
+}
+
 export class Preparation {
+  /** What was postponed, in the turn that proposes it. If anything else went first, its code would have run in vain. */
+  resumes: "timer" | "commands" | null = null;
   /** Whether the machine is preparing commands between two turns. */
   isPostponed = false;
   /** Whether the last batch was held. */
@@ -55,7 +73,8 @@ export class Preparation {
   /** Whether commands have to wait. A due timer goes first, or it would wait for as long as there are calls. */
   mustWait(nowMs: number): boolean {
     this.wasHeld = this.isNeeded && !this.isPostponed && !this.isBehind && this.isHeld(nowMs);
-    return this.isNeeded && (this.isPostponed || this.isBehind || this.raft.timerIsDue(nowMs) || this.wasHeld);
+    const followsTimer = this.resumes !== "commands" && this.raft.timerIsDue(nowMs);
+    return this.isNeeded && (this.isPostponed || this.isBehind || followsTimer || this.wasHeld);
   }
 
   /**
@@ -75,17 +94,19 @@ export class Preparation {
       machine.prepare?.(commands.slice(0, most), {
         ...next,
         space: this.freeSpace(),
-        postpone: () => this.postpone(),
+        postpone: () => this.postpone(raft.timerIsDue(nowMs) ? "timer" : "commands"),
       }) ?? [];
     pace.prepared({ count: prepared.length, term, index: log.lastIndex + prepared.flat().length });
     return prepared;
   }
 
-  private postpone(): () => void {
+  private postpone(what: Preparation["resumes"]): () => void {
     this.isPostponed = true;
     return () => {
       this.isPostponed = false;
+      this.resumes = what;
       this.onReady();
+      this.resumes = null;
     };
   }
 }

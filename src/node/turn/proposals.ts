@@ -22,9 +22,10 @@ import { type RequestGate, tooManyRequests } from "./admission.ts";
 import type { ApplierDriver, MachineHints } from "./applier.ts";
 import { CommandPace } from "./command-pace.ts";
 import { UncommittedAttempts } from "./uncommitted-attempts.ts";
-import { heldPollMs, type Preparation } from "./preparation.ts";
+import { answerIn, heldPollMs, type Preparation } from "./preparation.ts";
 import type { VoterLag } from "./voter-lag.ts";
 import type { Settle } from "./waiters.ts";
+import type { ReadRequests } from "./reads.ts";
 
 /** Commands that are proposed in their order: those of one call, or of all calls of a stream. */
 export interface CommandSequence {
@@ -81,6 +82,7 @@ export interface ProposalsDriver extends Pick<ApplierDriver, "raft" | "waiters" 
   readonly isActive: boolean;
   readonly gate: RequestGate;
   readonly preparation: Preparation;
+  readonly reads: Pick<ReadRequests, "afterProof">;
   readonly machine: Pick<MachineHints, "workOf" | "mustWait">;
   /** While they hold much memory, all commands with much work have to wait. */
   readonly readSteps: { readonly holdMuch: boolean };
@@ -297,10 +299,16 @@ export class Proposals {
     if (open.length > 0 && prepared.length === 0) this.callers += this.lastCallers;
   }
 
-  /** Returns whether the command is in the log. */
+  /** Returns whether the command is in the log, or needs no entry. */
   private proposeNext(queued: QueuedProposal, entries: readonly Uint8Array[], nowMs: number): boolean {
     if (this.refuse(queued, nowMs)) return false;
     const { sequence, settle, expiresAtMs, proposedAtMs } = queued;
+    const result = answerIn(entries);
+    if (result !== undefined) {
+      const answer: Settle = (outcome) => settle(outcome.done ? { ...outcome, result } : outcome);
+      this.driver.reads.afterProof({ expiresAtMs, settle: answer }, nowMs);
+      return true;
+    }
     const proposal = proposeEntries(entries, (entry) => this.driver.raft.propose(entry, nowMs));
     if (proposal.accepted) {
       for (const entry of entries) this.uncheckedBytes += entry.length;

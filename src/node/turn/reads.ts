@@ -86,6 +86,13 @@ export class ReadRequests {
     return this.waitForLeader(request, minIndex, nowMs);
   }
 
+  /** Settles when this leader has proof that it still led now. Call it before or within a turn. */
+  afterProof(waiting: Waiting, nowMs: number): void {
+    const { raft, waiters } = this.driver;
+    const context = waiters.addRead(this.unconfirmed, { ...waiting, query: null, minIndex: 0, askedAtMs: nowMs });
+    if (!raft.readIndex(context, nowMs)) this.refuseUnconfirmed();
+  }
+
   /**
    * Serves the reads that the core has confirmed: this node has applied all that was committed anywhere when they arrived. No
    * caller can have seen a higher index, so a higher `minIndex` is refused.

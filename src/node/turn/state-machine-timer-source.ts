@@ -83,7 +83,8 @@ export class StateMachineTimerSource {
     }
     const clusterMs = this.raft.clusterTime.read(nowMs);
     const isHeld = preparation.isHeld(nowMs);
-    if (isHeld || (clusterMs > this.pauseEndsMs + lateMs && clusterMs < this.lastPauseMs)) {
+    const hasBegun = preparation.isPostponed || preparation.resumes === "timer";
+    if (isHeld || (!hasBegun && clusterMs > this.pauseEndsMs + lateMs && clusterMs < this.lastPauseMs)) {
       this.pauseEndsMs = clusterMs + (isHeld ? heldPollMs : pauseMs);
       this.isTold = false;
       this.tell(machine);

@@ -48,7 +48,7 @@ export interface Scope {
   readonly updates?: Updates | undefined;
   readonly deleteAll: () => void;
   /** Only a wrapped class has them. */
-  readonly commits?: { reached(): void; beginTransaction(): () => void } | undefined;
+  readonly commits?: { readonly isCut: boolean; reached(): void; beginTransaction(): () => void } | undefined;
   /** Fails the call of a wrapped class as `ctx.abort()` does in a plain object. */
   readonly abort: (error: Error) => void;
   /** Call it with each error that a plain object would not throw. */
@@ -76,12 +76,18 @@ export class Thrown {
 /** Code returns it for a result that the platform completes in later events. */
 export class Unfinished {
   /** Called when the code has ended. Its error undoes the call. */
-  readonly finish: () => Promise<unknown>;
+  readonly finish: () => unknown;
+  /** With it, the run first lasts until this promise resolves, and `finish` returns at once. */
+  readonly wait: (() => Promise<unknown> | null) | undefined;
 
-  constructor(finish: () => Promise<unknown>) {
+  constructor(finish: () => unknown, wait?: () => Promise<unknown> | null) {
     this.finish = finish;
+    this.wait = wait;
   }
 }
+
+/** Ends the refusal of a wait in a wrapped class. */
+export const needsFormat = 'To allow waiting, set RAFT_FORMAT to "0.5", and keep Node.js compatibility on.';
 
 /** When the callbacks run that a constructor passes to `blockConcurrencyWhile`. */
 export type SetupRuns = "once-per-version" | "every-start";
@@ -101,6 +107,8 @@ export interface ClassConstructor {
 export interface ReplicatedClass extends Transactions {
   /** Whether it comes from `replicate()`. Then it has no migrations, any call can change its tables, and each refusal fails its call. */
   readonly isWrapped?: boolean;
+  /** Whether it is wrapped, and its calls may wait for the outside. */
+  readonly awaits?: boolean;
   /** Throws an error if its code needs a name that no caller has sent yet. */
   readonly requireName?: () => void;
   /** The version of its tables. */

@@ -16,9 +16,12 @@ import {
 } from "../codec/call-codec.ts";
 import { namespaceOf } from "./fan-out.ts";
 import { nameMethod, needsName } from "./ids.ts";
+import { internalPath } from "../../protocol/calls.ts";
 
 /** Objects of two classes can have the same name, so each binding has a client with its own view of the groups. */
 const clients = new WeakMap<object, ClusterClient>();
+const minPatienceMs = 5000;
+const maxPatienceMs = 3_600_000;
 
 /** The client of the groups of one class. */
 export function clientOf(target: Target): ClusterClient {
@@ -72,4 +75,19 @@ export function reworded(advice: RegExp, instead: string): (error: unknown) => n
     const message = error.message.replace(advice, instead);
     throw message === error.message ? error : new ApiError(error.code, message, error);
   };
+}
+
+/** The code of a class may take any time, so only a node that also leaves another call unanswered counts as hanging. */
+export async function whileResponding<Value>(target: Target, id: string, sent: Promise<Value>): Promise<Value> {
+  const { promise, resolve, reject } = Promise.withResolvers<Value>();
+  const patienceMs = Math.min(Math.max(Math.ceil(target.timeoutMs / 2), minPatienceMs), maxPatienceMs);
+  const check = async (): Promise<void> => {
+    const result = await clientOf(target).askNode({ ...target, timeoutMs: patienceMs }, id, internalPath.status, null);
+    if (result.kind !== "unreachable" || result.reason !== "timeout") return;
+    const message = `The node ${id} has stopped responding. The request may still take effect.`;
+    reject(new ApiError("timeout", message, { ambiguous: true }));
+  };
+  const timer = setInterval(() => void check(), patienceMs);
+  sent.then(resolve, reject);
+  return await promise.finally(() => clearInterval(timer));
 }

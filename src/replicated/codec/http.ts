@@ -2,7 +2,7 @@
 
 import { concatenate } from "../../bytes/records.ts";
 import type { Ticket } from "../compat/relay/ticket.ts";
-import { Unfinished } from "../base/replicated-class.ts";
+import { needsFormat, Unfinished } from "../base/replicated-class.ts";
 
 /** The name by which `fetch` runs. No class can have a method of this name. */
 export const fetchMethod = "#fetch";
@@ -66,7 +66,7 @@ export function readResponse(
   reading.catch(() => undefined);
   return new Unfinished(async (): Promise<PackedResponse> => {
     const late = Promise.withResolvers<never>();
-    const reason = "A replicated object can't stream its response. Return a complete body, or use a WebSocket.";
+    const reason = `A replicated object can't stream its response. Return a complete body, or use a WebSocket. ${needsFormat}`;
     const timer = setTimeout(() => late.reject(new TypeError(reason)), maxBodyMs);
     try {
       return { ...head, body: await Promise.race([reading, late.promise]) };
@@ -77,14 +77,50 @@ export function readResponse(
   });
 }
 
+export interface BodySource {
+  /** Returns undefined at the end. */
+  readonly read: () => Promise<Uint8Array | undefined>;
+  readonly cancel: () => void;
+}
+
+/** A short body that is complete before `late` travels in the head. Any other is the rest. */
+export async function beginResponse(
+  response: unknown,
+  late: Promise<null>,
+): Promise<{ readonly head: PackedResponse; readonly rest?: BodySource }> {
+  if (!(response instanceof Response)) throw new TypeError("fetch() must return a Response.");
+  const head = { status: response.status, statusText: response.statusText, headers: [...response.headers], body: null };
+  if (response.body === null) return { head };
+  const reader = response.body.getReader();
+  const chunks: Uint8Array[] = [];
+  let next = readChunk(reader, "response");
+  for (let bytes = 0; bytes <= maxBodyBytes; next = readChunk(reader, "response")) {
+    const chunk = await Promise.race([next, late]);
+    if (chunk === undefined) return { head: { ...head, body: concatenate(chunks) } };
+    if (chunk === null) break;
+    chunks.push(chunk);
+    bytes += chunk.length;
+  }
+  next.catch(() => undefined);
+  const first = [Promise.resolve(concatenate(chunks.splice(0))), next];
+  const cancel = (): void => void reader.cancel().catch(() => undefined);
+  return { head, rest: { read: () => first.shift() ?? readChunk(reader, "response"), cancel } };
+}
+
+async function readChunk(reader: ReadableStreamDefaultReader, of: string): Promise<Uint8Array | undefined> {
+  const { done, value } = (await reader.read()) as { done: boolean; value: unknown };
+  if (done) return undefined;
+  if (value instanceof Uint8Array) return new Uint8Array(value);
+  throw new TypeError(`The stream of a ${of} must have Uint8Array chunks.`);
+}
+
 async function readBody(reader: ReadableStreamDefaultReader, of: string, progress?: () => void): Promise<Uint8Array> {
   const chunks: Uint8Array[] = [];
   for (let bytes = 0; bytes <= maxBodyBytes;) {
-    const { done, value } = (await reader.read()) as { done: boolean; value: unknown };
-    if (done) return concatenate(chunks);
-    if (!(value instanceof Uint8Array)) throw new TypeError(`The stream of a ${of} must have Uint8Array chunks.`);
+    const value = await readChunk(reader, of);
+    if (value === undefined) return concatenate(chunks);
     progress?.();
-    chunks.push(value.slice());
+    chunks.push(value);
     bytes += value.length;
   }
   reader.cancel().catch(() => undefined);

@@ -15,6 +15,7 @@ import { groupOf } from "../calls/object-names.ts";
 import { encodeUpTo, encodeValue } from "../codec/values.ts";
 import { thrownText } from "../base/thrown-text.ts";
 import { withTimeout } from "../../support/time.ts";
+import { finalResult } from "../calls/collect.ts";
 
 type Outcome = { readonly kind: Attempt["kind"]; readonly value: unknown };
 
@@ -157,7 +158,8 @@ async function callObject(effect: ObjectEffect, id: string, endsMs: number, env:
   const keptMs = Math.max(0, endsMs - Date.now()) + keptLongerMs;
   const call = { id: bytesOf(id), keptMs, method: effect.call, args: effect.args ?? [] };
   try {
-    const result = await write({ ...target, hasFewCalls: true }, call);
+    const limited = { ...target, hasFewCalls: true };
+    const result = await finalResult(limited, await write(limited, call));
     if (result.kind === "returned") return result;
     if (result.kind === "threw" && needsDeploy(result.error)) throw result.error;
     if (result.kind === "threw") return { kind: "threw", value: result.error };

@@ -18,6 +18,8 @@ const retryId = -1;
 /** As on the platform (Durable Objects docs, "Alarms"). */
 const alarmRetries = 6;
 const firstRetryMs = 2000;
+/** A handler that waits costs an entry so often. */
+const putOffMs = 10_000;
 /** A method whose code or tables are missing is retried for so long, which is far longer than a deploy. */
 const missingMethodMs = 3_600_000;
 /** Far longer than a move takes from one page to the next. */
@@ -111,6 +113,21 @@ export class Schedules implements Part {
 
   deleteAlarm(): void {
     this.sql.exec("DELETE FROM replicated_schedules WHERE id <= ?", alarmId);
+  }
+
+  /** Takes back an attempt that has come while an earlier handler still waits. If that is lost, this attempt follows. */
+  putOffAlarm(retries: number, scheduledMs: number, clock: Clock, inMs = putOffMs): void {
+    this.sql.exec("DELETE FROM replicated_schedules WHERE id = ?", retryId);
+    this.insert(retryId, inMs, alarmMethod, encodeValue([retries, scheduledMs], ""), clock);
+  }
+
+  /** Call it when a handler that may wait has ended. A new alarm that has come meanwhile runs now. */
+  endAlarm(hasSucceeded: boolean, clock: Clock): void {
+    const [row] = this.sql.exec<ScheduleRow>("SELECT * FROM replicated_schedules WHERE id = ?", retryId).toArray();
+    if (row === undefined) return;
+    const { retries, scheduledMs } = attemptOf(row);
+    if (retries === 0) this.putOffAlarm(0, scheduledMs, clock, 0);
+    else if (hasSucceeded) this.sql.exec("DELETE FROM replicated_schedules WHERE id = ?", retryId);
   }
 
   /** Postpones all methods. The hold expires, because a move can be given up without notice. */

@@ -6,7 +6,7 @@ import type { Change, Recorder } from "../tables/recorder.ts";
 /** A row enters the record again after each point. So beyond these limits no point is noted until the class aborts. */
 const most = { points: 100, bytes: 1_000_000 };
 
-interface Point {
+export interface Point {
   /** That of the record. */
   readonly length: number;
   readonly orphans?: ClassSql["orphans"];
@@ -29,6 +29,8 @@ interface CommitHost extends Pick<SqlHost, "capture"> {
  */
 export class CommitPoints {
   aborted: Aborted | null = null;
+  /** Set when the class has undone a transaction that began here. The run keeps nothing after it. */
+  cut: Point | null = null;
   private readonly host: CommitHost;
   private readonly sql: ClassSql;
   private readonly keepMessages: () => Point["sendMessages"];
@@ -53,8 +55,18 @@ export class CommitPoints {
     return () => void (this.transactions -= 1);
   }
 
+  get isCut(): boolean {
+    return this.cut !== null;
+  }
+
+  /** Call it before a transaction. Returns null if the record can't go back to here. */
+  savepoint(): Point | null {
+    this.reached();
+    return this.transactions > 0 || this.isOverdue ? null : this.last;
+  }
+
   reached(): void {
-    if (this.aborted !== null || this.transactions > 0) return;
+    if (this.aborted !== null || this.isCut || this.transactions > 0) return;
     const { recorder, capture } = this.host;
     this.count += 1;
     this.isOverdue = this.count > most.points || recorder.bytes - this.start.bytes + capture.openBytes > most.bytes;

@@ -1,6 +1,6 @@
 /** Runs the code of a class, completely or not at all. */
 
-import { encodeResult } from "../codec/call-codec.ts";
+import { encodeError, encodeOutcome, encodeResult, maxResultBytes } from "../codec/call-codec.ts";
 import { isHalfRestored, latestCopy } from "../base/marks.ts";
 import { ClassSql } from "../tables/class-sql.ts";
 import { type DeferredCall, dropCalls } from "../sandbox/deferred-calls.ts";
@@ -8,11 +8,18 @@ import { runAs } from "../sandbox/late-code.ts";
 import { countOrphans, refuseNewOrphans } from "../tables/orphans.ts";
 import { namesPartTable } from "./part-tables.ts";
 import type { Clock, CommandContext } from "../base/parts.ts";
-import { type Change, changeOf, definedMark, maxChangeBytes, WroteTooMuch } from "../tables/recorder.ts";
+import {
+  type Change,
+  changeOf,
+  definedMark,
+  endsDefinitions,
+  maxChangeBytes,
+  WroteTooMuch,
+} from "../tables/recorder.ts";
 import { type Constructed, Construction, constructorName, type RunCode } from "../instance/construction.ts";
 import { Instance } from "../instance/instances.ts";
 import type { MethodsHost } from "./methods-host.ts";
-import { type Code, StorageFailure, Thrown } from "../base/replicated-class.ts";
+import { type Code, needsFormat, StorageFailure, Thrown } from "../base/replicated-class.ts";
 import { RunLock } from "../sandbox/run-lock.ts";
 import { Run, type RunOptions } from "./run.ts";
 import { type Moment, noWaiting } from "../sandbox/deterministic-globals.ts";
@@ -29,9 +36,7 @@ import { requireContent, requireCopies } from "../tables/table-rules.ts";
 import { rehearseSnapshot } from "../transfer/snapshot-rehearsal.ts";
 import { nameMethod, storeName } from "../calls/ids.ts";
 import { adoption } from "./adoption.ts";
-
-/** SQLite's rows have at most 2 MB. */
-const maxResultBytes = 1_500_000;
+import { Journal } from "./journal.ts";
 
 interface Call {
   readonly method: string;
@@ -52,6 +57,7 @@ export class Methods {
   /** Its user releases it when a record is encoded. */
   readonly lock = new RunLock();
   readonly space: SpaceCheck;
+  readonly journal: Journal;
   /** Whether the last command that has needed an instance got none. */
   hasFailedToConstruct = false;
   /** For each method that has run, whether it ever went on after it had returned. A wrong no costs a second run. */
@@ -65,15 +71,18 @@ export class Methods {
   constructor(host: MethodsHost) {
     this.host = host;
     this.space = new SpaceCheck(host.object);
+    this.journal = new Journal(host, this);
   }
 
   beginBatch(): void {
     this.host.object.instances.beginBatch();
     this.isFirst = true;
+    this.journal.beginBatch();
   }
 
   endBatch(): void {
     this.deferred.length = 0;
+    this.journal.endBatch();
     this.lock.release();
     this.isFirst = false;
   }
@@ -166,7 +175,7 @@ export class Methods {
       return sql.deferred;
     } catch (error) {
       instance.end();
-      throw this.host.object.isWrapped === true ? withPlainAdvice(error) : error;
+      throw this.withAdvice(error);
     }
   }
 
@@ -234,12 +243,14 @@ export class Methods {
       hasSucceeded = true;
       return result;
     } catch (error) {
+      if (instance.life !== undefined) instance.life.failure ??= { cause: error };
       yield* this.failed(call, run, error);
-      throw this.host.object.isWrapped === true ? withPlainAdvice(error) : error;
+      throw this.withAdvice(error);
     } finally {
       // After an error without writes the instance stays, or a rate limit in its fields would reset itself by refusing.
       hasSucceeded ||= changes === "nothing" && run.context.state === "valid";
-      const isUndone = run.hasReturned && !hasSucceeded && !run.hasOnlyThrown;
+      // The run of an instance that may wait can have taken in earlier turns, which are undone with it.
+      const isUndone = !hasSucceeded && (instance.life !== undefined || (run.hasReturned && !run.hasOnlyThrown));
       if (isUndone || sql.hasRefusedWrite || sql.hasLostCursor) this.host.object.instances.drop("undone", instance);
     }
   }
@@ -291,7 +302,7 @@ export class Methods {
   private *writeOrAbort<Result>(method: string, run: Run, steps: Steps<Result>): Steps<Result> {
     const [{ sql, command }, { recorder, runner, parts }] = [run.options, this.host];
     try {
-      return yield* this.write(sql, steps);
+      return yield* this.write(run, steps);
     } catch (error) {
       const aborted = run.commits?.aborted ?? null;
       if (aborted === null || command === undefined || sql.hasLostCursor || error instanceof StorageFailure) {
@@ -303,7 +314,7 @@ export class Methods {
         if (aborted.changes.length > 0) this.repeat(sql, aborted.changes);
         if (recorder.bytes - bytes > maxChangeBytes) throw new WroteTooMuch();
         if (sql.hasDefined) requireContent(this.host.capture.watch());
-        this.refuseMoving(method, run, length);
+        this.refuseMoving(method, run, () => recorder.since(length));
         this.space.require(method, recorder.bytes, 0);
         parts.values.changed();
         aborted.sendMessages?.();
@@ -317,17 +328,24 @@ export class Methods {
    * Has no effect if it throws. Where changes cause others, meet checks or are recorded as statements, the leader first repeats the record as
    * the other nodes will. So one that they could not repeat fails its call, and never reaches the log.
    */
-  private *write<Result>(sql: ClassSql, steps: Steps<Result>): Steps<Result> {
+  private *write<Result>({ options: { sql }, commits }: Run, steps: Steps<Result>): Steps<Result> {
     const { capture, recorder } = this.host;
     const { length } = recorder;
     const { statementRecords } = capture;
     const records: (readonly Change[])[] = [];
     const result = yield* undone(steps, () => {
-      if (sql.hasDefined || sql.mayFailAgain || capture.statementRecords !== statementRecords) {
+      if (
+        sql.hasDefined ||
+        sql.mayFailAgain ||
+        commits?.isCut === true ||
+        capture.statementRecords !== statementRecords
+      ) {
         records.push(recorder.since(length));
+        this.journal.rehearse([...recorder.since(length), ...(sql.hasDefined ? [changeOf(definedMark)] : [])]);
       }
       return records.length > 0;
     });
+    this.journal.rehearse([]);
     const [changes] = records;
     if (changes !== undefined) this.repeat(sql, changes);
     return result;
@@ -357,8 +375,8 @@ export class Methods {
   private *encoded({ method, args, changes, hasCaller }: Call, run: Run): Steps<Uint8Array> {
     const value = yield* this.invoke(method, run, args);
     const result =
-      value instanceof Thrown
-        ? encodeError(value.error, method)
+      value instanceof Thrown || (hasCaller && this.host.object.awaits === true)
+        ? encodeOutcome(value, method)
         : encodeResult({ kind: "returned", value: hasCaller ? value : undefined }, method, maxResultBytes);
     if (changes === "rows") this.space.require(method, this.host.recorder.bytes, result.length);
     return result;
@@ -373,12 +391,15 @@ export class Methods {
     if (runner.canAwait && object.nextEvent !== undefined) yield* this.lock.take(object.nextEvent);
     this.isFirst &&= method === constructorName;
     if (changes !== "nothing") [this.counts.runs, object.instances.isAhead] = [this.counts.runs + 1, true];
+    // Code can have resumed unseen since the command began.
+    if (this.journal.drain().some(endsDefinitions)) run.options.sql.hasDefined = true;
     const { bytes, length } = recorder;
     try {
+      run.options.instance.life?.requireAlive();
       const value = yield* run.steps(args);
       if (changes === "rows" && recorder.bytes - bytes > maxChangeBytes) throw new WroteTooMuch();
       if (run.options.sql.hasDefined) requireContent(this.host.capture.watch());
-      if (changes === "rows") this.refuseMoving(method, run, length);
+      if (changes === "rows") this.refuseMoving(method, run, () => recorder.since(length));
       if (run.refusal !== null) this.host.refusals.warn(method, thrownText(run.refusal));
       if (run.options.sql.hasErased) this.counts.erasures += 1;
       return value;
@@ -390,14 +411,18 @@ export class Methods {
     }
   }
 
-  /** @param length that of the record before the run */
-  private refuseMoving(method: string, { options: { sql, clock } }: Run, length: number): void {
-    const { partTables, recorder, capture } = this.host;
+  /** @param changes returns those of the run */
+  refuseMoving(method: string, { options: { sql, clock } }: Run, changes: () => readonly Change[]): void {
+    const { partTables, capture } = this.host;
     if (clock === undefined || latestCopy(partTables) === 0) return;
-    const hasPut =
-      method !== importMethod && recorder.since(length).some(({ statement }) => statement.includes(valuesTable));
+    const hasPut = method !== importMethod && changes().some(({ statement }) => statement.includes(valuesTable));
     const tables = sql.hasErased || (sql.hasDefined && method !== importMethod) ? capture.watch().tables : sql.changed;
     refuseMovingTables(this.host.sql, [...tables, ...(hasPut ? [{ name: valuesTable }] : [])], clock);
+  }
+
+  private withAdvice(error: unknown): unknown {
+    const { isWrapped, awaits } = this.host.object;
+    return isWrapped === true && awaits !== true ? withPlainAdvice(error) : error;
   }
 
   private importing(command: CommandContext, sql: ClassSql): Code {
@@ -424,11 +449,14 @@ export class Methods {
 
 /** A wrapped class has neither `this.after` nor `this.schedule`. */
 function withPlainAdvice(error: unknown): unknown {
-  if (error instanceof Error && error.message.endsWith("this.after().")) {
+  if (!(error instanceof Error)) return error;
+  if (error.message.endsWith("this.after().")) {
     const advice = " Await other services in the calling Worker, or call their bindings without await.";
-    error.message = error.message.replace(/[^.]*this\.after\(\)\.$/, advice);
+    error.message = error.message.replace(/[^.]*this\.after\(\)\.$/, `${advice} ${needsFormat}`);
+  } else if (error.message.endsWith(`${noWaiting}.`)) error.message += ` Set an alarm instead. ${needsFormat}`;
+  else if (error.message.includes("can't be used in a replicated method:") && !error.message.endsWith(needsFormat)) {
+    error.message += ` ${needsFormat}`;
   }
-  if (error instanceof Error && error.message.endsWith(`${noWaiting}.`)) error.message += " Set an alarm instead.";
   return error;
 }
 
@@ -449,12 +477,4 @@ function* caught(method: string, steps: Steps<Uint8Array>): Steps<Uint8Array> {
 function missingMethod(method: string): TypeError {
   if (method === alarmMethod) return new TypeError("setAlarm() needs a method alarm() in the class.");
   return new TypeError(`There is no method ${method}() that can be called from elsewhere.`);
-}
-
-function encodeError(error: unknown, method: string): Uint8Array {
-  try {
-    return encodeResult({ kind: "threw", error }, method, maxResultBytes);
-  } catch {
-    return encodeResult({ kind: "threw", error: new Error(thrownText(error).slice(0, 1000)) }, method);
-  }
 }

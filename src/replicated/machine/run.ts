@@ -11,7 +11,7 @@ import { dropCalls } from "../sandbox/deferred-calls.ts";
 import { enterSameWorld, type Moment, refuseTimer, type WorldObserver } from "../sandbox/deterministic-globals.ts";
 import { type MethodRun, runAs } from "../sandbox/late-code.ts";
 import { openRun } from "../sandbox/lost-run.ts";
-import { CommitPoints } from "./commit-points.ts";
+import { CommitPoints, type Point } from "./commit-points.ts";
 import type { MethodsHost } from "./methods-host.ts";
 import { RunTimers } from "../sandbox/run-timers.ts";
 import { dropTurns, finishTurns, refuseWaitingTurns, startNested } from "../sandbox/turns.ts";
@@ -29,6 +29,9 @@ export interface RunOptions {
   /** For a constructor. */
   readonly setup?: ConstructorSql | undefined;
 }
+
+const usedAfterRollback =
+  "The storage was used after a rollback, before storage.transaction() had settled. Await it first, or use transactionSync().";
 
 export class Run {
   readonly options: RunOptions;
@@ -64,7 +67,7 @@ export class Run {
     this.host = host;
     this.options = options;
     this.ownsWork = options.changes !== "nothing" || options.setup !== undefined;
-    this.refusesDelays = options.code.reachesOutside !== true;
+    this.refusesDelays = options.code.reachesOutside !== true && host.object.awaits !== true;
     this.unawaited = new UnawaitedWork(options.sql.deferred);
     const { refused, isLooping } = this.unawaited;
     const timers = new RunTimers({
@@ -77,20 +80,23 @@ export class Run {
     });
     this.observer = { timers, refused, isLooping };
     this.context = { state: "valid", timers, instance: options.instance, refusedLate: host.object.refusedLate };
-    const { hibernation } = host.object;
-    this.commits = hibernation && new CommitPoints(host, options.sql, () => hibernation.keepMessages(this.scope));
+    const { hibernation, isWrapped } = host.object;
+    const keepMessages = (): Point["sendMessages"] => hibernation?.keepMessages(this.scope);
+    this.commits = isWrapped === true ? new CommitPoints(host, options.sql, keepMessages) : undefined;
     this.scope = this.createScope();
   }
 
   /** Returns or throws what the code does. */
   *steps(args: readonly unknown[]): Steps<unknown> {
     const [{ mark }, { overflow }] = [this.host.capture, this.host.recorder];
+    this.resume();
     this.enter();
     try {
       const returned = yield* this.start(args);
       let value = isPromise(returned) ? yield* this.awaitResult(returned) : returned;
       yield* this.finishWork();
       if (value instanceof Unfinished) value = yield* this.complete(value);
+      this.options.instance.life?.transactions.refuseOpen();
       this.check(overflow);
       this.ending = "valid";
       return value;
@@ -100,6 +106,29 @@ export class Run {
     } finally {
       this.end();
     }
+  }
+
+  /** Runs one use of the storage by code that has resumed unseen, and leaves the globals alone. */
+  now(): void {
+    const { overflow } = this.host.recorder;
+    this.resume();
+    this.ending = "valid";
+    this.leave = this.host.object.enter(this.scope);
+    try {
+      this.options.code.run();
+      this.check(overflow, true);
+    } finally {
+      this.end();
+    }
+  }
+
+  /** A turn finds the connection as the last one has left it, for as long as any code of the instance can be waiting. */
+  private resume(): void {
+    const { instance, sql, command, moment } = this.options;
+    const { life } = instance;
+    if (life === undefined) return;
+    life.journal.timeMs = Math.max(life.journal.timeMs, moment.timeMs);
+    sql.resume(command === undefined || life.isBusy ? life.connection : null, (error) => life.refuse(error));
   }
 
   private enter(): void {
@@ -155,8 +184,13 @@ export class Run {
     if (this.promises > 0) refuseWaitingTurns(this.scope);
   }
 
-  private *complete({ finish }: Unfinished): Steps<unknown> {
-    const event = finish();
+  private *complete({ finish, wait }: Unfinished): Steps<unknown> {
+    if (wait !== undefined) {
+      const rest = wait();
+      if (rest !== null) yield* this.linger(rest.then(this.host.object.nextEvent));
+      return runAs(this.context, finish);
+    }
+    const event = Promise.resolve(finish());
     yield* this.linger(event);
     return yield { event };
   }
@@ -170,7 +204,7 @@ export class Run {
   }
 
   /** Throws for a refusal that the code has caught or not awaited, and records the changed rows. */
-  private check(overflowBefore: Error | null): void {
+  private check(overflowBefore: Error | null, isLazy = false): void {
     const { recorder, object } = this.host;
     this.refusal ??= this.unawaited.refusal;
     try {
@@ -178,7 +212,21 @@ export class Run {
       if (this.refusal !== null && (object.isStrict || object.isWrapped === true)) throw this.refusal;
       if (recorder.overflow !== null && recorder.overflow !== overflowBefore) throw recorder.overflow;
       object.hibernation?.store(this.scope);
-      this.options.sql.finish();
+      const {
+        instance: { life },
+        sql,
+      } = this.options;
+      if (life !== undefined) {
+        if (life.failure !== null) throw life.failure.cause;
+        const connection = sql.suspend(life.isBusy);
+        life.connection = { ...connection, defersKeys: isLazy && connection.defersKeys };
+      }
+      sql.finish();
+      const cut = this.commits?.cut ?? null;
+      if (cut !== null) {
+        recorder.undoTo(cut.length);
+        sql.orphans = cut.orphans ?? sql.orphans;
+      }
       if (this.options.sql.hasRedefined) keepRedefinedTables(this.host);
     } catch (error) {
       this.refusal ??= error as Error;
@@ -217,6 +265,23 @@ export class Run {
     sql.close();
   }
 
+  /** Returns the function that undoes it. A class that may wait loses only the transaction's writes, if the record can tell them apart. */
+  private beginTransaction(): () => void {
+    const [
+      {
+        sql,
+        instance: { life },
+      },
+      { commits },
+    ] = [this.options, this];
+    if (life === undefined || commits === undefined) return sql.begin();
+    const point = commits.savepoint();
+    return sql.begin(() => {
+      if (!life.transactions.isMixed) commits.cut ??= point;
+      return commits.isCut;
+    });
+  }
+
   private createScope(): Scope {
     const { code, instance, sql, changes, command, clock, setup } = this.options;
     return {
@@ -231,6 +296,7 @@ export class Run {
       deferred: code.reachesOutside === true ? null : sql.deferred,
       unawaited: this.unawaited,
       used: () => {
+        if (this.commits?.isCut === true) this.refusal ??= new Error(usedAfterRollback);
         this.uses += 1;
         this.goesOn ||= this.hasReturned && this.ownsWork;
       },
@@ -255,7 +321,7 @@ export class Run {
         sql.hasErased = true;
         eraseRows(this.host);
       },
-      begin: () => sql.begin(),
+      begin: () => this.beginTransaction(),
       attempt: (work) => {
         const end = this.commits?.beginTransaction();
         try {

@@ -18,6 +18,13 @@ export interface Frame {
 const defaults = { foreign_keys: true, defer_foreign_keys: false, legacy_alter_table: false };
 type Name = keyof typeof defaults;
 
+/** What a later turn takes over. */
+export interface KeptPragmas {
+  readonly checksKeys: boolean;
+  readonly defersKeys: boolean;
+  readonly altersAsBefore: boolean;
+}
+
 /**
  * SQLite ignores `foreign_keys = OFF` within a transaction, and each call is one. So the checks are deferred and then discarded,
  * and triggers skip the actions of `DROP TABLE`.
@@ -39,6 +46,21 @@ export class ClassPragmas {
 
   get hasForeignKeys(): boolean {
     return this.values.foreign_keys;
+  }
+
+  suspend(): KeptPragmas {
+    const {
+      foreign_keys: checksKeys,
+      defer_foreign_keys: defersKeys,
+      legacy_alter_table: altersAsBefore,
+    } = this.values;
+    return { checksKeys, defersKeys, altersAsBefore };
+  }
+
+  resume({ checksKeys, defersKeys, altersAsBefore }: KeptPragmas): void {
+    if (!checksKeys) this.set("foreign_keys", false);
+    if (defersKeys) this.set("defer_foreign_keys", true);
+    if (altersAsBefore) this.set("legacy_alter_table", true);
   }
 
   /** Returns the statement to run in place of this pragma. */

@@ -57,20 +57,30 @@ export class ReadCursor<Row extends SqlRow> implements SqlStorageCursor<Row> {
     this.cursor = cursor;
     this.unread = unread;
     this.rest = cursor.raw()[Symbol.iterator]();
-    const freeBytes = Math.max(minBytes, maxUnreadBytes - unread.bytes);
-    const endBytes = unread.bytes + Math.min(freeBytes, maxBytes ?? freeBytes);
-    while (unread.bytes < endBytes) {
-      const row = this.readOn();
-      if (row === undefined) break;
-      this.rows.push(row);
-      unread.bytes += bytesOf(row);
-    }
-    this.rows.reverse();
+    this.readAhead(maxBytes);
     if (maxBytes === undefined && this.readOn() !== undefined) {
       skipRows(cursor.raw());
       this.rest = tooManyReturned;
     }
     this.rowsWritten = cursor.rowsWritten;
+  }
+
+  /** Does nothing while rows that it has read before are left. */
+  readAhead(maxBytes?: number): void {
+    if (this.rows.length > 0) return;
+    const { unread } = this;
+    const freeBytes = Math.max(minBytes, maxUnreadBytes - unread.bytes);
+    const endBytes = unread.bytes + Math.min(freeBytes, maxBytes ?? freeBytes);
+    try {
+      while (unread.bytes < endBytes) {
+        const row = this.readOn();
+        if (row === undefined) break;
+        this.rows.push(row);
+        unread.bytes += bytesOf(row);
+      }
+    } finally {
+      this.rows.reverse();
+    }
   }
 
   get rowsRead(): number {
@@ -81,7 +91,7 @@ export class ReadCursor<Row extends SqlRow> implements SqlStorageCursor<Row> {
   abandon(): void {
     this.rest &&= {
       next: () => {
-        throw new Error("This cursor was closed before all its rows were read. Read them before a DROP.");
+        throw new Error("This cursor was closed before all its rows were read. Read them before a DROP or a wait.");
       },
     };
   }

@@ -1,0 +1,40 @@
+/** Tells a caller where to collect the rest of a call that goes on after its first turn. */
+
+import type { CallResult } from "./call-codec.ts";
+import type { PackedResponse } from "./http.ts";
+
+/** Has the name of a claim, in a request to its node. */
+export const collectHeader = "x-replicated-collect";
+/**
+ * A call that runs no code, and only takes the waiting turns into the log. With the id of a claim, it returns the encoded result that
+ * the last turn has stored under that id, if there is one. No class can have a method of this name.
+ */
+export const turnMethod = "#turn";
+
+export interface Claim {
+  readonly node: string;
+  readonly id: Uint8Array;
+  /** With it, the claim is for the body of this response. Otherwise it is for an encoded result. */
+  readonly head?: PackedResponse;
+}
+
+/** A claim travels as an error, so that a Worker of 0.4.0 can't take it for the result. */
+export function asError(goesOn: Claim): Error {
+  const message = "The call goes on in the object, but this Worker needs durable-raft 0.5.0 or later to wait for it.";
+  return Object.assign(new Error(message), { goesOn });
+}
+
+export function claimIn(result: CallResult): Claim | undefined {
+  if (result.kind !== "threw" || !(result.error instanceof Error)) return undefined;
+  return (result.error as { readonly goesOn?: Claim }).goesOn;
+}
+
+/** The error of a call whose instance has ended while the call waited. */
+export function interrupted(cause?: unknown): Error {
+  const text = "This call was interrupted. It may have taken effect in part, and will not run again.";
+  return Object.assign(new Error(cause instanceof Error ? `${text} ${cause.message}` : text), { interrupted: true });
+}
+
+export function isInterrupted(result: CallResult): boolean {
+  return result.kind === "threw" && result.error instanceof Error && "interrupted" in result.error;
+}

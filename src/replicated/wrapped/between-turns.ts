@@ -1,0 +1,29 @@
+/** Runs the library's work for a wrapped class when no code of the class runs and no transaction is open. */
+
+export class BetweenTurns {
+  private readonly waiting: (() => void)[] = [];
+  private wake = (): void => undefined;
+
+  constructor(isFree: () => boolean, nextEvent: () => Promise<void>) {
+    void this.serve(isFree, nextEvent);
+  }
+
+  add(work: () => void): void {
+    this.waiting.push(work);
+    this.wake();
+  }
+
+  /** Call it when a transaction has ended. */
+  freed(): void {
+    this.wake();
+  }
+
+  /** The loop keeps the async context of the object's start. That of the class would pass through the node into other calls. */
+  private async serve(isFree: () => boolean, nextEvent: () => Promise<void>): Promise<never> {
+    for (;;) {
+      while (this.waiting.length === 0 || !isFree()) await new Promise<void>((resolve) => void (this.wake = resolve));
+      await nextEvent();
+      if (isFree()) for (const work of this.waiting.splice(0)) work();
+    }
+  }
+}

@@ -1,0 +1,138 @@
+/**
+ * Gives the storage to code that has resumed unseen, as after a native stream.
+ *
+ * No transaction can begin synchronously and outlast its callback. So each use has its own, which repeats all earlier changes, and
+ * a loop would take quadratic time. A long turn avoids that in two ways: writes without a result are queued and share a transaction,
+ * and a promise of the storage resolves in a whole turn.
+ */
+
+import { thrownText } from "../base/thrown-text.ts";
+import type { Life } from "./life.ts";
+
+/** A turn is long after so many uses. */
+const manyUses = 32;
+/** The arguments of queued writes are in memory. */
+const maxQueued = 10_000;
+/** About two seconds' worth. A loop that both reads and writes, and never awaits the storage, gets there after 400 rounds. */
+const maxRepeated = 200_000;
+const remedy = "The code follows a wait that the library can't see. Put `await scheduler.wait(0)` after that wait.";
+
+interface OpenTurn {
+  /** How many changes and held calls stay if the turn fails. */
+  kept: { readonly changes: number; readonly held: number };
+  readonly repeatedBefore: number;
+  uses: number;
+  hasThrown: boolean;
+  readonly queue: (() => void)[];
+  rest?: Promise<void>;
+}
+
+export class LazyTurn {
+  private readonly life: Life;
+  private open: OpenTurn | null = null;
+
+  constructor(life: Life) {
+    this.life = life;
+  }
+
+  private get isLong(): boolean {
+    return (this.open?.uses ?? 0) >= manyUses;
+  }
+
+  /** Whether the turn is long, and no other event can come before its `rest`. */
+  get mayPause(): boolean {
+    return this.isLong && (this.open?.rest !== undefined || this.life.host.isFree());
+  }
+
+  /** A queued write can't throw at its caller. So a turn that has met an error, and may expect more, queues none. */
+  get mayQueue(): boolean {
+    return this.isLong && this.open?.hasThrown === false && this.open.queue.length < maxQueued;
+  }
+
+  /** Returns or throws what `work` does. */
+  use<Result>(work: () => Result): Result {
+    const open = (this.open ??= this.begin());
+    const outcome: { value?: Result; error?: unknown } = {};
+    open.uses += 1;
+    this.transact(open, () => {
+      try {
+        outcome.value = work();
+      } catch (error) {
+        [outcome.error, open.hasThrown] = [error, true];
+      }
+    });
+    if ("error" in outcome) throw outcome.error;
+    this.life.requireAlive();
+    return outcome.value as Result;
+  }
+
+  /** Runs the write before the next use, or at the end of the turn. If it throws, the turn fails. Check `mayQueue` first. */
+  queue(write: () => void): void {
+    this.open?.queue.push(write);
+  }
+
+  /** Resolves at the start of a whole turn that continues this one. */
+  rest(): Promise<void> {
+    this.open ??= this.begin();
+    this.open.rest ??= this.life.turn("rest");
+    return this.open.rest;
+  }
+
+  /** Call it where a plain object would have committed. */
+  keepSoFar(): void {
+    if (this.open !== null) this.open.kept = this.position();
+  }
+
+  /** Call it in a later event, before anything takes the journal's changes. */
+  end(): void {
+    if (this.open === null) return;
+    if (this.open.queue.length > 0) this.transact(this.open, () => undefined);
+    this.open = null;
+    this.life.connection &&= { ...this.life.connection, defersKeys: false };
+  }
+
+  /** Takes back the open turn, because no part of it may survive without the rest. */
+  undo(): void {
+    if (this.open === null) return;
+    this.life.journal.truncate(this.open.kept.changes);
+    this.life.held.splice(this.open.kept.held);
+    this.open = null;
+  }
+
+  private begin(): OpenTurn {
+    const { life } = this;
+    life.host.betweenTurns(() => {
+      this.end();
+      life.flush();
+    });
+    return { kept: this.position(), repeatedBefore: life.journal.repeated, uses: 0, hasThrown: false, queue: [] };
+  }
+
+  private position(): OpenTurn["kept"] {
+    return { changes: this.life.journal.length, held: this.life.held.length };
+  }
+
+  private transact({ queue, repeatedBefore }: OpenTurn, work: () => void): void {
+    const { life } = this;
+    if (life.isOver) return;
+    try {
+      if (life.journal.repeated - repeatedBefore > maxRepeated) {
+        throw new RangeError(`A loop has too many reads between its writes. ${remedy}`);
+      }
+      life.journal.use(life, () => {
+        runQueued(queue);
+        work();
+      });
+    } catch (error) {
+      life.fail(error);
+    }
+  }
+}
+
+function runQueued(queue: OpenTurn["queue"]): void {
+  try {
+    for (const write of queue.splice(0)) write();
+  } catch (cause) {
+    throw new Error(`A write in a long loop has failed (${thrownText(cause)}). ${remedy}`, { cause });
+  }
+}

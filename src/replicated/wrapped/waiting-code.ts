@@ -1,0 +1,167 @@
+/** Runs the events of a wrapped class that may wait. A command is the first turn of its event. */
+
+import type { Clock } from "../base/parts.ts";
+import { type Code, Thrown, Unfinished } from "../base/replicated-class.ts";
+import { encodeOutcome } from "../codec/call-codec.ts";
+import { asError, type Claim } from "../codec/claim.ts";
+import { beginResponse, fetchMethod, type PackedRequest, type PackedResponse, unpackRequest } from "../codec/http.ts";
+import { alarmMethod } from "../effects/schedules.ts";
+import type { Access } from "../instance/access.ts";
+import { ClassCode, type ClassDefinition } from "../instance/class-code.ts";
+import { type MethodRun, outsideRuns, presentRun, runAs } from "../sandbox/late-code.ts";
+import { Life, type LifeHost } from "./life.ts";
+import type { OpenCalls } from "./open-calls.ts";
+import { isReachable } from "./plain-code.ts";
+import { socketMethod } from "../compat/relay/socket-rows.ts";
+
+export interface WaitingHost extends LifeHost {
+  readonly openCalls: OpenCalls;
+  /** Stores the result of a call in the present turn, under the id of its claim. */
+  keep(claim: Claim, result: Uint8Array): void;
+  /** Returns what stands for the WebSocket of a response. */
+  socketIn(response: Response, life: Life): Partial<PackedResponse>;
+  readonly socketHandler: Code | undefined;
+  failed(method: string, error: unknown): void;
+}
+
+interface Event {
+  readonly life: Life;
+  /** Whether only the body of its response is left to read. */
+  isReading: boolean;
+}
+
+type Handler = (event: Event, ...args: readonly unknown[]) => unknown;
+
+/** Each takes some kilobytes of the leader's memory beside what the class keeps for it. */
+const maxOpenCalls = 5000;
+/** A body that takes longer is streamed. The node does nothing else meanwhile, and a complete body needs no timer to be read. */
+const maxBodyMs = 2;
+
+export class WaitingCode extends ClassCode {
+  override readonly hasOnCreate = false;
+  private readonly host: WaitingHost;
+
+  constructor(definition: ClassDefinition, access: Access, host: WaitingHost) {
+    super(definition, access);
+    this.host = host;
+  }
+
+  override get construct(): Code {
+    const run = (): Promise<void> => {
+      const { instance } = this.access.present();
+      instance.life = new Life(instance, this.host);
+      instance.object = this.definition.construct();
+      // An error ends the instance.
+      if (instance.callbacks.length > 0) instance.life.block(() => instance.runCallbacks()).catch(() => undefined);
+      return Promise.resolve();
+    };
+    return { run, isAsync: true };
+  }
+
+  override get migratesAtOnce(): boolean {
+    return false;
+  }
+
+  override methodOf(name: string): Code | undefined {
+    if (name === fetchMethod) return this.event(name, (event, request) => this.fetch(event, request as PackedRequest));
+    if (name === alarmMethod) return this.alarmCode;
+    if (name === socketMethod) return this.host.socketHandler;
+    if (name.startsWith("#")) return super.methodOf(name);
+    return isReachable(this.definition, name) ? this.event(name, (_, ...args) => this.call(name, args)) : undefined;
+  }
+
+  /** The retry is scheduled beforehand, and stays if the handler throws or its instance is lost. One handler runs at a time. */
+  private readonly alarmCode: Code = {
+    isAsync: true,
+    run: (retries, atMs) => {
+      const { parts, clock, instance } = this.access.present();
+      const life = instance.life as Life;
+      if (life.isAlarmOpen) return parts.schedules.putOffAlarm(retries as number, atMs as number, clock as Clock);
+      life.isAlarmOpen = true;
+      return this.event(alarmMethod, () => this.ring(life, retries, atMs)).run();
+    },
+  };
+
+  private async ring(life: Life, retryCount: unknown, scheduledTime: unknown): Promise<void> {
+    const { schedules } = this.access.present().parts;
+    let hasSucceeded = false;
+    try {
+      // If the constructor has just moved or deleted the alarm, workerd does not call the handler (2026-12).
+      if (schedules.unhandledAlarmMs === null) return;
+      life.instance.isInAlarm = true;
+      await this.handle("alarm", { retryCount, isRetry: retryCount !== 0, scheduledTime });
+      hasSucceeded = life.endCall(presentRun()) === undefined;
+    } finally {
+      [life.instance.isInAlarm, life.isAlarmOpen] = [false, false];
+      life.inTurn(() => schedules.endAlarm(hasSucceeded, this.access.present().clock as Clock));
+    }
+  }
+
+  private async fetch(event: Event, request: PackedRequest): Promise<unknown> {
+    const [{ life }, run] = [event, presentRun() as MethodRun];
+    const response = await this.handle("fetch", unpackRequest(request));
+    const late = Promise.withResolvers<null>();
+    const timer = outsideRuns(() => setTimeout(() => late.resolve(null), maxBodyMs));
+    event.isReading = true;
+    const { head, rest } = await beginResponse(response, late.promise).finally(() => clearTimeout(timer));
+    life.requireAlive();
+    if (head.status === 101) return { ...head, ...this.host.socketIn(response as Response, life) };
+    if (rest === undefined) return head;
+    const claim = this.host.openCalls.offerBody(life, { ...rest, cancel: () => runAs(run, rest.cancel) });
+    return new Thrown(asError({ ...claim, head }));
+  }
+
+  /** A handler can also be a field. */
+  private handle(name: string, ...args: readonly unknown[]): unknown {
+    if (name in this.access.present().instance.object) return this.call(name, args);
+    throw new TypeError(`This class has no ${name}() handler.`);
+  }
+
+  private event(name: string, handler: Handler): Code {
+    const run = (...args: readonly unknown[]): unknown => {
+      const event = { life: this.access.present().instance.life as Life, isReading: false };
+      if (event.life.calls.size >= maxOpenCalls && name !== alarmMethod) {
+        return new Thrown(new RangeError(`${maxOpenCalls} calls of this object are waiting, so this one has not run.`));
+      }
+      const outcomes: unknown[] = [];
+      const done = outcomeOf(event, handler, args).then((outcome) => (outcomes[0] = outcome));
+      const finish = (): unknown => (outcomes.length > 0 ? outcomes[0] : this.goOn(event.life, name, done));
+      return Promise.resolve(new Unfinished(finish, () => (event.isReading && outcomes.length === 0 ? done : null)));
+    };
+    return { run, isAsync: true };
+  }
+
+  /** Returns the result of a first turn that has not ended its event. */
+  private goOn(life: Life, name: string, done: Promise<unknown>): unknown {
+    const { journal } = life;
+    const { writes } = journal;
+    void done.then(life.busy());
+    if (name === alarmMethod) {
+      return void done.then((outcome) => outcome instanceof Thrown && this.host.failed(name, outcome.error));
+    }
+    const result = async (claim: Claim): Promise<Uint8Array> => {
+      const bytes = encodeOutcome(await done, name);
+      life.requireAlive();
+      // With the result among the last writes, a caller that has lost this node learns that its call has ended.
+      if (journal.writes > writes || journal.isWriting) life.inTurn(() => this.host.keep(claim, bytes));
+      await life.committed();
+      return bytes;
+    };
+    return new Thrown(asError(this.host.openCalls.offerResult(life, result)));
+  }
+}
+
+/** Returns a value or a `Thrown`. */
+async function outcomeOf(event: Event, handler: Handler, args: readonly unknown[]): Promise<unknown> {
+  const [{ life }, run] = [event, presentRun()];
+  let outcome: unknown;
+  life.calls.add(run);
+  try {
+    if (life.isShut) await life.turn("call");
+    outcome = await handler(event, ...args);
+  } catch (error) {
+    outcome = new Thrown(error);
+  }
+  const refusal = life.endCall(run);
+  return refusal === undefined ? outcome : new Thrown(refusal);
+}

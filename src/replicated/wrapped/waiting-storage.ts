@@ -1,0 +1,134 @@
+/** Lets a wrapped class that may wait use its storage at any time. */
+
+import type { SqlValue } from "../../state-machine.ts";
+import type { Access } from "../instance/access.ts";
+import type { GuardedStorage } from "../instance/guarded-context.ts";
+import { arrive } from "../sandbox/gates.ts";
+import { openIterator } from "../tables/open-iterator.ts";
+import { readStatements } from "../tables/statement.ts";
+import type { Life } from "./life.ts";
+
+type Method = (...args: unknown[]) => unknown;
+type Cursor = ReturnType<SqlStorage["exec"]>;
+
+/** So many entries of a list share the transaction of a lazy turn. */
+const listedAtOnce = 64;
+
+/** @param storage works only within a turn */
+export function waitingStorage(storage: GuardedStorage, access: () => Access): GuardedStorage {
+  const use = <Result>(work: () => Result): Result => access().inTurn(work);
+  /** Returns the life of code that has resumed unseen. */
+  const unseen = (): Life | undefined => (access().scope === null ? access().life : undefined);
+  const inTurns = (method: Method): Method => {
+    return (...args) => use(() => method(...args));
+  };
+  const queued = (put: Method): Method => {
+    return (...args) => {
+      const life = unseen();
+      if (life?.lazy.mayQueue !== true) return void use(() => put(...args));
+      life.admit();
+      const copies = structuredClone(args);
+      return life.lazy.queue(() => put(...copies));
+    };
+  };
+  const promising = (method: Method): Method => {
+    return (...args) => {
+      const [result, life] = [method(...args), unseen()];
+      return life?.lazy.mayPause === true ? life.lazy.rest().then(() => result) : Promise.resolve(result);
+    };
+  };
+  const exec = (text: string, ...bindings: SqlValue[]): Cursor => {
+    const life = unseen();
+    if (life?.lazy.mayQueue !== true || !isBlind(text, bindings)) return use(() => storage.sql.exec(text, ...bindings));
+    life.admit();
+    const copies = bindings.map(copyOf);
+    return queuedCursor(life, () => storage.sql.exec(text, ...copies));
+  };
+  const list = (options?: SyncKvListOptions): Iterable<unknown> => {
+    const entries = use(() => storage.kv.list(options)[Symbol.iterator]());
+    let ahead: unknown[] = [];
+    return openIterator(() => {
+      const length = unseen() === undefined ? 1 : listedAtOnce;
+      if (ahead.length === 0) ahead = use(() => Array.from({ length }, (): unknown => entries.next().value));
+      return ahead.shift();
+    });
+  };
+  const deleteAll = (): unknown => {
+    const result = use(() => storage.deleteAll?.());
+    unseen()?.lazy.keepSoFar();
+    return result;
+  };
+  // It also lets a class hold back a way out that the library does not know.
+  const sync = async (): Promise<void> => {
+    const { life } = access();
+    if (life?.transactions.isOpen === false) await arrive(life, life.committed());
+  };
+  const promises = ["get", "delete", "list", "getAlarm", "setAlarm", "deleteAlarm"];
+  return {
+    ...wrapped(storage, promises, (method) => promising(inTurns(method))),
+    ...wrapped(storage, ["put"], (method) => promising(queued(method))),
+    ...wrapped(storage, ["transactionSync"], inTurns),
+    sql: Object.defineProperties({}, { ...Object.getOwnPropertyDescriptors(storage.sql), exec: field(exec) }),
+    kv: { ...wrapped(storage.kv, ["get", "delete"], inTurns), ...wrapped(storage.kv, ["put"], queued), list },
+    transaction: (work: Method) => transact(storage, access(), work),
+    deleteAll,
+    sync,
+  } as GuardedStorage;
+}
+
+/** A transaction needs a whole turn. A rollback ends that turn, because only the next one has tables without the undone rows. */
+async function transact(storage: GuardedStorage, access: Access, work: Method): Promise<unknown> {
+  const { life } = access;
+  if (life === undefined) return access.present();
+  life.admit();
+  if (access.scope === null) await life.lazy.rest();
+  const scope = access.present();
+  try {
+    return await storage.transaction?.((transaction) =>
+      life.transactions.run(
+        () => Promise.resolve(work(transaction)),
+        () => transaction.rollback(),
+      ),
+    );
+  } finally {
+    if (access.scope !== scope || scope.commits?.isCut === true) await life.turn("rest");
+  }
+}
+
+function wrapped(owner: object, names: readonly string[], wrap: (method: Method) => Method): object {
+  return Object.fromEntries(names.map((name) => [name, wrap(Reflect.get(owner, name) as Method)]));
+}
+
+function field(value: unknown): PropertyDescriptor {
+  return { value, writable: true, configurable: true, enumerable: true };
+}
+
+/** Whether the statement writes without returning rows, and its bindings can be copied. */
+function isBlind(text: string, bindings: readonly unknown[]): boolean {
+  return (
+    readStatements(text).every(
+      ({ kind, tokens }) => kind === "write" && tokens.every(({ key }) => key !== "returning"),
+    ) && bindings.every((one) => Object(one) !== one || one instanceof ArrayBuffer || one instanceof Uint8Array)
+  );
+}
+
+function copyOf(value: unknown): unknown {
+  return value instanceof Uint8Array ? new Uint8Array(value) : value instanceof ArrayBuffer ? value.slice(0) : value;
+}
+
+/** The cursor has no rows. Any other question, such as `rowsWritten`, runs the queue. */
+function queuedCursor(life: Life, exec: () => Cursor): Cursor {
+  let cursor: Cursor | undefined;
+  life.lazy.queue(() => void (cursor = exec()));
+  return new Proxy(noRows as unknown as Cursor, {
+    get: (known, name): unknown => {
+      if (name in known) return Reflect.get(known, name);
+      const real = cursor ?? life.inTurn(() => cursor as Cursor);
+      const member: unknown = Reflect.get(real, name);
+      return typeof member === "function" ? member.bind(real) : member;
+    },
+  });
+}
+
+// oxlint-disable-next-line unicorn/no-thenable
+const noRows = { toArray: () => [], raw: () => [].values(), [Symbol.iterator]: () => [].values(), then: undefined };
