@@ -20,6 +20,8 @@ export interface NodeMeasures {
   readonly clockMarginMs: number;
   /** How many of `concurrentCalls` were open at the node together. */
   readonly callsAtOnce: number;
+  /** The same for calls that the node makes in two of its events. Null unless it follows a leader, and runs 0.5.0 or later. */
+  readonly objectCallsAtOnce: number | null;
   readonly hasTimerFired: boolean;
   /** Null: the node runs 0.3.0. */
   readonly blockEndsLater: boolean | null;
@@ -59,6 +61,8 @@ export class NodeDiagnosis {
     const large = await this.require({ step: "echo", padding: randomText(largeCallBytes) });
     const held = await Promise.all(Array.from({ length: concurrentCalls }, () => this.require({ step: "hold" })));
     const { hasTimerFired = false, blockEndsLater = null } = await this.require({ step: "timers" });
+    const relayed = await Promise.all([this.ask({ step: "relay" }), this.ask({ step: "relay" })]);
+    const objectCalls = Math.max(...relayed.map((answer) => answer?.openCalls ?? NaN));
     return {
       roundTripMs: medianMs(echoes),
       commitMs: Math.max(0, medianMs(commits) - medianMs(echoes)),
@@ -66,6 +70,7 @@ export class NodeDiagnosis {
       clockOffsetMs: median(echoes.map(offsetMsOf)),
       clockMarginMs,
       callsAtOnce: Math.max(...held.map(({ openCalls = 0 }) => openCalls)),
+      objectCallsAtOnce: Number.isNaN(objectCalls) ? null : objectCalls,
       hasTimerFired,
       blockEndsLater,
     };

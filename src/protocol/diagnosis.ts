@@ -5,8 +5,10 @@ export type DiagnosisRequest =
   | { readonly step: "echo"; readonly padding?: string }
   /** Responds after the platform has confirmed a write. */
   | { readonly step: "commit" }
-  /** Responds after a pause, with the number of such calls that were open when it arrived. */
-  | { readonly step: "hold" }
+  /** Responds after a pause, with the number of such calls of this node, or of Workers, that were open when it arrived. */
+  | { readonly step: "hold"; readonly from?: string }
+  /** A follower makes four such calls to its leader, and responds with the highest number. Other nodes respond without one. */
+  | { readonly step: "relay" }
   /** Responds with whether a timer has fired during a chain of other timers, and whether `blockEndsLater`. */
   | { readonly step: "timers" }
   /** Ends the instance without a response if it has this incarnation, so a late call restarts no later one. */

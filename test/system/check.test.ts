@@ -53,6 +53,7 @@ test("a sound deployment passes within two minutes, keeps nothing, and wakes or 
   expect(report.checks.filter(({ advice }) => advice !== undefined)).toEqual([]);
   expect([report.result, idsWith(report, "skipped")]).toEqual(["passed", ["websockets"]]);
   expect(idsWith(report, "passed")).toHaveLength(19);
+  expect(verdictOf(report, "calls")?.detail).toContain("8 of 8 from two events of one object");
   expect(report.faults.map(({ fault }) => fault[0]).join("")).toBe("trrtr");
   expect([...incarnations].filter(Boolean).length).toBeGreaterThan(1);
   expect(report.duration_ms).toBeLessThan(120_000);

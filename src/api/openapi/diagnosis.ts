@@ -18,6 +18,10 @@ export const diagnosisDescription: ResourceDescription = {
       clock_offset_ms: described({ type: "integer" }, "How far the node's clock is ahead of the Worker's."),
       clock_margin_ms: described({ type: "number" }, "The error of a clock that leases allow for."),
       calls_at_once: described(whole, "How many of eight concurrent calls were open at the node together."),
+      object_calls_at_once: described(
+        { type: ["integer", "null"] },
+        "The same for eight calls that the node makes in two of its events. Null unless it follows a leader.",
+      ),
       timer_fired: described(truth, "Whether a timer fired while the node was working in steps."),
       runtime: described(
         objectOf({ next_event: probed, worker_context: truth, callers_apart: probed }),

@@ -32,6 +32,7 @@ async function probe(call: GroupRequest): Promise<Response> {
     clock_offset_ms: measures.clockOffsetMs,
     clock_margin_ms: measures.clockMarginMs,
     calls_at_once: measures.callsAtOnce,
+    object_calls_at_once: measures.objectCallsAtOnce,
     timer_fired: measures.hasTimerFired,
     runtime: {
       next_event: measures.blockEndsLater,

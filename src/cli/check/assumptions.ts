@@ -55,8 +55,17 @@ export function assessRuntime({ probes }: NodeSurvey): Outcome {
 export function assessCalls({ probes }: NodeSurvey): Outcome {
   if (probes.length === 0) return notProbed;
   const calls = Math.max(...probes.map((one) => one.calls_at_once));
-  const detail = `${calls} of 8 calls of one request ran at once. The nodes rely on 6.`;
-  return calls >= 6 ? passed(detail) : failed(detail, platformChanged);
+  const ofObjects = probes.flatMap((one) => one.object_calls_at_once ?? []);
+  const ofObject = ofObjects.length === 0 ? null : Math.max(...ofObjects);
+  const shared = ofObject === null ? "" : `, and ${ofObject} of 8 from two events of one object`;
+  const detail = `${calls} of 8 calls of one request ran at once${shared}. The nodes rely on 6.`;
+  if (calls < 6) return failed(detail, platformChanged);
+  // A node's own calls can have taken a slot meanwhile.
+  if (ofObject === null || ofObject >= 6) return passed(detail);
+  return warned(
+    detail,
+    "Slow calls of a wrapped class could delay heartbeats. If a second check agrees, report it with the JSON.",
+  );
 }
 
 /** If an alarm continued the chain of the request that has set it, a leader without requests would lose its followers. */

@@ -16,6 +16,8 @@ export interface NodeProbe {
   readonly clock_offset_ms: number;
   readonly clock_margin_ms: number;
   readonly calls_at_once: number;
+  /** Missing before 0.5.0. */
+  readonly object_calls_at_once?: number | null;
   readonly timer_fired: boolean;
   /** Missing: the deployment runs 0.3.0. */
   readonly runtime?: Readonly<Record<string, boolean | null>>;

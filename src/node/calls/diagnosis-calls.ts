@@ -1,6 +1,7 @@
 /** Handles the calls with which an administrator measures or restarts a node. */
 
-import type { DiagnosisAnswer } from "../../protocol/diagnosis.ts";
+import { internalPath } from "../../protocol/calls.ts";
+import type { DiagnosisAnswer, DiagnosisRequest } from "../../protocol/diagnosis.ts";
 import { fieldsIn } from "../../protocol/json.ts";
 import { blockEndsLater } from "../../support/observed.ts";
 import type { Node } from "../node.ts";
@@ -10,6 +11,8 @@ import { answerJson, badRequest } from "./answers.ts";
 
 /** Longer than the spread of arrival times between continents. */
 const holdMs = 500;
+/** Fewer than six, so only a limit that the events of an object share can delay them. */
+const relayedCalls = 4;
 const timerMs = 10;
 /** Far more steps than any machine makes within `timerMs`. */
 const maxChainSteps = 20_000;
@@ -17,7 +20,7 @@ const maxChainSteps = 20_000;
 export class DiagnosisCalls {
   private readonly lifecycle: NodeLifecycle;
   private readonly ctx: DurableObjectState;
-  private openCalls = 0;
+  private readonly openCalls = new Set<{ readonly from: unknown }>();
 
   constructor(lifecycle: NodeLifecycle, ctx: DurableObjectState) {
     this.lifecycle = lifecycle;
@@ -25,7 +28,7 @@ export class DiagnosisCalls {
   }
 
   async answer(request: unknown, node: Node): Promise<Response> {
-    const { step, incarnation: named } = fieldsIn(request);
+    const { step, from, incarnation: named } = fieldsIn(request);
     node.environment.storage.countStart();
     const { incarnation } = node.stored;
     const known = { incarnation, clockMs: Date.now(), clockMarginMs: node.driver.raft.options.clockMarginMs };
@@ -38,7 +41,9 @@ export class DiagnosisCalls {
         node.environment.storage.writeWithoutEffect();
         return respond();
       case "hold":
-        return respond({ openCalls: await this.hold(node.environment.timers) });
+        return respond({ openCalls: await this.hold(node.environment.timers, from) });
+      case "relay":
+        return respond(await this.relay(node));
       case "timers":
         return respond({
           hasTimerFired: await firesDuringChain(node.environment.timers),
@@ -52,12 +57,29 @@ export class DiagnosisCalls {
     }
   }
 
-  private async hold(timers: Timers): Promise<number> {
-    this.openCalls += 1;
-    const { openCalls } = this;
+  private async hold(timers: Timers, from: unknown): Promise<number> {
+    const call = { from };
+    const { length } = [...this.openCalls.add(call)].filter((other) => other.from === from);
     await new Promise<void>((resolve) => void timers.start(resolve, holdMs));
-    this.openCalls -= 1;
-    return openCalls;
+    this.openCalls.delete(call);
+    return length;
+  }
+
+  /** A leader is not measured, because these calls would delay its heartbeats. */
+  private async relay(node: Node): Promise<Partial<DiagnosisAnswer>> {
+    const [{ leader }, from, calls] = [node.driver.raft, node.stored.identity.node, this.lifecycle.running?.calls];
+    if (leader === null || leader === from || calls === undefined) return {};
+    const hold = async (): Promise<number> => {
+      const text = await calls.ask(
+        leader,
+        internalPath.diagnose,
+        { step: "hold", from } satisfies DiagnosisRequest,
+        false,
+      );
+      return Number(fieldsIn(JSON.parse(text ?? "{}"))["openCalls"]);
+    };
+    const openCalls = Math.max(...(await Promise.all(Array.from({ length: relayedCalls }, hold))));
+    return Number.isNaN(openCalls) ? {} : { openCalls };
   }
 
   /** As abrupt as a crash. It is not recorded as one, because repeated crashes pause a node. */

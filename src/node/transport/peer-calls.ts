@@ -140,11 +140,16 @@ export class PeerCalls {
     return JSON.parse(new TextDecoder().decode(body)) as JoinAnswer | Refusal;
   }
 
-  /** Makes a call as the Worker would. Returns the text of the response, or null without one. It never throws. */
-  async ask(to: NodeId, path: string, request: unknown): Promise<string | null> {
+  /**
+   * Makes a call as the Worker would. Returns the text of the response, or null without one. It never throws.
+   *
+   * @param takesSlot false only in order to measure the platform's own limit
+   */
+  async ask(to: NodeId, path: string, request: unknown, takesSlot = true): Promise<string | null> {
     const callee = { group: this.stored.identity.group, node: to, hint: this.membership.hintOf(to) };
     const body = JSON.stringify(request);
-    return await callObject(this.budget.limit(this.namespace), callee, path, this.timeoutMs, { body }).then(
+    const namespace = takesSlot ? this.budget.limit(this.namespace) : this.namespace;
+    return await callObject(namespace, callee, path, this.timeoutMs, { body }).then(
       (response) => (response.by === to ? new TextDecoder().decode(response.body) : null),
       () => null,
     );
