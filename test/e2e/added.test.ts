@@ -47,11 +47,11 @@ test.each([false, true])(
     expect(await (await cluster.fetch("/")).text()).toBe("Visit 2");
     expect((await cluster.leader()).id).not.toBe(stopped.id);
     await cluster.runCron("*/5 * * * *");
-    if (!separate) {
-      await cluster.runCron("0 * * * *");
-      expect(await (await cluster.fetch("/store/", { headers: { accept: "text/html" } })).text()).toBe("Console");
-    }
+    // The store's trigger must not reach the application's handler.
+    if (!separate) await cluster.runCron("0 * * * *");
     expect(await cluster.connect().getText("cron")).toBe("*/5 * * * *");
+    const page = await cluster.fetch("/store/", { headers: { accept: "text/html" } });
+    expect(await page.text()).toBe(separate ? "Visit 3" : "Console");
     await cluster.reset();
     expect(await cluster.connect().increment("visits")).toMatchObject({ value: 1n });
   },

@@ -52,8 +52,8 @@ export function addConsole(config: Document<WranglerConfig>, entries: readonly E
     for (const route of [consolePath, `${consolePath}/*`]) {
       const routes: readonly unknown[] = own.assets.run_worker_first;
       // Wrangler refuses a route that another one covers.
-      if (!routes.includes(route) && !routes.includes("/*"))
-        config.append([...path, "assets", "run_worker_first"], route);
+      if (routes.includes(route) || routes.includes("/*")) continue;
+      config.append([...path, "assets", "run_worker_first"], route);
     }
   }
   const options = `"${consolePath}", { console: consoleFiles }`;

@@ -17,10 +17,12 @@ export function requireWrangler(project: string): void {
   const companions = { "@cloudflare/vite-plugin": "1", "@cloudflare/workers-types": "latest" };
   const present = Object.entries(companions).filter(([name]) => name in dependenciesOf(project));
   const packages = ["wrangler@4", ...present.map((companion) => companion.join("@"))].join(" ");
+  const manager = packageManagerOf(project);
+  const conflict = " If npm reports a peer conflict, as it does for Remix, put legacy-peer-deps=true into .npmrc.";
   throw new CliError(
     `The store needs Wrangler ${oldestWrangler} or later, and this project has ${version}. Nothing was changed.`,
     exitCode.usage,
-    `Run \`${packageManagerOf(project)} add -D ${packages}\`, and then this command again.`,
+    `Run \`${manager} add -D ${packages}\`, and then this command again.${manager === "npm" ? conflict : ""}`,
   );
 }
 
