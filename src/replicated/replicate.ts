@@ -42,6 +42,8 @@ export abstract class Wrapped<Plain = unknown> extends DurableObject<unknown> {
   static readonly deletes: readonly string[] = [];
 
   override async fetch(request: Request): Promise<Response> {
+    const { sockets } = this.#host;
+    if (sockets !== undefined && request.headers.has("upgrade")) return sockets.collect(request);
     const claim = request.headers.get(collectHeader);
     return claim === null ? await this.#host.node.fetch(request) : this.#host.openCalls.collect(claim);
   }
@@ -51,16 +53,18 @@ export abstract class Wrapped<Plain = unknown> extends DurableObject<unknown> {
   }
 
   override async webSocketMessage(socket: WebSocket, message: string | ArrayBuffer): Promise<void> {
-    await this.#host.node.webSocketMessage(socket, message);
+    await (this.#host.sockets ?? this.#host.node).webSocketMessage(socket, message);
   }
 
   override async webSocketClose(socket: WebSocket, code: number, reason: string, wasClean: boolean): Promise<void> {
+    if (this.#host.sockets !== undefined) return await this.#host.sockets.closed(socket, code, reason, wasClean);
     const handled = this.#host.hibernation?.ended(socket, { close: [code, reason, wasClean] });
     this.#host.node.webSocketClose(socket);
     await handled;
   }
 
   override async webSocketError(socket: WebSocket, error: unknown): Promise<void> {
+    if (this.#host.sockets !== undefined) return await this.#host.sockets.failed(socket, error);
     const handled = this.#host.hibernation?.ended(socket, { error: String(error) });
     this.#host.node.webSocketError(socket);
     await handled;

@@ -61,15 +61,23 @@ export class ClientSocket {
   };
   protected connection: Connection | null = null;
   private end: Events["close"] | null = null;
+  /** The events that the other end sends before the response leaves the object. Null afterwards. */
+  protected early: (() => void)[] | null = [];
 
   addEventListener<Type extends keyof Events>(type: Type, listener: (event: Events[Type]) => void): void {
+    if (!(type in this.listeners)) return;
     this.listeners[type].push(listener);
     // The connection may have broken before the client had this end.
     if (type === "close" && this.end !== null) (listener as (event: Events["close"]) => void)(this.end);
   }
 
+  /** Events reach the listeners without it. */
+  accept(): void {}
+
   /** Called when the response with this end leaves the object. */
   connect(runtime: Runtime, { isolate, object }: Ends): void {
+    const { early } = this;
+    this.early = null;
     const toClient = new Direction(runtime, object, isolate);
     this.connection = { runtime, toClient, toObject: new Direction(runtime, isolate, object) };
     const broken = (): void => this.breakOff();
@@ -79,14 +87,17 @@ export class ClientSocket {
     ]) {
       runtime.network.streams.set(() => broken(), line);
     }
+    for (const emit of early ?? []) emit();
   }
 
   send(message: string): void {
     if (this.end !== null) return;
+    if (this.other.isInWorker) this.other.dispatchEvent(new MessageEvent("message", { data: message }));
     this.connection?.toObject.carry(this.self, () => this.other.server?.receive(this.other, message));
   }
 
   close(): void {
+    if (this.other.isInWorker) this.other.dispatchEvent(Object.assign(new Event("close"), { code: 1000, reason: "" }));
     this.connection?.toObject.carry(this.self, () => this.other.server?.closed(this.other));
     this.ended(1000, "");
   }
@@ -103,12 +114,13 @@ export class ClientSocket {
 
   /** Sends an event from the object. */
   emit<Type extends keyof Events>(type: Type, event: Events[Type]): void {
-    const { connection } = this;
-    if (connection === null) return;
-    connection.toClient.carry(this.actor ?? this.self, () => {
+    const arrive = (): void => {
       if (type === "close") this.ended((event as Events["close"]).code, (event as Events["close"]).reason);
       else if (this.end === null) for (const listener of this.listeners[type]) listener(event);
-    });
+    };
+    if (this.other.isInWorker) arrive();
+    else if (this.early === null) this.connection?.toClient.carry(this.actor ?? this.self, arrive);
+    else this.early.push(() => this.emit(type, event));
   }
 
   private ended(code: number, reason: string): void {
@@ -124,7 +136,9 @@ export class ClientSocket {
 }
 
 /** The object's end. */
-export class ObjectSocket {
+export class ObjectSocket extends EventTarget {
+  /** Whether a Worker has made the pair for its own client, so that no network is between the ends. */
+  isInWorker = false;
   server: SocketServer | null = null;
   tags: readonly string[] = [];
   /** When the platform last responded to a ping. */
@@ -133,7 +147,12 @@ export class ObjectSocket {
   private readonly client: ClientSocket;
 
   constructor(client: ClientSocket) {
+    super();
     this.client = client;
+  }
+
+  accept(): void {
+    this.isInWorker = true;
   }
 
   send(data: string | ArrayBuffer): void {

@@ -11,8 +11,6 @@ interface Host {
 
 export class WorkerSocket extends ClientSocket {
   private readonly host: Host;
-  /** The events that the object sends before its response. Null afterwards. */
-  private early: (() => void)[] | null = [];
   /** Null once the socket is accepted. */
   private unread: Events["message"][] | null = [];
 
@@ -23,23 +21,14 @@ export class WorkerSocket extends ClientSocket {
   }
 
   override addEventListener<Type extends keyof Events>(type: Type, listener: (event: Events[Type]) => void): void {
-    if (type in this.listeners) super.addEventListener(type, this.host.timeline.forRequest(listener));
+    super.addEventListener(type, this.host.timeline.forRequest(listener));
   }
 
   override connect(...inputs: Parameters<ClientSocket["connect"]>): void {
-    const { early } = this;
-    if (early === null) return;
-    this.early = null;
-    super.connect(...inputs);
-    for (const emit of early) emit();
+    if (this.early !== null) super.connect(...inputs);
   }
 
-  override emit<Type extends keyof Events>(type: Type, event: Events[Type]): void {
-    if (this.early === null) super.emit(type, event);
-    else this.early.push(() => super.emit(type, event));
-  }
-
-  accept(): void {
+  override accept(): void {
     const unread = this.unread ?? [];
     this.unread = null;
     queueMicrotask(() => {
@@ -49,6 +38,7 @@ export class WorkerSocket extends ClientSocket {
 
   override send(message: string): void {
     const { timeline } = this.host;
+    if (this.other.isInWorker) return super.send(message);
     if (message !== "ping") {
       this.host.messages += 1;
       return super.send(message);

@@ -175,10 +175,12 @@ export interface ReplicatedClass extends Transactions {
   readonly clients: Clients;
   /** Takes their place for a wrapped class. */
   readonly hibernation?: HibernationHooks | undefined;
+  /** See `StateMachine.needsLeader`. */
+  readonly needsLeader?: (() => boolean) | undefined;
 }
 
 /** What the machine calls of `Hibernation`. */
-interface HibernationHooks {
+export interface HibernationHooks {
   store(scope: Scope): void;
   keepMessages(scope: Scope): (() => void) | undefined;
   hasMet(instance: Instance, id: string): boolean;

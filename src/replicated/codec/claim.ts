@@ -14,7 +14,7 @@ export const turnMethod = "#turn";
 export interface Claim {
   readonly node: string;
   readonly id: Uint8Array;
-  /** With it, the claim is for the body of this response. Otherwise it is for an encoded result. */
+  /** With it, the claim is for the body or the WebSocket of this response. Otherwise it is for an encoded result. */
   readonly head?: PackedResponse;
 }
 

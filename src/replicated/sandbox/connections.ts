@@ -3,20 +3,15 @@
 import { asOfNow } from "./binding-values.ts";
 import { gatedUpload, transformed } from "./channels.ts";
 import { presentOutput } from "./deferred-calls.ts";
-import { arrive, type Gates, type OutputGate, presentGates, presentInstance, whenReleased } from "./gates.ts";
+import { arrive, type OutputGate, presentGates, whenReleased } from "./gates.ts";
 import { intercept, type Interceptor } from "./global-patch.ts";
-import { keepContext, outsideRuns } from "./late-code.ts";
+import { outsideRuns } from "./late-code.ts";
+import { tieToInstance } from "./socket-listeners.ts";
 
-type Listener = ((event: Event) => unknown) | { handleEvent(event: Event): unknown };
-
-/** Asks the other end to connect again (RFC 6455, registry of close codes). */
-const serviceRestart = 1012;
 /** `connect` can't be replaced, and its streams have no mark. So each stream counts as a connection unless it is known to be local. */
 const localStreams = new WeakSet<object>();
 const writers = new WeakMap<WritableStream, WritableStreamDefaultWriter>();
 const lastWrites = new WeakMap<WritableStream, Promise<void>>();
-/** For each socket, what was registered in place of each listener. */
-const listeners = new WeakMap<WebSocket, WeakMap<Listener, Listener>>();
 
 export const noteOwnStream: Interceptor = (real, args) => {
   const stream = real(...args) as object;
@@ -86,13 +81,13 @@ export const holdPipe: Interceptor = (real, args, source: ReadableStream) => {
 export const holdSocket: Interceptor = (real, args, socket: WebSocket) => {
   const [output, gates] = [presentOutput(), presentGates()];
   outsideRuns(() => real(...args));
-  if (output === undefined || Object.hasOwn(socket, "send")) return;
   if (gates !== undefined) tieToInstance(gates, socket);
+  if (output === undefined || Object.hasOwn(socket, "send")) return;
   const stateOf = (): number => Reflect.get(WebSocket.prototype, "readyState", socket);
   let isClosing = false;
   for (const name of ["send", "close"]) {
     intercept(socket, name, (send, given) => {
-      const gate = gates ?? presentOutput();
+      const gate = presentOutput();
       if (gate === undefined || stateOf() === WebSocket.CLOSED) return send(...given);
       if (isClosing && name === "send") throw new TypeError("Can't call WebSocket send() after close().");
       isClosing ||= name === "close";
@@ -104,46 +99,3 @@ export const holdSocket: Interceptor = (real, args, socket: WebSocket) => {
   const get = (): number => Math.max(stateOf(), isClosing ? WebSocket.CLOSING : 0);
   Reflect.defineProperty(socket, "readyState", { get, configurable: true });
 };
-
-/** The instance is busy while the socket is open, and closes it when it is dropped. */
-function tieToInstance(gates: Gates, socket: WebSocket): void {
-  const [{ cleanups, hasEnded }, endWait, close] = [presentInstance(), gates.busy(), socket.close.bind(socket)];
-  const restart = (): void => close(serviceRestart, "The object has a new instance.");
-  if (hasEnded) restart();
-  else cleanups.add(restart);
-  const ended = (): void => void (cleanups.delete(restart) && endWait());
-  for (const type of ["close", "error"] as const) outsideRuns(() => socket.addEventListener(type, ended));
-  for (const name of ["onmessage", "onclose", "onerror"]) gateHandler(gates, socket, name);
-}
-
-/** Depending on the compatibility date, the runtime has a setter for such a handler, or reads the property at each event. */
-function gateHandler(gates: Gates, socket: WebSocket, name: string): void {
-  let handler: unknown;
-  const set = (next: unknown): void => {
-    handler = typeof next === "function" ? inTurn(gates, socket, next as Listener) : next;
-    if (name in WebSocket.prototype) Reflect.set(WebSocket.prototype, name, handler, socket);
-  };
-  set(Reflect.get(socket, name));
-  Reflect.defineProperty(socket, name, { get: () => handler, set, configurable: true });
-}
-
-export const addListener: Interceptor = (real, [type, listener, ...rest], socket: WebSocket) => {
-  const gates = presentGates();
-  if (gates === undefined || Object(listener) !== listener) return real(type, listener, ...rest);
-  const known = listeners.get(socket) ?? new WeakMap<Listener, Listener>();
-  const gated = known.get(listener as Listener) ?? inTurn(gates, socket, listener as Listener);
-  listeners.set(socket, known.set(listener as Listener, gated));
-  return real(type, gated, ...rest);
-};
-
-export const removeListener: Interceptor = (real, [type, listener, ...rest], socket: WebSocket) =>
-  real(type, listeners.get(socket)?.get(listener as Listener) ?? listener, ...rest);
-
-function inTurn(gates: Gates, socket: WebSocket, listener: Listener): Listener {
-  const inContext = keepContext();
-  const notify = async (event: Event): Promise<void> => {
-    await gates.turn();
-    await (typeof listener === "function" ? listener.call(socket, event) : listener.handleEvent(event));
-  };
-  return (event) => void inContext(() => notify(event));
-}

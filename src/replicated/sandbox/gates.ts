@@ -8,8 +8,12 @@ import { attachedGates, outsideRuns, presentRun } from "./late-code.ts";
 export interface Gates {
   /** The output gate. Makes the calls in order, each when a majority has all that the instance wrote before it. */
   hold(call: DeferredCall): void;
-  /** The input gate. Resolves at the start of a turn. It is called in the async context of the code that waits. */
-  turn(): Promise<void>;
+  /**
+   * The input gate. Resolves at the start of a turn. It is called in the async context of the code that waits.
+   *
+   * @param kind `posted` for the event of a socket, which also waits while a commit is under way
+   */
+  turn(kind?: "posted"): Promise<void>;
   /** A timer, a call or a connection is pending until the returned function is called. Throws to refuse it. */
   busy(): () => void;
 }

@@ -6,21 +6,14 @@
  */
 
 import { mayWrite } from "../../settings/format.ts";
-import {
-  addListener,
-  holdPipe,
-  holdSocket,
-  holdWriter,
-  noteOwnStream,
-  noteTransform,
-  removeListener,
-} from "./connections.ts";
+import { holdPipe, holdSocket, holdWriter, noteOwnStream, noteTransform } from "./connections.ts";
 import { holdBackRpc, presentOutput } from "./deferred-calls.ts";
 import { endInTurn, fromPresentCode, gatedFetch } from "./gated-calls.ts";
 import { startTimer } from "./gated-timers.ts";
 import { presentGates, whenReleased } from "./gates.ts";
 import { intercept, type Interceptor } from "./global-patch.ts";
 import { wrapTimers } from "./run-timers.ts";
+import { addListener, removeListener } from "./socket-listeners.ts";
 
 type Way = readonly [owner: object | undefined, names: readonly string[], instead: Interceptor];
 

@@ -4,7 +4,8 @@ import type { Clock } from "../base/parts.ts";
 import { type Code, Thrown, Unfinished } from "../base/replicated-class.ts";
 import { encodeOutcome } from "../codec/call-codec.ts";
 import { asError, type Claim } from "../codec/claim.ts";
-import { beginResponse, fetchMethod, type PackedRequest, type PackedResponse, unpackRequest } from "../codec/http.ts";
+import { beginResponse, fetchMethod, type PackedRequest, unpackRequest } from "../codec/http.ts";
+import { retiredHandler } from "../compat/relay/retired-relay.ts";
 import { alarmMethod } from "../effects/schedules.ts";
 import type { Access } from "../instance/access.ts";
 import { ClassCode, type ClassDefinition } from "../instance/class-code.ts";
@@ -18,9 +19,7 @@ export interface WaitingHost extends LifeHost {
   readonly openCalls: OpenCalls;
   /** Stores the result of a call in the present turn, under the id of its claim. */
   keep(claim: Claim, result: Uint8Array): void;
-  /** Returns what stands for the WebSocket of a response. */
-  socketIn(response: Response, life: Life): Partial<PackedResponse>;
-  readonly socketHandler: Code | undefined;
+  offerSocket(client: WebSocket, life: Life): Claim;
   failed(method: string, error: unknown): void;
 }
 
@@ -65,7 +64,7 @@ export class WaitingCode extends ClassCode {
   override methodOf(name: string): Code | undefined {
     if (name === fetchMethod) return this.event(name, (event, request) => this.fetch(event, request as PackedRequest));
     if (name === alarmMethod) return this.alarmCode;
-    if (name === socketMethod) return this.host.socketHandler;
+    if (name === socketMethod) return retiredHandler;
     if (name.startsWith("#")) return super.methodOf(name);
     return isReachable(this.definition, name) ? this.event(name, (_, ...args) => this.call(name, args)) : undefined;
   }
@@ -105,7 +104,8 @@ export class WaitingCode extends ClassCode {
     event.isReading = true;
     const { head, rest } = await beginResponse(response, late.promise).finally(() => clearTimeout(timer));
     life.requireAlive();
-    if (head.status === 101) return { ...head, ...this.host.socketIn(response as Response, life) };
+    const { webSocket } = response as Response;
+    if (webSocket) return new Thrown(asError({ ...this.host.offerSocket(webSocket, life), head }));
     if (rest === undefined) return head;
     const claim = this.host.openCalls.offerBody(life, { ...rest, cancel: () => runAs(run, rest.cancel) });
     return new Thrown(asError({ ...claim, head }));

@@ -3,11 +3,12 @@
 import type { Target } from "../../../cluster/target.ts";
 import { requestKept } from "../../../node/streams/socket-connection.ts";
 import { clientOf } from "../../calls/object-calls.ts";
+import { isSendable } from "../../codec/lifeline.ts";
 import type { Access } from "../../instance/access.ts";
 import type { Instance } from "../../instance/instances.ts";
 import type { Code, Scope } from "../../base/replicated-class.ts";
 import { presentState } from "../../sandbox/late-code.ts";
-import { InstanceSockets, isSendable, type SocketCalls } from "./instance-sockets.ts";
+import { InstanceSockets, type SocketCalls } from "./instance-sockets.ts";
 import { SocketRelay } from "./socket-relay.ts";
 import type { SocketEvent } from "./socket-rows.ts";
 import { decodeTicket, type Ticket } from "./ticket.ts";
@@ -71,7 +72,7 @@ export class Hibernation {
     getWebSocketAutoResponseTimestamp: () =>
       this.refuse(
         "getWebSocketAutoResponseTimestamp() can't be used in a replicated object, because another node can hold the socket. " +
-          "Answer in webSocketMessage(), and keep the time in the attachment.",
+          'Set RAFT_FORMAT = "0.5", or answer in webSocketMessage() and keep the time in the attachment.',
       ),
     // A handler can't wait, so it needs no timeout.
     setHibernatableWebSocketEventTimeout: () => undefined,
@@ -96,7 +97,7 @@ export class Hibernation {
     if (id !== undefined) return { id, after: this.host.access.present().parts.messages.last };
     return this.refuse(
       "A replicated object must accept a WebSocket with ctx.acceptWebSocket(), because listeners can't move to another node. " +
-        "With partyserver, set `static options = { hibernate: true }`.",
+        'RAFT_FORMAT = "0.5" allows accept() too. With partyserver, set `static options = { hibernate: true }`.',
     );
   }
 

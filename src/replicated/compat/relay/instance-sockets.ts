@@ -2,6 +2,7 @@
 
 import { decodeBase64, encodeBase64 } from "../../../bytes/base64.ts";
 import { utf8Bytes } from "../../../bytes/records.ts";
+import { isSendable } from "../../codec/lifeline.ts";
 import { decodeValue, encodeValue } from "../../codec/values.ts";
 import type { CommandContext } from "../../base/parts.ts";
 import type { Delivery, Payload, SocketEvent, SocketRows, SocketState } from "./socket-rows.ts";
@@ -28,11 +29,6 @@ export interface SocketCalls {
   require(what: string): void;
   /** If the present code has outlasted a successful call, gives the event a call of its own and returns true. */
   postIfLate(id: string, event: SocketEvent): boolean;
-}
-
-/** Whether an endpoint may send this close code (RFC 6455, section 7.4). */
-export function isSendable(code: number): boolean {
-  return code >= 1000 && code < 5000 && ![1004, 1005, 1006, 1015].includes(code);
 }
 
 /** Each socket is one end of a real pair that leads nowhere, because libraries call the methods of `WebSocket.prototype` on it. */

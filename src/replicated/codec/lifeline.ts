@@ -1,0 +1,30 @@
+/** The signals between a calling Worker and the node that holds a WebSocket of a wrapped class. */
+
+/** Asks a node for a lifeline: a second socket beside that of a client, on which the node echoes each `probe`. */
+export const lifelineHeader = "x-replicated-lifeline";
+/** No class has an automatic response to this, which the platform would also give for a node that hangs. */
+export const probe = "durable-raft: probe";
+
+export type Closing = readonly [code?: number | undefined, reason?: string | undefined];
+
+export const reconnect = [1012, "Connect again."] as const;
+/** No endpoint may send 1006, so this stands for a client that has vanished. The reason is the platform's. */
+export const vanished = [1001, "WebSocket disconnected without sending Close frame."] as const;
+
+export function isVanished(code: number, reason: string): boolean {
+  return code === vanished[0] && reason === vanished[1];
+}
+
+/** Whether an endpoint may send this close code (RFC 6455, section 7.4). */
+export function isSendable(code: number): boolean {
+  return code >= 1000 && code < 5000 && ![1004, 1005, 1006, 1015].includes(code);
+}
+
+/** Runs a `send` or a `close`, which throws an error if the other side was quicker to close. */
+export function unlessClosed(work: () => void): void {
+  try {
+    work();
+  } catch {
+    // The close event reports it.
+  }
+}

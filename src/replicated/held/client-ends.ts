@@ -1,0 +1,63 @@
+/** Hands the client's end of each socket to the calling Worker, with a lifeline for its `SocketWatchdog`. */
+
+import { callIdBytes, nameOfCall } from "../codec/call-codec.ts";
+import { type Claim, collectHeader } from "../codec/claim.ts";
+import { lifelineHeader, reconnect, unlessClosed, vanished } from "../codec/lifeline.ts";
+import { outsideRuns } from "../sandbox/late-code.ts";
+import type { Life } from "../wrapped/life.ts";
+
+const lifelineTag = "durable-raft: lifeline";
+/** A caller that has not collected its socket by then has left. */
+const unclaimedMs = 10_000;
+
+export class ClientEnds {
+  readonly lifelines: Set<WebSocket>;
+  private readonly own: DurableObjectState;
+  private readonly unclaimed = new Map<string, () => WebSocket>();
+
+  constructor(own: DurableObjectState) {
+    this.own = own;
+    this.lifelines = new Set(own.getWebSockets(lifelineTag));
+  }
+
+  /** A socket can't travel in the result of a call, so the caller gets a claim for it after the commit. */
+  offer(client: WebSocket, life: Life): Claim {
+    const [{ host, instance }, endWait] = [life, life.busy()];
+    const claim = { node: host.node, id: crypto.getRandomValues(new Uint8Array(callIdBytes)) };
+    const take = (): WebSocket => {
+      endWait();
+      clearTimeout(timer);
+      instance.cleanups.delete(abandon);
+      this.unclaimed.delete(nameOfCall(claim.id));
+      return client;
+    };
+    const abandon = (): void =>
+      unlessClosed(() => {
+        outsideRuns(() => take().accept());
+        client.close(...vanished);
+      });
+    const timer = outsideRuns(() => setTimeout(abandon, unclaimedMs));
+    instance.cleanups.add(abandon);
+    this.unclaimed.set(nameOfCall(claim.id), take);
+    return claim;
+  }
+
+  /** Returns the socket that a request asks for, if there is one. */
+  collect(headers: Headers): WebSocket | undefined {
+    if (!headers.has(lifelineHeader)) return this.unclaimed.get(headers.get(collectHeader) ?? "")?.();
+    const { 0: client, 1: server } = new WebSocketPair();
+    this.own.acceptWebSocket(server, [lifelineTag]);
+    this.lifelines.add(server);
+    return client;
+  }
+
+  isLifeline(tags: readonly string[]): boolean {
+    return tags.includes(lifelineTag);
+  }
+
+  /** The Worker then closes its client, even if the class has only passed on the socket of another server. */
+  cut(lifeline: WebSocket): void {
+    this.lifelines.delete(lifeline);
+    unlessClosed(() => lifeline.close(...reconnect));
+  }
+}

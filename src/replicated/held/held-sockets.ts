@@ -1,0 +1,194 @@
+/** The hibernation API of a wrapped class, on the platform's own sockets at the node that runs the class. */
+
+import type { Node } from "../../node/node.ts";
+import { isVanished, reconnect, unlessClosed } from "../codec/lifeline.ts";
+import type { Instances } from "../instance/instances.ts";
+import { GatedSocket } from "../sandbox/gated-socket.ts";
+import { runAs } from "../sandbox/late-code.ts";
+import { sizeOf, SocketInbox } from "../sandbox/socket-inbox.ts";
+import type { Life } from "../wrapped/life.ts";
+import { ClientEnds } from "./client-ends.ts";
+import { losesLead, regainLead } from "./lead-watch.ts";
+
+export interface HeldHost {
+  readonly instances: Instances;
+  /** The context with the real sockets. */
+  readonly own: DurableObjectState;
+  /** That of the present code. */
+  life(): Life | undefined;
+  /** Starts the node if it has left memory. */
+  node(): Node | undefined;
+  /** Runs a command that only constructs the class. */
+  construct(): Promise<unknown>;
+  failed(error: unknown): void;
+}
+
+type Handle = (object: Partial<DurableObject>, life: Life) => unknown;
+
+/** The attachment of a socket that a reset has closed. Its close event can come after a hibernation, and must run no handler. */
+const forgotten = "durable-raft: forgotten";
+
+/** The sockets outlast a hibernation, and no other end of an instance. */
+export class HeldSockets {
+  readonly clientEnds: ClientEnds;
+  private readonly host: HeldHost;
+  /** The oldest first. The platform's list loses a socket before the turn of its close handler. */
+  private readonly held = new Set<GatedSocket>();
+  private readonly known = new WeakMap<WebSocket, GatedSocket>();
+  private inbox = new SocketInbox<string | ArrayBuffer>();
+  private waking: Promise<void> | null = null;
+  private watched: Node | undefined;
+
+  constructor(host: HeldHost) {
+    this.host = host;
+    this.clientEnds = new ClientEnds(host.own);
+    for (const socket of host.own.getWebSockets().toReversed()) this.find(socket);
+  }
+
+  /** The members of the class's `ctx`. The others are the platform's. */
+  readonly context = {
+    acceptWebSocket: (socket, tags) => {
+      this.host.life()?.requireAlive();
+      this.host.own.acceptWebSocket(socket, tags);
+      this.find(socket);
+    },
+    // As in workerd (2026-12): closing sockets are included, and the newest comes first unless there is a tag.
+    getWebSockets: (tag) => {
+      const all = this.host.life()?.isOver === true ? [] : [...this.held];
+      const found = tag === undefined ? all.toReversed() : all.filter(({ tags }) => tags.includes(tag));
+      return found.map((one) => one.listed());
+    },
+    getTags: (socket) => [...(this.known.get(socket)?.tags ?? this.host.own.getTags(socket))],
+    setWebSocketAutoResponse: (pair) => {
+      this.host.life()?.requireAlive();
+      this.host.own.setWebSocketAutoResponse(pair);
+    },
+    // The time of an event includes its commit here, and the timeout would end the node.
+    setHibernatableWebSocketEventTimeout: () => undefined,
+  } satisfies Partial<DurableObjectState>;
+
+  /** See `StateMachine.needsLeader`. A socket from `accept()` keeps its instance busy. */
+  readonly needsLeader = (): boolean =>
+    this.held.size + this.clientEnds.lifelines.size > 0 || this.host.instances.writer?.life?.isBusy === true;
+
+  /** Responds to a Worker that asks for a socket. */
+  collect({ headers }: Request): Response {
+    const webSocket = this.clientEnds.collect(headers);
+    // With this status, a Worker that brings the ticket of a leader with an earlier format tries another node.
+    if (webSocket === undefined) return new Response(null, { status: 503 });
+    this.watch(this.host.node());
+    return new Response(null, { status: 101, webSocket });
+  }
+
+  /** Call it when the node has started. */
+  watch(node: Node | undefined): void {
+    if (node === undefined || node === this.watched || !this.needsLeader()) return;
+    this.watched = node;
+    void losesLead(node, this.needsLeader).then((isLost) => {
+      if (this.watched === node) this.watched = undefined;
+      if (isLost) this.host.instances.drop("lost");
+    });
+  }
+
+  /** Does what the restart of a plain object does, so no handler runs. */
+  reset(): void {
+    for (const one of this.held) {
+      unlessClosed(() => one.socket.serializeAttachment(forgotten));
+      // Code of the dropped instance can still be running.
+      one.socket.serializeAttachment = () => undefined;
+      one.closeNow(reconnect);
+    }
+    if (this.held.size > 0) this.host.own.setWebSocketAutoResponse();
+    for (const lifeline of this.clientEnds.lifelines) this.clientEnds.cut(lifeline);
+    this.held.clear();
+    this.inbox = new SocketInbox();
+  }
+
+  /** A probe starts neither the node nor the class, so an idle room costs about the same with any number of clients. */
+  webSocketMessage(socket: WebSocket, message: string | ArrayBuffer): Promise<void> | void {
+    if (this.clientEnds.lifelines.has(socket)) return unlessClosed(socket.send.bind(socket, message));
+    const one = this.find(socket);
+    const take = one && this.inbox.add(one, message, sizeOf(message), (how) => one.closeNow(how));
+    if (!take) return undefined;
+    return this.event(one, (object) => {
+      const kept = take();
+      return kept === undefined ? undefined : object.webSocketMessage?.(socket, kept);
+    });
+  }
+
+  closed(socket: WebSocket, code: number, reason: string, wasClean: boolean): Promise<void> {
+    const hasVanished = isVanished(code, reason);
+    return this.ended(socket, (object) =>
+      object.webSocketClose?.(socket, hasVanished ? 1006 : code, reason, wasClean && !hasVanished),
+    );
+  }
+
+  failed(socket: WebSocket, error: unknown): Promise<void> {
+    return this.ended(socket, (object) => object.webSocketError?.(socket, error));
+  }
+
+  private async ended(socket: WebSocket, handle: Handle): Promise<void> {
+    const one = this.find(socket);
+    if (one === undefined) return this.clientEnds.cut(socket);
+    await this.event(one, async (object, life) => {
+      one.ended();
+      // It stays listed for this turn, even if the handler goes on.
+      life.post(() => this.held.delete(one));
+      try {
+        await handle(object, life);
+      } finally {
+        this.held.delete(one);
+      }
+    });
+    one.closeNow([1000]);
+  }
+
+  /**
+   * Runs a handler in a turn of its own, and ends when all that it has sent has left. That takes confirmed leadership even if it
+   * has sent nothing, so a leader that is cut off soon closes a client that sends. As in a plain object, an error is only logged.
+   */
+  private async event(one: GatedSocket, handle: Handle): Promise<void> {
+    const { host } = this;
+    if (host.instances.writer === null) this.waking ??= this.wake().finally(() => (this.waking = null));
+    await this.waking;
+    const life = host.instances.writer?.life;
+    if (life === undefined || !this.held.has(one)) return;
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const run = async (): Promise<void> => {
+      try {
+        await handle(life.instance.object, life);
+      } catch (error) {
+        host.failed(error);
+      }
+      life.hold({ make: () => resolve(), refuse: () => resolve() });
+    };
+    life.instance.cleanups.add(resolve);
+    life.post(() => void runAs({ state: "valid", instance: life.instance }, run));
+    await promise;
+    life.instance.cleanups.delete(resolve);
+  }
+
+  private async wake(): Promise<void> {
+    const { host } = this;
+    try {
+      const node = host.node();
+      if (node !== undefined) await regainLead(node);
+      await host.construct();
+    } catch (error) {
+      host.failed(error);
+    }
+    if (host.instances.writer === null) this.reset();
+  }
+
+  /** Returns undefined for a socket of which the class knows nothing, or no longer. */
+  private find(socket: WebSocket): GatedSocket | undefined {
+    const known = this.known.get(socket);
+    if (known !== undefined) return this.held.has(known) ? known : undefined;
+    const tags = this.host.own.getTags(socket);
+    if (this.clientEnds.isLifeline(tags) || socket.deserializeAttachment() === forgotten) return undefined;
+    const one = new GatedSocket(socket, tags, (make) => this.host.life()?.hold({ make, refuse: () => undefined }));
+    this.known.set(socket, one);
+    this.held.add(one);
+    return one;
+  }
+}
