@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { createServer, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { readDeployment } from "../../scripts/lib/deployment.ts";
 import { bundleWorker } from "../../src/local/bundle.ts";
 import { startWorkers } from "../../src/local/local-worker.ts";
@@ -15,10 +15,13 @@ const heard: string[] = [];
 const waiting = new Map<string, ServerResponse>();
 const service = createServer((request, response) => {
   const path = request.url ?? "";
+  const uploaded = (url: Buffer): void => {
+    heard.push(new URL(String(url)).pathname);
+    response.end();
+  };
   heard.push(path);
   if (path.startsWith("/hold/")) waiting.set(path, response);
-  else if (path === "/upload")
-    request.once("data", (url) => response.end(String(heard.push(new URL(String(url)).pathname))));
+  else if (path === "/upload") request.once("data", uploaded);
   else response.end(path === "/length" ? request.headers["content-length"] : path);
 });
 let miniflare: Awaited<ReturnType<typeof startWorkers>>;
@@ -40,7 +43,6 @@ beforeAll(async () => {
       variables: { API, RAFT_FORMAT, RAFT_STRICT: false, RAFT_PROFILE: "laptop", RAFT_TIMINGS: { laptop } },
       compatibilityDate: readDeployment().compatibilityDate,
     })),
-    { onLog: console.log },
   );
 });
 
@@ -57,14 +59,8 @@ async function order(given: Order, worker = "present"): Promise<unknown> {
 const patience = { timeout: 15_000 };
 let objects = 0;
 
-/** Expects that only `early` arrive while the followers are delayed, and each way exactly once in the end. */
-async function expectHeld(
-  on: Order["on"],
-  turn: Turn,
-  ways: string[],
-  worker?: string,
-  early: string[] = [],
-): Promise<void> {
+/** Returns the ways that arrive while the followers are delayed, and waits for `awaited` of them. In the end each must arrive once. */
+async function escapes(on: Order["on"], turn: Turn, ways: string[], worker?: string, awaited = 0): Promise<unknown[]> {
   const name = `object${(objects += 1)}`;
   const tell = (action: Order["action"]): Promise<unknown> => order({ on, name, action, ways, turn }, worker);
   const arrived = (): unknown[] => heard.flatMap((path) => path.split(`/${name}/`).slice(1)).toSorted();
@@ -72,27 +68,31 @@ async function expectHeld(
   if (turn === "first") await tell("delay");
   const acted = tell("act");
   if (turn !== "first") {
-    await expect.poll(() => waiting.has(`/hold/${name}`), patience).toBe(true);
+    await vi.waitUntil(() => waiting.has(`/hold/${name}`), patience);
     await tell("delay");
     waiting.get(`/hold/${name}`)?.end();
   }
   await expect.poll(() => tell("written"), patience).toBe(true);
   await sleep(300);
-  await expect.poll(arrived, patience).toEqual(early.toSorted());
+  await vi.waitUntil(() => arrived().length >= awaited, patience);
+  const early = arrived();
   await tell("resume");
   expect(await acted).toBeNull();
   await expect.poll(arrived, patience).toEqual(ways.toSorted());
+  return early;
 }
 
 const bindings = ["thisEnv", "importedEnv", "ctxExports", "importedExports"];
 const unseen = ["keptFetch", "keptBinding", "connect", "nodeNet", "fetchInListener"];
 
 test("nothing leaves a method of a Replicated class before its commit", async () => {
-  await expectHeld("EXTENDED", "first", [...bindings, ...unseen]);
+  expect(await escapes("EXTENDED", "first", [...bindings, ...unseen])).toEqual([]);
 });
 
 test("below the format 0.5, only the bindings of env and the exports are held back", async () => {
-  await expectHeld("EXTENDED", "first", [...bindings, ...unseen], "earlier", unseen);
+  expect(await escapes("EXTENDED", "first", [...bindings, ...unseen], "earlier", unseen.length)).toEqual(
+    unseen.toSorted(),
+  );
 });
 
 test("a method of a Replicated class can await its own streams, and is refused fetch and new sockets", async () => {
@@ -120,4 +120,34 @@ test.each(uses)("a plain object and a Worker in the same isolate see no differen
   const before = await order(use, "earlier");
   expect(JSON.stringify(before)).not.toMatch(/^"\w*Error/);
   expect([await order(use), await order({ ...use, action: "useInWorker" })]).toEqual([before, before]);
+});
+
+test.each(uses)("a wrapped class sees what a plain object does: %s", async (way) => {
+  const use = { name: "uses", action: "use", ways: [way] } as const;
+  expect(await order({ ...use, on: "WRAPPED" })).toEqual(await order({ ...use, on: "PLAIN" }, "earlier"));
+});
+
+test.each(["first", "later", "lazy", "timer", "synced"] as const)(
+  "nothing leaves a wrapped class before the commit of a %s turn",
+  async (turn) => {
+    expect(await escapes("WRAPPED", turn, ["fetch", "nodeHttp", ...bindings, ...unseen])).toEqual([]);
+  },
+);
+
+// An open upload takes one of three slots.
+test.each([
+  ["later", ["returnedStub", "nestedStub", "returnedFunction", "webSocket", "callback", "target", "pipe"]],
+  ["later", ["upload", "fetchUpload"]],
+  ["later", ["fixedUpload", "streamArgument"]],
+  ["lazy", ["returnedStub", "webSocket", "callback", "upload"]],
+] as const)(
+  "channels that a wrapped class has opened earlier wait for the commit of a %s turn: %j",
+  async (turn, ways) => {
+    expect(await escapes("WRAPPED", turn, [...ways])).toEqual([]);
+  },
+);
+
+test("new WebSocket() in a wrapped class throws, and names the remedy", async () => {
+  expect(await order({ on: "WRAPPED", name: "uses", action: "use", ways: ["newWebSocket"] })).toContain("Use fetch()");
+  expect(heard).not.toContain("/socket");
 });

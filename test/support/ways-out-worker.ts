@@ -28,6 +28,7 @@ const [keptFetch, { MAIL, API }] = [fetch, workerEnv as unknown as Env];
 const mailOf = (owner: unknown): Service<Mail> => (owner as { Mail: Service<Mail> }).Mail;
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 const raw = (url: string): Uint8Array => bytes(`GET ${new URL(url).pathname} HTTP/1.1\r\nhost: mock\r\n\r\n`);
+const nameOf = (error: unknown): string => (error as Error).name;
 const delayed = new Set<string>();
 const written = new Set<string>();
 
@@ -71,8 +72,8 @@ export class Mail extends WorkerEntrypoint {
     return await this.send(await question.answer());
   }
 
-  async read(stream: ReadableStream<Uint8Array>): Promise<string> {
-    return await this.send(new TextDecoder().decode((await stream.getReader().read()).value));
+  async read(stream: ReadableStream): Promise<string> {
+    return await this.send(new TextDecoder().decode((await stream.getReader().read()).value as Uint8Array));
   }
 
   session(): Session {
@@ -180,13 +181,13 @@ const uses: Record<string, (env: Env) => unknown> = {
     await new WritableStream({ write: (chunk) => void seen.push(chunk) }).getWriter().write("sink");
     const { readable, writable } = new TransformStream({ transform: (chunk, out) => out.enqueue(chunk) });
     void writable.getWriter().write("transform");
-    return [...seen, (await readable.getReader().read()).value];
+    return [...seen, (await readable.getReader().read()).value as unknown];
   },
   fetch: async () => [
     await (await fetch(`${API}/length`, { method: "POST", body: "four" })).text(),
     await (await fetch(`${API}/length`, { method: "POST", body: (await fetch(`${API}/a`)).body })).text(),
-    await fetch("no url").catch((error: Error) => error.name),
-    await fetch(`${API}/hold/never`, { signal: AbortSignal.timeout(20) }).catch((error: Error) => error.name),
+    await fetch("no url").catch(nameOf),
+    await fetch(`${API}/hold/never`, { signal: AbortSignal.timeout(20) }).catch(nameOf),
   ],
   rpc: async (env) => [
     await env.MAIL.sender,
@@ -194,7 +195,7 @@ const uses: Record<string, (env: Env) => unknown> = {
     await env.MAIL.nested().session.send(`${API}/path`),
     await env.MAIL.sendThrough({ service: await MAIL.session() }, `${API}/passed`),
     await env.MAIL.fail().send(API).catch(String),
-    env.MAIL.send(`${API}/a`) instanceof Promise,
+    env.MAIL.fetch(API, { method: "POST", body: `${API}/a` }) instanceof Promise,
   ],
   disposal: async () => {
     const [session, nested] = [await MAIL.session(), await MAIL.nested()];

@@ -22,7 +22,8 @@ export function gatedUpload(gates: Gates, stream: ReadableStream): ReadableStrea
   if (stream.locked || (isOfBytes(stream) && !transformed.has(stream))) return stream;
   const [instance, inContext, reader] = [presentInstance(), keepContext(), stream.getReader()];
   const pull = async (controller: ReadableStreamDefaultController): Promise<void> => {
-    const next = await reader.read().finally(() => committed(gates));
+    const next = await reader.read();
+    await committed(gates);
     if (next.done) controller.close();
     else controller.enqueue(next.value);
   };

@@ -110,7 +110,7 @@ function pendingResult(gates: Gates, settled: Promise<unknown>, valueOf: () => u
 
 /** A member of something remote. Only its use shows whether it is a method, a property to await, or a path to further members. */
 export function remoteMember(ownerOf: () => unknown, name: string | symbol): unknown {
-  if (name === "toJSON" || (typeof name === "symbol" && name !== Reflect.get(Symbol, "dispose"))) return undefined;
+  if (name === "toJSON" || (typeof name === "symbol" && name !== Symbol.dispose)) return undefined;
   const valueOf = (): unknown => Reflect.get(ownerOf() as object, name);
   const promise = promiseMembers(() => Promise.resolve(fromPresentCode(valueOf, [])));
   const proxy = new Proxy(() => undefined, {
@@ -155,10 +155,9 @@ function incoming(value: unknown): unknown {
 
 /** Disposing a result ends the stubs within it, whose calls may still be held back. */
 function disposeInOrder(result: object): void {
-  const name = Reflect.get(Symbol, "dispose") as symbol;
-  const dispose: unknown = Reflect.get(result, name);
-  if (typeof dispose === "function")
-    Reflect.set(result, name, () => void fromPresentCode(() => dispose.call(result), []));
+  const dispose: unknown = Reflect.get(result, Symbol.dispose);
+  if (typeof dispose !== "function") return;
+  Reflect.set(result, Symbol.dispose, () => void fromPresentCode(() => dispose.call(result), []));
 }
 
 function gatedHandle(handle: object): object {

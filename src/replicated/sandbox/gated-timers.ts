@@ -19,26 +19,26 @@ export function startTimer(
   const [instance, inContext, endWait] = [presentInstance(), keepContext(), gates.busy()];
   const timers = pending.get(gates) ?? new Map<unknown, () => void>();
   pending.set(gates, timers);
-  let state: "set" | "due" | "canceled" = "set";
+  let [isDue, isCanceled] = [false, false];
   const release = (): void => {
     instance.cleanups.delete(stop);
     if (timers.delete(key)) endWait();
   };
   const stop = (): void => {
-    state = "canceled";
+    isCanceled = true;
     release();
     if (name !== "setImmediate") outsideRuns(() => clearTimeout(timer as number));
   };
   const fire = async (given: unknown[]): Promise<void> => {
-    state = "due";
+    isDue = true;
     await gates.turn();
-    if (state !== "due") return;
-    state = "set";
+    if (isCanceled) return;
+    isDue = false;
     if (name !== "setInterval") release();
     (callback as Callback)(...given);
   };
   // An interval can be shorter than the wait for its turn. It then skips ticks, so that they do not pile up.
-  const tick = (...given: unknown[]): void => void (state === "set" && inContext(() => fire(given)));
+  const tick = (...given: unknown[]): void => void (!isDue && inContext(() => fire(given)));
   const timer = outsideRuns(() => real(tick, ...rest));
   const key = keyOf(timer);
   timers.set(key, stop);

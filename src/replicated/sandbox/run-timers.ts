@@ -7,7 +7,7 @@
 import { endTimer, startTimer } from "./gated-timers.ts";
 import { presentGates } from "./gates.ts";
 import { intercept } from "./global-patch.ts";
-import { presentRun } from "./late-code.ts";
+import { type MethodRun, presentRun } from "./late-code.ts";
 import { endLostRun } from "./lost-run.ts";
 import { quiet, quietMicrotasks } from "../base/steps.ts";
 
@@ -85,6 +85,10 @@ export function takeAllTimers(timers: RunTimers | undefined): void {
   wrapTimers();
 }
 
+function presentTimers(): MethodRun["timers"] {
+  return taker ?? presentRun()?.timers;
+}
+
 export function wrapTimers(): void {
   if (wrapped === setTimeout) return;
   for (const name of ["setTimeout", "setImmediate"] as const) {
@@ -92,7 +96,7 @@ export function wrapTimers(): void {
       endLostRun();
       const [callback, ...rest] = args;
       const delayMs = name === "setTimeout" ? Number(rest.shift()) : 0;
-      const instant = (taker ?? presentRun()?.timers)?.start(name, () => (callback as Callback)(...rest), delayMs);
+      const instant = presentTimers()?.start(name, () => (callback as Callback)(...rest), delayMs);
       return instant ?? startTimer(name, real, args);
     });
   }
