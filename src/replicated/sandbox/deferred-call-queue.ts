@@ -17,17 +17,9 @@ export class LeftCalls implements CallQueue {
   private running = 0;
   private timer: ReturnType<typeof setTimeout> | null = null;
 
-  constructor(limit: LimitCalls, budget: LeftCalls["budget"] | (() => number), report = (_: string): void => {}) {
+  constructor(limit: LimitCalls, budget: LeftCalls["budget"], report: (reason: string) => void) {
     this.limit = limit;
-    this.budget =
-      typeof budget === "function"
-        ? {
-            get maxEffects() {
-              return budget();
-            },
-            run: (_, make) => make(),
-          }
-        : budget;
+    this.budget = budget;
     this.report = report;
   }
 
