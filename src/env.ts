@@ -8,9 +8,14 @@ import type { FormatVariables } from "./settings/format.ts";
 import { settingError, type Warn, warnOfUnknown } from "./settings/mistakes.ts";
 import { readTiming, type TimingVariables } from "./settings/timing.ts";
 
+/** `wrangler types` gives the namespace a class, and TypeScript 5 assigns that only to a type that it compares by its methods. */
+interface NodeNamespace extends DurableObjectNamespace {
+  jurisdiction(jurisdiction: DurableObjectJurisdiction): NodeNamespace;
+}
+
 /** The environment of the Worker and of the nodes. */
 export interface Env extends TimingVariables, FormatVariables {
-  readonly RAFT_NODE: DurableObjectNamespace;
+  readonly RAFT_NODE: NodeNamespace;
   /** The nodes of a new group. Missing: voters in `weur`, `enam` and `eeur`. */
   readonly RAFT_MEMBERS?: unknown;
   /** The jurisdiction to which all nodes are restricted, such as `eu`. Missing: none. */
