@@ -1,7 +1,7 @@
 /**
  * `npm run package`: installs the package in new projects, and does there what the documentation shows.
  *
- * With `--templates` it tries only the projects of `raftctl init`.
+ * Names select projects, as in `npm run package -- cf vite`. CI runs all but `newest`, whose tools are not pinned.
  */
 
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
@@ -10,29 +10,16 @@ import { join, resolve } from "node:path";
 import { type Block, exampleHost, patternOf, readBlocks, readExamples, runExample } from "../test/support/examples.ts";
 import { projectPath } from "./lib/deployment.ts";
 import { formatTally } from "./lib/tally.ts";
-import { tryAdding } from "./package/added.ts";
+import { tryCf } from "./package/cf.ts";
+import { tryOldest } from "./package/oldest.ts";
 import { Project } from "./package/project.ts";
 import { tryTemplates } from "./package/templates.ts";
-
-/** What a project installs beside the package. */
-interface Tools {
-  readonly hono: string;
-  readonly wrangler: string;
-  readonly typescript: string;
-}
+import { tryVite } from "./package/vite.ts";
 
 const { dependencies, peerDependencies } = JSON.parse(readFileSync(resolve(projectPath, "package.json"), "utf8")) as {
   readonly dependencies: { readonly hono: string };
   readonly peerDependencies: { readonly wrangler: string };
 };
-const oldest = (range: string): string => /\d+\.\d+\.\d+/.exec(range)?.[0] ?? range;
-const oldestTools: Tools = {
-  hono: oldest(dependencies.hono),
-  wrangler: oldest(peerDependencies.wrangler),
-  typescript: "5.9",
-};
-/** npm takes the newest versions of these ranges. */
-const newestTools: Tools = { ...dependencies, ...peerDependencies, typescript: "latest" };
 
 const consumerSettings = 'name = "consumer"\nmain = "src/worker.ts"\ncompatibility_date = "2026-10-01"\n';
 /** Where the page says that its Worker is. */
@@ -86,12 +73,13 @@ async function tryExamples(blocks: readonly Block[], host: string): Promise<void
   }
 }
 
-async function tryPackage(project: Project, source: string, { hono, wrangler, typescript }: Tools): Promise<void> {
-  const packages = [source, `hono@${hono}`, "unstorage@1.17", "better-auth@1.7"];
-  const tools = [`wrangler@${wrangler}`, `typescript@${typescript}`, types[0]];
+/** npm takes the newest versions of the supported ranges. */
+async function tryNewest(project: Project, source: string): Promise<void> {
+  const packages = [source, `hono@${dependencies.hono}`, "unstorage@1.17", "better-auth@1.7"];
+  const tools = [`wrangler@${peerDependencies.wrangler}`, "typescript@latest", types[0]];
   const quoted = (names: readonly unknown[]): string => names.map((name) => `'${String(name)}'`).join(" ");
   project.write("package.json", JSON.stringify({ private: true, type: "module" }));
-  const isInstalled = await check("is installed", async () => {
+  const isInstalled = await check("is installed from git with the newest tools", async () => {
     await project.run(`npm install --no-audit --no-fund ${quoted(packages)}`);
     await project.run(`npm install --no-audit --no-fund --save-dev ${quoted(tools)}`);
   });
@@ -159,13 +147,18 @@ async function tryPackage(project: Project, source: string, { hono, wrangler, ty
   await project.stop();
 }
 
+const trials: Readonly<Record<string, (source: string) => Promise<void>>> = {
+  templates: (source) => tryTemplates(source, open, check),
+  oldest: (source) => tryOldest(source, open("oldest"), check),
+  vite: (source) => tryVite(source, open("vite"), check),
+  cf: (source) => tryCf(source, open("cf"), check),
+  newest: () => tryNewest(open("newest"), `git+file://${projectPath}`),
+};
+const chosen = process.argv.length > 2 ? process.argv.slice(2) : Object.keys(trials);
+if (!chosen.every((name) => name in trials)) throw new Error(`the projects are ${Object.keys(trials).join(", ")}`);
+
 const folder = mkdtempSync(join(tmpdir(), "durable-raft-package-"));
 const projects: Project[] = [];
-
-async function tryIn(name: string, source: string, tools: Tools): Promise<void> {
-  console.log(`${name}, hono ${tools.hono}, wrangler ${tools.wrangler}, typescript ${tools.typescript}`);
-  await tryPackage(open(String(projects.length)), source, tools);
-}
 
 function open(name: string): Project {
   const project = new Project(join(folder, name));
@@ -177,12 +170,7 @@ const checkout = new Project(projectPath);
 try {
   const [file] = (await checkout.run(`npm pack --silent --pack-destination '${folder}'`)).trim().split("\n").slice(-1);
   const packed = join(folder, file ?? "");
-  await tryTemplates(`file:${packed}`, open, check);
-  if (!process.argv.includes("--templates")) {
-    await tryAdding(`file:${packed}`, open("added"), check);
-    await tryIn("packed", packed, oldestTools);
-    await tryIn("from git", `git+file://${projectPath}`, newestTools);
-  }
+  for (const name of chosen) await trials[name]?.(`file:${packed}`);
 } finally {
   for (const project of projects) await project.stop();
   rmSync(folder, { recursive: true, force: true });

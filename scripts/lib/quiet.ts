@@ -4,6 +4,7 @@ import { resolve } from "node:path";
 import { projectPath } from "./deployment.ts";
 
 export const quietEnvironment: Readonly<Record<string, string>> = {
+  CF_SEND_TELEMETRY: "false",
   CLOUDFLARE_CF_FETCH_ENABLED: "false",
   DO_NOT_TRACK: "1",
   WRANGLER_HIDE_BANNER: "true",

@@ -6,21 +6,10 @@ import { join, relative, resolve } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type LocalCluster, startProjectCluster } from "../support/project-cluster.ts";
-import { exampleHost, pages, patternOf, readBlocks } from "../support/examples.ts";
+import { clientPrograms, exampleHost, patternOf } from "../support/examples.ts";
 import { projectPath } from "../support/source-tree.ts";
 
-const imports = /^import .*\n/gm;
-const programs = pages.flatMap((page) => {
-  const blocks = readBlocks(page).filter(({ language, text }) => language === "ts" && !text.includes("export default"));
-  if (!blocks[0]?.text.includes('"durable-raft/client"') || page.endsWith("adapters.md")) return [];
-  // The blocks share their imports and the names of the first one. All other names belong to their block.
-  const bodies = blocks.map(({ text }) => text.replaceAll(imports, ""));
-  const program = [
-    ...new Set(blocks.flatMap(({ text }) => text.match(imports) ?? [])),
-    ...bodies.map((body, place) => (place === 0 ? body : `{\n${body}}\n`)),
-  ].join("");
-  return [{ page, program, name: page.replaceAll(/\W/g, "-") }];
-});
+const programs = clientPrograms();
 
 let folder: string;
 let cluster: LocalCluster;

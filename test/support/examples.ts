@@ -80,3 +80,21 @@ export function patternOf(expected: string): RegExp {
 function countLines(text: string): number {
   return text.split("\n").length - 1;
 }
+
+/** Joins the blocks of each page that uses the client into one program. */
+export function clientPrograms(): { page: string; program: string; name: string }[] {
+  const imports = /^import .*\n/gm;
+  return pages.flatMap((page) => {
+    const blocks = readBlocks(page).filter(
+      ({ language, text }) => language === "ts" && !text.includes("export default"),
+    );
+    if (!blocks[0]?.text.includes('"durable-raft/client"') || page.endsWith("adapters.md")) return [];
+    // The blocks share their imports and the names of the first one. All other names belong to their block.
+    const bodies = blocks.map(({ text }) => text.replaceAll(imports, ""));
+    const program = [
+      ...new Set(blocks.flatMap(({ text }) => text.match(imports) ?? [])),
+      ...bodies.map((body, place) => (place === 0 ? body : `{\n${body}}\n`)),
+    ].join("");
+    return [{ page, program, name: page.replaceAll(/\W/g, "-") }];
+  });
+}

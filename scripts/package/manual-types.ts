@@ -1,0 +1,50 @@
+/** Compiles the manual's examples with a project's own TypeScript and generated types. */
+
+import { cpSync } from "node:fs";
+import { join } from "node:path";
+import { clientPrograms, pages, readBlocks } from "../../test/support/examples.ts";
+import { projectPath } from "../lib/deployment.ts";
+import type { Project } from "./project.ts";
+
+const modules = { bundler: "esnext", node: "esnext", nodenext: "nodenext" };
+const strict = { target: "es2022", strict: true, noEmit: true, allowImportingTsExtensions: true, types: [] };
+
+const programsOf = (page: string): string[] =>
+  readBlocks(page)
+    .filter(({ language }) => /^(?:ts|typescript)$/.test(language))
+    .map(({ text }) => text);
+
+/** Whole Workers, except those that need the packages of `cf` or a framework. */
+const workers = pages
+  .filter((page) => !/(?:cf|frameworks)\.md$/.test(page))
+  .flatMap(programsOf)
+  .filter((text) => text.startsWith("import ") && text.includes("export default"));
+
+/** The later examples of this page replace the default export of its first one. */
+const [mounted = "", ...handlers] = programsOf("docs/start/mount.md");
+const mountHead = `${mounted.replace(/^export default[^]*/m, "")}declare function sendReport(env: Env): Promise<void>;\n`;
+const mounts = handlers.filter((text) => !text.startsWith("import ")).map((text) => mountHead + text);
+
+const bytesAsBody = `import { connect } from "durable-raft/client";
+new Response((await connect().get("logo"))?.value);`;
+
+/** The project must have Wrangler, Hono and a `worker.ts`. */
+export async function compileManual(project: Project, resolutions: readonly (keyof typeof modules)[]): Promise<void> {
+  for (const [at, text] of [...workers, ...mounts].entries()) project.write(`workers/${at}.ts`, text);
+  cpSync(join(projectPath, "docs/examples"), join(project.folder, "workers/examples"), {
+    recursive: true,
+    filter: (path) => !path.endsWith("tsconfig.json"),
+  });
+  for (const { name, program } of clientPrograms()) project.write(`clients/${name}.ts`, program);
+  project.write("clients/body.ts", bytesAsBody);
+  const compile = async (include: readonly string[], options: object): Promise<void> => {
+    project.write("tsconfig.json", JSON.stringify({ compilerOptions: { ...strict, ...options }, include }));
+    await project.run("npx tsc");
+  };
+  await project.run("npx wrangler types");
+  for (const moduleResolution of resolutions) {
+    const options = { moduleResolution, module: modules[moduleResolution] };
+    await compile(["worker*.ts", "workers"], { ...options, lib: ["es2024"], skipLibCheck: true });
+    await compile(["clients"], { ...options, lib: ["es2022", "dom"] });
+  }
+}
