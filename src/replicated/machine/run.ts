@@ -78,7 +78,7 @@ export class Run {
       },
       waits: (name): void => void (this.refusesDelays && !isLooping() && refuseTimer(name, this.observer)),
     });
-    this.observer = { timers, refused, isLooping };
+    this.observer = { timers, refused, isLooping, hasGates: host.object.awaits === true };
     this.context = { state: "valid", timers, instance: options.instance, refusedLate: host.object.refusedLate };
     const { hibernation, isWrapped } = host.object;
     const keepMessages = (): Point["sendMessages"] => hibernation?.keepMessages(this.scope);
