@@ -39,6 +39,7 @@ beforeAll(async () => {
       objects: { PLAIN: "Plain", WRAPPED: "WrappedPlain", EXTENDED: "Extended" },
       services: { MAIL: { worker: name, exportName: "Mail" } },
       buckets: ["BUCKET"],
+      configured: { config: { env: { DB: { type: "d1", id: "db" } } } } as never,
       namespaces: ["KV"],
       variables: { API, RAFT_FORMAT, RAFT_STRICT: false, RAFT_PROFILE: "laptop", RAFT_TIMINGS: { laptop } },
       compatibilityDate: readDeployment().compatibilityDate,
@@ -57,13 +58,14 @@ async function order(given: Order, worker = "present"): Promise<unknown> {
 }
 
 const patience = { timeout: 15_000 };
+const heardBelow = (name: string): string[] => heard.flatMap((path) => path.split(`/${name}/`).slice(1)).toSorted();
 let objects = 0;
 
 /** Returns the ways that arrive while the followers are delayed, and waits for `awaited` of them. In the end each must arrive once. */
 async function escapes(on: Order["on"], turn: Turn, ways: string[], worker?: string, awaited = 0): Promise<unknown[]> {
   const name = `object${(objects += 1)}`;
   const tell = (action: Order["action"]): Promise<unknown> => order({ on, name, action, ways, turn }, worker);
-  const arrived = (): unknown[] => heard.flatMap((path) => path.split(`/${name}/`).slice(1)).toSorted();
+  const arrived = (): unknown[] => heardBelow(name);
   await order({ on, name, action: "use", ways: ["globals"] }, worker);
   if (turn === "first") await tell("delay");
   const acted = tell("act");
@@ -87,6 +89,14 @@ const unseen = ["keptFetch", "keptBinding", "connect", "nodeNet", "fetchInListen
 
 test("nothing leaves a method of a Replicated class before its commit", async () => {
   expect(await escapes("EXTENDED", "first", [...bindings, ...unseen])).toEqual([]);
+});
+
+test("nothing leaves a method of a Replicated class that throws", async () => {
+  const act = { on: "EXTENDED", action: "act", ways: [...bindings, ...unseen] } as const;
+  expect(await order({ ...act, name: "undone", turn: "failing" })).toBe("Error: undone");
+  await order({ ...act, name: "afterwards" });
+  await expect.poll(() => heardBelow("afterwards"), patience).toHaveLength(act.ways.length);
+  expect(heardBelow("undone")).toEqual([]);
 });
 
 test("below the format 0.5, only the bindings of env and the exports are held back", async () => {
@@ -113,6 +123,8 @@ const uses = [
   "tcp",
   "webSocket",
   "timers",
+  "d1",
+  "objects",
 ];
 
 test.each(uses)("a plain object and a Worker in the same isolate see no difference: %s", async (way) => {
@@ -150,4 +162,15 @@ test.each([
 test("new WebSocket() in a wrapped class throws, and names the remedy", async () => {
   expect(await order({ on: "WRAPPED", name: "uses", action: "use", ways: ["newWebSocket"] })).toContain("Use fetch()");
   expect(heard).not.toContain("/socket");
+});
+
+test("a dropped instance fails its callbacks, loses its timers and queued calls, and leaves its slots to the next one", async () => {
+  const object = { on: "WRAPPED", name: "dropped" } as const;
+  const aborted = order({ ...object, action: "abort" });
+  await vi.waitUntil(() => waiting.has("/hold/dropped"), patience);
+  await order({ ...object, name: "abort", action: "mark" });
+  expect(await aborted).toContain("reset");
+  expect(await order({ ...object, action: "use", ways: ["callbacksThatCall"] })).toHaveLength(5);
+  await expect.poll(() => heardBelow("dropped"), patience).toEqual(["callback"]);
+  expect(await order({ ...object, action: "written" })).toBe(false);
 });

@@ -5,12 +5,12 @@ import { DurableObject, env as workerEnv, exports, RpcTarget, WorkerEntrypoint }
 import { replicas, replicate, Replicated, type Wrapped } from "../../src/index.ts";
 import { ReplicatedObject } from "../../src/node/replicated-object.ts";
 
-export type Turn = "first" | "later" | "lazy" | "timer" | "synced";
+export type Turn = "first" | "later" | "lazy" | "timer" | "synced" | "failing";
 
 export interface Order {
   readonly on: "PLAIN" | "WRAPPED" | "EXTENDED";
   readonly name: string;
-  readonly action: "act" | "delay" | "resume" | "written" | "use" | "useInWorker";
+  readonly action: "act" | "abort" | "mark" | "delay" | "resume" | "written" | "use" | "useInWorker";
   readonly ways?: readonly string[];
   readonly turn?: Turn;
 }
@@ -19,6 +19,7 @@ type Env = Record<Order["on"], DurableObjectNamespace<Wrapped<Plain>>> & {
   readonly API: string;
   readonly MAIL: Service<Mail>;
   readonly BUCKET: R2Bucket;
+  readonly DB: D1Database;
   readonly KV: KVNamespace;
 };
 type Way = (url: string, env: Env, ctx: DurableObjectState) => unknown;
@@ -74,6 +75,10 @@ export class Mail extends WorkerEntrypoint {
 
   async read(stream: ReadableStream): Promise<string> {
     return await this.send(new TextDecoder().decode((await stream.getReader().read()).value as Uint8Array));
+  }
+
+  async reportFailure(back: () => Promise<unknown>, url: string): Promise<void> {
+    await back().catch(() => this.send(url));
   }
 
   session(): Session {
@@ -245,6 +250,16 @@ const uses: Record<string, (env: Env) => unknown> = {
     await scheduler.wait(20);
     return seen;
   },
+  d1: async ({ DB }) => {
+    const session = DB.withSession();
+    const [first] = await DB.batch([DB.prepare("SELECT ? AS n").bind(1)]);
+    return [first?.results, await session.prepare("SELECT 2 AS n").first("n"), typeof session.getBookmark()];
+  },
+  objects: async (env) => {
+    const plain = env.PLAIN.get(env.PLAIN.idFromName("other")) as unknown as DurableObjectStub<Plain>;
+    const seen = [await plain.use("ownStreams"), await replicas(env.WRAPPED).getByName("other").use("ownStreams")];
+    return [...seen, plain.name, "idFromName" in env.PLAIN, env.PLAIN.constructor.name];
+  },
   newWebSocket: () => new WebSocket(`${API.replace("http", "ws")}/socket`).url,
 };
 
@@ -253,13 +268,28 @@ function withWays(Base: typeof DurableObject<Env>) {
     async act(name: string, chosen: readonly string[], turn: Turn): Promise<void> {
       const taken = new Map<string, Way>();
       for (const way of chosen) taken.set(way, ways[way] ?? (await channels[way]!()));
-      if (turn !== "first") await fetch(`${API}/hold/${name}`);
+      if (turn !== "first" && turn !== "failing") await fetch(`${API}/hold/${name}`);
       if (turn === "lazy") await new Response("x").text();
       if (turn === "timer") await new Promise((resolve) => setTimeout(resolve, 1));
       this.ctx.storage.kv.put("row", name);
       written.add(name);
       if (turn === "synced") await this.ctx.storage.sync();
       for (const [way, take] of taken) take(`${API}/${name}/${way}`, this.env, this.ctx);
+      if (turn === "failing") throw new Error("undone");
+    }
+
+    /** Has a timer, a callback, an upload, a request and a queued call open when it is reset. */
+    async abort(): Promise<void> {
+      const [asked, body] = [Promise.withResolvers<void>(), new TransformStream().readable];
+      void MAIL.reportFailure(() => new Promise(() => asked.resolve()), `${API}/dropped/callback`);
+      await asked.promise;
+      for (const init of [{}, {}, { method: "POST", body }]) void fetch(`${API}/hold/dropped`, init);
+      void fetch(`${API}/dropped/queued`);
+      let isReset = false;
+      setInterval(() => isReset && written.add("dropped"), 5);
+      while (!written.has("abort")) await scheduler.wait(10);
+      isReset = true;
+      this.ctx.abort("reset");
     }
 
     async use(name: string): Promise<unknown> {
@@ -288,6 +318,8 @@ async function obey({ on, name, action, ways: chosen = [], turn = "first" }: Ord
       const { leader } = await object.$admin.status();
       for (const id of ["n1", "n2", "n3"]) if (id !== leader) delayed.add(`${name}/${id}`);
     },
+    abort: () => stub.abort(),
+    mark: () => written.add(name).size,
     resume: () => delayed.clear(),
     written: () => written.has(name),
     use: () => stub.use(chosen[0]!),
