@@ -95,7 +95,7 @@ import { tanstackStart } from "@tanstack/react-start/plugin/vite";
 import react from "@vitejs/plugin-react";
 export default { plugins: [cloudflare({ viteEnvironment: { name: "ssr" }, inspectorPort: false }), tanstackStart(), react()] };`,
       "src/router.ts": `import { createRouter } from "@tanstack/react-router";
-import { routeTree } from "./routeTree.gen";
+import { routeTree } from "./routeTree.gen.ts";
 export const getRouter = () => createRouter({ routeTree });`,
       "src/routes/__root.tsx": `import { createRootRoute } from "@tanstack/react-router";
 export const Route = createRootRoute();`,

@@ -18,6 +18,15 @@ export interface Emulation {
 /** A name that no class of a project has. */
 const plainClass = "DurableRaftPlainObject";
 
+/** CommonJS code, such as the server of Next.js, calls `require` for Node's modules, and an ES module has no such function. */
+const banner = {
+  js: `function require(name) {
+  const found = /^[./]/.test(name) ? undefined : globalThis.process?.getBuiltinModule?.(name);
+  if (found !== undefined) return found;
+  throw Object.assign(new Error("Cannot find module " + name), { code: "MODULE_NOT_FOUND" });
+}`,
+};
+
 /** Throws if the Worker does not compile. */
 export async function emulate(project: Project, { network }: Emulation): Promise<Project> {
   // Other Workers have no nodes under test, and the wrappers would hide the RPC methods of their default exports.
@@ -38,7 +47,7 @@ async function wrap(project: Project, network: boolean): Promise<Project> {
 }
 
 async function compile(project: Project, input: Parameters<typeof bundle>[0]): Promise<Project> {
-  const { script, files } = await bundle({ ...input, define: project.define ?? {} }, project.path);
+  const { script, files } = await bundle({ ...input, banner, define: project.define ?? {} }, project.path);
   return {
     ...project,
     worker: { ...project.worker, script },

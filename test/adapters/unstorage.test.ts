@@ -137,7 +137,7 @@ test("a driver takes a binding, or the name of one that Nitro provides later", a
   };
   const named = raftDriver({ binding: "STORE" });
   await expect(named.setItem("x", "0")).rejects.toMatchObject({
-    message: expect.stringContaining("There is no service binding STORE."),
+    message: expect.stringContaining("There is no service binding STORE.") as unknown,
     ambiguous: false,
   });
   vi.stubGlobal("__env__", Promise.resolve({ STORE: binding }));

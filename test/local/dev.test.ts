@@ -111,3 +111,19 @@ test("an earlier build replaces neither sources that compile nor sources with a 
   writeFiles(folder, { "src/app.js": 'export { default } from "./misspelled.js";' });
   await expect(build()).rejects.toThrow('Could not resolve "./misspelled.js"');
 });
+
+test("CommonJS code can require Node's modules, also beside a module that has its own require", async () => {
+  writeFiles(folder, {
+    "wrangler.toml": `${head}main = "src/app.js"\ncompatibility_flags = ["nodejs_compat"]`,
+    "src/server.cjs": 'exports.path = require("path").join("a", "b");',
+    "src/app.js": `import { path } from "./server.cjs";
+      const require = (text) => new Response(text);
+      export default { fetch: () => require(path) };`,
+  });
+  const runtime = await startWorkers([(await build()).worker]);
+  try {
+    expect(await (await fetch(await runtime.unsafeGetDirectURL("app"))).text()).toBe("a/b");
+  } finally {
+    await runtime.dispose();
+  }
+});
