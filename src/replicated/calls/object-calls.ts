@@ -77,15 +77,23 @@ export function reworded(advice: RegExp, instead: string): (error: unknown) => n
   };
 }
 
+/** How often a caller that waits checks on its node, and how long that node has to respond. */
+export function patienceOf({ timeoutMs }: Target): number {
+  return Math.min(Math.max(Math.ceil(timeoutMs / 2), minPatienceMs), maxPatienceMs);
+}
+
+export function stoppedResponding(node: string): ApiError {
+  const message = `The node ${node} has stopped responding. The request may still take effect.`;
+  return new ApiError("timeout", message, { ambiguous: true });
+}
+
 /** The code of a class may take any time, so only a node that also leaves another call unanswered counts as hanging. */
 export async function whileResponding<Value>(target: Target, id: string, sent: Promise<Value>): Promise<Value> {
   const { promise, resolve, reject } = Promise.withResolvers<Value>();
-  const patienceMs = Math.min(Math.max(Math.ceil(target.timeoutMs / 2), minPatienceMs), maxPatienceMs);
+  const patienceMs = patienceOf(target);
   const check = async (): Promise<void> => {
     const result = await clientOf(target).askNode({ ...target, timeoutMs: patienceMs }, id, internalPath.status, null);
-    if (result.kind !== "unreachable" || result.reason !== "timeout") return;
-    const message = `The node ${id} has stopped responding. The request may still take effect.`;
-    reject(new ApiError("timeout", message, { ambiguous: true }));
+    if (result.kind === "unreachable" && result.reason === "timeout") reject(stoppedResponding(id));
   };
   const timer = setInterval(() => void check(), patienceMs);
   sent.then(resolve, reject);
