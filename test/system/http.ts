@@ -104,9 +104,11 @@ export class VirtualRequest extends Message {
   readonly method: string;
   readonly signal: AbortSignal;
 
-  constructor(url: string, { method = "GET", headers, body = null, signal }: RequestOptions = {}) {
-    super(body, headers);
-    this.url = url;
+  constructor(input: string | VirtualRequest, options: RequestOptions = {}) {
+    const copied = typeof input === "string" ? undefined : input;
+    const { method = copied?.method ?? "GET", headers = copied?.headers, signal = copied?.signal } = options;
+    super(options.body ?? copied?.bytes ?? copied?.body ?? null, headers);
+    this.url = typeof input === "string" ? input : input.url;
     this.method = method;
     this.signal = signal ?? new AbortController().signal;
   }

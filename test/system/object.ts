@@ -116,6 +116,11 @@ export class StoredObject implements Callee {
     return this.instance?.node ?? null;
   }
 
+  /** The index of the last entry in its stored log. */
+  get lastIndex(): number {
+    return Number(this.sql.exec("SELECT max(last_index) AS last FROM raft_log").toArray()[0]?.["last"]);
+  }
+
   /** Whether it has a request or a timer. */
   get isBusy(): boolean {
     const { instance } = this;
