@@ -60,6 +60,14 @@ test("searches find the same rows after migrations, lost leaders and deleteAll()
   await compare("lost", [["erase"], ...running(searchSchema)]);
 });
 
+test("the table is created, written and searched in the later turns of a call", async () => {
+  const random = new Random(3);
+  const steps = [...running(searchSchema), ...writes(random, 20), ...running(searchMigrations["renamed twice"])];
+  await compare("waiting", steps.flatMap((step): Step[] => [["sleep"], step]));
+  await order("BASED", "waiting", "loseLeader");
+  await compare("waiting", []);
+});
+
 test("a move and a restore bring the table, its rows and the triggers that write to it", async () => {
   const random = new Random(2);
   const [before, after] = [

@@ -2,7 +2,7 @@
 
 import type { Random } from "../../sim/random.ts";
 import type { Runtime } from "../../system/exchange.ts";
-import { VirtualResponse } from "../../system/http.ts";
+import { VirtualRequest, VirtualResponse } from "../../system/http.ts";
 import { serviceUrl } from "./generated.ts";
 
 export interface Arrival {
@@ -10,14 +10,12 @@ export interface Arrival {
   readonly key: string;
 }
 
-interface Sent {
-  readonly headers: { get(name: string): string | null };
-}
-
 export class Service {
   /** In the order in which they arrived. */
   readonly arrivals: Arrival[] = [];
   failureRate = 0.3;
+  /** Is called when a request leaves its caller. */
+  onSent = (_name: string): void => undefined;
   private readonly runtime: Runtime;
   private readonly random: Random;
 
@@ -27,10 +25,12 @@ export class Service {
   }
 
   /** Takes the place of the global `fetch`. */
-  fetch(url: string, { headers }: Sent): Promise<VirtualResponse> {
+  fetch(...request: ConstructorParameters<typeof VirtualRequest>): Promise<VirtualResponse> {
+    const { url, headers } = new VirtualRequest(...request);
     const { runtime, random } = this;
     const caller = runtime.timeline.current;
     const name = url.slice(serviceUrl.length);
+    this.onSent(name);
     const { promise, resolve, reject } = Promise.withResolvers<VirtualResponse>();
     runtime.timeline.after(random.between(1, 50), runtime.timeline.self, () => {
       this.arrivals.push({ name, key: headers.get("idempotency-key") ?? "" });

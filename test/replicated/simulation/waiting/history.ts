@@ -1,0 +1,148 @@
+/**
+ * Checks what a wrapped class is promised about its turns.
+ *
+ * Each turn that writes names the turn whose rows it has met, so all turns of all instances form a tree. Those that any node applies
+ * must form one line in it, and nothing outside may learn of the others.
+ */
+
+import { isHalfRestored } from "../../../../src/replicated/base/marks.ts";
+import { hasTable } from "../../../../src/sql/definitions.ts";
+import type { Sql } from "../../../../src/state-machine.ts";
+
+export const promises = {
+  whole: "a turn survives whole or not at all",
+  prefix: "what survives is a prefix of the turns",
+  once: "a call runs at most once",
+  committed: "nothing leaves before its commit",
+  dropped: "an instance meets only the rows that it has left",
+  fresh: "a call sees all that was acknowledged before it",
+  ends: "a call ends with its result, or with an error that a fault explains",
+  reads: "a read adds no entry",
+  alarms: "an alarm runs at least once",
+} as const;
+
+interface Turn {
+  /** The name of its program, and its position there. */
+  readonly step: string;
+  readonly instance: object;
+  /** 0 for the empty object. */
+  readonly parent: number;
+  readonly rows: number;
+}
+
+export class History {
+  alarms = 0;
+  /** The last turn of the line. Numbers grow along it. */
+  latest = 0;
+  /** The latest turn of which a caller has learned. */
+  acknowledged = 0;
+  private restored: number | null = null;
+  /** The first node without this turn has applied the restore. */
+  private toUndo: number | null = null;
+  private readonly turns: Turn[] = [];
+  private readonly applied = new Set([0]);
+  private readonly appliedSteps = new Set<string>();
+  private readonly releasedSteps = new Set<string>();
+  /** Those with applied turns. Only `writer` may have more. */
+  private readonly instances = new Set<object>();
+  private writer: object | null = null;
+  private readonly results = new Map<string, readonly number[]>();
+  private readonly fail: (error: Error) => void;
+
+  constructor(fail: History["fail"]) {
+    this.fail = fail;
+  }
+
+  /** It does not throw, because the class would pass that error on to its caller. */
+  demand(promise: keyof typeof promises, holds: boolean, otherwise: string): void {
+    if (!holds) this.fail(new Error(`${promises[promise]}, but ${otherwise}`));
+  }
+
+  /** Returns its number. */
+  begin(turn: Turn): number {
+    return this.turns.push(turn);
+  }
+
+  isApplied(step: string): boolean {
+    return this.appliedSteps.has(step);
+  }
+
+  met(step: string, inField: number, stored: readonly unknown[]): void {
+    const fits = stored.every((one) => one === inField);
+    this.demand("dropped", fits, `${step} follows turn ${inField}, and finds ${stored.join(" and ")}`);
+  }
+
+  /** Call it when an outgoing call leaves that the class has made after this turn. */
+  released(step: string, turn: number): void {
+    this.demand(
+      "committed",
+      this.applied.has(turn),
+      `the call before ${step} has left before turn ${turn} was applied`,
+    );
+    this.demand("once", !this.releasedSteps.has(step), `the call before ${step} has left twice`);
+    this.releasedSteps.add(step);
+  }
+
+  /** @param known what `acknowledged` was when the call began */
+  returned(program: string, heads: readonly number[], known: number): void {
+    const [first = 0] = heads;
+    this.demand("fresh", first >= known || first === this.restored, `${program} has seen turn ${first} after ${known}`);
+    this.acknowledged = Math.max(this.acknowledged, ...heads);
+    this.results.set(program, heads);
+  }
+
+  /** Call it for each node between events. */
+  observe(node: string, sql: Sql): void {
+    if (!hasTable(sql, "begun") || (hasTable(sql, "replicated_imports") && isHalfRestored(sql))) return;
+    const head = Number(sql.exec("SELECT max(turn) AS turn FROM begun").toArray()[0]?.["turn"]);
+    if (this.toUndo !== null && !this.lineTo(head).includes(this.toUndo)) {
+      [this.latest, this.writer, this.toUndo] = [this.restored ?? 0, null, null];
+    }
+    if (this.applied.has(head)) return;
+    for (const turn of this.lineTo(head)) if (!this.applied.has(turn)) this.extend(turn);
+    this.compareRows(node, sql, head);
+  }
+
+  /** Call it before a restore, when all nodes have a turn that its export lacks. @param exported the last turn of the export */
+  expectRestore(exported: number): void {
+    [this.restored, this.toUndo] = [exported, this.latest];
+  }
+
+  /** Call it when all nodes have all entries. A leader can respond before it applies an entry, so results are checked only now. */
+  end(nodes: readonly { readonly name: string; readonly sql: Sql }[]): void {
+    this.demand("prefix", this.toUndo === null, "the restore has undone nothing");
+    for (const { name, sql } of nodes) this.compareRows(name, sql, this.latest);
+    for (const [program, heads] of this.results) {
+      const lost = heads.filter((turn) => !this.applied.has(turn));
+      this.demand("committed", lost.length === 0, `${program} has returned the lost turns ${lost.join()}`);
+    }
+  }
+
+  private extend(turn: number): void {
+    const { step, instance, parent } = this.turns[turn - 1]!;
+    this.demand("dropped", instance === this.writer || !this.instances.has(instance), `that of ${step} was replaced`);
+    this.demand("prefix", parent === this.latest, `${step} follows turn ${parent} instead of ${this.latest}`);
+    this.demand("once", !this.appliedSteps.has(step), `${step} was applied twice`);
+    this.applied.add(turn);
+    this.appliedSteps.add(step);
+    this.instances.add(instance);
+    [this.latest, this.writer] = [turn, instance];
+  }
+
+  private compareRows(node: string, sql: Sql, head: number): void {
+    const line = this.lineTo(head);
+    const expected = {
+      "SELECT turn FROM begun": line,
+      "SELECT turn FROM rows": line.flatMap((turn) => Array.from({ length: this.turns[turn - 1]!.rows }, () => turn)),
+      "SELECT rowid AS turn FROM ended('turn')": line,
+    };
+    for (const [select, turns] of Object.entries(expected)) {
+      const found = Array.from(sql.exec<{ turn: number }>(`${select} ORDER BY rowid`), ({ turn }) => turn).join();
+      this.demand("whole", found === turns.join(), `${node} has ${found} instead of ${turns.join()} for ${select}`);
+    }
+  }
+
+  private lineTo(turn: number): readonly number[] {
+    return turn === 0 ? [] : [...this.lineTo(this.turns[turn - 1]!.parent), turn];
+  }
+}

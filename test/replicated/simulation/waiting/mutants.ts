@@ -1,0 +1,57 @@
+/** Deliberate bugs of the gates and the journal, each with the promise that it breaks. */
+
+import { Journal } from "../../../../src/replicated/machine/journal.ts";
+import { Access } from "../../../../src/replicated/instance/access.ts";
+import { KeptResults } from "../../../../src/replicated/machine/kept-results.ts";
+import { outsideRuns, presentRun } from "../../../../src/replicated/sandbox/late-code.ts";
+import type { Change } from "../../../../src/replicated/tables/recorder.ts";
+import { Life } from "../../../../src/replicated/wrapped/life.ts";
+import { patchMethod } from "../../../sim/patch.ts";
+import type { Mutant } from "../mutants.ts";
+import { promises } from "./history.ts";
+
+export const mutants: readonly (Mutant & { readonly breaks: string })[] = [
+  {
+    name: "the output gate opens before the writes of a later turn are committed",
+    breaks: promises.committed,
+    withinSeeds: 10,
+    install: () =>
+      patchMethod(Life.prototype, "release", (self, _, original) => {
+        const { host, held } = self as unknown as Life;
+        host.make(held.splice(0));
+        return original();
+      }),
+  },
+  {
+    name: "a command takes half a turn, and leaves the rest to the next one",
+    breaks: promises.whole,
+    withinSeeds: 10,
+    install: () =>
+      patchMethod(Journal.prototype, "drain", (self, _, original) => {
+        const changes = self["changes"] as Change[];
+        // Each use of the storage in a lazy turn ends with this statement.
+        const end = changes.findIndex(({ statement }) => statement === "DELETE FROM raft_watch_mode");
+        const rest = end < 0 ? [] : changes.splice(end + 1);
+        const taken = original();
+        self["changes"] = rest;
+        return taken;
+      }),
+  },
+  {
+    name: "a dropped instance writes as if it were the next one",
+    breaks: promises.dropped,
+    withinSeeds: 10,
+    install: () =>
+      patchMethod(Access.prototype, "inTurn", (self, inputs, original) => {
+        const hasNext = outsideRuns(() => self["life"]) !== undefined;
+        const isDropped = presentRun()?.instance?.hasEnded === true;
+        return isDropped && hasNext ? outsideRuns(() => original(...inputs)) : original(...inputs);
+      }),
+  },
+  {
+    name: "only the leader's memory has the result of a call that has waited",
+    breaks: promises.ends,
+    withinSeeds: 10,
+    install: () => patchMethod(KeptResults.prototype, "addLate", () => undefined),
+  },
+];
