@@ -53,6 +53,6 @@ function refusal(message: string): Response {
 /** A Worker in a dev server can use a store on the same machine. A deployed Worker cannot. */
 async function withoutStore(mistake: string, address: string, init: RequestInit): Promise<Response> {
   if (!isDevelopment()) return refusal(mistake);
-  warn(`${mistake} Calls go to ${defaultUrl} for now, and will fail once the Worker is deployed.`);
+  warn(`${mistake} Calls go to ${defaultUrl} in development, and will fail once the Worker is deployed.`);
   return await fetch(address, init);
 }

@@ -57,7 +57,7 @@ export function variablesFor({ layout, isFree }: Plan): Readonly<Record<string, 
 }
 
 /** A leader calls its peers for as long as it leads, and a large backup needs more CPU time than the default of 30 s. */
-export const limits = { subrequests: 10_000_000, cpu_ms: 300_000 };
+export const storeLimits = { subrequests: 10_000_000, cpu_ms: 300_000 };
 
 /** From this date on, a request may resolve the promise of another one, which shared calls need. */
 export const minCompatibilityDate = "2024-10-14";

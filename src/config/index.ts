@@ -5,7 +5,7 @@ import { type Format, formats, newestFormat } from "../settings/format.ts";
 import {
   jurisdictions,
   type Layout,
-  limits,
+  storeLimits,
   minCompatibilityDate,
   missingFlags,
   presets,
@@ -72,7 +72,7 @@ export function withStore<const Own extends Worker>(
   return async (context) => {
     const own = await (typeof worker === "function" ? worker(context) : worker);
     checkWorker(own);
-    const { cpuMs = limits.cpu_ms, subrequests = 0 } = own.limits ?? {};
+    const { cpuMs = storeLimits.cpu_ms, subrequests = 0 } = own.limits ?? {};
     return {
       ...own,
       compatibilityFlags: [
@@ -80,7 +80,7 @@ export function withStore<const Own extends Worker>(
         ...missingFlags(own.compatibilityDate, own.compatibilityFlags),
       ],
       ...(options.free !== true && {
-        limits: { ...own.limits, cpuMs, subrequests: Math.max(subrequests, limits.subrequests) },
+        limits: { ...own.limits, cpuMs, subrequests: Math.max(subrequests, storeLimits.subrequests) },
       }),
       exports: { ...own.exports, KeyValueNode: { type: "durable-object", storage: "sqlite" } },
       env: { ...Object.fromEntries(bindings), ...own.env, RAFT_NODE: nodeBinding(own, context) },
@@ -103,8 +103,9 @@ function layoutOf(options: StoreOptions): Layout {
   const { format, jurisdiction, regions, free: _, ...others } = { ...options };
   const [unknown] = Object.keys(others);
   if (unknown !== undefined) fail(`${unknown} is unknown. Use format, regions, jurisdiction or free.`);
-  if (!formats.includes(format))
+  if (!formats.includes(format)) {
     fail(`format must be the number of a release. For a new store, use "${newestFormat}".`);
+  }
   if (jurisdiction !== undefined && !Object.hasOwn(jurisdictions, jurisdiction)) {
     fail(`jurisdiction must be ${Object.keys(jurisdictions).join(" or ")}.`);
   }
@@ -123,7 +124,7 @@ function layoutOf(options: StoreOptions): Layout {
 
 function checkWorker({ name, compatibilityDate, env = {} }: Worker): void {
   if (compatibilityDate < minCompatibilityDate) fail(`compatibilityDate must be ${minCompatibilityDate} or later.`);
-  if (env["RAFT_NODE"]) fail("delete your binding RAFT_NODE. It is added for the class KeyValueNode.");
+  if ("RAFT_NODE" in env) fail("delete your binding RAFT_NODE. It is added for the class KeyValueNode.");
   if ((Object(env["RAFT"]) as { worker?: unknown }).worker === name) {
     fail("delete the binding RAFT, and call connect() without it. A preview would reach production's data through it.");
   }

@@ -72,7 +72,8 @@ export async function readCfProject(file: string, mode = "development"): Promise
 /** The package is a dependency of `cf`, and has no entry that `require` can resolve. */
 async function importLoader(path: string): Promise<Loader> {
   const cf = findCf(path);
-  const manifest = cf && modules.findPackageJSON?.("@cloudflare/config", cf);
+  const manifest =
+    cf !== undefined && "findPackageJSON" in modules ? modules.findPackageJSON("@cloudflare/config", cf) : undefined;
   if (manifest === undefined) {
     throw new Error(
       "a cloudflare.config.ts needs Node 22.18 or later, and cf 1 among the project's installed packages",

@@ -9,7 +9,7 @@ import { readCfProject } from "./cf-project.ts";
 import { admitControl } from "./control.ts";
 import type { LocalWorker } from "./local-worker.ts";
 import { print } from "./start-messages.ts";
-import { cfConfig, findCf, loadTool, packagePath } from "./tools.ts";
+import { cfConfigName, findCf, loadTool, packagePath } from "./tools.ts";
 
 export interface Project {
   /** The folder from which its tools are loaded; by default this package's. */
@@ -54,7 +54,7 @@ export class NoEntryError extends Error {
 /** Returns the configuration in a folder. If `cf` is installed, a Wrangler file beside its own is left over from `cf migrate`. */
 export function findConfiguration(folder: string): string | undefined {
   const ofWrangler = findCf(folder) === undefined ? ["wrangler.json", "wrangler.jsonc", "wrangler.toml"] : [];
-  return [...ofWrangler, cfConfig].map((name) => join(folder, name)).find(existsSync);
+  return [...ofWrangler, cfConfigName].map((name) => join(folder, name)).find(existsSync);
 }
 
 /** The absolute path of a module of this package, such as `worker`: in `dist`, or in `src` if this runs from there. */
@@ -105,7 +105,8 @@ async function readEither(file: string, environment: string | undefined): Promis
 }
 
 /** workerd refuses every use of a jurisdiction (2026-12). */
-function localVariables({ RAFT_JURISDICTION: _, ...variables }: Record<string, unknown> = {}): Record<string, unknown> {
+function localVariables(given: Record<string, unknown> = {}): Record<string, unknown> {
+  const { RAFT_JURISDICTION: _, ...variables } = given;
   return { RAFT_STRICT: true, ...variables };
 }
 

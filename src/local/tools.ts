@@ -19,7 +19,7 @@ interface Tools {
 /** The folder of this package. `src/local` and `dist/local` are equally deep in it. */
 export const packagePath = resolve(import.meta.dirname, "../..");
 
-export const cfConfig = "cloudflare.config.ts";
+export const cfConfigName = "cloudflare.config.ts";
 
 /** For a project of `cf`, the chain of dependencies that leads to each tool. Vite 7 has esbuild, and Vite 8 has Rolldown. */
 const cfChains: Readonly<Record<keyof Tools, readonly string[]>> = {
@@ -50,7 +50,7 @@ export function findTool(name: keyof Tools, projectPath = packagePath): string |
 
 /** Returns the manifest of `cf`, if the folder has both the package and its configuration. */
 export function findCf(folder: string): string | undefined {
-  return existsSync(join(folder, cfConfig)) ? follow(["cf/package.json"], folder) : undefined;
+  return existsSync(join(folder, cfConfigName)) ? follow(["cf/package.json"], folder) : undefined;
 }
 
 /** Resolves each module from the one before it, because pnpm shows a package only its own dependencies. */

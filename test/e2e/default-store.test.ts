@@ -1,4 +1,4 @@
-/** Tests which store `connect` finds in workerd. The stores are stand-ins that refuse each call with their own name. */
+/** Tests which store `connect` finds in workerd, with stand-ins that refuse each call with their own name. */
 
 import { afterAll, expect, test } from "vitest";
 import { bundle } from "../../src/local/bundle.ts";

@@ -1,6 +1,6 @@
 /** Adds the store's settings to each environment of a Wrangler configuration. */
 
-import { limits, missingFlags } from "../../config/defaults.ts";
+import { missingFlags, storeLimits as limits } from "../../config/defaults.ts";
 import type { Document } from "./document.ts";
 import type { Path } from "./syntax.ts";
 
