@@ -7,7 +7,10 @@ import { type Setting, tellStories } from "./random-stories/tell.ts";
 const seeds =
   process.env["STORY_SEEDS"]?.split(",").map(Number) ?? Array.from({ length: isLong ? 16 : 8 }, (_, at) => at + 1);
 
-test.each<Setting>([{ format: "0.4", sockets: "relayed" }])(
+test.each<Setting>([
+  { format: "0.4", sockets: "relayed" },
+  { format: "0.5", sockets: "at the leader" },
+])(
   "clients and storage see the same in a plain object and its wrapped twin, under format $format",
   async (setting) => {
     const differences = await tellStories(setting, seeds, isLong ? 6 : 2);

@@ -29,8 +29,13 @@ export function claimIn(result: CallResult): Claim | undefined {
   return (result.error as { readonly goesOn?: Claim }).goesOn;
 }
 
+/** The errors with which a class has reset itself. A plain object fails its open calls with their own messages. */
+export const aborts = new WeakSet<Error>();
+
 /** The error of a call whose instance has ended while the call waited. */
 export function interrupted(cause?: unknown): Error {
+  if (cause instanceof Error && aborts.has(cause))
+    return Object.assign(new Error(cause.message), { interrupted: true });
   const text = "This call was interrupted. It may have taken effect in part, and will not run again.";
   return Object.assign(new Error(cause instanceof Error ? `${text} ${cause.message}` : text), { interrupted: true });
 }

@@ -1,5 +1,6 @@
 /** The hibernation API of a wrapped class, on the platform's own sockets at the node that runs the class. */
 
+import { messageRequests } from "../../node/metrics/usage-meter.ts";
 import type { Node } from "../../node/node.ts";
 import { isVanished, reconnect, unlessClosed } from "../codec/lifeline.ts";
 import type { Instances } from "../instance/instances.ts";
@@ -110,6 +111,7 @@ export class HeldSockets {
     const one = this.find(socket);
     const take = one && this.inbox.add(one, message, sizeOf(message), (how) => one.closeNow(how));
     if (!take) return undefined;
+    this.watched?.monitoring.called(messageRequests);
     return this.event(one, (object) => {
       const kept = take();
       return kept === undefined ? undefined : object.webSocketMessage?.(socket, kept);
