@@ -1,4 +1,4 @@
-/** A Worker whose classes write a row and then take ways out, while a test delays their commits. All ways lead to the test's server. */
+/** A Worker whose classes write a row and then take ways out to the test's server, while a test delays their commits. */
 
 import { connect } from "cloudflare:sockets";
 import { DurableObject, env as workerEnv, exports, RpcTarget, WorkerEntrypoint } from "cloudflare:workers";
@@ -256,7 +256,7 @@ const uses: Record<string, (env: Env) => unknown> = {
     return [first?.results, await session.prepare("SELECT 2 AS n").first("n"), typeof session.getBookmark()];
   },
   objects: async (env) => {
-    const plain = env.PLAIN.get(env.PLAIN.idFromName("other")) as unknown as DurableObjectStub<Plain>;
+    const plain = env.PLAIN.get(env.PLAIN.idFromName("other")) as unknown as Pick<Plain, "use"> & { name: string };
     const seen = [await plain.use("ownStreams"), await replicas(env.WRAPPED).getByName("other").use("ownStreams")];
     return [...seen, plain.name, "idFromName" in env.PLAIN, env.PLAIN.constructor.name];
   },

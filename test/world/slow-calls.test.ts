@@ -41,7 +41,10 @@ class Agent {
 
   /** Responds to a GET with a byte every five seconds, for five minutes. */
   fetch({ method }: Request): Response {
-    if (method === "PUT") return new Response(void this.add(0));
+    if (method === "PUT") {
+      this.add(0);
+      return new Response();
+    }
     let seconds = 0;
     const pull = async (controller: ReadableStreamDefaultController): Promise<void> => {
       await pause(5000);
@@ -57,7 +60,8 @@ class AgentWorld extends World {
   readonly queueReports: string[] = [];
 
   constructor(map: "A" | "B") {
-    const [nodeClass, SERVICE] = [replicate(Agent) as unknown as typeof cartClass, new SlowService()];
+    const nodeClass = replicate(Agent) as unknown as typeof cartClass;
+    const SERVICE = new SlowService();
     const vars = { RAFT_FORMAT: "0.5", SERVICE };
     super({ seed: 1, map, commitMs: 21, keepLeader: true, nodeClass, vars });
     SlowService.world = this;

@@ -85,8 +85,9 @@ export const holdSocket: Interceptor = (real, args, socket: WebSocket) => {
   if (output === undefined || Object.hasOwn(socket, "send")) return;
   const stateOf = (): number => Reflect.get(WebSocket.prototype, "readyState", socket);
   let isClosing = false;
-  for (const name of ["send", "close"]) {
-    intercept(socket, name, (send, given) => {
+  const holding =
+    (name: string): Interceptor =>
+    (send, given) => {
       const gate = presentOutput();
       if (gate === undefined || stateOf() === WebSocket.CLOSED) return send(...given);
       if (isClosing && name === "send") throw new TypeError("Can't call WebSocket send() after close().");
@@ -94,8 +95,8 @@ export const holdSocket: Interceptor = (real, args, socket: WebSocket) => {
       const held = asOfNow(given);
       const make = (): void => void (stateOf() !== WebSocket.CLOSED && send(...held));
       return gate.hold({ make, refuse: () => void (isClosing &&= name === "send") });
-    });
-  }
+    };
+  for (const name of ["send", "close"]) intercept(socket, name, holding(name));
   const get = (): number => Math.max(stateOf(), isClosing ? WebSocket.CLOSING : 0);
   Reflect.defineProperty(socket, "readyState", { get, configurable: true });
 };

@@ -1,22 +1,10 @@
 /** Connects the code of an instance that may await the outside with its input gate and its output gate. */
 
 import type { Instance } from "../instance/instances.ts";
-import type { CallQueue, DeferredCall } from "./deferred-calls.ts";
+import type { CallQueue, Gates } from "../base/held-calls.ts";
 import { attachedGates, outsideRuns, presentRun } from "./late-code.ts";
 
-/** Both gates stay shut once their instance is dropped. */
-export interface Gates {
-  /** The output gate. Makes the calls in order, each when a majority has all that the instance wrote before it. */
-  hold(call: DeferredCall): void;
-  /**
-   * The input gate. Resolves at the start of a turn. It is called in the async context of the code that waits.
-   *
-   * @param kind `posted` for the event of a socket, which also waits while a commit is under way
-   */
-  turn(kind?: "posted"): Promise<void>;
-  /** A timer, a call or a connection is pending until the returned function is called. Throws to refuse it. */
-  busy(): () => void;
-}
+export type { Gates };
 
 /** A method that can't await has only this gate, and only while it runs. */
 export type OutputGate = Pick<Gates, "hold">;
