@@ -98,6 +98,12 @@ test.concurrent("the Worker closes a client of a hanging leader, although automa
   expect(await client.next()).toEqual(["closed 1012"]);
 });
 
+test.concurrent("a plain object that has moved asks its clients to connect again", async () => {
+  const client = await enter("plain-moving");
+  expect(await call("plain-moving", "move")).toBe("moved");
+  expect(await client.next()).toEqual(["closed 1012"]);
+});
+
 test("the first join after a deploy, a rollback or an upgrade lists no dead socket, and no handler runs", async () => {
   await enter("deploy");
   for (const RAFT_FORMAT of ["0.5", "0.4", "0.5", "0.4"]) {

@@ -2,9 +2,11 @@
 
 import { env as workerEnvironment } from "cloudflare:workers";
 import { groupTarget, type Target } from "../../cluster/target.ts";
+import { mayWrite } from "../../settings/format.ts";
 import { nextEvent } from "../../support/observed.ts";
 import { groupEnvironment } from "../calls/deployment.ts";
 import { groupOf } from "../calls/object-names.ts";
+import { reconnect, unlessClosed } from "../codec/lifeline.ts";
 import { changeMarkOf, hasMoved, isGuarded, markAsMoved, movedKey, movedTo } from "./moved-object.ts";
 import { endMove, nextCopy, sendCheck, sendPages } from "./page-calls.ts";
 import type { Replicated } from "../replicated.ts";
@@ -92,6 +94,9 @@ async function copyTables(ctx: DurableObjectState, target: Target, name: string)
       if (changeMarkOf(ctx) !== mark) continue;
       markAsMoved(ctx, name);
       ctx.storage.kv.put(untoldKey, true);
+      // Their messages could no longer be stored. A program of an earlier release may pass them on by itself.
+      const stranded = isGuarded(ctx) && mayWrite(target.env, "0.5") ? ctx.getWebSockets() : [];
+      for (const socket of stranded) unlessClosed(() => socket.close(...reconnect));
       return;
     }
     throw new Error("The object goes on writing while its calls wait. Retry the move.");

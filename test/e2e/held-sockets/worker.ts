@@ -1,7 +1,7 @@
 /** Serves a room with both kinds of sockets at `/NAME/METHOD`. A room is wrapped unless its name begins with `plain`. */
 
 import { DurableObject } from "cloudflare:workers";
-import { replicas, replicate } from "../../../src/index.ts";
+import { guardMove, moveTables, replicas, replicate } from "../../../src/index.ts";
 
 /** The rooms whose nodes take no messages, and those whose `pause` has ended. */
 const [hanging, resumed] = [new Set<string>(), new Set<string>()];
@@ -47,6 +47,12 @@ export class Room extends DurableObject {
 
   closes(): number[] {
     return this.ctx.storage.kv.get("closes") ?? [];
+  }
+
+  async move(): Promise<string> {
+    guardMove(this.ctx);
+    await moveTables(this.ctx, (this.env as unknown as Env).WRAPPED, "moved");
+    return "moved";
   }
 
   huge(): string {
