@@ -12,6 +12,8 @@ export function needsElection(machine: StateMachine): boolean {
 
 /** How often held commands are looked at again. */
 export const heldPollMs = 100;
+/** How long after its deadline a command that has already run is still proposed. */
+const maxGraceMs = 1000;
 
 const answers = new WeakMap<object, Uint8Array>();
 
@@ -36,6 +38,7 @@ export class Preparation {
   isPostponed = false;
   /** Whether the last batch was held. */
   wasHeld = false;
+  private postponedAtMs = 0;
   private readonly onReady: () => void;
   /** Whether commands wait until this leader's state is compared with those of its peers. */
   readonly isHeld: (nowMs: number) => boolean;
@@ -94,13 +97,23 @@ export class Preparation {
       machine.prepare?.(commands.slice(0, most), {
         ...next,
         space: this.freeSpace(),
-        postpone: () => this.postpone(raft.timerIsDue(nowMs) ? "timer" : "commands"),
+        postpone: () => this.postpone(nowMs),
       }) ?? [];
     pace.prepared({ count: prepared.length, term, index: log.lastIndex + prepared.flat().length });
     return prepared;
   }
 
-  private postpone(what: Preparation["resumes"]): () => void {
+  /**
+   * The time by which queued commands expire. Under overload they run just before their deadline, and one that is refused after it has
+   * run costs a class its instance.
+   */
+  expiryMs(nowMs: number): number {
+    return this.resumes === "commands" ? Math.max(this.postponedAtMs, nowMs - maxGraceMs) : nowMs;
+  }
+
+  private postpone(nowMs: number): () => void {
+    const what = this.raft.timerIsDue(nowMs) ? "timer" : "commands";
+    this.postponedAtMs = nowMs;
     this.isPostponed = true;
     return () => {
       this.isPostponed = false;

@@ -374,7 +374,7 @@ export class Proposals {
     if (term !== raft.term || raft.leadership?.acceptsProposals !== true) return notLeader;
     // The refusal must reach the caller in time.
     if (this.driver.preparation.wasHeld && expiresAtMs <= nowMs + 3 * heldPollMs) return notCompared;
-    return expiresAtMs <= nowMs ? notProposed : null;
+    return expiresAtMs <= this.driver.preparation.expiryMs(nowMs) ? notProposed : null;
   }
 
   /** Asks the state machine once for each command. */

@@ -392,7 +392,8 @@ export class Methods {
     this.isFirst &&= method === constructorName;
     if (changes !== "nothing") [this.counts.runs, object.instances.isAhead] = [this.counts.runs + 1, true];
     // Code can have resumed unseen since the command began.
-    if (this.journal.drain().some(endsDefinitions)) run.options.sql.hasDefined = true;
+    if (run.options.instance.life !== undefined && this.journal.drain().some(endsDefinitions))
+      run.options.sql.hasDefined = true;
     const { bytes, length } = recorder;
     try {
       run.options.instance.life?.requireAlive();

@@ -8,18 +8,19 @@
 
 import { thrownText } from "../base/thrown-text.ts";
 import type { Life } from "./life.ts";
+import type { DeferredCall } from "../sandbox/deferred-calls.ts";
 
 /** A turn is long after so many uses. */
 const manyUses = 32;
 /** The arguments of queued writes are in memory. */
 const maxQueued = 10_000;
-/** About two seconds' worth. A loop that both reads and writes, and never awaits the storage, gets there after 400 rounds. */
+/** A loop that both reads and writes, and never awaits the storage, gets there after about 450 rounds. */
 const maxRepeated = 200_000;
 const remedy = "The code follows a wait that the library can't see. Put `await scheduler.wait(0)` after that wait.";
 
 interface OpenTurn {
-  /** How many changes and held calls stay if the turn fails. */
-  kept: { readonly changes: number; readonly held: number };
+  /** How many changes stay if the turn fails, and the last held call that does. */
+  kept: { readonly changes: number; readonly held: DeferredCall | undefined };
   readonly repeatedBefore: number;
   uses: number;
   hasThrown: boolean;
@@ -94,8 +95,9 @@ export class LazyTurn {
   /** Takes back the open turn, because no part of it may survive without the rest. */
   undo(): void {
     if (this.open === null) return;
-    this.life.journal.truncate(this.open.kept.changes);
-    this.life.held.splice(this.open.kept.held);
+    const [{ journal, held }, { kept }] = [this.life, this.open];
+    journal.truncate(kept.changes);
+    held.splice(kept.held === undefined ? 0 : held.indexOf(kept.held) + 1);
     this.open = null;
   }
 
@@ -109,7 +111,7 @@ export class LazyTurn {
   }
 
   private position(): OpenTurn["kept"] {
-    return { changes: this.life.journal.length, held: this.life.held.length };
+    return { changes: this.life.journal.length, held: this.life.held.at(-1) };
   }
 
   private transact({ queue, repeatedBefore }: OpenTurn, work: () => void): void {
