@@ -130,6 +130,7 @@ test("what can't work fails with its remedy and writes nothing, even if the clas
   expect(await object("call", ["count"], ["sql", dangling])).toContain("no such table: main.b");
   expect(await object("fetch", ["count"], ["awaitMail"])).toContain("in the calling Worker");
   expect(await object("stream")).toContain("Return a complete body");
+  for (const kind of ["fetch", "sleep", "awaitMail"]) expect(await object("call", [kind])).toContain("RAFT_FORMAT");
   expect(await object("direct")).toContain("Use replicas(binding)");
   expect(await object("parseNamed")).toContain("use getByName()");
   expect(await object("fetch", ["put", "a", "x".repeat(1_100_000)])).toContain("at most 1 MiB");

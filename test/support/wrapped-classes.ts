@@ -6,6 +6,8 @@ export type Step = readonly [kind: string, text?: string, value?: unknown];
 
 interface Mailer {
   send(text: string): Promise<void>;
+  /** Sends the text, and returns it when the test has released it. */
+  ask(text: string): Promise<string>;
 }
 
 export interface MailEnv {
@@ -13,7 +15,12 @@ export interface MailEnv {
 }
 
 /** What the objects share with their Worker. */
-export const shared = { setups: new Map<string | undefined, readonly Step[]>(), cutOff: new Set<string>() };
+export const shared = {
+  setups: new Map<string | undefined, readonly Step[]>(),
+  cutOff: new Set<string>(),
+  released: new Set<string>(),
+  unclaimed: new Set<string>(),
+};
 
 /** Has no base class. */
 export class Script {
@@ -21,6 +28,7 @@ export class Script {
   readonly #env: MailEnv;
   readonly #mail: Mailer;
   #count = 0;
+  #visits = 0;
 
   constructor(ctx: DurableObjectState, env: MailEnv) {
     [this.#ctx, this.#env, this.#mail] = [ctx, env, env.MAIL];
@@ -38,13 +46,28 @@ export class Script {
 
   async fetch(request: Request): Promise<Response> {
     if (request.url.endsWith("/stream")) return new Response(new TransformStream().readable);
+    if (request.url.endsWith("/events")) return this.#events(await request.json());
     const headers = { "x-method": request.method };
     return Response.json(await this.run(await request.json()), { status: 201, headers });
   }
 
   async alarm(info?: AlarmInvocationInfo): Promise<void> {
+    const steps = shared.setups.get(`${this.#ctx.id.name} alarm`);
+    if (steps !== undefined) return void (await this.run(steps));
     await this.#ctx.storage.put(`alarm ${info?.retryCount}`, this.#ctx.id.name);
     if (info?.isRetry !== true) throw new Error("not yet");
+  }
+
+  /** Streams the result of each step as a line. */
+  #events(steps: readonly Step[]): Response {
+    const { readable, writable } = new TransformStream<Uint8Array, Uint8Array>();
+    const writer = writable.getWriter();
+    const write = async (): Promise<void> => {
+      for (const step of steps) await writer.write(new TextEncoder().encode(`${String(await this.#take(step))}\n`));
+      await writer.close();
+    };
+    write().catch(() => this.#mail.send(`${this.#ctx.id.name} has no reader`));
+    return new Response(readable);
   }
 
   #setUp(): Promise<unknown> {
@@ -70,6 +93,7 @@ export class Script {
         return storage.deleteAll().then(() => this.#setUp());
       },
       setAlarm: () => storage.setAlarm(value as number),
+      alarmIn: () => storage.setAlarm(Date.now() + Number(text)),
       getAlarm: () => storage.getAlarm(),
       sync: () => storage.sync(),
       transaction: () => storage.transaction(() => this.run(value as Step[])),
@@ -81,6 +105,31 @@ export class Script {
       fetch: () => fetch("data:,"),
       sleep: () => new Promise((resolve) => setTimeout(resolve, 10)),
       awaitMail: () => this.#mail.send("awaited"),
+      ask: () => this.#mail.ask(text),
+      // The library can't see this wait.
+      unseen: () => new Promise<void>((resolve) => AbortSignal.timeout(20).addEventListener("abort", () => resolve())),
+      unseenUntil: async () => {
+        while (!shared.released.has(text)) await this.#take(["unseen"]);
+      },
+      blockAll: () => this.#ctx.blockConcurrencyWhile(() => this.run(value as Step[])),
+      timer: () => void setTimeout(() => void this.run(value as Step[]).catch(String), 10),
+      background: () => void this.#mail.send(text).then(() => this.run(value as Step[])),
+      repeat: () => Array.from({ length: Number(text) }, () => (value as Step[]).map((one) => this.#take(one))).length,
+      loop: async () => {
+        for (let left = Number(text); left > 0; left -= 1) await this.run(value as Step[]);
+      },
+      increment: async () => await storage.put("sum", ((await storage.get<number>("sum")) ?? 0) + 1),
+      slowly: async () => {
+        const rows = [];
+        for (const row of text === "" ? storage.kv.list() : storage.sql.exec(text))
+          rows.push(row, await this.#take(value as Step));
+        return rows;
+      },
+      visit: () => (this.#visits += 1),
+      text: () => "x".repeat(Number(text)),
+      symbol: () => Symbol("unsendable"),
+      size: () => storage.sql.databaseSize,
+      bookmark: () => storage.getCurrentBookmark(),
       mail: () => {
         void this.#env.MAIL.send("env");
         void this.#mail.send("field");

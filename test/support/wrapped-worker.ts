@@ -3,6 +3,12 @@
 import { DurableObject, WorkerEntrypoint } from "cloudflare:workers";
 import { guardMove, moveTables, replicas, replicate, Replicated, type Wrapped } from "../../src/index.ts";
 import { type MailEnv, Script, Scripted, shared, type Step } from "./wrapped-classes.ts";
+import { collectHeader } from "../../src/replicated/codec/claim.ts";
+import { groupTarget } from "../../src/cluster/target.ts";
+import { finalResult } from "../../src/replicated/calls/collect.ts";
+import { groupEnvironment } from "../../src/replicated/calls/deployment.ts";
+import { write } from "../../src/replicated/calls/object-calls.ts";
+import { callIdBytes } from "../../src/replicated/codec/call-codec.ts";
 
 export interface Order {
   readonly on: "PLAIN" | "BARE" | "BASED" | ReminderBinding;
@@ -21,6 +27,12 @@ const sightings: unknown[][] = [];
 export class Mail extends WorkerEntrypoint {
   send(text: string): void {
     mails.push(text);
+  }
+
+  async ask(text: string): Promise<string> {
+    mails.push(text);
+    while (!shared.released.has(text)) await scheduler.wait(10);
+    return text;
   }
 }
 
@@ -41,6 +53,12 @@ function withFaults(Base: ReturnType<typeof replicate>): typeof Base {
 
     override fetch(request: Request): Promise<Response> {
       if (shared.cutOff.has(this.#name)) throw new Error("cut off");
+      if (request.headers.has(collectHeader) && shared.unclaimed.has(this.#name.split("/")[0] ?? "")) {
+        return super
+          .fetch(request)
+          .then((response) => response.bytes())
+          .then(() => Promise.reject(new Error("lost")));
+      }
       return super.fetch(request);
     }
 
@@ -110,6 +128,39 @@ async function obey({ on, name, action, steps }: Order, env: Env): Promise<unkno
       ];
     },
     stream: () => stub.fetch("http://object/stream"),
+    events: async () => {
+      const { body } = await stub.fetch("http://object/events", { method: "PUT", body: JSON.stringify(steps) });
+      let text = "";
+      try {
+        for await (const chunk of body as ReadableStream<Uint8Array>) {
+          text += new TextDecoder().decode(chunk);
+          if (name.startsWith("leave")) break;
+        }
+      } catch (error) {
+        text += String(error);
+      }
+      return text.split("\n");
+    },
+    twice: async () => {
+      const target = groupTarget(groupEnvironment(binding, env), name, 30_000);
+      const call = {
+        method: "run",
+        args: [steps],
+        id: crypto.getRandomValues(new Uint8Array(callIdBytes)),
+        keptMs: 60_000,
+      };
+      await write(target, call);
+      return await finalResult(target, await write(target, call));
+    },
+    release: () => shared.released.add(name).size,
+    loseResults: () => shared.unclaimed.add(name).size,
+    status: () => object.$admin.status(),
+    restore: async () => await object.$admin.restore(await objects.get("backup").$admin.export()),
+    hasty: () => objects.get(name, { timeoutMs: 1500 }).run(steps),
+    cutOffFollowers: async () => {
+      const { leader } = await object.$admin.status();
+      for (const node of ["n1", "n2", "n3"]) if (node !== leader) shared.cutOff.add(`${name}/${node}`);
+    },
     direct: () => binding.getByName(name).fetch("http://object/"),
     evict: () =>
       on === "PLAIN_REMINDER" ? binding.getByName(name).evict() : Promise.all(["n1", "n2", "n3"].map(evict)),

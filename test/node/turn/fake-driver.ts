@@ -26,6 +26,7 @@ export class FakeDriver {
       gate: { refusesWrite: () => false, writes: { accept: () => {} } } as unknown as ProposalsDriver["gate"],
       scheduler: this.timers.scheduler,
       preparation: new Preparation(raft, applier, () => {}),
+      reads: { afterProof: () => {} },
       readSteps: this.readSteps,
       isActive: true,
       turn: (_, event) => event?.(),
