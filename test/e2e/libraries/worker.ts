@@ -1,0 +1,45 @@
+/** Wraps the classes of the libraries, and reaches them through the libraries' own routers. */
+
+import { getAgentByName, routeAgentRequest } from "agents";
+import { routePartykitRequest } from "partyserver";
+import { getWsServerDurableObjectFetch } from "tinybase/synchronizers/synchronizer-ws-server-durable-object";
+import { replicas, replicate } from "../../../src/index.ts";
+import { PlainBoard, PlainChat, PlainClerk, PlainDocument, PlainTables } from "./classes.ts";
+
+export class Clerk extends replicate(PlainClerk) {}
+export class Chat extends replicate(PlainChat) {}
+export class Document extends replicate(PlainDocument) {}
+export class Board extends replicate(PlainBoard) {}
+export class Tables extends replicate(PlainTables) {}
+
+interface Env {
+  readonly CLERK: DurableObjectNamespace<Clerk>;
+  readonly CHAT: DurableObjectNamespace<Chat>;
+  readonly DOCUMENT: DurableObjectNamespace<Document>;
+  readonly BOARD: DurableObjectNamespace<Board>;
+  readonly TABLES: DurableObjectNamespace<Tables>;
+}
+
+async function route(request: Request, env: Env): Promise<Response | null> {
+  const [, kind, name = ""] = new URL(request.url).pathname.split("/");
+  switch (kind) {
+    case "agents":
+      return await routeAgentRequest(request, { CLERK: replicas(env.CLERK), CHAT: replicas(env.CHAT) });
+    case "later":
+      await (await getAgentByName(replicas(env.CLERK), name)).askLater(await request.text());
+      return new Response("scheduled");
+    case "parties":
+      return await routePartykitRequest(request, { DOCUMENT: replicas(env.DOCUMENT) });
+    case "boards":
+      return await replicas(env.BOARD).getByName(name).fetch(request);
+    case "saved-tables":
+      return new Response(await replicas(env.TABLES).getByName(name).saved());
+    default:
+      return getWsServerDurableObjectFetch("TABLES")(request, { TABLES: replicas(env.TABLES) });
+  }
+}
+
+// oxlint-disable-next-line import/no-default-export
+export default {
+  fetch: async (request, env) => (await route(request, env)) ?? new Response("Not found", { status: 404 }),
+} satisfies ExportedHandler<Env>;
