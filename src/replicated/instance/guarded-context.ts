@@ -21,7 +21,7 @@ const refused = {
   getWebSockets: useConnections,
   setWebSocketAutoResponse: useConnections,
   setHibernatableWebSocketEventTimeout: useConnections,
-  facets: "Call other objects with this.after().",
+  facets: "Use separate objects, which a Replicated class calls with this.after().",
 } as const;
 
 const advice: Readonly<Record<string, string>> = {
