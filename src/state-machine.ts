@@ -336,6 +336,12 @@ export interface StateMachineHooks {
   predictAfter?(earlier: readonly CommittedCommand[], command: CommittedCommand): Uint8Array | null;
 
   /**
+   * Called when a command is committed and answered with its predicted result, before it is applied. A message that is sent here does
+   * not wait for the leader's disk either. It must not write.
+   */
+  answered?(command: CommittedCommand): void;
+
+  /**
    * Returns about how many rows `apply` reads or writes for a command, or 0 if they are always few. The leader proposes
    * commands that have much work one after the other, and lets commands without work pass them, so that none waits for
    * all of them. Much work is more than 4,096 rows. Missing: no command has much work.

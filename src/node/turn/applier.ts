@@ -214,6 +214,7 @@ export class Applier {
     if (results === null) return false;
     for (const [position, entry] of committed.entries()) this.hold(entry, results[position] ?? noResult, nowMs);
     for (const [position, entry] of committed.entries()) this.settle(entry, results[position] ?? noResult, nowMs);
+    for (const entry of committed) this.instance.answered?.(commandOf(entry));
     return true;
   }
 

@@ -30,6 +30,11 @@ interface Turn {
   readonly rows: number;
 }
 
+/** A turn writes this text last. It shows which logs have the turn. */
+export function markOf(turn: number): string {
+  return `(turn ${turn})`;
+}
+
 export class History {
   alarms = 0;
   /** The last turn of the line. Numbers grow along it. */
@@ -42,11 +47,11 @@ export class History {
   private readonly turns: Turn[] = [];
   private readonly applied = new Set([0]);
   private readonly appliedSteps = new Set<string>();
-  private readonly releasedSteps = new Set<string>();
   /** Those with applied turns. Only `writer` may have more. */
   private readonly instances = new Set<object>();
   private writer: object | null = null;
-  private readonly results = new Map<string, readonly number[]>();
+  /** The turns of which the outside has learned, by the program or the step that has shown them. */
+  private readonly shown = new Map<string, readonly number[]>();
   private readonly fail: (error: Error) => void;
 
   constructor(fail: History["fail"]) {
@@ -73,14 +78,14 @@ export class History {
   }
 
   /** Call it when an outgoing call leaves that the class has made after this turn. */
-  released(step: string, turn: number): void {
-    this.demand(
-      "committed",
-      this.applied.has(turn),
-      `the call before ${step} has left before turn ${turn} was applied`,
-    );
-    this.demand("once", !this.releasedSteps.has(step), `the call before ${step} has left twice`);
-    this.releasedSteps.add(step);
+  released(step: string, turn: number, nodes: readonly { readonly sql: Sql }[]): void {
+    const select = "SELECT 1 FROM raft_log WHERE instr(entries, CAST(? AS BLOB))";
+    const hasEntry = ({ sql }: { readonly sql: Sql }): boolean =>
+      hasTable(sql, "raft_log") && sql.exec(select, markOf(turn)).toArray().length > 0;
+    const isStored = this.applied.has(turn) || nodes.filter(hasEntry).length > nodes.length / 2;
+    this.demand("committed", isStored, `the call before ${step} has left before a majority had turn ${turn}`);
+    this.demand("once", !this.shown.has(step), `the call before ${step} has left twice`);
+    this.shown.set(step, [turn]);
   }
 
   /** @param known what `acknowledged` was when the call began */
@@ -88,7 +93,7 @@ export class History {
     const [first = 0] = heads;
     this.demand("fresh", first >= known || first === this.restored, `${program} has seen turn ${first} after ${known}`);
     this.acknowledged = Math.max(this.acknowledged, ...heads);
-    this.results.set(program, heads);
+    this.shown.set(program, heads);
   }
 
   /** Call it for each node between events. */
@@ -108,13 +113,13 @@ export class History {
     [this.restored, this.toUndo] = [exported, this.latest];
   }
 
-  /** Call it when all nodes have all entries. A leader can respond before it applies an entry, so results are checked only now. */
+  /** Call it when all nodes have all entries. A leader can respond before it applies an entry, so what it has shown is checked only now. */
   end(nodes: readonly { readonly name: string; readonly sql: Sql }[]): void {
     this.demand("prefix", this.toUndo === null, "the restore has undone nothing");
     for (const { name, sql } of nodes) this.compareRows(name, sql, this.latest);
-    for (const [program, heads] of this.results) {
+    for (const [source, heads] of this.shown) {
       const lost = heads.filter((turn) => !this.applied.has(turn));
-      this.demand("committed", lost.length === 0, `${program} has returned the lost turns ${lost.join()}`);
+      this.demand("committed", lost.length === 0, `${source} has shown the lost turns ${lost.join()}`);
     }
   }
 

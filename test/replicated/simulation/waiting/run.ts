@@ -104,7 +104,7 @@ async function readWithoutEntries(scene: Scene): Promise<void> {
 
 /** The last turn commits, and its node is lost before the result has reached the caller. */
 async function loseFinalResponse(scene: Scene): Promise<void> {
-  const outcome = scene.call(writing("final", [scene.random.pick(["timer", "unseen"] as const)], 100));
+  const outcome = scene.call(writing("final", [scene.random.pick(["timer", "unseen"] as const)], 300));
   await scene.pass(10_000, () => scene.history.isApplied("final.0"));
   await scene.pass(50);
   const { leader } = scene;

@@ -54,10 +54,10 @@ export class Scene implements Outside {
     inNextTurn?.();
   }
 
-  /** The event that applies a turn also releases its calls, and its node is observed only afterwards. */
+  /** The event that releases a call can also apply its turn, and its node is observed only afterwards. */
   onSent(path: string): void {
     const [step = "", turn] = path.split("/");
-    this.timeline.after(0, this.timeline.self, () => this.history.released(step, Number(turn)));
+    this.timeline.after(0, this.timeline.self, () => this.history.released(step, Number(turn), this.nodes));
   }
 
   /** Advances time, at most until `isDone` holds. */

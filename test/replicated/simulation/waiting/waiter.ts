@@ -2,7 +2,7 @@
 
 import type { Timeline } from "../../../system/timeline.ts";
 import { serviceUrl } from "../generated.ts";
-import type { History } from "./history.ts";
+import { type History, markOf } from "./history.ts";
 import { type Program, type Step, writing } from "./program.ts";
 
 export interface Outside {
@@ -94,7 +94,7 @@ export class Waiter {
     }
     if (setsAlarm === true) await Promise.all([storage.put("due", turn), storage.setAlarm(Date.now() + delayMs)]);
     storage.kv.put("head", turn);
-    storage.sql.exec("INSERT INTO ended (rowid, word) VALUES (?, 'turn')", turn);
+    storage.sql.exec("INSERT INTO ended (rowid, word) VALUES (?, ?)", turn, markOf(turn));
     this.#head = turn;
     this.#outside.onTurn(timeline.current.name.split("#")[0]!, name);
     this.#polls.values().next().value?.();
