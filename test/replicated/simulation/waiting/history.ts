@@ -44,6 +44,7 @@ export class History {
   private restored: number | null = null;
   /** The first node without this turn has applied the restore. */
   private toUndo: number | null = null;
+  private undone: number | null = null;
   private readonly turns: Turn[] = [];
   private readonly applied = new Set([0]);
   private readonly appliedSteps = new Set<string>();
@@ -101,7 +102,7 @@ export class History {
     if (!hasTable(sql, "begun") || (hasTable(sql, "replicated_imports") && isHalfRestored(sql))) return;
     const head = Number(sql.exec("SELECT max(turn) AS turn FROM begun").toArray()[0]?.["turn"]);
     if (this.toUndo !== null && !this.lineTo(head).includes(this.toUndo)) {
-      [this.latest, this.writer, this.toUndo] = [this.restored ?? 0, null, null];
+      [this.latest, this.writer, this.undone, this.toUndo] = [this.restored ?? 0, null, this.toUndo, null];
     }
     if (this.applied.has(head)) return;
     for (const turn of this.lineTo(head)) if (!this.applied.has(turn)) this.extend(turn);
@@ -118,7 +119,8 @@ export class History {
     this.demand("prefix", this.toUndo === null, "the restore has undone nothing");
     for (const { name, sql } of nodes) this.compareRows(name, sql, this.latest);
     for (const [source, heads] of this.shown) {
-      const lost = heads.filter((turn) => !this.applied.has(turn));
+      // One event can apply a turn and the restore after it, so that no node is observed with that turn.
+      const lost = heads.filter((turn) => !this.applied.has(turn) && !this.lineTo(turn).includes(this.undone ?? -1));
       this.demand("committed", lost.length === 0, `${source} has shown the lost turns ${lost.join()}`);
     }
   }
