@@ -62,8 +62,15 @@ test("searches find the same rows after migrations, lost leaders and deleteAll()
 
 test("the table is created, written and searched in the later turns of a call", async () => {
   const random = new Random(3);
-  const steps = [...running(searchSchema), ...writes(random, 20), ...running(searchMigrations["renamed twice"])];
-  await compare("waiting", steps.flatMap((step): Step[] => [["sleep"], step]));
+  const steps = [
+    ...running([searchSchema.join(";")]),
+    ...writes(random, 20),
+    ...running(searchMigrations["renamed twice"]),
+  ];
+  await compare(
+    "waiting",
+    steps.flatMap((step): Step[] => [["sleep"], step]),
+  );
   await order("BASED", "waiting", "loseLeader");
   await compare("waiting", []);
 });
