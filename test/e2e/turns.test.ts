@@ -57,7 +57,7 @@ async function create(on: Order["on"] = "BASED", prefix = "object") {
     object,
     ask: ["ask", name] as Step,
     asked,
-    untilAsked: () => expect.poll(asked, patience).toBe(1),
+    untilAsked: async () => await expect.poll(asked, patience).toBe(1),
     texts: async () => ((await object("call", notes)) as [[{ texts: string | null }]])[0][0].texts,
   };
 }

@@ -121,8 +121,9 @@ export class Script {
       increment: async () => await storage.put("sum", ((await storage.get<number>("sum")) ?? 0) + 1),
       slowly: async () => {
         const rows = [];
-        for (const row of text === "" ? storage.kv.list() : storage.sql.exec(text))
+        for (const row of text === "" ? storage.kv.list() : storage.sql.exec(text)) {
           rows.push(row, await this.#take(value as Step));
+        }
         return rows;
       },
       visit: () => (this.#visits += 1),

@@ -87,7 +87,7 @@ export class Unfinished {
 }
 
 /** Ends the refusal of a wait in a wrapped class. */
-export const needsFormat = 'To allow waiting, set RAFT_FORMAT to "0.5", and keep Node.js compatibility on.';
+export const waitingAdvice = 'To allow waiting, set RAFT_FORMAT to "0.5", and keep Node.js compatibility on.';
 
 /** When the callbacks run that a constructor passes to `blockConcurrencyWhile`. */
 export type SetupRuns = "once-per-version" | "every-start";

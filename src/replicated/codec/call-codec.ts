@@ -4,8 +4,6 @@ import { encodeHex } from "../../bytes/digest.ts";
 import { ByteReader, ByteWriter, MalformedError } from "../../bytes/records.ts";
 import { ApiError } from "../../cluster/errors.ts";
 import { decodeValue, encodeUpTo, encodeValue } from "./values.ts";
-import { Thrown } from "../base/replicated-class.ts";
-import { thrownText } from "../base/thrown-text.ts";
 
 /** The first byte of each record. */
 const formatVersion = 1;
@@ -155,27 +153,6 @@ export function encodeResult(
   const excess = (): Error => new RangeError(`${what} more than ${maxBytes} bytes.`);
   const value = result.kind === "returned" ? result.value : result.error;
   return writer.raw(encodeUpTo(value, what, maxBytes - writer.length, excess)).finish();
-}
-
-/** SQLite's rows have at most 2 MB. */
-export const maxResultBytes = 1_500_000;
-
-export function encodeError(error: unknown, method: string): Uint8Array {
-  try {
-    return encodeResult({ kind: "threw", error }, method, maxResultBytes);
-  } catch {
-    return encodeResult({ kind: "threw", error: new Error(thrownText(error).slice(0, 1000)) }, method);
-  }
-}
-
-/** Takes a value or a `Thrown`. As in a plain object, a value that can't be sent becomes an error that undoes nothing. */
-export function encodeOutcome(value: unknown, method: string): Uint8Array {
-  if (value instanceof Thrown) return encodeError(value.error, method);
-  try {
-    return encodeResult({ kind: "returned", value }, method, maxResultBytes);
-  } catch (error) {
-    return encodeError(error, method);
-  }
 }
 
 /** Marks the error of an object that runs no method until its code is corrected. 0.2.0 passes the field on. */

@@ -2,7 +2,7 @@
 
 import { concatenate } from "../../bytes/records.ts";
 import type { Ticket } from "../compat/relay/ticket.ts";
-import { needsFormat, Unfinished } from "../base/replicated-class.ts";
+import { waitingAdvice, Unfinished } from "../base/replicated-class.ts";
 
 /** The name by which `fetch` runs. No class can have a method of this name. */
 export const fetchMethod = "#fetch";
@@ -66,7 +66,7 @@ export function readResponse(
   reading.catch(() => undefined);
   return new Unfinished(async (): Promise<PackedResponse> => {
     const late = Promise.withResolvers<never>();
-    const reason = `A replicated object can't stream its response. Return a complete body, or use a WebSocket. ${needsFormat}`;
+    const reason = `A replicated object can't stream its response. Return a complete body, or use a WebSocket. ${waitingAdvice}`;
     const timer = setTimeout(() => late.reject(new TypeError(reason)), maxBodyMs);
     try {
       return { ...head, body: await Promise.race([reading, late.promise]) };

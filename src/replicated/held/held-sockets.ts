@@ -10,6 +10,7 @@ import { sizeOf, SocketInbox } from "../sandbox/socket-inbox.ts";
 import type { Life } from "../wrapped/life.ts";
 import { ClientEnds } from "./client-ends.ts";
 import { losesLead, regainLead } from "./lead-watch.ts";
+import { lifeOf } from "../sandbox/life-of.ts";
 
 export interface HeldHost {
   readonly instances: Instances;
@@ -70,7 +71,7 @@ export class HeldSockets {
 
   /** See `StateMachine.needsLeader`. A socket from `accept()` keeps its instance busy. */
   readonly needsLeader = (): boolean =>
-    this.held.size + this.clientEnds.lifelines.size > 0 || this.host.instances.writer?.life?.isBusy === true;
+    this.held.size + this.clientEnds.lifelines.size > 0 || lifeOf(this.host.instances.writer)?.isBusy === true;
 
   /** Responds to a Worker that asks for a socket. */
   collect({ headers }: Request): Response {
@@ -153,7 +154,7 @@ export class HeldSockets {
     const { host } = this;
     if (host.instances.writer === null) this.waking ??= this.wake().finally(() => (this.waking = null));
     await this.waking;
-    const life = host.instances.writer?.life;
+    const life = lifeOf(host.instances.writer);
     if (life === undefined || !this.held.has(one)) return;
     const { promise, resolve } = Promise.withResolvers<void>();
     const run = async (): Promise<void> => {

@@ -1,6 +1,7 @@
 /** Runs the code of a class, completely or not at all. */
 
-import { encodeError, encodeOutcome, encodeResult, maxResultBytes } from "../codec/call-codec.ts";
+import { encodeResult } from "../codec/call-codec.ts";
+import { encodeError, encodeOutcome, maxResultBytes } from "../codec/outcome.ts";
 import { isHalfRestored, latestCopy } from "../base/marks.ts";
 import { ClassSql } from "../tables/class-sql.ts";
 import { type DeferredCall, dropCalls } from "../sandbox/deferred-calls.ts";
@@ -19,7 +20,7 @@ import {
 import { type Constructed, Construction, constructorName, type RunCode } from "../instance/construction.ts";
 import { Instance } from "../instance/instances.ts";
 import type { MethodsHost } from "./methods-host.ts";
-import { type Code, needsFormat, StorageFailure, Thrown } from "../base/replicated-class.ts";
+import { type Code, waitingAdvice, StorageFailure, Thrown } from "../base/replicated-class.ts";
 import { RunLock } from "../sandbox/run-lock.ts";
 import { Run, type RunOptions } from "./run.ts";
 import { type Moment, noWaiting } from "../sandbox/deterministic-globals.ts";
@@ -37,6 +38,7 @@ import { rehearseSnapshot } from "../transfer/snapshot-rehearsal.ts";
 import { nameMethod, storeName } from "../calls/ids.ts";
 import { adoption } from "./adoption.ts";
 import { Journal } from "./journal.ts";
+import { lifeOf } from "../sandbox/life-of.ts";
 
 interface Call {
   readonly method: string;
@@ -236,6 +238,7 @@ export class Methods {
     const command = changes === "rows" ? call.command : undefined;
     const run = new Run(this.host, { code, instance, moment, sql, changes, command, clock: command });
     const steps = this.encoded(call, run);
+    const life = lifeOf(instance);
     let hasSucceeded = false;
     try {
       const result = yield* changes === "rows" ? this.writeOrAbort(call.method, run, steps) : this.withoutEffect(steps);
@@ -243,14 +246,14 @@ export class Methods {
       hasSucceeded = true;
       return result;
     } catch (error) {
-      if (instance.life !== undefined) instance.life.failure ??= { cause: error };
+      if (life !== undefined) life.failure ??= { cause: error };
       yield* this.failed(call, run, error);
       throw this.withAdvice(error);
     } finally {
       // After an error without writes the instance stays, or a rate limit in its fields would reset itself by refusing.
       hasSucceeded ||= changes === "nothing" && run.context.state === "valid";
       // The run of an instance that may wait can have taken in earlier turns, which are undone with it.
-      const isUndone = !hasSucceeded && (instance.life !== undefined || (run.hasReturned && !run.hasOnlyThrown));
+      const isUndone = !hasSucceeded && (life !== undefined || (run.hasReturned && !run.hasOnlyThrown));
       if (isUndone || sql.hasRefusedWrite || sql.hasLostCursor) this.host.object.instances.drop("undone", instance);
     }
   }
@@ -391,12 +394,12 @@ export class Methods {
     if (runner.canAwait && object.nextEvent !== undefined) yield* this.lock.take(object.nextEvent);
     this.isFirst &&= method === constructorName;
     if (changes !== "nothing") [this.counts.runs, object.instances.isAhead] = [this.counts.runs + 1, true];
+    const life = lifeOf(run.options.instance);
     // Code can have resumed unseen since the command began.
-    if (run.options.instance.life !== undefined && this.journal.drain().some(endsDefinitions))
-      run.options.sql.hasDefined = true;
+    if (life !== undefined && this.journal.drain().some(endsDefinitions)) run.options.sql.hasDefined = true;
     const { bytes, length } = recorder;
     try {
-      run.options.instance.life?.requireAlive();
+      life?.requireAlive();
       const value = yield* run.steps(args);
       if (changes === "rows" && recorder.bytes - bytes > maxChangeBytes) throw new WroteTooMuch();
       if (run.options.sql.hasDefined) requireContent(this.host.capture.watch());
@@ -453,10 +456,10 @@ function withPlainAdvice(error: unknown): unknown {
   if (!(error instanceof Error)) return error;
   if (error.message.endsWith("this.after().")) {
     const advice = " Await other services in the calling Worker, or call their bindings without await.";
-    error.message = error.message.replace(/[^.]*this\.after\(\)\.$/, `${advice} ${needsFormat}`);
-  } else if (error.message.endsWith(`${noWaiting}.`)) error.message += ` Set an alarm instead. ${needsFormat}`;
-  else if (error.message.includes("can't be used in a replicated method:") && !error.message.endsWith(needsFormat)) {
-    error.message += ` ${needsFormat}`;
+    error.message = error.message.replace(/[^.]*this\.after\(\)\.$/, `${advice} ${waitingAdvice}`);
+  } else if (error.message.endsWith(`${noWaiting}.`)) error.message += ` Set an alarm instead. ${waitingAdvice}`;
+  else if (error.message.includes("can't be used in a replicated method:") && !error.message.endsWith(waitingAdvice)) {
+    error.message += ` ${waitingAdvice}`;
   }
   return error;
 }

@@ -16,6 +16,7 @@ import type { MethodsHost } from "./methods-host.ts";
 import { RunTimers } from "../sandbox/run-timers.ts";
 import { dropTurns, finishTurns, refuseWaitingTurns, startNested } from "../sandbox/turns.ts";
 import { UnawaitedWork } from "../sandbox/unawaited-work.ts";
+import { lifeOf } from "../sandbox/life-of.ts";
 
 export interface RunOptions {
   readonly code: Code;
@@ -96,7 +97,7 @@ export class Run {
       let value = isPromise(returned) ? yield* this.awaitResult(returned) : returned;
       yield* this.finishWork();
       if (value instanceof Unfinished) value = yield* this.complete(value);
-      this.options.instance.life?.transactions.refuseOpen();
+      lifeOf(this.options.instance)?.transactions.refuseOpen();
       this.check(overflow);
       this.ending = "valid";
       return value;
@@ -125,7 +126,7 @@ export class Run {
   /** A turn finds the connection as the last one has left it, for as long as any code of the instance can be waiting. */
   private resume(): void {
     const { instance, sql, command, moment } = this.options;
-    const { life } = instance;
+    const life = lifeOf(instance);
     if (life === undefined) return;
     life.journal.timeMs = Math.max(life.journal.timeMs, moment.timeMs);
     sql.resume(command === undefined || life.isBusy ? life.connection : null, (error) => life.refuse(error));
@@ -212,10 +213,7 @@ export class Run {
       if (this.refusal !== null && (object.isStrict || object.isWrapped === true)) throw this.refusal;
       if (recorder.overflow !== null && recorder.overflow !== overflowBefore) throw recorder.overflow;
       object.hibernation?.store(this.scope);
-      const {
-        instance: { life },
-        sql,
-      } = this.options;
+      const [{ sql }, life] = [this.options, lifeOf(this.options.instance)];
       if (life !== undefined) {
         if (life.failure !== null) throw life.failure.cause;
         const connection = sql.suspend(life.isBusy);
@@ -267,13 +265,7 @@ export class Run {
 
   /** Returns the function that undoes it. A class that may wait loses only the transaction's writes, if the record can tell them apart. */
   private beginTransaction(): () => void {
-    const [
-      {
-        sql,
-        instance: { life },
-      },
-      { commits },
-    ] = [this.options, this];
+    const [{ sql }, { commits }, life] = [this.options, this, lifeOf(this.options.instance)];
     if (life === undefined || commits === undefined) return sql.begin();
     const point = commits.savepoint();
     return sql.begin(() => {

@@ -7,7 +7,7 @@
  */
 
 import { thrownText } from "../base/thrown-text.ts";
-import type { Life } from "./life.ts";
+import type { ConnectionState } from "../tables/class-sql.ts";
 import type { DeferredCall } from "../sandbox/deferred-calls.ts";
 
 /** A turn is long after so many uses. */
@@ -17,6 +17,24 @@ const maxQueued = 10_000;
 /** A loop that both reads and writes, and never awaits the storage, gets there after about 450 rounds. */
 const maxRepeated = 200_000;
 const remedy = "The code follows a wait that the library can't see. Put `await scheduler.wait(0)` after that wait.";
+
+/** See `Life`. */
+interface LazyLife {
+  readonly host: { isFree(): boolean; betweenTurns(work: () => void): void };
+  readonly journal: {
+    readonly length: number;
+    readonly repeated: number;
+    truncate(length: number): void;
+    use(life: LazyLife, work: () => void): void;
+  };
+  readonly held: DeferredCall[];
+  readonly isOver: boolean;
+  connection: ConnectionState | null;
+  turn(kind: "rest"): Promise<void>;
+  requireAlive(): void;
+  fail(cause: unknown): void;
+  flush(): void;
+}
 
 interface OpenTurn {
   /** How many changes stay if the turn fails, and the last held call that does. */
@@ -29,10 +47,10 @@ interface OpenTurn {
 }
 
 export class LazyTurn {
-  private readonly life: Life;
+  private readonly life: LazyLife;
   private open: OpenTurn | null = null;
 
-  constructor(life: Life) {
+  constructor(life: LazyLife) {
     this.life = life;
   }
 
@@ -134,7 +152,7 @@ export class LazyTurn {
 function runQueued(queue: OpenTurn["queue"]): void {
   try {
     for (const write of queue.splice(0)) write();
-  } catch (cause) {
-    throw new Error(`A write in a long loop has failed (${thrownText(cause)}). ${remedy}`, { cause });
+  } catch (error) {
+    throw new Error(`A write in a long loop has failed (${thrownText(error)}). ${remedy}`, { cause: error });
   }
 }

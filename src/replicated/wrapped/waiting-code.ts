@@ -1,8 +1,8 @@
-/** Runs the events of a wrapped class that may wait. A command is the first turn of its event. */
+/** Runs the events of a wrapped class that may wait, each with a command as its first turn. */
 
 import type { Clock } from "../base/parts.ts";
 import { type Code, Thrown, Unfinished } from "../base/replicated-class.ts";
-import { encodeOutcome } from "../codec/call-codec.ts";
+import { encodeOutcome } from "../codec/outcome.ts";
 import { asError, type Claim } from "../codec/claim.ts";
 import { beginResponse, fetchMethod, type PackedRequest, unpackRequest } from "../codec/http.ts";
 import { retiredHandler } from "../compat/relay/retired-relay.ts";
@@ -14,6 +14,7 @@ import { Life, type LifeHost } from "./life.ts";
 import type { OpenCalls } from "./open-calls.ts";
 import { isReachable } from "./plain-code.ts";
 import { socketMethod } from "../compat/relay/socket-rows.ts";
+import { lifeOf } from "../sandbox/life-of.ts";
 
 export interface WaitingHost extends LifeHost {
   readonly openCalls: OpenCalls;
@@ -48,10 +49,10 @@ export class WaitingCode extends ClassCode {
   override get construct(): Code {
     const run = (): Promise<void> => {
       const { instance } = this.access.present();
-      instance.life = new Life(instance, this.host);
+      const life = new Life(instance, this.host);
       instance.object = this.definition.construct();
       // An error ends the instance.
-      if (instance.callbacks.length > 0) instance.life.block(() => instance.runCallbacks()).catch(() => undefined);
+      if (instance.callbacks.length > 0) life.block(() => instance.runCallbacks()).catch(() => undefined);
       return Promise.resolve();
     };
     return { run, isAsync: true };
@@ -74,7 +75,7 @@ export class WaitingCode extends ClassCode {
     isAsync: true,
     run: (retries, atMs) => {
       const { parts, clock, instance } = this.access.present();
-      const life = instance.life as Life;
+      const life = lifeOf(instance) as Life;
       if (life.isAlarmOpen) return parts.schedules.putOffAlarm(retries as number, atMs as number, clock as Clock);
       life.isAlarmOpen = true;
       return this.event(alarmMethod, () => this.ring(life, retries, atMs)).run();
@@ -119,7 +120,7 @@ export class WaitingCode extends ClassCode {
 
   private event(name: string, handler: Handler): Code {
     const run = (...args: readonly unknown[]): unknown => {
-      const event = { life: this.access.present().instance.life as Life, isReading: false };
+      const event = { life: lifeOf(this.access.present().instance) as Life, isReading: false };
       if (event.life.calls.size >= maxOpenCalls && name !== alarmMethod) {
         return new Thrown(new RangeError(`${maxOpenCalls} calls of this object are waiting, so this one has not run.`));
       }

@@ -17,6 +17,9 @@ export class FakeDriver {
   /** While false, only `flush` takes a turn, so that commands collect. */
   takesTurns = false;
 
+  /** The time at which postponed commands are ready. */
+  readyMs = 0;
+
   constructor(raft: Raft, machine: Partial<StateMachine>) {
     const applier = { has: () => machine.prepare !== undefined, current: () => machine } as unknown as Applier;
     const driver: ProposalsDriver = {
@@ -25,7 +28,7 @@ export class FakeDriver {
       waiters: new Waiters(1),
       gate: { refusesWrite: () => false, writes: { accept: () => {} } } as unknown as ProposalsDriver["gate"],
       scheduler: this.timers.scheduler,
-      preparation: new Preparation(raft, applier, () => {}),
+      preparation: new Preparation(raft, applier, () => this.flush(this.readyMs)),
       reads: { afterProof: () => {} },
       readSteps: this.readSteps,
       isActive: true,

@@ -3,6 +3,7 @@
 import { beforeEach, expect, test, vi } from "vitest";
 import type { Raft } from "../../../src/raft/raft.ts";
 import { FakeDriver } from "./fake-driver.ts";
+import type { NextEntry } from "../../../src/state-machine.ts";
 
 const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];
 
@@ -118,4 +119,22 @@ test.each([
   call("a");
   next();
   expect(prepare.mock.lastCall?.[1]).toMatchObject({ rules });
+});
+
+test.for<[string, boolean, number, string[]]>([
+  ["is proposed before a timer that has come due meanwhile", true, 0, ["a@1"]],
+  ["is proposed just after its deadline", false, 1001, ["a@1"]],
+  ["is refused long after its deadline", false, 2001, []],
+])("a command that has run between two turns %s", ([, isDue, readyMs, expected]) => {
+  let resume: (() => void) | undefined;
+  const prepare = vi.spyOn(machine, "prepare").mockImplementationOnce((_, position) => {
+    resume = (position as NextEntry).postpone?.();
+    return [];
+  });
+  call("a");
+  expect(next()).toEqual([]);
+  prepare.mockRestore();
+  [timerIsDue, driver.readyMs] = [isDue, readyMs];
+  resume?.();
+  expect(entries).toEqual(expected);
 });

@@ -39,8 +39,9 @@ class Notes {
 
   async alternate(isUnseen: boolean): Promise<void> {
     await this.add(isUnseen);
-    while (Number(this.sql.exec("SELECT count(*) AS n FROM notes").one()["n"]) < 700)
+    while (Number(this.sql.exec("SELECT count(*) AS n FROM notes").one()["n"]) < 700) {
       this.sql.exec("INSERT INTO notes VALUES (1)");
+    }
   }
 
   addLater(delayMs: number): void {
@@ -92,6 +93,8 @@ describe.for([false, true])("with an unseen wait: %s", (isUnseen) => {
     const crash = vi.spyOn(StoredObject.prototype, "crash");
     expect(await call((stub) => stub.add(isUnseen))).toContain("was interrupted");
     expect(crash.mock.contexts).toContain(leader);
+    leader.isOverQuota = false;
+    await deployment.timeline.run(deployment.timeline.nowMs + 60_000, () => false);
     expect(await call((stub) => stub.count())).toBe(0);
   });
 });
