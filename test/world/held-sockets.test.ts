@@ -1,10 +1,10 @@
 /** Tests the deadlines and the costs of the sockets that the leader of a wrapped class holds. */
 
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { replicas, replicate } from "../../src/index.ts";
 import type { KeyValueNode } from "../../src/kv-node.ts";
 import { Invocation } from "../system/invocation.ts";
-import type { ClientSocket } from "../system/socket.ts";
+import { type ClientSocket, ObjectSocket } from "../system/socket.ts";
 import { Actor } from "../system/timeline.ts";
 import { idleMonth } from "./idle-sockets.ts";
 import { callers, type Place } from "./map.ts";
@@ -83,7 +83,8 @@ async function enter(world: World, worker = workerAt(world, "eu")) {
   const { webSocket } = await worker((room) =>
     room.fetch("http://app.example/", { headers: { upgrade: "websocket" } }),
   );
-  const [socket, seen] = [webSocket as unknown as ClientSocket, [] as unknown[]];
+  const socket = webSocket as unknown as ClientSocket;
+  const seen: unknown[] = [];
   socket.addEventListener("message", ({ data }) => seen.push(data));
   socket.addEventListener("close", ({ code }) => seen.push(code));
   return Object.assign(socket, { seen });
@@ -136,7 +137,7 @@ describe.each([
         async (world) => {
           const client = await enter(world);
           if (losesFollower) world.object(leaderOf(world) === "room/n3" ? "room/n1" : "room/n3").suspend();
-          for (const idleMs of [55_000, 140_000, 333_000]) {
+          for (const idleMs of [75_000, 140_000, 333_000]) {
             await workerAt(world, "eu")((room) => (event === "alarm" ? room.ringIn(idleMs) : room.store("before")));
             const before = constructions;
             await world.sleep(idleMs);
@@ -145,7 +146,7 @@ describe.each([
             if (event !== "alarm") client.send("store");
             await world.sleep(8000);
             expect(client.seen.splice(0)).toEqual([event === "alarm" ? "rang" : "store"]);
-            if (idleMs > 100_000) expect(constructions).toBe(before + 1);
+            expect(constructions).toBe(before + 1);
           }
         },
         { keepLeader },
@@ -224,4 +225,31 @@ test("a leader with sockets sits out 25 slow seconds, and yields if the trouble 
     await writeFor(world, worker, 60_000);
     expect(leaderOf(world)).not.toBe(leader);
     expect(client.seen).toEqual([1012]);
+  }));
+
+test("while the formats of the nodes differ, clients can join, and a relayed socket closes under a leader of 0.5", () =>
+  inRoom(async (world) => {
+    vi.stubGlobal("WebSocket", ObjectSocket);
+    onTestFinished(() => void vi.unstubAllGlobals());
+    const [upgraded, envOf] = [new Set<string>(), world.envOf.bind(world)];
+    world.envOf = (name) =>
+      Object.defineProperty(envOf(name), "RAFT_FORMAT", { get: () => (upgraded.has(name) ? "0.5" : "0.4") });
+    const upgrade = async (name: string): Promise<void> => {
+      await world.sleep(45_000);
+      upgraded.add(name);
+      world.object(name).crash();
+    };
+    const echo = async (client: Awaited<ReturnType<typeof enter>>): Promise<unknown[]> => {
+      client.send("echo");
+      await world.sleep(5000);
+      return client.seen.splice(0);
+    };
+    await workerAt(world, "eu")((room) => room.store("first"));
+    const relayed = await enter(world, workerAt(world, "us"));
+    await upgrade("room/n3");
+    expect(await echo(await enter(world, workerAt(world, "as")))).toEqual(["echo"]);
+    expect(await echo(relayed)).toEqual(["echo"]);
+    await upgrade("room/n1");
+    expect(await echo(relayed)).toEqual([1012]);
+    expect(await echo(await enter(world, workerAt(world, "us")))).toEqual(["echo"]);
   }));

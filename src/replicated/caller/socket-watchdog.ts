@@ -3,15 +3,7 @@
 import type { Target } from "../../cluster/target.ts";
 import { collect } from "../calls/collect.ts";
 import { type Claim, interrupted } from "../codec/claim.ts";
-import {
-  type Closing,
-  isSendable,
-  lifelineHeader,
-  probe,
-  reconnect,
-  unlessClosed,
-  vanished,
-} from "../codec/lifeline.ts";
+import { type Closing, isSendable, lifelineHeader, reconnect, unlessClosed, vanished } from "../codec/lifeline.ts";
 
 /** The pause between two probes, by whether the client has sent anything. A node leaves memory during the longer one. */
 const pauseMs = { sending: 2000, listening: 90_000 };
@@ -19,6 +11,8 @@ const pauseMs = { sending: 2000, listening: 90_000 };
 const patienceMs = 10_000;
 /** When the node ends a lifeline, its last messages and its own close code can still be under way. */
 const lastWordsMs = 1000;
+/** No class has an automatic response to this, which the platform would also give for a node that hangs. */
+const probe = "durable-raft: probe";
 const noCode = 1005;
 
 /** Returns the client's end of a socket that a wrapped class has accepted. */

@@ -1,9 +1,7 @@
 /** The signals between a calling Worker and the node that holds a WebSocket of a wrapped class. */
 
-/** Asks a node for a lifeline: a second socket beside that of a client, on which the node echoes each `probe`. */
+/** Asks a node for a lifeline: a second socket beside that of a client, on which the node echoes each probe. */
 export const lifelineHeader = "x-replicated-lifeline";
-/** No class has an automatic response to this, which the platform would also give for a node that hangs. */
-export const probe = "durable-raft: probe";
 
 export type Closing = readonly [code?: number | undefined, reason?: string | undefined];
 

@@ -1,4 +1,4 @@
-/** Serves a room with both kinds of sockets at `/NAME/METHOD`. A room is wrapped unless its name begins with `plain`. */
+/** Serves a room with both kinds of sockets at `/NAME/METHOD`, wrapped unless its name begins with `plain`. */
 
 import { DurableObject } from "cloudflare:workers";
 import { guardMove, moveTables, replicas, replicate } from "../../../src/index.ts";

@@ -9,11 +9,11 @@ import type { KeptResults } from "../../machine/kept-results.ts";
 import type { CommandContext } from "../../base/parts.ts";
 import { maxMessageBytes } from "./instance-sockets.ts";
 import {
-  type Closing,
+  type Ending,
   type Delivery,
   encodeReport,
   type Payload,
-  reconnect,
+  restarted,
   type SocketEvent,
   socketMethod,
   type SocketRows,
@@ -52,7 +52,7 @@ const batch = { events: 100, bytes: 256 * 1024, rows: 64 };
 const maxWaitingBytes = 8 * maxMessageBytes;
 /** The memory of a waiting event beside its command. */
 const eventBytes = 1024;
-const unhandled: Closing = [1011, "The object could not handle a message. Its log has the cause.", false];
+const unhandled: Ending = [1011, "The object could not handle a message. Its log has the cause.", false];
 
 export class SocketRelay {
   private readonly host: RelayHost;
@@ -113,7 +113,7 @@ export class SocketRelay {
     this.host.respondAutomatically(rows.get("autoResponse"));
     this.deliver(rows, [client]);
     const node = rows.nodeOf(client.id);
-    if (node === undefined) this.drop(client.id, reconnect);
+    if (node === undefined) this.drop(client.id, restarted);
     else if (node !== this.host.node) this.report();
     return {
       resumption: () => encodeTicket(client),
@@ -175,7 +175,7 @@ export class SocketRelay {
     for (const [after, behind] of Map.groupBy(clients, (client) => client.after)) {
       if (after === last) continue;
       if (!messages.hasAllAfter(after)) {
-        for (const { id } of behind) this.drop(id, reconnect);
+        for (const { id } of behind) this.drop(id, restarted);
         continue;
       }
       const ids = new Set(behind.map(({ id }) => id));
@@ -232,7 +232,7 @@ export class SocketRelay {
     if (this.clients.has(id)) await this.enqueue(id, { message });
   }
 
-  private drop(id: string, close: Closing): void {
+  private drop(id: string, close: Ending): void {
     const client = this.clients.get(id);
     if (client === undefined) return;
     client.close?.(close[0], close[1]);
@@ -240,12 +240,12 @@ export class SocketRelay {
     this.clients.delete(id);
     if (this.tables?.rows.nodeOf(id) === undefined) return;
     // Neither the client nor the class has caused this end, so no handler runs.
-    if (close === reconnect) this.report();
+    if (close === restarted) this.report();
     else void this.ended(id, { close });
   }
 
   /** No later message may pass one that is lost. */
-  private abandon(id: string, close: Closing): void {
+  private abandon(id: string, close: Ending): void {
     this.waiting = this.waiting.filter((one) => one.id !== id);
     this.waitingBytes = bytesOf(this.waiting);
     this.mayDiffer = true;
@@ -277,7 +277,7 @@ export class SocketRelay {
       const areMade = await this.host.propose(commands);
       if (areMade.includes(false)) [this.mayDiffer, this.answeredDeadline] = [true, undefined];
       for (const id of new Set(sent.filter((_, at) => areMade[at] !== true).map((one) => one.id))) {
-        this.abandon(id, reconnect);
+        this.abandon(id, restarted);
       }
     }
     this.sending = null;

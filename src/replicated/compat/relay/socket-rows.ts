@@ -8,16 +8,16 @@ import type { Messages } from "../../sockets/messages.ts";
 /** The call that takes the id of a socket and a `SocketEvent`. No class can have a method of this name. */
 export const socketMethod = "#socket";
 
-export type Closing = readonly [code: number, reason: string, wasClean: boolean];
+export type Ending = readonly [code: number, reason: string, wasClean: boolean];
 export type SocketEvent =
   | { readonly message: string | ArrayBuffer }
-  | { readonly close: Closing }
+  | { readonly close: Ending }
   | { readonly error: string }
   /** The class has called `close` outside of a call. */
   | { readonly closeLate: readonly [code: number, reason: string] };
 
 /** Bytes are in base64. */
-export type Payload = { readonly text: string } | { readonly bytes: string } | { readonly close: Closing };
+export type Payload = { readonly text: string } | { readonly bytes: string } | { readonly close: Ending };
 /** A broadcast has its payload once. Each row of `Messages` is a list of these. */
 export type Delivery = readonly [payload: Payload, to: string[]];
 
@@ -32,7 +32,7 @@ interface Settings {
   readonly autoResponse: readonly [request: string, response: string];
 }
 
-export const reconnect: Closing = [1012, "Connect again.", false];
+export const restarted: Ending = [1012, "Connect again.", false];
 
 /** A node has this long to claim a new socket. */
 const claimMs = 10_000;
@@ -144,7 +144,7 @@ export class SocketRows implements Part {
   forget(ids: readonly string[], context: CommandContext): void {
     if (ids.length === 0) return;
     // Their node may only be slow.
-    this.send([[{ close: reconnect }, [...ids]]], context);
+    this.send([[{ close: restarted }, [...ids]]], context);
     for (const id of ids) this.delete(id);
     this.dropHolder(ids);
   }
