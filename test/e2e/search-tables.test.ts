@@ -42,7 +42,7 @@ const queries = running(searchQueries);
 const writes = (random: Random, length: number): Step[] =>
   Array.from({ length }, () => ["try", "", ["sql", drawSearchWrite(random)]]);
 
-async function compare(name: string, steps: readonly Step[]): Promise<void> {
+async function expectSame(name: string, steps: readonly Step[]): Promise<void> {
   const expected = await order("PLAIN", name, "call", [...steps, ...queries]);
   expect(expected).toBeInstanceOf(Array);
   expect(await order("BASED", name, "call", [...steps, ...queries])).toEqual(expected);
@@ -50,14 +50,14 @@ async function compare(name: string, steps: readonly Step[]): Promise<void> {
 
 test("searches find the same rows after migrations, lost leaders and deleteAll()", async () => {
   const random = new Random(1);
-  await compare("lost", running(searchSchema));
+  await expectSame("lost", running(searchSchema));
   for (const migration of Object.values(searchMigrations)) {
-    await compare("lost", running(migration));
-    for (let call = 0; call < 8; call += 1) await compare("lost", writes(random, 4));
+    await expectSame("lost", running(migration));
+    for (let call = 0; call < 8; call += 1) await expectSame("lost", writes(random, 4));
     await order("BASED", "lost", "loseLeader");
-    await compare("lost", []);
+    await expectSame("lost", []);
   }
-  await compare("lost", [["erase"], ...running(searchSchema)]);
+  await expectSame("lost", [["erase"], ...running(searchSchema)]);
 });
 
 test("the table is created, written and searched in the later turns of a call", async () => {
@@ -67,12 +67,12 @@ test("the table is created, written and searched in the later turns of a call", 
     ...writes(random, 20),
     ...running(searchMigrations["renamed twice"]),
   ];
-  await compare(
+  await expectSame(
     "waiting",
     steps.flatMap((step): Step[] => [["sleep"], step]),
   );
   await order("BASED", "waiting", "loseLeader");
-  await compare("waiting", []);
+  await expectSame("waiting", []);
 });
 
 test("a move and a restore bring the table, its rows and the triggers that write to it", async () => {

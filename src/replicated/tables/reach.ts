@@ -3,7 +3,7 @@
 import { shadowEnds } from "../../sql/definitions.ts";
 import type { SchemaEntry } from "../../sql/table-shape.ts";
 import { folded, type Token, tokensOf } from "../../sql/tokens.ts";
-import { bodyOf, makesJson, replaces, type Statement, targetOf } from "./statement.ts";
+import { bodyOf, makesJson, replaces, type Statement, writtenPosition } from "./statement.ts";
 import { childrenOf, isReal, type WatchedSchema, type WatchedTable } from "./watched-schema.ts";
 
 /** Returns these tokens, and those of all views that they use. */
@@ -160,7 +160,7 @@ function withTriggers({ tokens }: Statement, { entries }: WatchedSchema): readon
 
 /** The table or view to which a statement writes. */
 export function writtenTable(tokens: readonly Token[]): string | undefined {
-  return tokens[targetOf(tokens)]?.value;
+  return tokens[writtenPosition(tokens)]?.value;
 }
 
 /** The names on the left of the assignments of `SET`. */

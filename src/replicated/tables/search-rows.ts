@@ -10,7 +10,7 @@ import { isVirtual, optionOf } from "../../sql/definitions.ts";
 import { literal, quoted, readShape, type SchemaEntry, type TableShape } from "../../sql/table-shape.ts";
 import { folded, type Token, tokensOf } from "../../sql/tokens.ts";
 import type { Sql } from "../../state-machine.ts";
-import { bodyOf, createsTrigger, type Statement, targetOf } from "./statement.ts";
+import { bodyOf, createsTrigger, type Statement, writtenPosition } from "./statement.ts";
 
 const rowsEnd = "_raft_rows";
 
@@ -100,7 +100,7 @@ export function withoutRowsTable(trigger: string, search: string): string {
 }
 
 function redirecting(write: readonly Token[], searches: readonly string[]): readonly Edit[] {
-  const at = targetOf(write);
+  const at = writtenPosition(write);
   const target = write[at];
   if (target === undefined || !searches.includes(target.value)) return [];
   const search = target.value;

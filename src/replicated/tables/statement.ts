@@ -90,7 +90,7 @@ export function bodyOf(trigger: readonly Token[]): readonly (readonly Token[])[]
 }
 
 /** The position of the table or view to which a statement writes, or -1. */
-export function targetOf(tokens: readonly Token[]): number {
+export function writtenPosition(tokens: readonly Token[]): number {
   const verb = tokens.findIndex(({ key, depth }) => depth === 0 && ["into", "update", "delete"].includes(key));
   if (verb < 0) return -1;
   const at = verb + (tokens[verb]?.key === "delete" ? 2 : tokens[verb + 1]?.key === "or" ? 3 : 1);

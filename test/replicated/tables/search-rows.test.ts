@@ -51,10 +51,10 @@ function newPlain(): NodeSql {
 }
 
 /** Makes one call on the first node. Compares what it sees, and then what each node has. */
-function compare(plain: Sql, nodes: readonly ClassNode[], writes: readonly string[]): void {
+function expectSame(plain: Sql, nodes: readonly ClassNode[], writes: readonly string[]): void {
   const statements = [...writes, ...searchQueries];
   const result = nodes[0]!.apply(write("run", statements), {}, nodes.slice(1));
-  expect(result, writes.join("\n")).toMatchObject({ value: perform(plain, statements) });
+  expect(result).toMatchObject({ value: perform(plain, statements) });
   for (const { sql } of nodes) {
     expect(perform(sql, searchQueries)).toEqual(perform(plain, searchQueries));
     sql.exec("INSERT INTO docs (docs, rank) VALUES ('integrity-check', 1)");
@@ -66,7 +66,7 @@ test.each([1, 2, 3])(
   (seed) => {
     const [random, plain, nodes] = [new Random(seed), newPlain(), [newNode(), newNode()]];
     for (let call = 1; call <= 75; call += 1) {
-      compare(
+      expectSame(
         plain,
         nodes,
         Array.from({ length: 1 + random.below(4) }, () => drawSearchWrite(random)),
@@ -78,6 +78,16 @@ test.each([1, 2, 3])(
   },
 );
 
+test("digests are equal after a snapshot, and differ if one node has another row", () => {
+  const digestOf = ({ machine }: ClassNode): string => machine.digest("", 1_000_000).value;
+  const leader = newNode();
+  leader.apply(write("run", ["INSERT INTO docs (body) VALUES ('tea')", "DELETE FROM docs WHERE rowid = 1"]));
+  const follower = bySnapshot(leader, new Searched(), undefined, newNode());
+  expect(digestOf(follower)).toBe(digestOf(leader));
+  follower.sql.exec("UPDATE docs_raft_rows SET body = 'fox'");
+  expect(digestOf(follower)).not.toBe(digestOf(leader));
+});
+
 test("last_insert_rowid() and changes() are those of the FTS5 table", () => {
   const counts = "SELECT last_insert_rowid(), changes()";
   const writes = [
@@ -85,7 +95,7 @@ test("last_insert_rowid() and changes() are those of the FTS5 table", () => {
     "REPLACE INTO docs (rowid) VALUES (2)",
     "DELETE FROM docs",
   ];
-  compare(
+  expectSame(
     newPlain(),
     [newNode()],
     writes.flatMap((one) => [one, counts]),
@@ -98,7 +108,7 @@ test.each(Object.entries(searchMigrations))("a table and its triggers work after
     ({ sql }) => new ClassNode(new Searched(migration), { sql, version: 2, hasSearchTables: true }),
   );
   perform(plain, migration);
-  for (let call = 0; call < 40; call += 1) compare(plain, nodes, [drawSearchWrite(random)]);
+  for (let call = 0; call < 40; call += 1) expectSame(plain, nodes, [drawSearchWrite(random)]);
   expect(nodes[1]!.machine.tables.filter((name) => name.endsWith("_raft_rows"))).toEqual(["docs_raft_rows"]);
 });
 
@@ -124,7 +134,7 @@ test("a move brings the rows of a plain table in pages, and then their changes",
   expect(await copy.update()).toBeGreaterThan(3);
   plain.exec("DELETE FROM docs WHERE rowid = 30");
   expect(await copy.update()).toBe(1);
-  compare(plain, nodes, []);
+  expectSame(plain, nodes, []);
 });
 
 test("while a rollback to 0.4.0 is possible, the table is refused with the name of the setting", () => {

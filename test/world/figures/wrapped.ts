@@ -76,7 +76,8 @@ class WrappedBoard extends replicate(Board) {
   }
 }
 
-type Call<Result = unknown> = (board: Replica<WrappedBoard>, nodes: DurableObjectNamespace) => Promise<Result>;
+type Stub = Omit<Replica<Board>, "fetch"> & Pick<Fetcher, "fetch">;
+type Call<Result = unknown> = (board: Stub, nodes: DurableObjectNamespace) => Promise<Result>;
 /** Serves a request in one isolate. */
 type Worker = <Result>(call: Call<Result>) => Promise<Result>;
 type Scene<Value> = (world: World, workers: readonly Worker[]) => Promise<Value>;
@@ -88,7 +89,7 @@ function workerAt(world: World, place: Place): Worker {
   return (call) => {
     world.timeline.current = actor;
     return world.timeline.request.run(new Invocation(), () =>
-      call(replicas<WrappedBoard>(nodes, env).get(name), nodes),
+      call(replicas<WrappedBoard>(nodes, env).getByName(name), nodes),
     );
   };
 }
@@ -220,11 +221,11 @@ export const figures: readonly Figure[] = [
         const { clients, movesPerSecond, seconds } = cursors;
         const sockets = await repeat(clients, (at) => enter(workers[at % 3]!, placesOf(on.map)[at % 3]!));
         const lagsMs: [number, number][] = [];
-        let received = 0;
+        const received = sockets.map(() => 0);
         for (const [at, socket] of sockets.entries()) {
           socket.addEventListener("message", ({ data }) => {
             const [from, sentMs] = JSON.parse(data as string) as [number, number];
-            received += 1;
+            received[at]! += 1;
             if (from % 3 === at % 3) lagsMs.push([at, world.nowMs - sentMs]);
           });
         }
@@ -241,7 +242,7 @@ export const figures: readonly Figure[] = [
         await moveFor(seconds);
         const perHour = ((dollars() - before) * 3600) / seconds;
         await world.sleep(1000);
-        assert.equal(received, (1 + seconds) * clients * movesPerSecond * (clients - 1));
+        for (const count of received) assert.equal(count, (1 + seconds) * movesPerSecond * (clients - 1));
         return {
           values: [perHour],
           detail: `${movesPerSecond} moves a second each; ${shown(mediansByPlace(lagsMs))} to a neighbour`,

@@ -102,16 +102,18 @@ async function readWithoutEntries(scene: Scene): Promise<void> {
   scene.history.demand("reads", scene.leader.lastIndex === lastIndex, "the log has grown");
 }
 
-/** The last turn commits, and its node is lost before the result has reached the caller. */
+/** The last turn commits, but its result never reaches the caller. Its node then responds again, or is lost. */
 async function loseFinalResponse(scene: Scene): Promise<void> {
-  const outcome = scene.call(writing("final", [scene.random.pick(["timer", "unseen"] as const)], 300));
-  await scene.pass(10_000, () => scene.history.isApplied("final.0"));
-  await scene.pass(50);
-  const { leader } = scene;
-  disturb(scene, leader, "lost responses");
-  await scene.pass(10_000, () => scene.history.isApplied("final.1"));
-  disturb(scene, leader, "down");
-  await scene.succeeded("a call whose last turn is committed", outcome);
+  for (const fate of ["healed", "down"] as const) {
+    const outcome = scene.call(writing(fate, [scene.random.pick(["timer", "unseen"] as const)], 300));
+    await scene.pass(10_000, () => scene.history.isApplied(`${fate}.0`));
+    await scene.pass(50);
+    disturb(scene, scene.leader, "lost responses");
+    await scene.pass(10_000, () => scene.history.isApplied(`${fate}.1`));
+    if (fate === "down") disturb(scene, scene.leader, fate);
+    else scene.deployment.heal();
+    await scene.succeeded("a call whose last turn is committed", outcome);
+  }
 }
 
 /** Leaves calls of the present instance that resume during the next seconds. */

@@ -69,11 +69,11 @@ export class Scene implements Outside {
   }
 
   /** Starts work in one of the calling isolates. */
-  start<Value>(work: (stub: Replica<Wrapped>) => Promise<Value>): Outcome<Value> {
+  start<Value>(work: (stub: Replica<Waiter>) => Promise<Value>): Outcome<Value> {
     const { actor, objects } = this.deployment.isolate(this.random);
     const outcome: Outcome<Value> = { hasEnded: false };
     this.timeline.after(0, actor, () => {
-      work(objects.get("a") as unknown as Replica<Wrapped>).then(
+      work(objects.get("a") as unknown as Replica<Waiter>).then(
         (value) => Object.assign(outcome, { hasEnded: true, value }),
         (error: unknown) => Object.assign(outcome, { hasEnded: true, error }),
       );
