@@ -12,7 +12,7 @@ export const guards: Readonly<Record<string, Guard>> = {
   "receipt of an update": [round, ", receipt.isAbsent]", "]", whole, "deliveries"],
   "receipt of a tenant": ["receipt", '"name_prefix"', '""', whole, "tenants"],
   "joined increments": ["drafts", "first[name] + second.by", "first[name]", whole, "builds on"],
-  "whole timeout": ["commit", "Math.max(1, endMs - Date.now())", "10_000", whole, "outlast"],
+  "whole timeout": ["commit", "Math.max(minRequestMs, endMs - Date.now())", "10_000", whole, "outlast"],
   "read in flight": ["transaction", "&& this.writes.size > 0", "&& false", whole, "forgotten"],
   "late write": ["transaction", "settlingTicks = 64", "settlingTicks = 0", whole, "forgotten"],
   "hidden NaN": ["transaction", '"field" in error.facts', "false", whole, "JSON lacks"],
