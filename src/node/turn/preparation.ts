@@ -75,9 +75,10 @@ export class Preparation {
 
   /** Whether commands have to wait. A due timer goes first, or it would wait for as long as there are calls. */
   mustWait(nowMs: number): boolean {
-    this.wasHeld = this.isNeeded && !this.isPostponed && !this.isBehind && this.isHeld(nowMs);
+    if (!this.isNeeded) return false;
+    this.wasHeld = !this.isPostponed && !this.isBehind && this.isHeld(nowMs);
     const followsTimer = this.resumes !== "commands" && this.raft.timerIsDue(nowMs);
-    return this.isNeeded && (this.isPostponed || this.isBehind || followsTimer || this.wasHeld);
+    return this.isPostponed || this.isBehind || followsTimer || this.wasHeld;
   }
 
   /**
