@@ -34,8 +34,9 @@ export interface Entry {
 
 /** An entry from the client. Its methods are not enumerable, so it can be compared, cloned and sent like a plain `Entry`. */
 export interface ClientEntry extends Entry {
-  /** Null if it was not requested. The type is `Uint8Array<ArrayBuffer>`, in a form that TypeScript also reads before 5.7. */
-  readonly value: ReturnType<Uint8Array["slice"]> | null;
+  /** Null if it was not requested. */
+  // oxlint-disable-next-line typescript/no-explicit-any -- The DOM's `Response` needs an `ArrayBuffer`, but a test double may have any buffer.
+  readonly value: (Uint8Array & { readonly buffer: any }) | null;
   /** The value as UTF-8 text. Throws a `RaftError` if the entry has no value, as with `keysOnly`. */
   text(): string;
   /** The parsed value. Throws a `RaftError` if it is not valid JSON. */
