@@ -58,6 +58,9 @@ test("searches find the same rows after migrations, lost leaders and deleteAll()
     await expectSame("lost", []);
   }
   await expectSame("lost", [["erase"], ...running(searchSchema)]);
+  expect(await order("BASED", "lost", "call", running(["SELECT title FROM docs('fox')"]))).toEqual([
+    [{ title: "first" }],
+  ]);
 });
 
 test("the table is created, written and searched in the later turns of a call", async () => {
@@ -72,7 +75,7 @@ test("the table is created, written and searched in the later turns of a call", 
     steps.flatMap((step): Step[] => [["sleep"], step]),
   );
   await order("BASED", "waiting", "loseLeader");
-  await expectSame("waiting", []);
+  expect(await order("BASED", "waiting", "call", queries)).toEqual(await order("PLAIN", "waiting", "call", queries));
 });
 
 test("a move and a restore bring the table, its rows and the triggers that write to it", async () => {

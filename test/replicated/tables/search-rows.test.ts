@@ -75,6 +75,7 @@ test.each([1, 2, 3])(
       if (call % 25 === 0) nodes[1] = bySnapshot(nodes[0]!, new Searched(), undefined, newNode());
       if (random.chance(0.3)) nodes.reverse();
     }
+    expect(nodes[1]!.state).toEqual(nodes[0]!.state);
   },
 );
 
@@ -95,11 +96,8 @@ test("last_insert_rowid() and changes() are those of the FTS5 table", () => {
     "REPLACE INTO docs (rowid) VALUES (2)",
     "DELETE FROM docs",
   ];
-  expectSame(
-    newPlain(),
-    [newNode()],
-    writes.flatMap((one) => [one, counts]),
-  );
+  const statements = writes.flatMap((one) => [one, counts]);
+  expect(newNode().apply(write("run", statements))).toMatchObject({ value: perform(newPlain(), statements) });
 });
 
 test.each(Object.entries(searchMigrations))("a table and its triggers work after it was %s", (_, migration) => {

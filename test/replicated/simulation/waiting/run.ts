@@ -119,8 +119,9 @@ async function loseFinalResponse(scene: Scene): Promise<void> {
 /** Leaves calls of the present instance that resume during the next seconds. */
 async function leaveWaiting(scene: Scene): Promise<void> {
   for (const delayMs of [30, 300, 3000]) {
-    for (const wait of ["timer", "unseen"] as const)
+    for (const wait of ["timer", "unseen"] as const) {
       scene.call(writing(`${wait}${delayMs}`, [wait, "service"], delayMs));
+    }
   }
   await scene.pass(30);
 }
