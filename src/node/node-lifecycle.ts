@@ -327,8 +327,8 @@ export class NodeLifecycle {
       repair: repairEnvironment(this.limitedEnv),
       askStatus: (peer) => askStatus(this.limitedEnv, stored.identity.group, peer),
       wake: (status) => wakeThrough(this.limitedEnv, status),
-      visitRecorded: (visit, options) =>
-        visitRecorded(this.limitedEnv, stored.identity, visit, options, (epoch) => {
+      visitRecorded: (visit, which) =>
+        visitRecorded(this.limitedEnv, stored.identity, visit, which, (epoch) => {
           // A new group may have replaced this node meanwhile.
           if (node.driver.isActive) void this.erase(stored.identity, epoch);
         }),
