@@ -1,7 +1,7 @@
 /** Tells the backups of this deployment from those of another one with the same bucket. */
 
 import type { Env } from "../../env.ts";
-import type { Backup } from "./backup.ts";
+import { type Backup, lastOf } from "./backup.ts";
 
 /** Each Worker has a namespace of its own, whose ids differ from all others. Null for an emulated namespace. */
 export function deploymentOf({ RAFT_NODE: nodes }: Env): string | null {
@@ -17,4 +17,24 @@ export function isOfOtherDeployment({ deployment }: Backup, env: Env): boolean {
 export function isOfRival(backup: Backup, all: readonly Backup[], env: Env): boolean {
   const own = deploymentOf(env);
   return isOfOtherDeployment(backup, env) && all.some(({ id, deployment }) => deployment === own && id < backup.id);
+}
+
+/**
+ * A copy of the Worker under another name keeps the bucket, so its backups lie between those of this deployment. Returns the
+ * history of this one, without the deployments whose first backup came after its own. Earlier ones may be its predecessors.
+ *
+ * @param backups the newest first
+ */
+export function withoutLaterDeployments(backups: readonly Backup[], env: Env): readonly Backup[] {
+  const kept = new Set(backups.filter((one) => !isOfRival(one, backups, env)).map(({ deployment }) => deployment));
+  return backups
+    .filter(({ deployment }) => kept.has(deployment))
+    .map((one, at, rest) => (continues(one, rest[at + 1]) ? { ...one, beginsHistory: false } : one));
+}
+
+/** Whether a backup begins with the last state of an earlier one of its deployment. */
+function continues(backup: Backup, earlier: Backup | undefined): boolean {
+  if (backup.deployment === null || earlier?.deployment !== backup.deployment) return false;
+  const { revision, stampMs } = lastOf(earlier);
+  return backup.revision === revision && backup.stampMs === stampMs;
 }

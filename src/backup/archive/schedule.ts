@@ -14,7 +14,7 @@ import type { MemberSpecification } from "../../protocol/calls.ts";
 import { Archive, isWhole } from "./archive.ts";
 import { type Backup, hasPresentFormat, lastOf } from "./backup.ts";
 import { completeCopy, newCopy } from "./copy.ts";
-import { deploymentOf, isOfOtherDeployment } from "./deployment.ts";
+import { deploymentOf, isOfOtherDeployment, withoutLaterDeployments } from "./deployment.ts";
 import { markSaved } from "./marks.ts";
 import { openArchive, readEpoch } from "./open-archive.ts";
 import { hasLastState, isOfLostGroup, nodeHasLastState } from "./own-state.ts";
@@ -197,6 +197,7 @@ export async function backUp(
 ): Promise<Backup> {
   const present = justRead ?? (await readPresent(cluster, target));
   const found = await newestCopy(cluster, target, archive, present);
+  if (found && isOfOtherDeployment(found, target.env)) await continueOwnBackup(cluster, target, archive, present);
   const copied = found && (await inPresentFormat(cluster, target, archive, found, present));
   // The changes end at the revision of the next copy, so no state is between the two.
   const isRecorded =
@@ -230,6 +231,17 @@ export async function backUp(
   for (const { id } of due) if (!inUse.has(id)) await archive.delete(id);
   await archive.forgetRestores(Math.min(horizonMs, resumableMs));
   return newest;
+}
+
+/** After a backup of another deployment, a new copy is due. The states before that copy belong in the last own backup. */
+async function continueOwnBackup(
+  cluster: ClusterClient,
+  target: Target,
+  archive: Archive,
+  present: Present,
+): Promise<void> {
+  const own = withoutLaterDeployments(await archive.list(), target.env).find(({ after }) => after === null);
+  if (own && hasPresentFormat(own)) await recordChanges(cluster, target, archive, own, present);
 }
 
 /** Completes an interrupted copy if its revision can still be read. Otherwise deletes it, or failing attempts would pile up. */

@@ -8,7 +8,7 @@ import type { Archive, Restored } from "../archive/archive.ts";
 import { lastOf, type Moment } from "../archive/backup.ts";
 import { withArchiveMemory } from "../archive-memory.ts";
 import { BackupState } from "./backup-state.ts";
-import { isOfOtherDeployment } from "../archive/deployment.ts";
+import { isOfOtherDeployment, withoutLaterDeployments } from "../archive/deployment.ts";
 import { nameOfUnraised, type RestorePlan } from "./plan.ts";
 import { unlessLost } from "./point-checks.ts";
 import { isOfLostGroup } from "../archive/own-state.ts";
@@ -87,7 +87,10 @@ async function begin(plan: RestorePlan, restore: Restore): Promise<Restored> {
   }
   const targetStampMs =
     name === null ? null : await readStampMs(askLeader(store.cluster, store.target), status.revision);
-  const backedUp = Math.max(...(await archive.list()).map((one) => lastOf(one).revision));
+  const [all, { env }] = [await archive.list(), source.target];
+  // If a copy of the Worker has reached higher revisions, that does not mean that this group has lost any.
+  const history = isOfOtherDeployment(backup, env) ? all : withoutLaterDeployments(all, env);
+  const backedUp = Math.max(...history.map((one) => lastOf(one).revision));
   const hasName = store.target.group === source.target.group;
   const mayBeSource = hasName && !archive.isFormer && status.revision >= backedUp;
   const isSource = mayBeSource && !(await isOfLostGroup(store.cluster, store.target, archive, backup));

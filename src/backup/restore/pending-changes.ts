@@ -3,6 +3,7 @@
 import { ApiError } from "../../cluster/errors.ts";
 import type { StoreClient } from "../../cluster/store/store.ts";
 import type { Archive } from "../archive/archive.ts";
+import { withoutLaterDeployments } from "../archive/deployment.ts";
 import { openArchive } from "../archive/open-archive.ts";
 import { hasLastState } from "../archive/own-state.ts";
 import { backUp } from "../archive/schedule.ts";
@@ -50,7 +51,7 @@ export async function openOwnArchive({ cluster, target }: StoreClient): Promise<
   const bucket = target.env.RAFT_BACKUPS;
   if (bucket === undefined) return null;
   const archive = await openArchive(cluster, target, bucket);
-  const newest = (await archive.list()).find(({ after }) => after === null);
+  const newest = withoutLaterDeployments(await archive.list(), target.env).find(({ after }) => after === null);
   if (newest === undefined) return null;
   if ((await hasLastState(cluster, target, archive, newest)) !== false) return archive;
   // It must stay the newest one until it is restored.

@@ -6,7 +6,7 @@ import type { StoreClient } from "../../cluster/store/store.ts";
 import type { Target } from "../../cluster/target.ts";
 import type { Archive } from "../archive/archive.ts";
 import { type Backup, lastOf, type Moment } from "../archive/backup.ts";
-import { isOfOtherDeployment, isOfRival } from "../archive/deployment.ts";
+import { isOfOtherDeployment, isOfRival, withoutLaterDeployments } from "../archive/deployment.ts";
 import { findMoment, hasRevision, isBeyond, type WantedMoment } from "./restore-point.ts";
 import { isOfLostGroup } from "../archive/own-state.ts";
 import { type Present, readPresent } from "../archive/present.ts";
@@ -20,7 +20,11 @@ export async function requireMoment(
   wanted: WantedMoment,
   exact: boolean,
 ): Promise<Moment> {
-  const list = async (): Promise<readonly Backup[]> => (await archive.list()).filter(({ after }) => after === null);
+  const listAll = async (): Promise<readonly Backup[]> => (await archive.list()).filter(({ after }) => after === null);
+  // A time or a revision means the history of this deployment, even if a copy of the Worker has a backup with the same one.
+  const isNamed = wanted.revision !== undefined || wanted.timeMs !== undefined;
+  const list = async (): Promise<readonly Backup[]> =>
+    isNamed ? withoutLaterDeployments(await listAll(), source.target.env) : await listAll();
   const isInPlace = store.target.group === source.target.group && !archive.isFormer;
   const patient = source.withTimeout(store.target.timeoutMs);
   let backups = await list();
@@ -45,7 +49,7 @@ export async function requireMoment(
     const backup = isUnchanged ? backups.find(({ id }) => id === newest.id) : undefined;
     if (backup !== undefined && timeMs !== undefined) return { backup, revision: lastOf(newest).revision, timeMs };
   }
-  const moment = await findMoment(archive, backups, wanted);
+  const moment = (await findMoment(archive, backups, wanted)) ?? (await findMoment(archive, await listAll(), wanted));
   if (moment !== null) {
     const isEarlier = wanted.revision === undefined && moment.timeMs < (timeMs ?? Number.POSITIVE_INFINITY);
     if (isEarlier && archive.isOfOlderNamesake(moment.backup)) throw ofOlderNamesake(moment);
