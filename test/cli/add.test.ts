@@ -235,3 +235,12 @@ test("a project with a cloudflare.config.ts gets the package and its lines, and 
   );
   expect(filesIn(folder)).toEqual({ ...before, "package.json": expect.stringContaining("durable-raft") as string });
 });
+
+test.each([
+  ["vitest", true],
+  ["@cloudflare/vitest-plugin", false],
+])("a project that tests with %s is warned that Node can't load its entry: %s", async (runner, isWarned) => {
+  const manifest = JSON.stringify({ scripts: { test: "vitest" }, devDependencies: { [runner]: "*" } });
+  const printed = await add(project({ "wrangler.json": json(), "package.json": manifest }));
+  expect(printed.includes("Tests that run in Node")).toBe(isWarned);
+});

@@ -49,6 +49,8 @@ const separateSettings = {
 };
 const backupQuestion = "Make hourly backups to an R2 bucket?";
 const noBackups = "The store has no backups. To add them: npx raftctl add --backups";
+const nodeTestsNote = `Tests that run in Node can no longer import your Worker's entry, because the store loads cloudflare:workers.
+If yours do, use --separate, or see ${manual}/start/existing-project.md`;
 
 export async function planForWrangler(config: Config, flags: AddFlags, output: Output): Promise<Plan> {
   const { binding = "RAFT" } = flags;
@@ -86,6 +88,11 @@ export async function planForWrangler(config: Config, flags: AddFlags, output: O
   );
 }
 
+function testsInNode(folder: string): boolean {
+  const runsInWorkerd = Object.keys(dependenciesOf(folder)).some((name) => name.startsWith("@cloudflare/vitest-"));
+  return readManifest(folder).scripts?.["test"] !== undefined && !runsInWorkerd;
+}
+
 function bindsNodeClass({ own }: Scope): boolean {
   return own.durable_objects?.bindings?.some(({ class_name: name }) => name === nodeClass) === true;
 }
@@ -119,6 +126,7 @@ async function planInside(config: Config, sources: Entry[], flags: AddFlags, out
   connectInside(config, flags);
   const notes = await planNodes(config, flags, output);
   if (!scopes.some(hasOwnClasses)) notes.push(`${firstClassNote} --separate avoids both.`);
+  if (isNew && testsInNode(dirname(config.file))) notes.push(nodeTestsNote);
   const canOffer = isNew && sources.every(({ defaultRange }) => defaultRange !== undefined);
   const hasBackups = flags.backups ?? (canOffer && flags.free !== true && (await offer(backupQuestion, flags)));
   const hasConsole = flags.console ?? (canOffer && (await offer("Serve the console and the HTTP API?", flags)));
