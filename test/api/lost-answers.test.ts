@@ -113,6 +113,15 @@ class Trial {
       .join();
   }
 
+  /** What must not depend on lost responses. If a key is put again, that is which keys exist, and since which revision. */
+  async effect({ putsAgain }: Operation): Promise<string> {
+    if (putsAgain !== true) return this.revisions();
+    this.heal();
+    const listed = await (await this.send({ method: "GET", path: "v1/kv" })).text();
+    expect(listed).toContain('"create_revision"');
+    return String(listed.match(/"(?:key|create_revision|lease)":[^,]*/g));
+  }
+
   private adopt(group: FakeGroup): void {
     this.groups.add(group);
     group.members = group.ids.map((id) => ({ id, role: "voter", promoting: false }));
@@ -171,7 +180,7 @@ async function verdictOf(response: Response, { path }: Operation): Promise<"done
 }
 
 /** Returns what is wrong. */
-async function tell(operation: Operation, failing: Failing, revisions: string): Promise<readonly string[]> {
+async function tell(operation: Operation, failing: Failing, effect: string): Promise<readonly string[]> {
   const trial = new Trial();
   await trial.prepare(operation);
   const before = trial.state();
@@ -181,11 +190,11 @@ async function tell(operation: Operation, failing: Failing, revisions: string): 
   const wrong: string[] = [];
   if (verdict === "denied" && trial.state() !== before) wrong.push("denies an effect");
   const isComplete = verdict === "done" && operation.endsLater !== true;
-  if (isComplete && trial.revisions() !== revisions) wrong.push(`reaches ${trial.revisions()}`);
+  if (isComplete && (await trial.effect(operation)) !== effect) wrong.push(`reaches ${trial.revisions()}`);
   if (operation.headers?.["idempotency-key"] !== undefined) {
     trial.heal();
     const again = await verdictOf(await trial.send(operation), operation);
-    if (again !== "done" || trial.revisions() !== revisions) {
+    if (again !== "done" || trial.revisions() !== effect) {
       wrong.push(`is ${again} at ${trial.revisions()} if repeated`);
     }
   }
@@ -212,9 +221,8 @@ test.each(operations)(
       ),
     ).flat();
     expect(cases.length).toBeGreaterThan(0);
-    const { value: wrong } = await elapse(
-      Promise.all(cases.map((failing) => tell(operation, failing, whole.revisions()))),
-    );
+    const { value: effect } = await elapse(whole.effect(operation));
+    const { value: wrong } = await elapse(Promise.all(cases.map((failing) => tell(operation, failing, effect))));
     expect(wrong.flat()).toEqual([]);
   },
 );

@@ -18,6 +18,8 @@ export interface Operation {
   readonly isStuck?: true;
   /** Whether a success may leave some bookkeeping to a cron trigger. */
   readonly endsLater?: true;
+  /** Whether a repetition puts its key again, so that the clean-up after the lost attempt spares it. */
+  readonly putsAgain?: true;
 }
 
 const once = { "idempotency-key": "once" };
@@ -76,8 +78,8 @@ const restSamples: Readonly<Record<string, readonly Operation[]>> = {
   grantLease: [rest("POST", "leases?ttl=60s"), rest("POST", "leases?ttl=60s&id=99")],
   keepLeaseAlive: [rest("POST", "leases/7/keepalive")],
   enterQueue: [
-    rest("POST", "leases/99/place?kind=locks&name=free&ttl=60s"),
-    rest("POST", "leases/8/place?kind=permits&name=p&slots=2"),
+    rest("POST", "leases/99/place?kind=locks&name=free&ttl=60s", "", { putsAgain: true }),
+    rest("POST", "leases/8/place?kind=permits&name=p&slots=2", "", { putsAgain: true }),
   ],
   awaitTurn: [],
   revokeLease: [rest("DELETE", "leases/7"), keyed("DELETE", "leases/7")],

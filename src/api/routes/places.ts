@@ -1,6 +1,7 @@
 /** `/leases/{lease}/place`: the place of a lease at a lock, an election, a semaphore or work that runs once. */
 
 import { concatenate } from "../../bytes/records.ts";
+import { permitWaiting } from "../../cluster/access/guard.ts";
 import { Place, type WaiterRequest } from "../../cluster/coordination/place.ts";
 import { checkedName, type Standing, storedName, WaitQueue } from "../../cluster/coordination/wait-queue.ts";
 import { ApiError, storeRefusal } from "../../cluster/errors.ts";
@@ -49,6 +50,7 @@ async function awaitTurn(call: GroupRequest): Promise<Response> {
   const end = new AbortController();
   const wanted = waiterRequestOf(call, AbortSignal.any([request.signal, end.signal]));
   if (!Number.isFinite(wanted.slots)) refuseParameter("kind", "must name a queue. For once, watch the key");
+  permitWaiting(call.store.target.access, wanted.queue.span);
   const required = (name: string): number => parameters.revision(name) || refuseParameter(name, "is required");
   const taken = { token: required("token"), modRevision: required("mod_revision") };
   const waitMs = parameters.number("wait", parseDurationMs, 0, maxWaitMs, "must be a duration of at most 60s") ?? 0;

@@ -188,6 +188,11 @@ export function permitLimit(access: Access, window: LimitWindow): void {
   permitWrite(access, keysOfWindow(window));
 }
 
+/** A wait responds with a stream before it reads its queue. This check comes first, so that the refusal has its status. */
+export function permitWaiting(access: Access | undefined, queue: KeySpan): void {
+  if (access !== undefined) permitRead(access, queue);
+}
+
 /** Throws `forbidden` if the caller may not see all events of the watch. */
 export function permitWatch(access: Access | undefined, bytes: Uint8Array): void {
   if (access === undefined) return;
