@@ -138,7 +138,7 @@ test.each<[string, readonly unknown[], string]>([
   ["limit", [undefined, { max: 5, windowMs: 1000 }], "`name` must be text"],
   ["limit", ["l", { max: 5, windowMs: 1000, cost: Number.NaN }], "`cost` must be a number, 0 or more"],
   ["withPermit", ["l", { slots: 0 }, work], "`slots` must be a whole number"],
-  ["update", ["a", work, { idempotencyKey: "k" }], "Unknown option `idempotencyKey`"],
+  ["update", ["a", work, { ifAbsent: true }], "Unknown option `ifAbsent`"],
   ["unlock", ["l", 7], "{ token } or { lease }"],
   ["lock", ["l", { value: { host: "a" } }], "`value` must be text or bytes"],
   ["withLock", ["l", { ttlMs: 1000 }], "`work` must be a function"],

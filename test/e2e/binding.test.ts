@@ -476,5 +476,5 @@ describe.each([
 
 test("a client over a binding to another Worker names the likely mistake", async () => {
   const response = await post("/wrong", {}, await cluster.addressOf("connected"));
-  expect(await response.text()).toContain('its entrypoint is "Raft"');
+  expect(await response.text()).toContain('the entrypoint of the binding is "Raft"');
 });
