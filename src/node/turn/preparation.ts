@@ -31,9 +31,11 @@ export function answerIn(entries: readonly Uint8Array[]): Uint8Array | undefined
   return answers.get(entries);
 }
 
+type Work = "timer" | "commands";
+
 export class Preparation {
   /** What was postponed, in the turn that proposes it. If anything else went first, its code would have run in vain. */
-  resumes: "timer" | "commands" | null = null;
+  resumes: Work | null = null;
   /** Whether the machine is preparing commands between two turns. */
   isPostponed = false;
   /** Whether the last batch was held. */
@@ -85,7 +87,7 @@ export class Preparation {
    * Returns the entries for each of these commands, or for the first of them only. Nothing else may be proposed before these
    * entries.
    */
-  entriesFor(commands: readonly Uint8Array[], nowMs: number): readonly (readonly Uint8Array[])[] {
+  entriesFor(what: Work, commands: readonly Uint8Array[], nowMs: number): readonly (readonly Uint8Array[])[] {
     const { raft, applier, pace } = this;
     if (commands.length === 0 || !this.isNeeded) return commands.map((command) => [command]);
     const { term, log, commonRules, leadership } = raft;
@@ -98,7 +100,7 @@ export class Preparation {
       machine.prepare?.(commands.slice(0, most), {
         ...next,
         space: this.freeSpace(),
-        postpone: () => this.postpone(nowMs),
+        postpone: () => this.postpone(what, nowMs),
       }) ?? [];
     pace.prepared({ count: prepared.length, term, index: log.lastIndex + prepared.flat().length });
     return prepared;
@@ -112,8 +114,8 @@ export class Preparation {
     return this.resumes === "commands" ? Math.max(this.postponedAtMs, nowMs - maxGraceMs) : nowMs;
   }
 
-  private postpone(nowMs: number): () => void {
-    const what = this.raft.timerIsDue(nowMs) ? "timer" : "commands";
+  /** Commands can be postponed twice, and a timer can come due in between. So a due timer does not show what is postponed. */
+  private postpone(what: Work, nowMs: number): () => void {
     this.postponedAtMs = nowMs;
     this.isPostponed = true;
     return () => {

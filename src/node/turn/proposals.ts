@@ -288,7 +288,7 @@ export class Proposals {
   private proposePrepared(taken: readonly QueuedProposal[], nowMs: number): void {
     const open = taken.filter((queued) => !this.refuse(queued, nowMs));
     const commands = open.map(({ command }) => command);
-    const prepared = this.driver.preparation.entriesFor(commands, nowMs);
+    const prepared = this.driver.preparation.entriesFor("commands", commands, nowMs);
     const refused = open.findIndex((queued, position) => {
       const entries = prepared[position];
       if (entries === noSpace) queued.addedBytes = writesTooMuch;

@@ -93,7 +93,7 @@ export class StateMachineTimerSource {
     const rules = Math.max(this.raft.commonRules, this.raft.leadership?.rules ?? 0);
     const command = machine.timerCommand?.(capacity.whenFull(), rules);
     if (command === undefined) return;
-    const [entries = []] = preparation.entriesFor([command], nowMs);
+    const [entries = []] = preparation.entriesFor("timer", [command], nowMs);
     const proposal = proposeEntries(entries, (entry) => this.raft.proposeTimer(entry, nowMs));
     if (proposal.accepted) this.proposed = proposal;
   }

@@ -138,3 +138,18 @@ test.for<[string, boolean, number, string[]]>([
   resume?.();
   expect(entries).toEqual(expected);
 });
+
+test("a command that waits for the disk and then runs is proposed before a timer that came due during the wait", () => {
+  let resume: (() => void) | undefined;
+  const prepare = vi.spyOn(machine, "prepare").mockImplementation((_, position) => {
+    resume = (position as NextEntry).postpone?.();
+    return [];
+  });
+  call("a");
+  expect(next()).toEqual([]);
+  timerIsDue = true;
+  resume?.();
+  prepare.mockRestore();
+  resume?.();
+  expect(entries).toEqual(["a@1"]);
+});
