@@ -31,7 +31,8 @@ async function joinAgent(agent: string, name: string) {
   onTestFinished(() => client.close());
   const heard: string[] = [];
   client.addEventListener("message", ({ data }) => void heard.push(data as string));
-  await client.ready;
+  // If the first attempt to connect takes too long, the client retries, and abandons the promise `ready` of that attempt.
+  await expect.poll(() => client.identified, patience).toBe(true);
   return Object.assign(client, { heardWords: () => wordsIn(heard.join()) });
 }
 
