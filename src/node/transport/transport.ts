@@ -38,6 +38,8 @@ export interface TransportHost {
   waited(messages: readonly Message[]): void;
   unreachable(peer: NodeId): void;
   observe(peer: NodeId, answer: CallAnswer, messages: readonly Message[]): void;
+  /** Ends the instance after an error in handling a response, and may throw. Missing: the error stays unhandled. */
+  readonly abort?: (error: unknown) => void;
 }
 
 /** A few calls to each peer keep a connection with a high latency busy. */
@@ -121,7 +123,9 @@ export class Transport {
     const messages = line.waiting;
     drop(line);
     line.calls += 1;
-    void this.exchange(to, line, messages);
+    const exchanged = this.exchange(to, line, messages);
+    // A response can arrive after the object has lost its storage. No caller waits here, so the error ends the instance, as in a turn.
+    if (this.host.abort !== undefined) exchanged.catch(this.host.abort).catch(() => undefined);
   }
 
   private async exchange(to: NodeId, line: Line, messages: readonly Message[]): Promise<void> {

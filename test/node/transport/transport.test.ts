@@ -320,3 +320,20 @@ describe("a call that fails", () => {
     expect(calls.slice(1).map(rounds)).toEqual([[99]]);
   });
 });
+
+test("an error in handling a response ends the instance, and leaves no unhandled rejection", async () => {
+  const [failure, causes] = [new Error("the storage is gone"), [] as unknown[]];
+  const failing = new Transport({
+    ...transport["host"],
+    observe() {
+      throw failure;
+    },
+    abort(error) {
+      causes.push(error);
+      throw new Error("aborted");
+    },
+  });
+  failing.send("b", [heartbeat(1)]);
+  await calls[0]?.answer({ result: "ok", messages: [] });
+  expect(causes).toEqual([failure]);
+});
