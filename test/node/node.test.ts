@@ -145,8 +145,6 @@ describe("the log", () => {
     machine.failsAt = "b";
     const outcome = propose(encode("b"));
     outcome.catch(() => {});
-    const unhandled = vi.fn<(error: unknown) => void>();
-    process.once("unhandledRejection", unhandled);
     await pass(5);
     vi.useRealTimers();
     await new Promise((resolve) => setTimeout(resolve, 5));

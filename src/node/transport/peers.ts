@@ -79,7 +79,9 @@ export class Peers {
         // This is the last event of a leader that becomes idle.
         if (host.driver.raft.quiescent) host.limitCaches();
       },
-      abort: (error) => host.driver.abort(error),
+      abort: (error) => {
+        if (!host.driver.hasAborted) host.driver.abort(error);
+      },
       scheduler: host.scheduler,
       isSpare: (peer) => this.spares.includes(peer, host.nowMs()),
       waited: (messages) => this.spares.waited(messages, host.nowMs()),
