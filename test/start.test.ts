@@ -46,7 +46,7 @@ test("no error is constructed while the script loads", async () => {
   }
   const errors = ["Error", "TypeError", "RangeError", "SyntaxError", "DOMException"];
   const load = compileFunction(`${script}; new Error("loaded");`, ["module", "require", ...errors]);
-  const platform = { DurableObject: Object, WorkerEntrypoint: Object, RpcTarget: Object };
+  const platform = { DurableObject: Object, WorkerEntrypoint: Object, RpcTarget: Object, env: {} };
   load.call(undefined, {}, () => platform, ...errors.map(() => Recorded));
   expect(messages).toEqual(["loaded"]);
 });
