@@ -308,7 +308,8 @@ describe("an alarm that waits", () => {
 });
 
 describe("a call that stores nothing", () => {
-  test("adds no entry in 1,000 calls, keeps the fields, and leaves the database as it is", async () => {
+  // A change of leader adds entries, and a long burst on a busy machine can meet one. So test/world counts 1,000 calls.
+  test("adds no entry in 100 calls, keeps the fields, and leaves the database as it is", async () => {
     const { object } = await create();
     const lastIndex = async (): Promise<number> => {
       const { nodes } = (await object("status")) as ObjectStatus;
@@ -316,11 +317,11 @@ describe("a call that stores nothing", () => {
     };
     await object("call", note("a"));
     const [size, index] = [await object("call", ["size"]), await lastIndex()];
-    const visits = Array.from({ length: 98 }, (): Step => ["visit"]);
+    const visits = Array.from({ length: 8 }, (): Step => ["visit"]);
     await Promise.all(Array.from({ length: 10 }, () => object("together", ...visits, notes, ["text", "200000"])));
     expect(index).toBeGreaterThan(0);
     expect([await object("call", ["size"]), await lastIndex()]).toEqual([size, index]);
-    expect(await object("call", ["visit"])).toEqual([981]);
+    expect(await object("call", ["visit"])).toEqual([81]);
   });
 
   test("gets no result from a leader without a majority", async () => {
