@@ -118,7 +118,7 @@ class Trial {
     if (putsAgain !== true) return this.revisions();
     this.heal();
     const listed = await (await this.send({ method: "GET", path: "v1/kv" })).text();
-    expect(listed).toContain('"create_revision"');
+    if (!listed.includes('"create_revision"')) throw new Error(`the keys were not listed: ${listed}`);
     return String(listed.match(/"(?:key|create_revision|lease)":[^,]*/g));
   }
 
