@@ -33,7 +33,8 @@ export async function compileManual(project: Project, resolutions: readonly (key
   for (const [at, text] of [...workers, ...mounts].entries()) project.write(`workers/${at}.ts`, text);
   cpSync(join(projectPath, "docs/examples"), join(project.folder, "workers/examples"), {
     recursive: true,
-    filter: (path) => !path.endsWith("tsconfig.json"),
+    // The editor needs Yjs and partyserver, which these projects lack. `npm run check` compiles it.
+    filter: (path) => !path.endsWith("tsconfig.json") && !path.endsWith("editor"),
   });
   for (const { name, program } of clientPrograms()) project.write(`clients/${name}.ts`, program);
   project.write("clients/body.ts", bytesAsBody);
