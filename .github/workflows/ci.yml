@@ -37,3 +37,16 @@ jobs:
           node-version: 24
       - run: npm ci
       - run: npm run canary
+
+  # Each guard is switched off in turn, and its test must then fail. That takes too long for every push.
+  guards:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-latest
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 24
+      - run: npm ci
+      - run: npm run mutants -- --guards

@@ -5,7 +5,7 @@ export interface Tally {
   readonly failed: number;
 }
 
-/** The exit code of a check that had nothing to compare, as in Automake. `.ci/run` names such a check at its end. */
+/** The exit code of a check that had nothing to compare, as in Automake. `.ci/run` names and counts such checks at its end. */
 export const skippedExitCode = 77;
 
 export function formatTally({ passed, failed }: Tally): string {
