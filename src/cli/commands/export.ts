@@ -4,7 +4,7 @@ import { type Command, Option } from "commander";
 import { dumpedValue, jsonOf, toBytes } from "../bytes.ts";
 import { type Context, contextOf, parseCount, show } from "../context.ts";
 import { CliError, exitCode } from "../exit.ts";
-import { isStandard, mayHaveKeys, writePath } from "../files/paths.ts";
+import { isStandard, keepCopy, mayHaveKeys, writePath } from "../files/paths.ts";
 import { type Format, formatOf } from "../files/read-file.ts";
 import { csvLine, safeCell, safeJson } from "../files/safe-cell.ts";
 import { exportHeader } from "../files/table.ts";
@@ -34,7 +34,7 @@ export function addExportCommand(program: Command): void {
     )
     .option("--prefix <text>", "only keys with this prefix", "")
     .option("--revision <number>", "the state at this revision", parseCount)
-    .option("--allow-empty", "do not ask or warn if the export has no keys")
+    .option("--allow-empty", "if the export has no keys, replace the file without a question or a copy")
     .action(async (given: string | undefined, flags: ExportFlags) => {
       const path = given ?? "-";
       const format = flags.format ?? formatOf(path) ?? (isStandard(path, "output") ? "ndjson" : undefined);
@@ -79,6 +79,7 @@ async function exportTo(
       const isEmpty = (content: Buffer): boolean => content.toString() === writer.start + writer.end;
       if (keys === 0 && flags.allowEmpty !== true && mayHaveKeys(path, isEmpty)) {
         await askOrWarn(`This empties ${path}, because ${connection.name} has no such keys.`, output);
+        output.note(`Its earlier content is kept in ${await keepCopy(path)}.`, "yellow");
       }
       yield writer.end;
     }

@@ -3,7 +3,7 @@
 import { randomBytes } from "node:crypto";
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { CliError, exitCode } from "../exit.ts";
 import { stdout } from "../terminal/stdout.ts";
@@ -65,6 +65,24 @@ export function mayHaveKeys(path: string, isEmpty: (content: Buffer) => boolean)
   } catch {
     return true;
   }
+}
+
+/**
+ * Copies a file to an unused name that ends in `.bak`, and returns that path. Only its owner can read the copy. If the file's
+ * folder does not take it, the copy goes to the temporary folder.
+ */
+export async function keepCopy(path: string): Promise<string> {
+  const copyTo = async (stem: string): Promise<string> => {
+    let copy = `${stem}.bak`;
+    for (let number = 2; fs.existsSync(copy); number += 1) copy = `${stem}.${number}.bak`;
+    await withDraft(dirname(copy), async (draft) => {
+      const target = openDraft(draft, privateMode, true);
+      await pipeline(fs.createReadStream(path), target);
+      fs.renameSync(draft, copy);
+    });
+    return copy;
+  };
+  return await copyTo(path).catch(() => copyTo(join(fs.mkdtempSync(join(tmpdir(), "raftctl-")), basename(path))));
 }
 
 async function writeNamed(path: string, chunks: Chunks, mode: number): Promise<void> {
