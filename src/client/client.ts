@@ -9,6 +9,7 @@ import { defaultUrl, fetchDefault, isBinding, type RaftBinding, workerStore } fr
 import { RaftError } from "./errors.ts";
 import { readHistory, revert } from "./history.ts";
 import { bindingUrl, type CacheMode, type CallOptions, type Fetch, withAdvice } from "./http.ts";
+import { type InitialMessage, InitialWatch, type InitialWatchOptions, isInitial } from "./initial-watch.ts";
 import { type KeepOptions, type KeptLease, type KeptPlace, withLease } from "./kept-lease.ts";
 import { timeoutOf } from "./limit.ts";
 import { type Leadership, RaftObserver } from "./observer.ts";
@@ -363,11 +364,20 @@ export class RaftClient {
   }
 
   /**
+   * Reports `reset`, the current entries as puts, `current`, and then each change. If the next changes are no longer in the
+   * history, it starts over with `reset`.
+   */
+  watch(options: InitialWatchOptions): Opening<InitialWatch, InitialMessage>;
+  /**
    * Reports changes once and in order, through outages. `await` it to know that the watch has started, or loop over it. The
    * last message is `compacted`, if the next changes are no longer in the history.
    */
-  watch(options: types.WatchOptions & CallOptions): Opening<RaftWatch, types.WatchMessage<types.ClientEntry>> {
-    const start = async (): Promise<RaftWatch> => await new RaftWatch(this.api.server, options).start();
+  watch(options: types.WatchOptions & CallOptions): Opening<RaftWatch, types.WatchMessage<types.ClientEntry>>;
+  watch(options: InitialWatchOptions | types.WatchOptions): unknown {
+    const start = async (): Promise<AsyncIterable<unknown>> =>
+      await (
+        isInitial(options) ? new InitialWatch(this.api, options) : new RaftWatch(this.api.server, options)
+      ).start();
     return opening(withAdvice(this.api.server, start));
   }
 

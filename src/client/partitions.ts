@@ -22,10 +22,14 @@ export function partitionIndex(tenant: Tenant, count: number): number {
   const isText = typeof tenant === "string" || typeof tenant === "bigint" || Number.isSafeInteger(tenant);
   const bytes = isText ? new TextEncoder().encode(tenant as string) : bytesOf(tenant);
   if (bytes === undefined) throw invalid("A tenant must be text, bytes or a whole number.");
+  return crc32(bytes) % count;
+}
+
+export function crc32(bytes: Uint8Array): number {
   let crc = -1;
   for (const byte of bytes) {
     crc ^= byte;
     for (let bit = 0; bit < 8; bit += 1) crc = (crc >>> 1) ^ (-(crc & 1) & 0xed_b8_83_20);
   }
-  return (~crc >>> 0) % count;
+  return ~crc >>> 0;
 }

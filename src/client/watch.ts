@@ -19,7 +19,8 @@ type Feed = AsyncGenerator<Created | WatchMessage<ClientEntry>, void>;
 const maxHeldChanges = 1000;
 
 const spanOptions = ["key", "prefix", "start", "end", "all"];
-const watchOptions = [...spanOptions, "from", "after", "previous", "events", "progressMs", ...readOptions];
+const startOptions = ["initial", "from", "after"];
+export const watchOptions = [...spanOptions, ...startOptions, "previous", "events", "progressMs", ...readOptions];
 
 /** Declare it with `using`, or call `close`, or leave the loop over it. */
 export class RaftWatch implements AsyncIterable<WatchMessage<ClientEntry>> {
@@ -77,12 +78,8 @@ export class RaftWatch implements AsyncIterable<WatchMessage<ClientEntry>> {
     this.end.abort();
   }
 
-  async *[Symbol.asyncIterator](): AsyncGenerator<WatchMessage<ClientEntry>, void> {
-    try {
-      for (let message = await this.next(); message !== null; message = await this.next()) yield message;
-    } finally {
-      this.close();
-    }
+  [Symbol.asyncIterator](): AsyncGenerator<WatchMessage<ClientEntry>, void> {
+    return messagesOf(this);
   }
 
   [Symbol.dispose](): void {
@@ -109,6 +106,18 @@ export class RaftWatch implements AsyncIterable<WatchMessage<ClientEntry>> {
       if (message.type === "progress") this.id = message.id;
       yield message;
     }
+  }
+}
+
+/** Yields the messages of a watch, and closes it when the loop ends. */
+export async function* messagesOf<Message>(watch: {
+  next(): Promise<Message | null>;
+  close(): void;
+}): AsyncGenerator<Message, void> {
+  try {
+    for (let message = await watch.next(); message !== null; message = await watch.next()) yield message;
+  } finally {
+    watch.close();
   }
 }
 

@@ -1,0 +1,137 @@
+/** Sends a watch to a browser's `EventSource`, as server-sent events (HTML Standard, section 9.2). */
+
+import { checked } from "./arguments.ts";
+import { toBase64, utf8 } from "./bytes.ts";
+import { isUnserved, RaftError } from "./errors.ts";
+import type { InitialMessage, InitialWatchOptions } from "./initial-watch.ts";
+import { checkOpaque, jsonText } from "./json.ts";
+import { Limit } from "./limit.ts";
+import type { Change, ClientEntry } from "./types.ts";
+
+/** A change of a collection. */
+type ValueChange<Value> = { readonly key: string; readonly id: string } & (
+  | { readonly type: "put"; readonly value: Value }
+  | { readonly type: "delete" }
+);
+
+type Message<Value> = InitialMessage<Change<ClientEntry> | ValueChange<Value>>;
+
+/** A client, a partition or a collection. */
+export interface Watchable<Value> {
+  watch(options: InitialWatchOptions): Promise<{ next(): Promise<Message<Value> | null> }>;
+}
+
+export interface WatchResponseOptions<Value> extends Omit<InitialWatchOptions, "initial" | "after" | "previous"> {
+  /** Returns what the browser gets in place of a value, such as its public fields. */
+  readonly map?: (value: Value, key: string) => unknown;
+}
+
+/** Some proxies close a connection that is silent for 30 seconds. A write also reveals that the browser has left. */
+const keepAliveMs = 15_000;
+/** How long the browser waits before it reconnects. */
+const retryMs = 1000;
+const retryAfterFailureMs = 5000;
+
+const headers = {
+  "content-type": "text/event-stream",
+  "cache-control": "no-store, no-transform",
+  "x-accel-buffering": "no",
+};
+
+/**
+ * Responds to an `EventSource` with the current entries and their changes, as the events `reset`, `put`, `delete` and
+ * `current`. The data of a change is `{key, value}`. A browser that reconnects continues after its last event.
+ *
+ * Throws a `RaftError` if the store refuses the watch. An outage or a later error ends the response with the event `failure`.
+ */
+// oxlint-disable-next-line typescript/no-explicit-any -- As for `JSON.parse`: without a schema, the caller knows what it has stored.
+export async function watchResponse<Value = any>(
+  request: Pick<Request, "method" | "headers" | "signal">,
+  source: Watchable<Value>,
+  options: WatchResponseOptions<Value> = {},
+): Promise<Response> {
+  const { map = (value: Value) => value, signal, ...watched } = checked(options);
+  // Frameworks drop the body of such a response without canceling it.
+  if (request.method === "HEAD" || request.signal.aborted) return new Response(null, { headers });
+  const end = new Limit(signal);
+  request.signal.addEventListener("abort", end.abort);
+  try {
+    const after = request.headers.get("last-event-id") ?? undefined;
+    const watch = await source.watch({ ...watched, initial: true, after, signal: end.signal });
+    const next = async (): Promise<string | null> => {
+      const message = await watch.next();
+      return message === null ? null : eventsOf(message, map);
+    };
+    return new Response(streamOf(next, end), { headers });
+  } catch (error) {
+    if (end.isOver) return new Response(null, { headers });
+    end.abort();
+    // An `EventSource` reconnects when a stream ends, but gives up after any status other than 200.
+    const mayPass = error instanceof RaftError && (isUnserved(error) || error.code === "quota_exceeded");
+    if (!mayPass) throw error;
+    return new Response(reportFailure(error), { headers });
+  }
+}
+
+/** Calls `next` only as fast as the browser reads. Aborts `end` when the stream ends. */
+function streamOf(next: () => Promise<string | null>, end: Limit): ReadableStream<Uint8Array> {
+  let isCanceled = false;
+  return new ReadableStream<Uint8Array>({
+    start: (controller) => controller.enqueue(utf8(`retry: ${retryMs}\n\n`)),
+    async pull(controller) {
+      const timer = setInterval(() => {
+        if (!isCanceled && controller.desiredSize === 1) controller.enqueue(utf8(":\n\n"));
+      }, keepAliveMs);
+      const text = await next().catch((error: unknown) => {
+        end.abort();
+        return reportFailure(error);
+      });
+      clearInterval(timer);
+      if (isCanceled) return;
+      if (text !== null) controller.enqueue(utf8(text));
+      if (text === null || end.isOver) controller.close();
+    },
+    cancel() {
+      isCanceled = true;
+      end.abort();
+    },
+  });
+}
+
+function eventsOf<Value>(message: Message<Value>, map: (value: Value, key: string) => unknown): string {
+  // An empty id clears the browser's last one, which describes the entries that the page now drops.
+  if (message.type === "reset") return eventOf("reset", "", {});
+  if (message.type !== "changes") return eventOf(message.type, message.id, {});
+  const events = message.changes.map((change) => {
+    const { key } = "key" in change ? change : change.entry;
+    if (change.type === "delete") return eventOf("delete", change.id, { key });
+    const shown = "key" in change ? { value: change.value } : shownValue(change.entry);
+    return eventOf("put", change.id, { key, ...shown, value: map(shown.value as Value, key) });
+  });
+  return events.join("");
+}
+
+/** Parsed JSON if the entry has that type, or else text. Other bytes are in base64. */
+function shownValue(entry: ClientEntry): { readonly value: unknown; readonly encoding?: "base64" } {
+  const bytes = entry.value ?? new Uint8Array();
+  let text: string | undefined;
+  try {
+    text = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes);
+    return { value: /[/+]json\s*(?:;|$)/i.test(entry.contentType) ? entry.json() : text };
+  } catch {
+    return text === undefined ? { value: toBase64(bytes), encoding: "base64" } : { value: text };
+  }
+}
+
+/** JSON has no line ends, so a key or a value can't begin another field. */
+function eventOf(event: string, id: string, data: object): string {
+  return `event: ${event}\nid: ${id}\ndata: ${jsonText(data, checkOpaque)}\n\n`;
+}
+
+/** Logs the error, and returns its event. A message may name addresses and values, so the browser gets only the code. */
+function reportFailure(error: unknown): string {
+  // oxlint-disable-next-line no-console -- The route has its response, so there is no other way to the programmer.
+  console.error("durable-raft: A watch for a browser has failed.", error);
+  const code = error instanceof RaftError ? error.code : "internal";
+  return `retry: ${retryAfterFailureMs}\nevent: failure\ndata: ${jsonText({ code })}\n\n`;
+}

@@ -1,0 +1,242 @@
+/** Tests watches that begin with the current entries, and their responses for browsers. */
+
+import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import { connect, type InitialWatch, watchResponse, type WatchResponseOptions } from "../../../src/client/index.ts";
+import { EventReader, type ServerSentEvent } from "../../support/event-reader.ts";
+import { patience } from "../../support/patience.ts";
+import { StoreApp } from "../store-client.ts";
+
+afterEach(() => {
+  vi.useRealTimers();
+  vi.restoreAllMocks();
+});
+
+class Site {
+  readonly app = new StoreApp();
+  /** The number of requests that fail next. */
+  failures = 0;
+  readonly options = {
+    url: "http://localhost",
+    attempts: 1,
+    fetch: async (url: string, init: RequestInit): Promise<Response> => {
+      if (this.failures-- > 0) throw new TypeError("fetch failed");
+      return await this.app.send(init.method ?? "GET", url, init);
+    },
+  };
+  readonly raft = connect(this.options);
+
+  /** Writes up to 100 keys at each revision. */
+  async put(keys: readonly string[], value = "v"): Promise<void> {
+    for (let at = 0; at < keys.length; at += 100) {
+      await this.raft.txn({ success: keys.slice(at, at + 100).map((key) => ({ put: { key, value } })) });
+    }
+  }
+
+  async compact(): Promise<void> {
+    await this.app.store.command("compacted", { kind: "compact", revision: await this.app.put("other", "") });
+  }
+
+  async visit(id = "", options: WatchResponseOptions<unknown> = { prefix: "a/" }, raft = this.raft) {
+    const request = new Request("http://localhost/live", { headers: { "last-event-id": id } });
+    const events = new EventReader(await watchResponse(request, raft, options));
+    onTestFinished(() => events.cancel());
+    return events;
+  }
+
+  /** The id of the last of the first `count` events. */
+  async idAfter(count: number, options?: WatchResponseOptions<unknown>): Promise<string> {
+    return (await (await this.visit("", options)).take(count)).at(-1)?.id ?? "";
+  }
+}
+
+const summary = ({ event, data }: ServerSentEvent): string => [event, ...Object.values(data)].join(" ");
+
+async function expectEvents(events: EventReader, ...expected: string[]): Promise<void> {
+  expect((await events.take(expected.length)).map(summary)).toEqual(expected);
+}
+
+async function take(watch: InitialWatch, count: number): Promise<string[]> {
+  const lines: string[] = [];
+  while (lines.length < count) {
+    const message = await watch.next();
+    if (message?.type === "changes") lines.push(...message.changes.map(({ type, entry }) => `${type} ${entry.key}`));
+    else lines.push(String(message?.type));
+  }
+  return lines;
+}
+
+describe("a watch with initial", () => {
+  const keys = Array.from({ length: 1002 }, (_, at) => `a/${1000 + at}`);
+  const puts = keys.map((key) => `put ${key}`);
+
+  async function afterFirstPage(): Promise<{ site: Site; watch: InitialWatch }> {
+    const site = new Site();
+    await site.put(keys);
+    const watch = await site.raft.watch({ prefix: "a/", initial: true });
+    onTestFinished(() => watch.close());
+    expect(await take(watch, 1001)).toEqual(["reset", ...puts.slice(0, 1000)]);
+    return { site, watch };
+  }
+
+  test("reports one state over several pages, and then the writes made meanwhile", async () => {
+    const { site, watch } = await afterFirstPage();
+    await site.raft.delete("a/2001");
+    await site.put(["a/0", "a/3", "b"]);
+    expect(await take(watch, 6)).toEqual([...puts.slice(1000), "current", "delete a/2001", "put a/0", "put a/3"]);
+  });
+
+  test("starts over after a compaction between two pages", async () => {
+    const { site, watch } = await afterFirstPage();
+    await site.raft.delete("a/1000");
+    await site.compact();
+    expect(await take(watch, 1003)).toEqual(["reset", ...puts.slice(1), "current"]);
+  });
+
+  test("continues after an outage between two pages", async () => {
+    const { site, watch } = await afterFirstPage();
+    await site.raft.delete("a/1000");
+    site.failures = 2;
+    expect(await take(watch, 4)).toEqual([...puts.slice(1000), "current", "delete a/1000"]);
+  });
+
+  test.each([
+    [{ key: "b" }, ["b"]],
+    [{ key: "missing" }, []],
+    [{ start: "b", end: "c" }, ["b", "bb"]],
+    [{ prefix: "b", consistency: "stale", previous: true, progressMs: 5000 }, ["b", "bb"]],
+    [{ all: true }, ["a", "b", "bb", "c"]],
+  ] as const)("selects the entries of %j", async (span, found) => {
+    const site = new Site();
+    await site.put(["a", "b", "bb", "c"]);
+    using watch = await site.raft.watch({ ...span, initial: true });
+    expect(await take(watch, found.length + 2)).toEqual(["reset", ...found.map((key) => `put ${key}`), "current"]);
+  });
+
+  test("refuses a first revision", async () => {
+    const options = { key: "a", initial: true, from: 3 } as const;
+    await expect(new Site().raft.watch(options)).rejects.toThrow("Use `initial` or `from`, not both.");
+  });
+});
+
+describe("a response for an EventSource", () => {
+  test("has JSON, text and bytes as values, and no metadata", async () => {
+    const site = new Site();
+    await site.raft.putJson("a/1", { n: 1 }, { metadata: "private" });
+    await site.raft.put("a/2\n\nid: 1", "7\r\n\ndata: 8");
+    await site.raft.put("a/3", Uint8Array.of(255));
+    expect((await (await site.visit()).take(4)).slice(1).map(({ data }) => data)).toEqual([
+      { key: "a/1", value: { n: 1 } },
+      { key: "a/2\n\nid: 1", value: "7\r\n\ndata: 8" },
+      { key: "a/3", value: "/w==", encoding: "base64" },
+    ]);
+  });
+
+  test("resumes within the entries, and reports changes of those that the page has", async () => {
+    const site = new Site();
+    await site.put(["a/1", "a/2", "a/3", "b"]);
+    const id = await site.idAfter(3);
+    await site.raft.delete("a/1");
+    await expectEvents(await site.visit(id), "put a/3 v", "current", "delete a/1");
+  });
+
+  test("resumes within a revision", async () => {
+    const site = new Site();
+    const first = await site.visit();
+    await site.put(["a/1", "a/2", "a/3"]);
+    await expectEvents(await site.visit((await first.take(3))[2]?.id), "put a/2 v", "put a/3 v");
+  });
+
+  test("starts over after a compaction, and clears the browser's id", async () => {
+    const site = new Site();
+    await site.put(["a/1", "a/2"]);
+    const id = await site.idAfter(4);
+    await site.raft.delete("a/1");
+    await site.compact();
+    const events = await site.visit(id);
+    expect(await events.next()).toEqual({ event: "reset", id: "", data: {} });
+    await expectEvents(events, "put a/2 v", "current");
+  });
+
+  test.each([
+    "2",
+    "x&prefix=",
+    "other:2",
+    "@:0",
+    "@:99",
+    "@:9007199254740990",
+    "@:9999999999999999",
+    "@:2:61",
+    "@:2:7a",
+  ])("starts over with the id %s, within the keys of the route", async (id) => {
+    const [site, span] = [new Site(), { start: "m", end: "n" }];
+    await site.put(["a", "b", "m", "z"]);
+    const [scope = ""] = (await site.idAfter(3, span)).split(":");
+    await expectEvents(await site.visit(id.replace("@", scope), span), "reset", "put m v", "current");
+  });
+
+  test("starts over when the route chooses other keys or another group", async () => {
+    const site = new Site();
+    const other = connect({ ...site.options, group: "other" });
+    await site.app.call("PUT", "groups/other", "{}");
+    await Promise.all([site.put(["a/1", "b/1"]), other.put("a/2", "v")]);
+    const id = await site.idAfter(3);
+    await expectEvents(await site.visit(id, { prefix: "b/" }), "reset", "put b/1 v", "current");
+    await expectEvents(await site.visit(id, { prefix: "a/" }, other), "reset", "put a/2 v", "current");
+  });
+
+  test("shows no replaced or deleted value to a browser that puts an earlier revision into its id", async () => {
+    const site = new Site();
+    await site.put(["a/1", "a/2"], "secret");
+    await site.raft.delete("a/1");
+    await site.put(["a/2"]);
+    const [scope] = (await site.idAfter(3)).split(":");
+    await expectEvents(await site.visit(`${scope}:1`), "delete a/1", "put a/2 v");
+    await expectEvents(await site.visit(`${scope}:2:612f`), "put a/2 v", "current");
+  });
+
+  test.each(["cancels the body", "aborts the request"])("closes its watch when the runtime %s", async (how) => {
+    const [{ app, raft }, left] = [new Site(), new AbortController()];
+    const request = new Request("http://localhost/live", { signal: left.signal });
+    const events = new EventReader(await watchResponse(request, raft, { key: "a" }));
+    await expectEvents(events, "reset", "current");
+    expect(app.group.streams).toBe(1);
+    if (how === "cancels the body") await events.cancel();
+    else left.abort();
+    expect(await events.next()).toBeUndefined();
+    await vi.waitFor(() => expect(app.group.streams).toBe(0), patience);
+  });
+
+  test("sends a comment after 15 idle seconds", async () => {
+    vi.useFakeTimers();
+    const idle = { watch: () => Promise.resolve({ next: () => new Promise<null>(() => {}) }) };
+    const { body } = await watchResponse(new Request("http://localhost/live"), idle);
+    const reader = body?.pipeThrough(new TextDecoderStream()).getReader();
+    await reader?.read();
+    await vi.advanceTimersByTimeAsync(15_000);
+    expect((await reader?.read())?.value).toBe(":\n\n");
+  });
+
+  test("has the status 200 during an outage, so that the browser tries again", async () => {
+    vi.spyOn(console, "error").mockReturnValue();
+    const site = new Site();
+    site.failures = Infinity;
+    const events = await site.visit("", { key: "a", timeoutMs: 20 });
+    expect(events.response.status).toBe(200);
+    await expectEvents(events, "failure unreachable");
+  });
+
+  test("sends what map returns, and logs its error without showing it", async () => {
+    const log = vi.spyOn(console, "error").mockReturnValue();
+    const site = new Site();
+    await site.raft.putJson("a", { name: "Ada", password: "secret" });
+    const events = await site.visit("", { key: "a", map: (user) => (user as { name: string }).name });
+    await site.raft.putJson("a", null);
+    await expectEvents(events, "reset", "put a Ada", "current", "failure internal");
+    expect(await events.next()).toBeUndefined();
+    expect(log).toHaveBeenCalledExactlyOnceWith(expect.any(String), expect.any(TypeError));
+  });
+
+  test("throws for an empty prefix instead of sending all keys", async () => {
+    await expect(new Site().visit("", { prefix: "" })).rejects.toThrow("Use one of key, prefix");
+  });
+});
