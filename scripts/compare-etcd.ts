@@ -3,7 +3,7 @@
 import { parseArgs } from "node:util";
 import { compareWithEtcd } from "../test/etcd/compare/compare.ts";
 import { hint, isInstalled, startEtcd } from "../test/etcd/compare/etcd-server.ts";
-import { formatTally } from "./lib/tally.ts";
+import { formatTally, skippedExitCode } from "./lib/tally.ts";
 
 const { values } = parseArgs({
   options: {
@@ -25,6 +25,7 @@ if (values.help) {
   process.exit((await run()) ? 0 : 1);
 } else {
   console.log(hint);
+  process.exitCode = skippedExitCode;
 }
 
 /** Returns false if a response differs. */

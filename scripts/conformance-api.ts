@@ -1,26 +1,47 @@
-/** `npm run conformance:api [URL]`: compares the API with recorded responses of etcd's JSON gateway. */
+/**
+ * `npm run conformance:api [URL]`: compares the API with recorded responses of etcd's JSON gateway.
+ *
+ * With `--record` it starts a real etcd instead, and records its responses anew.
+ */
 
-import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { type RecordedPair, replayPair } from "../test/conformance/api-replay.ts";
+import { parseArgs } from "node:util";
+import { record, type Recorded, replay } from "../test/conformance/api-replay.ts";
+import { apiRequests } from "../test/conformance/api-requests.ts";
 import type { Variables } from "../test/conformance/expectation.ts";
+import { hint, isInstalled, startEtcd } from "../test/etcd/compare/etcd-server.ts";
+import { projectPath } from "./lib/deployment.ts";
 import { startLocalCluster } from "./lib/local-cluster.ts";
-import { formatTally, skippedExitCode } from "./lib/tally.ts";
+import { formatTally } from "./lib/tally.ts";
 
-const file = "../shared/conformance/etcd-api-golden.json";
+/** The first line has etcd's version, and each further line one response. */
+const file = join(projectPath, "test/conformance/etcd-responses.ndjson");
+const { values, positionals } = parseArgs({ options: { record: { type: "boolean" } }, allowPositionals: true });
 
-if (!existsSync(file)) {
-  console.log(`no recorded responses at ${file}: nothing to compare`);
-  process.exit(skippedExitCode);
+if (values.record === true) {
+  await recordAll();
+} else {
+  const [url] = positionals;
+  const failed = await (url === undefined ? replayLocally() : replayAll(new URL(url)));
+  console.log(formatTally({ passed: apiRequests.length - failed, failed }));
+  process.exit(failed === 0 ? 0 : 1);
 }
 
-// The file is a recording. A pair in another format fails in the replay.
-const pairs = JSON.parse(readFileSync(file, "utf8")) as readonly RecordedPair[];
-const given = process.argv[2];
-const failed = await (given === undefined ? replayLocally() : replayAll(new URL(given)));
-console.log(formatTally({ passed: pairs.length - failed, failed }));
-process.exit(failed === 0 ? 0 : 1);
+async function recordAll(): Promise<void> {
+  if (!isInstalled) throw new Error(hint);
+  const etcd = await startEtcd();
+  try {
+    const variables: Variables = new Map();
+    const lines: unknown[] = [await (await fetch(`${etcd.url}/version`)).json()];
+    for (const request of apiRequests) lines.push(await record(new URL(etcd.url), request, variables));
+    writeFileSync(file, lines.map((line) => `${JSON.stringify(line)}\n`).join(""));
+    console.log(`recorded ${apiRequests.length} responses`);
+  } finally {
+    etcd.stop();
+  }
+}
 
 /** Starts a cluster only for this comparison. */
 async function replayLocally(): Promise<number> {
@@ -35,14 +56,17 @@ async function replayLocally(): Promise<number> {
   }
 }
 
-/** Returns how many responses differ. The pairs depend on each other, so they are replayed in order. */
+/** Returns how many responses differ. */
 async function replayAll(base: URL): Promise<number> {
+  const [, ...lines] = readFileSync(file, "utf8").trim().split("\n");
+  const responses = lines.map((line) => JSON.parse(line) as Recorded);
   const variables: Variables = new Map();
   let differing = 0;
-  for (const pair of pairs) {
-    const found = await replayPair(base, pair, variables);
+  for (const request of apiRequests) {
+    const recorded = responses.find(({ name }) => name === request.name);
+    const found = recorded === undefined ? "not recorded yet" : await replay(base, request, recorded, variables);
     if (found !== undefined) differing += 1;
-    console.log(found === undefined ? `as recorded  ${pair.name}` : `differs      ${pair.name}: ${found}`);
+    console.log(found === undefined ? `as recorded  ${request.name}` : `differs      ${request.name}: ${found}`);
   }
   return differing;
 }

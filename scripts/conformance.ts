@@ -1,10 +1,14 @@
-/** `npm run conformance`: compares the core with the recorded scenarios of etcd/raft. */
+/**
+ * `npm run conformance -- FILE`: compares the core with the recorded scenarios of etcd/raft.
+ *
+ * The file has one `RecordedStep` a line. It derives from etcd/raft's own test data, so it is not in this repository.
+ */
 
-import { existsSync, readFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { type RecordedStep, replay } from "../test/conformance/replay.ts";
 import { skippedExitCode } from "./lib/tally.ts";
 
-const file = process.argv[2] ?? "../shared/conformance/etcd-raft-states.ndjson";
+const file = process.argv[2];
 
 /** Scenarios of features that this core leaves out, with the reason. */
 const outOfScope = new Map([
@@ -30,8 +34,8 @@ const intended = new Map([
   ],
 ]);
 
-if (!existsSync(file)) {
-  console.log(`no recorded scenarios at ${file}: nothing to compare`);
+if (file === undefined) {
+  console.log("skipped, because no recording of etcd/raft's scenarios was given: npm run conformance -- FILE");
   process.exit(skippedExitCode);
 }
 
@@ -67,4 +71,4 @@ for (const [name, steps] of files) {
   }
 }
 console.log(`checkpoints matched: ${matched} of ${checkpoints}`);
-process.exitCode = unexpected === 0 ? 0 : 1;
+process.exitCode = unexpected === 0 && checkpoints > 0 ? 0 : 1;

@@ -1,23 +1,12 @@
-/** Replays one recorded request to etcd's JSON gateway, and compares the response. */
+/** Sends one request of etcd's JSON gateway, to record its response or to compare it with the recorded one. */
 
-import { difference, fill, fillAll, type Variables } from "./expectation.ts";
+import type { ApiRequest } from "./api-requests.ts";
+import { difference, fill, type Variables, withPlaceholders } from "./expectation.ts";
 
-export interface RecordedPair {
+export interface Recorded {
   readonly name: string;
-  readonly method: string;
-  readonly path: string;
-  /** A string is sent unchanged. */
-  readonly request: unknown;
-  readonly status: number | "any";
-  /** The responses of other versions of etcd. */
-  readonly status_any?: readonly number[];
-  readonly response: unknown;
-  /** The response is a list of lines from a stream, which may stay open. */
-  readonly stream?: boolean;
-  readonly subset?: boolean;
-  readonly ignore?: readonly string[];
-  /** Maps names for later pairs to paths in the response. */
-  readonly capture?: Readonly<Record<string, string>>;
+  readonly status: number;
+  readonly body: unknown;
 }
 
 interface Line {
@@ -28,47 +17,55 @@ const withinMs = 30_000;
 /** How long a stream is watched for unexpected lines. */
 const settleMs = 200;
 
+export async function record(base: URL, request: ApiRequest, variables: Variables): Promise<Recorded> {
+  const { name, status, body } = await send(base, request, variables);
+  const varying = ["cluster_id", "member_id", "raft_term", ...(request.varying ?? [])];
+  const isCompared = request.compares !== "nothing" && request.compares !== "status";
+  return { name, status, body: isCompared ? withPlaceholders(body, varying, variables) : "any" };
+}
+
 /** Returns the difference; undefined if there is none. */
-export async function replayPair(base: URL, pair: RecordedPair, variables: Variables): Promise<string | undefined> {
+export async function replay(
+  base: URL,
+  request: ApiRequest,
+  recorded: Recorded,
+  variables: Variables,
+): Promise<string | undefined> {
+  const { compares, otherStatuses = [] } = request;
+  try {
+    const { status, body } = await send(base, request, variables);
+    if (compares !== "nothing" && ![recorded.status, ...otherStatuses].includes(status)) {
+      return `status ${status} instead of ${recorded.status}: ${JSON.stringify(body)}`;
+    }
+    return difference(recorded.body, body, { subset: compares === "subset", variables });
+  } catch (error) {
+    return String(error);
+  }
+}
+
+async function send(base: URL, request: ApiRequest, variables: Variables): Promise<Recorded> {
   const controller = new AbortController();
   const timer = setTimeout(() => controller.abort(), withinMs);
+  const text = typeof request.body === "object" ? JSON.stringify(request.body) : request.body;
   try {
-    const response = await fetch(new URL(pair.path, base), {
-      method: pair.method,
+    const response = await fetch(new URL(request.path, base), {
       signal: controller.signal,
-      ...(pair.request !== null && { body: bodyOf(pair.request, variables) }),
+      ...(text !== undefined && { method: "POST", body: fill(text, variables) }),
     });
-    const expected = pair.response;
-    const lines = Array.isArray(expected) ? expected.length : 0;
-    const actual = pair.stream === true ? await readLines(response, lines) : await readBody(response);
-    return judge(pair, response.status, actual, variables);
-  } catch (error) {
-    return error instanceof Error ? `no response: ${error.message}` : String(error);
+    const body = await (request.lines === undefined ? readBody(response) : readLines(response, request.lines));
+    for (const [name, path] of Object.entries(request.capture ?? {})) variables.set(name, valueAt(body, path));
+    return { name: request.name, status: response.status, body };
   } finally {
     clearTimeout(timer);
     controller.abort();
   }
 }
 
-function bodyOf(request: unknown, variables: Variables): string {
-  return typeof request === "string" ? fill(request, variables) : JSON.stringify(fillAll(request, variables));
-}
-
-function judge(pair: RecordedPair, status: number, actual: unknown, variables: Variables): string | undefined {
-  const { status: wanted, status_any: others = [], subset = false, ignore = [] } = pair;
-  if (wanted !== "any" && status !== wanted && !others.includes(status)) {
-    return `status ${status} instead of ${wanted}: ${JSON.stringify(actual)}`;
-  }
-  // A pair may refer to values of its own response.
-  for (const [name, path] of Object.entries(pair.capture ?? {})) variables.set(name, valueAt(actual, path));
-  return difference(pair.response, actual, { subset, ignore, variables });
-}
-
 function valueAt(value: unknown, path: string): string {
   const found = path
     .split(".")
     .reduce<unknown>((at, name) => (at as Record<string, unknown> | undefined)?.[name], value);
-  if (typeof found !== "string") throw new Error(`the response has no ${path}`);
+  if (typeof found !== "string") throw new Error(`the response has no ${path}: ${JSON.stringify(value)}`);
   return found;
 }
 

@@ -6,8 +6,6 @@ export type Variables = Map<string, string>;
 export interface Rules {
   /** Additional fields and items are allowed. */
   readonly subset: boolean;
-  /** Names of fields that are not compared. */
-  readonly ignore: readonly string[];
   readonly variables: Variables;
 }
 
@@ -24,20 +22,25 @@ export function difference(expected: unknown, actual: unknown, rules: Rules, pat
   return isMatch(wanted, actual) ? undefined : `${path} is ${show(actual)} instead of ${show(wanted)}`;
 }
 
-/** Replaces `${name}` and revisions relative to that of the first pair. */
+/** Replaces `<$name>` and relative revisions. */
 export function fill(text: string, variables: Variables): string {
   const base = Number(variables.get("R") ?? Number.NaN);
   return text
     .replaceAll(/<R([+-]\d+)>/g, (_, offset: string) => String(base + Number(offset)))
-    .replaceAll(/\$\{(\w+)\}/g, (_, name: string) => variables.get(name) ?? "");
+    .replaceAll(/<\$(\w+)>/g, (_, name: string) => variables.get(name) ?? "");
 }
 
-/** Replaces placeholders in all strings within a value. */
-export function fillAll(value: unknown, variables: Variables): unknown {
-  if (typeof value === "string") return fill(value, variables);
-  if (Array.isArray(value)) return value.map((item) => fillAll(item, variables));
-  if (typeof value !== "object" || value === null) return value;
-  return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, fillAll(item, variables)]));
+/** Replaces revisions with relative ones, and the values of the varying fields with their types. */
+export function withPlaceholders(response: unknown, varying: readonly string[], variables: Variables): unknown {
+  const replace = (value: unknown, field: string): unknown => {
+    if (Array.isArray(value)) return value.map((item) => replace(item, field));
+    if (typeof value === "object" && value !== null) {
+      return Object.fromEntries(Object.entries(value).map(([name, item]) => [name, replace(item, name)]));
+    }
+    if (varying.includes(field)) return ["<num>", "<int>", "<str>"].find((type) => isMatch(type, value)) ?? value;
+    return field.endsWith("revision") ? `<R+${Number(value) - Number(variables.get("R"))}>` : value;
+  };
+  return replace(response, "");
 }
 
 function isMatch(wanted: unknown, actual: unknown): boolean {
@@ -72,13 +75,12 @@ function objectDifference(
     return `${path} is ${show(actual)} instead of an object`;
   }
   const fields = actual as Readonly<Record<string, unknown>>;
-  const surplus = Object.keys(fields).filter((name) => !(name in expected) && !rules.ignore.includes(name));
+  const surplus = Object.keys(fields).filter((name) => !(name in expected));
   if (surplus.length > 0 && !rules.subset) return `${path} has ${surplus.join(", ")} in addition`;
   return first(
     Object.entries(expected).map(([name, value]) => {
       // Newer versions of etcd leave this field out of errors.
-      const isLeftOut = !(name in fields) && (name === "error" || rules.ignore.includes(name));
-      if (isLeftOut || rules.ignore.includes(name)) return undefined;
+      if (name === "error" && !(name in fields)) return undefined;
       if (!(name in fields)) return `${path} has no ${name}`;
       return difference(value, fields[name], rules, `${path}.${name}`);
     }),
