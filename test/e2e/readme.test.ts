@@ -42,8 +42,8 @@ async function startCluster(entry?: string, objects: Readonly<Record<string, str
   return cluster;
 }
 
-/** The shells that readers use; where one is missing, its run is left out. */
-const shells = ["bash", "zsh"].filter((shell) => spawnSync(shell, ["-c", "true"]).status === 0);
+/** Without zsh its sessions are reported as skipped, which fails in CI. */
+const hasZsh = spawnSync("zsh", ["-c", "true"]).status === 0;
 /** Separates the outputs of a block's commands. */
 const separator = "\u001E";
 
@@ -96,7 +96,8 @@ function describeSessions(name: string, sessions: readonly Session[], program?: 
       if (cluster !== store) await cluster.stop();
     });
 
-    test.each(sessions)("from line $line, in $shell", async (session) => {
+    test.for(sessions)("from line $line, in $shell", async (session, { skip }) => {
+      skip(session.shell === "zsh" && !hasZsh, "zsh is not installed");
       const outputs = await runSession(session, cluster.url.host);
       for (const [position, { command, expected, line }] of session.examples.entries()) {
         expect(outputs[position]?.trim(), `line ${line}: ${command}`).toMatch(patternOf(expected));
@@ -114,10 +115,10 @@ for (const page of [...pages, ...transcripts]) {
   const programs = blocks.filter(({ language, text }) => language === "ts" && text.includes("export default"));
   const headings = new Set(programs.map(({ heading }) => heading));
   const ofTheStore = blocks.filter(({ heading }) => !headings.has(heading));
-  const sessions = readSessions(ofTheStore, shells[0]);
+  const sessions = readSessions(ofTheStore, "bash");
   // A reader takes the examples in any order, and has used the cluster before: so a long run repeats them, the last ones
-  // first.
-  if (isLong) sessions.push(...readSessions(ofTheStore, shells.at(-1)).toReversed());
+  // first, in the shell of macOS. The README is repeated in every run.
+  if (isLong || page === "README.md") sessions.push(...readSessions(ofTheStore, "zsh").toReversed());
   if (sessions.length > 0) describeSessions(page, sessions);
   for (const program of programs) {
     const examples = readSessions(blocks.filter(({ heading }) => heading === program.heading));
