@@ -2,6 +2,7 @@
  * `npm run package`: installs the package in new projects, and does there what the documentation shows.
  *
  * Names select projects, as in `npm run package -- cf vite`. CI runs all but `newest`, whose tools are not pinned.
+ * Each run first checks the packed file with publint and attw.
  */
 
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
@@ -170,6 +171,11 @@ const checkout = new Project(projectPath);
 try {
   const [file] = (await checkout.run(`npm pack --silent --pack-destination '${folder}'`)).trim().split("\n").slice(-1);
   const packed = join(folder, file ?? "");
+  await check("passes publint", () => checkout.run(`node_modules/.bin/publint run '${packed}' --strict`));
+  // The package has ES modules only, so the profile leaves out `require`.
+  await check("passes attw", () =>
+    checkout.run(`node_modules/.bin/attw '${packed}' --profile esm-only --no-definitely-typed`),
+  );
   for (const name of chosen) await trials[name]?.(`file:${packed}`);
 } finally {
   for (const project of projects) await project.stop();
