@@ -5,13 +5,18 @@
  * each module by itself, during the first call of a test, and hundreds of modules take longer than a test may.
  */
 
+import { appendFileSync } from "node:fs";
+import { join } from "node:path";
 import { buildSync } from "esbuild";
 import { projectPath } from "./lib/deployment.ts";
+import { noticesOf } from "./lib/notices.ts";
 
-buildSync({
+const outfile = join(projectPath, "dist/development.js");
+const { metafile } = buildSync({
   absWorkingDir: projectPath,
   entryPoints: ["dist/index.js"],
-  outfile: "dist/development.js",
+  outfile,
+  metafile: true,
   bundle: true,
   format: "esm",
   packages: "external",
@@ -21,3 +26,4 @@ buildSync({
   lineLimit: 120,
   logLevel: "warning",
 });
+appendFileSync(outfile, noticesOf(metafile));

@@ -5,6 +5,7 @@ import { resolve } from "node:path";
 import { build } from "esbuild";
 import { consolePolicy } from "../../src/api/routes/console.ts";
 import { projectPath } from "./deployment.ts";
+import { noticesOf } from "./notices.ts";
 import type { LocalWorker } from "../../src/local/local-worker.ts";
 
 /** The name of the console's Worker. */
@@ -21,13 +22,14 @@ const source = resolve(projectPath, "src/console");
 
 /** The files by their paths below the server's address. */
 export async function bundleConsole(): Promise<ReadonlyMap<string, ConsoleFile>> {
-  const { outputFiles } = await build({
+  const { outputFiles, metafile } = await build({
     absWorkingDir: projectPath,
     entryPoints: { app: "src/console/main.tsx" },
     outdir: "/console",
     bundle: true,
     minify: true,
     write: false,
+    metafile: true,
     format: "esm",
     target: "es2023",
     jsx: "automatic",
@@ -36,12 +38,14 @@ export async function bundleConsole(): Promise<ReadonlyMap<string, ConsoleFile>>
     logLevel: "silent",
   });
   const file = (name: string): string => readFileSync(resolve(source, name), "utf8");
-  const built = (ending: string): string => outputFiles.find(({ path }) => path.endsWith(ending))?.text ?? "";
+  const built = (ending: string): string =>
+    (outputFiles.find(({ path }) => path.endsWith(ending))?.text ?? "") + "/*! Bundled packages: see licenses.txt */\n";
   return new Map([
     ["/console/index.html", { type: "text/html; charset=utf-8", text: file("index.html") }],
     ["/console/app.js", { type: "text/javascript; charset=utf-8", text: built(".js") }],
     ["/console/app.css", { type: "text/css; charset=utf-8", text: built(".css") }],
     ["/console/icon.svg", { type: "image/svg+xml", text: file("icon.svg") }],
+    ["/console/licenses.txt", { type: "text/plain; charset=utf-8", text: noticesOf(metafile) }],
   ]);
 }
 

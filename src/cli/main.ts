@@ -12,59 +12,6 @@ import { isClosedPipe, stdout } from "./terminal/stdout.ts";
 import { visible } from "./terminal/visible.ts";
 import { prepareWords } from "./words.ts";
 
-/*!
- * This program contains these packages under the Apache License, Version 2.0. The file LICENSE.grpc-js has its text.
- * @grpc/grpc-js: Copyright 2019 gRPC authors
- * eslint-visitor-keys: Copyright contributors
- *
- * It contains these packages under the MIT License.
- * @babel/parser: Copyright (C) 2012-2014 by various contributors
- * @js-sdsl/ordered-map: Copyright (c) 2021 Zilong Yao
- * commander: Copyright (c) 2011 TJ Holowaychuk <tj@vision-media.ca>
- * cross-spawn: Copyright (c) 2018 Made With MOXY Lda
- * csv-parse: Copyright (c) 2010 Adaltas
- * dot-properties: Copyright 2018 Eemeli Aro
- * jsonc-parser: Copyright (c) Microsoft
- * path-key: Copyright (c) Sindre Sorhus
- * shebang-command: Copyright (c) Kevin Mårtensson
- * shebang-regex: Copyright (c) Sindre Sorhus
- * toml-eslint-parser: Copyright (c) 2021 Yosuke Ota
- * undici-node20: Copyright (c) Matteo Collina and Undici contributors
- * ws: Copyright (c) 2011 Einar Otto Stangvik, 2013 Arnout Kazemier and contributors, 2016 Luigi Pinca and contributors
- *
- * The MIT License
- *
- * Permission is hereby granted, free of charge, to any person obtaining a copy of this software and associated
- * documentation files (the "Software"), to deal in the Software without restriction, including without limitation the
- * rights to use, copy, modify, merge, publish, distribute, sublicense, and/or sell copies of the Software, and to permit
- * persons to whom the Software is furnished to do so, subject to the following conditions:
- *
- * The above copyright notice and this permission notice shall be included in all copies or substantial portions of the
- * Software.
- *
- * THE SOFTWARE IS PROVIDED "AS IS", WITHOUT WARRANTY OF ANY KIND, EXPRESS OR IMPLIED, INCLUDING BUT NOT LIMITED TO THE
- * WARRANTIES OF MERCHANTABILITY, FITNESS FOR A PARTICULAR PURPOSE AND NONINFRINGEMENT. IN NO EVENT SHALL THE AUTHORS OR
- * COPYRIGHT HOLDERS BE LIABLE FOR ANY CLAIM, DAMAGES OR OTHER LIABILITY, WHETHER IN AN ACTION OF CONTRACT, TORT OR
- * OTHERWISE, ARISING FROM, OUT OF OR IN CONNECTION WITH THE SOFTWARE OR THE USE OR OTHER DEALINGS IN THE SOFTWARE.
- *
- * It contains these packages under the ISC License.
- * isexe: Copyright (c) Isaac Z. Schlueter and Contributors
- * which: Copyright (c) Isaac Z. Schlueter and Contributors
- * yaml: Copyright Eemeli Aro
- *
- * Permission to use, copy, modify, and/or distribute this software for any
- * purpose with or without fee is hereby granted, provided that the above
- * copyright notice and this permission notice appear in all copies.
- *
- * THE SOFTWARE IS PROVIDED "AS IS" AND THE AUTHOR DISCLAIMS ALL WARRANTIES
- * WITH REGARD TO THIS SOFTWARE INCLUDING ALL IMPLIED WARRANTIES OF
- * MERCHANTABILITY AND FITNESS. IN NO EVENT SHALL THE AUTHOR BE LIABLE FOR
- * ANY SPECIAL, DIRECT, INDIRECT, OR CONSEQUENTIAL DAMAGES OR ANY DAMAGES
- * WHATSOEVER RESULTING FROM LOSS OF USE, DATA OR PROFITS, WHETHER IN AN
- * ACTION OF CONTRACT, NEGLIGENCE OR OTHER TORTIOUS ACTION, ARISING OUT OF OR
- * IN CONNECTION WITH THE USE OR PERFORMANCE OF THIS SOFTWARE.
- */
-
 /** These end with their reader, as in `raftctl list | head`. All others complete their work, and keep their exit code. */
 const listings = new Set(["get", "list", "log", "export", "watch", "top", "lease", "lock", "elect"]);
 let isListing = true;

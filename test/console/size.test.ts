@@ -5,7 +5,15 @@ import { expect, test } from "vitest";
 import { bundleConsole } from "../../scripts/lib/console.ts";
 
 test("the console has less than 100 kB, compressed", async () => {
-  const sizes = [...(await bundleConsole()).values()].map(({ text }) => gzipSync(text).length);
+  const loaded = [...(await bundleConsole())].filter(([path]) => path !== "/console/licenses.txt");
+  const sizes = loaded.map(([, { text }]) => gzipSync(text).length);
   expect(sizes.length).toBeGreaterThan(1);
   expect(sizes.reduce((sum, size) => sum + size)).toBeLessThan(100_000);
+});
+
+test("the console's script points to a file with the licences of its libraries", async () => {
+  const files = await bundleConsole();
+  expect(files.get("/console/app.js")?.text).toContain("licenses.txt");
+  const notices = files.get("/console/licenses.txt")?.text;
+  expect(notices?.match(/(?<=^=== )\S+(?= .* ===\s+The MIT License)/gm)).toEqual(["preact", "uplot"]);
 });

@@ -3,8 +3,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { buildSync } from "esbuild";
-import { projectPath } from "./source-tree.ts";
+import { bundleRaftctl } from "../../scripts/lib/raftctl.ts";
 
 export interface Result {
   readonly code: number | null;
@@ -20,10 +19,7 @@ export interface Running {
 /** Puts the command into a folder for the PATH. It is started hundreds of times, so Node keeps what it has compiled. */
 export function buildRaftctl(folder: string): void {
   const outfile = join(folder, "raftctl.cjs");
-  const entryPoints = [join(projectPath, "src/cli/main.ts")];
-  // Its default build loads modules in a way that a bundler cannot follow.
-  const alias = { "jsonc-parser": "jsonc-parser/lib/esm/main.js" };
-  buildSync({ entryPoints, alias, outfile, bundle: true, platform: "node", logLevel: "error" });
+  writeFileSync(outfile, bundleRaftctl().text);
   const command = `NODE_COMPILE_CACHE='${join(folder, ".compiled")}' exec '${process.execPath}' '${outfile}' "$@"`;
   writeFileSync(join(folder, "raftctl"), `#!/bin/sh\n${command}\n`, { mode: 0o755 });
 }

@@ -2,29 +2,19 @@
 
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { buildSync } from "esbuild";
 import { expect, test } from "vitest";
+import { bundleRaftctl } from "../../../scripts/lib/raftctl.ts";
 import { projectPath } from "../../support/source-tree.ts";
 
-const manifest = readFileSync(join(projectPath, "package.json"), "utf8");
-const { metafile, outputFiles } = buildSync({
-  absWorkingDir: projectPath,
-  entryPoints: ["src/cli/main.ts"],
-  external: manifest.match(/(?<=--external:)\S+/g) ?? [],
-  bundle: true,
-  platform: "node",
-  metafile: true,
-  write: false,
-  logLevel: "error",
-});
+const { metafile, text } = bundleRaftctl();
 
-test("the notice of licences names each package in the bundle", () => {
-  const packages = Object.keys(metafile.inputs).flatMap(
-    (path) => /.*node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(path)?.[1] ?? [],
-  );
-  const notice = /\/\*!\s+\* This program contains[^]*?\*\//.exec(outputFiles[0]!.text)?.[0] ?? "";
-  expect(notice.match(/\S+(?=: Copyright)/g)?.sort()).toEqual([...new Set(packages)].sort());
-});
+test.each(["@grpc/grpc-js", "@js-sdsl/ordered-map", "commander", "undici-node20"])(
+  "the bundle has the whole licence of %s",
+  (name) => {
+    const licence = readFileSync(join(projectPath, "node_modules", name, "LICENSE"), "utf8").trim();
+    expect(text.slice(text.indexOf("/*! This program contains"))).toContain(licence);
+  },
+);
 
 test("other commands do not load the gRPC library", () => {
   const loaded = new Set(["src/cli/main.ts"]);

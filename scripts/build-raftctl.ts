@@ -1,0 +1,9 @@
+/** Writes the command line to `dist/raftctl.cjs`. */
+
+import { mkdirSync, writeFileSync } from "node:fs";
+import { resolve } from "node:path";
+import { bundleRaftctl } from "./lib/raftctl.ts";
+
+const folder = resolve(import.meta.dirname, "../dist");
+mkdirSync(folder, { recursive: true });
+writeFileSync(resolve(folder, "raftctl.cjs"), bundleRaftctl().text, { mode: 0o755 });

@@ -1,0 +1,23 @@
+/** Bundles `raftctl` with its packages into one file for Node. */
+
+import { resolve } from "node:path";
+import { buildSync, type Metafile } from "esbuild";
+import { noticesOf } from "./notices.ts";
+
+export function bundleRaftctl(): { readonly text: string; readonly metafile: Metafile } {
+  const { outputFiles, metafile } = buildSync({
+    absWorkingDir: resolve(import.meta.dirname, "../.."),
+    entryPoints: ["src/cli/main.ts"],
+    bundle: true,
+    platform: "node",
+    target: "node20",
+    format: "cjs",
+    // Its default build loads modules in a way that a bundler cannot follow.
+    alias: { "jsonc-parser": "jsonc-parser/lib/esm/main.js" },
+    external: ["@grpc/proto-loader"],
+    metafile: true,
+    write: false,
+    logLevel: "warning",
+  });
+  return { text: (outputFiles[0]?.text ?? "") + noticesOf(metafile), metafile };
+}
