@@ -38,8 +38,10 @@ async function change(group: TestGroup, id: string, statement: string): Promise<
   expect(written).toBeGreaterThan(0);
 }
 
+/** An idle group compares nothing, and a request for the status does not wake it. So this also writes. */
 async function nodeWith(client: ApiClient, state: string): Promise<NodeJson> {
   return await eventually(`a node that is ${state}`, async () => {
+    await client.put("traffic", "value");
     const { nodes } = (await client.call("GET", "cluster")).body as { nodes: NodeJson[] };
     return nodes.find(({ divergence }) => divergence?.state === state) ?? null;
   });
@@ -86,13 +88,13 @@ test("a node that can't be rebuilt yet refuses reads, and the status says why", 
 
 test("three different stores are reported, and stay as they are", async () => {
   const { group, client } = await filled(100);
-  // Between the changes, one node would differ from two equal ones.
-  faults.cut(group.object("n1"), group.object("n2"));
-  faults.cut(group.object("n1"), group.object("n3"));
-  faults.cut(group.object("n2"), group.object("n3"));
-  for (const id of ["n2", "n3"]) await change(group, id, changedValue.replace("wrong", id));
-  faults.clear();
-  // The first check of the next leader does not wait for a node that it has not heard since the cut.
+  // A check between two changes would find one node that differs from two equal ones. So both change with the same entry.
+  for (const id of ["n2", "n3"]) {
+    const trigger = `CREATE TRIGGER damage AFTER INSERT ON kv_revisions WHEN new.key = CAST('traffic' AS BLOB)
+      BEGIN ${changedValue.replace("wrong", id)}; END`;
+    await change(group, id, trigger);
+  }
+  // A check does not wait for a node that the leader has not heard for a while.
   await eventually("a dispute of all nodes", async () => {
     const { divergence } = await nodeWith(client, "disputed");
     return divergence?.nodes?.join() === group.ids.join() ? divergence : null;
