@@ -21,12 +21,14 @@ type BulkPair = Pair & {
 const root = "/accounts/account/storage/kv/namespaces/namespace/";
 const ok = (result: unknown, page?: object): Response =>
   Response.json({ success: true, errors: [], result, result_info: page });
-export const refusal = (status: number, message: string): Response =>
-  Response.json({ success: false, errors: [{ message }], result: null }, { status });
+export const refusal = (status: number, message: string, code?: number): Response =>
+  Response.json({ success: false, errors: [{ code, message }], result: null }, { status });
 export const inSeconds = (seconds: number): number => Math.floor(Date.now() / 1000) + seconds;
 
 export class CloudflareKv {
   readonly pairs = new Map<string, Pair>();
+  /** While it is set, values come from here. Lists stay current. */
+  cache: ReadonlyMap<string, Pair> | undefined;
   readonly requests: string[] = [];
   /** The documentation says only that a bulk read does not support binary values. */
   binary: "replaced" | "null" | "refused" = "replaced";
@@ -76,8 +78,8 @@ export class CloudflareKv {
     });
   }
 
-  private get(name: string): Pair | undefined {
-    const pair = this.pairs.get(name);
+  private get(name: string, pairs = this.cache ?? this.pairs): Pair | undefined {
+    const pair = pairs.get(name);
     return (pair?.expiration ?? Infinity) > inSeconds(0) ? pair : undefined;
   }
 
@@ -86,7 +88,9 @@ export class CloudflareKv {
     if (limit < 10 || limit > 1000) return refusal(400, "invalid limit");
     const from = Number(cursor?.split("+")[1] ?? 0);
     const names = [...this.pairs.keys()].sort().slice(from, from + limit);
-    const keys = names.filter((name) => this.get(name)).map((name) => ({ name, ...this.get(name), value: undefined }));
+    const keys = names
+      .filter((name) => this.get(name, this.pairs))
+      .map((name) => ({ name, ...this.pairs.get(name), value: undefined }));
     return ok(keys, { count: keys.length, cursor: from + limit < this.pairs.size ? `at+${from + limit}` : "" });
   }
 

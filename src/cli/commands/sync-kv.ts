@@ -113,6 +113,7 @@ async function report(
   const differences = (
     [
       ["kept", `changed in ${target.name}, and kept`, ""],
+      ["not_visible", "written to Workers KV, but not visible yet (compare again in a minute)", ""],
       [
         "outdated",
         dryRun ? "to copy or delete" : "still different",

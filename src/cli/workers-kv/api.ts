@@ -16,6 +16,8 @@ const limits = [
 ] as const;
 const spareRequests = 10;
 const blockSeconds = 300;
+/** The code of a used-up daily quota. It comes with a 429, like the rate limit, but lasts until the next day. */
+const spentQuotaCode = 10_048;
 const maxAttempts = 6;
 const timeoutMs = 120_000;
 
@@ -27,7 +29,7 @@ export interface Reply {
 
 interface Envelope<Result> {
   readonly success?: boolean;
-  readonly errors?: readonly { readonly message: string }[];
+  readonly errors?: readonly { readonly code?: number; readonly message: string }[];
   readonly result: Result;
   readonly result_info?: { readonly cursor?: string; readonly cursors?: { readonly after?: string } };
 }
@@ -46,7 +48,7 @@ export class CloudflareApi {
     this.warn = warn;
   }
 
-  /** Retries after a lost connection, a server error or a 429. Call it once at a time. */
+  /** Retries after a lost connection, a server error or the rate limit, and throws at a spent quota. Call it once at a time. */
   async send(method: string, path: string, body?: object): Promise<Reply> {
     for (let attempt = 1; ; attempt += 1) {
       await this.waitForTurn();
@@ -55,6 +57,7 @@ export class CloudflareApi {
         const cause = networkFailure(this.url, error) ?? sentenceOf((error as Error).cause ?? error);
         throw new CliError(`Cloudflare's API could not be reached: ${cause}`, exitCode.unavailable);
       });
+      if (reply !== undefined && isQuotaSpent(reply)) throw failureOf(reply);
       const isDone = reply !== undefined && (!isTransient(reply) || attempt === maxAttempts);
       this.resumeMs = Date.now() + Math.max(reply ? pauseSeconds(reply) * 1000 : 0, isDone ? 0 : 125 * 2 ** attempt);
       if (isDone) return reply;
@@ -80,6 +83,11 @@ export class CloudflareApi {
   }
 }
 
+function isQuotaSpent(reply: Reply): boolean {
+  const errors = reply.status === 200 ? undefined : parse(reply)?.errors;
+  return errors?.some(({ code }) => code === spentQuotaCode) === true;
+}
+
 function isTransient({ status }: Reply): boolean {
   return status === 429 || status >= 500;
 }
@@ -103,6 +111,11 @@ export function failureOf(reply: Reply): CliError {
     ?.errors?.map(({ message }) => message)
     .join("; ");
   const sentence = `Cloudflare's API returned ${reply.status}: ${reason ?? "an unexpected response"}`;
+  if (isQuotaSpent(reply)) {
+    const advice =
+      "The daily quota of Workers KV is used up. To resume, run the command again after 00:00 UTC, or on a paid plan.";
+    return new CliError(sentence, isTransient(reply) ? exitCode.unavailable : exitCode.refused, advice);
+  }
   if (isTransient(reply)) return new CliError(sentence, exitCode.unavailable, "Run the command again to resume.");
   const hint =
     "Check the ids of the account and the namespace. CLOUDFLARE_API_TOKEN needs Workers KV Storage Read, or Write for --back.";

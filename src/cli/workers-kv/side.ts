@@ -46,11 +46,15 @@ export const maxReadKeys = 100;
 /** Returns null if the key has expired. */
 export function itemOf(value: Uint8Array, metadata: Json, expiration: number | undefined): Item | null {
   if (secondsLeft({ expiration }) <= 0) return null;
-  const hash = createHash("sha256").update(`${JSON.stringify(metadata, sortFields)}\n`);
-  const checksum = hash.update(value).digest().toString("base64", 0, 15);
+  const checksum = checksumOf(value, metadata);
   const kept = value.length > maxStoredValueBytes ? new Uint8Array(0) : value;
   const hasMark = value[0] === 0xef && value[1] === 0xbb && value[2] === 0xbf;
   return { checksum, expiration, metadata, value: kept, valueBytes: value.length, ...(hasMark && { hasMark }) };
+}
+
+export function checksumOf(value: Uint8Array, metadata: Json): string {
+  const hash = createHash("sha256").update(`${JSON.stringify(metadata, sortFields)}\n`);
+  return hash.update(value).digest().toString("base64", 0, 15);
 }
 
 export function secondsLeft({ expiration = Infinity }: Pick<Version, "expiration">): number {

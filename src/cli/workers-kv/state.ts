@@ -4,6 +4,7 @@ import { appendFileSync, createReadStream, mkdirSync } from "node:fs";
 import { dirname } from "node:path";
 import { createInterface } from "node:readline";
 import { CliError, exitCode } from "../exit.ts";
+import { type Cached, isRecent } from "./cached.ts";
 import type { Side, Version } from "./side.ts";
 
 export interface KeyState {
@@ -11,9 +12,24 @@ export interface KeyState {
   readonly shared: Version | null;
   /** A write that may have taken effect. After an interruption, it must not count as a write of the application. */
   readonly pending?: { readonly side: Side["name"]; readonly version: Version | null };
+  /** Set by a write to Workers KV. 0.4.0 ignores it. */
+  readonly cached?: Cached | undefined;
 }
 
-const fields = ["name", "shared", "pending", "side", "version", "checksum", "expiration", "hasMark"];
+const fields = [
+  "name",
+  "shared",
+  "pending",
+  "side",
+  "version",
+  "checksum",
+  "expiration",
+  "hasMark",
+  "cached",
+  "checksums",
+  "writtenMs",
+  "isReadBack",
+];
 
 export class SyncState {
   readonly keys = new Map<string, KeyState>();
@@ -45,6 +61,12 @@ export class SyncState {
     return shared?.hasMark ?? pending?.version?.hasMark ?? false;
   }
 
+  /** Undefined unless Workers KV may still return an earlier version of the key. */
+  cached(name: string): Cached | undefined {
+    const { cached } = this.keys.get(name) ?? {};
+    return cached !== undefined && isRecent(cached) ? cached : undefined;
+  }
+
   record(keys: readonly KeyState[]): void {
     if (keys.length === 0) return;
     const line = JSON.stringify(keys, fields);
@@ -55,8 +77,8 @@ export class SyncState {
 
   private remember(keys: readonly KeyState[]): void {
     for (const key of keys) {
-      if (key.shared === null && key.pending === undefined) this.keys.delete(key.name);
-      else this.keys.set(key.name, key);
+      this.keys.set(key.name, key);
+      if ((key.shared ?? key.pending ?? this.cached(key.name)) === undefined) this.keys.delete(key.name);
     }
   }
 }

@@ -3,8 +3,9 @@
 import { splitByCount, splitBySize } from "../../support/split.ts";
 import { CliError, exitCode } from "../exit.ts";
 import { Progress } from "../terminal/progress.ts";
+import { cachedAfter } from "./cached.ts";
 import { maxReadKeys, secondsLeft, type Side, type Version, type Write } from "./side.ts";
-import type { SyncState } from "./state.ts";
+import type { KeyState, SyncState } from "./state.ts";
 
 export interface Sync {
   readonly source: Side;
@@ -15,8 +16,8 @@ export interface Sync {
   readonly onConflict: "conflict" | "kept" | "outdated";
 }
 
-/** `kept` has changed only in the target, and `outdated` only in the source. */
-type Outcome = "equal" | "missing" | "kept" | "outdated" | "conflict" | "large";
+/** `kept` has changed only in the target, and `outdated` only in the source. `not_visible` was written to Workers KV, which still returns an earlier version. */
+type Outcome = "equal" | "missing" | "kept" | "outdated" | "conflict" | "large" | "not_visible";
 
 export interface SyncResult {
   copied: number;
@@ -112,30 +113,62 @@ async function merge(names: readonly string[], sync: Sync, result: SyncResult): 
   const { source, target, state } = sync;
   const [items, found] = [await source.read(names), await target.read(names)];
   const pairs = names.map((name, at) => ({ name, item: items[at] ?? null, previous: found[at] ?? null }));
-  for (const pair of pairs) result.outcomes.set(pair.name, outcomeOf(pair, sync));
+  const stale = new Set(pairs.filter((pair) => isStale(pair, sync)));
+  for (const pair of pairs) result.outcomes.set(pair.name, (stale.has(pair) ? outcomeOfStale : outcomeOf)(pair, sync));
+  state.record(pairs.flatMap((pair) => readBack(pair, sync) ?? []));
   if (sync.dryRun) return;
   const having = (...outcomes: (Outcome | undefined)[]): Write[] =>
     pairs.filter(({ name }) => outcomes.includes(result.outcomes.get(name)));
-  const share = (writes: readonly Write[]): void =>
-    state.record(writes.map(({ name, item }) => ({ name, shared: item })));
-  share(
-    having("equal", "missing").filter(({ name, item }) => {
-      const { shared, pending } = state.keys.get(name) ?? {};
-      return pending !== undefined || shared?.checksum !== item?.checksum || shared?.expiration !== item?.expiration;
-    }),
-  );
+  const agreed = having("equal", "missing").filter(({ name, item }) => {
+    const { shared, pending } = state.keys.get(name) ?? {};
+    return pending !== undefined || shared?.checksum !== item?.checksum || shared?.expiration !== item?.expiration;
+  });
+  state.record(agreed.map(({ name, item }) => ({ name, shared: item, cached: state.cached(name) })));
   for (const writes of splitBySize(having("outdated"), maxWriteBytes, ({ item }) => item?.valueBytes ?? 0)) {
+    const after = (write: Write): Pick<KeyState, "name" | "cached"> => {
+      const earlier = state.cached(write.name);
+      return { name: write.name, cached: target.name === "Workers KV" ? cachedAfter(write, earlier) : earlier };
+    };
     state.record(
-      writes.map(({ name, item, previous }) => ({
-        name,
-        shared: previous,
-        pending: { side: target.name, version: item },
+      writes.map((write) => ({
+        ...after(write),
+        shared: stale.has(write) ? (state.keys.get(write.name)?.shared ?? null) : write.previous,
+        pending: { side: target.name, version: write.item },
       })),
     );
     const done = await target.write(writes);
-    share(done);
+    // The write may have waited minutes for the rate limit, so its time is taken again.
+    state.record(done.map((write) => ({ ...after(write), shared: write.item })));
     for (const { item } of done) result[item === null ? "deleted" : "copied"] += 1;
   }
+}
+
+/** What Workers KV has returned for a key. */
+function readOf({ item, previous }: Write, { source, target }: Sync): { found: Version | null; side: Side } {
+  return source.name === "Workers KV" ? { found: item, side: source } : { found: previous, side: target };
+}
+
+/** Whether Workers KV has returned a version that a recent run has replaced. That is not a change of the application. */
+function isStale(pair: Write, sync: Sync): boolean {
+  const { found, side } = readOf(pair, sync);
+  if (sync.state.cached(pair.name)?.checksums.includes(found?.checksum ?? null) !== true) return false;
+  const { shared = null, pending } = sync.state.keys.get(pair.name) ?? {};
+  return !isUnchanged(found, shared, side) && (pending === undefined || !isUnchanged(found, pending.version, side));
+}
+
+/** Returns the new state of a key if this read is the first to show its last write. */
+function readBack(pair: Write, sync: Sync): KeyState | undefined {
+  const { found, side } = readOf(pair, sync);
+  const [key, cached] = [sync.state.keys.get(pair.name), sync.state.cached(pair.name)];
+  if (key === undefined || key.pending !== undefined || cached === undefined || cached.isReadBack) return undefined;
+  return isUnchanged(found, key.shared, side) ? { ...key, cached: { ...cached, isReadBack: true } } : undefined;
+}
+
+/** A stale version is never copied to the store, and does not keep a further change of the store from Workers KV. */
+function outcomeOfStale({ name, item }: Write, { source, target, state }: Sync): Outcome {
+  const { shared = null } = state.keys.get(name) ?? {};
+  if (source.name === "Workers KV" || isUnchanged(item, shared, source)) return "not_visible";
+  return item === null || target.fits(name, item) ? "outdated" : "large";
 }
 
 function outcomeOf({ name, item, previous }: Write, { source, target, state, onConflict }: Sync): Outcome {

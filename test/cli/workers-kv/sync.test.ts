@@ -202,3 +202,76 @@ test("--back writes to a namespace with only other keys on request", async () =>
   expect([(await sync("--back"))["exit"], kv.pairs.size]).toEqual([3, 1]);
   expect(await sync("--back", "--keep-existing")).toMatchObject({ exit: 0, copied: 1 });
 });
+
+test.each([[[]], [["--one-by-one"]], [["--overwrite"]]])(
+  "cached reads after --back revert nothing, with %j",
+  async (flags) => {
+    fill(["changed", "deleted", "described"]);
+    await sync();
+    kv.cache = new Map(kv.pairs);
+    for (const name of ["added", "changed"]) await raft.put(`app/${name}`, "new");
+    await raft.put("app/described", "new", { metadata: [1], ttlMs: 3_600_000 });
+    await raft.delete("app/deleted");
+    const waiting = { exit: 0, kept: [], not_visible: ["added", "changed", "described", "deleted"] };
+    expect(await sync("--back", ...flags)).toMatchObject({ ...waiting, copied: 3, deleted: 1 });
+    expect(await sync("--back", ...flags)).toMatchObject({ ...waiting, copied: 0, deleted: 0 });
+    expect(await sync(...flags)).toMatchObject(waiting);
+    expect(await stored()).toEqual({ added: "new", changed: "new", described: "new" });
+    kv.cache = undefined;
+    expect(await sync(...flags)).toMatchObject({ exit: 0, copied: 0, equal: 3, not_visible: [] });
+  },
+);
+
+test("--back carries further changes while reads are cached, even a return to the cached value", async () => {
+  fill(["a"]);
+  await sync();
+  kv.cache = new Map(kv.pairs);
+  for (const value of ["second", "third", "old"]) {
+    await raft.put("app/a", value);
+    expect(await sync("--back")).toMatchObject({ exit: 0, copied: 1 });
+    expect(kv.pairs.get("a")?.value).toEqual(Buffer.from(value));
+  }
+  kv.cache = new Map([["a", { value: "second" }]]);
+  expect(await sync()).toMatchObject({ copied: 0, not_visible: ["a"] });
+});
+
+test.each([
+  [1, "was read back"],
+  [10, "was never read back"],
+])(
+  "the earlier value counts as a change %i min after a write that %s, and any other at once",
+  async (minutes, read) => {
+    vi.setSystemTime(Date.now());
+    fill(["a", "b"]);
+    await sync();
+    if (read === "was never read back") kv.cache = new Map(kv.pairs);
+    for (const name of ["a", "b"]) await raft.put(`app/${name}`, "new");
+    await sync("--back");
+    kv.cache = undefined;
+    fill(["a"]);
+    fill(["b"], "other");
+    vi.setSystemTime(Date.now() + minutes * 60_000 - 1);
+    await sync();
+    expect(await stored()).toEqual({ a: "new", b: "other" });
+    vi.setSystemTime(Date.now() + 1);
+    await sync();
+    expect(await stored()).toEqual({ a: "old", b: "other" });
+  },
+);
+
+test.each(["GET keys", "POST bulk/get", "PUT bulk"])(
+  "stops when the quota for %s is spent, and resumes later",
+  async (spent) => {
+    fill(["a"]);
+    await sync();
+    await raft.put("app/a", "new");
+    kv.intercept = (path) => (path === spent ? refusal(429, "free usage limit", 10_048) : undefined);
+    expect(await sync("--back")).toEqual({
+      exit: 4,
+      error: "CliError: Cloudflare's API returned 429: free usage limit",
+    });
+    kv.intercept = undefined;
+    expect(await sync()).toMatchObject({ exit: 0, kept: ["a"] });
+    expect(await sync("--back")).toMatchObject({ exit: 0, copied: 1, equal: 1 });
+  },
+);
