@@ -139,7 +139,10 @@ function withoutDuplicates(records: readonly FileRecord[], { duplicates }: Impor
     const name = Buffer.from(record.key).toString("latin1");
     const earlier = found.get(name);
     if (earlier !== undefined && duplicates === undefined) {
-      const hint = "Choose with --duplicates first or --duplicates last.";
+      const hint =
+        earlier.document === record.document
+          ? "Choose with --duplicates first or --duplicates last."
+          : `They are in the YAML documents ${earlier.document} and ${record.document}. If those are profiles, import each from a file of its own, with its own --prefix. --duplicates first or --duplicates last mixes the keys of all documents.`;
       const lines = `Lines ${earlier.line} and ${record.line} have the same key`;
       throw new CliError(`${lines}, ${show(record.key, "text")}.`, exitCode.usage, hint);
     }

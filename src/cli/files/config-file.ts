@@ -1,4 +1,4 @@
-/** Reads YAML, TOML and Java properties with the spelling of each value, because readers disagree on `no`, `010` and dates. */
+/** Reads YAML, TOML and Java properties. Values on which readers disagree, such as `no`, `010` and dates, keep their spelling. */
 
 import { type Pair, parseLines } from "dot-properties";
 import { type AST, getStaticTOMLValue, ParseError, parseTOML } from "toml-eslint-parser";
@@ -12,6 +12,8 @@ interface Value {
   readonly line: number;
   /** The JSON of a scalar, a list, or a mapping. */
   readonly content: string | Value[] | Map<string, Value>;
+  /** The spelling of a boolean in YAML. */
+  readonly word?: string;
 }
 
 export function readYaml(text: string, choices: FileChoices): FileRecord[] {
@@ -19,9 +21,11 @@ export function readYaml(text: string, choices: FileChoices): FileRecord[] {
   const lineAt = (offset: number): number => lineCounter.linePos(offset).line;
   // This schema leaves all scalars as text. The library's search for duplicates takes quadratic time.
   const options = { schema: "failsafe", resolveKnownTags: false, uniqueKeys: false, prettyErrors: false, lineCounter };
-  return parseAllDocuments(withNewlines(text), options).flatMap(({ contents, errors: [error] }) => {
+  return parseAllDocuments(withNewlines(text), options).flatMap(({ contents, errors: [error] }, at) => {
     if (error !== undefined) throw wrongFile(lineAt(error.pos[0]), `This is not valid YAML: ${error.message}.`);
-    return recordsOf(yamlValue(contents, lineAt, choices), choices);
+    return recordsOf(yamlValue(contents, lineAt, choices), choices).map((record) =>
+      Object.assign(record, { document: at + 1 }),
+    );
   });
 }
 
@@ -30,7 +34,8 @@ function yamlValue(root: ParsedNode | null, lineAt: (offset: number) => number, 
   const read = (node: ParsedNode | null, line = lineAt(node?.range[0] ?? 0)): Value => {
     const content = node === null ? "null" : contentOf(node, line);
     if (node?.anchor !== undefined) anchors.set(node.anchor, content);
-    return { line, content };
+    const isBoolean = isScalar(node) && (content === "true" || content === "false");
+    return { line, content, ...(isBoolean && { word: node.source }) };
   };
   const contentOf = (node: ParsedNode, line: number): Value["content"] => {
     if (isAlias(node)) {
@@ -45,8 +50,8 @@ function yamlValue(root: ParsedNode | null, lineAt: (offset: number) => number, 
       choices.warn?.(`The tag ${tag} is ignored, and only the text after it is stored.`);
     }
     if (isScalar(node)) {
-      if (node.type !== "PLAIN" || tag === "!!str") return JSON.stringify(node.source);
-      return /^(?:~|null|Null|NULL|)$/.test(node.source) ? "null" : asWritten(node.source);
+      const isText = node.type === "PLAIN" ? tag === "!!str" : !/^!!(?:int|float|bool)$/.test(tag ?? "");
+      return isText ? JSON.stringify(node.source) : yamlWord(node.source, choices);
     }
     if (isSeq(node)) return node.items.map((item) => read(item));
     const own = new Map<string, Value>();
@@ -68,14 +73,24 @@ function yamlValue(root: ParsedNode | null, lineAt: (offset: number) => number, 
   return read(root);
 }
 
+/** Returns the JSON of an unquoted word. */
+function yamlWord(word: string, { warn }: FileChoices): string {
+  if (/^(?:~|null|Null|NULL|)$/.test(word)) return "null";
+  if (/^(?:true|True|TRUE|false|False|FALSE)$/.test(word)) return word.toLowerCase();
+  if (/^-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?$/.test(word)) return word;
+  // YAML reads these as numbers, but a conversion would damage a phone number or a hexadecimal id.
+  if (/^(?:\+\d+(?:\.\d*)?|0x[\da-f]+|[+-]?\.(?:\d+|inf|nan))$/i.test(word)) {
+    warn?.("Numbers in a form that JSON lacks, such as +1, .5 or 0x1F, are stored as text.");
+  }
+  return JSON.stringify(word);
+}
+
 const quoteHint = "If this is text, put it in quotes.";
 
 export function readToml(text: string, choices: FileChoices): FileRecord[] {
   const source = withNewlines(text);
   const contentOf = (node: AST.TOMLContentNode | AST.TOMLTopLevelTable): Value["content"] => {
-    if (node.type === "TOMLValue") {
-      return node.kind === "string" ? JSON.stringify(node.value) : asWritten(source.slice(...node.range));
-    }
+    if (node.type === "TOMLValue") return tomlScalar(node, source.slice(...node.range), choices);
     const { line } = node.loc.start;
     if (node.type === "TOMLArray") return node.elements.map((item) => ({ line, content: contentOf(item) }));
     return fill({ line, content: new Map() }, node.body).content;
@@ -94,6 +109,18 @@ export function readToml(text: string, choices: FileChoices): FileRecord[] {
     if (!(error instanceof ParseError)) throw error;
     throw wrongFile(error.lineNumber, `This is not valid TOML: ${error.message}.`);
   }
+}
+
+/** Returns the JSON of a value. A number keeps all of its digits, even those that a double would lose. */
+function tomlScalar(node: AST.TOMLValue, word: string, { warn }: FileChoices): string {
+  if (node.kind === "string" || node.kind === "boolean") return JSON.stringify(node.value);
+  if (node.kind !== "integer" && node.kind !== "float") return JSON.stringify(word);
+  if (/inf|nan/.test(word)) {
+    warn?.(`JSON has no number ${word}, so it is stored as text.`);
+    return JSON.stringify(word);
+  }
+  const digits = word.replaceAll(/^\+|_/g, "");
+  return /^0[xob]/.test(digits) ? String(BigInt(digits)) : digits;
 }
 
 /** Returns the value at a path. If there is none, adds `value` there, with the tables and lists above it. */
@@ -132,11 +159,18 @@ function recordsOf(root: Value, choices: FileChoices): FileRecord[] {
   };
   if (root.content === "null") return [];
   if (Array.isArray(root.content) && choices.flatten !== true) {
-    const entries = root.content.flatMap((entry) => partsOf("", entry));
+    const entries = root.content.flatMap((entry) => partsOf("", withKeyAsWritten(entry, choices)));
     return readEntries(entries, choices);
   }
   const parts = [...membersOf(root)].flatMap(([name, value]) => partsOf(name, value));
   return readPairs(parts, choices);
+}
+
+/** The key of an entry is a name, even if it reads `TRUE`. */
+function withKeyAsWritten(entry: Value, { key: field = "key" }: FileChoices): Value {
+  const key = entry.content instanceof Map ? entry.content.get(field) : undefined;
+  if (key?.word === undefined) return entry;
+  return { ...entry, content: new Map(membersOf(entry)).set(field, { ...key, content: JSON.stringify(key.word) }) };
 }
 
 function membersOf({ content, line }: Value): Map<string, Value> {
@@ -148,11 +182,6 @@ function jsonOf({ content }: Value): string {
   if (typeof content === "string") return content;
   if (Array.isArray(content)) return `[${content.map(jsonOf).join()}]`;
   return `{${Array.from(content, ([name, value]) => `${JSON.stringify(name)}:${jsonOf(value)}`).join()}}`;
-}
-
-/** An unquoted word becomes a string, unless JSON has a number or boolean with the same spelling. */
-function asWritten(word: string): string {
-  return /^(?:true|false|-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?)$/.test(word) ? word : JSON.stringify(word);
 }
 
 function withNewlines(text: string): string {

@@ -11,6 +11,8 @@ export interface FileRecord {
   readonly ttlMs?: number | null;
   /** The first line of the record, counted from 1. */
   readonly line: number;
+  /** Its document in a YAML file, counted from 1. */
+  readonly document?: number;
 }
 
 /** The fields and columns of an export that name the encoding of another one. */

@@ -12,21 +12,36 @@ function read(ending: string, file: string | Uint8Array, choices: FileChoices = 
   return Object.fromEntries(records.map(({ key, value }) => [textOf(key), textOf(value)]));
 }
 
-const numbers = "1.10 1e3 +1 -0 0x1F 1_000 inf 9223372036854775807 2024-01-02 1979-05-27T07:32:00.123456-08:00".split(
-  " ",
-);
+const numbers = "1.10 1e3 -0 inf 9223372036854775807 2024-01-02 1979-05-27T07:32:00.123456-08:00".split(" ");
 
-test.each([...numbers, "no", "On", "True", "010", "22:22", ".5", "1".repeat(30)])("YAML keeps %s", (word) => {
-  for (const start of ["", "%YAML 1.1\n---\n"]) {
-    expect(read("yaml", `${start}${word}: ${word} # note`)).toEqual({ [word]: word });
-  }
-});
+test.each([...numbers, "no", "On", "tRUE", "+1", "0x1F", "1_000", "010", "22:22", ".5", "1".repeat(30)])(
+  "YAML keeps %s",
+  (word) => {
+    for (const start of ["", "%YAML 1.1\n---\n"]) {
+      expect(read("yaml", `${start}${word}: ${word} # note`)).toEqual({ [word]: word });
+    }
+  },
+);
 
 test.each(numbers)("TOML keeps %s", (word) => {
   expect(read("toml", `a = ${word} # note`)).toEqual({ a: word });
 });
 
 test.each([
+  ["yaml", "False", "false"],
+  ["yaml", "TRUE", "true"],
+  ["yaml", "!!bool 'False'", "false"],
+  ["yaml", "['False', !!str True]", '["False","True"]'],
+  ["toml", "10_000_000", "10000000"],
+  ["toml", "[+1, 0o17, 0b1_1, -1_0.2_50e+0_1]", "[1,15,3,-10.250e+01]"],
+  ["toml", "0x7FFF_ffff_ffff_ffff", "9223372036854775807"],
+])("%s: %s is stored as %s, alone and nested", (ending, word, json) => {
+  const text = `a = ${word}\nb = { True = ${word} }`.replaceAll(" =", ending === "yaml" ? ":" : " =");
+  expect(read(ending, text)).toEqual({ a: json, b: `{"True":${json}}` });
+});
+
+test.each([
+  ["yaml", "- key: True\n  value: False\n", { True: "false" }],
   ["yml", "a: {b: [no, 010, 1.10, '1', true, ~, !!str 2]}", { a: '{"b":["no","010",1.10,"1",true,null,"2"]}' }],
   ["yaml", "---\na: |\n  é\n  y\n---\nb: >-\n  x\n  y\n---\n", { a: "é\ny\n", b: "x y" }],
   ["yaml", "a: &a {x: 1, y: 1}\nb:\n  y: 2\n  <<: [*a, {x: 3}]", { a: '{"x":1,"y":1}', b: '{"x":1,"y":2}' }],
@@ -69,6 +84,8 @@ test.each([
 test.each([
   ["yaml", "a: !Ref b", "The tag !Ref"],
   ["yaml", "a: !!binary aGk=", "The tag !!binary"],
+  ["yaml", "a: [0x1F]", "stored as text"],
+  ["toml", "a = [-inf]", "no number -inf"],
   ["yaml", "colour: #fff", "--nulls"],
   ["properties", "a=1\nb=C:\\temp", "Line 2: A backslash"],
 ])("%s: %j gets a warning", (ending, text, sentence) => {
