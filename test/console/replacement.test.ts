@@ -2,7 +2,7 @@
 
 import { expect, onTestFinished, test, vi } from "vitest";
 import { type Member, RaftError } from "../../src/client/index.ts";
-import { nextMemberChanges, nextNodeName, regionWarning, replaceNode } from "../../src/console/cluster/replacement.ts";
+import { nextNodeName, regionWarning, type Replacement, replaceNode } from "../../src/console/cluster/replacement.ts";
 
 const member = (id: string, facts: Partial<Member> = {}): Member => ({
   id,
@@ -12,27 +12,56 @@ const member = (id: string, facts: Partial<Member> = {}): Member => ({
   ...facts,
 });
 const voters = [member("n1"), member("n2"), member("n3")];
-const plan = { old: "n2", id: "n4", region: "weur" };
-const learner = (lag: number, contactMs: number | null): Member =>
-  member("n4", { role: "learner", lag, last_contact_ms: contactMs });
+const plan = { old: "n2", region: "weur" };
+const learner = (id: string): Member => member(id, { role: "learner", lag: 0, last_contact_ms: 10 });
 
-test("the old node stays until the new one has the data, and both change in one step", () => {
-  expect(nextMemberChanges(voters, plan)).toEqual([{ add: { id: "n4", role: "learner", location_hint: "weur" } }]);
-  expect(nextMemberChanges([...voters, learner(0, null)], plan)).toEqual([]);
-  expect(nextMemberChanges([...voters, learner(5000, 10)], plan)).toEqual([]);
-  expect(nextMemberChanges([...voters, learner(0, 10)], plan)).toEqual([{ promote: "n4" }, { remove: "n2" }]);
-  expect(nextMemberChanges([member("n1"), member("n3"), member("n4")], plan)).toBeNull();
+interface Change {
+  readonly add?: { readonly id: string };
+  readonly promote?: string;
+  readonly remove?: string;
+}
+
+/** Returns the members at the end, or the error. The group refuses the first `refusals` changes. */
+async function replace(first: readonly Member[], replacement: Replacement, refusals = 0): Promise<string> {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const members = new Map(first.map((one) => [one.id, one]));
+  let requests = 0;
+  const admin = {
+    listMembers: async () => ({ members: [...members.values()] }),
+    request: async (_: string, { body, query }: { body: string; query: { force: boolean } }) => {
+      if ((requests += 1) <= refusals) throw new RaftError("quorum_at_risk", "The leader has no contact with n3.");
+      for (const { add, promote, remove } of (JSON.parse(body) as { changes: Change[] }).changes) {
+        expect(query.force).toBe(first.length === 1 && add === undefined);
+        if (add !== undefined) members.set(add.id, learner(add.id));
+        if (promote !== undefined) members.set(promote, member(promote));
+        if (remove !== undefined) members.delete(remove);
+      }
+      return new Response();
+    },
+  };
+  const ended = replaceNode(admin as never, replacement, new AbortController().signal, () => {}).then(
+    () => Array.from(members.values(), ({ id, role }) => (role === "voter" ? id : `(${id})`)).join(" "),
+    String,
+  );
+  await vi.advanceTimersByTimeAsync(10_000);
+  return await ended;
+}
+
+test.each([
+  ["names the new node as raftctl does", voters, plan, "n1 n3 n2.2-weur"],
+  ["continues with the learner of an interrupted one", [...voters, learner("n2.2-weur")], plan, "n1 n3 n2.2-weur"],
+  ["removes the learner of an attempt in another region", [...voters, learner("n2.2-oc")], plan, "n1 n3 n2.2-weur"],
+  ["takes a typed name", voters, { ...plan, name: "paris" }, "n1 n3 paris"],
+  ["of a learner gives no vote", [member("n1"), learner("n2")], plan, "n1 (n2.2-weur)"],
+  ["of the only voter forces its removal", [member("n2")], { ...plan, region: "" }, "n2.2"],
+])("a replacement %s", async (_, members, replacement, expected) => {
+  expect(await replace(members, replacement)).toBe(expected);
 });
 
-test("a learner is replaced by a learner", () => {
-  expect(nextMemberChanges([member("n1"), member("n2", { role: "learner" }), learner(0, 10)], plan)).toEqual([
-    { remove: "n2" },
-  ]);
-});
-
-test("a replacement never only removes or only adds a voter", () => {
-  for (const id of ["n2", "n3"]) expect(() => nextMemberChanges(voters, { ...plan, id })).toThrow("a member already");
-  expect(() => nextMemberChanges(voters, { ...plan, old: "n9" })).toThrow("not a member");
+test("a replacement never only removes or only adds a voter", async () => {
+  for (const name of ["n2", "n3"]) expect(await replace(voters, { ...plan, name })).toContain("a member already");
+  expect(await replace(voters, { ...plan, old: "n9" })).toContain("not a member");
 });
 
 test("the name of a replaced node is not suggested again", () => {
@@ -57,19 +86,7 @@ test("a replacement warns if it moves a vote into the region of another voter", 
   expect(regionWarning(nodes, { ...plan, old: "n3" })).toBeNull();
 });
 
-test.each([
-  [2, "fulfilled"],
-  [100, "rejected"],
-])("a replacement whose majority is at risk %d times is %s", async (refusals, status) => {
-  vi.useFakeTimers();
-  onTestFinished(() => void vi.useRealTimers());
-  const refusal = new RaftError("quorum_at_risk", "The leader has no contact with n3.");
-  let requests = 0;
-  const admin = {
-    listMembers: () => Promise.resolve({ members: [...voters, learner(0, 10)] }),
-    request: () => ((requests += 1) > refusals ? Promise.resolve() : Promise.reject(refusal)),
-  };
-  const ended = Promise.allSettled([replaceNode(admin as never, plan, new AbortController().signal, () => {})]);
-  await vi.advanceTimersByTimeAsync(10_000);
-  expect(await ended).toMatchObject([{ status }]);
+test("a replacement outlasts a brief risk to the majority, and reports a lasting one", async () => {
+  expect(await replace(voters, plan, 2)).toBe("n1 n3 n2.2-weur");
+  expect(await replace(voters, plan, 100)).toContain("no contact with n3");
 });

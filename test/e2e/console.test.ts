@@ -401,7 +401,7 @@ describe.skipIf(browserPath === undefined)("the console", () => {
     await page.getByText("3 of 3 nodes up").waitFor();
     await page.getByRole("link", { name: /^Keys 1 / }).waitFor();
     expect(await (await fetch(new URL("/v1/groups/frail/cluster/members", cluster.url))).json()).toMatchObject({
-      members: ["n1", "n2", "n4-eeur"].map((id) => ({ id, role: "voter" })),
+      members: ["n1", "n2", "n3.2-eeur"].map((id) => ({ id, role: "voter" })),
     });
     await page.close();
   });

@@ -8,7 +8,7 @@ import { CliError, exitCode, sentenceOf } from "../exit.ts";
 import { confirm } from "../input.ts";
 import { showElapsed } from "../terminal/progress.ts";
 import { addGroupFlags, forEachGroup, type GroupFlags, reportStep, reportWarning, unknownNode } from "./each-group.ts";
-import { changeInSteps, checkRegions, parseRegions } from "./node-changes.ts";
+import { changeNodes, checkRegions, parseRegions } from "./node-changes.ts";
 
 interface RecoverFlags extends GroupFlags {
   readonly add?: readonly string[];
@@ -177,7 +177,7 @@ async function addVoters(context: Context, groupId: string | null, { add = [], d
   }));
   const ids = nodes.map(({ id }) => id);
   if (dryRun === true) return await reportStep(context, { step: "planned", add: ids }, `would add ${ids.join(", ")}`);
-  await changeInSteps(context, ids, (members) => {
+  await changeNodes(context, ids, (members) => {
     // An interrupted command may have named other regions.
     const stale = members.filter(({ id }) => id.startsWith(generation.toString(36)) && !ids.includes(id));
     const missing = nodes.filter((one) => !members.some(({ id }) => id === one.id));

@@ -2,18 +2,11 @@
 
 import type { Command } from "commander";
 import type { Member } from "../../client/index.ts";
+import { findSuccessor, nextReplacementChanges, type Successor, successorIn } from "../../client/node-changes.ts";
 import type { Context } from "../context.ts";
 import { CliError, exitCode } from "../exit.ts";
 import { addGroupFlags, forEachGroup, type GroupFlags, reportStep, reportWarning, unknownNode } from "./each-group.ts";
-import {
-  changeInSteps,
-  checkRegions,
-  findSuccessor,
-  nextReplacementChanges,
-  parseRegions,
-  type Successor,
-  successorIn,
-} from "./node-changes.ts";
+import { changeNodes, checkRegions, parseRegions } from "./node-changes.ts";
 
 interface Move {
   readonly old: Member;
@@ -103,6 +96,6 @@ async function move(context: Context, { old: replaced, by }: Move, isDryRun = fa
   const fields = { old, by: by.id, region: by.region };
   if (isDryRun) return await reportStep(context, { step: "planned", ...fields }, `would replace ${old} by ${by.id}`);
   await reportStep(context, { step: "begun", ...fields }, `copying the data to ${by.id}`);
-  await changeInSteps(context, [by.id], (members) => nextReplacementChanges(members, replaced, by));
+  await changeNodes(context, [by.id], (members) => nextReplacementChanges(members, replaced, by));
   await reportStep(context, { step: "finished", ...fields }, `replaced ${old} by ${by.id}`);
 }

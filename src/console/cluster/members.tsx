@@ -3,10 +3,11 @@
 import type { VNode } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import type { GroupState } from "../../client/index.ts";
+import { findSuccessor } from "../../client/node-changes.ts";
 import { plural } from "../../support/format.ts";
 import { Dialog, Field } from "../parts.tsx";
 import type { Session } from "../session.ts";
-import { nextNodeName, regionWarning, replaceNode } from "./replacement.ts";
+import { nextNodeName, regionWarning, replaceNode, successorOf } from "./replacement.ts";
 import { toleranceOf } from "./status.ts";
 
 export type MemberAction =
@@ -31,10 +32,13 @@ export function MemberDialog({ session, state, action, done, close }: Options): 
   const old = action.kind === "replace" ? state.nodes.find((node) => node.id === action.id) : undefined;
   // The suggested name must not change when the new node joins.
   const [nodesAtStart] = useState(state.nodes);
-  const [typedId, setTypedId] = useState<string | null>(null);
-  const [region, setRegion] = useState(old?.location_hint ?? "");
-  const id = typedId ?? nextNodeName(nodesAtStart, region);
-  const warning = old === undefined ? null : regionWarning(nodesAtStart, { old: old.id, id, region });
+  const [typedId, setTypedId] = useState<string>();
+  const begun = old && findSuccessor(nodesAtStart, old.id);
+  const [region, setRegion] = useState((begun ?? old)?.location_hint ?? "");
+  const id =
+    typedId ??
+    (action.kind === "replace" ? successorOf({ old: action.id, region }).id : nextNodeName(nodesAtStart, region));
+  const warning = old === undefined ? null : regionWarning(nodesAtStart, { old: old.id, region });
   const [progress, setProgress] = useState<string | null>(null);
   const [closing] = useState(() => new AbortController());
   useEffect(() => () => closing.abort(), []);
@@ -43,7 +47,7 @@ export function MemberDialog({ session, state, action, done, close }: Options): 
     const placement = region === "" ? {} : { location_hint: region };
     if (action.kind === "add") await admin.addMember({ id, promote: true, ...placement });
     else if (action.kind === "replace") {
-      await replaceNode(admin, { old: action.id, id, region }, closing.signal, setProgress).finally(() =>
+      await replaceNode(admin, { old: action.id, name: typedId, region }, closing.signal, setProgress).finally(() =>
         setProgress(null),
       );
     } else if (action.kind === "transfer") await admin.transferLeadership(action.id);
@@ -111,7 +115,7 @@ function costOf({ nodes }: GroupState, action: MemberAction): string {
   const voters = nodes.filter(({ member }) => member === "voter");
   if (action.kind === "transfer") return "Writes wait for one election, usually less than a round trip to the voters.";
   if (action.kind === "replace") {
-    return `The new node first receives all data, and then takes over from ${action.id} in one step. Keep this page open until then. If you cancel, the new node stays a learner: enter its name here to continue.`;
+    return `The new node first receives all data, and then takes over from ${action.id} in one step. Keep this page open until then. If you cancel, the new node stays a learner until you replace ${action.id} again. If you change the suggested name, enter the same one then.`;
   }
   const isVoter = action.kind !== "add" && voters.some(({ id }) => id === action.id);
   const change = action.kind === "add" || action.kind === "promote" ? 1 : isVoter ? -1 : 0;
