@@ -2,12 +2,13 @@
 
 import { WorkerEntrypoint } from "cloudflare:workers";
 import { decodeCursor, encodeCursor } from "../api/parameters.ts";
+import { equalBytes } from "../bytes/compare.ts";
 import { type ApiError, statusOfCode } from "../cluster/errors.ts";
 import type { SentWrites } from "../cluster/sent-writes.ts";
 import type { StoreClient } from "../cluster/store/store.ts";
 import type { Env } from "../env.ts";
-import type { Item } from "../kv/model.ts";
-import { deleteOperation, oneKey, putOperation, single } from "../kv/operations.ts";
+import type { Item, ListQuery } from "../kv/model.ts";
+import { deleteOperation, listQuery, oneKey, putOperation, single } from "../kv/operations.ts";
 import { expirationIn, expiringType } from "../support/expiring-type.ts";
 import { entriesBytes, holdingAnswers, parsedBytes, reserveResult, withMemoryFor } from "./call-memory.ts";
 import { withPublicErrors, RaftError } from "./failure.ts";
@@ -33,6 +34,8 @@ import { type BindingProps, openStore } from "./session.ts";
 const nothing = new Uint8Array(0);
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: false, ignoreBOM: true });
+/** The keys of `once`, limits, permits and transactions. */
+const reserved = { prefix: encoder.encode("_raft/"), end: encoder.encode("_raft0") };
 
 /** The `props` of such a binding. */
 export interface KvNamespaceProps extends BindingProps {
@@ -102,18 +105,13 @@ export class KvNamespace extends WorkerEntrypoint<Env, KvNamespaceProps> {
   list(options: ListOptions | null = {}): Promise<unknown> {
     const list = async (store: StoreClient): Promise<unknown> => {
       const { prefix, limit, cursor } = options ?? {};
-      const { items, next } = await store.query("list", {
-        kind: "list",
+      const query = listQuery({
         prefix: this.#keyOf(shortBytes("GET", textIn(prefix ?? ""))),
-        start: null,
-        end: null,
         after: cursorOf(cursor),
-        reverse: false,
-        delimiter: nothing,
         limit: limitOf(limit),
         keysOnly: true,
-        revision: 0,
       });
+      const { items, next } = await listUserKeys(store, query);
       await reserveResult(store, entriesBytes(items));
       const keys = items.map((item) => this.#listed(item));
       return next === null
@@ -188,6 +186,30 @@ function call<Value>(method: string, work: (writes: SentWrites) => Promise<Value
   return withPublicErrors(work, (error: ApiError) => {
     return new RaftError(error, `KV ${method} failed: ${statusOfCode(error.code)} ${error.message}`);
   });
+}
+
+/**
+ * Leaves out the reserved keys, unless the prefix asks for them. They can be many, and programs often read only the first page,
+ * so a second query fills the page from behind them.
+ */
+async function listUserKeys(
+  store: StoreClient,
+  query: ListQuery,
+): Promise<{ readonly items: readonly Item[]; readonly next: Uint8Array | null }> {
+  const page = await store.query("list", query);
+  const items = isReserved(query.prefix) ? page.items : page.items.filter(({ key }) => !isReserved(key));
+  if (page.next === null || items.length === page.items.length) return { items, next: page.next };
+  const rest = await store.query("list", {
+    ...query,
+    start: reserved.end,
+    after: page.next,
+    limit: query.limit - items.length,
+  });
+  return { items: [...items, ...rest.items], next: rest.next };
+}
+
+function isReserved(key: Uint8Array): boolean {
+  return equalBytes(key.subarray(0, reserved.prefix.length), reserved.prefix);
 }
 
 function isMany(name: string | readonly string[]): name is readonly string[] {
