@@ -3,6 +3,8 @@
 import { Api } from "./api.ts";
 import { checked, type EitherOrder, invalid, optionsAndWork, warn, warnOfPlainText } from "./arguments.ts";
 import { bytesOf, snapshot } from "./bytes.ts";
+import { Collection } from "./collection.ts";
+import type { StandardSchema } from "./collection-schema.ts";
 import * as coordination from "./coordination.ts";
 import { copy, type CopyOptions, type CopyResult, type CopySource, type MoveOptions } from "./copy.ts";
 import { defaultUrl, fetchDefault, isBinding, type RaftBinding, workerStore } from "./default-store.ts";
@@ -16,6 +18,7 @@ import { type Leadership, RaftObserver } from "./observer.ts";
 import { checkOpaque, jsonText } from "./json.ts";
 import { getMany, list, type Listing } from "./reading.ts";
 import { once, type OnceOptions } from "./once.ts";
+import { type Opening, opening } from "./opening.ts";
 import { transaction, type TransactionOptions } from "./optimistic.ts";
 import { partitionName } from "./partition-name.ts";
 import { partitionCount, partitionIndex, type Tenant } from "./partitions.ts";
@@ -30,10 +33,11 @@ import {
 } from "./rate-limit.ts";
 import { isWorkerd } from "./runtime.ts";
 import type { Transaction } from "./transaction.ts";
+import { getTtl, setTtl } from "./ttl.ts";
 import { TxnBuilder } from "./txn-builder.ts";
 import type { TypedTxnResult } from "./typed-txn.ts";
 import type * as types from "./types.ts";
-import { update, type Updated, type UpdateOptions } from "./update.ts";
+import { update, type Updated, updateEntry, type UpdateOptions } from "./update.ts";
 import type { Sharing } from "./update-queue.ts";
 import { RaftWatch } from "./watch.ts";
 import { batch, type BatchResult, change, transact, withBound } from "./writing.ts";
@@ -147,6 +151,11 @@ export class RaftClient {
     return client;
   }
 
+  /** Returns the keys below a prefix as typed values, which a Standard Schema checks on each write and read. It makes no request. */
+  collection<Input, Output>(prefix: string, schema: StandardSchema<Input, Output>): Collection<Output, Input> {
+    return new Collection(this, (...call) => updateEntry(this.api, this.sharing(), ...call), prefix, schema);
+  }
+
   /** Null if the key does not exist. */
   async get(key: types.Bytes, options: ReadOptions = {}): Promise<types.ClientEntry | null> {
     return (await getMany(this.api, [key], options))[0] ?? null;
@@ -229,6 +238,19 @@ export class RaftClient {
       ...checked(options),
       contentType: options.contentType ?? "application/json",
     });
+  }
+
+  /** The milliseconds that a key has left: `Infinity` without a TTL, and null if the key does not exist. */
+  getTtl(key: types.Bytes, options: CallOptions = {}): Promise<number | null> {
+    return getTtl(this.api, key, options);
+  }
+
+  /**
+   * Lets a key expire `ttlMs` from now, or never with `Infinity`. It keeps its value, gets a new revision, and leaves a lease that
+   * it had. Returns false if the key does not exist.
+   */
+  setTtl(key: types.Bytes, ttlMs: number, options: WriteOptions = {}): Promise<boolean> {
+    return setTtl(this.api, key, ttlMs, options);
   }
 
   /** `deleted` is 0 if the key did not exist. */
@@ -516,17 +538,6 @@ function namesNoStore(options: ConnectOptions): boolean {
   return (
     names.every((name) => connectOptions.includes(name)) && !["url", "fetch", "token"].some((name) => name in options)
   );
-}
-
-/** A promise of a stream, which a loop can read without waiting for it. */
-export type Opening<Stream, Message> = Promise<Stream> & AsyncIterable<Message>;
-
-function opening<Stream extends AsyncIterable<Message>, Message>(opened: Promise<Stream>): Opening<Stream, Message> {
-  return Object.assign(opened, {
-    async *[Symbol.asyncIterator](): AsyncGenerator<Message, void> {
-      yield* await opened;
-    },
-  });
 }
 
 function fetchOf({ url, fetch: given }: ConnectOptions): Fetch {

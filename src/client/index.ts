@@ -10,7 +10,10 @@
 
 export { RaftAdmin } from "./admin.ts";
 export type * from "./admin-types.ts";
-export { connect, type ConnectOptions, type Opening, RaftClient } from "./client.ts";
+export { connect, type ConnectOptions, RaftClient } from "./client.ts";
+export type { Collection } from "./collection.ts";
+export type { StandardSchema } from "./collection-schema.ts";
+export type * from "./collection-types.ts";
 export type { CopyOptions, CopyResult, CopySource, MoveOptions } from "./copy.ts";
 export type { RaftBinding } from "./default-store.ts";
 export type { KeepOptions, KeptLease, KeptPlace } from "./kept-lease.ts";
@@ -25,6 +28,7 @@ export type { BatchResult } from "./writing.ts";
 export { type ClientCode, RaftError } from "./errors.ts";
 export type { CacheMode, CallOptions, Fetch } from "./http.ts";
 export type { OnceOptions } from "./once.ts";
+export type { Opening } from "./opening.ts";
 export type { TransactionOptions } from "./optimistic.ts";
 export type { Tenant } from "./partitions.ts";
 export type { PermitOptions, PlaceOptions } from "./place.ts";

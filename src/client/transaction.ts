@@ -70,6 +70,8 @@ export class TransactionRun implements Transaction {
   readonly #seen = new Map<KeyId, ClientEntry | null>();
   readonly #given: Reads | undefined;
   readonly #inFlight = new Set<Promise<unknown>>();
+  /** For each key, the last call of `inOrder` that has not ended. */
+  readonly #lastCalls = new Map<string, Promise<unknown>>();
   #first: Promise<{ readonly revision: number }> | undefined;
   /** The keys of the next request. */
   #gathered: { readonly ids: KeyId[]; readonly reads: Promise<Reads> } | undefined;
@@ -124,7 +126,7 @@ export class TransactionRun implements Transaction {
     const own = this.writes.get(id);
     if (own !== undefined && "entry" in own) return own.entry;
     let entry = this.#seen.has(id) ? this.#seen.get(id) : this.#given?.entries.get(id);
-    if (entry === undefined) entry = (await this.#track(this.#fetch(id))).entries.get(id) ?? null;
+    if (entry === undefined) entry = (await this.track(this.#fetch(id))).entries.get(id) ?? null;
     this.#see(id, entry);
     return own === undefined ? entry : withSum(entry, own).entry;
   }
@@ -148,7 +150,7 @@ export class TransactionRun implements Transaction {
     if (from >= to) return [];
     const own = [...this.writes].filter(([id]) => id >= from && id < to);
     // Each of its own writes may hide a stored key.
-    const stored = await this.#track(this.#scan(from, to, reverse, limit + own.length));
+    const stored = await this.track(this.#scan(from, to, reverse, limit + own.length));
     this.listed.set(from, stored.map(({ modRevision }) => modRevision).join());
     const found = new Map<KeyId, ClientEntry | null>(stored.map((entry) => [toHex(entry.keyBytes), entry]));
     const entries = await Promise.all(
@@ -177,6 +179,34 @@ export class TransactionRun implements Transaction {
     return this.#write(name, (key) => joined(this.writes.get(idOf(key)), additionOf(key, by, options)));
   }
 
+  /** Writes the result of an update. If this run has already put the key, the lifetime to keep is that of its put. */
+  revise(name: Bytes, { operation, entry }: Draft): Promise<void> {
+    const earlier = this.writes.get(idOf(name))?.operation;
+    if (earlier === undefined || !("put" in earlier) || !("put" in operation) || operation.put.keepLease !== true) {
+      return this.#write(name, () => ({ operation, entry }));
+    }
+    const { keepLease: _, ...content } = operation.put;
+    const { metadata: __, ...kept } = earlier.put;
+    return this.#write(name, () => ({ operation: { put: { ...kept, ...content } }, entry }));
+  }
+
+  /**
+   * Runs a write of a collection, which waits for its schema before it writes. It runs after the earlier writes of its key, and the
+   * transaction can't commit without it.
+   */
+  async inOrder<Result>(key: string, call: () => Promise<Result>): Promise<Result> {
+    const done = this.#lastCalls.get(key)?.then(call, call) ?? call();
+    this.#lastCalls.set(key, done);
+    try {
+      return await this.track(done);
+    } catch (error) {
+      if (error instanceof RaftError && error.code === "invalid_value") this.#failure ??= error;
+      throw error;
+    } finally {
+      if (this.#lastCalls.get(key) === done) this.#lastCalls.delete(key);
+    }
+  }
+
   /** Throws at once, so that an invalid write fails the transaction even if it is not awaited. */
   #write(name: Bytes, make: (key: Uint8Array) => Draft | Addition): Promise<void> {
     if (this.#phase === "accepted") {
@@ -203,7 +233,8 @@ export class TransactionRun implements Transaction {
     return Promise.resolve();
   }
 
-  async #track<Result>(read: Promise<Result>): Promise<Result> {
+  /** If the function returns before this work has ended, the run notices. */
+  async track<Result>(read: Promise<Result>): Promise<Result> {
     this.#inFlight.add(read);
     try {
       return await read;

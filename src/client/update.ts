@@ -19,12 +19,13 @@ export const remove: unique symbol = Symbol.for("durable-raft.remove");
 /** What the function of `update` may return. Undefined leaves a missing key missing. */
 export type Updated<Value> = Value | typeof skip | typeof remove | undefined;
 
-type PutOptions = Pick<TransactionPutOptions, "ttlMs" | "expiresAt" | "lease" | "metadata">;
+export type UpdatePutOptions = Pick<TransactionPutOptions, "ttlMs" | "expiresAt" | "lease" | "metadata">;
 
 /** Without these options, the key keeps its TTL or lease, and its metadata. */
-export type UpdateOptions = TransactionOptions & PutOptions;
+export type UpdateOptions = TransactionOptions & UpdatePutOptions;
 
-const updateOptions = [...callOptions, ...receiptOptions, "ttlMs", "expiresAt", "lease", "metadata"];
+export const updatePutOptions = ["ttlMs", "expiresAt", "lease", "metadata"];
+const updateOptions = [...callOptions, ...receiptOptions, ...updatePutOptions];
 
 export async function update(
   api: Api,
@@ -33,12 +34,23 @@ export async function update(
   change: (value: never) => unknown,
   given: UpdateOptions,
 ): Promise<unknown> {
-  const { signal, timeoutMs, idempotencyKey, idempotencyTtlMs, ...options } = checked(given, updateOptions, true);
   checkArguments({ work: change });
+  return await updateEntry(api, sharing, key, (entry) => change(entry?.json<never>() as never), given);
+}
+
+/** Like `update`, for a function that parses the entry itself. */
+export async function updateEntry(
+  api: Api,
+  sharing: Sharing,
+  key: Bytes,
+  change: (entry: ClientEntry | null) => unknown,
+  given: UpdateOptions,
+): Promise<unknown> {
+  const { signal, timeoutMs, idempotencyKey, idempotencyTtlMs, ...options } = checked(given, updateOptions, true);
   const id = idOf(key);
   const receipt = Receipt.of({ idempotencyKey, idempotencyTtlMs }, id);
   const step = async (entry: ClientEntry | null): Promise<Step> => {
-    const made = stepTo(await change(entry?.json<never>() as never), keyOf(id), entry, options);
+    const made = stepTo(await change(entry), keyOf(id), entry, options);
     if (receipt === undefined) return made;
     const { write, result } = receipt.record(made.result);
     return { ...made, writes: [...made.writes, write], result };
@@ -57,7 +69,7 @@ export async function update(
   });
 }
 
-function stepTo(value: unknown, key: Uint8Array, entry: ClientEntry | null, options: PutOptions): Step {
+export function stepTo(value: unknown, key: Uint8Array, entry: ClientEntry | null, options: UpdatePutOptions): Step {
   if (value === skip || (entry === null && (value === undefined || value === remove))) {
     return { writes: [], entry, result: entry?.json() };
   }
