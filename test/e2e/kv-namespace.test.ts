@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { connect } from "../../src/client/index.ts";
 import { type LocalCluster, startCalmCluster } from "../support/calm-cluster.ts";
 import { CloudflareKv, inSeconds } from "../support/cloudflare-kv.ts";
 import { Raftctl } from "../support/raftctl.ts";
@@ -67,6 +68,23 @@ test("what is put there is in the group and behind the prefix that the binding n
   });
   const other = await fetch(new URL("/other", consumer));
   expect(await other.json()).toEqual({ keys: [], list_complete: true, cacheStatus: null });
+});
+
+test("a list fills its pages without the keys of once, unless its prefix asks for them", async () => {
+  const raft = connect({ url: String(cluster.url), group: "other" });
+  onTestFinished(async () => void (await raft.deleteMany({ all: true })));
+  for (const key of ["A", "_raft0", "a", "b", "c"]) await raft.put(key, "1");
+  for (const name of ["x", "y", "z"]) await raft.once(name, {}, () => 1);
+  const pages = async (options: object): Promise<string[]> => {
+    const response = await fetch(new URL("/list", consumer), { method: "POST", body: JSON.stringify(options) });
+    const { keys, cursor } = (await response.json()) as { keys: { name: string }[]; cursor?: string };
+    return [keys.map(({ name }) => name).join(), ...(cursor === undefined ? [] : await pages({ ...options, cursor }))];
+  };
+  expect(await pages({})).toEqual(["A,_raft0,a,b,c"]);
+  expect(await pages({ limit: 6 })).toEqual(["A,_raft0,a,b,c"]);
+  expect(await pages({ limit: 2 })).toEqual(["A,_raft0", "a,b", "c"]);
+  expect(await pages({ limit: 1, prefix: "_" })).toEqual(["_raft0"]);
+  expect(await pages({ prefix: "_raft/" })).toEqual([expect.stringMatching(/^_raft\/x\//)]);
 });
 
 test("a value that is too long for a command is refused in the words of Workers KV", async () => {

@@ -160,6 +160,7 @@ export default {
     }
     if (pathname === "/get") return Response.json(await outcomeOf(() => env.OTHER_KV.get("greeting")));
     if (pathname === "/other") return Response.json(await env.OTHER_KV.list());
+    if (pathname === "/list") return Response.json(await env.OTHER_KV.list(await request.json()));
     if (pathname === "/large") {
       return Response.json(await outcomeOf(() => env.RAFT_KV.put("large", new Uint8Array(1024 * 1024 + 1))));
     }
