@@ -34,10 +34,12 @@ export interface Subject {
 
 /** The bindings whose objects are Raft nodes, the store's first. */
 export function nodeBindings({ classes }: Subject): readonly string[] {
-  const replicated = Object.keys(classes).filter((name) =>
-    [Replicated, Wrapped].some((Base) => classes[name]?.prototype instanceof Base),
-  );
+  const replicated = Object.keys(classes).filter((name) => isReplicated(classes[name]));
   return "RAFT_NODE" in classes ? ["RAFT_NODE", ...replicated] : replicated;
+}
+
+export function isReplicated(Class: Subject["classes"][string]): boolean {
+  return [Replicated, Wrapped].some((Base) => Class?.prototype instanceof Base);
 }
 
 /** Returns the handlers of a default export, which may be an object or a `WorkerEntrypoint`. */

@@ -21,9 +21,17 @@ export async function servesStore({ url }: Address, classes: Readonly<Record<str
   return (await response.text()).includes("etcdserver") && response.ok;
 }
 
-const controlRoutes = ["mount", "leader/*", "nodes/*", "regions/*", "faults", "cron", "network", "store/*"].map(
-  (path) => `/live/${path}`,
-);
+const controlRoutes = [
+  "mount",
+  "leader/*",
+  "nodes/*",
+  "regions/*",
+  "faults",
+  "cron",
+  "test-clock",
+  "network",
+  "store/*",
+].map((path) => `/live/${path}`);
 
 /** With a list in `assets.run_worker_first`, no other path reaches the Worker. Miniflare refuses a rule that another covers. */
 export function admitControl(rules: string[]): void {

@@ -11,6 +11,8 @@ export interface Emulation {
   readonly network: boolean;
   /** Whether messages take as long as between the regions of the nodes. */
   readonly regions?: boolean;
+  /** Whether a test can move the clock. */
+  readonly clock?: boolean;
   /** Replaces the project's `API_TOKEN`. */
   readonly token?: string | undefined;
 }
@@ -28,18 +30,21 @@ const banner = {
 };
 
 /** Throws if the Worker does not compile. */
-export async function emulate(project: Project, { network }: Emulation): Promise<Project> {
+export async function emulate(project: Project, { network, clock = false }: Emulation): Promise<Project> {
   // Other Workers have no nodes under test, and the wrappers would hide the RPC methods of their default exports.
   const isWrapped = (one: Project): boolean => one === project || one === hostOf(project);
   const build = (one: Project): Promise<Project> =>
-    isWrapped(one) ? wrap(one, network && one === hostOf(project)) : compile(one, { entryPoints: [one.worker.entry] });
+    isWrapped(one)
+      ? wrap(one, { network: network && one === hostOf(project), clock })
+      : compile(one, { entryPoints: [one.worker.entry] });
   const [main, others] = await Promise.all([build(project), Promise.all((project.others ?? []).map(build))]);
   return { ...main, others, files: [main, ...others].flatMap(({ files = [] }) => files) };
 }
 
-async function wrap(project: Project, network: boolean): Promise<Project> {
+async function wrap(project: Project, emulation: Emulation): Promise<Project> {
+  const { network } = emulation;
   const { worker, path = packagePath } = project;
-  const stdin = { contents: entryOf(project, path, network), resolveDir: path, sourcefile: "local-cluster.js" };
+  const stdin = { contents: entryOf(project, path, emulation), resolveDir: path, sourcefile: "local-cluster.js" };
   // The emulated network needs `AsyncLocalStorage`, which older compatibility dates have only by a flag.
   const compatibilityFlags = [...new Set([...(worker.compatibilityFlags ?? []), ...(network ? ["nodejs_als"] : [])])];
   const objects = { ...worker.objects, PLAIN_OBJECT: plainClass };
@@ -68,7 +73,7 @@ export function variablesOf(project: Project, { network, regions, token }: Emula
 }
 
 /** An export by name takes precedence over `export *`, so the wrapped class replaces the project's. */
-function entryOf(project: Project, path: string, network: boolean): string {
+function entryOf(project: Project, path: string, { network, clock = false }: Emulation): string {
   const wrappers = JSON.stringify(shippedModule(network ? "emulator/network/worker" : "emulator/live/index"));
   const main = JSON.stringify(resolve(path, project.worker.entry));
   const bound = classesOf(project);
@@ -76,11 +81,21 @@ function entryOf(project: Project, path: string, network: boolean): string {
   const classes = Object.entries(bound).map(([binding, name]) => `${JSON.stringify(binding)}: own.${name}`);
   const worker = nodeClass === undefined || project.isShipped === true ? "own.default" : "withLocalStore(own.default)";
   return `import { withLocalStore, wrapNode, wrapReplicatedClasses, wrapWorker } from ${wrappers};
+${clock ? clockOf(bound) : "const wrap = wrapNode;"}
 import * as own from ${main};
 export { PlainObject as ${plainClass} } from ${wrappers};
 export * from ${main};
-${nodeClass === undefined ? "" : `const Node = wrapNode(own.${nodeClass});\nexport { Node as ${nodeClass} };`}
-wrapReplicatedClasses(wrapNode);
+${nodeClass === undefined ? "" : `const Node = wrap(own.${nodeClass});\nexport { Node as ${nodeClass} };`}
+wrapReplicatedClasses(wrap);
 export default wrapWorker({ worker: ${worker}, classes: { ${classes.join(", ")} }, isShipped: ${project.isShipped === true} });
 `;
+}
+
+/** The clock loads after the network, whose time it shifts, and before the project's modules, which may keep `Date.now`. */
+function clockOf(bound: Readonly<Record<string, string>>): string {
+  const others = [...new Set(Object.values(bound))].filter((name) => name !== bound["RAFT_NODE"]);
+  return `import { addClockRoutes, classWithClock, nodeWithClock } from ${JSON.stringify(shippedModule("emulator/clock/index"))};
+addClockRoutes();
+const wrap = (Base) => wrapNode(nodeWithClock(Base));
+${others.map((name, at) => `const Class${at} = classWithClock(own.${name});\nexport { Class${at} as ${name} };`).join("\n")}`;
 }

@@ -13,6 +13,7 @@ import { emulate, variablesOf } from "./emulate.ts";
 import { type ClusterSettings, type LocalCluster, runCluster } from "./local-cluster.ts";
 import { classesOf, findConfiguration, hostOf, type Project, readShippedProject } from "./project.ts";
 import { print, warnOfSettings } from "./start-messages.ts";
+import { TestClock } from "./test-clock.ts";
 
 export interface TestClusterOptions {
   /**
@@ -66,6 +67,13 @@ export interface TestCluster extends AsyncDisposable {
   cutOff(region: string): Promise<void>;
   /** Starts all stopped nodes, and reconnects all regions. */
   heal(): Promise<void>;
+  /**
+   * Lets this time pass at once, for `Date` in the Worker, TTLs, limits, and the alarms of replicated objects. Returns when all
+   * that became due has run. Throws if a group has no leader for 20 seconds. The clock stays ahead until `reset`.
+   */
+  advance(ms: number): Promise<void>;
+  /** What `Date.now()` returns in the Worker. */
+  now(): number;
   /** Runs the Worker's `scheduled` handler to its end, and throws if it fails. `cron` becomes `controller.cron`; by default `0 * * * *`. */
   runCron(cron?: string): Promise<void>;
   /**
@@ -119,8 +127,8 @@ async function build(options: TestClusterOptions): Promise<Release> {
     throw new Error("`workers` needs the `config` of your own Worker");
   }
   const project = await (config === null
-    ? emulate(readShippedProject(process.cwd()), { network })
-    : buildProjects({ file: resolve(config), workers: options.workers, environment: env }, { network }));
+    ? emulate(readShippedProject(process.cwd()), { network, clock: true })
+    : buildProjects({ file: resolve(config), workers: options.workers, environment: env }, { network, clock: true }));
   const host = hostOf(project);
   const variables = { ...variablesOf(project, { network, token }), ...options.vars };
   for (const warning of warnOfSettings({ ...host.worker.variables, ...options.vars })) print(warning);
@@ -128,8 +136,8 @@ async function build(options: TestClusterOptions): Promise<Release> {
   return { options, project, settings: { members, variables, onLog } };
 }
 
-async function run(release: Release, place: ClusterSettings): Promise<Running> {
-  const started = await runCluster(release.project, { ...release.settings, ...place });
+async function run(release: Release, place: ClusterSettings, project = release.project): Promise<Running> {
+  const started = await runCluster(project, { ...release.settings, ...place });
   let stopped: Promise<void> | undefined;
   const running = { ...started, release, stop: () => (stopped ??= started.stop()) };
   try {
@@ -146,6 +154,7 @@ async function run(release: Release, place: ClusterSettings): Promise<Running> {
 
 function testCluster(first: Running, statePath: string): TestCluster {
   let running = first;
+  let clock = new TestClock();
   const { url } = first;
   const place = { statePath, port: Number(url.port), hostPort: Number(first.host.url.port) };
   const leader = async (options: GroupOptions = {}): Promise<TestNode> =>
@@ -173,6 +182,8 @@ function testCluster(first: Running, statePath: string): TestCluster {
     },
     cutOff: async (region) => void (await control(running.host, "POST", `regions/${encodeURIComponent(region)}`)),
     heal: async () => void (await control(running.host, "DELETE", "faults")),
+    advance: (ms) => clock.advance(running, ms),
+    now: () => clock.nowMs(),
     runCron: async (cron) => void (await control(running, "POST", `cron${queryOf("cron", cron)}`)),
     restart: async (changes) => {
       const { options } = running.release;
@@ -181,11 +192,13 @@ function testCluster(first: Running, statePath: string): TestCluster {
         changes === undefined
           ? running.release
           : await build({ ...options, config, vars: { ...options.vars, ...vars } });
+      await clock.save(running);
       await running.stop();
-      running = await run(release, place);
+      running = await run(release, place, clock.restoreIn(release.project));
     },
     reset: async () => {
       await stop();
+      clock = new TestClock();
       mkdirSync(statePath, { mode: 0o700 });
       running = await run(first.release, place);
     },

@@ -30,6 +30,12 @@ export class MonotonicClock {
     this.reachedMs = Math.max(this.reachedMs, timeMs);
   }
 
+  /** Called when a test has set the system's clock forward. This clock continues, and stays behind by the difference. */
+  ignoreJump(byMs: number): void {
+    this.lastReadMs += byMs;
+    this.aheadMs -= byMs;
+  }
+
   /** How far the system's clock is behind a time of this clock. */
   lagMs(timeMs: number): number {
     return Math.max(0, Math.ceil(this.toSystemMs(timeMs) - this.read()));

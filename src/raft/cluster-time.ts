@@ -111,6 +111,8 @@ export class ClusterTime {
   private savedTime: KnownTime;
   /** A stamp in the log. To look for a later one can cost a read. */
   private stampMs = 0;
+  /** See `skipTo`. */
+  private floorMs = 0;
 
   /** @param marginMs see `RaftOptions.clockMarginMs` */
   constructor(
@@ -166,7 +168,7 @@ export class ClusterTime {
     const known = this.term === term - 1 ? this.timeAt(nowMs) : afterSkip;
     // The first leader of a group starts with its wall clock.
     this.atMs = this.clocks.latestMs(nowMs);
-    this.timeMs = Math.max(lastStampMs, known) || this.atMs;
+    this.timeMs = Math.max(Math.max(lastStampMs, known) || this.atMs, this.floorMs);
     this.leaderTimeMs = this.timeMs;
     this.uncommittedMs = Number.POSITIVE_INFINITY;
     this.term = term;
@@ -205,6 +207,15 @@ export class ClusterTime {
   pause(nowMs: number): void {
     this.advance(nowMs);
     this.pace = "paused";
+  }
+
+  /** Jumps forward to a time, which no later leadership of this node begins before. Only the clock of a test calls it. */
+  skipTo(timeMs: number, nowMs: number): void {
+    if (timeMs <= this.floorMs) return;
+    this.floorMs = timeMs;
+    this.advance(nowMs);
+    this.timeMs = Math.max(this.timeMs, timeMs);
+    this.leaderTimeMs = Math.max(this.leaderTimeMs, timeMs);
   }
 
   /** The quiescent state; false while the node is active. */

@@ -33,7 +33,7 @@ interface Call {
 }
 
 /** All other paths belong to the Worker, also below `/live/`. */
-const routes = new Map<string, (call: Call) => Response | Promise<Response>>([
+export const routes = new Map<string, (call: Call) => Response | Promise<Response>>([
   ["GET messages", messages],
   ["POST nodes", setFault],
   ["PUT plain", ({ request, env }) => env.PLAIN_OBJECT.getByName("plain").fetch(request)],

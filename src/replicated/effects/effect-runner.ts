@@ -50,6 +50,10 @@ export class EffectRunner {
     this.host = host;
   }
 
+  get isWorking(): boolean {
+    return this.busy.size + this.reporting.length > 0;
+  }
+
   /** Begins with the effects that are due. */
   check(queue = this.queue): void {
     this.queue = queue;
