@@ -58,6 +58,8 @@ const lookupTimeoutMs = 3000;
 const rightsEnded =
   "The backups show that a group of this name was once deleted, so earlier tokens and users have lost their rights in it.";
 
+const newerOfOther = "Another deployment has a newer backup of this group in the bucket, which was not used.";
+
 const ofFormerGroup = "This backup is of a deleted group that had this name. Confirm that with former=true.";
 
 /**
@@ -97,6 +99,9 @@ export async function planRestore(cluster: ClusterClient, request: RestoreReques
   const attempt = await findAttempt(store, archive, request, firstAttempts);
   const moment = attempt.earlier?.moment ?? forNewGroup ?? (await momentIn(archive));
   const warnings = hasAdopted ? [rightsEnded] : [];
+  const [newest] = (wanted.timeMs ?? wanted.revision) === undefined ? await archive.list() : [];
+  if (newest && newest.deployment !== moment.backup.deployment && isOfOtherDeployment(newest, from.env))
+    warnings.push(newerOfOther);
   if (opened !== named) warnings.push(ofFormerGroup);
   return { ...request, ...attempt, source, store, archive, moment, before, isInPlace, mayCreate, warnings };
 }

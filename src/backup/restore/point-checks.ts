@@ -21,10 +21,8 @@ export async function requireMoment(
   exact: boolean,
 ): Promise<Moment> {
   const listAll = async (): Promise<readonly Backup[]> => (await archive.list()).filter(({ after }) => after === null);
-  // A time or a revision means the history of this deployment, even if a copy of the Worker has a backup with the same one.
-  const isNamed = wanted.revision !== undefined || wanted.timeMs !== undefined;
-  const list = async (): Promise<readonly Backup[]> =>
-    isNamed ? withoutLaterDeployments(await listAll(), source.target.env) : await listAll();
+  // The caller means the history of this deployment, even if a copy of the Worker has a newer backup, or the same revision.
+  const list = async (): Promise<readonly Backup[]> => withoutLaterDeployments(await listAll(), source.target.env);
   const isInPlace = store.target.group === source.target.group && !archive.isFormer;
   const patient = source.withTimeout(store.target.timeoutMs);
   let backups = await list();

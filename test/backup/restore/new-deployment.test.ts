@@ -414,15 +414,18 @@ test("deployments that share a bucket neither delete each other's backups nor ta
   await backUp(rehearsal, "test");
   vi.setSystemTime(Date.now() + 60_000);
   await rehearsal.post("/v1/groups/shop/backups");
-  expect(await live.post(`${restore}shop&exact=true`)).toHaveProperty("error.code", "invalid_parameter");
+  expect((await live.post(`${restore}shop&exact=true`))["warning"]).toContain("Another deployment has a newer backup");
   expect(await live.pairs("shop")).toEqual(["a=precious"]);
+  await live.post(`${restore}own`);
+  expect(await live.pairs("own")).toEqual(["a=precious"]);
+  const foreign = `${restore}copy&revision=${rehearsal.nodes.group("shop").revision}`;
   const body = JSON.stringify({ name: "tenant", role: "admin", groups: ["shop", "copy"] });
   const { token } = await (await live.send("POST", "/v1/tokens", { body })).json<{ token: string }>();
-  expect(await live.post(`${restore}copy`, { authorization: `Bearer ${token}` })).toHaveProperty(
+  expect(await live.post(foreign, { authorization: `Bearer ${token}` })).toHaveProperty(
     "error.code",
     "invalid_parameter",
   );
-  expect(await live.post(`${restore}copy`)).toHaveProperty("other_deployment", true);
+  expect(await live.post(foreign)).toHaveProperty("other_deployment", true);
   expect(await live.post(`${restore}shop&revision=6`)).toHaveProperty("verified", true);
 });
 
