@@ -11,6 +11,7 @@ import { isObject } from "../../protocol/json.ts";
 import { YieldPoints, pause } from "../../support/time.ts";
 import { bulkAdvice, consulAdvice, type Dialect, etcdAdvice, listsOfKeys, mayBeBulk, readDialect } from "./dialects.ts";
 import { ContentChecksum, type Entry, hexOf, readEntry } from "./entry.ts";
+import { companionPrefix } from "./companions.ts";
 import { archiveFormat, etcdSource, exportFormat } from "./export-writer.ts";
 import { KeyNames } from "./key-names.ts";
 import { Lines, maxPartLength, type TextDivider, type TextPart, Values } from "./text-parts.ts";
@@ -328,8 +329,10 @@ export class DumpReader {
       }
       this.section = new Section(new Fields(frame, path, headerFields));
       this.content = new ContentChecksum(this.section.prefixBytes);
-      this.firstPrefix ??= this.section.prefix.join();
-      this.hasMixedPrefixes ||= this.firstPrefix !== this.section.prefix.join();
+      // A prefix and its companions move together.
+      const prefix = (companionPrefix(this.section.prefix) ?? this.section.prefix).join();
+      this.firstPrefix ??= prefix;
+      this.hasMixedPrefixes ||= this.firstPrefix !== prefix;
       this.format = "export";
       this.revision = this.section.wholeRevision;
       this.isOfEtcd = this.section.source.group === etcdSource;

@@ -15,6 +15,7 @@ import type { CommandResult, Compare, Operation, OperationResult } from "../../k
 import { deleteOperation, hasWritten, oneKey, putOperation, single } from "../../kv/operations.ts";
 import { decodeResult } from "../../kv/result-codec.ts";
 import { pause } from "../../support/time.ts";
+import { movedPrefix } from "../format/companions.ts";
 import type { DumpedEntry } from "../format/dump.ts";
 import { type Entry, hasEnded } from "../format/entry.ts";
 import { type Chunk, ChunkWindow, type ImportCounts, type ImportedEntry } from "./import-chunks.ts";
@@ -130,7 +131,13 @@ export class Importer {
   private entryToWrite(entry: DumpedEntry): ImportedEntry {
     const { prefix, leaseTtlMs, ifAbsent } = this.options;
     const { lifetime } = entry;
-    const key = prefix === null ? entry.key : concatenate([prefix, entry.key.subarray(entry.prefixBytes)]);
+    const key =
+      prefix === null
+        ? entry.key
+        : concatenate([
+            movedPrefix(entry.key.subarray(0, entry.prefixBytes), prefix),
+            entry.key.subarray(entry.prefixBytes),
+          ]);
     if (key.length > maxKeyBytes) {
       const message = `A key would have ${key.length} bytes with this prefix, but the limit is ${maxKeyBytes}.`;
       throw new ApiError("invalid_parameter", message);

@@ -5,6 +5,7 @@ import type { Archive } from "../archive/archive.ts";
 import type { Moment } from "../archive/backup.ts";
 import type { ReserveChanges } from "../archive-memory.ts";
 import { type Expected, expectedOf } from "../import/comparison.ts";
+import { companionKind } from "../format/companions.ts";
 import type { DumpedEntry } from "../format/dump.ts";
 import { MomentLeases } from "./restored-leases.ts";
 import type { SystemRestore } from "./system-restore.ts";
@@ -12,6 +13,8 @@ import type { SystemRestore } from "./system-restore.ts";
 export interface Selection {
   /** Only keys with this prefix. */
   readonly only: Uint8Array;
+  /** The `companionPrefix` of `only`, if those keys are selected too. */
+  readonly companions?: Uint8Array | null;
   /** The lifetime of keys whose backup does not record it. Null: they are left out. */
   readonly leaseTtlMs: number | null;
   /** Null unless the target is the system group. */
@@ -36,6 +39,7 @@ export class BackupState {
   private readonly moment: Moment;
   private readonly selection: Selection;
   private readonly only: KeyText;
+  private readonly companions: KeyText | null;
   private readonly leases: MomentLeases;
   private changedBytes = 0;
 
@@ -46,13 +50,15 @@ export class BackupState {
     this.selection = selection;
     this.leases = leases;
     this.only = latin1FromBytes(selection.only);
+    this.companions = selection.companions ? latin1FromBytes(selection.companions) : null;
     this.objects = [...backup.parts, ...backup.changes.filter(({ since }) => since < revision).map(({ name }) => name)];
   }
 
   /** Throws an `ApiError` if the backup has lost an object, if one with changes is damaged, or if there is no memory for them. */
   static async open(archive: Archive, moment: Moment, selection: Selection): Promise<BackupState> {
     archive.requireParts(moment.backup);
-    const leases = await MomentLeases.read(archive, moment, latin1FromBytes(selection.only));
+    const prefixes = [selection.only, selection.companions].flatMap((one) => (one ? latin1FromBytes(one) : []));
+    const leases = await MomentLeases.read(archive, moment, prefixes);
     const state = new BackupState(archive, moment, selection, leases);
     for (const object of state.objects.slice(moment.backup.parts.length)) {
       for await (const entries of state.selected(object)) {
@@ -82,6 +88,17 @@ export class BackupState {
     }
   }
 
+  isCompanion(key: Uint8Array): boolean {
+    return this.companions !== null && latin1FromBytes(key).startsWith(this.companions);
+  }
+
+  private selects({ key, value, metadata }: DumpedEntry): boolean {
+    if (!this.isCompanion(key)) return latin1FromBytes(key).startsWith(this.only);
+    const kind = companionKind(key);
+    // The key of `once` is empty while the work runs. That claim must not replace the result which the work has stored since.
+    return kind === "once" ? value?.length !== 0 || metadata !== "" : kind !== undefined;
+  }
+
   private addChange(entry: DumpedEntry): void {
     const { key, revision = 0 } = entry;
     this.leases.add(entry);
@@ -91,8 +108,8 @@ export class BackupState {
   }
 
   private async *selected(object: string): AsyncGenerator<DumpedEntry[], void> {
-    const isSelected = ({ key, revision = 0 }: DumpedEntry): boolean =>
-      revision <= this.moment.revision && latin1FromBytes(key).startsWith(this.only);
+    const isSelected = (entry: DumpedEntry): boolean =>
+      (entry.revision ?? 0) <= this.moment.revision && this.selects(entry);
     const { backup } = this.moment;
     const reading = backup.changes.find(({ name }) => name === object) ?? backup;
     for await (const entries of this.archive.entries(object)) {
@@ -104,7 +121,7 @@ export class BackupState {
   /** Gives an entry the lifetime that it had at the moment. */
   private dated(entry: DumpedEntry): DumpedEntry {
     const { lifetime } = entry;
-    const prefixBytes = this.only.length;
+    const prefixBytes = ((this.isCompanion(entry.key) && this.companions) || this.only).length;
     if (lifetime === null) return { ...entry, prefixBytes };
     const { terms } = lifetime;
     // 0.2.0 has written 0 for each lease that had ended when it made the backup.

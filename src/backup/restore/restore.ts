@@ -1,6 +1,6 @@
 /** Writes a state from an archive to a group, and compares the group with it. */
 
-import { equalBytes } from "../../bytes/compare.ts";
+import { compareBytes, equalBytes } from "../../bytes/compare.ts";
 import { ApiError } from "../../cluster/errors.ts";
 import type { Position } from "../../cluster/routing/transport/node-call.ts";
 import type { StoreClient } from "../../cluster/store/store.ts";
@@ -12,6 +12,7 @@ import { emptyTxn, type IdempotencyKey } from "../../cluster/store/idempotency.t
 import type { Archive, Restored } from "../archive/archive.ts";
 import type { BackupState, Selection } from "./backup-state.ts";
 import { Comparison, type Expected } from "../import/comparison.ts";
+import { companionKind, movedPrefix } from "../format/companions.ts";
 import type { Entry } from "../format/entry.ts";
 import { pagesOf } from "../export/export.ts";
 import { Importer, type ImportOptions, requireClient } from "../import/import.ts";
@@ -91,7 +92,7 @@ export class Restore {
       for await (const entries of this.state.entriesOf(object)) {
         this.importer.check(entries);
         const keys = entries.filter(({ value }) => value !== null);
-        hasKeys ||= keys.length > 0;
+        hasKeys ||= keys.some(({ key }) => !this.state.isCompanion(key));
         if (this.nestsAllKeys && keys.some(isBelowPrefix)) throw selectingPrefix();
       }
     }
@@ -149,11 +150,11 @@ export class Restore {
   /** Walks through the keys of the group and those of the copy, which are both in order. */
   private async *pairs(): AsyncGenerator<readonly Pair[], void> {
     const { state } = this;
-    const { prefix, system, signal } = this.options;
+    const { system, signal } = this.options;
     const unchanged = state.unchanged();
     let { value: next } = await unchanged.next();
     const seen = new Set<object>();
-    for await (const items of pagesOf(this.store, prefix)) {
+    for await (const items of this.pages()) {
       requireClient(signal);
       const pairs: Pair[] = [];
       for (const item of items) {
@@ -164,8 +165,9 @@ export class Restore {
         if (next?.[0] === key) {
           pairs.push([next[1], item]);
           ({ value: next } = await unchanged.next());
-        } else if (typeof changed?.content !== "string") pairs.push([null, item]);
-        else {
+        } else if (typeof changed?.content !== "string") {
+          if (this.isExtra(item)) pairs.push([null, item]);
+        } else {
           pairs.push([changed, item]);
           seen.add(changed);
         }
@@ -203,10 +205,34 @@ export class Restore {
     return importer.counts.replaced > 0;
   }
 
+  /** The keys of the group that the restore covers, in the order of their names in the state. */
+  private async *pages(): AsyncGenerator<readonly Item[], void> {
+    const { only, companions, prefix } = this.options;
+    for (const saved of companions ? [only, companions].sort(compareBytes) : [only]) {
+      yield* pagesOf(this.store, movedPrefix(saved, prefix));
+    }
+  }
+
+  /** The prefix that a key of the group has in the state. */
+  private savedPrefix({ key }: Item): Uint8Array {
+    const { only, companions, prefix } = this.options;
+    return companions && !equalBytes(key.subarray(0, prefix.length), prefix) ? companions : only;
+  }
+
   /** The name that a key of the group has in the state. */
-  private savedKey({ key }: Item): KeyText {
-    const { only, prefix } = this.options;
-    return latin1FromBytes(only) + latin1FromBytes(key.subarray(prefix.length));
+  private savedKey(item: Item): KeyText {
+    const saved = this.savedPrefix(item);
+    return latin1FromBytes(saved) + latin1FromBytes(item.key.subarray(movedPrefix(saved, this.options.prefix).length));
+  }
+
+  /**
+   * Whether a key that the state does not have counts as a difference. A rollback of a prefix undoes its transactions, so their
+   * receipts must go. It can't undo the work of `once`, such as a payment, so those results stay.
+   */
+  private isExtra(item: Item): boolean {
+    if (this.savedPrefix(item) === this.options.only) return true;
+    const kind = companionKind(item.key);
+    return this.options.exact && (kind === "receipt" || kind === "limit");
   }
 
   /** Deletes the keys that the state does not have. Returns their number. */

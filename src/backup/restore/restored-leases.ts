@@ -30,8 +30,8 @@ export class MomentLeases {
     this.isIntact = moment.timeMs <= renewalsIntactUntilMs(moment.backup);
   }
 
-  /** @param only the prefix of the keys in question */
-  static async read(archive: Archive, moment: Moment, only: KeyText): Promise<MomentLeases> {
+  /** @param only the prefixes of the keys in question */
+  static async read(archive: Archive, moment: Moment, only: readonly KeyText[]): Promise<MomentLeases> {
     const { backup, revision, timeMs } = moment;
     // Only the last object of a backup has the number of keys.
     const backups = [backup, ...backup.changes.filter(({ keys }) => keys !== null), ...backup.renewals];
@@ -79,10 +79,11 @@ export class MomentLeases {
     return { ttlMs, expiresAtMs: expiresAtMs + lagGrowthMs(object, this.reading) };
   }
 
-  private addLater({ key, revision = 0, replacedTerms }: Entry, only: KeyText, object: Reading): void {
+  private addLater({ key, revision = 0, replacedTerms }: Entry, only: readonly KeyText[], object: Reading): void {
     if (replacedTerms === undefined || revision <= this.moment.revision) return;
     const text = latin1FromBytes(key);
-    if (text.startsWith(only) && !this.replaced.has(text)) this.replaced.set(text, this.moved(replacedTerms, object));
+    if (only.some((prefix) => text.startsWith(prefix)) && !this.replaced.has(text))
+      this.replaced.set(text, this.moved(replacedTerms, object));
   }
 
   private learn(name: string, terms: Terms): void {
