@@ -32,6 +32,8 @@ export interface Env extends TimingVariables, FormatVariables {
   readonly RAFT_BACKUPS?: R2Bucket;
   /** Which groups the Worker's triggers back up, and for how long. Missing fields have defaults. */
   readonly RAFT_BACKUP_PLAN?: unknown;
+  /** True closes the store to all callers but `API_TOKEN`, and pauses the scheduled backups. */
+  readonly RAFT_MAINTENANCE?: unknown;
   /** The bearer token of the public API; a secret. */
   readonly API_TOKEN?: string;
   /** The files of the console, or the path that serves them. Missing: `GET /` answers browsers like other clients. */

@@ -49,6 +49,13 @@ groups:
           summary: The node {{ $labels.node }} of the group {{ $labels.group }} had different data, and was rebuilt.
           description: Clients may have read wrong data from it. See `divergence` in the logs, and please report it.
 
+      - alert: DurableRaftAwaitsRestore
+        expr: durable_raft_finding{code="awaits_restore"}
+        labels: { severity: critical }
+        annotations:
+          summary: The group {{ $labels.group }} has started empty, but the bucket has a backup of it.
+          description: Run `raftctl status --all`, which prints the command that restores it.
+
       - alert: DurableRaftNodeBroken
         expr: durable_raft_finding{code=~"storage_lost|node_paused|later_format|platform_limit"}
         for: 5m
@@ -74,7 +81,7 @@ groups:
           description: Delete keys, compact the history, or spread the data over more groups.
 
       - alert: DurableRaftBackupMissing
-        expr: durable_raft_finding{code=~"backup_failed|backup_old"}
+        expr: durable_raft_finding{code=~"backup_failed|backup_old|backup_unmatched"}
         for: 15m
         labels: { severity: warning }
         annotations:
@@ -82,7 +89,7 @@ groups:
           description: Run `raftctl backup --group {{ $labels.group }}`, which prints the reason, and check the cron trigger.
 
       - alert: DurableRaftNeedsAttention
-        expr: durable_raft_finding{code=~"node_slow|node_lags|members_changing|one_voter|two_voters|region_shared|node_displaced|versions_differ|misconfigured|monitor_down|groups_unchecked"}
+        expr: durable_raft_finding{code=~"node_slow|node_lags|members_changing|one_voter|two_voters|region_shared|node_displaced|versions_differ|maintenance|misconfigured|monitor_down|groups_unchecked"}
         for: 1h
         labels: { severity: warning }
         annotations:

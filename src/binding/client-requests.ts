@@ -8,6 +8,7 @@ import { storeRoutes } from "../api/routes/store.ts";
 import { bindingTimeoutHeader, bindingUrl } from "../client/http.ts";
 import { parsePartition, partitionMark } from "../client/partition-name.ts";
 import type { Access } from "../cluster/access/access.ts";
+import { refuseInMaintenance } from "../cluster/access/maintenance.ts";
 import { ApiError, bindingTerms } from "../cluster/errors.ts";
 import { defaultGroup } from "../cluster/target.ts";
 import { TokenDirectory } from "../cluster/tokens/token-directory.ts";
@@ -67,11 +68,12 @@ function withGroup(request: Request, group: unknown): Request {
   return new Request(`${root}groups/${encodeURIComponent(group)}/${url.slice(root.length)}`, request);
 }
 
-function authorize({ req, executionCtx }: ApiContext): Access | undefined {
+function authorize({ req, env, executionCtx }: ApiContext): Access | undefined {
   // No token is checked here, so a request from the internet that a Worker passes on must not be served.
   if (!req.url.startsWith(`${bindingUrl}/`)) {
     throw new ApiError("forbidden", "The binding serves only connect(env.RAFT). createApp() serves the HTTP API.");
   }
+  refuseInMaintenance(env);
   const { group: own, isPinned, access } = readProps(executionCtx);
   const { group, rest } = splitPath(req.path);
   if (group === systemGroup) throw new ApiError("invalid_group", "A binding can't use the system group.");

@@ -125,6 +125,8 @@ export interface GroupPage {
 export interface GroupListOptions extends PageOptions {
   /** Adds the state, the leader and the size of each group. `limit` is then at most 100. */
   readonly status?: boolean | undefined;
+  /** Only this group and its partitions, in one page. It needs no admin, and excludes `limit`, `cursor` and `status`. */
+  readonly name?: string | undefined;
   /** Lists the deleted groups instead. */
   readonly deleted?: boolean | undefined;
 }

@@ -20,3 +20,9 @@ export function parsePartition(group: string): Partition | null {
   const [, base, count, index] = /^(.+)\._p([1-9]\d*)\.(\d+)$/.exec(group) ?? [];
   return base === undefined ? null : { base, count: Number(count), index: Number(index) };
 }
+
+/** The groups that a name stands for: the group of that name and its partitions. A `*` at the end stands for any ending. */
+export function groupsNamed(name: string, groups: readonly string[]): string[] {
+  if (name.endsWith("*")) return groups.filter((group) => group.startsWith(name.slice(0, -1)));
+  return groups.filter((group) => group.startsWith(name) && (group === name || parsePartition(group)?.base === name));
+}

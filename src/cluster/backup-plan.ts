@@ -1,11 +1,12 @@
 /** Reads which groups the Worker's triggers back up, and for how long. */
 
+import { groupsNamed } from "../client/partition-name.ts";
 import { listOf, readFields } from "../settings/fields.ts";
 import { ApiError } from "./errors.ts";
 import { type Env, isIdentifier, systemGroup } from "../env.ts";
 
 export interface BackupPlan {
-  /** Names of groups. A `*` at the end stands for any ending. */
+  /** Names and patterns, as `groupsNamed` expands them. */
   readonly groups: readonly string[];
   /** How often all keys are copied. Between two copies, changes are recorded. */
   readonly copyEveryDays: number;
@@ -33,9 +34,7 @@ export function readBackupPlan(env: Pick<Env, "RAFT_BACKUP_PLAN">): BackupPlan {
 /** Returns the error of an invalid plan. */
 export function isPlanned(env: Env, group: string): boolean | ApiError {
   try {
-    const matches = (name: string): boolean =>
-      name.endsWith("*") ? group.startsWith(name.slice(0, -1)) : name === group;
-    return readBackupPlan(env).groups.some(matches) || group === systemGroup;
+    return readBackupPlan(env).groups.some((name) => groupsNamed(name, [group]).length > 0) || group === systemGroup;
   } catch (error) {
     if (error instanceof ApiError) return error;
     throw error;

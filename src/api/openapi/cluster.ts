@@ -256,6 +256,9 @@ export const groupsDescription: ResourceDescription = {
         cursor: textThat("The `cursor` of the previous page."),
         status: flag("`true` adds the state and the size of each group."),
         deleted: flag("`true` lists the deleted groups instead."),
+        name: textThat(
+          "Only this group and its partitions, as far as the caller may use them. Excludes `limit`, `cursor` and `status`.",
+        ),
       },
       answers: ok("A page of groups.", "Groups"),
       errors: directoryErrors,

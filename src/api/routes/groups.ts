@@ -4,10 +4,18 @@ import { internalPath, type NodeStatus } from "../../protocol/calls.ts";
 import type { ChangeRequest } from "../../protocol/membership.ts";
 import { Deadline, pause } from "../../support/time.ts";
 import { mapInLanes } from "../../support/lanes.ts";
-import type { GroupRequest } from "../group-request.ts";
-import { authorized, requireRole, requireWholeDeployment } from "../../cluster/access/access.ts";
+import { callerOf } from "../auth/caller.ts";
+import {
+  type GroupRequest,
+  groupRequest,
+  enterRequest,
+  keepAliveOf,
+  type RouteCall,
+  timeoutMsOf,
+} from "../group-request.ts";
+import { authorized, hasGroup, requireRole, requireWholeDeployment } from "../../cluster/access/access.ts";
 import type { ClusterClient } from "../../cluster/cluster-client.ts";
-import { ApiError, groupDeleted } from "../../cluster/errors.ts";
+import { ApiError, groupDeleted, returning } from "../../cluster/errors.ts";
 import { createGroup, outwaitFormerAccess, placeGroup, refuseMoves } from "../../cluster/groups/creation.ts";
 import { closeDeletion, deleteGroup } from "../../cluster/groups/deletion.ts";
 import { GroupDirectory } from "../../cluster/groups/directory.ts";
@@ -17,16 +25,16 @@ import { permitWhole } from "../../cluster/access/guard.ts";
 import { authorOf, logAccess } from "../../cluster/access/log.ts";
 import { withReportMemory, maxReportMs } from "../../cluster/all-members.ts";
 import { readMemberStatus, reportGroup } from "../../cluster/node-status.ts";
-import { countdown, defaultGroup, systemTarget, type Target } from "../../cluster/target.ts";
+import { countdown, defaultGroup, groupTarget, systemTarget, type Target } from "../../cluster/target.ts";
 import type { TokenDirectory } from "../../cluster/tokens/token-directory.ts";
 import { type Removal, TokenStore } from "../../cluster/tokens/token-store.ts";
 import { systemGroup } from "../../env.ts";
 import { idempotencyKeyOf } from "../headers.ts";
 import { readGroup } from "../members-request.ts";
-import { encodeCursor, keyBeforePage, pageLimit } from "../parameters.ts";
+import { encodeCursor, keyBeforePage, pageLimit, Parameters } from "../parameters.ts";
 import { parseCount } from "../parse.ts";
 import { jsonResponse } from "../respond.ts";
-import { type Resource, resource } from "./resource.ts";
+import { plainResource, type Resource, resource } from "./resource.ts";
 
 const maxLimit = 1000;
 /** With the status of each group, which takes a call to a node. */
@@ -37,7 +45,9 @@ const concurrentGroups = 6;
 /** @param tokens gets the changes that this isolate makes at once */
 export function groupRoutes(tokens: TokenDirectory): readonly Resource[] {
   return [
-    resource("/v1/groups", { GET: listGroups }),
+    plainResource("/v1/groups", {
+      GET: (call) => (call.c.req.query("name") === undefined ? listGroups(groupRequest(call)) : listNamed(call)),
+    }),
     resource("/v1/groups/:group", {
       GET: describeGroup,
       PUT: (request) => putGroup(request, tokens),
@@ -59,6 +69,20 @@ async function listGroups({ cluster, target, parameters }: GroupRequest): Promis
   const next = groups.length < page.groups.length ? (groups.at(-1)?.group ?? null) : page.next;
   const cursor = next === null ? null : encodeCursor(new TextEncoder().encode(next));
   return jsonResponse(200, { groups, cursor }, undefined);
+}
+
+/** Tools expand a name with this, also with a token for only those groups, and while the system group has no majority. */
+async function listNamed({ c, cluster }: RouteCall): Promise<Response> {
+  const parameters = new Parameters(c.req.raw, ["name", "deleted", "timeout"]);
+  const caller = callerOf(c.req.raw);
+  const target = groupTarget(c.env, parameters.text("name") ?? "", timeoutMsOf(parameters), keepAliveOf(c));
+  enterRequest(c.req.raw, target.timeoutMs);
+  const directory = new GroupDirectory(cluster, { ...target, timeoutMs: Math.ceil(target.timeoutMs / 2) });
+  const folder = parameters.flag("deleted") ? "deleted" : "present";
+  const confirmed = await directory.named(folder, target.group, false).catch(returning());
+  const named = confirmed instanceof ApiError ? await directory.named(folder, target.group, true) : confirmed;
+  const groups = named.filter((group) => caller === undefined || hasGroup(caller, group)).map((group) => ({ group }));
+  return jsonResponse(200, { groups, cursor: null }, undefined);
 }
 
 /** Describes the first of these groups, and as many further ones as the time allows. */

@@ -1,5 +1,7 @@
 /** Backs up the groups of a deployment when the Worker's cron trigger fires. */
 
+import { groupsNamed } from "../../client/partition-name.ts";
+import { isInMaintenance } from "../../cluster/access/maintenance.ts";
 import { ClusterClient } from "../../cluster/cluster-client.ts";
 import { ApiError, groupDeleted, ignoring } from "../../cluster/errors.ts";
 import { GroupDirectory, type GroupPage } from "../../cluster/groups/directory.ts";
@@ -12,6 +14,7 @@ import { idempotencyWindowMs } from "../../kv/limits.ts";
 import { encodeQuery } from "../../kv/query-codec.ts";
 import type { MemberSpecification } from "../../protocol/calls.ts";
 import { Archive, isWhole } from "./archive.ts";
+import { awaitedRestore, noteAwaitedRestores } from "./awaited-restores.ts";
 import { type Backup, hasPresentFormat, lastOf } from "./backup.ts";
 import { completeCopy, newCopy } from "./copy.ts";
 import { deploymentOf, isOfOtherDeployment, withoutLaterDeployments } from "./deployment.ts";
@@ -60,6 +63,8 @@ export async function runBackups(env: Env): Promise<void> {
       plan.groups.filter((name) => !name.endsWith("*")),
     );
   });
+  // During a move, two deployments have the bucket, and a group may be half restored.
+  if (isInMaintenance(env)) return await noteAwaitedRestores(cluster, env, [systemGroup, ...planned]);
   const outcomes: BackupOutcome[] = [];
   let notedAtMs = Date.now();
   const waiting = [{ group: systemGroup, hasFailed: false }, ...(await byBackupAge(env, planned))];
@@ -73,8 +78,7 @@ export async function runBackups(env: Env): Promise<void> {
       try {
         const target =
           group === systemGroup ? systemTarget(env, backupTimeoutMs) : groupTarget(env, group, backupTimeoutMs);
-        const outcome = await backUpIfChanged(cluster, { ...target, directoryError }, bucket, plan);
-        if (outcome !== null) outcomes.push(outcome);
+        outcomes.push(await backUpIfChanged(cluster, { ...target, directoryError }, bucket, plan));
       } catch (error) {
         fail(group, error);
         outcomes.push({ group, backupFailed: true });
@@ -89,13 +93,12 @@ export async function runBackups(env: Env): Promise<void> {
   if (failures.length > 0) throw new Error(`backups failed: ${failures.join("; ")}`);
 }
 
-/** Null for a group that awaits its restore. */
 async function backUpIfChanged(
   cluster: ClusterClient,
   target: Target,
   bucket: R2Bucket,
   plan: BackupPlan,
-): Promise<BackupOutcome | null> {
+): Promise<BackupOutcome> {
   const { group } = target;
   // The other names come from the directory.
   if (plan.groups.includes(group)) await requireCreated(cluster, target, bucket);
@@ -103,7 +106,8 @@ async function backUpIfChanged(
   await archive.listOnce();
   if (!(await isStored(cluster, target, archive))) {
     const present = await readPresent(cluster, target);
-    if (await awaitsRestore(archive, present)) return null;
+    const awaited = await awaitedRestore(group, archive, present.revision);
+    if (awaited !== null) return awaited;
     await backUp(cluster, target, archive, plan, present);
   }
   return backupMade(group, archive.epoch);
@@ -123,21 +127,31 @@ async function requireCreated(cluster: ClusterClient, target: Target, bucket: R2
   if (entry?.present === null && entry.deleted === null) throw new Error("there is no such group");
 }
 
-/** The groups that the names and patterns of the plan select. */
+/**
+ * The groups that the names and patterns of the plan select.
+ *
+ * @param mayBeStale by default true for a plan without patterns, which then does not wake the system group
+ */
 async function plannedGroups(
   cluster: ClusterClient,
   env: Env,
   names: readonly string[],
-  mayBeStale = false,
+  mayBeStale = !names.some((name) => name.endsWith("*")),
 ): Promise<readonly string[]> {
-  const groups = new Set(names.filter((name) => !name.endsWith("*")));
-  const starts = names.filter((name) => name.endsWith("*")).map((name) => name.slice(0, -1));
+  const listed: string[] = [];
   const directory = new GroupDirectory(cluster, { env, timeoutMs: backupTimeoutMs });
-  for (let after: string | null = null, isFirst = starts.length > 0; isFirst || after !== null; isFirst = false) {
+  for (let after: string | null = null, isFirst = true; isFirst || after !== null; isFirst = false) {
     const page: GroupPage = await directory.page("present", after, pageGroups, mayBeStale);
-    for (const group of page.groups) if (starts.some((start) => group.startsWith(start))) groups.add(group);
+    listed.push(...page.groups);
     after = page.next;
   }
+  const groups = new Set(
+    names.flatMap((name) => {
+      const named = groupsNamed(name, listed);
+      // The directory may have lost a group, or not have learned of it yet.
+      return named.length > 0 || name.endsWith("*") ? named : name;
+    }),
+  );
   // Without the monitor this is their order, and the platform may end the trigger before the last one.
   const all = [...groups];
   const first = Math.floor(Math.random() * all.length);
@@ -174,14 +188,6 @@ async function isStored(cluster: ClusterClient, target: Target, archive: Archive
   const checks = [hasSetup(), ...others.map((member) => isAt(member, false))];
   const answers = await Promise.all(checks.map((check) => check.catch(() => false)));
   return answers.every(Boolean);
-}
-
-/**
- * Whether a group that was never written has backups of a lost one, as in a new deployment. Its empty state must neither
- * become the newest one, nor make those backups expire.
- */
-async function awaitsRestore(archive: Archive, { revision }: Present): Promise<boolean> {
-  return revision <= 1 && (await archive.list()).some((backup) => lastOf(backup).revision > revision);
 }
 
 /**

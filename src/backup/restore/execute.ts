@@ -5,8 +5,10 @@ import { directoryPrefix, GroupDirectory } from "../../cluster/groups/directory.
 import type { StoreClient } from "../../cluster/store/store.ts";
 import { systemGroup } from "../../env.ts";
 import type { Archive, Restored } from "../archive/archive.ts";
+import { noteAwaitedRestores, noteRestored } from "../archive/awaited-restores.ts";
 import { lastOf, type Moment } from "../archive/backup.ts";
 import { withArchiveMemory } from "../archive-memory.ts";
+import { companionPrefix } from "../format/companions.ts";
 import { BackupState } from "./backup-state.ts";
 import { isOfOtherDeployment, withoutLaterDeployments } from "../archive/deployment.ts";
 import { nameOfUnraised, type RestorePlan } from "./plan.ts";
@@ -27,9 +29,19 @@ export async function executeRestore(
   // With the keys of another restore, its commands would be refused after `exact` has deleted keys.
   const once = { key: `restore ${name ?? crypto.randomUUID()}`, session: plan.once?.session ?? "" };
   const system = SystemRestore.of(store, choices.prefix.join() !== choices.only.join());
+  const companions = system === null && companionPrefix(choices.prefix) !== null ? companionPrefix(choices.only) : null;
   const opened = Promise.withResolvers<Restore>();
   const report = withArchiveMemory("imports", store.target, async (reserve) => {
-    const options = { ...choices, system, reserve, name, signal, once, isTargetMissing: plan.before === null };
+    const options = {
+      ...choices,
+      companions,
+      system,
+      reserve,
+      name,
+      signal,
+      once,
+      isTargetMissing: plan.before === null,
+    };
     const restore = new Restore(store, archive, await openState(archive, plan.moment, options), options);
     opened.resolve(restore);
     return await run(plan, restore, system);
@@ -49,6 +61,10 @@ async function run(plan: RestorePlan, restore: Restore, system: SystemRestore | 
   // A backup of the source would change the newest state, which a repetition takes.
   const takesNewest = plan.isInPlace && wanted.timeMs === undefined && wanted.revision === undefined;
   const result = await (takesNewest || isUnused(before) ? write() : betweenBackups(store, warnings, write));
+  if (plan.choices.only.length === 0) {
+    await noteRestored(store.target);
+    if (system !== null) await noteAwaitedRestores(store.cluster, store.target.env, system.groups);
+  }
   return reportOf({ ...plan, warnings }, begun, result, system);
 }
 

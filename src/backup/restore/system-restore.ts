@@ -180,6 +180,11 @@ export class SystemRestore {
     return valid;
   }
 
+  /** The groups that exist after `settle`. */
+  get groups(): readonly string[] {
+    return [...new Set([defaultGroup, ...[...this.current].flatMap(([group, { present }]) => (present ? group : []))])];
+  }
+
   /** The fields of a response that name what was left out. */
   get omissionsJson(): { readonly revoked?: number; readonly deleted_groups?: readonly string[] } {
     return {

@@ -5,6 +5,7 @@
  * directory, so one node can prove that a group was created. Only the absence of a name needs a majority.
  */
 
+import { groupsNamed, partitionMark } from "../../client/partition-name.ts";
 import { isIdentifier } from "../../env.ts";
 import type { Compare, Operation } from "../../kv/model.ts";
 import { deleteOperation, keyHas, listQuery, oneKey, putOperation, single } from "../../kv/operations.ts";
@@ -73,6 +74,8 @@ export interface GroupPage {
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
+const pageGroups = 1000;
+
 const folders = ["present", "deleted", "unfinished"] as const satisfies readonly Folder[];
 
 export class GroupDirectory {
@@ -94,6 +97,16 @@ export class GroupDirectory {
     const all = [...page.groups, defaultGroup].sort();
     const groups = all.slice(0, limit);
     return { groups, next: groups.length < all.length ? (groups.at(-1) ?? null) : page.next };
+  }
+
+  /** The group of this name and its partitions, as far as they have an entry of this kind. */
+  async named(folder: Folder, name: string, mayBeStale: boolean): Promise<string[]> {
+    const pageAfter = (after: string | null): Promise<GroupPage> =>
+      this.stored(folder, after, pageGroups, mayBeStale, name + partitionMark);
+    const [own, first] = await Promise.all([this.stored(folder, null, 1, mayBeStale, name), pageAfter(null)]);
+    const groups = [...(folder === "present" ? [defaultGroup] : []), ...own.groups, ...first.groups];
+    for (let page = first; page.next !== null; groups.push(...page.groups)) page = await pageAfter(page.next);
+    return groupsNamed(name, [...new Set(groups)]);
   }
 
   async find(group: string, options: ReadOptions = {}): Promise<GroupEntry> {
@@ -158,10 +171,16 @@ export class GroupDirectory {
     return newest === undefined ? 0 : epochOf(newest.status.groupId);
   }
 
-  private async stored(folder: Folder, after: string | null, limit: number, mayBeStale: boolean): Promise<GroupPage> {
+  private async stored(
+    folder: Folder,
+    after: string | null,
+    limit: number,
+    mayBeStale: boolean,
+    start = "",
+  ): Promise<GroupPage> {
     const prefix = directoryKey(folder, "");
     const last = after === null ? null : directoryKey(folder, after);
-    const query = listQuery({ prefix, after: last, limit, keysOnly: true });
+    const query = listQuery({ prefix: directoryKey(folder, start), after: last, limit, keysOnly: true });
     // Only a cron trigger reads this folder. It need not wake the system group each time.
     const consistency = folder === "unfinished" || mayBeStale ? "stale" : "linearizable";
     const { items, next } = await this.store.query("list", query, { consistency });

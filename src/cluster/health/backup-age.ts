@@ -1,9 +1,10 @@
 /** Records the outcome of each backup at the monitor, so that a report needs no list of the bucket. */
 
+import { groupsNamed } from "../../client/partition-name.ts";
 import type { Env } from "../../env.ts";
 import { epochOf } from "../../protocol/membership.ts";
 import { formatDuration } from "../../support/format.ts";
-import { isPlanned } from "../backup-plan.ts";
+import { isPlanned, readBackupPlan } from "../backup-plan.ts";
 import { ApiError } from "../errors.ts";
 import { type GroupReport, maxStatusMs } from "../node-status.ts";
 import { type Finding, finding } from "./findings.ts";
@@ -11,7 +12,12 @@ import { askMonitor } from "./monitor.ts";
 
 export interface BackupNote {
   /** When the bucket was last known to have the present state of the group with this epoch. */
-  readonly backup?: { readonly atMs: number; readonly epoch: number };
+  readonly backup?: {
+    readonly atMs: number;
+    readonly epoch: number;
+    /** Whether that state is of a lost group, whose place an empty one has taken. */
+    readonly awaitsRestore?: boolean;
+  };
   readonly backupFailed?: boolean;
 }
 
@@ -84,6 +90,10 @@ export function backupStateOf(
   if (planned instanceof ApiError) {
     return found("misconfigured", [], `No backups are made: ${planned.message}.`, "Correct wrangler.toml, and deploy.");
   }
+  if (time !== null && note?.backup?.awaitsRestore === true) {
+    const advice = `Run \`raftctl --group ${group} restore --into ${group} --time ${time}\`. To keep the group as it is, back it up.`;
+    return found("awaits_restore", [], "The group has started empty, but the bucket has a backup of it.", advice);
+  }
   if (!planned || note === undefined) return { backup, findings: [] };
   if (note.backupFailed === true) {
     const advice = "`raftctl backup` tries again and prints the reason. The log of the cron trigger has it, too.";
@@ -93,4 +103,14 @@ export function backupStateOf(
   const text = ageMs === null ? "The group has no known backup." : `The last backup is ${formatDuration(ageMs)} old.`;
   const advice = "Check that wrangler.toml has a cron trigger, and that the Worker exports `scheduled`.";
   return found("backup_old", [], text, advice);
+}
+
+/** @param groups all groups of the deployment */
+export function planFindings(env: Env, groups: readonly string[]): Finding[] {
+  // Each group reports an invalid plan.
+  if (isPlanned(env, "") instanceof ApiError) return [];
+  const unmatched = readBackupPlan(env).groups.filter((name) => groupsNamed(name, groups).length === 0);
+  if (unmatched.length === 0) return [];
+  const text = `No group matches ${unmatched.map((name) => `"${name}"`).join(" or ")} in RAFT_BACKUP_PLAN.`;
+  return [finding("backup_unmatched", [], text, "Compare the plan with `raftctl group list`.")];
 }

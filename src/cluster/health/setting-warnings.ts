@@ -5,6 +5,7 @@ import { isObject } from "../../protocol/json.ts";
 import { readFormat } from "../../settings/format.ts";
 import { settingError, type Warn } from "../../settings/mistakes.ts";
 import { defaultProfile, deployedProtocol, profiles, readTiming } from "../../settings/timing.ts";
+import { isInMaintenance } from "../access/maintenance.ts";
 import { readBackupPlan } from "../backup-plan.ts";
 import { type Finding, finding } from "./findings.ts";
 
@@ -39,6 +40,7 @@ const checks: Readonly<Record<string, Check>> = {
   RAFT_ALERT_WEBHOOK: url,
   RAFT_COUNT_REQUESTS: must("true or false, without quotes", (value) => typeof value === "boolean"),
   RAFT_CHECK_METHODS: flag,
+  RAFT_MAINTENANCE: flag,
   RAFT_STRICT: flag,
   RAFT_OPEN: must('"loopback"', (value) => value === "loopback" || value === ""),
   RAFT_CONSOLE: anything,
@@ -74,7 +76,10 @@ export function settingFindings(env: Variables): Finding[] {
   // Each group reports a wrong plan with the age of its backup.
   const found = [unsafeProfile(env), ...settingWarnings(env, { RAFT_BACKUP_PLAN: anything }), outdatedProfile(env)];
   const advice = "Change it in wrangler.toml, and deploy again.";
-  return found.flatMap((text) => (text === null ? [] : finding("misconfigured", [], text, advice)));
+  const mistakes = found.flatMap((text) => (text === null ? [] : finding("misconfigured", [], text, advice)));
+  if (!isInMaintenance(env)) return mistakes;
+  const text = "RAFT_MAINTENANCE is set, so the store serves only API_TOKEN, and the trigger makes no backups.";
+  return [finding("maintenance", [], text, "Deploy without it when your work is done."), ...mistakes];
 }
 
 /** Returns a sentence if a deployment has a timing that suits only one machine. */

@@ -14,7 +14,14 @@ import { directoryKey } from "../groups/known-groups.ts";
 import { type GroupReport, maxStatusMs, reportGroup } from "../node-status.ts";
 import { StoreClient } from "../store/store.ts";
 import { defaultGroup, groupTarget, systemTarget, type Target } from "../target.ts";
-import { type BackupNote, type BackupState, backupStateOf, type GroupIdentity, identityOf } from "./backup-age.ts";
+import {
+  type BackupNote,
+  type BackupState,
+  backupStateOf,
+  type GroupIdentity,
+  identityOf,
+  planFindings,
+} from "./backup-age.ts";
 import { type Cost, costOf, type GroupUsage, usageOf } from "./cost.ts";
 import { type Finding, finding, type Health, healthOf, withFindings } from "./findings.ts";
 import { groupStateOf, type NodeState } from "./group-state.ts";
@@ -126,7 +133,11 @@ export async function surveyGroups(cluster: ClusterClient, env: Env, options: Su
   const unchecked = due.filter((group) => !asked.has(group) && isOverdue(group)).length;
   return {
     groups,
-    findings: [...gapsOf(stored !== undefined, listed, unchecked), ...settingFindings(env)],
+    findings: [
+      ...gapsOf(stored !== undefined, listed, unchecked),
+      ...settingFindings(env),
+      ...(isComplete ? planFindings(env, [...names]) : []),
+    ],
     announced: stored && new Map(stored.map(({ group, announced = "" }) => [group, announced])),
   };
 }

@@ -1,0 +1,53 @@
+/** Finds the groups that are empty although the bucket has their keys, so that health can name them. */
+
+import type { ClusterClient } from "../../cluster/cluster-client.ts";
+import { returning } from "../../cluster/errors.ts";
+import { type BackupOutcome, noteBackups, readBackupNote } from "../../cluster/health/backup-age.ts";
+import { StoreClient } from "../../cluster/store/store.ts";
+import { groupTarget, systemTarget, type Target } from "../../cluster/target.ts";
+import { type Env, systemGroup } from "../../env.ts";
+import { mapInLanes } from "../../support/lanes.ts";
+import type { Archive } from "./archive.ts";
+import { lastOf } from "./backup.ts";
+import { openArchive } from "./open-archive.ts";
+
+/** An invocation has six connections. */
+const maxLanes = 6;
+const checkTimeoutMs = 5000;
+
+/**
+ * Returns the note for a group that was never written but has backups of a lost one, as in a new deployment, and otherwise null.
+ * The empty state of such a group must neither become the newest one, nor make those backups expire.
+ */
+export async function awaitedRestore(group: string, archive: Archive, revision: number): Promise<BackupOutcome | null> {
+  if (revision > 1) return null;
+  const states = (await archive.list()).map(lastOf);
+  const [newest] = states;
+  if (newest === undefined || states.every((state) => state.revision <= revision)) return null;
+  // An operator who has backed the empty group up has accepted the loss.
+  const awaitsRestore = newest.revision > revision;
+  return {
+    group,
+    backup: { atMs: awaitsRestore ? newest.timeMs : Date.now(), epoch: archive.epoch, awaitsRestore },
+    backupFailed: false,
+  };
+}
+
+/** Skips a group that does not respond, because health reports that by itself. */
+export async function noteAwaitedRestores(cluster: ClusterClient, env: Env, groups: readonly string[]): Promise<void> {
+  const bucket = env.RAFT_BACKUPS;
+  if (bucket === undefined) return;
+  const check = async (group: string): Promise<void> => {
+    const target = group === systemGroup ? systemTarget(env, checkTimeoutMs) : groupTarget(env, group, checkTimeoutMs);
+    const { revision } = await new StoreClient(cluster, target).query("status", { kind: "status" });
+    if (revision > 1) return;
+    const note = await awaitedRestore(group, await openArchive(cluster, target, bucket), revision);
+    if (note !== null) await noteBackups(env, [note]);
+  };
+  await mapInLanes(groups, (group) => check(group).catch(returning()), { maxLanes });
+}
+
+export async function noteRestored({ env, group }: Target): Promise<void> {
+  const { backup } = (await readBackupNote(env, group)) ?? {};
+  if (backup?.awaitsRestore === true) await noteBackups(env, [{ group, backup: { ...backup, awaitsRestore: false } }]);
+}
