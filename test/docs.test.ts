@@ -31,6 +31,14 @@ test("messages, comments, templates and settings name pages and headings that ex
   expect(mentions.filter(({ target }) => !leadsSomewhere("README.md", target))).toEqual([]);
 });
 
+test("the README's latencies and prices are those of the reference", () => {
+  const squeezed = (path: string): string => textOf(path).replaceAll(/ +/g, " ");
+  const figures = squeezed("README.md").match(/(?:\| \d+ ){3}\||\$\d+\.\d+/g) ?? [];
+  const reference = squeezed("docs/reference/performance.md") + squeezed("docs/reference/cost.md");
+  expect(figures.length).toBeGreaterThan(3);
+  expect(figures.filter((figure) => !reference.includes(figure))).toEqual([]);
+});
+
 test("an index lists every page", () => {
   const listed = ["docs/README.md", "docs/internals/README.md"].flatMap((index) =>
     linksIn(textOf(index)).map((target) => posix.join(dirname(index), target.replace(/#.*/, ""))),
