@@ -2,7 +2,7 @@
 
 import { expect, expectTypeOf, test } from "vitest";
 import { z } from "zod";
-import { watchResponse } from "../../src/client/index.ts";
+import { RaftAdmin, watchResponse } from "../../src/client/index.ts";
 import { partitionName } from "../../src/client/partition-name.ts";
 import { inScene } from "./calls-scene.ts";
 import { onStage } from "./stage.ts";
@@ -34,13 +34,32 @@ test("the TTL of a key can be read while other callers keep renewing it", () =>
   inScene(async (_, raft) => {
     await raft.put("a", "", { ttlMs: 60_000 });
     const reading = { isOver: false };
-    const renewals = [0, 1, 2].map(async () => {
+    const renewals = Array.from({ length: 10 }, async (__, at) => {
+      await sleep(17 * at);
       while (!reading.isOver) await raft.setTtl("a", 60_000);
     });
     await sleep(500);
     const leftMs = await raft.getTtl("a").finally(() => (reading.isOver = true));
     await Promise.all(renewals);
     expect(leftMs).toBeCloseTo(60_000, -3.5);
+  }));
+
+test("a token with a prefix reads and renews the TTLs of its own keys only", () =>
+  inScene(async (scene, raft) => {
+    const { id: lease } = await raft.grantLease(10_000);
+    for (const key of ["own/a", "other"]) await raft.put(key, "", { lease });
+    const { token } = await new RaftAdmin(raft).createToken({
+      name: "app",
+      role: "writer",
+      groups: ["default"],
+      prefixes: ["own/"],
+    });
+    const app = scene.client(0, token);
+    expect(await app.getTtl("own/a")).toBeLessThan(10_500);
+    await app.setTtl("own/a", 60_000);
+    expect(await app.getTtl("own/a")).toBeGreaterThan(50_000);
+    await expect(app.getTtl("other")).rejects.toMatchObject({ code: "forbidden" });
+    await expect(app.setTtl("other", 1000)).rejects.toMatchObject({ code: "forbidden" });
   }));
 
 test("a collection's watch reports typed values, and an invalid one as a deletion if asked", () =>
