@@ -63,8 +63,8 @@ export class KeySchema {
   jsonIn(entry: ClientEntry): unknown {
     try {
       return entry.json();
-    } catch (cause) {
-      throw this.error({ issues: [{ path: [], message: "It is not JSON." }], cause }, true);
+    } catch (error) {
+      throw this.error({ issues: [{ path: [], message: "It is not JSON." }], cause: error }, true);
     }
   }
 
@@ -136,10 +136,10 @@ export class KeySchema {
         path: Array.from(path, (part) => (typeof part === "object" ? part.key : part)),
       }));
       return { issues: issues.length > 0 ? issues : [{ path: [], message: "The schema refuses it." }] };
-    } catch (cause) {
+    } catch (error) {
       // An async check may call the store, whose failure says nothing about the value.
-      if (cause instanceof RaftError) throw cause;
-      return { issues: [{ path: [], message: `The schema threw ${String(cause)}` }], cause };
+      if (error instanceof RaftError) throw error;
+      return { issues: [{ path: [], message: `The schema threw ${String(error)}` }], cause: error };
     }
   }
 

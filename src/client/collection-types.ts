@@ -66,21 +66,19 @@ export interface CollectionWatch<Message> extends AsyncIterable<Message>, Dispos
 /** The function of `update`. A missing key is passed as `undefined`. */
 export type CollectionModify<Value, Result> = (value: Value | undefined) => Result | Promise<Result>;
 
+/** If the function may return `skip`, `remove` or undefined, the key may be missing afterwards. */
+export type CollectionUpdated<Value, Result> = Value | (Result extends symbol | undefined ? undefined : never);
+
 /** A collection within a transaction. */
 export interface TransactionCollection<Output, Input = Output> {
   get(key: CollectionKey): Promise<Output | null>;
   list(options?: CollectionRange & Pick<ListOptions, "limit" | "reverse">): Promise<CollectionEntry<Output>[]>;
   put(key: CollectionKey, value: Input, options?: TransactionPutOptions): Promise<void>;
   /** Unlike `get` and `put`, it keeps the key's TTL, metadata and unknown fields. */
-  update(
+  update<Result extends Updated<Output | Input>>(
     key: CollectionKey,
-    modify: CollectionModify<Output, Output | Input>,
+    modify: CollectionModify<Output, Result>,
     options?: UpdatePutOptions,
-  ): Promise<Output>;
-  update(
-    key: CollectionKey,
-    modify: CollectionModify<Output, Updated<Output | Input>>,
-    options?: UpdatePutOptions,
-  ): Promise<Output | undefined>;
+  ): Promise<CollectionUpdated<Output, Result>>;
   delete(key: CollectionKey): Promise<void>;
 }

@@ -62,18 +62,11 @@ export class Collection<Output, Input = Output> {
   }
 
   /** Like the client's `update`. The value keeps the stored fields that the schema does not know. */
-  update(
+  update<Result extends Updated<Output | Input>>(
     key: own.CollectionKey,
-    modify: own.CollectionModify<Output, Output | Input>,
-    options?: UpdateOptions,
-  ): Promise<Output>;
-  /** `modify` may also return `skip` or `remove`. The result is undefined if the key is missing afterwards. */
-  update(
-    key: own.CollectionKey,
-    modify: own.CollectionModify<Output, Updated<Output | Input>>,
-    options?: UpdateOptions,
-  ): Promise<Output | undefined>;
-  update(key: own.CollectionKey, modify: (value: never) => unknown, options: UpdateOptions = {}): Promise<unknown> {
+    modify: own.CollectionModify<Output, Result>,
+    options: UpdateOptions = {},
+  ): Promise<own.CollectionUpdated<Output, Result>> {
     return this.updateWith(this.updateEntry, key, modify, options);
   }
 
@@ -234,8 +227,9 @@ export class Collection<Output, Input = Output> {
           },
         ];
       } catch (error) {
-        if (onInvalid === undefined || !(error instanceof RaftError) || error.code !== "invalid_stored_value")
+        if (onInvalid === undefined || !(error instanceof RaftError) || error.code !== "invalid_stored_value") {
           throw error;
+        }
         onInvalid(error);
         return [];
       }

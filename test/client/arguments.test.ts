@@ -46,7 +46,10 @@ const work = async (): Promise<void> => {};
 const place = { token: 1 };
 /** The arguments before the options, for each method. */
 const calls: Readonly<
-  Record<Exclude<keyof RaftClient, "bookmark" | "close" | "partition" | "allPartitions">, readonly unknown[]>
+  Record<
+    Exclude<keyof RaftClient, "bookmark" | "close" | "partition" | "allPartitions" | "collection">,
+    readonly unknown[]
+  >
 > = {
   get: ["a"],
   getText: ["a"],
@@ -61,6 +64,8 @@ const calls: Readonly<
   putJson: ["a", 1],
   delete: ["a"],
   take: ["a"],
+  getTtl: ["a"],
+  setTtl: ["a", 1000],
   increment: ["a", 1],
   revert: ["a", 1],
   deleteMany: [{ prefix: "a" }],

@@ -157,15 +157,25 @@ test("a repeated update returns the first value with its types, and `remove` del
   const advance = () => times.update("a", (at = new Date(0)) => new Date(at.getTime() + 1), { idempotencyKey: "k" });
   expectTypeOf(advance).returns.resolves.toEqualTypeOf<Date>();
   expect([await advance(), await advance()]).toEqual([new Date(1), new Date(1)]);
-  expect(await times.update("a", () => remove)).toBeUndefined();
+  const removed = await times.update("a", () => remove);
+  expectTypeOf(removed).toEqualTypeOf<Date | undefined>();
+  expect(removed).toBeUndefined();
   expect(await times.get("a")).toBeNull();
+});
+
+test("the result of an update is checked against the schema's literal types", async () => {
+  const plans = newClient().collection("plans/", z.object({ plan: z.enum(["free", "pro"]) }));
+  expect(await plans.update(1, async (old) => (old ? skip : { plan: "pro" }))).toEqual({ plan: "pro" });
+  // @ts-expect-error -- There is no such plan.
+  await expect(plans.update(1, () => ({ plan: "gold" }))).rejects.toMatchObject({ facts: { field: "plan" } });
 });
 
 test("a list stays within its collection, follows pages, and can leave out invalid values", async () => {
   const raft = newClient();
   const counts = raft.collection("n/", type("number"));
-  for (const [key, value] of Object.entries({ m: 0, "n/a": 1, "n/b": "x", "n/c": 3, o: 4 }))
+  for (const [key, value] of Object.entries({ m: 0, "n/a": 1, "n/b": "x", "n/c": 3, o: 4 })) {
     await raft.putJson(key, value);
+  }
   await expect(counts.list()).rejects.toMatchObject({ facts: { key: "n/b" } });
   const seen: unknown[] = [];
   for await (const { value } of counts.list({ limit: 1, onInvalid: ({ facts }) => void seen.push(facts["key"]) })) {
