@@ -28,7 +28,7 @@ const mounts = handlers.filter((text) => !text.startsWith("import ")).map((text)
 const bytesAsBody = `import { connect } from "durable-raft/client";
 new Response((await connect().get("logo"))?.value);`;
 
-/** The project must have Wrangler, Hono and a `worker.ts`. */
+/** The project must have Wrangler, Hono, Zod and a `worker.ts`. */
 export async function compileManual(project: Project, resolutions: readonly (keyof typeof modules)[]): Promise<void> {
   for (const [at, text] of [...workers, ...mounts].entries()) project.write(`workers/${at}.ts`, text);
   cpSync(join(projectPath, "docs/examples"), join(project.folder, "workers/examples"), {
@@ -44,7 +44,8 @@ export async function compileManual(project: Project, resolutions: readonly (key
   };
   await project.run("npx wrangler types");
   for (const moduleResolution of resolutions) {
-    const options = { moduleResolution, module: modules[moduleResolution] };
+    // Zod's declarations have default imports.
+    const options = { moduleResolution, module: modules[moduleResolution], allowSyntheticDefaultImports: true };
     await compile(["worker*.ts", "workers"], { ...options, lib: ["es2024"], skipLibCheck: true });
     await compile(["clients"], { ...options, lib: ["es2022", "dom"] });
   }

@@ -13,6 +13,7 @@ const files = {
     hono: oldest(manifest.dependencies.hono),
     typescript: "5.9.3",
     wrangler: oldest(manifest.peerDependencies.wrangler),
+    zod: manifest.devDependencies.zod,
   }),
   "wrangler.toml": 'name = "oldest"\nmain = "worker.ts"\ncompatibility_date = "2024-10-14"\n',
   "worker.ts": visitsWorker,

@@ -5,7 +5,7 @@ import { callOptions, checkArguments, checked, invalid } from "./arguments.ts";
 import { bytesOf, percent } from "./bytes.ts";
 import { RaftError } from "./errors.ts";
 import { parseEvents } from "./events.ts";
-import { type CallOptions, jsonWith, lineError, unexpected } from "./http.ts";
+import { type CallOptions, jsonWith, lineError, type Query, unexpected } from "./http.ts";
 import { entryOf, type JsonObject, valueOf } from "./json.ts";
 import type { Bytes, Held, Holder, HoldOptions, PlaceName } from "./types.ts";
 
@@ -50,8 +50,8 @@ export async function keepAlive(api: Api, lease: string, options: CallOptions): 
   return await api.call({ method: "POST", path }, checked(options, callOptions), ttlIn);
 }
 
-export async function timeToLive(api: Api, lease: string, options: CallOptions): Promise<number> {
-  const wanted = { method: "GET", path: leasePath(lease), writes: false } as const;
+export async function timeToLive(api: Api, lease: string, options: CallOptions, query: Query = {}): Promise<number> {
+  const wanted = { method: "GET", path: leasePath(lease), query, writes: false } as const;
   return await api.call(wanted, checked(options, callOptions), (text) =>
     Number(jsonWith(text, "remaining_ms")["remaining_ms"]),
   );

@@ -2,6 +2,7 @@
 
 import type { Api } from "./api.ts";
 import { callOptions, checkCounts, checked, writeOptions } from "./arguments.ts";
+import { percent } from "./bytes.ts";
 import { inCall } from "./commit.ts";
 import { timeToLive } from "./coordination.ts";
 import { RaftError } from "./errors.ts";
@@ -14,18 +15,24 @@ export async function getTtl(api: Api, name: Bytes, options: CallOptions): Promi
   const { signal, timeoutMs } = checked(options, callOptions);
   const success = [{ get: { key: keyOf(idOf(name)), keysOnly: true } }];
   return await inCall({ signal, timeoutMs: timeoutMs ?? api.server.timeoutMs }, async (call) => {
+    let knowsPastLeases = true;
     for (let ended: string | undefined; ;) {
       const [found] = (await transact(api, { success }, call).catch(withoutPath)).results;
-      const lease = found?.kind === "get" ? found.entries[0]?.lease : undefined;
-      if (lease === undefined) return null;
-      if (lease === null) return Infinity;
-      if (lease === ended) return 0;
+      const [entry] = found?.kind === "get" ? found.entries : [];
+      if (entry === undefined) return null;
+      if (entry.lease === null) return Infinity;
+      // The keys of a large lease are deleted in several steps.
+      if (entry.lease === ended) return 0;
+      // If the key gets a new TTL between the two reads, the server finds the earlier one by the key's revision.
+      const query = knowsPastLeases ? { key: percent(entry.keyBytes), revision: entry.modRevision } : {};
       try {
-        return await timeToLive(api, lease, call);
+        return await timeToLive(api, entry.lease, call, query);
       } catch (error) {
-        // Between the two reads, the key has expired or has got a new TTL.
-        if (!(error instanceof RaftError) || error.code !== "lease_not_found") throw error;
-        ended = lease;
+        const code = error instanceof RaftError ? error.code : "";
+        if (code === "lease_not_found" || code === "compacted") ended = entry.lease;
+        // Servers before 0.5.0 refuse that query.
+        else if (code === "invalid_parameter" && knowsPastLeases) knowsPastLeases = false;
+        else throw error;
       }
     }
   });

@@ -7,9 +7,11 @@ import { z } from "zod";
 import { connect, type RaftClient, remove, skip, type StandardSchema } from "../../src/client/index.ts";
 import { TestClient } from "../api/client.ts";
 
-function newClient(): RaftClient {
+function newClient(rewrite = (path: string) => path): RaftClient {
   const worker = new TestClient();
-  return connect({ fetch: (url, init) => worker.send(init.method ?? "GET", url.slice(url.indexOf("/v1")), init) });
+  return connect({
+    fetch: (url, init) => worker.send(init.method ?? "GET", rewrite(url.slice(url.indexOf("/v1"))), init),
+  });
 }
 
 const newId = (): string => crypto.randomUUID();
@@ -190,6 +192,12 @@ test("an undefined key selects neither the key `undefined` nor the whole collect
   const counts = newClient().collection("n/", v.number());
   await expect(counts.get(undefined as never)).rejects.toThrow("must be text or a number");
   await expect(counts.watch({ key: undefined as never })).rejects.toThrow("must be text or a number");
+});
+
+test("a TTL is also read from a server that does not know the parameters for past leases", async () => {
+  const counts = newClient((path) => path.replace("?key=", "?unknown=")).collection("n/", v.number());
+  await counts.put("a", 1, { ttlMs: 60_000 });
+  expect(await counts.getTtl("a")).toBeLessThanOrEqual(60_000);
 });
 
 describe("in a transaction", () => {

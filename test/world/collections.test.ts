@@ -30,18 +30,12 @@ test("a renewed key keeps its content, and outlives the other key of its lease",
     expect(await raft.getTtl("a")).toBe(Infinity);
   }));
 
-test("the TTL of a key can be read while other callers keep renewing it", () =>
-  inScene(async (_, raft) => {
+test("a distant caller reads the TTL of a key that is renewed ten times a second", () =>
+  inScene(async (scene, raft) => {
     await raft.put("a", "", { ttlMs: 60_000 });
-    const reading = { isOver: false };
-    const renewals = Array.from({ length: 10 }, async (__, at) => {
-      await sleep(17 * at);
-      while (!reading.isOver) await raft.setTtl("a", 60_000);
-    });
-    await sleep(500);
-    const leftMs = await raft.getTtl("a").finally(() => (reading.isOver = true));
+    const renewals = Array.from({ length: 40 }, (_, at) => sleep(100 * at).then(() => raft.setTtl("a", 60_000)));
+    expect(await scene.client(2).getTtl("a", { timeoutMs: 3500 })).toBeCloseTo(60_000, -3.7);
     await Promise.all(renewals);
-    expect(leftMs).toBeCloseTo(60_000, -3.5);
   }));
 
 test("a token with a prefix reads and renews the TTLs of its own keys only", () =>

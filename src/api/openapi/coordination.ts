@@ -120,7 +120,11 @@ export const leasesDescription: ResourceDescription = {
       id: "showLease",
       summary: "Shows a lease and its remaining time.",
       answers: ok("The lease.", "LeaseStatus"),
-      query: { keys: flag("`true` adds the lease's keys.") },
+      query: {
+        keys: flag("`true` adds the lease's keys."),
+        key: textThat("If the lease has ended, shows what would remain of the TTL that this key had at `revision`."),
+        revision: described(whole, "The `mod_revision` of `key`."),
+      },
     },
     "DELETE /leases/{lease}": {
       id: "revokeLease",

@@ -2,10 +2,12 @@
 
 import { keyJson } from "../../kv/item-json.ts";
 import { maxTtlMs } from "../../kv/limits.ts";
-import { type LeaseId, noLease } from "../../kv/model.ts";
+import { type KeyAtRevision, type LeaseId, noLease } from "../../kv/model.ts";
 import { keyHas } from "../../kv/operations.ts";
 import type { ApiContext, GroupRequest } from "../group-request.ts";
 import { ApiError, storeRefusal } from "../../cluster/errors.ts";
+import { readPastLeases, readTimeMs } from "../../cluster/store/past-lifetimes.ts";
+import type { StoreClient } from "../../cluster/store/store.ts";
 import { idempotencyKeyOf, idempotencyOf } from "../headers.ts";
 import { type Parameters, refuseParameter } from "../parameters.ts";
 import { parseCount, parseLease, parseTtlMs } from "../parse.ts";
@@ -43,7 +45,9 @@ async function listLeases({ store }: GroupRequest): Promise<Response> {
 async function showLease({ c, store, parameters }: GroupRequest): Promise<Response> {
   const id = leaseInPath(c);
   const withKeys = parameters.flag("keys");
-  const { lease, keys, revision, position } = await store.query("lease", { kind: "lease", id, withKeys });
+  const member = memberOf(parameters);
+  const { lease: present, keys, revision, position } = await store.query("lease", { kind: "lease", id, withKeys });
+  const lease = present ?? (member === null ? null : await pastLease(store, member));
   if (lease === null) throw storeRefusal({ reason: "lease_not_found" }, { position });
   const body = {
     id,
@@ -53,6 +57,25 @@ async function showLease({ c, store, parameters }: GroupRequest): Promise<Respon
     revision,
   };
   return jsonResponse(200, body, position);
+}
+
+/** A key that had the lease. Null unless given. */
+function memberOf(parameters: Parameters): KeyAtRevision | null {
+  if (!parameters.has("key") && !parameters.has("revision")) return null;
+  const [key, revision] = [parameters.firmBound("key"), parseCount(parameters.text("revision") ?? "") ?? 0];
+  if (key === null || revision === 0) throw new ApiError("invalid_parameter", "Specify both key= and its revision=.");
+  return { key, revision };
+}
+
+/** Each new TTL of a key is a new lease. If it gets many in a second, a distant caller only ever learns the ids of past ones. */
+async function pastLease(
+  store: StoreClient,
+  member: KeyAtRevision,
+): Promise<{ grantedTtlMs: number; remainingMs: number } | null> {
+  const [[terms = null], nowMs] = await Promise.all([readPastLeases(store.ask, [member]), readTimeMs(store.ask, 0)]);
+  return (
+    terms && { grantedTtlMs: terms.ttlMs, remainingMs: Math.max(0, Math.min(terms.ttlMs, terms.expiresAtMs - nowMs)) }
+  );
 }
 
 /** Renews a lease. */
