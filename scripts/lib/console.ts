@@ -39,7 +39,7 @@ export async function bundleConsole(): Promise<ReadonlyMap<string, ConsoleFile>>
   });
   const file = (name: string): string => readFileSync(resolve(source, name), "utf8");
   const built = (ending: string): string =>
-    (outputFiles.find(({ path }) => path.endsWith(ending))?.text ?? "") + "/*! Bundled packages: see licenses.txt */\n";
+    `${outputFiles.find(({ path }) => path.endsWith(ending))?.text ?? ""}/*! Bundled packages: see licenses.txt */\n`;
   return new Map([
     ["/console/index.html", { type: "text/html; charset=utf-8", text: file("index.html") }],
     ["/console/app.js", { type: "text/javascript; charset=utf-8", text: built(".js") }],
