@@ -2,7 +2,9 @@
 
 import { callOptions, checked, warn } from "./arguments.ts";
 import { fieldsOf } from "./bytes.ts";
+import { RaftError } from "./errors.ts";
 import { type ApiRequest, type CallOptions, decoded, jsonWith, request, type Server, withAdvice } from "./http.ts";
+import { timeoutOf } from "./limit.ts";
 import { keyRunsHeader, seriesOf } from "./numbered-keys.ts";
 import { Pipeline, type Transports } from "./pipeline.ts";
 import type { ReadOptions, WriteOptions } from "./types.ts";
@@ -26,7 +28,7 @@ export class Api {
   readonly server: Server;
   /** Sends commands over a WebSocket. Null for a client that sends each command as a request. */
   readonly pipeline: Pipeline | null;
-  /** Whether the pipeline has written since the latest bookmark. Its replies carry no bookmark. */
+  /** Whether this client has seen more than its bookmark says, as after a write of the pipeline, whose replies carry none. */
   needsBookmark = false;
   /** Notified when this client begins to end a lease or a place. The promise rejects unless that has ended it. */
   readonly onRelease = new Set<(released: Released, done: Promise<unknown>) => void>();
@@ -36,6 +38,7 @@ export class Api {
   readonly #session: string;
   /** The latest bookmark. */
   bookmark: string | undefined;
+  /** The index of `bookmark`, or 0 if it did not come from a response to this client. */
   #index = 0;
 
   constructor(server: Server, { bookmark, session = "", stream = false }: ApiOptions) {
@@ -47,7 +50,27 @@ export class Api {
     Object.seal(this);
   }
 
+  /**
+   * A client can outlive the history that its bookmark belongs to, when a test resets the store or an operator replaces the group.
+   * The server would then refuse its stale reads for ever. So it drops a bookmark that it has collected itself, and gets a new one
+   * from a linearizable read. The refusal of a bookmark from the options reaches the caller.
+   */
   async read<Result>(wanted: Wanted, options: ReadOptions & CallOptions, decode: Decode<Result>): Promise<Result> {
+    const [isCollected, startMs, given] = [this.#index > 0, Date.now(), fieldsOf(options)];
+    try {
+      return await this.#read(wanted, given, decode);
+    } catch (error) {
+      const isLost = error instanceof RaftError && ["future_index", "bookmark_lost"].includes(error.code);
+      if (!isLost || !isCollected) throw error;
+      this.bookmark = undefined;
+      this.#index = 0;
+      this.needsBookmark = true;
+      const timeoutMs = Math.max(1, startMs + timeoutOf(given, this.server.timeoutMs) - Date.now());
+      return await this.#read(wanted, { ...given, timeoutMs }, decode);
+    }
+  }
+
+  async #read<Result>(wanted: Wanted, options: ReadOptions & CallOptions, decode: Decode<Result>): Promise<Result> {
     // A linearizable read sees all earlier writes anyway.
     const isSeen = options.consistency === "stale" && this.bookmark !== undefined;
     const headers = isSeen ? { "x-raft-bookmark": this.bookmark ?? "" } : {};
@@ -102,18 +125,21 @@ export class Api {
     return await withAdvice(this.server, async () => {
       const { text, headers, isRepeated } = await request(this.server, sent, options);
       const result = decoded(sent.writes, () => decode(text, isRepeated));
-      this.#see(headers);
+      this.#see(Number(headers.get("x-raft-index")), headers.get("x-raft-bookmark") ?? undefined);
       const hasKey = wanted.headers?.["idempotency-key"] !== undefined;
       if (hasKey) seriesOf(this.server).usesRunKeys = headers.has(keyRunsHeader);
       return result;
     });
   }
 
+  /** Takes the bookmark of a client of the same group that has made a request on behalf of this one. */
+  follow(other: Api): void {
+    this.#see(other.#index, other.bookmark);
+  }
+
   /** Responses can arrive in another order than the server sent them. */
-  #see(headers: Headers): void {
-    const index = Number(headers.get("x-raft-index"));
-    const bookmark = headers.get("x-raft-bookmark");
-    if (bookmark === null || index < this.#index) return;
+  #see(index: number, bookmark: string | undefined): void {
+    if (bookmark === undefined || index < this.#index) return;
     this.#index = index;
     this.bookmark = bookmark;
   }

@@ -279,6 +279,7 @@ class Sender {
     if (!this.#isInCharge()) return true;
     close();
     const outcomes = round.outcomes(this.#narrow(round, results));
+    for (const { caller } of round.links) caller.update.api.follow(api);
     // A caller without a write in this round may have one in a later round by now.
     for (const [caller, outcome] of outcomes) if (this.#isWaiting(caller)) caller.outcome = outcome;
     const hasLost = outcomes.size < round.links.length && isConflict(results[0]);

@@ -187,6 +187,19 @@ test("a stale read shows at least what this client has written", async () => {
   expect(connect({ bookmark: raft.bookmark }).bookmark).toBe(raft.bookmark);
 });
 
+test("a client drops its own bookmark of a replaced store, and reports one that it was given", async () => {
+  let worker = new TestWorker();
+  const fetch: Fetch = (input, init) => worker.send(init.method ?? "GET", input, init);
+  const [raft, recent] = [connect({ fetch }), { consistency: "stale", maxStalenessMs: 5000 } as const];
+  for (const value of "123") await raft.put("a", value);
+  const { bookmark } = raft;
+  worker = new TestWorker();
+  expect(await raft.get("a", recent)).toBeNull();
+  await raft.put("a", "new");
+  expect(await raft.getText("a", recent)).toBe("new");
+  expect(await errorOf(connect({ fetch, bookmark }).get("a", recent))).toMatchObject({ code: "future_index" });
+});
+
 test("a Worker can connect while it starts", () => {
   const random = vi.spyOn(crypto, "getRandomValues");
   connect({ url: "https://raft.example" });
