@@ -28,6 +28,7 @@ import { type NodeAttempt, nodeCall, NodeClient, regionalRecords, statusCall } f
 import { NodeRounds } from "./routing/node-rounds.ts";
 import { type BatchAnswer, type CommandAnswer, type Send, sendBatch } from "./batch-rounds.ts";
 import { QuorumRead } from "./routing/quorum-read.ts";
+import { type RecentQuery, RecentReads } from "./routing/recent-reads.ts";
 import { handlingOf, overloadError } from "./routing/refusals.ts";
 import { type LeaderCall, RetryLoop } from "./routing/retry-loop.ts";
 import { firstDiscoveryMs, maxDiscoveryMs } from "./routing/retry-policy.ts";
@@ -95,6 +96,7 @@ export class ClusterClient {
     send: (leader, attempt) => this.nodes.call(leader, attempt),
     leaderStatus: (target) => this.leaderStatus(target),
   };
+  private readonly recent = new RecentReads(this.nodes);
   readonly groups = new KnownGroups();
   private hasSearchedEarly = false;
 
@@ -233,19 +235,30 @@ export class ClusterClient {
 
   /** A linearizable read that is cheap, and whose result follows from the log alone. With `quorumReads` it needs no leader. */
   queryQuorum(target: Target, query: Uint8Array, bounds: ReadBounds = {}): Promise<NodeAnswer> {
-    // Only the leader sees all requests of a caller with a limited rate.
-    if (target.rate !== undefined || !routesWith(target.env, "quorumReads")) return this.query(target, query, bounds);
+    if (!mayAskMajority(target)) return this.query(target, query, bounds);
     return this.read(target, query, async () => {
       const left = countdown(target);
-      const wake = (body?: Uint8Array) =>
-        this.confirmLeader({ ...target, memory: undefined, writes: undefined }, maxDiscoveryMs, body);
-      const answer = await new QuorumRead(this.nodes, target).run(query, wake);
+      const answer = await this.askMajority(target, query);
       if (answer === undefined || Number(answer.position.index) < (bounds.minIndex ?? 0)) {
         return await this.askLeader(left(), readCall(internalPath.query, query, bounds));
       }
       target.writes?.answered(target.group, answer.position.generation);
       return answer;
     });
+  }
+
+  /** A read whose state has a maximum age. The isolate may answer it without a call. */
+  queryRecent(target: Target, wanted: RecentQuery): Promise<NodeAnswer> {
+    const { query, minIndex } = wanted;
+    return this.read(target, query, () =>
+      this.recent.read(target, {
+        ...wanted,
+        isShort: wanted.isShort && mayAskMajority(target),
+        askMajority: (left) => this.askMajority(left, query),
+        askNearest: (left, maxStalenessMs) =>
+          this.askNearest(left, query, { maxStalenessMs, ...(minIndex !== undefined && { minIndex }) }),
+      }),
+    );
   }
 
   /** Reads at the given nodes, and returns the first result. */
@@ -421,6 +434,24 @@ export class ClusterClient {
     return { body, position, ambiguous: loop.state.ambiguous };
   }
 
+  private askMajority(target: Target, query: Uint8Array): Promise<NodeAnswer | undefined> {
+    const wake = (body?: Uint8Array) =>
+      this.confirmLeader({ ...target, memory: undefined, writes: undefined }, maxDiscoveryMs, body);
+    return new QuorumRead(this.nodes, target).run(query, wake);
+  }
+
+  private async askNearest(target: Target, query: Uint8Array, bounds: ReadBounds): Promise<NodeAnswer> {
+    const deadline = new Deadline(target.timeoutMs);
+    try {
+      return await this.queryInTurn(target, { query, consistency: "stale", bounds, once: true });
+    } catch (error) {
+      // No node is certain to be recent enough. The leader is, and it can be found or elected in the remaining time.
+      const timeoutMs = deadline.remainingMs;
+      if (timeoutMs <= 0 || (error instanceof ApiError && error.code === "future_index")) throw error;
+      return await this.askLeader({ ...target, timeoutMs }, readCall(internalPath.query, query, bounds));
+    }
+  }
+
   private search(target: Target, call: LeaderCall): LeaderSearch {
     return new LeaderSearch(new RetryLoop(this.nodes, target, call), this.host);
   }
@@ -502,7 +533,7 @@ export class ClusterClient {
       members: async () => {
         if (node !== undefined) return [await findMember(nodes, target, node)];
         const view = nodes.view(target);
-        const near = nodes.byDistance(target, withLast(view.nearest(nodes.members(target)), view.leader));
+        const near = nodes.forReading(target, withLast(view.nearest(nodes.members(target)), view.leader));
         return withLast(near, avoid);
       },
       call: async (member) => {
@@ -525,6 +556,11 @@ export class ClusterClient {
     });
     return await search.loop.run(route);
   }
+}
+
+/** Only the leader sees all requests of a caller with a limited rate. */
+function mayAskMajority({ rate, env }: Target): boolean {
+  return rate === undefined && routesWith(env, "quorumReads");
 }
 
 /** Whether an overloaded leader refuses the call. */

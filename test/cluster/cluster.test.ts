@@ -551,7 +551,7 @@ describe("a read's bounds", () => {
       refused = true;
       return refuse(call, "not_leader");
     });
-    const { value } = await elapse(client.get("/v1/kv/a?consistency=stale&max_staleness=1s"));
+    const { value } = await elapse(client.get("/v1/kv?limit=1000&consistency=stale&max_staleness=2s"));
     expect(value.status).toBe(200);
     expect(boundsTold(client).at(-1)).toEqual(["n1", "linearizable", "1000", null]);
   });

@@ -51,7 +51,8 @@ test.each(Array.from({ length: 24 }, (_, at) => at + 1))(
       while (2 * failed.size < voters - 1) failed.set(random.pick(ids.slice(0, voters)), random.pick(faults));
       fail(world, failed);
       const startMs = world.nowMs;
-      served(await (seed % 2 === 0 ? user.get(recent) : user.watch()));
+      const read = () => (seed % 4 === 0 ? user.get(recent) : user.listRecent("500ms"));
+      served(await (seed % 2 === 0 ? read() : user.watch()));
       expect(world.nowMs - startMs).toBeLessThan(7000);
     });
   },
@@ -64,13 +65,13 @@ test("reads leave a near node that is cut off, and return to it", async () => {
     await world.sleep(restMs);
     const failed = new Map([["n2", "cut off" as const]]);
     fail(world, failed);
-    served(await user.get(recent));
+    served(await user.listRecent("500ms"));
     const startMs = world.nowMs;
-    served(await user.get(recent));
+    served(await user.listRecent("500ms"));
     expect(world.nowMs - startMs).toBeLessThan(500);
     failed.clear();
     await world.sleep(restMs);
-    expect(await user.get(recent)).toMatchObject({ status: 200, node: "n2" });
+    expect(await user.listRecent("500ms")).toMatchObject({ status: 200, node: "n2" });
   });
 });
 

@@ -138,7 +138,7 @@ test.each([
       const isLost = ends.includes(leader) && (fault === "hangs" || ends.every((end) => end.startsWith("default/")));
       return isLost ? { kind: "lost", noticedAfterMs: null } : deliveryOf(passage);
     };
-    expect(await user.get(`?consistency=stale&max_staleness=5s${more}`)).toMatchObject({ status: 200 });
+    expect(await user.listRecent("5s", more)).toMatchObject({ status: 200 });
   });
 });
 

@@ -104,6 +104,11 @@ export class User {
     return this.ask("GET", `kv/k${query}`, { headers });
   }
 
+  /** A read with a maximum age that asks the nearest node, because its page is too long for a majority. */
+  listRecent(maxAge: string, more = ""): Promise<Answer> {
+    return this.ask("GET", `kv?limit=1000&consistency=stale&max_staleness=${maxAge}${more}`);
+  }
+
   /** Calls a replicated object. The world must have `cartClass`. */
   add(id: number): Promise<Answer> {
     return this.timed(async () => {

@@ -265,9 +265,9 @@ test("a read with max_staleness does not spend its time on a node that hangs", a
   const answer = await play(async (world) => {
     await world.sleep(restMs);
     world.network.faults.set("weur", "hanging");
-    served(await new User(world, "eu").get("?consistency=stale&max_staleness=1s"));
+    served(await new User(world, "eu").listRecent("1s"));
     await world.sleep(restMs + 5000);
-    return await new User(world, "us").get("?consistency=stale&max_staleness=1s");
+    return await new User(world, "us").listRecent("1s");
   });
   expect(answer.status).toBe(200);
 });

@@ -359,6 +359,8 @@ export class NodeClient {
     }
     if (attempt.kind === "unreachable") return;
     if (path === memberRecord.path) return view.seeEpoch(attempt.position.generation);
+    const isDeleted = attempt.kind === "refusal" && attempt.refusal.code === "deleted";
+    if (isDeleted || path === internalPath.delete) view.deletions += 1;
     const isStatus = attempt.kind === "answer" && (path === internalPath.status || path === internalPath.found);
     const status = isStatus ? statusIn(attempt) : undefined;
     if (status !== undefined) {

@@ -301,6 +301,8 @@ export interface ReadOptions {
   /** The node to read from. Missing: any. */
   readonly node?: string | undefined;
   readonly bounds?: ReadBounds | undefined;
+  /** The generation of the caller's bookmark. */
+  readonly minGeneration?: number | undefined;
   /** Throws if the result of a node at this position must not be used. */
   readonly checkPosition?: (position: Position) => void;
 }
@@ -309,7 +311,7 @@ export interface ReadOptions {
 async function askNodes(
   cluster: ClusterClient,
   target: Target,
-  { consistency = "linearizable", node, bounds = {} }: ReadOptions,
+  { consistency = "linearizable", node, bounds = {}, minGeneration }: ReadOptions,
   given: Query,
 ): Promise<NodeAnswer> {
   const query = encodeQuery(given);
@@ -320,16 +322,10 @@ async function askNodes(
   if (consistency === "linearizable") {
     return await (isShort(given) ? cluster.queryQuorum(target, query, bounds) : cluster.query(target, query, bounds));
   }
-  if (bounds.maxStalenessMs === undefined) return await cluster.queryNodes(target, asked);
-  const deadline = new Deadline(target.timeoutMs);
-  try {
-    return await cluster.queryNodes(target, { ...asked, once: true });
-  } catch (error) {
-    // No node is certain to be recent enough. The leader is, and it can be found or elected in the remaining time.
-    const timeoutMs = deadline.remainingMs;
-    if (timeoutMs <= 0 || (error instanceof ApiError && error.code === "future_index")) throw error;
-    return await cluster.query({ ...target, timeoutMs }, query, bounds);
-  }
+  const { maxStalenessMs } = bounds;
+  if (maxStalenessMs === undefined) return await cluster.queryNodes(target, asked);
+  const traits = { isShort: isShort(given), isCacheable: ["range", "getMany", "list"].includes(given.kind) };
+  return await cluster.queryRecent(target, { query, ...bounds, maxStalenessMs, minGeneration, ...traits });
 }
 
 /** Each voter reads them, and each can have a megabyte. */

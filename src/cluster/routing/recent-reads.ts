@@ -1,0 +1,172 @@
+/**
+ * Chooses the source of a read with a maximum age: the isolate's cache, a majority, or the nearest node.
+ *
+ * A node knows the age of its state only from the leader, and asking wakes an idle group. That costs as much as 25 quorum reads,
+ * so it pays only if many reads share the proof. A majority's answer is current, and can be cached for the whole age. A node
+ * gets half of the age, and the cache the other half.
+ */
+
+import { encodeBase64Url } from "../../bytes/base64.ts";
+import { BoundedMap } from "../../support/bounded-map.ts";
+import { Deadline } from "../../support/time.ts";
+import { countdown, type Target, within } from "../target.ts";
+import type { NodeClient } from "./node-client.ts";
+import { type CachedRead, copyOf, ReadCache } from "./read-cache.ts";
+import { firstDiscoveryMs } from "./retry-policy.ts";
+import type { NodeAnswer } from "./transport/node-call.ts";
+import { Waiters } from "./waiters.ts";
+
+export interface RecentQuery {
+  readonly query: Uint8Array;
+  readonly maxStalenessMs: number;
+  readonly minIndex?: number;
+  /** The generation that `minIndex` belongs to. */
+  readonly minGeneration?: number | undefined;
+  /** Whether the result follows from the log alone. */
+  readonly isCacheable: boolean;
+  /** Whether each voter may be asked. */
+  readonly isShort: boolean;
+}
+
+interface RecentRead extends RecentQuery {
+  /** Returns undefined if no majority agrees. */
+  askMajority(target: Target): Promise<NodeAnswer | undefined>;
+  askNearest(target: Target, maxStalenessMs: number): Promise<NodeAnswer>;
+}
+
+/** So many misses within the time in which a group goes idle are worth keeping it awake. */
+const frequent = { misses: 8, withinMs: 3000 };
+/** A hit after this share of the maximum age renews its entry in the background. */
+const renewalShare = 0.75;
+const maxTurnWaitMs = 500;
+const maxGroups = 1000;
+
+/** The reads of one group that the cache could not serve. */
+class Misses {
+  readonly waiters = new Waiters();
+  private timesMs: readonly number[] = [];
+  private turn: { readonly name: string; readonly untilMs: number } | undefined;
+
+  get areFrequent(): boolean {
+    return Date.now() - (this.timesMs.at(-frequent.misses) ?? -Infinity) < frequent.withinMs;
+  }
+
+  /** The name of the read that is asking the majority. The platform may drop its request, so it counts for a limited time. */
+  get running(): string | undefined {
+    return this.turn !== undefined && Date.now() < this.turn.untilMs ? this.turn.name : undefined;
+  }
+
+  count(): void {
+    this.timesMs = [...this.timesMs, Date.now()].slice(-frequent.misses);
+  }
+
+  async inTurn<Result>(name: string, work: () => Promise<Result>): Promise<Result> {
+    const own = (this.turn = { name, untilMs: Date.now() + firstDiscoveryMs });
+    try {
+      return await work();
+    } finally {
+      if (this.turn === own) this.turn = undefined;
+      this.waiters.wake();
+    }
+  }
+}
+
+export class RecentReads {
+  private readonly nodes: NodeClient;
+  private readonly cache = new ReadCache();
+  private readonly misses = new BoundedMap<string, Misses>(maxGroups);
+
+  constructor(nodes: NodeClient) {
+    this.nodes = nodes;
+  }
+
+  /** All callers share the cache, so check the caller's rights first. */
+  async read(target: Target, read: RecentRead): Promise<NodeAnswer> {
+    // Only nodes count the requests of a caller with a limited rate. In Cloudflare's vitest plugin, `reset()` empties the nodes
+    // without notifying the isolate, so a test would read the values of the previous one.
+    if (!read.isCacheable || target.rate !== undefined || isInVitestPlugin()) {
+      return await read.askNearest(target, read.maxStalenessMs);
+    }
+    const name = this.nameOf(target, read);
+    const cached = this.find(target, name, read);
+    if (cached === undefined) return await this.miss(target, name, read);
+    this.renewIfDue(target, name, read, cached);
+    return copyOf(cached.answer);
+  }
+
+  /** A deletion makes the group's entries unreachable, and a token for its successor never reaches them. */
+  private nameOf(target: Target, { query }: RecentRead): string {
+    const { group, access } = target;
+    return [group, this.nodes.view(target).deletions, access?.epochs?.get(group), encodeBase64Url(query)].join(" ");
+  }
+
+  private find({ group }: Target, name: string, read: RecentRead): CachedRead | undefined {
+    const cached = this.cache.get(name);
+    if (cached === undefined) return undefined;
+    const ageMs = Date.now() - cached.freshAtMs;
+    const latest = this.nodes.lastPosition(group);
+    const isReplaced = cached.answer.position.generation < (latest?.generation ?? 0);
+    // If the clock has gone back, the age is unknown.
+    const isRecent = ageMs >= 0 && ageMs < read.maxStalenessMs;
+    return isRecent && !isReplaced && reachesBookmark(cached.answer, read) ? cached : undefined;
+  }
+
+  /** An isolate makes one quorum read of a group at a time, so rare reads take turns. Reads of the same keys share one turn. */
+  private async miss(target: Target, name: string, read: RecentRead): Promise<NodeAnswer> {
+    const misses = this.missesOf(target);
+    const left = countdown(target);
+    const patience = new Deadline(Math.min(maxTurnWaitMs, target.timeoutMs / 4, read.maxStalenessMs));
+    if (misses.running !== name) misses.count();
+    const isRare = (): boolean => read.isShort && !misses.areFrequent;
+    while (isRare() && misses.running !== undefined && patience.remainingMs > 0) {
+      await misses.waiters.wait(target, patience.remainingMs);
+      const cached = this.find(target, name, read);
+      if (cached !== undefined) return copyOf(cached.answer);
+    }
+    return await this.load(left(), name, read, isRare() && misses.running === undefined);
+  }
+
+  /** If the renewal fails, the entry expires, and the next read reports the error. */
+  private renewIfDue(target: Target, name: string, read: RecentRead, cached: CachedRead): void {
+    const isDue = Date.now() - cached.freshAtMs > renewalShare * read.maxStalenessMs && cached.isRenewing !== true;
+    if (!isDue || target.keepAlive === undefined || this.missesOf(target).running !== undefined) return;
+    cached.isRenewing = true;
+    const detached = { ...target, memory: undefined, writes: undefined };
+    target.keepAlive(this.load(detached, name, read, read.isShort).catch(() => undefined));
+  }
+
+  private async load(target: Target, name: string, read: RecentRead, asksMajority: boolean): Promise<NodeAnswer> {
+    const left = countdown(target);
+    if (asksMajority) {
+      const sentAtMs = Date.now();
+      const ask = () => read.askMajority(within(target, Math.ceil(target.timeoutMs / 2)));
+      const answer = await this.missesOf(target).inTurn(name, ask);
+      if (answer !== undefined && reachesBookmark(answer, read)) {
+        this.cache.set(name, answer, sentAtMs);
+        return answer;
+      }
+    }
+    const ageAtNodeMs = Math.floor(read.maxStalenessMs / 2);
+    const freshAtMs = Date.now() - ageAtNodeMs;
+    const answer = await read.askNearest(left(), ageAtNodeMs);
+    this.cache.set(name, answer, freshAtMs);
+    return answer;
+  }
+
+  private missesOf({ group }: Target): Misses {
+    return this.misses.ensure(group, () => new Misses());
+  }
+}
+
+/** Vitest documents this variable. The plugin sets neither `VITEST` nor `NODE_ENV` (2027-01). */
+function isInVitestPlugin(): boolean {
+  const { process, navigator } = globalThis as {
+    process?: { env?: Record<string, unknown> };
+    navigator?: { userAgent: string };
+  };
+  return process?.env?.["VITEST_POOL_ID"] !== undefined && navigator?.userAgent === "Cloudflare-Workers";
+}
+
+function reachesBookmark({ position }: NodeAnswer, { minIndex = 0, minGeneration = 0 }: RecentQuery): boolean {
+  return position.generation >= minGeneration && Number(position.index) >= minIndex;
+}
