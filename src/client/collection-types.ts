@@ -1,4 +1,4 @@
-/** Types of the arguments and results of a collection. Its keys are given and returned without its prefix. */
+/** Types of the arguments and results of a collection. */
 
 import type { TransactionPutOptions } from "./drafts.ts";
 import type { RaftError } from "./errors.ts";

@@ -2,7 +2,6 @@
 
 import { checkArguments, checked, invalid } from "./arguments.ts";
 import { fieldsOf, utf8 } from "./bytes.ts";
-import type { RaftClient } from "./client.ts";
 import { KeySchema, type StandardSchema } from "./collection-schema.ts";
 import type * as own from "./collection-types.ts";
 import { updatedJson } from "./collection-update.ts";
@@ -13,6 +12,7 @@ import { type Opening, opening } from "./opening.ts";
 import { type Transaction, TransactionRun } from "./transaction.ts";
 import type * as types from "./types.ts";
 import { stepTo, type Updated, type UpdateOptions, type UpdatePutOptions, updatePutOptions } from "./update.ts";
+import type { RaftWatch } from "./watch.ts";
 
 type Watching<Message> = Opening<own.CollectionWatch<Message>, Message>;
 type OnInvalid = own.CollectionRange["onInvalid"];
@@ -23,17 +23,28 @@ type EntryUpdate = (
   options: UpdateOptions,
 ) => Promise<unknown>;
 
+/** The methods of the client that a collection calls. */
+interface Store {
+  get(key: string, options?: types.GetOptions): Promise<types.ClientEntry | null>;
+  list(options: types.ListOptions): Promise<types.ListResult<types.ClientEntry>>;
+  putJson(key: string, value: unknown, options: types.PutOptions): Promise<types.PutResult<types.ClientEntry>>;
+  delete(key: string, options?: types.DeleteOptions): Promise<types.DeleteResult<types.ClientEntry>>;
+  getTtl(key: string, options?: CallOptions): Promise<number | null>;
+  setTtl(key: string, ttlMs: number, options?: types.WriteOptions): Promise<boolean>;
+  watch(options: types.WatchOptions): Promise<RaftWatch>;
+}
+
 /**
  * Keys are given and returned without the prefix. A value that does not fit the schema throws `invalid_value` before it is
  * written, or `invalid_stored_value` when it is read. The error's `facts` have the `key` and the `field`.
  */
 export class Collection<Output, Input = Output> {
   readonly prefix: string;
-  private readonly client: RaftClient;
+  private readonly client: Store;
   private readonly updateEntry: EntryUpdate;
   private readonly schema: StandardSchema;
 
-  constructor(client: RaftClient, updateEntry: EntryUpdate, prefix: string, schema: StandardSchema<Input, Output>) {
+  constructor(client: Store, updateEntry: EntryUpdate, prefix: string, schema: StandardSchema<Input, Output>) {
     if (typeof prefix !== "string" || prefix === "") throw invalid('A collection needs a prefix, such as "users/".');
     if (typeof (schema as Partial<StandardSchema> | undefined)?.["~standard"]?.validate !== "function") {
       throw invalid("A collection needs a Standard Schema, such as one of Zod, Valibot or ArkType.");
