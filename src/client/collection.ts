@@ -23,6 +23,12 @@ type EntryUpdate = (
   options: UpdateOptions,
 ) => Promise<unknown>;
 
+/** Like `checked`, for options whose `key` may be a number. */
+export function checkedWatch<Options extends { readonly key?: unknown }>(options: Options): Options {
+  const key = (options as Options | null)?.key;
+  return checked(Number.isFinite(key) ? { ...fieldsOf(options), key: String(key) } : options);
+}
+
 /** The methods of the client that a collection calls. */
 interface Store {
   get(key: string, options?: types.GetOptions): Promise<types.ClientEntry | null>;
@@ -178,7 +184,7 @@ export class Collection<Output, Input = Output> {
   }
 
   private async openWatch(options: own.CollectionWatchOptions): Promise<own.CollectionWatch<unknown>> {
-    const { onInvalid, key: _, ...rest } = checked(options);
+    const { onInvalid, ...rest } = checkedWatch(options);
     const watch = await this.client.watch({ ...(rest as types.WatchOptions), ...this.spanOf(options) });
     const close = (): void => watch.close();
     const changeOf = (change: types.Change<types.ClientEntry>) => this.changeOf(change, onInvalid);
