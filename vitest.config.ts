@@ -118,7 +118,7 @@ export default defineConfig({
           // Otherwise the first test that calls an object would load the Worker, within its own time limit.
           setupFiles: ["test/workerd/held-logs.ts", "test/workerd/load-worker.ts"],
           // workerd does not see this process's environment.
-          env: { DURABLE_RAFT_TESTS: process.env["DURABLE_RAFT_TESTS"] ?? "" },
+          env: { DEBUG: "durable-raft", DURABLE_RAFT_TESTS: process.env["DURABLE_RAFT_TESTS"] ?? "" },
           testTimeout: 30_000,
         },
       },

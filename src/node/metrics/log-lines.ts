@@ -27,7 +27,18 @@ export interface LogLine {
   readonly [field: string]: string | number | null;
 }
 
+/** The events of a healthy group. All others report a failure, which the author of a test needs to see. */
+const routineEvents = new Set<LogLine["event"]>(["role", "snapshot", "peer", "configuration", "transfer", "deleted"]);
+
+/** Cloudflare's vitest plugin runs the nodes in the isolate of the tests, and prints all their lines among the results. */
+function isQuiet(): boolean {
+  if (!("__vitest_worker__" in globalThis) || navigator.userAgent !== "Cloudflare-Workers") return false;
+  const { process } = globalThis as { readonly process?: { readonly env: { readonly DEBUG?: string } } };
+  return process?.env.DEBUG?.includes("durable-raft") !== true;
+}
+
 export function log(line: LogLine): void {
+  if (routineEvents.has(line.event) && isQuiet()) return;
   // Workers Logs stores printed lines, and indexes the fields of JSON.
   console.log(JSON.stringify(line));
 }
