@@ -377,3 +377,13 @@ describe("limits", () => {
     expect((await new TestClient().put("/v1/kv/a", "1", headers)).status).toBe(201);
   });
 });
+
+test("first_bytes cuts the value of a JSON read, and is refused for other reads", async () => {
+  const client = new TestClient();
+  await client.put("/v1/kv/a", "abcdef");
+  const cut = await client.get("/v1/kv/a?format=json&first_bytes=2");
+  expect(await cut.json()).toMatchObject({ value: "ab", value_bytes: 6 });
+  for (const query of ["first_bytes=2", "first_bytes=2&history", "first_bytes=0&format=json"]) {
+    expect(await failure(await client.get(`/v1/kv/a?${query}`))).toMatchObject({ code: "invalid_parameter" });
+  }
+});

@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { type Browser, chromium, type Page } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { browserHint, findBrowser } from "../../scripts/lib/browser.ts";
+import { connect } from "../../src/client/index.ts";
 import { type LocalCluster, startCalmCluster } from "../support/calm-cluster.ts";
 
 const browserPath = findBrowser();
@@ -91,6 +92,50 @@ describe.skipIf(browserPath === undefined)("the console", () => {
     await page.close();
   });
 
+  test("lists the beginning of each value as text, without loading large values, also in the past", async () => {
+    const raft = connect({ url: cluster.url.origin });
+    await raft.put("seen/bytes", Uint8Array.of(0, 255, 16));
+    await raft.put("seen/large", "€".repeat(300_000));
+    const { revision } = await raft.put("seen/markup", "<b>one</b>\n  two");
+    const page = await open("#/data?prefix=seen/");
+    const previews = (): Promise<string[]> => page.locator(".preview").allTextContents();
+    const expected = ["00 ff 10", `${"€".repeat(200)}…`, "<b>one</b> two"];
+    await expect.poll(previews, patience).toEqual(expected);
+    const sizes = await page.evaluate<number[]>(
+      'performance.getEntriesByType("resource").filter((one) => one.name.includes("/kv/")).map((one) => one.decodedBodySize)',
+    );
+    expect(sizes).toHaveLength(1);
+    expect(sizes[0]).toBeLessThan(5000);
+    await raft.deleteMany({ prefix: "seen/" });
+    await page.goto(`${cluster.url.href}#/data?prefix=seen/&revision=${revision}`);
+    await page.getByRole("button", { name: "Put all back" }).waitFor();
+    await expect.poll(previews, patience).toEqual(expected);
+    await page.close();
+  });
+
+  test("lists limits and results of once by their names", async () => {
+    const raft = connect({ url: cluster.url.origin });
+    await raft.limit("login/ada", { max: 5, windowMs: 86_400_000, cost: 2 });
+    await raft.limit("mail/100%2F", { max: 5, windowMs: 86_400_000, cost: 3, sliding: true });
+    await raft.once("webhook/e1", {}, () => ({ paid: true }));
+    const page = await open("#/data");
+    await page.getByRole("link", { name: "limits and results of once" }).click();
+    await expect
+      .poll(() => page.locator(".keys :is(.name, .preview)").allTextContents(), patience)
+      .toEqual([
+        "login/ada limit per 1 day",
+        "2 used",
+        "mail/100%2F slice of a sliding limit per 1 day",
+        "3 used",
+        "mail/100%2F sliding limit per 1 day",
+        "3 used",
+        "webhook/e1 once",
+        'returned {"paid":true}',
+      ]);
+    await raft.deleteMany({ prefix: "_raft/" });
+    await page.close();
+  });
+
   test("keeps the keyboard's place and what was typed while another key is open", async () => {
     await put("draft/one", "1");
     await put("draft/two", "2");
@@ -101,7 +146,7 @@ describe.skipIf(browserPath === undefined)("the console", () => {
     await expect.poll(() => focused.getAttribute("aria-label"), patience).toBe("Value");
     await focused.fill("unsaved");
     await page.getByRole("link", { name: "two" }).press("Enter");
-    await page.getByText("2", { exact: true }).waitFor();
+    await page.locator(".entry").getByText("2", { exact: true }).waitFor();
     await page.getByRole("link", { name: "one" }).press("Enter");
     await expect.poll(() => page.getByRole("textbox", { name: "Value" }).inputValue(), patience).toBe("unsaved");
     await page.getByRole("button", { name: "Cancel" }).press("Enter");
@@ -117,9 +162,9 @@ describe.skipIf(browserPath === undefined)("the console", () => {
   test("shows the change of an open key, and what users stored as text", async () => {
     await put("note", "one");
     const page = await open("#/data?key=note");
-    await page.getByText("one", { exact: true }).waitFor();
+    await page.locator(".entry").getByText("one", { exact: true }).waitFor();
     await put("note", "<img src=x onerror=alert(1)>");
-    await expect.poll(() => page.getByText("<img src=x onerror=alert(1)>").count(), patience).toBe(1);
+    await expect.poll(() => page.locator(".entry").getByText("<img src=x onerror=alert(1)>").count(), patience).toBe(1);
     await page.close();
   });
 
@@ -143,7 +188,7 @@ describe.skipIf(browserPath === undefined)("the console", () => {
     await fetch(new URL("/v1/kv/trip/a?ttl=1h", cluster.url), { method: "PUT", body: "{}", headers });
     const page = await open("#/data?prefix=trip/&key=trip/a");
     const click = (name: string): Promise<void> => page.getByRole("button", { name, exact: true }).click();
-    await page.getByText("1234567890123456789").waitFor();
+    await page.locator(".entry").getByText("1234567890123456789").waitFor();
     await click("Edit");
     await page.getByRole("textbox", { name: "Value" }).fill('{"currency":"EUR",');
     await page.getByText("This is not valid JSON").waitFor();
@@ -187,7 +232,7 @@ describe.skipIf(browserPath === undefined)("the console", () => {
     await page.getByRole("button", { name: "Edit" }).click();
     await page.getByRole("textbox", { name: "Value" }).fill("two");
     await page.getByRole("button", { name: "Save" }).click();
-    await page.getByText("two", { exact: true }).waitFor();
+    await page.locator(".entry").getByText("two", { exact: true }).waitFor();
     const read = async (): Promise<unknown> => {
       const body = JSON.stringify({ keys: [key] });
       return await (await fetch(new URL("/v1/get", cluster.url), { method: "POST", body })).json();
@@ -207,7 +252,7 @@ describe.skipIf(browserPath === undefined)("the console", () => {
     writeFileSync(file, "new");
     await page.getByLabel("File", { exact: true }).setInputFiles(file);
     await page.getByRole("button", { name: "Replace" }).click();
-    await page.getByText("new", { exact: true }).waitFor();
+    await page.locator(".entry").getByText("new", { exact: true }).waitFor();
     expect(await get("logo")).toBe("new");
     await page.close();
   });
@@ -218,7 +263,7 @@ describe.skipIf(browserPath === undefined)("the console", () => {
     const click = (name: string): Promise<void> => page.getByRole("button", { name, exact: true }).click();
     const refuses = async (action: string): Promise<void> => {
       await put("contested", `before ${action}`);
-      await page.getByText(`before ${action}`, { exact: true }).waitFor();
+      await page.locator(".entry").getByText(`before ${action}`, { exact: true }).waitFor();
       await click(action);
       await page.getByText("This key has changed in the meantime").waitFor();
       expect(await get("contested")).toBe(`before ${action}`);
@@ -322,7 +367,7 @@ describe.skipIf(browserPath === undefined)("the console", () => {
     await page.getByRole("button", { name: "Sign in" }).click();
     await page.getByRole("link", { name: "shop/" }).click();
     await page.getByRole("link", { name: "pears" }).click();
-    await page.getByText("3", { exact: true }).waitFor();
+    await page.locator(".entry").getByText("3", { exact: true }).waitFor();
     expect(await page.getByRole("button", { name: /Edit|New key|Delete/ }).count()).toBe(0);
     await page.evaluate(`location.hash = "#/cluster"`);
     await page.getByRole("heading", { name: "Nodes" }).waitFor();

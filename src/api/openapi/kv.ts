@@ -116,6 +116,7 @@ export const kvDescription: ResourceDescription = {
       query: {
         ...readDescriptions,
         format: described(oneOf("json"), "`json` returns an object with the value and all revisions."),
+        first_bytes: described(positive, "With `format=json`, cuts the value after so many bytes."),
         revision: described(positive, "The revision of the store to read. Default: the latest."),
         history: flag("`true` returns the revisions of the key instead, the newest first, back to the compacted one."),
         limit: described(pageLimit, "The maximum number of revisions on a page of the history. Default: 100."),

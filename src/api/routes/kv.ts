@@ -43,7 +43,7 @@ import {
 import { keyFields } from "../openapi/txn.ts";
 import { incrementOf, readKey } from "../operations.ts";
 import { cursorRule, encodeCursor, keyBeforePage, pageLimit, type Parameters, refuseParameter } from "../parameters.ts";
-import { lifetimeOf } from "../parse.ts";
+import { lifetimeOf, parseCount } from "../parse.ts";
 import { read } from "../read.ts";
 import { headersWith, jsonList, jsonResponse, respond } from "../respond.ts";
 import { describedParameters, inGroup, plainResource, resource } from "./resource.ts";
@@ -89,6 +89,8 @@ async function getKey(key: Uint8Array, wanted: GroupRequest): Promise<Response> 
   const ofHistory = ["limit", "cursor", "values"].find((name) => wanted.parameters.has(name));
   if (ofHistory !== undefined) refuseParameter(ofHistory, "requires history=true");
   const asJson = wanted.parameters.choice("format", ["json"]) === "json";
+  const firstBytes = wanted.parameters.number("first_bytes", parseCount, 1, Infinity, "must be a positive integer");
+  if (firstBytes !== undefined && !asJson) refuseParameter("first_bytes", "requires format=json");
   const keysOnly = !asJson && wanted.request.method === "HEAD";
   const revision = wanted.parameters.revision();
   const query = { ...rangeOperation({ ...oneKey(key), keysOnly, revision }), withUpdates: asJson };
@@ -97,6 +99,7 @@ async function getKey(key: Uint8Array, wanted: GroupRequest): Promise<Response> 
   if (item === undefined) throw new ApiError("key_not_found", "There is no such key.", { position });
   // JSON also has the revision of the store, so it changes while the key does not.
   const etag = (asJson ? "W/" : "") + entityTag(item.modRevision);
+  const value = item.value?.subarray(0, firstBytes) ?? null;
   switch (readCondition(wanted.headers, item.modRevision)) {
     case "failed":
       throw new ApiError("precondition_failed", `The key's ETag is ${etag}.`, { position, headers: { etag } });
@@ -104,7 +107,7 @@ async function getKey(key: Uint8Array, wanted: GroupRequest): Promise<Response> 
       return respond(304, null, contentHeaders, headersWith(position, { etag }));
     case "proceed":
       return asJson
-        ? jsonResponse(200, { ...itemJson(item), revision: storeRevision }, position, { etag })
+        ? jsonResponse(200, { ...itemJson({ ...item, value }), revision: storeRevision }, position, { etag })
         : valueResponse(item, etag, position, wanted.headers);
   }
 }
@@ -164,7 +167,7 @@ function keysOf(fields: Fields): readonly Uint8Array[] {
  */
 async function keyHistory(wanted: GroupRequest, key: Uint8Array): Promise<Response> {
   const { parameters } = wanted;
-  for (const name of ["format", "revision"]) {
+  for (const name of ["format", "revision", "first_bytes"]) {
     if (parameters.has(name)) refuseParameter(name, "cannot be combined with history");
   }
   const withValues = parameters.flag("values");

@@ -11,6 +11,7 @@ import type { Session } from "../session.ts";
 import { CopyDialog } from "./copy-dialog.tsx";
 import { shownName } from "./names.ts";
 import { type PastFolder, PutBackDialog } from "./put-back.tsx";
+import { reservedPrefix } from "./reserved.ts";
 import { KeyList } from "./selection.tsx";
 import { copyFolder, countFolder, deleteFolder, listFolder, type Page } from "./store.ts";
 
@@ -100,6 +101,7 @@ function Keys({ session, prefix, revision, selected, link, changed, deleted, ret
         session={session}
         prefix={prefix}
         items={items}
+        revision={revision}
         current={selected}
         linkOf={(key) => link({ key })}
         isEditable={revision === 0 && mayWrite(session.rights)}
@@ -109,6 +111,7 @@ function Keys({ session, prefix, revision, selected, link, changed, deleted, ret
           <li key={folder}>
             <a class="folder" href={link({ prefix: folder })}>
               {shownName(folder.slice(prefix.length))}
+              {folder === reservedPrefix && <span class="facts">limits and results of once</span>}
             </a>
           </li>
         ))}

@@ -45,6 +45,7 @@ export function SearchResults({ session, prefix, text, revision, selected, linkO
         session={session}
         prefix={prefix}
         items={found.items}
+        revision={revision}
         current={selected}
         linkOf={linkOf}
         isEditable={revision === 0 && mayWrite(session.rights)}

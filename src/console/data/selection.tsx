@@ -1,11 +1,13 @@
 /** Lists keys with a box to select each, and deletes the selected ones. */
 
 import type { ComponentChildren, VNode } from "preact";
-import { useState } from "preact/hooks";
+import { useRef, useState } from "preact/hooks";
 import { formatBytes, formatTime, plural } from "../../support/format.ts";
 import { Button, Dialog } from "../parts.tsx";
 import type { Session } from "../session.ts";
 import { shownName } from "./names.ts";
+import { usePreviews } from "./previews.ts";
+import { reservedKeyOf } from "./reserved.ts";
 import { deleteItems, type Item, maxSelected } from "./store.ts";
 
 interface Options {
@@ -13,6 +15,8 @@ interface Options {
   /** The beginning that all names share. */
   readonly prefix: string;
   readonly items: readonly Item[];
+  /** 0 for the present one. */
+  readonly revision: number;
   /** The open key. */
   readonly current: string | null;
   readonly linkOf: (name: string) => string;
@@ -22,14 +26,17 @@ interface Options {
   readonly children?: ComponentChildren;
 }
 
-export function KeyList({ session, prefix, items, current, linkOf, isEditable, changed, children }: Options): VNode {
+export function KeyList(options: Options): VNode {
+  const { session, prefix, items, revision, current, linkOf, isEditable, changed, children } = options;
+  const list = useRef<HTMLUListElement>(null);
+  const previews = usePreviews(session, list, items, revision);
   const [chosen, setChosen] = useState<readonly Item[]>([]);
   const [isAsking, setAsking] = useState(false);
   const toggle = (item: Item): void =>
     setChosen(chosen.includes(item) ? chosen.filter((other) => other !== item) : [...chosen, item]);
   return (
     <>
-      <ul class={isEditable && items.length > 0 ? "keys selectable" : "keys"}>
+      <ul ref={list} class={isEditable && items.length > 0 ? "keys selectable" : "keys"}>
         {children}
         {items.map((item) => (
           <li key={item.name}>
@@ -43,8 +50,9 @@ export function KeyList({ session, prefix, items, current, linkOf, isEditable, c
               />
             )}
             <a href={linkOf(item.name)} aria-current={item.name === current ? "true" : undefined}>
-              <span class="name">{shownName(item.name.slice(prefix.length)) || <em>(the prefix itself)</em>}</span>
+              <Name name={item.name} prefix={prefix} />
               <span class="facts">{factsOf(item)}</span>
+              <span class="preview">{previews.get(item.name)}</span>
             </a>
           </li>
         ))}
@@ -77,6 +85,18 @@ export function KeyList({ session, prefix, items, current, linkOf, isEditable, c
         </Dialog>
       )}
     </>
+  );
+}
+
+function Name({ name, prefix }: { readonly name: string; readonly prefix: string }): VNode {
+  const reserved = reservedKeyOf(name);
+  if (reserved === undefined) {
+    return <span class="name">{shownName(name.slice(prefix.length)) || <em>(the prefix itself)</em>}</span>;
+  }
+  return (
+    <span class="name">
+      {shownName(reserved.name)} <span class="kind">{reserved.kind}</span>
+    </span>
   );
 }
 

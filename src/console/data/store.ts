@@ -7,6 +7,7 @@ import { matchesFilter } from "../input.ts";
 import type { Session } from "../session.ts";
 import { bytesOfName, nameOf, shownName } from "./names.ts";
 import type { Properties } from "./properties.ts";
+import { reservedKeyOf, reservedPrefix } from "./reserved.ts";
 
 /** A stored key as the page uses it. */
 export interface Item extends Omit<Entry, "updatedAt"> {
@@ -38,7 +39,8 @@ export async function listFolder(
 ): Promise<Page> {
   const page = await session.client.list({
     prefix: bytesOfName(prefix),
-    delimiter: "/",
+    // There each name would be a folder with one key.
+    ...(!prefix.startsWith(reservedPrefix) && { delimiter: "/" }),
     keysOnly: true,
     limit: pageItems,
     cursor,
@@ -70,7 +72,9 @@ export async function findItems(session: Session, prefix: string, text: string, 
     const page = await session.client.list({ ...range, ...session.reads, ...(revision !== 0 && { revision }) });
     const matches = page.entries
       .map((entry) => itemOf(entry))
-      .filter(({ name }) => matchesFilter(text, shownName(name.slice(prefix.length))));
+      .filter(({ name }) =>
+        [name.slice(prefix.length), reservedKeyOf(name)?.name ?? ""].some((one) => matchesFilter(text, shownName(one))),
+      );
     found = {
       items: [...items, ...matches],
       searched: searched + page.entries.length,
@@ -83,17 +87,43 @@ export async function findItems(session: Session, prefix: string, text: string, 
 }
 
 /** The client's `get` returns neither the author nor the exact digits of the metadata. */
-export async function readItem(session: Session, name: string, revision = 0): Promise<Item> {
+export async function readItem(session: Session, name: string, revision = 0, firstBytes?: number): Promise<Item> {
+  const cut = firstBytes === undefined ? "" : `&first_bytes=${firstBytes}`;
   const at =
     (revision === 0 ? "" : `&revision=${revision}`) +
     (session.reads.consistency === "stale" ? "&consistency=stale" : "");
   const key = percent(bytesOfName(name));
   const json = hasPath(name)
-    ? await readExactly<JsonObject>(session, `${pathOf(name)}?format=json${at}`)
+    ? await readExactly<JsonObject>(session, `${pathOf(name)}?format=json${at}${cut}`)
     : (await readExactly<{ items: JsonObject[] }>(session, `kv?start=${key}&end=${key}%00&metadata=true${at}`))
         .items[0];
   if (json === undefined) throw new RaftError("key_not_found", "There is no such key.");
   return itemOf(entryOf(json), json["updated_by"] as string | undefined);
+}
+
+/** The uses of a sliding limit fit, which the list adds up. */
+const beginningBytes = 2560;
+const maxBatchKeys = 100;
+const maxLargeReads = 4;
+
+/** Starts to read the values of some of the items: small ones in one call, or else the beginnings of a few large ones. */
+export function readBeginnings(
+  session: Session,
+  items: readonly Item[],
+  revision: number,
+): { readonly chosen: readonly Item[]; readonly read: Promise<readonly Item[]> } {
+  const small = items.filter(({ valueBytes }) => valueBytes <= beginningBytes).slice(0, maxBatchKeys);
+  if (small.length > 0) {
+    const keys = small.map(({ keyBytes }) => keyBytes);
+    const entries = session.client.getMany(keys, revision === 0 ? session.reads : { revision });
+    return {
+      chosen: small,
+      read: entries.then((all) => all.flatMap((entry) => (entry === null ? [] : itemOf(entry)))),
+    };
+  }
+  const chosen = items.slice(0, maxLargeReads);
+  const reads = chosen.map(({ name }) => readItem(session, name, revision, beginningBytes).catch(() => []));
+  return { chosen, read: Promise.all(reads).then((all) => all.flat()) };
 }
 
 /** Browsers pass the source text of a number to the reviver. TypeScript's library does not declare that yet. */

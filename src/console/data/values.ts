@@ -19,6 +19,31 @@ export function textIn(value: Uint8Array): string | undefined {
   }
 }
 
+const previewCharacters = 200;
+const previewBytes = 16;
+
+/** One line with the beginning of a value, which may itself have been cut. Binary data is in hexadecimal. */
+export function previewOf(
+  { value, valueBytes }: Pick<Entry, "value" | "valueBytes">,
+  summarize = (text: string) => text,
+): string {
+  const bytes = value ?? new Uint8Array(0);
+  const isCut = bytes.length < valueBytes;
+  // The cut may be within the last character. All bytes of a character but its first begin with the bits 10.
+  const lastStart = Math.max(
+    bytes.length - 4,
+    bytes.findLastIndex((byte) => byte >> 6 !== 0b10),
+  );
+  const text = textIn(isCut ? bytes.subarray(0, lastStart) : bytes);
+  if (text === undefined) return hexOf(bytes.subarray(0, previewBytes)) + (valueBytes > previewBytes ? " …" : "");
+  const line = Array.from(summarize(text).replaceAll(/\s+/g, " ").trim());
+  return line.slice(0, previewCharacters).join("") + (isCut || line.length > previewCharacters ? "…" : "");
+}
+
+function hexOf(bytes: Uint8Array): string {
+  return Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join(" ");
+}
+
 function imageTypeOf(contentType: string): string | undefined {
   const type = contentType.split(";", 1)[0]?.trim().toLowerCase() ?? "";
   return imageTypes.has(type) ? type : undefined;
@@ -108,7 +133,7 @@ export function hexDump(bytes: Uint8Array): string {
   const lines: string[] = [];
   for (let at = 0; at < Math.min(bytes.length, shownBytes); at += bytesPerLine) {
     const line = bytes.subarray(at, at + bytesPerLine);
-    const digits = Array.from(line, (byte) => byte.toString(16).padStart(2, "0")).join(" ");
+    const digits = hexOf(line);
     const text = Array.from(line, (byte) => (byte >= 32 && byte < 127 ? String.fromCharCode(byte) : "·")).join("");
     lines.push(`${at.toString(16).padStart(4, "0")}  ${digits.padEnd(bytesPerLine * 3 - 1)}  ${text}`);
   }
