@@ -19,7 +19,7 @@ const refusals: readonly (readonly [RegExp, PlatformRefusal["limit"], string, bo
   [
     /too many (?:subrequests|API requests)/i,
     "subrequests",
-    "this request has used up its subrequests, which [limits] in wrangler.toml sets",
+    "this request has used up its subrequests, which [limits] in the Worker's configuration sets",
     true,
   ],
   // The calls of an object count from its newest request, so its next call may begin a new chain.

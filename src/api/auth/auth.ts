@@ -157,7 +157,7 @@ const unusable =
 /** The developer has no token to set, but can use another host name. */
 const localOnly =
   "This server runs without a token, so it accepts only requests to localhost or 127.0.0.1, and only from its own " +
-  "pages. RAFT_ACCESS.origins in wrangler.toml admits other origins.";
+  "pages. RAFT_ACCESS.origins in the Worker's configuration admits other origins.";
 
 /**
  * Whether a page of another origin has caused the request, and `RAFT_ACCESS.origins` does not list that origin. A page can

@@ -122,7 +122,10 @@ function readRule(rule: unknown, at: number): Rule {
 }
 
 function misconfigured(mistake: string): ApiError {
-  return new ApiError("misconfigured", `RAFT_JWT in wrangler.toml is invalid: ${mistake.replace(/\.$/, "")}.`);
+  return new ApiError(
+    "misconfigured",
+    `RAFT_JWT in the Worker's configuration is invalid: ${mistake.replace(/\.$/, "")}.`,
+  );
 }
 
 type Claims = Readonly<Record<string, unknown>>;

@@ -24,7 +24,7 @@ export async function permittedArchive(cluster: ClusterClient, target: Target, i
     return access === undefined || access.groups.includes("*");
   });
   if (env.RAFT_BACKUPS === undefined) {
-    throw new ApiError("misconfigured", "wrangler.toml has no bucket with the binding RAFT_BACKUPS.");
+    throw new ApiError("misconfigured", "The Worker's configuration has no bucket with the binding RAFT_BACKUPS.");
   }
   // If the predecessor is unknown, no backup counts as one of it.
   const { epoch, formerEpoch = epoch, isDeleted, isCertain } = await readLastGroup(cluster, target);

@@ -47,7 +47,7 @@ export async function runBackups(env: Env): Promise<void> {
   const { RAFT_BACKUPS: bucket, RAFT_BACKUP_PLAN: given } = env;
   // Triggers do other work, too.
   if (bucket === undefined && given === undefined) return;
-  if (bucket === undefined) throw new Error("wrangler.toml has no bucket with the binding RAFT_BACKUPS");
+  if (bucket === undefined) throw new Error("the Worker's configuration has no bucket with the binding RAFT_BACKUPS");
   const plan = readBackupPlan(env);
   const cluster = new ClusterClient();
   const failures: string[] = [];

@@ -88,7 +88,12 @@ export function backupStateOf(
   const backup = { planned: planned === true, time, age_ms: ageMs };
   const found = (...given: Parameters<typeof finding>) => ({ backup, findings: [finding(...given)] });
   if (planned instanceof ApiError) {
-    return found("misconfigured", [], `No backups are made: ${planned.message}.`, "Correct wrangler.toml, and deploy.");
+    return found(
+      "misconfigured",
+      [],
+      `No backups are made: ${planned.message}.`,
+      "Correct the Worker's configuration, and deploy.",
+    );
   }
   if (time !== null && note?.backup?.awaitsRestore === true) {
     const advice = `Run \`raftctl --group ${group} restore --into ${group} --time ${time}\`. To keep the group as it is, back it up.`;
@@ -101,7 +106,7 @@ export function backupStateOf(
   }
   if ((ageMs ?? Date.now() - (firstMs ?? Date.now())) <= maxAgeMs) return { backup, findings: [] };
   const text = ageMs === null ? "The group has no known backup." : `The last backup is ${formatDuration(ageMs)} old.`;
-  const advice = "Check that wrangler.toml has a cron trigger, and that the Worker exports `scheduled`.";
+  const advice = "Check that the Worker's configuration has a cron trigger, and that the Worker exports `scheduled`.";
   return found("backup_old", [], text, advice);
 }
 

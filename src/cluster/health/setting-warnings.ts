@@ -75,7 +75,7 @@ export function settingWarnings(env: Variables, closerChecks: Readonly<Record<st
 export function settingFindings(env: Variables): Finding[] {
   // Each group reports a wrong plan with the age of its backup.
   const found = [unsafeProfile(env), ...settingWarnings(env, { RAFT_BACKUP_PLAN: anything }), outdatedProfile(env)];
-  const advice = "Change it in wrangler.toml, and deploy again.";
+  const advice = "Change it in the Worker's configuration, and deploy again.";
   const mistakes = found.flatMap((text) => (text === null ? [] : finding("misconfigured", [], text, advice)));
   if (!isInMaintenance(env)) return mistakes;
   const text = "RAFT_MAINTENANCE is set, so the store serves only API_TOKEN, and the trigger makes no backups.";

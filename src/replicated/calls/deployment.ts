@@ -42,7 +42,7 @@ export function nodeEnvironment(id: DurableObjectId, env: object): Env {
   const own = Object.values(env).find((binding) => {
     return isNamespace(binding) && binding.idFromName(name).equals(id);
   }) as DurableObjectNamespace | undefined;
-  if (own === undefined) throw new Error("wrangler.toml has no binding for the class of this object.");
+  if (own === undefined) throw new Error("The Worker's configuration has no binding for the class of this object.");
   return groupEnvironment(own, env);
 }
 
