@@ -1,14 +1,19 @@
-/** Tests the ticket shop of the examples, and with it the five calls over a binding. */
+/** Tests the ticket shop of the examples, and with it the client over a binding. */
 
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { afterAll, expect, test } from "vitest";
+import { afterAll, expect, onTestFinished, test } from "vitest";
+import { findBrowser, launchBrowser } from "../../scripts/lib/browser.ts";
 import { startCluster } from "../../src/local/testing.ts";
+import { EventReader } from "../support/event-reader.ts";
 import { projectPath } from "../support/source-tree.ts";
 import { visit } from "../support/visitor.ts";
 
 const cluster = await startCluster({ config: join(projectPath, "docs/examples/tickets/wrangler.toml") });
 afterAll(() => cluster.stop());
+
+const patience = { timeout: 40_000 };
+const seats = ["A", "B", "C", "D"].flatMap((row) => [1, 2, 3, 4, 5, 6].map((number) => `${row}${number}`));
 
 const put = (path: string): Promise<Response> => cluster.fetch(`/buyers/${path}`, { method: "PUT" });
 
@@ -19,6 +24,49 @@ async function buy(
   const response = await put(`${buyer}/seats/${seat}`);
   return { buyer, seat, status: response.status, text: await response.text() };
 }
+
+/** The sold seats that a new page shows. */
+async function owners(): Promise<{ seat: unknown; buyer: unknown }[]> {
+  const events = new EventReader(await cluster.fetch("/seats"));
+  const found = [];
+  for (let next = await events.next(); next !== undefined && next.event !== "current"; next = await events.next()) {
+    if (next.event === "put") found.push({ seat: next.data["key"], buyer: next.data["value"] });
+  }
+  await events.cancel();
+  return found;
+}
+
+test.skipIf(findBrowser() === undefined)(
+  "the page stays current through a stopped leader, and resumes after a deploy",
+  { timeout: 120_000 },
+  async () => {
+    const browser = await launchBrowser();
+    onTestFinished(() => browser.close());
+    const page = await browser.newPage();
+    const resumes: Promise<boolean>[] = [];
+    page.on("response", (response) => {
+      if (response.url().endsWith("/seats"))
+        resumes.push(response.request().headerValue("last-event-id").then(Boolean));
+    });
+    const shown = (kind: string) => expect.poll(() => page.locator(`#seats ${kind}`).allTextContents(), patience);
+    await buy("early", "D1");
+    await page.goto(cluster.url);
+    await shown(":disabled").toEqual(["D1"]);
+
+    await cluster.stopLeader();
+    await buy("late", "D2");
+    await shown(":disabled").toEqual(["D1", "D2"]);
+    await page.getByRole("button", { name: "D3" }).click();
+    await shown(".mine").toEqual(["D3"]);
+    await page.getByText("D3 is yours.").waitFor();
+    expect(await Promise.all(resumes)).toEqual([false]);
+
+    await cluster.restart();
+    await cluster.connect().delete("seats/D1");
+    await shown(":disabled").toEqual(["D2"]);
+    expect(await resumes.at(-1)).toBe(true);
+  },
+);
 
 test("each seat is sold once, although the leader crashes during the rush", async () => {
   await cluster.leader();
@@ -31,9 +79,7 @@ test("each seat is sold once, although the leader crashes during the rush", asyn
   expect(sold.map(({ seat, status }) => `${seat} ${status}`).toSorted()).toEqual(
     [1, 2, 3, 4, 5, 6].map((at) => `A${at} 200`),
   );
-  expect(await (await cluster.fetch("/seats")).json()).toEqual(
-    expect.arrayContaining(sold.map(({ seat, buyer }) => ({ seat, buyer }))),
-  );
+  expect(await owners()).toEqual(expect.arrayContaining(sold.map(({ seat, buyer }) => ({ seat, buyer }))));
   expect(await Promise.all(sold.map(({ buyer, seat }) => buy(buyer, seat)))).toEqual(sold);
   await cluster.heal();
 });
@@ -59,8 +105,8 @@ test("the eleventh request of a minute is refused, with the time to wait", async
 });
 
 test("the shop sells out exactly, although its visitors reload and the leader stops", async () => {
-  const seats = async () => await (await cluster.fetch("/seats")).json<{ seat: string; buyer: string | null }[]>();
-  const free = (await seats()).filter(({ buyer }) => buyer === null).map(({ seat }) => seat);
+  const taken = new Set((await owners()).map(({ seat }) => seat));
+  const free = seats.filter((seat) => !taken.has(seat));
   const rush = [...free, ...free].map(async (seat, at) => {
     const leave = visit(cluster.url, `/buyers/hasty${at}/seats/${seat}`, "PUT");
     await sleep(40 * (at + 1));
@@ -71,6 +117,11 @@ test("the shop sells out exactly, although its visitors reload and the leader st
   await cluster.stopLeader();
   const sold = (await Promise.all(rush)).filter(({ status }) => status !== 409);
   expect(sold.map(({ seat, status }) => `${seat} ${status}`).toSorted()).toEqual(free.map((seat) => `${seat} 200`));
-  expect(await seats()).toEqual(expect.arrayContaining(sold.map(({ seat, buyer }) => ({ seat, buyer }))));
+  expect(await owners()).toEqual(expect.arrayContaining(sold.map(({ seat, buyer }) => ({ seat, buyer }))));
   expect(await Promise.all(sold.map(({ buyer, seat }) => buy(buyer, seat)))).toEqual(sold);
+});
+
+test("a flag pauses the sales", async () => {
+  await cluster.connect().put("flags/paused", "true");
+  await expect.poll(async () => (await buy(crypto.randomUUID(), "A1")).text, patience).toContain("Sales are paused.");
 });

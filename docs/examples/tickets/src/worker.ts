@@ -1,22 +1,20 @@
 /** A ticket shop that never sells a seat twice. */
 
-import { connect, type Transaction } from "durable-raft/client";
+import { withMount } from "durable-raft";
+import { connect, watchResponse } from "durable-raft/client";
 import { rateLimit } from "durable-raft/hono";
 import { Hono } from "hono";
+import * as z from "zod/mini";
 
 export { KeyValueNode, Raft } from "durable-raft";
 
-const seats = ["A", "B", "C", "D"].flatMap((row) => [1, 2, 3, 4, 5, 6].map((number) => `${row}${number}`));
-const seatsPerBuyer = 2;
-
 const raft = connect();
+const owners = raft.collection("seats/", z.string());
+const orders = raft.collection("orders/", z.array(z.string()));
+const flags = raft.collection("flags/", z.boolean());
 const app = new Hono();
 
-app.get("/seats", async (c) => {
-  const { entries } = await raft.list({ prefix: "seats/" });
-  const buyers = new Map(entries.map((entry) => [entry.key, entry.text()]));
-  return c.json(seats.map((seat) => ({ seat, buyer: buyers.get(`seats/${seat}`) ?? null })));
-});
+app.get("/seats", (c) => watchResponse(c.req.raw, owners));
 
 // A real shop takes the buyer from its session.
 app.use(
@@ -34,10 +32,20 @@ app.use(
 // A buyer may repeat this request after any failure, and gets the same ticket.
 app.put("/buyers/:buyer/seats/:seat", async (c) => {
   const { buyer, seat } = c.req.param();
-  if (!seats.includes(seat)) return c.json({ error: "There is no such seat." }, 404);
-  const error = await raft.transaction((tx) => book(tx, buyer, seat));
+  if (!/^[A-D][1-6]$/.test(seat)) return c.json({ error: "There is no such seat." }, 404);
+  const isPaused = await flags.get("paused", { consistency: "stale", maxStalenessMs: 2000 });
+  if (isPaused === true) return c.json({ error: "Sales are paused." }, 503);
+  const error = await raft.transaction(async (tx) => {
+    const owner = await owners.in(tx).get(seat);
+    if (owner !== null) return owner === buyer ? null : "This seat is taken.";
+    const bought = (await orders.in(tx).get(buyer)) ?? [];
+    if (bought.length >= 2) return "You can buy at most two seats.";
+    await owners.in(tx).put(seat, buyer);
+    await orders.in(tx).put(buyer, [...bought, seat]);
+    return null;
+  });
   if (error !== null) return c.json({ error }, 409);
-  const ticket = await raft.once(`tickets/${seat}`, {}, () =>
+  const ticket = await raft.once(`tickets/${seat}`, () =>
     raft.withPermit("printer", { slots: 3, waitMs: 30_000 }, printTicket),
   );
   return c.json({ seat, ticket });
@@ -49,21 +57,10 @@ app.put("/buyers/:buyer/waitlist", async (c) => {
   return c.json({ place: waiting.indexOf(buyer) + 1 });
 });
 
-/** Returns null if the buyer has the seat afterwards, or else the reason. */
-async function book(tx: Transaction, buyer: string, seat: string): Promise<string | null> {
-  const owner = await tx.getText(`seats/${seat}`);
-  if (owner !== null) return owner === buyer ? null : "This seat is taken.";
-  const prefix = `orders/${encodeURIComponent(buyer)}/`;
-  if ((await tx.list({ prefix })).length >= seatsPerBuyer) return `You can buy at most ${seatsPerBuyer} seats.`;
-  await tx.put(`seats/${seat}`, buyer);
-  await tx.put(prefix + seat, "");
-  return null;
-}
-
 /** Stands in for a slow service that accepts three calls at a time. */
 async function printTicket(): Promise<string> {
   await scheduler.wait(100);
   return crypto.randomUUID().slice(0, 8).toUpperCase();
 }
 
-export default app;
+export default withMount(app, "/store");
