@@ -23,7 +23,7 @@ export { kvNamespace } from "./kv-namespace.ts";
 export type { Listing } from "./reading.ts";
 export type { RaftWatch } from "./watch.ts";
 export type { InitialMessage, InitialWatch, InitialWatchOptions } from "./initial-watch.ts";
-export { type Watchable, watchResponse, type WatchResponseOptions } from "./watch-response.ts";
+export { watchResponse, type WatchResponseOptions } from "./watch-response.ts";
 export type { BatchResult } from "./writing.ts";
 export { type ClientCode, RaftError } from "./errors.ts";
 export type { CacheMode, CallOptions, Fetch } from "./http.ts";

@@ -1,30 +1,29 @@
 /** Sends a watch to a browser's `EventSource`, as server-sent events (HTML Standard, section 9.2). */
 
-import { checked } from "./arguments.ts";
-import { toBase64, utf8 } from "./bytes.ts";
+import { invalid } from "./arguments.ts";
+import { fieldsOf, toBase64, utf8 } from "./bytes.ts";
+import type { RaftClient } from "./client.ts";
+import type { Collection } from "./collection.ts";
+import type { CollectionChange, CollectionWatchOptions } from "./collection-types.ts";
 import { isUnserved, RaftError } from "./errors.ts";
+import type { CallOptions } from "./http.ts";
 import type { InitialMessage, InitialWatchOptions } from "./initial-watch.ts";
-import { checkOpaque, jsonText } from "./json.ts";
+import { checkOpaque, isObject, jsonText } from "./json.ts";
 import { Limit } from "./limit.ts";
 import type { Change, ClientEntry } from "./types.ts";
 
-/** A change of a collection. */
-type ValueChange<Value> = { readonly key: string; readonly id: string } & (
-  | { readonly type: "put"; readonly value: Value }
-  | { readonly type: "delete" }
-);
+type Message<Value> = InitialMessage<Change<ClientEntry> | CollectionChange<Value>>;
 
-type Message<Value> = InitialMessage<Change<ClientEntry> | ValueChange<Value>>;
+type BrowserRequest = Pick<Request, "method" | "headers" | "signal">;
 
-/** A client, a partition or a collection. */
-export interface Watchable<Value> {
-  watch(options: InitialWatchOptions): Promise<{ next(): Promise<Message<Value> | null> }>;
-}
-
-export interface WatchResponseOptions<Value> extends Omit<InitialWatchOptions, "initial" | "after" | "previous"> {
+/** The options of a watch, except those of its start, which the request decides. */
+export type WatchResponseOptions<Value, Watched = InitialWatchOptions> = Omit<
+  Watched,
+  "initial" | "from" | "after" | "previous"
+> & {
   /** Returns what the browser gets in place of a value, such as its public fields. */
   readonly map?: (value: Value, key: string) => unknown;
-}
+};
 
 /** Some proxies close a connection that is silent for 30 seconds. A write also reveals that the browser has left. */
 const keepAliveMs = 15_000;
@@ -45,12 +44,25 @@ const headers = {
  * Throws a `RaftError` if the store refuses the watch. An outage or a later error ends the response with the event `failure`.
  */
 // oxlint-disable-next-line typescript/no-explicit-any -- As for `JSON.parse`: without a schema, the caller knows what it has stored.
-export async function watchResponse<Value = any>(
-  request: Pick<Request, "method" | "headers" | "signal">,
-  source: Watchable<Value>,
-  options: WatchResponseOptions<Value> = {},
+export function watchResponse<Value = any>(
+  request: BrowserRequest,
+  client: RaftClient,
+  options: WatchResponseOptions<Value>,
+): Promise<Response>;
+/** Sends a collection, a part of it, or one `key`. The browser gets checked values, and keys without the collection's prefix. */
+export function watchResponse<Value, Input>(
+  request: BrowserRequest,
+  collection: Collection<Value, Input>,
+  options?: WatchResponseOptions<Value, CollectionWatchOptions>,
+): Promise<Response>;
+export async function watchResponse<Value>(
+  request: BrowserRequest,
+  source: { watch(options: object): Promise<{ next(): Promise<unknown> }> },
+  options: WatchResponseOptions<Value, CallOptions> = {},
 ): Promise<Response> {
-  const { map = (value: Value) => value, signal, ...watched } = checked(options);
+  // A key in place of the options must not select a whole collection. The watch checks their values.
+  if (!isObject(options)) throw invalid("The options must be an object, such as { key }.");
+  const { map = (value: Value) => value, signal, ...watched } = fieldsOf(options);
   // Frameworks drop the body of such a response without canceling it.
   if (request.method === "HEAD" || request.signal.aborted) return new Response(null, { headers });
   const end = new Limit(signal);
@@ -59,8 +71,8 @@ export async function watchResponse<Value = any>(
     const after = request.headers.get("last-event-id") ?? undefined;
     const watch = await source.watch({ ...watched, initial: true, after, signal: end.signal });
     const next = async (): Promise<string | null> => {
-      const message = await watch.next();
-      return message === null ? null : eventsOf(message, map);
+      const message = (await watch.next()) as Message<Value> | null;
+      return message === null ? null : await eventsOf(message, map);
     };
     return new Response(streamOf(next, end), { headers });
   } catch (error) {
@@ -98,17 +110,17 @@ function streamOf(next: () => Promise<string | null>, end: Limit): ReadableStrea
   });
 }
 
-function eventsOf<Value>(message: Message<Value>, map: (value: Value, key: string) => unknown): string {
+async function eventsOf<Value>(message: Message<Value>, map: (value: Value, key: string) => unknown): Promise<string> {
   // An empty id clears the browser's last one, which describes the entries that the page now drops.
   if (message.type === "reset") return eventOf("reset", "", {});
   if (message.type !== "changes") return eventOf(message.type, message.id, {});
-  const events = message.changes.map((change) => {
+  const events = message.changes.map(async (change) => {
     const { key } = "key" in change ? change : change.entry;
     if (change.type === "delete") return eventOf("delete", change.id, { key });
     const shown = "key" in change ? { value: change.value } : shownValue(change.entry);
-    return eventOf("put", change.id, { key, ...shown, value: map(shown.value as Value, key) });
+    return eventOf("put", change.id, { key, ...shown, value: await map(shown.value as Value, key) });
   });
-  return events.join("");
+  return (await Promise.all(events)).join("");
 }
 
 /** Parsed JSON if the entry has that type, or else text. Other bytes are in base64. */

@@ -1,6 +1,7 @@
 /** Tests watches that begin with the current entries, and their responses for browsers. */
 
 import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import { z } from "zod";
 import { connect, type InitialWatch, watchResponse, type WatchResponseOptions } from "../../../src/client/index.ts";
 import { EventReader, type ServerSentEvent } from "../../support/event-reader.ts";
 import { patience } from "../../support/patience.ts";
@@ -131,6 +132,20 @@ describe("a response for an EventSource", () => {
     ]);
   });
 
+  test("has the checked values of a collection, and keys without its prefix", async () => {
+    const { raft } = new Site();
+    const users = raft.collection("users/", z.object({ name: z.string().default("Ada") }));
+    await Promise.all([raft.putJson("users/7", {}), raft.putJson("users/70", {})]);
+    const [request, onInvalid] = [new Request("http://localhost/live"), vi.fn<() => void>()];
+    const events = new EventReader(
+      await watchResponse(request, users, { key: "7", onInvalid, map: ({ name }) => Promise.resolve(name) }),
+    );
+    await raft.putJson("users/7", { name: 1 });
+    await expectEvents(events, "reset", "put 7 Ada", "current", "delete 7");
+    expect(onInvalid).toHaveBeenCalledOnce();
+    await events.cancel();
+  });
+
   test("resumes within the entries, and reports changes of those that the page has", async () => {
     const site = new Site();
     await site.put(["a/1", "a/2", "a/3", "b"]);
@@ -207,11 +222,11 @@ describe("a response for an EventSource", () => {
   });
 
   test("sends a comment after 15 idle seconds", async () => {
-    vi.useFakeTimers();
-    const idle = { watch: () => Promise.resolve({ next: () => new Promise<null>(() => {}) }) };
-    const { body } = await watchResponse(new Request("http://localhost/live"), idle);
+    vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
+    const { body } = await watchResponse(new Request("http://localhost/live"), new Site().raft, { key: "a" });
     const reader = body?.pipeThrough(new TextDecoderStream()).getReader();
-    await reader?.read();
+    onTestFinished(() => reader?.cancel());
+    for (const text of ["retry", "reset", "current"]) expect((await reader?.read())?.value).toContain(text);
     await vi.advanceTimersByTimeAsync(15_000);
     expect((await reader?.read())?.value).toBe(":\n\n");
   });
