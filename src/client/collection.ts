@@ -24,7 +24,7 @@ type EntryUpdate = (
 ) => Promise<unknown>;
 
 /** Like `checked`, for options whose `key` may be a number. */
-export function checkedWatch<Options extends { readonly key?: unknown }>(options: Options): Options {
+function checkedWatch<Options extends { readonly key?: unknown }>(options: Options): Options {
   const key = (options as Options | null)?.key;
   return checked(Number.isFinite(key) ? { ...fieldsOf(options), key: String(key) } : options);
 }
