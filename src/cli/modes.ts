@@ -51,7 +51,16 @@ const groupHints = { "--group": "Name the group as the argument." };
 const eachGroup = [...group, "--all-groups", "--dry-run"];
 const whichGroups = ["--group", "--all-groups"];
 const restore = [...group, "--into", "--prefix", "--keep-existing", "--dry-run", "--continue"];
-const fromBucket = [...restore, "--time", "--revision", "--only", "--former", "--lease-ttl"];
+const fromBucket = [
+  ...restore,
+  "--time",
+  "--revision",
+  "--only",
+  "--former",
+  "--lease-ttl",
+  "--partitions",
+  "--tenant",
+];
 const ofBucket = [
   ["--time", "--revision"],
   ["--dry-run", "--continue"],
@@ -59,7 +68,7 @@ const ofBucket = [
 const importing = [...keys, "--format", "--prefix", "--dry-run", "--encoding", "--duplicates", "--keep-existing"];
 const columns = ["--key", "--value", "--rows", "--skip-without-key"];
 const cells = [...columns, "--separator", "--key-blanks", "--quotes", "--repeated-header"];
-const exporting = [...store, "--format", "--prefix", "--revision"];
+const exporting = [...store, "--format", "--prefix", "--revision", "--partitions"];
 
 const has =
   (...flags: readonly string[]) =>
@@ -175,11 +184,22 @@ export const modes: Readonly<Record<string, readonly Mode[]>> = {
     { uses: exporting },
   ],
   backup: [
-    { name: "--list", when: has("--list"), uses: [...group, "--list", "--former", table], maxOperands: 0 },
-    { name: "to a file", when: hasOperands(1), uses: [...group, "--prefix", "--revision", "--allow-empty"] },
+    {
+      name: "--list",
+      when: has("--list"),
+      uses: [...group, "--list", "--former", "--partitions", table],
+      maxOperands: 0,
+    },
+    {
+      name: "to a file",
+      when: hasOperands(1),
+      uses: [...group, "--prefix", "--revision", "--allow-empty", "--partitions"],
+      refuses: ["--all-groups"],
+    },
     {
       name: "to the bucket",
-      uses: group,
+      uses: [...group, "--partitions", "--all-groups"],
+      oneOf: [whichGroups, ["--partitions", "--all-groups"]],
       refuses: ["--prefix", "--revision"],
       hints: { "--prefix": "Name a file.", "--revision": "Name a file." },
     },
@@ -189,9 +209,35 @@ export const modes: Readonly<Record<string, readonly Mode[]>> = {
       name: "of a file",
       when: hasOperands(1),
       uses: [...restore, "--lease-ttl", "--accept-loss", "--format", "--skip-large"],
-      refuses: ["--time", "--revision", "--only", "--exact", "--former"],
+      refuses: ["--time", "--revision", "--only", "--exact", "--former", "--tenant", "--all-groups"],
       oneOf: [["--dry-run", "--continue"]],
       hints: { "--time": "A file has one state.", "--revision": "A file has one state." },
+    },
+    {
+      name: "--all-groups",
+      when: has("--all-groups"),
+      uses: [
+        ...deployment,
+        "--all-groups",
+        "--time",
+        "--keep-existing",
+        "--lease-ttl",
+        "--dry-run",
+        "--continue",
+        "--yes",
+      ],
+      refuses: [
+        "--group",
+        "--into",
+        "--revision",
+        "--only",
+        "--prefix",
+        "--exact",
+        "--former",
+        "--tenant",
+        "--partitions",
+      ],
+      oneOf: [["--dry-run", "--continue"]],
     },
     {
       name: "with --exact",
@@ -243,11 +289,11 @@ export const modes: Readonly<Record<string, readonly Mode[]>> = {
     { name: "--all", when: has("--all"), uses: [...deployment, "--all", table] },
     {
       when: (given) => process.stdout.isTTY && !has("--once", "--json")(given),
-      uses: [...store, "--interval", table],
+      uses: [...store, "--interval", "--partitions", table],
     },
     {
       name: "that prints once",
-      uses: [...store, "--once", table],
+      uses: [...store, "--once", "--partitions", table],
       hints: { "--interval": "It is live on a terminal." },
     },
   ],

@@ -7,11 +7,22 @@ import { crc32 } from "node:zlib";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { createProgram } from "../../src/cli/program.ts";
 import { Output } from "../../src/cli/terminal/output.ts";
+import { TestWorker } from "../cluster/test-worker.ts";
 
 const lines = Array.from({ length: 500 }, (_, at) => `{"key":"k${at}","value":"grün"}\n`);
 const body = `{"export":{"format":1}}\n${lines.join("")}`;
 const end = { keys: lines.length, content: "0", checksum: crc32(body).toString(16).padStart(8, "0") };
 const whole = `${body}${JSON.stringify({ end })}\n`;
+
+/** An empty store that responds with this export. */
+function serve(content: BodyInit): void {
+  const worker = new TestWorker();
+  vi.stubGlobal("fetch", async (url: string, init: RequestInit) =>
+    url.includes("/export")
+      ? new Response(content, { headers: { "content-type": "application/x-ndjson" } })
+      : await worker.send(init.method ?? "GET", url, init),
+  );
+}
 
 /** Saves a response over an earlier file. Returns the content of the file, and the error if there is one. */
 async function save(text: string, chunkBytes: number): Promise<{ readonly file: string; readonly error: unknown }> {
@@ -29,7 +40,7 @@ async function save(text: string, chunkBytes: number): Promise<{ readonly file: 
       controller.close();
     },
   });
-  vi.stubGlobal("fetch", async () => new Response(stream, { headers: { "content-type": "application/x-ndjson" } }));
+  serve(stream);
   vi.spyOn(Output.prototype, "line").mockResolvedValue();
   const error: unknown = await createProgram()
     .parseAsync(["backup", path, "--url", "http://localhost", "--token", "t"], { from: "user" })
@@ -65,7 +76,7 @@ async function notesOf(name: string, ...options: string[]): Promise<string[]> {
   writeFileSync("shop.ndjson", '{"export":{"format":1,"group":"shop"}}\n');
   writeFileSync("all.ndjson", '{"export":{"format":1,"group":"default","prefix":""}}\n');
   writeFileSync("part.ndjson", '{"export":{"format":1,"group":"default","prefix":"a/"}}\n');
-  vi.stubGlobal("fetch", async () => new Response(whole, { headers: { "content-type": "application/x-ndjson" } }));
+  serve(whole);
   vi.spyOn(Output.prototype, "line").mockResolvedValue();
   const note = vi.spyOn(Output.prototype, "note").mockReturnValue();
   const words = ["backup", name, "--url", "http://localhost", "--token", "t", ...options];

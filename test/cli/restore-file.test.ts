@@ -28,8 +28,8 @@ async function restore(
   let [writes, said] = [0, ""];
   vi.stubGlobal("fetch", async (url: string, { body, method = "GET" }: RequestInit) => {
     const bytes = await new Response(body).arrayBuffer();
-    writes += Number(!url.includes("dry_run"));
-    if (worker !== undefined) return await worker.send(method, url, { body: bytes });
+    writes += Number(method !== "GET" && !url.includes("dry_run"));
+    if (worker !== undefined) return await worker.send(method, url, method === "GET" ? {} : { body: bytes });
     return Response.json({ created: 0, replaced: 1, skipped: 0, expired: 0 });
   });
   vi.spyOn(Output.prototype, "line").mockResolvedValue();

@@ -268,7 +268,7 @@ export const backupDescription: ResourceDescription = {
         into: { ...textThat("The group to write to, best a new one."), required: true },
         time: textThat("Restores the state at this time, in RFC 3339."),
         revision: described(whole, "Restores the state at this revision."),
-        only: textThat("Only keys with this prefix."),
+        only: textThat("Only keys with this prefix, with their results of `once`, limits and receipts."),
         prefix: textThat("The prefix of the new keys, in place of `only`."),
         exact: flag("`true`: deletes the keys below the prefix that the state lacks."),
         allow_empty: flag("`true`: lets `exact` delete keys if the state has none."),

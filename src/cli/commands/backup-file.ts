@@ -1,11 +1,13 @@
 /** Writes a backup to a file. */
 
+import { companionPrefix } from "../../backup/format/companions.ts";
 import { Checksum } from "../../bytes/checksum.ts";
 import { createReadStream } from "node:fs";
 import { pipeline } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { constants, createGzip, gunzipSync } from "node:zlib";
 import { type ImportOptions, RaftError } from "../../client/index.ts";
+import { parsePartition } from "../../client/partition-name.ts";
 import type { Context } from "../context.ts";
 import { CliError, exitCode } from "../exit.ts";
 import { isStandard, mayHaveKeys, statOf, writePath } from "../files/paths.ts";
@@ -17,12 +19,17 @@ export interface BackupFlags {
   readonly prefix?: string;
   readonly revision?: number;
   readonly allowEmpty?: boolean;
+  readonly partitions?: number;
+  readonly allGroups?: boolean;
   readonly list?: boolean;
   readonly former?: boolean;
 }
 
 export interface RestoreFlags {
-  readonly into?: string;
+  readonly into?: string | undefined;
+  readonly tenant?: string;
+  readonly partitions?: number;
+  readonly allGroups?: boolean;
   readonly time?: string;
   readonly revision?: number;
   readonly prefix?: string;
@@ -40,6 +47,11 @@ export interface RestoreFlags {
   readonly continue?: string;
 }
 
+interface Selection {
+  readonly prefix?: string | undefined;
+  readonly revision?: number | undefined;
+}
+
 interface End {
   readonly keys: number;
   readonly content: string;
@@ -47,37 +59,70 @@ interface End {
   readonly checksum: string;
 }
 
-/** Replaces a file only when the backup is complete and matches its checksum. Only its owner can read a new file. */
+/** Yields an export, and throws unless it is complete and matches its checksum. */
+async function* checkedExport(
+  { connection }: Context,
+  { prefix, revision }: Selection,
+): AsyncGenerator<Uint8Array, End & Selection> {
+  const response = await connection.administer((admin) => admin.exportKeys({ prefix, revision }));
+  const checksum = new Checksum();
+  let [head, tail] = ["", Buffer.alloc(0)];
+  try {
+    for await (const chunk of response.body ?? []) {
+      if (!head.includes("\n")) head += Buffer.from(chunk).toString("latin1");
+      const unchecked = Buffer.concat([tail, chunk]);
+      checksum.add(unchecked.subarray(0, -tailBytes));
+      tail = unchecked.subarray(-tailBytes);
+      yield chunk;
+    }
+  } catch (error) {
+    // The connection was lost. The check of the last line reports that.
+    if (!(error instanceof TypeError)) throw error;
+  }
+  const end = endOf(tail.toString("utf8"));
+  checksum.add(tail.subarray(0, tail.lastIndexOf('{"end"')));
+  if (checksum.value !== Number.parseInt(end.checksum, 16)) {
+    throw new RaftError("unexpected_response", "The backup was damaged on its way: it does not match its checksum.");
+  }
+  return { ...end, revision: Number(/"revision":(\d+)/.exec(head)?.[1]) };
+}
+
+/** Selects the results of `once`, the limits and the receipts of a prefix. Null if it has none that the token may read. */
+async function companionsOf({ connection }: Context, { prefix = "", revision }: Selection): Promise<Selection | null> {
+  const companions = companionPrefix(Buffer.from(prefix));
+  if (companions === null) return null;
+  const count = await connection
+    .run((store) => store.count({ prefix: companions }, { revision }))
+    .catch((error: unknown) => {
+      if (error instanceof RaftError && error.code === "forbidden") return 0;
+      throw error;
+    });
+  return count === 0 ? null : { prefix: Buffer.from(companions).toString(), revision };
+}
+
+/**
+ * Writes the exports of the sources one after another. Replaces a file only when all are complete. Only its owner can read a new
+ * file. The result has the checksum `content` only for one source.
+ */
 export async function save(
   path: string,
   flags: BackupFlags,
-  { connection }: Context,
-): Promise<End & { bytes: number }> {
-  const { prefix, revision } = flags;
+  context: Context,
+  sources: readonly Context[] = [context],
+): Promise<{ keys: number; content: string | undefined; bytes: number }> {
+  const { connection } = context;
   const progress = new Progress("saved", undefined, formatBytes);
-  let end: End = { keys: 0, content: "", checksum: "" };
-  let bytes = 0;
+  let [keys, companionKeys, bytes] = [0, 0, 0];
+  let content: string | undefined;
   async function* received(): AsyncGenerator<Uint8Array, void> {
-    const response = await connection.administer((admin) => admin.exportKeys({ prefix, revision }));
-    const checksum = new Checksum();
-    let tail = Buffer.alloc(0);
-    try {
-      for await (const chunk of response.body ?? []) {
-        const unchecked = Buffer.concat([tail, chunk]);
-        checksum.add(unchecked.subarray(0, -tailBytes));
-        tail = unchecked.subarray(-tailBytes);
-        yield chunk;
-      }
-    } catch (error) {
-      // The connection was lost. The check of the last line reports that.
-      if (!(error instanceof TypeError)) throw error;
+    for (const source of sources) {
+      const end = yield* checkedExport(source, flags);
+      keys += end.keys;
+      if (sources.length === 1) ({ content } = end);
+      const companions = await companionsOf(source, { ...flags, revision: end.revision });
+      if (companions !== null) companionKeys += (yield* checkedExport(source, companions)).keys;
     }
-    end = endOf(tail.toString("utf8"));
-    checksum.add(tail.subarray(0, tail.lastIndexOf('{"end"')));
-    if (checksum.value !== Number.parseInt(end.checksum, 16)) {
-      throw new RaftError("unexpected_response", "The backup was damaged on its way: it does not match its checksum.");
-    }
-    if (end.keys === 0 && flags.allowEmpty !== true && mayHaveKeys(path, isEmptyBackup)) {
+    if (keys === 0 && flags.allowEmpty !== true && mayHaveKeys(path, isEmptyBackup)) {
       const sentence = `${path} was not replaced, because ${connection.name} has no such keys.`;
       throw new CliError(sentence, exitCode.unmet, "Check the names, or add --allow-empty.");
     }
@@ -94,14 +139,15 @@ export async function save(
     }
   }
   await writePath(path, written(), 0o600).finally(() => progress.end());
-  return { ...end, bytes };
+  return { keys: keys + companionKeys, content, bytes };
 }
 
 /** Longer than the last line of an export. */
 const tailBytes = 4096;
 
 function isEmptyBackup(bytes: Buffer): boolean {
-  return endOf((bytes[0] === 0x1f ? gunzipSync(bytes) : bytes).toString("utf8")).keys === 0;
+  const text = (bytes[0] === 0x1f ? gunzipSync(bytes) : bytes).toString("utf8");
+  return text.split(/^(?=\{"export":)/m).every((one) => endOf(one).keys === 0);
 }
 
 function endOf(tail: string): End {
@@ -157,4 +203,13 @@ export async function askOrWarn(sentence: string, output: Context["output"]): Pr
 /** Returns the options that a restore from a file shares with one from the bucket. */
 export function importOptionsOf({ prefix, keepExisting, leaseTtl }: RestoreFlags): ImportOptions {
   return { prefix, if_absent: keepExisting, lease_ttl: leaseTtl === undefined ? undefined : `${leaseTtl}ms` };
+}
+
+export function keysOf(prefix: string): string {
+  return prefix === "" ? "all keys" : `the keys that begin with ${JSON.stringify(prefix)}`;
+}
+
+/** The name that a partition shares with the others, or that of an ordinary group. */
+export function storeOf(group: string): string {
+  return parsePartition(group)?.base ?? group;
 }

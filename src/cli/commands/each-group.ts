@@ -1,10 +1,11 @@
-/** Runs an operation on the nodes of one group, or of all groups. */
+/** Runs an operation in one group, in the partitions of a name, or in all groups. */
 
 import type { Command } from "commander";
 import { RaftError } from "../../client/index.ts";
 import { type Context, contextOf } from "../context.ts";
 import { CliError, exitCode, exitCodeOf, sentenceOf } from "../exit.ts";
-import { clearProgress, Progress, showElapsed } from "../terminal/progress.ts";
+import { GroupOutput } from "../terminal/output.ts";
+import { Progress, showElapsed } from "../terminal/progress.ts";
 
 export interface GroupFlags {
   readonly allGroups?: boolean;
@@ -20,17 +21,20 @@ export function addGroupFlags(command: Command): Command {
     .option("--dry-run", "only print what would be done");
 }
 
+/** The same context, whose output names its group. */
+export function labelled(context: Context): Context {
+  return { ...context, output: new GroupOutput(context.output, context.connection.group ?? "") };
+}
+
 /** Prints a step, with the name of its group. */
-export async function reportStep({ connection, output }: Context, step: object, line: string): Promise<void> {
-  const { group } = connection;
-  clearProgress();
-  await (output.isJson ? output.json({ ...step, group }) : output.line(`${group}: ${line}`));
+export async function reportStep(context: Context, step: object, line: string): Promise<void> {
+  const { output } = labelled(context);
+  await (output.isJson ? output.json(step) : output.line(line));
 }
 
 /** Prints a warning, with the name of its group. */
-export function reportWarning({ connection, output }: Context, text: string): void {
-  clearProgress();
-  output.note(`${connection.group}: ${text}`, "yellow");
+export function reportWarning(context: Context, text: string): void {
+  labelled(context).output.note(text, "yellow");
 }
 
 /** The error for an id that the command has found in none of its groups. */
@@ -40,7 +44,11 @@ export function unknownNode(command: Command, id: string): CliError {
 }
 
 /** A group that fails does not stop the others. The system group comes first, because it has the list of the others. */
-export async function forEachGroup(command: Command, work: (context: Context) => Promise<void>): Promise<void> {
+export async function forEachGroup(
+  command: Command,
+  work: (context: Context) => Promise<void>,
+  hint = "Repeat the command to continue.",
+): Promise<void> {
   const { allGroups, dryRun } = command.opts<GroupFlags>();
   const context = contextOf(command);
   if (allGroups !== true) return await showElapsed(command.name(), work(context));
@@ -51,31 +59,68 @@ export async function forEachGroup(command: Command, work: (context: Context) =>
       // Without a server or the right to the system group, the command can't cover all groups.
       const isMissing = error instanceof CliError && error.exitCode === exitCode.unavailable;
       if (group === systemGroup && (isMissing || exitCodeOf(error) === exitCode.denied)) throw error;
-      if (!(error instanceof RaftError || error instanceof CliError)) throw error;
-      failures.push(exitCodeOf(error));
-      reportWarning(own, sentenceOf(error));
+      failures.push(reportFailure(own, error));
     });
   };
   await showElapsed(systemGroup, attempt(systemGroup));
   const groups = await listGroups(context);
-  const progress = new Progress("groups", groups.length);
-  const waiting = groups.values();
-  let done = 0;
-  const lanes = Array.from({ length: concurrentGroups }, async () => {
-    for (const group of waiting) {
-      await attempt(group);
-      progress.update((done += 1));
-    }
-  });
-  await Promise.all(lanes).finally(() => progress.end());
+  await inLanes(groups, attempt);
   const [code] = failures;
   const all = `${groups.length + 1} groups at ${context.connection.settings.url}`;
   if (code === undefined) return context.output.note(`in ${all}`);
   const sentence = `The command has failed in ${failures.length} of ${all}.`;
-  throw new CliError(sentence, dryRun === true ? code : exitCode.ambiguous, "Repeat the command to continue.");
+  throw new CliError(sentence, dryRun === true ? code : exitCode.ambiguous, hint);
 }
 
-async function listGroups({ connection }: Context): Promise<string[]> {
+/** A partition that fails does not stop the others. The output of `work` names its partition. */
+export async function forEachPartition(
+  command: Command,
+  partitions: readonly string[],
+  { writes, hint }: { readonly writes: boolean; readonly hint?: string },
+  work: (context: Context, index: number) => Promise<void>,
+): Promise<void> {
+  const failures: number[] = [];
+  await inLanes(partitions, async (group, index) => {
+    const own = contextOf(command, group);
+    await work(labelled(own), index).catch((error: unknown) => failures.push(reportFailure(own, error)));
+  });
+  const [code] = failures;
+  if (code === undefined) return;
+  const sentence = `The command has failed in ${failures.length} of ${partitions.length} partitions.`;
+  const isPartlyDone = writes && (failures.length < partitions.length || failures.includes(exitCode.ambiguous));
+  throw isPartlyDone ? new CliError(sentence, exitCode.ambiguous, hint) : new CliError(sentence, code);
+}
+
+/** Returns the exit code. Throws what must end the whole command, such as a signal. */
+function reportFailure(context: Context, error: unknown): number {
+  if (!(error instanceof RaftError || error instanceof CliError)) throw error;
+  reportWarning(context, sentenceOf(error));
+  return exitCodeOf(error);
+}
+
+/** After `work` has thrown, no further group begins. */
+async function inLanes(
+  groups: readonly string[],
+  work: (group: string, index: number) => Promise<void>,
+): Promise<void> {
+  // The restore of each group listens for signals, which Node would report as a leak.
+  process.setMaxListeners(0);
+  const progress = new Progress("groups", groups.length);
+  const waiting = [...groups.entries()];
+  let done = 0;
+  const lanes = Array.from({ length: concurrentGroups }, async () => {
+    for (let next = waiting.shift(); next !== undefined; next = waiting.shift()) {
+      await work(next[1], next[0]);
+      progress.update((done += 1));
+    }
+  });
+  await Promise.all(lanes).finally(() => {
+    waiting.length = 0;
+    progress.end();
+  });
+}
+
+export async function listGroups({ connection }: Context): Promise<string[]> {
   const groups = new Set(["default"]);
   try {
     for (let cursor: string | null | undefined; cursor !== null;) {

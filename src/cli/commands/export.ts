@@ -8,10 +8,11 @@ import { isStandard, keepCopy, mayHaveKeys, writePath } from "../files/paths.ts"
 import { type Format, formatOf } from "../files/read-file.ts";
 import { csvLine, safeCell, safeJson } from "../files/safe-cell.ts";
 import { exportHeader } from "../files/table.ts";
-import type { Copy } from "../store.ts";
+import type { Copy, Store } from "../store.ts";
 import { plural } from "../terminal/format.ts";
 import { Progress } from "../terminal/progress.ts";
 import { askOrWarn, backupAt } from "./backup-file.ts";
+import { addPartitionsFlag, sourcesOf } from "./named-groups.ts";
 
 interface ExportFlags {
   readonly format?: Extract<Format, "csv" | "json" | "ndjson">;
@@ -34,15 +35,15 @@ export function addExportCommand(program: Command): void {
     )
     .option("--prefix <text>", "only keys with this prefix", "")
     .option("--revision <number>", "the state at this revision", parseCount)
-    .option("--allow-empty", "if the export has no keys, replace the file without a question or a copy")
-    .action(async (given: string | undefined, flags: ExportFlags) => {
-      const path = given ?? "-";
-      const format = flags.format ?? formatOf(path) ?? (isStandard(path, "output") ? "ndjson" : undefined);
-      if (format !== "csv" && format !== "json" && format !== "ndjson") {
-        throw new CliError("Name the format with --format.", exitCode.usage, "csv, json or ndjson");
-      }
-      await exportTo(path, writers[format], flags, contextOf(exporter));
-    });
+    .option("--allow-empty", "if the export has no keys, replace the file without a question or a copy");
+  addPartitionsFlag(exporter).action(async (given: string | undefined, flags: ExportFlags) => {
+    const path = given ?? "-";
+    const format = flags.format ?? formatOf(path) ?? (isStandard(path, "output") ? "ndjson" : undefined);
+    if (format !== "csv" && format !== "json" && format !== "ndjson") {
+      throw new CliError("Name the format with --format.", exitCode.usage, "csv, json or ndjson");
+    }
+    await exportTo(path, writers[format], flags, contextOf(exporter), await sourcesOf(exporter));
+  });
 }
 
 async function exportTo(
@@ -50,6 +51,7 @@ async function exportTo(
   writer: Writer,
   flags: ExportFlags,
   { connection, output }: Context,
+  sources: readonly Context[],
 ): Promise<void> {
   const { prefix, revision } = flags;
   const saved = await backupAt(path);
@@ -61,30 +63,38 @@ async function exportTo(
   }
   let keys = 0;
   let unknown = 0;
-  await connection.run(async (source) => {
-    const total = await source.count(prefix === "" ? { all: true } : { prefix: toBytes(prefix) }, { revision });
-    const progress = new Progress("exported", total);
-    async function* chunks(): AsyncGenerator<string, void> {
-      yield writer.start;
-      for await (const copy of source.copies(prefix, revision, (sentence) => output.note(sentence, "yellow"))) {
-        if (copy.isRounded === true) {
-          const sentence = `The metadata of ${show(copy.keyBytes, "text")} has a number beyond 2^53.`;
-          throw new CliError(sentence, exitCode.refused, "`raftctl backup` keeps its digits.");
-        }
-        yield writer.line(copy, keys);
-        keys += 1;
-        if (copy.ttlMs === null && copy.lease !== null) unknown += 1;
-        progress.update(keys);
+  let total = 0;
+  const stores: Store[] = [];
+  for (const source of sources) {
+    await source.connection.run(async (store) => {
+      total += await store.count(prefix === "" ? { all: true } : { prefix: toBytes(prefix) }, { revision });
+      stores.push(store);
+    });
+  }
+  async function* copies(): AsyncGenerator<Copy, void> {
+    for (const store of stores) yield* store.copies(prefix, revision, (sentence) => output.note(sentence, "yellow"));
+  }
+  const progress = new Progress("exported", total);
+  async function* chunks(): AsyncGenerator<string, void> {
+    yield writer.start;
+    for await (const copy of copies()) {
+      if (copy.isRounded === true) {
+        const sentence = `The metadata of ${show(copy.keyBytes, "text")} has a number beyond 2^53.`;
+        throw new CliError(sentence, exitCode.refused, "`raftctl backup` keeps its digits.");
       }
-      const isEmpty = (content: Buffer): boolean => content.toString() === writer.start + writer.end;
-      if (keys === 0 && flags.allowEmpty !== true && mayHaveKeys(path, isEmpty)) {
-        await askOrWarn(`This empties ${path}, because ${connection.name} has no such keys.`, output);
-        output.note(`Its earlier content is kept in ${await keepCopy(path)}.`, "yellow");
-      }
-      yield writer.end;
+      yield writer.line(copy, keys);
+      keys += 1;
+      if (copy.ttlMs === null && copy.lease !== null) unknown += 1;
+      progress.update(keys);
     }
-    await writePath(path, chunks()).finally(() => progress.end());
-  });
+    const isEmpty = (content: Buffer): boolean => content.toString() === writer.start + writer.end;
+    if (keys === 0 && flags.allowEmpty !== true && mayHaveKeys(path, isEmpty)) {
+      await askOrWarn(`This empties ${path}, because ${connection.name} has no such keys.`, output);
+      output.note(`Its earlier content is kept in ${await keepCopy(path)}.`, "yellow");
+    }
+    yield writer.end;
+  }
+  await writePath(path, chunks()).finally(() => progress.end());
   if (unknown > 0) {
     output.note(`${plural(unknown, "key")} without ttl_ms had a lease whose TTL is no longer known.`, "yellow");
   }

@@ -9,8 +9,11 @@ import { formatBytes, formatCount, formatDuration } from "../terminal/format.ts"
 import { showLive } from "../terminal/live.ts";
 import { showElapsed } from "../terminal/progress.ts";
 import { visible } from "../terminal/visible.ts";
+import { forEachPartition } from "./each-group.ts";
+import { addPartitionsFlag, partitionsOf } from "./named-groups.ts";
 
 interface StatusFlags {
+  readonly partitions?: number;
   readonly once?: boolean;
   readonly all?: boolean;
   readonly interval: number;
@@ -25,13 +28,17 @@ export function addStatusCommands(program: Command): void {
     .description("show the nodes of a group, live on a terminal")
     .option("--once", "print them once")
     .option("--all", "print the health of all groups")
-    .addOption(new Option("--interval <duration>", "time between updates").argParser(parseInterval).default(2000, "2s"))
-    .action(async ({ once, all, interval }: StatusFlags) => {
-      const context = contextOf(status);
-      if (all === true) await printDeployment(context, status.optsWithGlobals<{ timeout?: number }>().timeout);
-      else if (once === true || !context.output.isTerminal || context.output.isJson) await printStatus(context);
-      else await followStatus(context, interval);
-    });
+    .addOption(
+      new Option("--interval <duration>", "time between updates").argParser(parseInterval).default(2000, "2s"),
+    );
+  addPartitionsFlag(status).action(async ({ once, all, interval, partitions: count }: StatusFlags) => {
+    const context = contextOf(status);
+    if (all === true) return await printDeployment(context, status.optsWithGlobals<{ timeout?: number }>().timeout);
+    const partitions = await partitionsOf(status, { count });
+    if (partitions.length > 0) await printPartitions(status, partitions);
+    else if (once === true || !context.output.isTerminal || context.output.isJson) await printStatus(context);
+    else await followStatus(context, interval);
+  });
 
   const endpoint = program.command("endpoint").description("check the server that you call");
   const health = endpoint
@@ -71,9 +78,39 @@ async function printStatus({ connection, output }: Context): Promise<void> {
     for (const one of status.health?.findings ?? []) output.note(sentenceOf(one), colourOf(one));
     if (output.isTerminal) for (const note of factsOf(status)) output.note(note);
   }
-  if (!(status.health?.available ?? (status.leader !== null || status.isIdle))) {
+  requireLeader(status);
+}
+
+function requireLeader({ health, leader, isIdle }: ClusterStatus): void {
+  if (!(health?.available ?? (leader !== null || isIdle)))
     throw new CliError("The group has no leader.", exitCode.unavailable);
+}
+
+async function printPartitions(command: Command, partitions: readonly string[]): Promise<void> {
+  const rows = partitions.map((group) => [group, "–", "unknown", "–", "–"]);
+  try {
+    await forEachPartition(command, partitions, { writes: false }, async ({ connection, output }, index) => {
+      const status = await connection.run((store) => store.status());
+      const { health, leader, isIdle, nodes, backup } = status;
+      rows[index] = [
+        connection.group ?? "",
+        health?.level ?? "–",
+        stateOf(health?.available !== false, isIdle ? null : leader),
+        `${nodes.filter(({ state }) => state !== "unreachable").length} of ${nodes.length}`,
+        ago(backup?.age_ms ?? null),
+      ];
+      if (output.isJson) await output.json(status.response);
+      else for (const one of health?.findings ?? []) output.note(sentenceOf(one), colourOf(one));
+      requireLeader(status);
+    });
+  } finally {
+    const { output } = contextOf(command);
+    if (!output.isJson) await output.table([["GROUP", "HEALTH", "STATE", "NODES UP", "BACKUP"], ...rows]);
   }
+}
+
+function stateOf(isAvailable: boolean, activeLeader: string | null): string {
+  return !isAvailable ? "unavailable" : activeLeader === null ? "idle" : `${activeLeader} leads`;
 }
 
 async function printDeployment({ connection, output }: Context, timeoutMs = surveyTimeoutMs): Promise<void> {
@@ -84,7 +121,7 @@ async function printDeployment({ connection, output }: Context, timeoutMs = surv
     const rows = health.groups.map(({ group, level, available, leader, quiescent, nodes, backup, age_ms: ageMs }) => [
       group,
       level,
-      !available ? "unavailable" : quiescent || leader === null ? "idle" : `${leader} leads`,
+      stateOf(available, quiescent ? null : leader),
       `${nodes.filter(({ reachable }) => reachable).length} of ${nodes.length}`,
       [...new Set(nodes.flatMap(({ version }) => version ?? []))].join(", ") || "–",
       ago(backup?.age_ms ?? null),

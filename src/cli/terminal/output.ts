@@ -1,5 +1,6 @@
 /** Prints results for people on a terminal, and exact bytes or JSON for programs. */
 
+import { clearProgress } from "./progress.ts";
 import { writeOutput } from "./stdout.ts";
 import { visible, visibleBytes, visibleJson } from "./visible.ts";
 
@@ -16,7 +17,7 @@ export class Output {
   readonly isJson: boolean;
   /** Whether a person reads the output. */
   readonly isTerminal = process.stdout.isTTY;
-  private readonly hasColour: boolean;
+  readonly hasColour: boolean;
 
   constructor({ json, colour }: OutputOptions) {
     this.isJson = json;
@@ -72,6 +73,36 @@ export class Output {
   private paint(text: string, colour: Colour | undefined, isTerminal: boolean): string {
     if (colour === undefined || !this.hasColour || !isTerminal) return text;
     return `\u001B[${colours[colour]}m${text}\u001B[0m`;
+  }
+}
+
+/** The output of one among several groups. Each line names that group. */
+export class GroupOutput extends Output {
+  private readonly group: string;
+
+  constructor({ isJson, hasColour }: Output, group: string) {
+    super({ json: isJson, colour: hasColour });
+    this.group = group;
+  }
+
+  override line(text: string, colour?: Colour): Promise<void> {
+    clearProgress();
+    return super.line(`${this.group}: ${text}`, colour);
+  }
+
+  override json(value: object): Promise<void> {
+    clearProgress();
+    return super.json({ ...value, group: this.group });
+  }
+
+  override note(text: string, colour?: Colour): void {
+    clearProgress();
+    super.note(`${this.group}: ${text}`, colour);
+  }
+
+  override table(rows: readonly (readonly string[])[]): Promise<void> {
+    clearProgress();
+    return super.table(rows.map((row, at) => [at === 0 ? "GROUP" : this.group, ...row]));
   }
 }
 

@@ -1,0 +1,125 @@
+/** Finds the groups that a name on the command line stands for. */
+
+import type { Command } from "commander";
+import { RaftError } from "../../client/index.ts";
+import { groupsNamed, parsePartition } from "../../client/partition-name.ts";
+import { type Context, contextOf, parseCount } from "../context.ts";
+import { CliError, exitCode } from "../exit.ts";
+import { listGroups } from "./each-group.ts";
+import { partitionNames } from "./partitions.ts";
+
+export interface NamedGroups {
+  /** In the order of their indexes. Empty if the name has none. */
+  readonly partitions: readonly string[];
+  /** Whether an ordinary group has the name, too. */
+  readonly hasOwn: boolean;
+}
+
+/** `status` must not wait long for a system group that is down. */
+const lookupTimeoutMs = 4000;
+
+export function addPartitionsFlag(command: Command): Command {
+  return command.option(
+    "--partitions <count>",
+    "select the partitions, if an ordinary group has their name too",
+    parseCount,
+  );
+}
+
+/** Asks the directory, and so creates no group. Null if that fails. */
+export async function lookUp(context: Context, deleted = false): Promise<NamedGroups | null> {
+  const { connection, output } = context;
+  const name = connection.group;
+  if (name === undefined || name === "_system" || parsePartition(name) !== null)
+    return { partitions: [], hasOwn: true };
+  const timeoutMs = Math.min(connection.timeoutMs, lookupTimeoutMs);
+  const listed = await connection
+    .administer((admin) => admin.listGroups({ name, deleted, timeoutMs }))
+    .then(
+      ({ groups }) => groups.map(({ group }) => group),
+      async (error: unknown) => {
+        if (!(error instanceof RaftError)) throw error;
+        // A server before 0.5.0 has only the whole list.
+        if (error.code === "invalid_parameter" && !deleted) return await listGroups(context).catch(() => null);
+        if (["unavailable", "no_leader", "timeout", "overloaded"].includes(error.code)) {
+          output.note(
+            `The list of groups is unavailable. If ${name} has partitions, select them with --partitions.`,
+            "yellow",
+          );
+        }
+        // The server may be etcd. Otherwise the command's own request reports a wrong address or token.
+        return null;
+      },
+    );
+  if (listed === null) return null;
+  const groups = groupsNamed(name, listed);
+  const [first] = groups.flatMap((group) => parsePartition(group) ?? []);
+  return { partitions: first === undefined ? [] : partitionNames(name, first.count), hasOwn: groups.includes(name) };
+}
+
+interface Choice {
+  /** Default: that of `--group`. */
+  readonly name?: string | undefined;
+  /** The value of `--partitions`. */
+  readonly count?: number | undefined;
+  /** Deleted partitions still have their backups. */
+  readonly mayBeDeleted?: boolean;
+}
+
+/**
+ * The partitions that a command is to work on. Empty if it means one group. An ordinary group that is in use keeps its name, so
+ * that a script for that group never rolls the partitions back.
+ */
+export async function partitionsOf(
+  command: Command,
+  { name, count, mayBeDeleted = false }: Choice,
+): Promise<readonly string[]> {
+  const context = contextOf(command, name);
+  const { group = "" } = context.connection;
+  let named = await lookUp(context);
+  if (mayBeDeleted && named?.hasOwn === false && named.partitions.length === 0) named = await lookUp(context, true);
+  const { partitions = [], hasOwn = false } = named ?? {};
+  if (count !== undefined) {
+    if (named !== null && partitions.length !== count) throw otherCount(group, partitions.length, count);
+    return partitionNames(group, count);
+  }
+  if (partitions.length === 0 || !hasOwn || !(await isInUse(context))) return partitions;
+  context.output.note(
+    `This is the ordinary group ${group}. For its partitions, add --partitions ${partitions.length}.`,
+    "yellow",
+  );
+  return [];
+}
+
+/** `default` always exists, and a mistaken read creates any other group. One whose keys were all deleted still has backups. */
+export async function isInUse({ connection }: Context): Promise<boolean> {
+  try {
+    if ((await connection.run((store) => store.count({ all: true }, {}))) > 0) return true;
+  } catch {
+    return true;
+  }
+  return await connection
+    .administer((admin) => admin.listBackups())
+    .then(
+      ({ backups }) => backups.some(({ until_revision: revision }) => revision > 1),
+      (error: unknown) => !(error instanceof RaftError && ["misconfigured", "forbidden"].includes(error.code)),
+    );
+}
+
+export function otherCount(name: string, recorded: number, count: number, hint = ""): CliError {
+  return new CliError(`The number of partitions of ${name} is ${recorded}, not ${count}.`, exitCode.usage, hint);
+}
+
+/** The contexts of the partitions that the command line names, or else that of its one group. */
+export async function sourcesOf(command: Command): Promise<readonly Context[]> {
+  const { partitions: count, revision } = command.opts<{ partitions?: number; revision?: number }>();
+  const partitions = await partitionsOf(command, { count });
+  if (revision !== undefined) refuseRevision(partitions);
+  return partitions.length === 0 ? [contextOf(command)] : partitions.map((group) => contextOf(command, group));
+}
+
+export function refuseRevision(partitions: readonly string[]): void {
+  if (partitions.length <= 1) return;
+  const hint = `Omit --revision, or select one partition, as in --group ${partitions[0]}.`;
+  throw new CliError("Each partition has its own revisions.", exitCode.usage, hint);
+}

@@ -1,0 +1,319 @@
+/** `restore`: writes a file or a state from the bucket to a group, to its partitions, or to all groups. */
+
+import { randomUUID } from "node:crypto";
+import { fstatSync } from "node:fs";
+import { type Command, Option } from "commander";
+import { type ImportResult, RaftError } from "../../client/index.ts";
+import { parsePartition } from "../../client/partition-name.ts";
+import { partitionIndex } from "../../client/partitions.ts";
+import { type Context, contextOf, parseCount, parseLifetime, parseName } from "../context.ts";
+import { CliError, exitCode, sentenceOf } from "../exit.ts";
+import { withFile } from "../files/paths.ts";
+import { canAsk, confirm, receivesInput } from "../input.ts";
+import { Attempts } from "../restore/attempts.ts";
+import { restoreFromFile } from "../restore/file-restore.ts";
+import { type WithPart, withParts } from "../restore/partition-file.ts";
+import { reportRestore } from "../restore/report.ts";
+import { showElapsed } from "../terminal/progress.ts";
+import { importOptionsOf, keysOf, type RestoreFlags, scopeOfFile, storeOf } from "./backup-file.ts";
+import { forEachGroup, forEachPartition, labelled } from "./each-group.ts";
+import { addPartitionsFlag, isInUse, lookUp, otherCount, partitionsOf, refuseRevision } from "./named-groups.ts";
+import { partitionNames } from "./partitions.ts";
+
+/** ssh and CI give each command a pipe, which may stay open without data. */
+const inputWaitMs = 1000;
+
+const tenantHint = "To move a tenant, restore it from the bucket with --tenant and --only.";
+
+export function addRestoreCommand(program: Command): void {
+  const restore = program
+    .command("restore")
+    .description("write the keys of a backup, an etcd snapshot, or a dump of etcd, Consul or Workers KV")
+    .argument("[file]", "- is standard input; default: the newest state in the server's bucket")
+    .option(
+      "--into <group>",
+      "group to restore into, created if it is missing; for a file the default is --group",
+      parseName,
+    )
+    .option("--time <time>", "restore the state at this time from the bucket, such as 2030-01-31T18:00:00Z")
+    .option("--revision <number>", "restore the state at this revision from the bucket", parseCount)
+    .option("--former", "use a backup of a deleted group that had this name")
+    .option("--only <prefix>", "restore only keys with this prefix from the bucket")
+    .option("--prefix <text>", "prefix of the new keys")
+    .option("--exact", "roll back: also delete the keys that the state in the bucket does not have")
+    .option("--allow-empty", "with --exact: delete keys even if that state has none")
+    .option("-y, --yes", "with --exact or --all-groups: do not ask")
+    .option("--keep-existing", "do not replace keys that exist")
+    .option("--dry-run", "only check the backup, and say what would change")
+    .addOption(
+      new Option("--lease-ttl <duration>", "TTL of leases for which the dump has none").argParser(parseLifetime),
+    )
+    .addOption(
+      new Option("--format <format>", "default: detected from the content").choices([
+        "lines",
+        "workers-kv",
+        "consul",
+        "etcd",
+      ]),
+    )
+    .option("--accept-loss", "restore a dump that shows signs of missing keys or damaged values")
+    .option("--skip-large", "leave out the keys whose values are too large, and name them")
+    .option("--continue <id>", "resume an interrupted restore")
+    .option("--tenant <name>", "with --only: use this tenant's partition of the source and of the target", parseName)
+    .option("--all-groups", "restore every group into itself, beginning with _system");
+  addPartitionsFlag(restore).action(async (path: string | undefined, flags: RestoreFlags) => {
+    if ((flags.only !== undefined || flags.exact === true) && (flags.only === "" || flags.prefix === "")) {
+      const empty = flags.only === "" ? "--only" : "--prefix";
+      throw new CliError(`${empty} is empty.`, exitCode.usage, "Give a prefix, or omit the option.");
+    }
+    const id = flags.continue ?? randomUUID();
+    if (flags.allGroups === true) await restoreAllGroups(restore, id, flags);
+    else if (path === undefined) await restoreBucket(restore, id, flags);
+    else await withFile(path, (file) => restoreFile(restore, file, id, flags));
+  });
+}
+
+function namesSource(command: Command): boolean {
+  return command.optsWithGlobals<{ readonly group?: string }>().group !== undefined;
+}
+
+function resumeHint(id: string, { dryRun }: RestoreFlags): string {
+  return dryRun === true ? "" : `To resume it, repeat the command with --continue ${id}`;
+}
+
+async function restoreAllGroups(command: Command, id: string, flags: RestoreFlags): Promise<void> {
+  const { url } = contextOf(command).connection.settings;
+  if (flags.dryRun !== true)
+    await confirm(`This replaces the keys of all groups at ${url}, and its tokens, by their backups.`, flags.yes);
+  const restoreOne = async (context: Context): Promise<void> => {
+    const result = await restoreFromBucket(id, { ...flags, into: context.connection.group }, context);
+    await reportRestore(result, flags, labelled(context), true);
+  };
+  await forEachGroup(command, restoreOne, resumeHint(id, flags));
+}
+
+async function restoreBucket(command: Command, id: string, flags: RestoreFlags): Promise<void> {
+  const { into, tenant, only, exact } = flags;
+  if (into === undefined) throw new CliError("Name a file, or the target group with --into.", exitCode.usage);
+  if (tenant !== undefined && only === undefined) {
+    throw new CliError("Tenants share partitions, so --tenant needs the tenant's prefix in --only.", exitCode.usage);
+  }
+  const [source, target, isNamed] = [contextOf(command), contextOf(command, into), namesSource(command)];
+  await checkIgnoredInput(flags, isNamed, source);
+  const sources = await partitionsOf(command, { count: flags.partitions, mayBeDeleted: true });
+  const isMany = sources.length > 0 && tenant === undefined;
+  if (isMany && flags.revision !== undefined) refuseRevision(sources);
+  if (exact === true) await confirmExact(flags, source, target, isNamed, isMany ? sources.length : 0);
+  if (!isNamed) checkUnnamedSource(source, target);
+  const isInPlace = into === source.connection.group;
+  if (isMany) {
+    const targets = isInPlace ? sources : await targetPartitions(target, sources.length);
+    if (targets === null) {
+      throw new CliError(
+        `${source.connection.group} has partitions, but ${into} is one group.`,
+        exitCode.usage,
+        tenantHint,
+      );
+    }
+    return await restorePartitions(command, id, flags, sources, targets);
+  }
+  if (tenant === undefined && !isInPlace) await warnOfPartitions(target);
+  const targets = isInPlace || tenant === undefined ? sources : await partitionsOf(command, { name: into });
+  const [from, to = into] = [sources, targets].map((all) => all[partitionIndex(tenant ?? "", all.length)]);
+  const result = await restoreFromBucket(id, { ...flags, into: to }, contextOf(command, from));
+  await reportRestore(result, flags, contextOf(command, to));
+}
+
+/** The groups that take this many partitions, which need not exist yet. Null if the target is one group that is in use. */
+async function targetPartitions(target: Context, count: number): Promise<readonly string[] | null> {
+  const { group = "" } = target.connection;
+  if (parsePartition(group) !== null) return null;
+  const { partitions = [], hasOwn = false } = (await lookUp(target)) ?? {};
+  if (partitions.length === 0) return hasOwn && (await isInUse(target)) ? null : partitionNames(group, count);
+  if (partitions.length !== count) throw otherCount(group, partitions.length, count, tenantHint);
+  return partitions;
+}
+
+async function warnOfPartitions(target: Context): Promise<void> {
+  if (((await lookUp(target))?.partitions.length ?? 0) === 0) return;
+  target.output.note(
+    `The keys go into the ordinary group ${target.connection.group}, not into its partitions. ${tenantHint}`,
+    "yellow",
+  );
+}
+
+async function restorePartitions(
+  command: Command,
+  id: string,
+  flags: RestoreFlags,
+  sources: readonly string[],
+  targets: readonly string[],
+): Promise<void> {
+  const restoreOne = (index: number, own: RestoreFlags): Promise<ImportResult> =>
+    restoreFromBucket(id, { ...own, into: targets[index] }, contextOf(command, sources[index]));
+  // An empty partition is normal. Only a state without any keys suggests a wrong name or time, which the server then refuses.
+  let { allowEmpty = false } = flags;
+  for (const index of flags.exact === true ? sources.keys() : []) {
+    allowEmpty ||= await restoreOne(index, { ...flags, exact: false, dryRun: true }).then(hasKeys, (error: unknown) => {
+      if (error instanceof RaftError || error instanceof CliError) return false;
+      throw error;
+    });
+  }
+  const results: ImportResult[] = [];
+  await forEachPartition(
+    command,
+    targets,
+    { writes: flags.dryRun !== true, hint: resumeHint(id, flags) },
+    async (context, index) => {
+      const result = await restoreOne(index, { ...flags, allowEmpty });
+      results.push(result);
+      await reportRestore(result, flags, context, true);
+    },
+  );
+  if (!results.some(hasKeys))
+    contextOf(command).output.note("No partition has such keys in its backup at that time.", "yellow");
+}
+
+function hasKeys({ created, replaced, skipped, expired }: ImportResult): boolean {
+  return created + replaced + skipped + expired > 0;
+}
+
+async function restoreFile(command: Command, file: string, id: string, flags: RestoreFlags): Promise<void> {
+  const target = contextOf(command, flags.into);
+  const { connection, output } = target;
+  if (!namesSource(command)) {
+    if (flags.into === undefined) await checkUnnamedTarget(file, flags.dryRun === true, target);
+  } else if (contextOf(command).connection.group !== connection.group) {
+    output.note(`--group is ignored: the file goes into ${connection.group}.`, "yellow");
+  }
+  const asOneGroup = async (): Promise<void> =>
+    await reportRestore(await restoreFromFile(file, id, flags, target), flags, target);
+  const saved = parsePartition((await scopeOfFile(file))?.group ?? "");
+  if (saved === null) return await warnOfPartitions(target).then(asOneGroup);
+  await withParts(file, async (parts) => {
+    // The backup of a single partition may go into any group.
+    const isOfStore = parts.size > 1 || (parts.size === 1 && (await lookUp(target))?.partitions.length === saved.count);
+    const targets = isOfStore ? await targetPartitions(target, saved.count) : null;
+    if (targets !== null) return await restoreParts(command, id, flags, parts, targets);
+    if (isOfStore) output.note(`All partitions of the file go into the one group ${connection.group}.`, "yellow");
+    await asOneGroup();
+  });
+}
+
+/** Checks all parts before it writes the first. */
+async function restoreParts(
+  command: Command,
+  id: string,
+  flags: RestoreFlags,
+  parts: ReadonlyMap<number, WithPart>,
+  targets: readonly string[],
+): Promise<void> {
+  if (parts.size < targets.length && flags.acceptLoss !== true) {
+    const sentence = `The file has only ${parts.size} of ${targets.length} partitions.`;
+    throw new CliError(sentence, exitCode.usage, "It may be truncated. --accept-loss restores those that it has.");
+  }
+  const { dryRun: isPreview = false } = flags;
+  for (const dryRun of isPreview ? [true] : [true, false]) {
+    await forEachPartition(
+      command,
+      targets,
+      { writes: !dryRun, hint: resumeHint(id, { dryRun }) },
+      async (context, index) => {
+        const own = { ...flags, into: targets[index], dryRun };
+        const result = await parts.get(index)?.((part) => restoreFromFile(part, id, own, context));
+        if (result !== undefined && dryRun === isPreview) await reportRestore(result, flags, context, true);
+      },
+    );
+  }
+}
+
+/** The user may have forgotten the `-`. The input may also belong to a loop over groups, so only a rollback reads it. */
+async function checkIgnoredInput(
+  { exact = false }: RestoreFlags,
+  isNamed: boolean,
+  { connection, output }: Context,
+): Promise<void> {
+  const input = fstatSync(0);
+  const isFile = input.isFile() && input.size > 0;
+  if (!isFile && !input.isFIFO()) return;
+  const hasData = isFile || (exact ? await receivesInput(inputWaitMs) : undefined);
+  if (hasData === false) return;
+  const advice = `To restore it, add -${exact ? " and omit --exact" : ""}. For the backup of ${connection.group} in the bucket, add </dev/null.`;
+  if (hasData === true && (exact || !isNamed)) {
+    throw new CliError("Standard input would be ignored.", exitCode.usage, advice);
+  }
+  output.note(`Standard input is not restored. ${advice}`, "yellow");
+}
+
+function checkUnnamedSource({ connection: { group }, output }: Context, target: Context): void {
+  if (group === target.connection.group) return;
+  output.note(`The source is the backup of ${group} in the bucket, since no file and no --group is named.`, "yellow");
+}
+
+/** The user may expect a backup to return to its own group. Scripts rely on the default, so they get only a warning. */
+async function checkUnnamedTarget(path: string, isDry: boolean, { connection, output }: Context): Promise<void> {
+  const saved = (await scopeOfFile(path))?.group;
+  if (saved === undefined || saved === connection.group || storeOf(saved) === connection.group) return;
+  const sentence = `The file is a backup of ${saved}, but the target is ${connection.name}.`;
+  const advice = `Name the target: --into ${storeOf(saved)} or --into ${connection.group}.`;
+  if (saved === "_system") throw new CliError(sentence, exitCode.usage, advice);
+  if (canAsk() && !isDry) await confirm(`${sentence} Its keys may replace those of that group.`);
+  else output.note(`${sentence} ${advice}`, "yellow");
+}
+
+/**
+ * @param isNamed whether the command line names the source
+ * @param partitions 0 for one group
+ */
+async function confirmExact(
+  flags: RestoreFlags,
+  source: Context,
+  target: Context,
+  isNamed: boolean,
+  partitions: number,
+): Promise<void> {
+  const { only, prefix = only ?? "", yes, dryRun } = flags;
+  const [from, into] = [source.connection.group, target.connection.group];
+  if (!isNamed && from !== into) {
+    const advice = `To roll ${into} back to its own backup, add --group ${into}.`;
+    throw new CliError("With --exact, name the source group with --group.", exitCode.usage, advice);
+  }
+  if (dryRun === true) return;
+  const keys = keysOf(prefix);
+  const isMoved = prefix !== (only ?? "");
+  const backup = `${keysOf(only ?? "")} in the backup of ${from}`;
+  const name = (partitions === 0 ? "" : `the ${partitions} partitions of `) + target.connection.name;
+  const sentence = isMoved
+    ? `This replaces ${keys} of ${name} by ${backup}.`
+    : `This deletes ${keys} of ${name}, unless the backup of ${from} has them.`;
+  await confirm(sentence, yes);
+}
+
+function restoreFromBucket(id: string, flags: RestoreFlags, { connection, output }: Context): Promise<ImportResult> {
+  const { into = "", time, revision, only, exact, former } = flags;
+  const options = {
+    ...importOptionsOf(flags),
+    into,
+    time,
+    revision,
+    only,
+    exact,
+    former,
+    allow_empty: flags.allowEmpty,
+  };
+  return new Attempts(id, output)
+    .run(flags.dryRun !== true, (signal) => {
+      const mode = flags.dryRun === true ? { dry_run: true } : { idempotencyKey: id };
+      const request = connection.administer((admin) => admin.restore({ ...options, ...mode, signal }));
+      return showElapsed("restoring", request);
+    })
+    .catch((error: unknown) => explainDeletion(error, into));
+}
+
+function explainDeletion(error: unknown, into: string): never {
+  if (!(error instanceof RaftError) || error.code !== "group_deleted" || error.ambiguous) throw error;
+  const partition = parsePartition(into);
+  const words = partition === null ? into : `${partition.base} --partitions ${partition.count}`;
+  const advice = `To bring it back, run \`raftctl group put ${words} --recreate\`, and then restore with --former.`;
+  throw new RaftError(error.code, `${sentenceOf(error)} ${advice}`, error);
+}

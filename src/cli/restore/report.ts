@@ -1,0 +1,82 @@
+/** Prints the result of a restore. */
+
+import type { ImportResult } from "../../client/index.ts";
+import type { RestoreFlags } from "../commands/backup-file.ts";
+import { type Context, reportChange } from "../context.ts";
+import { CliError, exitCode } from "../exit.ts";
+import { plural } from "../terminal/format.ts";
+
+/**
+ * Throws if the target differs from the backup.
+ *
+ * @param mayBeEmpty whether a state without keys is no sign of a mistake, as in one of many partitions
+ */
+export async function reportRestore(
+  result: ImportResult,
+  flags: RestoreFlags,
+  target: Context,
+  mayBeEmpty = false,
+): Promise<void> {
+  const { output } = target;
+  const { created, replaced, skipped, expired, deleted = 0, differing = 0, extra = 0 } = result;
+  const counts = [`${plural(created, "key")} created, ${replaced} replaced, ${skipped} skipped, ${expired} expired`];
+  if (deleted > 0) counts.push(`${deleted} deleted`);
+  if (result.time !== undefined) counts.push(`as of revision ${result.revision} at ${result.time}`);
+  if (result.verified === true && flags.dryRun !== true) counts.push("verified");
+  const means = flags.dryRun === true ? "Nothing was written. A restore would result in: " : "";
+  await reportChange(target, result, means + counts.join(", "));
+  for (const loss of result.losses ?? []) {
+    output.note(
+      loss.replace("accept_loss=true", "--accept-loss").replace(/\bformat=(?=consul|etcd)/, "--format "),
+      "yellow",
+    );
+  }
+  if (expired > 0 && flags.leaseTtl === undefined && result.format !== "workers-kv") {
+    output.note("The dump does not say how long leases last. Give their keys a TTL with --lease-ttl.");
+  }
+  if (result.from !== undefined) {
+    const isEmpty = created + replaced + skipped + expired === 0;
+    if (isEmpty && !mayBeEmpty) output.note(`The backup of ${result.from} has no such keys at that time.`, "yellow");
+    else if (!output.isJson && !mayBeEmpty) output.note(`from the backup of ${result.from}`);
+    if (!isEmpty && result.warning !== undefined) output.note(result.warning, "yellow");
+  } else if (created + replaced + skipped + expired + deleted === 0 && !mayBeEmpty) {
+    const advice =
+      result.format === "export" || result.format === "etcd"
+        ? ""
+        : " Without --remote, Wrangler reads its local namespace.";
+    output.note(`The file has no keys to restore. Check the command that made it.${advice}`, "yellow");
+  } else if (result.warning !== undefined) output.note(result.warning, "yellow");
+  const wantedMs = /^\d{11,}$/.test(flags.time ?? "") ? Number(flags.time) : Date.parse(flags.time ?? "");
+  if (Date.parse(result.time ?? "") < wantedMs) {
+    output.note(`No backup has the state at ${flags.time}. This is the last one before it.`, "yellow");
+  }
+  if (result.other_deployment === true) output.note("Another deployment has made this backup.", "yellow");
+  if (result.revoked !== undefined) output.note(`Skipped ${plural(result.revoked, "revoked token")}.`, "yellow");
+  if (result.deleted_groups !== undefined) {
+    output.note(
+      `Left out all rights in these groups, which were deleted since: ${result.deleted_groups.join(", ")}.`,
+      "yellow",
+    );
+  }
+  if (target.connection.group === "_system" && created + replaced > 0) {
+    const cause =
+      "Tokens that were revoked, rotated or narrowed after the backup may be valid again, with their old secrets and rights.";
+    output.note(`${cause} Check \`raftctl token list\`.`, "yellow");
+  }
+  if (result.remembered === true) {
+    output.note("An earlier attempt already wrote some keys. They were not written again.");
+  }
+  if (flags.continue !== undefined && result.remembered !== true && flags.dryRun !== true) {
+    output.note("No earlier attempt with this id had written keys of the backup, so all were restored now.", "yellow");
+  }
+  if (result.revision_raised === false) {
+    const cause =
+      "the token is not an admin's, the nodes run 0.2.0 or earlier, or the bucket is unavailable. Fix that, and restore again.";
+    output.note(`Fencing tokens may be lower than those of the source, because ${cause}`, "yellow");
+  }
+  if (extra > 0) output.note(`The group also has ${plural(extra, "key")} that the backup does not have.`, "yellow");
+  const isWrong = flags.keepExisting !== true && (differing > 0 || (flags.exact === true && extra > 0));
+  if (!isWrong) return;
+  const sentence = `The restore finished, but the group differs from the backup in ${plural(differing + extra, "key")}.`;
+  throw new CliError(sentence, exitCode.ambiguous);
+}

@@ -1,0 +1,182 @@
+/** Backs up, restores and moves partitions and tenants with raftctl, as the manual does. */
+
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
+import { runBackups } from "../../src/backup/archive/schedule.ts";
+import { exitCodeOf } from "../../src/cli/exit.ts";
+import { createProgram } from "../../src/cli/program.ts";
+import { Output } from "../../src/cli/terminal/output.ts";
+import { connect, type RaftClient } from "../../src/client/index.ts";
+import { BackupClient } from "../backup/backup-client.ts";
+import { fakeBucket } from "../backup/fake-bucket.ts";
+import { FakeNamespace } from "../cluster/fake-namespace.ts";
+
+const url = "http://localhost";
+let server: BackupClient;
+let bucket: R2Bucket;
+let folder: string;
+/** Requests to this group fail. */
+let failing: string | null;
+
+const tenant = (name: string, group = "orders", partitions = 2): RaftClient =>
+  connect({ url, group, partitions }).partition(name);
+const pairsOf = (name: string): Promise<string[][]> =>
+  Promise.all([0, 1].map((index) => server.pairs(`${name}._p2.${index}`)));
+const saved = [["acme/order=tea"], []];
+
+async function raftctl(line: string, expectedCode = 0): Promise<string> {
+  let [code, said] = [0, ""];
+  vi.spyOn(Output.prototype, "write").mockImplementation(async (text) => void (said += String(text)));
+  vi.spyOn(Output.prototype, "note").mockImplementation((text) => void (said += `${text}\n`));
+  await createProgram()
+    .parseAsync(`${line} --url ${url}`.split(" "), { from: "user" })
+    .catch((error: unknown) => {
+      code = exitCodeOf(error);
+      said += String(error);
+    });
+  expect({ code, said }).toEqual({ code: expectedCode, said });
+  return said;
+}
+
+beforeEach(async () => {
+  [bucket, folder, failing] = [fakeBucket(), mkdtempSync(`${tmpdir()}/raftctl-`), null];
+  server = new BackupClient(new FakeNamespace(["n1"]), { RAFT_BACKUPS: bucket });
+  vi.stubGlobal("fetch", async (address: string, { body, method = "GET", headers = {} }: RequestInit) => {
+    if (address.includes(`/groups/${failing}/`))
+      return Response.json({ error: { code: "store_full", message: "Full.", ambiguous: false } }, { status: 507 });
+    return await server.send(method, address, {
+      headers,
+      ...(body && { body: await new Response(body).arrayBuffer() }),
+    });
+  });
+  await raftctl("group put orders --partitions 2");
+  await tenant("acme").put("acme/order", "tea");
+});
+
+afterEach(() => {
+  rmSync(folder, { recursive: true });
+  vi.unstubAllGlobals();
+  vi.restoreAllMocks();
+});
+
+test("a plan's name covers its partitions, and one rollback also empties a partition that was empty", async () => {
+  await runBackups(server.nodes.env({ RAFT_BACKUPS: bucket, RAFT_BACKUP_PLAN: { groups: ["orders"] } }));
+  for (const name of ["a", "acme"]) await tenant(name).put(`${name}/order`, "bad");
+  await raftctl("--group orders restore --into orders --exact --yes");
+  expect(await pairsOf("orders")).toEqual(saved);
+  expect((await bucket.list({ prefix: "orders/" })).objects).toEqual([]);
+});
+
+test("a rollback deletes nothing if no partition has such keys in its backup", async () => {
+  await raftctl("--group orders backup");
+  await tenant("a").put("a/order", "new");
+  expect(await raftctl("--group orders restore --into orders --only a/ --exact --yes", 6)).toContain("--allow-empty");
+  expect(await server.pairs("orders._p2.1")).toEqual(["a/order=new"]);
+});
+
+test("a partition that fails decides the exit code, and does not stop the others", async () => {
+  await tenant("a").put("a/order", "milk");
+  await raftctl("--group orders backup");
+  failing = "orders._p2.0";
+  expect(await raftctl("--group orders restore --into copy", 6)).toContain("1 of 2 partitions");
+  expect(await pairsOf("copy")).toEqual([[], ["a/order=milk"]]);
+});
+
+test.each(["all.ndjson", "all.ndjson.gz"])("the file %s returns each key to its partition", async (name) => {
+  await tenant("a").put("a/order", "x".repeat(100_000));
+  await tenant("acme").put("acme/long", 'ü\n{"export":{"format":1,"group":"other"'.repeat(3000));
+  expect(await raftctl(`--group orders backup ${folder}/${name}`)).toContain("3 keys saved");
+  await raftctl(`restore ${folder}/${name} --into copy`);
+  expect(await pairsOf("copy")).toEqual(await pairsOf("orders"));
+});
+
+test.each([
+  ['{"export"', 2],
+  ['{"end"', 1],
+])("a file that is cut before its last %s changes no partition", async (mark, code) => {
+  const path = `${folder}/all.ndjson`;
+  await raftctl(`--group orders backup ${path}`);
+  const text = readFileSync(path, "utf8");
+  writeFileSync(path, text.slice(0, text.lastIndexOf(mark)));
+  await tenant("acme").put("acme/order", "later");
+  await raftctl(`restore ${path} --into orders`, code);
+  expect(await pairsOf("orders")).toEqual([["acme/order=later"], []]);
+});
+
+test("a reader of the partitions exports all of them, and learns of no other group", async () => {
+  await tenant("a").put("a/order", "milk");
+  const { token } = JSON.parse(await raftctl("token create app --role reader --groups orders.* --json")) as {
+    token: string;
+  };
+  await raftctl(`--group orders export ${folder}/all.json --token ${token}`);
+  expect(JSON.parse(readFileSync(`${folder}/all.json`, "utf8"))).toMatchObject([{ value: "tea" }, { value: "milk" }]);
+  const other = await server.send("GET", "/v1/groups?name=default", { headers: { authorization: `Bearer ${token}` } });
+  expect(await other.json()).toEqual({ groups: [], cursor: null });
+});
+
+test("an ordinary group hides the partitions of its name only once it has keys", async () => {
+  const backup = `--group orders backup ${folder}/all.ndjson`;
+  await raftctl("group put orders");
+  expect(await raftctl(backup)).toContain("1 key saved");
+  for (const key of ["a", "b"]) await raftctl(`--group orders put ${key} 1`);
+  expect(await raftctl(backup)).toMatch(/add --partitions 2.*2 keys saved/s);
+  expect(await raftctl(`${backup} --partitions 2`)).toContain("1 key saved");
+  expect(await raftctl(`${backup} --partitions 3`, 2)).toContain("is 2, not 3");
+});
+
+test("one command saves all groups, and one restores them in a new deployment", async () => {
+  await raftctl("put a 1");
+  await raftctl("backup --all-groups");
+  server = new BackupClient(new FakeNamespace(["n1"]), { RAFT_BACKUPS: bucket, RAFT_MAINTENANCE: true });
+  await raftctl("restore --all-groups --yes");
+  expect([await server.pairs(), await pairsOf("orders")]).toEqual([["a=1"], saved]);
+});
+
+describe("a tenant's results of once, limits and receipts", () => {
+  /** Each part of the result shows whether the store remembers an earlier call. */
+  async function act(raft: RaftClient, name: string, result: string): Promise<unknown[]> {
+    return [
+      await raft.once(`${name}/pay`, {}, () => result),
+      await raft.transaction(
+        (tx) => {
+          tx.put(`${name}/paid`, "yes");
+          return result;
+        },
+        { idempotencyKey: `${name}/1` },
+      ),
+      (await raft.limit(`${name}/quota`, { max: 1, windowMs: 3_600_000 })).allowed,
+    ];
+  }
+
+  // `_raft/` sorts between these two names.
+  test.each([
+    ["acme", "acme"],
+    ["acme", "Acme"],
+    ["Acme", "acme"],
+  ])("move from %s to %s in another number of partitions", async (from, to) => {
+    for (const name of [from, `${from}2`]) await act(tenant("acme"), name, "first");
+    await raftctl("--group orders backup");
+    await raftctl("group put more --partitions 3");
+    expect(await raftctl("--group orders restore --into more", 2)).toContain("is 3, not 2");
+    expect(await raftctl(`--group orders restore --into more --tenant acme --only ${from}/ --prefix ${to}/`)).toContain(
+      "verified",
+    );
+    expect(await act(tenant("acme", "more", 3), to, "again")).toEqual(["first", "first", false]);
+    expect(await act(tenant("acme", "more", 3), `${from}2`, "again")).toEqual(["again", "again", true]);
+  });
+
+  test("move in a file of its prefix, also to another name", async () => {
+    await act(connect({ url }), "acme", "first");
+    await raftctl(`backup ${folder}/acme.ndjson --prefix acme/`);
+    expect(await raftctl(`restore ${folder}/acme.ndjson --into own --prefix new/`)).toContain("verified");
+    expect(await act(connect({ url, group: "own" }), "new", "again")).toEqual(["first", "first", false]);
+  });
+
+  test("are rolled back with it, except for once, even if its work was running at the backup", async () => {
+    await tenant("acme").once("acme/pay", {}, () => raftctl("--group orders backup").then(() => "first"));
+    await act(tenant("acme"), "acme", "first");
+    await raftctl("--group orders restore --into orders --only acme/ --exact --yes");
+    expect(await act(tenant("acme"), "acme", "again")).toEqual(["first", "again", true]);
+  });
+});
