@@ -99,9 +99,26 @@ test("a restart deploys other code and variables, and code that does not compile
   expect(await count()).toBe("5 visits");
 });
 
-test("resets data, faults and the release, at the same address", async () => {
+const recent = { consistency: "stale", maxStalenessMs: 600_000 } as const;
+
+test("concurrent requests get a flag from the Worker's cache, and its writer gets the new value", async () => {
+  const raft = cluster.connect();
+  const readAll = async () =>
+    new Set(await Promise.all(Array.from({ length: 20 }, () => cluster.connect().getText("flag", recent))));
+  await raft.put("flag", "old");
+  expect(await readAll()).toEqual(new Set(["old"]));
+  await raft.put("flag", "new");
+  expect(await readAll()).toEqual(new Set(["old"]));
+  expect(await raft.getText("flag", recent)).toBe("new");
+});
+
+test("resets data, faults and the release, at the same address and for the same client", async () => {
+  const raft = cluster.connect();
+  await raft.put("flag", "on");
+  await raft.get("flag", recent);
   await cluster.cutOff("weur");
   await cluster.reset();
+  expect(await raft.get("flag", recent)).toBeNull();
   expect((await cluster.fetch("/v1/kv/key")).status).toBe(404);
   expect(await count()).toBe(1);
 });

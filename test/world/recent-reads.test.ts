@@ -140,8 +140,9 @@ test("an isolate drops its answers when it learns that their group was deleted o
     const [deleter, witness, writer, bookmarked] = [near(), near(), near(), near()];
     await project.ask("weur", "PUT", "groups/shop");
     for (const body of "0123456789") await project.ask("weur", "PUT", "groups/shop/kv/flag", { body });
-    for (const one of [deleter, witness, writer, bookmarked])
+    for (const one of [deleter, witness, writer, bookmarked]) {
       expect((await readIn(project, one, "shop")).text).toBe("9");
+    }
     await project.ask(deleter, "DELETE", "groups/shop?confirm=shop");
     await project.ask(witness, "GET", "groups/shop/kv/other");
     for (const one of [deleter, witness]) expect((await readIn(project, one, "shop")).text).toContain("group_deleted");
