@@ -81,7 +81,7 @@ export interface TestCluster extends AsyncDisposable {
    * With `changes`, the code is bundled again, from another `config` or with further `vars`. They last until `reset`.
    */
   restart(changes?: Pick<TestClusterOptions, "config" | "vars">): Promise<void>;
-  /** Deletes all data and ends all faults. The address stays, but clients remember the old data: `connect` again. */
+  /** Deletes all data and ends all faults. The address stays, and clients keep working. */
   reset(): Promise<void>;
   /** Ends the process, and deletes its data. */
   stop(): Promise<void>;
