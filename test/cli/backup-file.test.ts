@@ -10,7 +10,7 @@ import { Output } from "../../src/cli/terminal/output.ts";
 import { TestWorker } from "../cluster/test-worker.ts";
 
 const lines = Array.from({ length: 500 }, (_, at) => `{"key":"k${at}","value":"grün"}\n`);
-const body = `{"export":{"format":1}}\n${lines.join("")}`;
+const body = `{"export":{"format":1,"revision":1}}\n${lines.join("")}`;
 const end = { keys: lines.length, content: "0", checksum: crc32(body).toString(16).padStart(8, "0") };
 const whole = `${body}${JSON.stringify({ end })}\n`;
 

@@ -41,7 +41,7 @@ export async function lookUp(context: Context, deleted = false): Promise<NamedGr
         if (!(error instanceof RaftError)) throw error;
         // A server before 0.5.0 has only the whole list.
         if (error.code === "invalid_parameter" && !deleted) return await listGroups(context).catch(() => null);
-        if (["unavailable", "no_leader", "timeout", "overloaded"].includes(error.code)) {
+        if (["unreachable", "unavailable", "no_leader", "timeout", "overloaded"].includes(error.code)) {
           output.note(
             `The list of groups is unavailable. If ${name} has partitions, select them with --partitions.`,
             "yellow",
