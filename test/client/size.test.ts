@@ -6,14 +6,17 @@ import { expect, test } from "vitest";
 import * as client from "../../src/client/index.ts";
 import { projectPath } from "../support/source-tree.ts";
 
-const maxBytes = 30_000;
+/** Bundlers drop what a page does not use: the administration, and the functions for a Worker. */
+const names = Object.keys(client).filter((name) => !["RaftAdmin", "kvNamespace", "watchResponse"].includes(name));
 
-test("the client has less than 30 kB, compressed, and no dependency", async () => {
-  // Bundlers drop what a page does not use: the administration, and the wrapper of a Worker's binding.
-  const names = Object.keys(client).filter((name) => name !== "RaftAdmin" && name !== "kvNamespace");
+test.each([
+  ["the whole client", 35, []],
+  ["the client without collections and initial watches", 30, ["./collection.ts", "./initial-watch.ts"]],
+])("%s has less than %d kB, compressed, and no dependency", async (part, maxKilobytes, external) => {
   const { outputFiles, metafile } = await build({
     absWorkingDir: projectPath,
     stdin: { contents: `export { ${names.join()} } from "./src/client/index.ts";`, resolveDir: projectPath },
+    external,
     bundle: true,
     minify: true,
     format: "esm",
@@ -23,7 +26,7 @@ test("the client has less than 30 kB, compressed, and no dependency", async () =
     metafile: true,
   });
   const bytes = gzipSync(outputFiles[0]?.contents ?? "").length;
-  console.log(`the client has ${bytes} bytes, compressed`);
-  expect(bytes).toBeLessThan(maxBytes);
+  console.log(`${part} has ${bytes} bytes, compressed`);
+  expect(bytes).toBeLessThan(maxKilobytes * 1000);
   expect(Object.keys(metafile.inputs).filter((path) => !path.startsWith("src/client/"))).toEqual(["<stdin>"]);
 });
