@@ -45,25 +45,25 @@ test.skipIf(findBrowser() === undefined)(
     const page = await browser.newPage();
     const resumes: Promise<boolean>[] = [];
     page.on("response", (response) => {
-      if (response.url().endsWith("/seats"))
-        resumes.push(response.request().headerValue("last-event-id").then(Boolean));
+      if (!response.url().endsWith("/seats")) return;
+      resumes.push(response.request().headerValue("last-event-id").then(Boolean));
     });
-    const shown = (kind: string) => expect.poll(() => page.locator(`#seats ${kind}`).allTextContents(), patience);
+    const shown = (kind: string) => page.locator(`#seats ${kind}`).allTextContents();
     await buy("early", "D1");
     await page.goto(cluster.url);
-    await shown(":disabled").toEqual(["D1"]);
+    await expect.poll(() => shown(":disabled"), patience).toEqual(["D1"]);
 
     await cluster.stopLeader();
     await buy("late", "D2");
-    await shown(":disabled").toEqual(["D1", "D2"]);
+    await expect.poll(() => shown(":disabled"), patience).toEqual(["D1", "D2"]);
     await page.getByRole("button", { name: "D3" }).click();
-    await shown(".mine").toEqual(["D3"]);
+    await expect.poll(() => shown(".mine"), patience).toEqual(["D3"]);
     await page.getByText("D3 is yours.").waitFor();
     expect(await Promise.all(resumes)).toEqual([false]);
 
     await cluster.restart();
     await cluster.connect().delete("seats/D1");
-    await shown(":disabled").toEqual(["D2"]);
+    await expect.poll(() => shown(":disabled"), patience).toEqual(["D2"]);
     expect(await resumes.at(-1)).toBe(true);
   },
 );

@@ -52,8 +52,8 @@ class Site {
 
 const summary = ({ event, data }: ServerSentEvent): string => [event, ...Object.values(data)].join(" ");
 
-async function expectEvents(events: EventReader, ...expected: string[]): Promise<void> {
-  expect((await events.take(expected.length)).map(summary)).toEqual(expected);
+async function read(events: EventReader, count: number): Promise<string[]> {
+  return (await events.take(count)).map(summary);
 }
 
 async function take(watch: InitialWatch, count: number): Promise<string[]> {
@@ -138,10 +138,10 @@ describe("a response for an EventSource", () => {
     await Promise.all([raft.putJson("users/7", {}), raft.putJson("users/70", {})]);
     const [request, onInvalid] = [new Request("http://localhost/live"), vi.fn<() => void>()];
     const events = new EventReader(
-      await watchResponse(request, users, { key: "7", onInvalid, map: ({ name }) => Promise.resolve(name) }),
+      await watchResponse(request, users, { key: 7, onInvalid, map: ({ name }) => Promise.resolve(name) }),
     );
     await raft.putJson("users/7", { name: 1 });
-    await expectEvents(events, "reset", "put 7 Ada", "current", "delete 7");
+    expect(await read(events, 4)).toEqual(["reset", "put 7 Ada", "current", "delete 7"]);
     expect(onInvalid).toHaveBeenCalledOnce();
     await events.cancel();
   });
@@ -151,14 +151,14 @@ describe("a response for an EventSource", () => {
     await site.put(["a/1", "a/2", "a/3", "b"]);
     const id = await site.idAfter(3);
     await site.raft.delete("a/1");
-    await expectEvents(await site.visit(id), "put a/3 v", "current", "delete a/1");
+    expect(await read(await site.visit(id), 3)).toEqual(["put a/3 v", "current", "delete a/1"]);
   });
 
   test("resumes within a revision", async () => {
     const site = new Site();
     const first = await site.visit();
     await site.put(["a/1", "a/2", "a/3"]);
-    await expectEvents(await site.visit((await first.take(3))[2]?.id), "put a/2 v", "put a/3 v");
+    expect(await read(await site.visit((await first.take(3))[2]?.id), 2)).toEqual(["put a/2 v", "put a/3 v"]);
   });
 
   test("starts over after a compaction, and clears the browser's id", async () => {
@@ -169,7 +169,7 @@ describe("a response for an EventSource", () => {
     await site.compact();
     const events = await site.visit(id);
     expect(await events.next()).toEqual({ event: "reset", id: "", data: {} });
-    await expectEvents(events, "put a/2 v", "current");
+    expect(await read(events, 2)).toEqual(["put a/2 v", "current"]);
   });
 
   test.each([
@@ -186,7 +186,7 @@ describe("a response for an EventSource", () => {
     const [site, span] = [new Site(), { start: "m", end: "n" }];
     await site.put(["a", "b", "m", "z"]);
     const [scope = ""] = (await site.idAfter(3, span)).split(":");
-    await expectEvents(await site.visit(id.replace("@", scope), span), "reset", "put m v", "current");
+    expect(await read(await site.visit(id.replace("@", scope), span), 3)).toEqual(["reset", "put m v", "current"]);
   });
 
   test("starts over when the route chooses other keys or another group", async () => {
@@ -195,8 +195,8 @@ describe("a response for an EventSource", () => {
     await site.app.call("PUT", "groups/other", "{}");
     await Promise.all([site.put(["a/1", "b/1"]), other.put("a/2", "v")]);
     const id = await site.idAfter(3);
-    await expectEvents(await site.visit(id, { prefix: "b/" }), "reset", "put b/1 v", "current");
-    await expectEvents(await site.visit(id, { prefix: "a/" }, other), "reset", "put a/2 v", "current");
+    expect(await read(await site.visit(id, { prefix: "b/" }), 3)).toEqual(["reset", "put b/1 v", "current"]);
+    expect(await read(await site.visit(id, { prefix: "a/" }, other), 3)).toEqual(["reset", "put a/2 v", "current"]);
   });
 
   test("shows no replaced or deleted value to a browser that puts an earlier revision into its id", async () => {
@@ -205,15 +205,15 @@ describe("a response for an EventSource", () => {
     await site.raft.delete("a/1");
     await site.put(["a/2"]);
     const [scope] = (await site.idAfter(3)).split(":");
-    await expectEvents(await site.visit(`${scope}:1`), "delete a/1", "put a/2 v");
-    await expectEvents(await site.visit(`${scope}:2:612f`), "put a/2 v", "current");
+    expect(await read(await site.visit(`${scope}:1`), 2)).toEqual(["delete a/1", "put a/2 v"]);
+    expect(await read(await site.visit(`${scope}:2:612f`), 2)).toEqual(["put a/2 v", "current"]);
   });
 
   test.each(["cancels the body", "aborts the request"])("closes its watch when the runtime %s", async (how) => {
     const [{ app, raft }, left] = [new Site(), new AbortController()];
     const request = new Request("http://localhost/live", { signal: left.signal });
     const events = new EventReader(await watchResponse(request, raft, { key: "a" }));
-    await expectEvents(events, "reset", "current");
+    expect(await read(events, 2)).toEqual(["reset", "current"]);
     expect(app.group.streams).toBe(1);
     if (how === "cancels the body") await events.cancel();
     else left.abort();
@@ -237,7 +237,7 @@ describe("a response for an EventSource", () => {
     site.failures = Infinity;
     const events = await site.visit("", { key: "a", timeoutMs: 20 });
     expect(events.response.status).toBe(200);
-    await expectEvents(events, "failure unreachable");
+    expect(await read(events, 1)).toEqual(["failure unreachable"]);
   });
 
   test("sends what map returns, and logs its error without showing it", async () => {
@@ -246,7 +246,7 @@ describe("a response for an EventSource", () => {
     await site.raft.putJson("a", { name: "Ada", password: "secret" });
     const events = await site.visit("", { key: "a", map: (user) => (user as { name: string }).name });
     await site.raft.putJson("a", null);
-    await expectEvents(events, "reset", "put a Ada", "current", "failure internal");
+    expect(await read(events, 4)).toEqual(["reset", "put a Ada", "current", "failure internal"]);
     expect(await events.next()).toBeUndefined();
     expect(log).toHaveBeenCalledExactlyOnceWith(expect.any(String), expect.any(TypeError));
   });
