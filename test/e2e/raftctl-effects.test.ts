@@ -3,7 +3,13 @@
 import { spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { createServer, type IncomingMessage, request as httpRequest } from "node:http";
+import {
+  createServer,
+  type IncomingMessage,
+  request as httpRequest,
+  type RequestListener,
+  type Server,
+} from "node:http";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -74,6 +80,17 @@ test.each([
   expect(errors).toMatch(sentence);
 });
 
+/** A server that lists no groups, and leaves the requests of a restore to `listener`. */
+function restoreServer(listener: RequestListener): Server {
+  return createServer((request, response) => {
+    if (request.method !== "GET") listener(request, response);
+    else
+      response
+        .writeHead(200, { "content-type": "application/json", connection: "close" })
+        .end('{"groups":[],"cursor":null}');
+  });
+}
+
 describe("a restore from the bucket", () => {
   test("reports its result, and a failure after its start", async () => {
     await raftctl.run("raftctl --group saved put k 1 && raftctl --group saved backup");
@@ -86,7 +103,7 @@ describe("a restore from the bucket", () => {
   });
 
   test("says how to go on if the server is gone after its start", async () => {
-    const server = createServer((request) => {
+    const server = restoreServer((request) => {
       server.close();
       request.socket.destroy();
     });
@@ -108,7 +125,7 @@ describe("a restore from the bucket", () => {
 
   test("asks for a stream that Ctrl-C closes, and says how to go on", async () => {
     const asked = Promise.withResolvers<IncomingMessage>();
-    const server = createServer((request, response) => {
+    const server = restoreServer((request, response) => {
       response.writeHead(200, { "content-type": "text/event-stream" }).write(":\n\n");
       asked.resolve(request);
     });
@@ -126,7 +143,7 @@ describe("a restore from the bucket", () => {
 
 test.each(["dump", "<(cat dump)"])("a restore of %s that a signal ends says how to go on", async (path) => {
   const asked = Promise.withResolvers<IncomingMessage>();
-  const server = createServer((request, response) => {
+  const server = restoreServer((request, response) => {
     if (!request.url!.includes("dry_run")) asked.resolve(request);
     else request.resume().on("end", () => response.setHeader("content-type", "application/json").end(checked));
   });
@@ -209,7 +226,7 @@ test.concurrent.for([
   let isReplaced = false;
   const proxy = createServer((request, response) => {
     const { url = "", method, headers } = request;
-    if (isReplaced || url.includes("dry_run")) {
+    if (isReplaced || method === "GET" || url.includes("dry_run")) {
       const forwarded = httpRequest(cluster.url.origin + url, { method, headers }, (answer) => {
         answer.pipe(response.writeHead(answer.statusCode!, answer.headers));
       });
