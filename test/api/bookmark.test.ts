@@ -128,3 +128,13 @@ describe("after a recovery by force", () => {
     expect(await failure(response)).toMatchObject({ status: 503, code: "unavailable" });
   });
 });
+
+test("a bookmark from after a recovery passes a cached answer with a higher index", async () => {
+  const client = new TestClient();
+  const path = "/v1/kv/a?consistency=stale&max_staleness=60m";
+  await client.put("/v1/kv/a", "1");
+  await client.get(path);
+  client.group.generation = 1;
+  const response = await client.get(path, { [header]: encodeBookmark({ generation: 1, index: 1 }) });
+  expect([response.status, bookmarkIn(response)]).toEqual([200, { generation: 1, index: 2 }]);
+});

@@ -12,8 +12,8 @@ export const guards: Readonly<Record<string, Guard>> = {
     reads,
     "position.generation >= minGeneration",
     "true",
-    scenes,
-    "drops its answers",
+    "api/bookmark",
+    "a cached answer",
   ],
   "shared update passes its bookmark on": [
     "client/update-queue",
