@@ -2,12 +2,14 @@
  * `npm run package`: installs the package in new projects, and does there what the documentation shows.
  *
  * Names select projects, as in `npm run package -- cf vite`. CI runs all but `newest`, whose tools are not pinned.
+ * `--built` packs `dist` as it is, for when other programs are using it.
  * Each run first checks the packed file with publint and attw.
  */
 
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
+import { parseArgs } from "node:util";
 import { type Block, exampleHost, patternOf, readBlocks, readExamples, runExample } from "../test/support/examples.ts";
 import { projectPath } from "./lib/deployment.ts";
 import { formatTally } from "./lib/tally.ts";
@@ -155,7 +157,11 @@ const trials: Readonly<Record<string, (source: string) => Promise<void>>> = {
   cf: (source) => tryCf(source, open("cf"), check),
   newest: () => tryNewest(open("newest"), `git+file://${projectPath}`),
 };
-const chosen = process.argv.length > 2 ? process.argv.slice(2) : Object.keys(trials);
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
+  options: { built: { type: "boolean", default: false } },
+});
+const chosen = positionals.length > 0 ? positionals : Object.keys(trials);
 if (!chosen.every((name) => name in trials)) throw new Error(`the projects are ${Object.keys(trials).join(", ")}`);
 
 const folder = mkdtempSync(join(tmpdir(), "durable-raft-package-"));
@@ -169,7 +175,8 @@ function open(name: string): Project {
 
 const checkout = new Project(projectPath);
 try {
-  const [file] = (await checkout.run(`npm pack --silent --pack-destination '${folder}'`)).trim().split("\n").slice(-1);
+  const pack = `npm pack --silent --ignore-scripts=${values.built} --pack-destination '${folder}'`;
+  const [file] = (await checkout.run(pack)).trim().split("\n").slice(-1);
   const packed = join(folder, file ?? "");
   await check("passes publint", () => checkout.run(`node_modules/.bin/publint run '${packed}' --strict`));
   // The package has ES modules only, so the profile leaves out `require`.
