@@ -1,7 +1,7 @@
 /** Bundles the console's page into the files that a browser loads. */
 
 import { readFileSync } from "node:fs";
-import { resolve } from "node:path";
+import { basename, resolve } from "node:path";
 import { build } from "esbuild";
 import { consolePolicy } from "../../src/api/routes/console.ts";
 import { projectPath } from "./deployment.ts";
@@ -27,6 +27,7 @@ export async function bundleConsole(): Promise<ReadonlyMap<string, ConsoleFile>>
     entryPoints: { app: "src/console/main.tsx" },
     outdir: "/console",
     bundle: true,
+    splitting: true,
     minify: true,
     write: false,
     metafile: true,
@@ -38,12 +39,16 @@ export async function bundleConsole(): Promise<ReadonlyMap<string, ConsoleFile>>
     logLevel: "silent",
   });
   const file = (name: string): string => readFileSync(resolve(source, name), "utf8");
-  const built = (ending: string): string =>
-    `${outputFiles.find(({ path }) => path.endsWith(ending))?.text ?? ""}/*! Bundled packages: see licenses.txt */\n`;
+  const built = outputFiles.map(({ path, text }): [string, ConsoleFile] => [
+    `/console/${basename(path)}`,
+    {
+      type: `text/${path.endsWith(".css") ? "css" : "javascript"}; charset=utf-8`,
+      text: `${text}/*! Bundled packages: see licenses.txt */\n`,
+    },
+  ]);
   return new Map([
     ["/console/index.html", { type: "text/html; charset=utf-8", text: file("index.html") }],
-    ["/console/app.js", { type: "text/javascript; charset=utf-8", text: built(".js") }],
-    ["/console/app.css", { type: "text/css; charset=utf-8", text: built(".css") }],
+    ...built,
     ["/console/icon.svg", { type: "image/svg+xml", text: file("icon.svg") }],
     ["/console/licenses.txt", { type: "text/plain; charset=utf-8", text: noticesOf(metafile) }],
   ]);

@@ -4,8 +4,8 @@ import { gzipSync } from "node:zlib";
 import { expect, test } from "vitest";
 import { bundleConsole } from "../../scripts/lib/console.ts";
 
-test("the console has less than 100 kB, compressed", async () => {
-  const loaded = [...(await bundleConsole())].filter(([path]) => path !== "/console/licenses.txt");
+test("the console loads less than 100 kB, compressed, until it draws a chart", async () => {
+  const loaded = [...(await bundleConsole())].filter(([path]) => !/licenses|uPlot/.test(path));
   const sizes = loaded.map(([, { text }]) => gzipSync(text).length);
   expect(sizes.length).toBeGreaterThan(1);
   expect(sizes.reduce((sum, size) => sum + size)).toBeLessThan(100_000);

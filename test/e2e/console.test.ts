@@ -466,6 +466,15 @@ describe.skipIf(browserPath === undefined)("the console", () => {
     await page.close();
   });
 
+  test("loads the library of its charts, and draws them for a group that is awake", async () => {
+    const state = (await (await fetch(new URL("/v1/cluster", cluster.url))).json()) as object;
+    const page = await open("#/groups");
+    await page.route(/\/v1\/.*cluster(\?|$)/, (route) => route.fulfill({ json: { ...state, quiescent: false } }));
+    await page.evaluate('location.hash = "#/cluster"');
+    await expect.poll(() => page.locator(".plot canvas").count(), patience).toBe(3);
+    await page.close();
+  });
+
   test("guides a newcomer who stops a follower back to the leader", async () => {
     const page = await open("#/live?tour=1");
     await page.getByRole("button", { name: "Next" }).click();

@@ -1,8 +1,8 @@
 /** Live charts of a group's load, latency and elections. */
 
 import type { VNode } from "preact";
-import { useEffect, useRef } from "preact/hooks";
-import UPlot from "uplot";
+import { useEffect, useRef, useState } from "preact/hooks";
+import type UPlot from "uplot";
 import { coloursOf } from "../colours.ts";
 import type { Rates } from "./metrics.ts";
 
@@ -63,10 +63,14 @@ function latest(values: Line["values"]): string {
 function Chart({ title, lines, unit, times, figureOf = latest }: ChartOptions): VNode | null {
   const container = useRef<HTMLDivElement>(null);
   const chart = useRef<UPlot | null>(null);
+  const [library, setLibrary] = useState<{ readonly default: typeof UPlot } | null>(null);
+
+  // The library is a fifth of the console, and only this view draws. If it fails to load, the captions still have the figures.
+  useEffect(() => void import("uplot").then(setLibrary, reportError), []);
 
   useEffect(() => {
     const element = container.current;
-    if (element === null) return undefined;
+    if (element === null || library === null) return undefined;
     const { muted, line, wash, ...strokes } = coloursOf(element, ["muted", "line", "wash", ...colours]);
     const axis = {
       stroke: muted,
@@ -74,7 +78,7 @@ function Chart({ title, lines, unit, times, figureOf = latest }: ChartOptions): 
       ticks: { show: false },
       font: "11px system-ui, sans-serif",
     };
-    const created = new UPlot(
+    const created = new library.default(
       {
         width: element.clientWidth,
         height,
@@ -105,9 +109,12 @@ function Chart({ title, lines, unit, times, figureOf = latest }: ChartOptions): 
       resize.disconnect();
       created.destroy();
     };
-  }, []);
+  }, [library]);
 
-  useEffect(() => chart.current?.setData([[...times], ...lines.map(({ values }) => [...values])]), [times.at(-1)]);
+  useEffect(
+    () => chart.current?.setData([[...times], ...lines.map(({ values }) => [...values])]),
+    [library, times.at(-1)],
+  );
 
   return (
     <figure class="chart">
