@@ -23,7 +23,13 @@ export class TestClock {
       const given = typeof ms === "number" ? ms : JSON.stringify(ms);
       throw new RangeError(`advance() takes a number of milliseconds from 0 to 100 years, not ${given}`);
     }
-    const advanced = this.lastAdvance.then(() => pass(cluster, Math.ceil(ms))).finally(() => this.save(cluster));
+    const advanced = this.lastAdvance.then(async () => {
+      try {
+        await pass(cluster, Math.ceil(ms));
+      } finally {
+        await this.save(cluster);
+      }
+    });
     this.lastAdvance = advanced.catch(() => undefined);
     await advanced;
   }

@@ -1,14 +1,14 @@
-/** The clock that a test can move. Only `startCluster` bundles it into a Worker. */
+/** The clock that a test can move, which only `startCluster` bundles into a Worker. */
 
 import { nodeBindings } from "../emulation.ts";
 import { routes } from "../live/worker.ts";
 import { jump } from "./jump.ts";
-import { clock } from "./wall-clock.ts";
+import { clockState } from "./wall-clock.ts";
 
 export { classWithClock, nodeWithClock } from "./objects.ts";
 
 export function addClockRoutes(): void {
-  routes.set("GET test-clock", () => Response.json(clock));
+  routes.set("GET test-clock", () => Response.json(clockState));
   routes.set("POST test-clock", async ({ request, env, subject }) => {
     const { byMs } = await request.json<{ byMs: number }>();
     const bound = nodeBindings(subject).map(

@@ -3,7 +3,7 @@
 import { objectName } from "../../protocol/calls.ts";
 import { nodeClocks, reportAddress, type TimeReport, wakeAddress } from "./objects.ts";
 import type { KnownNode } from "./state.ts";
-import { clock } from "./wall-clock.ts";
+import { clockState } from "./wall-clock.ts";
 
 interface Group {
   readonly name: string;
@@ -25,7 +25,7 @@ export async function jump(namespaces: Namespaces, byMs: number): Promise<number
     for (const [{ nodes }, { timeMs }] of await settleAll(namespaces)) {
       for (const node of nodes) node.floorMs = timeMs + byMs;
     }
-    clock.aheadMs += byMs;
+    clockState.aheadMs += byMs;
     // Raft's own timeouts do not notice the jump, so leaders stay, and a stopped node is not replaced.
     for (const own of nodeClocks.values()) own.ignoreJump(byMs);
     await settleAll(namespaces);
@@ -45,7 +45,7 @@ function isStore({ binding }: Group): boolean {
 async function settleAll(namespaces: Namespaces): Promise<ReadonlyMap<Group, TimeReport>> {
   const reports = new Map<Group, TimeReport>();
   for (const [binding, namespace] of namespaces) {
-    const known = Object.entries(clock.nodes).flatMap(([id, one]) =>
+    const known = Object.entries(clockState.nodes).flatMap(([id, one]) =>
       namespace.idFromName(objectName(one.group, one.node)).toString() === id ? [one] : [],
     );
     const settled = [...Map.groupBy(known, ({ group }) => group)].map(async ([name, nodes]) => {

@@ -6,7 +6,7 @@ import { nodeStarted } from "../../node/replicated-object.ts";
 import type { MonotonicClock } from "../../node/timers.ts";
 import type { ClassObject } from "../../replicated/class-object.ts";
 import { isReplicated, type NodeClass } from "../emulation.ts";
-import { clock, convertAlarms } from "./wall-clock.ts";
+import { clockState, convertAlarms } from "./wall-clock.ts";
 
 /** A node runs its due timers for a call to this address, and returns a `TimeReport`, or null if it is not a member. */
 export const reportAddress = "https://live.internal/time";
@@ -41,7 +41,7 @@ export function nodeWithClock(Base: NodeClass): NodeClass {
 
     override [nodeStarted](started: Node): void {
       const { group, node } = started.stored.identity;
-      clock.nodes[this.#id] ??= { group, node, floorMs: 0 };
+      clockState.nodes[this.#id] ??= { group, node, floorMs: 0 };
       nodeClocks.set(this.#id, started.environment.clock);
       this.#node = started;
       this.#catchUp();
@@ -57,11 +57,13 @@ export function nodeWithClock(Base: NodeClass): NodeClass {
 
     override alarm(info?: AlarmInvocationInfo): Promise<void> {
       this.#catchUp();
-      return super.alarm(info?.scheduledTime ? { ...info, scheduledTime: info.scheduledTime + clock.aheadMs } : info);
+      return super.alarm(
+        info?.scheduledTime === undefined ? info : { ...info, scheduledTime: info.scheduledTime + clockState.aheadMs },
+      );
     }
 
     #catchUp(): void {
-      const floorMs = clock.nodes[this.#id]?.floorMs ?? 0;
+      const floorMs = clockState.nodes[this.#id]?.floorMs ?? 0;
       if (floorMs > 0) this.#node?.driver.raft.clusterTime.skipTo(floorMs, this.#node.nowMs());
     }
 
