@@ -43,11 +43,12 @@ beforeEach(async () => {
   [bucket, folder, failing] = [fakeBucket(), mkdtempSync(`${tmpdir()}/raftctl-`), null];
   server = new BackupClient(new FakeNamespace(["n1"]), { RAFT_BACKUPS: bucket });
   vi.stubGlobal("fetch", async (address: string, { body, method = "GET", headers = {} }: RequestInit) => {
-    if (address.includes(`/groups/${failing}/`))
+    if (address.includes(`/groups/${failing}/`)) {
       return Response.json({ error: { code: "store_full", message: "Full.", ambiguous: false } }, { status: 507 });
+    }
     return await server.send(method, address, {
       headers,
-      ...(body && { body: await new Response(body).arrayBuffer() }),
+      ...(body !== undefined && body !== null && { body: await new Response(body).arrayBuffer() }),
     });
   });
   await raftctl("group put orders --partitions 2");
@@ -139,8 +140,8 @@ describe("a tenant's results of once, limits and receipts", () => {
     return [
       await raft.once(`${name}/pay`, {}, () => result),
       await raft.transaction(
-        (tx) => {
-          tx.put(`${name}/paid`, "yes");
+        async (tx) => {
+          await tx.put(`${name}/paid`, "yes");
           return result;
         },
         { idempotencyKey: `${name}/1` },

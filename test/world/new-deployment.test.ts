@@ -28,10 +28,10 @@ test("health names what awaits its restore, and the application pays only once",
   const { bucket, token } = await inProject({ vars }, async (old) => {
     expect(await findingsOf(old)).toEqual(["deployment backup_unmatched"]);
     for (const group of partitions) await old.ask("weur", "PUT", `groups/${group}`);
-    const { json } = await old.ask("weur", "POST", "tokens", { body: '{"name":"app","role":"writer"}' });
+    const created = await old.ask("weur", "POST", "tokens", { body: '{"name":"app","role":"writer"}' });
     await pay(new AppWorker(old, "@weur", before));
     expect([await old.trigger(), await findingsOf(old)]).toEqual([null, []]);
-    return { bucket: old.bucket, token: (json as { token: string }).token };
+    return { bucket: old.bucket, token: (created.json as { token: string }).token };
   });
 
   await inProject({ vars }, async (project) => {

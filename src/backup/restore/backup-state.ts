@@ -121,7 +121,7 @@ export class BackupState {
   /** Gives an entry the lifetime that it had at the moment. */
   private dated(entry: DumpedEntry): DumpedEntry {
     const { lifetime } = entry;
-    const prefixBytes = ((this.isCompanion(entry.key) && this.companions) || this.only).length;
+    const prefixBytes = (this.companions !== null && this.isCompanion(entry.key) ? this.companions : this.only).length;
     if (lifetime === null) return { ...entry, prefixBytes };
     const { terms } = lifetime;
     // 0.2.0 has written 0 for each lease that had ended when it made the backup.

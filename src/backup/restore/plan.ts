@@ -100,8 +100,9 @@ export async function planRestore(cluster: ClusterClient, request: RestoreReques
   const moment = attempt.earlier?.moment ?? forNewGroup ?? (await momentIn(archive));
   const warnings = hasAdopted ? [rightsEnded] : [];
   const [newest] = (wanted.timeMs ?? wanted.revision) === undefined ? await archive.list() : [];
-  if (newest && newest.deployment !== moment.backup.deployment && isOfOtherDeployment(newest, from.env))
+  if (newest && newest.deployment !== moment.backup.deployment && isOfOtherDeployment(newest, from.env)) {
     warnings.push(newerOfOther);
+  }
   if (opened !== named) warnings.push(ofFormerGroup);
   return { ...request, ...attempt, source, store, archive, moment, before, isInPlace, mayCreate, warnings };
 }

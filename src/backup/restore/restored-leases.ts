@@ -82,8 +82,9 @@ export class MomentLeases {
   private addLater({ key, revision = 0, replacedTerms }: Entry, only: readonly KeyText[], object: Reading): void {
     if (replacedTerms === undefined || revision <= this.moment.revision) return;
     const text = latin1FromBytes(key);
-    if (only.some((prefix) => text.startsWith(prefix)) && !this.replaced.has(text))
+    if (only.some((prefix) => text.startsWith(prefix)) && !this.replaced.has(text)) {
       this.replaced.set(text, this.moved(replacedTerms, object));
+    }
   }
 
   private learn(name: string, terms: Terms): void {

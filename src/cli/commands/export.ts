@@ -63,13 +63,15 @@ async function exportTo(
   }
   let keys = 0;
   let unknown = 0;
+  const span = prefix === "" ? { all: true as const } : { prefix: toBytes(prefix) };
   let total = 0;
   const stores: Store[] = [];
   for (const source of sources) {
-    await source.connection.run(async (store) => {
-      total += await store.count(prefix === "" ? { all: true } : { prefix: toBytes(prefix) }, { revision });
-      stores.push(store);
-    });
+    const [store, count] = await source.connection.run(
+      async (one) => [one, await one.count(span, { revision })] as const,
+    );
+    stores.push(store);
+    total += count;
   }
   async function* copies(): AsyncGenerator<Copy, void> {
     for (const store of stores) yield* store.copies(prefix, revision, (sentence) => output.note(sentence, "yellow"));

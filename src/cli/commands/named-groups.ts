@@ -30,8 +30,9 @@ export function addPartitionsFlag(command: Command): Command {
 export async function lookUp(context: Context, deleted = false): Promise<NamedGroups | null> {
   const { connection, output } = context;
   const name = connection.group;
-  if (name === undefined || name === "_system" || parsePartition(name) !== null)
+  if (name === undefined || name === "_system" || parsePartition(name) !== null) {
     return { partitions: [], hasOwn: true };
+  }
   const timeoutMs = Math.min(connection.timeoutMs, lookupTimeoutMs);
   const listed = await connection
     .administer((admin) => admin.listGroups({ name, deleted, timeoutMs }))

@@ -83,8 +83,9 @@ function resumeHint(id: string, { dryRun }: RestoreFlags): string {
 
 async function restoreAllGroups(command: Command, id: string, flags: RestoreFlags): Promise<void> {
   const { url } = contextOf(command).connection.settings;
-  if (flags.dryRun !== true)
+  if (flags.dryRun !== true) {
     await confirm(`This replaces the keys of all groups at ${url}, and its tokens, by their backups.`, flags.yes);
+  }
   const restoreOne = async (context: Context): Promise<void> => {
     const result = await restoreFromBucket(id, { ...flags, into: context.connection.group }, context);
     await reportRestore(result, flags, labelled(context), true);
@@ -170,8 +171,9 @@ async function restorePartitions(
       await reportRestore(result, flags, context, true);
     },
   );
-  if (!results.some(hasKeys))
+  if (!results.some(hasKeys)) {
     contextOf(command).output.note("No partition has such keys in its backup at that time.", "yellow");
+  }
 }
 
 function hasKeys({ created, replaced, skipped, expired }: ImportResult): boolean {

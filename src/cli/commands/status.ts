@@ -82,8 +82,9 @@ async function printStatus({ connection, output }: Context): Promise<void> {
 }
 
 function requireLeader({ health, leader, isIdle }: ClusterStatus): void {
-  if (!(health?.available ?? (leader !== null || isIdle)))
+  if (!(health?.available ?? (leader !== null || isIdle))) {
     throw new CliError("The group has no leader.", exitCode.unavailable);
+  }
 }
 
 async function printPartitions(command: Command, partitions: readonly string[]): Promise<void> {

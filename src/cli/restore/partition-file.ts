@@ -40,8 +40,9 @@ export async function withParts<Result>(
   const sections = await sectionsOf(path);
   const partitions = sections.map(({ group }) => parsePartition(group));
   const [first] = partitions;
-  if (!first || partitions.some((one) => one?.base !== first.base || one.count !== first.count))
+  if (!first || partitions.some((one) => one?.base !== first.base || one.count !== first.count)) {
     return await action(new Map());
+  }
   return await withCopy(plainBytes(path), async (plain) => {
     async function* bytesOf(index: number): AsyncGenerator<Uint8Array, void> {
       for (const [at, { start }] of sections.entries()) {
