@@ -3,6 +3,7 @@
 import { Hono } from "hono";
 import { TrieRouter } from "hono/router/trie-router";
 import { keyRunsHeader } from "../client/numbered-keys.ts";
+import { methodHeader } from "../client/redirect.ts";
 import type { Access } from "../cluster/access/access.ts";
 import type { ClusterClient } from "../cluster/cluster-client.ts";
 import { ApiError, internalError, type Terms } from "../cluster/errors.ts";
@@ -22,7 +23,7 @@ export type ApiApp = Hono<ApiEnvironment>;
 export function baseApp(cluster: ClusterClient, registrar: GroupRegistrar, terms?: Terms): ApiApp {
   // hono's default router compiles all routes at an isolate's first request, which takes some ten milliseconds.
   const app = new Hono<ApiEnvironment>({ getPath: rawPath, router: new TrieRouter() });
-  const counter = new RequestCounter();
+  const counter = new RequestCounter(terms?.isHttp === false);
   app.use(async (c, next) => {
     cluster.locate(c.req.raw);
     await next();
@@ -77,8 +78,11 @@ export function guardRoutes(
     if (hasHashedKey && c.res.ok && mayWrite(c.env, "0.5")) c.res.headers.set(keyRunsHeader, "true");
   });
   app.use((c, next) => {
-    // Ignoring a condition could lose data.
     const { method } = c.req;
+    if (method === "GET" && (c.req.header(methodHeader) ?? method) !== method) {
+      throw new ApiError("invalid_header", "A redirect has turned this write into a GET. Use the final URL.");
+    }
+    // Ignoring a condition could lose data.
     if (method !== "GET" && method !== "HEAD" && !isOfKeys(c.req.path)) refuseConditions(c.req.raw.headers);
     return next();
   });

@@ -4,25 +4,29 @@ import { hasGroup } from "../cluster/access/access.ts";
 import { askMonitor } from "../cluster/health/monitor.ts";
 import { isTokenId } from "../cluster/tokens/secret.ts";
 import { isGroupName } from "../env.ts";
-import { addCount, type RequestCount } from "../protocol/monitor.ts";
+import { addCount, type RequestCount, sendAfterMs } from "../protocol/monitor.ts";
 import { pause } from "../support/time.ts";
 import { callerOf, isAuthorized } from "./auth/caller.ts";
 import { type ApiContext, keepAliveOf, splitPath } from "./group-request.ts";
 
 const maxSeries = 200;
-/** Shorter than the time after which the monitor hibernates, and than the work that may follow a response. */
-const sendAfterMs = 5000;
 /** Paths of probes and of the deployment. */
 const ofNoGroup = /^\/(?!v1\/|v3)|^\/v1\/(?:deployment|tokens?|users)(?:\/|$)|^\/v1\/groups$/;
 
 export class RequestCounter {
+  private readonly isOfBinding: boolean;
   private series = new Map<string, RequestCount>();
   private sendsAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(isOfBinding: boolean) {
+    this.isOfBinding = isOfBinding;
+  }
 
   /** Called with the response in `c.res`. */
   count(c: ApiContext): void {
     if (c.env.RAFT_COUNT_REQUESTS !== true) return;
-    addCount(this.series, { ...labelsOf(c), status: c.res.status, count: 1 }, maxSeries);
+    const labels = { ...labelsOf(c), ...(this.isOfBinding && { token: "_binding" }) };
+    addCount(this.series, { ...labels, status: c.res.status, count: 1 }, maxSeries);
     // The platform may have ended the request that was to send.
     if (Date.now() < this.sendsAtMs + sendAfterMs) return;
     this.sendsAtMs = Date.now() + sendAfterMs;

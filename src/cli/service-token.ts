@@ -1,5 +1,6 @@
 /** Sends requests with a service token of Cloudflare Access, if the environment has one. */
 
+import { fetchWithSameMethod } from "../client/redirect.ts";
 import { CliError, exitCode } from "./exit.ts";
 
 type Environment = Readonly<Record<string, string | undefined>>;
@@ -19,20 +20,8 @@ export function serviceTokenHeaders(environment: Environment = process.env): Rec
 
 export function fetchWithServiceToken(input: string, init: RequestInit): Promise<Response> {
   const token = serviceTokenHeaders();
-  if (token === undefined) return fetchWithSameMethod(input, init);
+  if (token === undefined) return fetchWithSameMethod((sent) => fetch(input, sent), init);
   const headers = { ...Object.fromEntries(new Headers(init.headers)), ...token };
   // Unlike `Authorization`, these headers would follow a redirect to another host.
   return fetch(input, { ...init, headers, redirect: "manual" });
-}
-
-/** Returns a redirect that would turn the request into a GET, because the response to that could look like a success. */
-async function fetchWithSameMethod(input: string, init: RequestInit): Promise<Response> {
-  const { method = "GET", body } = init;
-  if (method === "GET") return await fetch(input, init);
-  const response = await fetch(input, { ...init, redirect: "manual" });
-  const harmless = method === "POST" ? [307, 308] : [301, 302, 307, 308];
-  // A stream can be sent only once.
-  if (!harmless.includes(response.status) || body instanceof ReadableStream) return response;
-  await response.body?.cancel();
-  return await fetch(input, init);
 }

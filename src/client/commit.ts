@@ -1,7 +1,7 @@
 /** Sends the commits of transactions and updates until their outcome is known. */
 
 import type { Api } from "./api.ts";
-import { endedError, isTransient, RaftError } from "./errors.ts";
+import { endedError, isTransient, RaftError, withEarlier } from "./errors.ts";
 import { type CallOptions, withAmbiguity } from "./http.ts";
 import { backoffMs, Limit, pause, timeoutOf } from "./limit.ts";
 import { outlive } from "./outlive.ts";
@@ -36,7 +36,7 @@ export async function inCall<Result>(options: CallOptions, run: (call: Call) => 
     const isEnded = error instanceof RaftError && end.isOver;
     const isVague =
       isEnded && (error.code === "aborted" || (error.code === "timeout" && options.signal?.aborted === true));
-    throw isVague ? endedError(options.signal, error.ambiguous) : error;
+    throw isVague ? withEarlier(endedError(options.signal, error.ambiguous), error.facts["earlier"]) : error;
   } finally {
     end.release();
   }
@@ -55,6 +55,8 @@ export class Commit {
   readonly #startMs = Date.now();
   /** The number of attempts that may have taken effect. */
   #doubts = 0;
+  /** Why the store has not served the last attempt. */
+  #failure: string | undefined;
 
   constructor(api: Api, lines: readonly Txn[]) {
     this.#lines = lines;
@@ -69,7 +71,8 @@ export class Commit {
       this.#doubts += 1;
       const options = { ...call, idempotencyKey: this.#idempotencyKey };
       const results = await sendBatch(api, operations, options, sinceMs).catch((error: unknown) => {
-        throw error instanceof RaftError ? withAmbiguity(error, sinceMs !== undefined) : error;
+        if (!(error instanceof RaftError)) throw error;
+        throw withAmbiguity(call.signal.aborted ? withEarlier(error, this.#failure) : error, sinceMs !== undefined);
       });
       const delayMs = backoffMs(attempt - 1, 50, 2000);
       const open = results.find((result) => result instanceof RaftError && isTransient(result));
@@ -78,6 +81,7 @@ export class Commit {
       if (attempt >= api.server.attempts || delayMs >= call.timeoutMs) {
         throw withAmbiguity(open, this.#doubts > 0);
       }
+      this.#failure = open.message;
       await pause(delayMs, call.signal);
     }
   }

@@ -75,6 +75,18 @@ export function endedError(signal: AbortSignal | undefined, ambiguous: boolean):
 }
 
 /**
+ * Adds the last failure of a call to the error with which its signal or its timer has ended it.
+ *
+ * @param earlier the message of that failure, if there was one
+ */
+export function withEarlier(error: RaftError, earlier: unknown): RaftError {
+  if (typeof earlier !== "string") return error;
+  const { code, ambiguous, facts, cause } = error;
+  const sentence = `${sentenceOf(error)} An earlier attempt failed with ${earlier}`;
+  return new RaftError(code, sentence, { ambiguous, cause, facts: { ...facts, earlier } });
+}
+
+/**
  * Reads the JSON `{"code": …, "message": …, "ambiguous": …}` with further facts.
  *
  * @param rename translates the field names in a message. `String` keeps those of the API

@@ -1,9 +1,10 @@
 /** Sends requests to the HTTP API, and retries them where that is safe. */
 
 import { invalid } from "./arguments.ts";
-import { endedError, errorOf, isTransient, isUnserved, RaftError, sentenceOf } from "./errors.ts";
+import { endedError, errorOf, isTransient, isUnserved, RaftError, sentenceOf, withEarlier } from "./errors.ts";
 import { isObject, type JsonObject, parseJson } from "./json.ts";
 import { backoffMs, Limit, pause, timeoutOf } from "./limit.ts";
+import { fetchWithSameMethod } from "./redirect.ts";
 
 /** Options of every call. */
 export interface CallOptions {
@@ -75,6 +76,12 @@ const firstPauseMs = 50;
 const maxPauseMs = 2000;
 /** An attempt gets half of the remaining time, so that a retry is still possible, but at least this long. */
 const minAttemptMs = 2000;
+/**
+ * After an error of the server, a retry leaves this share of the call's time, up to `maxReturnMs`, for the trip there and back.
+ * A last attempt whose response can't arrive any more would only make the outcome of a write unknown.
+ */
+const returnShare = 0.03;
+const maxReturnMs = 300;
 
 /** Throws a `RaftError`. */
 export async function request(server: Server, wanted: ApiRequest, options: CallOptions): Promise<ApiResponse> {
@@ -82,22 +89,34 @@ export async function request(server: Server, wanted: ApiRequest, options: CallO
   const startMs = Date.now();
   let endMs = startMs + timeoutOf(options, server.timeoutMs + (wanted.waitMs ?? 0));
   let ambiguous = false;
+  /** The error of the server that best explains why the call has not succeeded so far. */
+  let known: RaftError | undefined;
+  let returnMs = 0;
   const asksBinding = server.usesBindingTimeout === true && options.timeoutMs === undefined;
   let sent = asksBinding ? { ...wanted, headers: { ...wanted.headers, [bindingTimeoutHeader]: "true" } } : wanted;
   for (let attempt = 1; ; attempt += 1) {
-    const outcome = await send(server, sent, signal, endMs);
+    const isShort = endMs - Date.now() < minAttemptMs;
+    const outcome = await send(server, sent, signal, endMs, returnMs);
     if (!("error" in outcome)) return { ...outcome, isRepeated: ambiguous };
     const { error, waitMs, timeoutMs = 0 } = outcome;
     if (timeoutMs > 0) endMs = startMs + timeoutMs + (wanted.waitMs ?? 0);
     const mayRepeat = isTransient(error) && (wanted.repeatable || !error.ambiguous) && attempt < server.attempts;
     const delayMs = backoffMs(attempt - 1, firstPauseMs, maxPauseMs, waitMs);
-    if (!mayRepeat || isOver(signal, endMs - delayMs)) throw withAmbiguity(error, ambiguous);
     ambiguous ||= error.ambiguous;
+    if (signal?.aborted === true) throw withAmbiguity(withEarlier(error, known?.message), ambiguous);
+    // An attempt with little time reports that it has run out of it, whatever the cause is.
+    const isVague = isShort && isTransient(error) && ["timeout", "unavailable"].includes(error.code);
+    const reported = isVague ? (known ?? error) : error;
+    if (error.code !== "unreachable") {
+      known = reported;
+      returnMs = Math.min(maxReturnMs, returnShare * (endMs - startMs));
+    }
+    if (!mayRepeat || Date.now() >= endMs - delayMs - returnMs) throw withAmbiguity(reported, ambiguous);
     await pause(delayMs, signal);
     // With this header the server keeps the retry from a successor of its group.
     if (ambiguous) sent = { ...sent, headers: { ...sent.headers, "x-raft-retry-ms": `${Date.now() - startMs}` } };
     // A busy machine ends a pause late.
-    if (Date.now() >= endMs) throw withAmbiguity(error, ambiguous);
+    if (Date.now() >= endMs) throw withAmbiguity(reported, ambiguous);
   }
 }
 
@@ -145,6 +164,7 @@ async function send(
   wanted: ApiRequest,
   signal: AbortSignal | undefined,
   endMs: number,
+  returnMs: number,
 ): Promise<Omit<ApiResponse, "isRepeated"> | Failed> {
   const { method, path, query, body, writes, waitMs = 0 } = wanted;
   const leftMs = endMs - Date.now();
@@ -152,7 +172,8 @@ async function send(
     ? Math.max(waitMs + (leftMs - waitMs) / 2, Math.min(leftMs, minAttemptMs))
     : leftMs;
   // The server times out first, because its error is more precise than a closed connection.
-  const timeoutMs = Math.max(1, Math.min(maxServerMs, Math.floor((attemptMs - waitMs) * 0.9)));
+  const serverMs = Math.min(maxServerMs, (attemptMs - waitMs) * 0.9, attemptMs - waitMs - returnMs);
+  const timeoutMs = Math.max(1, Math.floor(serverMs));
   const address = addressOf(server, path, { ...query, timeout: `${timeoutMs}ms` });
   const attempt = new Limit(signal, attemptMs);
   try {
@@ -185,7 +206,9 @@ export async function fetchOnce(
   wanted: Pick<ApiRequest, "headers" | "isCacheable">,
 ): Promise<Response> {
   const cache = cacheOf(wanted.isCacheable ? server.cache : undefined);
-  return await server.fetch(address, { ...init, headers: headersOf(server, wanted), ...cache });
+  const whole = { ...init, headers: headersOf(server, wanted), ...cache };
+  if (server.url === bindingUrl) return await server.fetch(address, whole);
+  return await fetchWithSameMethod((sent) => server.fetch(address, sent), whole);
 }
 
 let takesCache: boolean | undefined;
@@ -277,6 +300,11 @@ export function refusalIn(
 ): RaftError {
   const refusal = errorIn(text);
   if (refusal !== undefined) return errorOf(refusal, rename);
+  if (status >= 300 && status < 400 && url !== bindingUrl) {
+    const sentence = `${url} redirects the request with status ${status}. Use the final URL, and check your sign-in.`;
+    // With 303, a proxy may point to the result of a request that it has passed on.
+    return new RaftError("unexpected_response", sentence, { ambiguous: writes && status === 303 });
+  }
   const code = status === 429 || status >= 500 ? "unreachable" : "unexpected_response";
   const advice = url === bindingUrl ? ` ${adviceOnBinding(status, text)}` : "";
   const sentence = `The response is not from durable-raft: status ${status}.${advice}`;

@@ -6,7 +6,7 @@ import { errorOf } from "./errors.ts";
 import { type CallOptions, type Server, unexpected } from "./http.ts";
 import type { JsonObject } from "./json.ts";
 import { Limit } from "./limit.ts";
-import { openEvents, resume } from "./resume.ts";
+import { firstTimeout, openEvents, resume } from "./resume.ts";
 import type { Holder } from "./types.ts";
 
 /** The leader at a revision of the store, null if there was none. */
@@ -27,7 +27,14 @@ export class RaftObserver implements AsyncIterable<Leadership> {
     let wasVacant = false;
     const { end } = this;
     const open = async function* (): AsyncGenerator<Leadership, void> {
-      for await (const events of openEvents(server, `${pathOf("elections", name)}/observe`, {}, lastId, end.signal)) {
+      const query = lastId === undefined ? firstTimeout(timeoutMs ?? server.timeoutMs) : {};
+      for await (const events of openEvents(
+        server,
+        `${pathOf("elections", name)}/observe`,
+        query,
+        lastId,
+        end.signal,
+      )) {
         for (const { event, id, data } of events) {
           if (event === "failure") throw errorOf(data as JsonObject);
           if (event !== "leader" && event !== "vacant") throw unexpected(false);

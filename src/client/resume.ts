@@ -48,6 +48,14 @@ export async function* resume<Message>(
   }
 }
 
+/**
+ * The server's time for the first opening of a stream. It ends before the caller's `timeoutMs`, of which a WebSocket may have
+ * used half, so that the caller gets the server's reason.
+ */
+export function firstTimeout(timeoutMs: number): Query {
+  return { timeout: `${Math.ceil(Math.min(10_000, Math.max(2000, 0.4 * timeoutMs)))}ms` };
+}
+
 /** Opens a stream of server-sent events. Throws a `RaftError`. */
 export async function* openEvents(
   server: Server,

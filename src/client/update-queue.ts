@@ -9,7 +9,7 @@
 
 import type { Api } from "./api.ts";
 import type { Call } from "./commit.ts";
-import { endedError, isAccessLost, isTransient, RaftError } from "./errors.ts";
+import { endedError, isAccessLost, isTransient, RaftError, withEarlier } from "./errors.ts";
 import { withAmbiguity } from "./http.ts";
 import type { KeyId } from "./key-id.ts";
 import { Limit } from "./limit.ts";
@@ -42,6 +42,8 @@ export interface Sharing {
 const queues = new WeakMap<object, Map<string, Queue>>();
 
 class Queue {
+  /** Why the store has not served the last sender. The callers behind it may run out of time without a request of their own. */
+  failure: string | undefined;
   /** The callers that have shown up since the last roll call. */
   readonly callers = new Set<Caller>();
   sender: Sender | undefined;
@@ -122,7 +124,9 @@ class Caller {
       await woken;
     }
     const outcome = this.fail(
-      this.hasLost && !this.#isSent() ? conflictTimeout() : endedError(undefined, this.#isSent()),
+      this.hasLost && !this.#isSent()
+        ? conflictTimeout()
+        : withEarlier(endedError(undefined, this.#isSent()), this.queue.failure),
     );
     this.leave();
     return outcome;
@@ -198,6 +202,7 @@ class Sender {
       }
     } catch (error) {
       if (!this.#isInCharge()) return;
+      if (error instanceof RaftError && isTransient(error)) this.#queue.failure = error.message;
       // Any other error may be due to the time or the request of this caller, so the next one tries for itself.
       for (const caller of [this.owner, ...(isAccessLost(error) ? this.#queue.callers : [])]) caller.fail(error);
     } finally {
@@ -278,6 +283,7 @@ class Sender {
     // A successor may have sent the round again, and its attempt may succeed although this one was refused.
     if (!this.#isInCharge()) return true;
     close();
+    queue.failure = undefined;
     const outcomes = round.outcomes(this.#narrow(round, results));
     for (const { caller } of round.links) caller.update.api.follow(api);
     // A caller without a write in this round may have one in a later round by now.

@@ -8,7 +8,7 @@ import type { ServerEvent } from "./events.ts";
 import { type CallOptions, type Query, type Server, unexpected } from "./http.ts";
 import { entryOf, type JsonObject, parseJson } from "./json.ts";
 import { Limit } from "./limit.ts";
-import { openEvents, resume } from "./resume.ts";
+import { firstTimeout, openEvents, resume } from "./resume.ts";
 import { openSocket, type Socket } from "./socket.ts";
 import type { Change, ClientEntry, WatchMessage, WatchOptions } from "./types.ts";
 
@@ -94,9 +94,10 @@ export class RaftWatch implements AsyncIterable<WatchMessage<ClientEntry>> {
     const withinMs = this.revision === 0 ? this.timeoutMs / 2 : Infinity;
     const request = { path: "/watch", query: { ...query, from: start?.revision ?? query["from"] } };
     const socket = this.usesSocket ? await openSocket(server, request, end.signal, withinMs) : undefined;
+    const timeout = this.revision === 0 ? firstTimeout(this.timeoutMs) : {};
     const feed =
       socket === undefined
-        ? eventFeed(openEvents(server, "/watch", query, id, end.signal))
+        ? eventFeed(openEvents(server, "/watch", { ...query, ...timeout }, id, end.signal))
         : socketFeed(socket, start ?? { revision: 0, changes: 0 });
     for await (const message of feed) {
       if (message.type === "created") {

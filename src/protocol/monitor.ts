@@ -3,7 +3,7 @@
 /**
  * One object of the deployment, with the class of the nodes. It is not replicated, so that it costs no consensus and responds
  * while groups do not. The loss of its storage loses nothing that the next survey and the next backup do not restore, except
- * for counts of requests. No node can have this name.
+ * for counts and log lines of requests. No node can have this name.
  *
  * It is in the region of the first node of `RAFT_MEMBERS`. A survey costs up to three calls to it, and a node's notice of waking
  * two calls and three rows. While it is down, surveys ask all groups, and the ages of backups are unknown.
@@ -24,6 +24,34 @@ export interface RequestCount {
   readonly count: number;
 }
 
+/** The log line of a failed or slow request. docs/reference/metrics.md explains the fields. */
+export interface RequestLine {
+  readonly event: "request_failed" | "request_slow";
+  readonly group: string;
+  readonly call: "read" | "write" | "batch" | "watch" | "stream" | "admin";
+  readonly code: string | null;
+  readonly reason: string | null;
+  readonly ms: number;
+  readonly search_ms: number;
+  readonly node_ms: number;
+  readonly pause_ms: number;
+  readonly attempts: number;
+  readonly trace: string;
+  readonly silent: string;
+  readonly omitted: number;
+}
+
+/** Failed and slow requests. */
+export interface Troubles {
+  /** The name of a series is an error code or `slow`, a space, and the group. */
+  readonly counts: Record<string, number>;
+  readonly lines: (RequestLine & { readonly time: string })[];
+}
+
+export const maxRecentLines = 100;
+/** An isolate collects counts for this long: less than it takes the monitor to hibernate, and than work may follow a response. */
+export const sendAfterMs = 5000;
+
 export type MonitorCall =
   /** Returns a list with the notes of one group. */
   | { readonly kind: "read"; readonly group: string }
@@ -36,6 +64,10 @@ export type MonitorCall =
   /** Raises `wakes`. Called by a node that was idle when a survey saw it, and by the Worker when a group does not serve it. */
   | { readonly kind: "woke"; readonly group: string }
   | { readonly kind: "count"; readonly counts: readonly RequestCount[] }
+  /** A repetition with the same `id` has no effect. */
+  | ({ readonly kind: "trouble"; readonly id: string } & Troubles)
+  /** Returns the sums and the latest lines of all `trouble` calls. */
+  | { readonly kind: "troubles" }
   /** Returns the sums of all `count` calls. */
   | { readonly kind: "counts" };
 
@@ -49,6 +81,13 @@ export function addCount(series: Map<string, RequestCount>, added: RequestCount,
   const one = fits ? added : { ...added, group: overflow, token: overflow };
   const key = keyOf(one);
   series.set(key, { ...one, count: one.count + (series.get(key)?.count ?? 0) });
+}
+
+/** Adds to a series of `Troubles`. Beyond `maxSeries`, new ones keep only their code. */
+export function addTrouble(counts: Troubles["counts"], series: string, count: number, maxSeries: number): void {
+  const fits = series in counts || Object.keys(counts).length < maxSeries;
+  const name = fits ? series : series.replace(/ .*/, ` ${overflow}`);
+  counts[name] = (counts[name] ?? 0) + count;
 }
 
 /** What a node has used in one calendar month (UTC). */
