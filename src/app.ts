@@ -7,6 +7,7 @@ import { baseApp, guardRoutes, respondTo } from "./api/base-app.ts";
 import { storeRoutes } from "./api/routes/store.ts";
 import { deploymentRoutes } from "./api/routes/deployment.ts";
 import { livenessRoutes, probeRoutes } from "./api/routes/probes.ts";
+import { reportRoutes } from "./api/routes/report.ts";
 import { routesOf } from "./api/routes/resource.ts";
 import { rootRoutes } from "./api/routes/root.ts";
 import { ClusterClient } from "./cluster/cluster-client.ts";
@@ -44,7 +45,14 @@ export function createApp(): Hono<ApiEnvironment> {
     return authorizer.authorize(c.req.raw, bearerOf(c.req.raw), c.env, keepAliveOf(c));
   });
   const { tokens } = authorizer;
-  const ofDeployment = [groupRoutes(tokens), tokenRoutes(tokens), rootRoutes, probeRoutes, deploymentRoutes];
+  const ofDeployment = [
+    groupRoutes(tokens),
+    tokenRoutes(tokens),
+    rootRoutes,
+    probeRoutes,
+    deploymentRoutes,
+    reportRoutes,
+  ];
   app.route("/", routesOf(cluster, ofDeployment.flat()));
   const ofAdministration = [backupRoutes, archiveRoutes(registrar), clusterRoutes, memberRoutes, probeRoutes];
   const ofCheck = [diagnosisRoutes, scratchRoutes];

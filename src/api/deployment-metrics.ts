@@ -2,7 +2,7 @@
 
 import { healthLevels } from "../cluster/health/findings.ts";
 import type { NodeSummary, Survey, SurveyedGroup } from "../cluster/health/survey.ts";
-import type { RequestCount } from "../protocol/monitor.ts";
+import type { RequestCount, Troubles } from "../protocol/monitor.ts";
 import { mergeExpositions, metricFamily, type Sample } from "./exposition.ts";
 
 type Gauges<Subject> = Readonly<Record<string, readonly [help: string, read: (of: Subject) => Value]>>;
@@ -35,6 +35,7 @@ export function deploymentMetrics(
   { groups, findings }: Survey,
   texts: ReadonlyMap<string, string>,
   counts: readonly RequestCount[],
+  troubles: Troubles["counts"],
 ): string {
   const nodes = groups.flatMap(({ group, nodes: all }) => all.map((one) => [{ group, node: one.id }, one] as const));
   const summarized = nodes.filter(([{ group, node }]) => !texts.has(`${group}/${node}`));
@@ -58,9 +59,23 @@ export function deploymentMetrics(
     metricFamily("node_up", "Whether the node answered when it was last asked.", up),
     metricFamily("node_info", "1 for the version that the node runs.", versions),
     metricFamily("http_requests_total", "Requests to the API, by group, status and token.", requests),
+    ...troubleFamilies(troubles),
     ...texts.values(),
     ...gaugesOf(ofSummaries, summarized),
   ]);
+}
+
+function troubleFamilies(counts: Troubles["counts"]): string[] {
+  const [failed, slow]: [Sample[], Sample[]] = [[], []];
+  for (const [series, count] of Object.entries(counts)) {
+    const [code = "", group = ""] = series.split(" ");
+    if (code === "slow") slow.push([{ group }, count]);
+    else failed.push([{ group, code }, count]);
+  }
+  return [
+    metricFamily("requests_failed_total", "Requests that their group did not serve, by error code.", failed),
+    metricFamily("requests_slow_total", "Requests that their group served after a second or more.", slow),
+  ];
 }
 
 function gaugesOf<Subject>(gauges: Gauges<Subject>, subjects: readonly (readonly [Sample[0], Subject])[]): string[] {

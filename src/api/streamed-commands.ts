@@ -6,7 +6,7 @@ import { encodeLine, runReads, type TxnLine, txnLineOf, unorderedRead } from "..
 import { ApiError, errorJson, notUnderstood, rateExceeded, returning, storeRefusal } from "../cluster/errors.ts";
 import { checkEach, type LeaseLookup, permitCommand, permitReads } from "../cluster/access/guard.ts";
 import { cancellationOf, isProbeResult, keyOfRead } from "../cluster/store/idempotency.ts";
-import { failureMessages, finalError, handlingOf } from "../cluster/routing/refusals.ts";
+import { finalError, lastError } from "../cluster/routing/refusals.ts";
 import { isRefusal } from "../cluster/store/store.ts";
 import { isHeaderText, maxIdempotencyKeyLength, maxResponseBytes } from "../kv/limits.ts";
 import { withOrigin } from "../kv/command-codec.ts";
@@ -489,10 +489,8 @@ function lossIn(outcome: CallOutcome): StreamedAnswers["lost"] {
 }
 
 function errorOf(refused: Refused): ApiError {
-  const final = finalError(refused);
-  if (final !== undefined) return new ApiError(final.code, final.message, { ambiguous: refused.ambiguous });
-  const code = handlingOf(refused.code).failure;
-  return new ApiError(code, failureMessages[code], { ambiguous: refused.ambiguous });
+  const { code, message } = lastError(refused);
+  return new ApiError(code, message, { ambiguous: refused.ambiguous });
 }
 
 /** A write has taken effect all the same. */

@@ -300,6 +300,7 @@ export const modes: Readonly<Record<string, readonly Mode[]>> = {
   "endpoint health": [{ uses: [...store, "--cluster", table] }],
   "endpoint status": [{ uses: [...store, "--cluster", table] }],
   top: [{ uses: [...group, "--interval", table] }],
+  report: [{ uses: group }],
   cost: [{ name: "--all", when: has("--all"), uses: [...deployment, "--all", table] }, { uses: [...group, table] }],
   "members list": [{ uses: [...store, table] }],
   "members add": [{ uses: [...group, "--learner", "--region", "--force", table] }],

@@ -20,6 +20,7 @@ import { addLeaseCommand } from "./commands/lease.ts";
 import { addLockCommands } from "./commands/lock.ts";
 import { addLoginCommands } from "./commands/login.ts";
 import { addReadCommands } from "./commands/read.ts";
+import { addReportCommand } from "./commands/report.ts";
 import { addRevertCommand } from "./commands/revert.ts";
 import { addStatusCommands } from "./commands/status.ts";
 import { addSyncKvCommand } from "./commands/sync-kv.ts";
@@ -92,6 +93,7 @@ export function createProgram(): Command {
   addTokenCommand(program);
   addBenchCommand(program);
   addCheckCommand(program);
+  addReportCommand(program);
   program.commandsGroup("This machine:");
   addInitCommand(program);
   addDevCommand(program);

@@ -3,11 +3,11 @@
 import { encodeParts } from "../bytes/parts.ts";
 import { unlessMalformed } from "../bytes/records.ts";
 import { decodeOutcomes, maxBatchBytes, maxBatchCommands } from "../protocol/batch.ts";
-import { type CallOutcome, internalPath } from "../protocol/calls.ts";
+import { type CallOutcome, internalPath, maxAttemptMs } from "../protocol/calls.ts";
 import { Backoff, Deadline } from "../support/time.ts";
 import { ApiError, notUnderstood } from "./errors.ts";
 import type { GroupView } from "./routing/group-view.ts";
-import { type Failure, failureMessages, type FinalError, finalError, handlingOf } from "./routing/refusals.ts";
+import { failureMessages, type FinalError, finalError, lastError, reasonOf } from "./routing/refusals.ts";
 import { type LeaderCall, leaderError } from "./routing/retry-loop.ts";
 import type { NodeAnswer, Position } from "./routing/transport/node-call.ts";
 
@@ -65,7 +65,7 @@ type AskLeader = (call: LeaderCall, timeoutMs: number) => Promise<NodeAnswer>;
 export function sendBatch(
   commands: readonly Uint8Array[],
   timeoutMs: number,
-  repetition: Pick<LeaderCall, "repeatable" | "areLines" | "omitsResults" | "attempts">,
+  repetition: Pick<LeaderCall, "repeatable" | "areLines" | "omitsResults" | "attempts" | "trace">,
   ask: AskLeader,
   view: GroupView,
 ): Promise<CommandAnswer[]> {
@@ -80,14 +80,12 @@ export function sendBatch(
   let open = new Map<number, Uint8Array>();
   /** The indexes of the commands of which an earlier attempt may still take effect. */
   const ambiguous = new Set<number>();
-  let failure: Failure = "unavailable";
+  let failure: FinalError = { code: "unavailable", message: failureMessages.unavailable };
   let position: Position | undefined;
   let timeouts = 0;
 
-  const errorOf = (index: number, reason?: FinalError): ApiError => {
-    const { code, message } = reason ?? { code: failure, message: failureMessages[failure] };
-    return leaderError(call, code, message, { ambiguous: ambiguous.has(index), position });
-  };
+  const errorOf = (index: number, { code, message, facts = {} } = failure): ApiError =>
+    leaderError(call, code, message, { ambiguous: ambiguous.has(index), position, facts });
 
   /** Undefined if the command may be sent again. */
   const answerOf = (index: number, outcome: CallOutcome | undefined, at: Position): CommandAnswer | undefined => {
@@ -97,9 +95,10 @@ export function sendBatch(
       return { body: outcome.result, position: applied, ambiguous: ambiguous.has(index) };
     }
     if (outcome.ambiguous) ambiguous.add(index);
+    call.trace?.refused(outcome.code, reasonOf(outcome));
     const final = finalError(outcome);
     if (final !== undefined) return errorOf(index, final);
-    ({ failure } = handlingOf(outcome.code));
+    failure = lastError(outcome);
     return outcome.ambiguous && !call.repeatable ? errorOf(index) : undefined;
   };
 
@@ -114,7 +113,7 @@ export function sendBatch(
     });
     // This node returned no result for some commands, so look for the leader again.
     if (open.size > 0) view.forgetLeader(position.node);
-    if (failure === "timeout") timeouts += 1;
+    if (failure.code === "timeout") timeouts += 1;
     // An open command keeps this error if the deadline comes before the next round.
     return answers.map((answer) => (typeof answer === "number" ? errorOf(answer) : answer));
   };
@@ -126,8 +125,17 @@ export function sendBatch(
     } catch (error) {
       // A request beyond the caller's rate is refused as a whole.
       if (!(error instanceof ApiError) || error.code === "quota_exceeded") throw error;
+      // The last round can be too short for the leader to repeat its reason.
+      if (timeouts > 0 && remainingMs < maxAttemptMs && isSilence(error)) {
+        if (error.ambiguous) for (const one of round.keys()) ambiguous.add(one);
+        return [...round.keys()].map((one) => errorOf(one));
+      }
       return [...round.keys()].map((one) => (ambiguous.has(one) && !error.ambiguous ? errorOf(one, error) : error));
     }
   };
   return sendInRounds(commands, timeoutMs, { send, next: () => open, wait: (deadline) => backoff.wait(deadline) });
+}
+
+function isSilence({ code, position, facts }: ApiError): boolean {
+  return (code === "timeout" || code === "unavailable") && position === undefined && !("platform" in facts);
 }

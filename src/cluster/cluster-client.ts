@@ -30,6 +30,8 @@ import { type BatchAnswer, type CommandAnswer, type Send, sendBatch } from "./ba
 import { QuorumRead } from "./routing/quorum-read.ts";
 import { type RecentQuery, RecentReads } from "./routing/recent-reads.ts";
 import { handlingOf, overloadError } from "./routing/refusals.ts";
+import { isFailure } from "./routing/request-log.ts";
+import { RequestTrace } from "./routing/request-trace.ts";
 import { type LeaderCall, RetryLoop } from "./routing/retry-loop.ts";
 import { firstDiscoveryMs, maxDiscoveryMs } from "./routing/retry-policy.ts";
 import {
@@ -91,7 +93,7 @@ function endOf({ expiresAtMs }: Access, maxMs: number): number {
 
 /** Each method that reaches a group refuses what the target's access does not allow. */
 export class ClusterClient {
-  private readonly nodes: NodeClient = new NodeClient((target) => this.outdateReport(target));
+  private readonly nodes: NodeClient = new NodeClient((target) => this.outdateReport(target), askMonitor);
   private readonly host: SearchHost = {
     send: (leader, attempt) => this.nodes.call(leader, attempt),
     leaderStatus: (target) => this.leaderStatus(target),
@@ -142,7 +144,8 @@ export class ClusterClient {
     return this.authorized(target, async (access) => {
       const checkAgain = access && laterCheck(access, target.group);
       for (const deadline = new Deadline(target.timeoutMs); ;) {
-        const { position } = await this.confirmLeader({ ...target, checkAgain }, deadline.remainingMs);
+        const left = { ...target, checkAgain, timeoutMs: deadline.remainingMs };
+        const { position } = await this.askLeader(left, readCall(internalPath.confirm, null));
         const leader = this.members(target).find(({ id }) => id === position.node);
         const result = leader && (await this.nodes.call(leader, statusCall(target, deadline.remainingMs)));
         const status = result && statusIn(result);
@@ -412,7 +415,10 @@ export class ClusterClient {
       };
       const [body = null] = commands;
       if (travel === "alone") return [await ask({ path: internalPath.propose, body, ...repetition }, timeoutMs)];
-      return await sendBatch(commands, timeoutMs, repetition, ask, this.nodes.view(target));
+      const trace = new RequestTrace();
+      const answers = await sendBatch(commands, timeoutMs, { ...repetition, trace }, ask, this.nodes.view(target));
+      this.nodes.log.ended(target, "batch", trace, answers.find(isFailure));
+      return answers;
     };
     return travel === "lines" ? (commands, timeoutMs) => sendLines(commands, timeoutMs, send) : send;
   }
@@ -426,7 +432,9 @@ export class ClusterClient {
   private async askLeader(target: Target, call: LeaderCall, send?: SearchHost["send"]): Promise<NodeAnswer> {
     const loop = new RetryLoop(this.nodes, target, call);
     if (loop.view.isOverloaded(call.path) && isOrdinary(call)) {
-      throw loop.error(overloadError.code, overloadError.message);
+      const error = loop.error(overloadError.code, overloadError.message);
+      loop.end(error);
+      throw error;
     }
     const host = send === undefined ? this.host : { ...this.host, send };
     const { body, position } = await loop.run<Exclude<CallResult, Unserved>>(new LeaderSearch(loop, host));
@@ -462,8 +470,12 @@ export class ClusterClient {
     keepAlive(askMonitor(env, { kind: "woke", group }));
   }
 
+  /** A step beside or before the attempts of a request. It gets no log line, because that request may still succeed. */
   private confirmLeader(target: Target, timeoutMs: number, body: Uint8Array | null = null): Promise<NodeAnswer> {
-    return this.askLeader({ ...target, timeoutMs }, readCall(internalPath.confirm, body));
+    return this.askLeader(
+      { ...target, timeoutMs },
+      { ...readCall(internalPath.confirm, body), trace: new RequestTrace() },
+    );
   }
 
   /**

@@ -103,7 +103,7 @@ const statusOf = {
   read_failed: 500,
   /** Nodes respond, but none knows a leader. */
   no_leader: 503,
-  /** The leader got no majority for the request in time. */
+  /** The request was not served in time. The message has the reason. */
   timeout: 503,
   /** None of the called nodes responded. */
   unavailable: 503,

@@ -31,7 +31,11 @@ export const superseded = refusal(
   "superseded",
   "another leader's entry replaced the command, which has not taken effect",
 );
-export const commandTimeout = refusal("timeout", "not committed in time; the command may still take effect", true);
+export const commandTimeout = refusal(
+  "timeout",
+  "the leader did not get a majority for the write, or did not apply it, in time",
+  true,
+);
 export const readTimeout = refusal("timeout", "leadership was not confirmed by a majority in time");
 export const slowRead = refusal("slow_read", "The read was not finished in time.");
 export const tooManyReads = refusal("overloaded", "this node has too many long reads");

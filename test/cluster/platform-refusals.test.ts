@@ -15,6 +15,8 @@ beforeEach(() => {
 });
 afterEach(() => void vi.restoreAllMocks());
 
+const failedRequest: unknown = expect.stringContaining('"event":"request_failed"');
+
 function refuseAll({ group }: TestClient, error: () => Error): void {
   for (const id of ["n1", "n2", "n3"]) group.faults.set(id, () => Promise.reject(error()));
 }
@@ -43,7 +45,7 @@ test.each([
     nodes: [1, 2, 3].map(() => ({ reason: platform })),
   });
   const line = { event: "call_failed", group: "default", reason: errors[name].value.message, platform };
-  expect(logged).toEqual([JSON.stringify(line)]);
+  expect(logged).toEqual([JSON.stringify(line), failedRequest]);
 });
 
 test.each(["maintenance/status", "cluster/member/list"])("etcd's %s names a refusal", async (path) => {
@@ -92,7 +94,10 @@ test("any other error is logged once, and its text reaches no client", async () 
   let count = 0;
   refuseAll(client, () => new Error(`internal error; reference = r${(count += 1)}`));
   expect(JSON.stringify(await errorOf(client.get("/v1/kv/a?timeout=100ms")))).not.toMatch(/reference|platform/);
-  expect(logged).toEqual([expect.stringContaining('"reason":"internal error; reference = r1","platform":null')]);
+  expect(logged).toEqual([
+    expect.stringContaining('"reason":"internal error; reference = r1","platform":null'),
+    failedRequest,
+  ]);
 });
 
 test("a quota that meets a read inside its node is named too", async () => {

@@ -355,6 +355,19 @@ export const deploymentDescription: ResourceDescription = {
       answers: ok("Also if something is wrong.", "DeploymentHealth"),
       errors: ["overloaded", "misconfigured"],
     },
+    "GET /v1/deployment/report": {
+      id: "reportDeployment",
+      summary: "The Worker's version, its settings without secrets, and the latest failed and slow requests.",
+      answers: ok(
+        "`events` is null if the monitor does not respond.",
+        objectOf({
+          version: { type: "string" },
+          settings: { type: "object" },
+          events: { type: ["array", "null"], items: { type: "object" } },
+        }),
+      ),
+      errors: ["misconfigured"],
+    },
     "GET /v1/deployment/metrics": {
       id: "deploymentMetrics",
       summary: "Metrics of all groups for Prometheus.",

@@ -10,7 +10,7 @@ import { type Survey, type SurveyedGroup, surveyGroups, type SurveyOptions } fro
 import { maxStatusMs } from "../../cluster/node-status.ts";
 import type { Target } from "../../cluster/target.ts";
 import { internalPath } from "../../protocol/calls.ts";
-import type { RequestCount } from "../../protocol/monitor.ts";
+import type { RequestCount, Troubles } from "../../protocol/monitor.ts";
 import { versionOf } from "../../protocol/version.ts";
 import { plural } from "../../support/format.ts";
 import { memoryOf } from "../body/request-memory.ts";
@@ -89,6 +89,11 @@ async function scrapeAll(request: GroupRequest): Promise<Response> {
   };
   const surveyed = await survey(request, { visit });
   const isCounted = target.env.RAFT_COUNT_REQUESTS === true;
-  const counts = isCounted ? await askMonitor<readonly RequestCount[]>(target.env, { kind: "counts" }) : undefined;
-  return new Response(deploymentMetrics(surveyed, texts, counts ?? []), { headers: expositionHeaders });
+  const [counts = [], troubles] = await Promise.all([
+    isCounted ? askMonitor<readonly RequestCount[]>(target.env, { kind: "counts" }) : undefined,
+    askMonitor<Troubles>(target.env, { kind: "troubles" }),
+  ]);
+  return new Response(deploymentMetrics(surveyed, texts, counts, troubles?.counts ?? {}), {
+    headers: expositionHeaders,
+  });
 }

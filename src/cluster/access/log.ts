@@ -15,6 +15,8 @@ export interface AccessLine {
     | "group_not_listed"
     | "bucket_failed"
     | "call_failed"
+    | "request_failed"
+    | "request_slow"
     | "webhook_failed"
     | "setup_failed"
     | "internal_error";

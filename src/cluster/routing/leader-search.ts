@@ -15,6 +15,7 @@ import {
   afterLeaderAttempt,
   callKinds,
   type Discovered,
+  firstDiscoveryMs,
   needsRecords,
   type RetryDecision,
 } from "./retry-policy.ts";
@@ -188,12 +189,15 @@ export class LeaderSearch implements Route<Answer> {
     const { nodes, target, monitor } = loop;
     this.isBehindOthers = false;
     const inquiry = { suspect: monitor.suspect, openCalls, knownLeader: () => this.knownLeader() };
+    const isShort = this.discoveryMs < firstDiscoveryMs;
     const found = await askForLeader(nodes, target, this.discoveryMs, inquiry);
     const { leader, failure, failed } = found;
     if (failure === "group_deleted" && (await nodes.hasSuccessor(target, this.discoveryMs, failed))) return undefined;
+    // A discovery that the deadline has cut short says nothing about the nodes, so the request keeps the cause that it knows.
+    const isCutShort = isShort && loop.remainingMs <= 0 && failure === "unavailable" && failed.every(isTimeout);
     if (leader === undefined) this.share(found);
     else if (leader.id !== loop.view.leader) this.witnesses = found.answered;
-    loop.follow(afterDiscovery(loop.state, found, loop.passedMs));
+    if (!isCutShort) loop.follow(afterDiscovery(loop.state, found, loop.passedMs));
     if (needsRecords(found, loop.passedMs, target.timeoutMs)) {
       await nodes.askRecorded(target, this.discoveryMs, { skipsRegions: found.hasMajority, until: isMember });
     }

@@ -15,6 +15,7 @@ import { walkMembers } from "./health/member-walk.ts";
 import { maxSilenceMs, type NodeHealth, promptMs, receptionOf, recordSignal } from "./health/node-health.ts";
 import { probeNominee } from "./health/nominee-probe.ts";
 import { isOneTooMany, shareOfSearch } from "./inquiries.ts";
+import { type AskMonitor, RequestLog } from "./request-log.ts";
 import { firstDiscoveryMs, maxDiscoveryMs } from "./retry-policy.ts";
 import { Turns } from "./transport/call-window.ts";
 import { ageOf, Backlog, callerOf, mayBeBlocked } from "./transport/caller.ts";
@@ -63,6 +64,7 @@ export const regionalRecords = regions.map((region): MemberSpecification => {
 export class NodeClient {
   readonly turns = new Turns();
   readonly backlog = new Backlog();
+  readonly log: RequestLog;
   /** Called when a request has failed although its group should have served it. */
   readonly onFailure: (target: Target) => void;
   private readonly views = new BoundedMap<string, GroupView>(maxGroups);
@@ -75,7 +77,8 @@ export class NodeClient {
   /** From the last status. All groups of one client have the same class. */
   readMethods: readonly string[] | undefined;
 
-  constructor(onFailure: (target: Target) => void = () => {}) {
+  constructor(onFailure: (target: Target) => void = () => {}, askMonitor?: AskMonitor) {
+    this.log = new RequestLog((target, sinceMs) => this.silentMembers(target, sinceMs), askMonitor);
     this.onFailure = onFailure;
   }
 
@@ -91,6 +94,17 @@ export class NodeClient {
   /** The nodes of a group, as the group last reported them. For an unknown group, the nodes in wrangler.toml. */
   members(target: Target): readonly MemberSpecification[] {
     return this.view(target).members ?? target.members;
+  }
+
+  /**
+   * The members whose last call from this isolate has failed, or is overdue. An open call from before `sinceMs` does not count,
+   * because its request may have ended before the response arrived.
+   */
+  silentMembers(target: Target, sinceMs: number): readonly MemberSpecification[] {
+    const view = this.view(target);
+    return this.members(target).filter(
+      ({ id }) => view.doubts(id) && (view.node(id).hasFailed || view.node(id).silentSinceMs >= sinceMs),
+    );
   }
 
   /** Any node with this id, with its region if it is a known member. */

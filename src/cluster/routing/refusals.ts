@@ -9,7 +9,7 @@ export type Failure = "no_leader" | "timeout" | "unavailable" | "group_deleted" 
 
 export const failureMessages: Readonly<Record<Failure, string>> = {
   no_leader: "No reachable node knows a leader. An election may be in progress, or too few nodes are reachable.",
-  timeout: "The leader did not get a majority for the request in time.",
+  timeout: "The request was not served in time.",
   unavailable: "No node responded in time.",
   group_deleted: "This group was deleted.",
   overloaded: "Too many large requests are in progress. Try again later.",
@@ -53,12 +53,19 @@ const handlings: Readonly<Partial<Record<RefusalCode, Handling>>> = {
   removed: { failure, leader: "other", isLasting: true },
   fenced: { failure, leader: "other", isLasting: true },
   deleted: { failure: "group_deleted", leader: "other", isLasting: true },
-  superseded: { failure: "no_leader" },
-  timeout: { failure: "timeout", leader: "uncertain" },
+  superseded: { failure: "no_leader", hasReason: true },
+  timeout: { failure: "timeout", leader: "uncertain", hasReason: true },
   no_memory: { failure: "overloaded" },
   slow_read: { failure: "timeout", hasReason: true },
   held: { failure: "timeout", hasReason: true },
-  overloaded: { failure, isLocal: true, final: () => overloadError },
+  overloaded: {
+    failure,
+    isLocal: true,
+    final: (reason) => ({
+      ...overloadError,
+      message: `This group is overloaded: ${sentenceOf(reason)} Try again later.`,
+    }),
+  },
   bad_request: {
     failure,
     isLocal: true,
@@ -91,4 +98,16 @@ export function handlingOf(code: RefusalCode): Handling {
 /** The error for a refusal of the leader that another attempt would not change. Undefined for other refusals. */
 export function finalError({ code, message }: Pick<Refusal, "code" | "message">): FinalError | undefined {
   return handlingOf(code).final?.(message);
+}
+
+/** The node's reason as a sentence, if it is more precise than the message of its `failure`. */
+export function reasonOf({ code, message }: Pick<Refusal, "code" | "message">): string | undefined {
+  if (handlingOf(code).hasReason !== true || message === "") return undefined;
+  return sentenceOf(message.charAt(0).toUpperCase() + message.slice(1));
+}
+
+/** The error for any refusal of the leader, if no further attempt follows. */
+export function lastError(refusal: Pick<Refusal, "code" | "message">): FinalError {
+  const code = handlingOf(refusal.code).failure;
+  return finalError(refusal) ?? { code, message: reasonOf(refusal) ?? failureMessages[code] };
 }

@@ -2,6 +2,7 @@
 
 import { systemGroup } from "../../env.ts";
 import { type Consistency, internalPath, type MemberSpecification } from "../../protocol/calls.ts";
+import type { RequestLine } from "../../protocol/monitor.ts";
 import { routesWith } from "../../settings/timing.ts";
 import { Backoff, Deadline, pause } from "../../support/time.ts";
 import { ApiError, type ErrorCode, type ErrorDetails, rateExceeded, type Terms } from "../errors.ts";
@@ -9,9 +10,11 @@ import type { Target } from "../target.ts";
 import { Attempts } from "./attempts.ts";
 import type { GroupView } from "./group-view.ts";
 import { LeaderMonitor } from "./health/leader-monitor.ts";
+import { holdsForMajority } from "./health/member-walk.ts";
 import { maxSilenceMs } from "./health/node-health.ts";
 import { nodeCall, type NodeClient } from "./node-client.ts";
 import { failureMessages, type FinalError, overloadError } from "./refusals.ts";
+import { RequestTrace } from "./request-trace.ts";
 import {
   attemptMsOf,
   backoffLimitMs,
@@ -35,6 +38,8 @@ export interface LeaderCall extends Pick<NodeCall, "path" | "body" | "areLines" 
   readonly attempts?: Attempts;
   /** How many of those calls had commands that timed out at the leader. Each doubles the time of an attempt. */
   readonly timeouts?: number;
+  /** Given if the call is only a step of a request. The loop then adds to this trace, and leaves the log to its owner. */
+  readonly trace?: RequestTrace;
 }
 
 /** A request pauses after a failure, for the search of another request, for the response to the `FirstCalls`, or for room in a `CallWindow`. */
@@ -53,6 +58,13 @@ export interface Route<Result extends Served> {
 /** Of a crowd that waits for the search of another request, one in this time checks whether that still runs. */
 const crowdTurnMs = 20;
 
+const callNames: Readonly<Partial<Record<LeaderCall["path"], RequestLine["call"]>>> = {
+  [internalPath.query]: "read",
+  [internalPath.propose]: "write",
+  [internalPath.subscribe]: "watch",
+  [internalPath.stream]: "stream",
+};
+
 export class RetryLoop {
   readonly nodes: NodeClient;
   readonly target: Target;
@@ -61,6 +73,7 @@ export class RetryLoop {
   readonly monitor: LeaderMonitor;
   state: RetryState;
   private readonly deadline: Deadline;
+  private readonly trace: RequestTrace;
   private backoff: Backoff | undefined;
   private attempts: Attempts | undefined;
   /** The `seenIndex` of the first attempt that may have taken effect. */
@@ -77,6 +90,7 @@ export class RetryLoop {
     this.state = firstState(repeatsWrites ? call.body?.length : 0, call.timeouts);
     this.deadline = new Deadline(target.timeoutMs);
     this.attempts = call.attempts;
+    this.trace = call.trace ?? new RequestTrace();
   }
 
   get view(): GroupView {
@@ -97,20 +111,41 @@ export class RetryLoop {
 
   /** Returns the first result. Throws an `ApiError` if no node serves the request in time. */
   async run<Result extends Served>(route: Route<Result>): Promise<Result> {
-    for (;;) {
-      const next = route.next();
-      const step = typeof next === "object" && "then" in next ? await next : next;
-      if (typeof step === "string") {
-        await this.wait(step);
-        continue;
+    const { trace } = this;
+    try {
+      for (;;) {
+        trace.enter("search");
+        const next = route.next();
+        const step = typeof next === "object" && "then" in next ? await next : next;
+        if (typeof step === "string") {
+          if (step !== "search") trace.enter("pause");
+          await this.wait(step);
+          continue;
+        }
+        trace.enter("node");
+        const result = await route.send(step);
+        if (result.kind === "answer" || result.kind === "open") {
+          trace.attempted(step);
+          this.end();
+          return result;
+        }
+        trace.attempted(step, result as Unserved);
+        this.follow(route.failed(step, result as Unserved));
+        trace.reason = this.state.reason ?? trace.reason;
+        // After a write that may take effect, the request must not be refused for its rate.
+        const { rate, writes } = this.target;
+        if (rate !== undefined && !this.state.ambiguous && writes?.mayHaveEffect !== true) rate.giveBack();
       }
-      const result = await route.send(step);
-      if (result.kind === "answer" || result.kind === "open") return result;
-      this.follow(route.failed(step, result as Unserved));
-      // After a write that may take effect, the request must not be refused for its rate.
-      const { rate, writes } = this.target;
-      if (rate !== undefined && !this.state.ambiguous && writes?.mayHaveEffect !== true) rate.giveBack();
+    } catch (error) {
+      this.end(error);
+      throw error;
     }
+  }
+
+  /** Reports the request if it has failed or was slow. */
+  end(error?: unknown): void {
+    const { path, trace } = this.call;
+    if (trace === undefined) this.nodes.log.ended(this.target, callNames[path] ?? "admin", this.trace, error);
   }
 
   /** Throws unless the request goes on. */
@@ -174,9 +209,19 @@ export class RetryLoop {
     if (platform === undefined) this.monitor.reportLater();
     // The client may have named another group, which is healthy.
     const subject = this.target.group === systemGroup ? ` This concerns the system group, ${systemGroup}.` : "";
-    if (platform === undefined || failure === "group_deleted") return this.error(failure, reason + subject);
+    if (failure === "group_deleted") return this.error(failure, reason + subject);
+    if (platform === undefined) return this.error(failure, reason + this.silence() + subject);
     const message = failure === "unavailable" ? platform.sentence : `${reason} ${platform.sentence}`;
     return this.error(failure, message + subject, { facts: { platform: platform.limit } });
+  }
+
+  /** A further sentence for a group without a leader, which tells an election from a lost majority. */
+  private silence(): string {
+    const silent = this.nodes.silentMembers(this.target, this.trace.startMs);
+    if (this.state.failure !== "no_leader" || silent.length === 0) return "";
+    const hasMajority = holdsForMajority(this.nodes.members(this.target), (member) => !silent.includes(member));
+    const ids = silent.map(({ id }) => id).join(", ");
+    return ` There is no response from ${ids}${hasMajority ? "" : ", and the other voters are not a majority"}.`;
   }
 
   private finalError({ code, message, facts }: FinalError): ApiError {

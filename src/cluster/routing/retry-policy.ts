@@ -5,7 +5,7 @@ import { internalPath, maxAttemptMs, type MemberSpecification } from "../../prot
 import type { PlatformRefusal } from "../../protocol/platform-refusals.ts";
 import { isSettingError } from "../../settings/mistakes.ts";
 import { sentenceOf } from "../errors.ts";
-import { type Failure, type FinalError, handlingOf, overloadError } from "./refusals.ts";
+import { type Failure, type FinalError, handlingOf, overloadError, reasonOf } from "./refusals.ts";
 import { isOverloaded, type NodeCall, type Position, type Unserved } from "./transport/node-call.ts";
 
 /** How long a node may take to return its status: two round trips around the world. */
@@ -136,11 +136,11 @@ export function afterLeaderAttempt(
     return known.platform?.isLasting === true ? { ...decision, next: "giveUp" } : decision;
   }
   const { code, message, ambiguous } = result.refusal;
-  const { failure, leader, final, hasReason } = handlingOf(code);
+  const { failure, leader, final } = handlingOf(code);
   const known = { ...state, position: result.position };
   if (final !== undefined) return { state: known, next: final(message) };
   // The discovery that follows finds out whether the whole group was deleted.
-  return failed(kind, known, leader === "other" ? "no_leader" : failure, ambiguous, hasReason && message);
+  return failed(kind, known, leader === "other" ? "no_leader" : failure, ambiguous, reasonOf(result.refusal));
 }
 
 /** After an attempt that other nodes may serve, too. */

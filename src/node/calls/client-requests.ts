@@ -11,6 +11,7 @@ import { encodeVoterAnswer } from "../../protocol/quorum-read.ts";
 import { isJoint } from "../../raft/configuration.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
 import type { GroupMembership } from "../membership/group-membership.ts";
+import { log as logLine } from "../metrics/log-lines.ts";
 import type { NodeMetrics } from "../metrics/node-metrics.ts";
 import { notLeader, refusal, type Refused } from "../refusals.ts";
 import type { CapacityKeeper } from "../capacity/capacity-keeper.ts";
@@ -39,6 +40,8 @@ export interface ClientRequestsHost {
 /** The most bytes of a command. A SQLite row holds 2 MB on Cloudflare, and an entry is stored in one row. */
 export const maxCommandBytes = 1_800_000;
 
+const logEveryMs = 10_000;
+
 const commandTooLarge = refusal("too_large", `A command can have at most ${maxCommandBytes} bytes.`);
 
 /**
@@ -49,6 +52,7 @@ export class ClientRequests {
   readonly rates = new RequestRates();
   private readonly host: ClientRequestsHost;
   private readonly lags = new LagRecorder();
+  private loggedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(host: ClientRequestsHost) {
     this.host = host;
@@ -88,6 +92,7 @@ export class ClientRequests {
     this.host.capacity.reclaim();
     this.host.limitCaches();
     for (const outcome of outcomes) this.count(outcome);
+    this.logCongestion();
     const next = outcomes.values();
     return commands.map((command) => (fits(command) ? (next.next().value ?? stoppedBy ?? notLeader) : commandTooLarge));
   }
@@ -148,9 +153,21 @@ export class ClientRequests {
     return this.nonMemberRefusal() ?? this.host.driver.mayServe();
   }
 
+  /** If a write succeeds after a long wait, the Worker sees only a slow leader. This line says what the write has waited for. */
+  private logCongestion(): void {
+    const { proposals, raft } = this.host.driver;
+    const { congestion } = proposals;
+    proposals.congestion = undefined;
+    if (congestion === undefined || this.host.nowMs() < this.loggedAtMs + logEveryMs) return;
+    this.loggedAtMs = this.host.nowMs();
+    const { commands, waitedMs, behind } = congestion;
+    const { group } = this.host.membership.identity;
+    logLine({ event: "writes_queued", group, node: raft.id, commands, waited_ms: Math.round(waitedMs), behind });
+  }
+
   /** Counts the requests that get no answer for lack of time or space. */
   private count(outcome: CallOutcome): void {
-    if (outcome.done || (outcome.code !== "overloaded" && outcome.code !== "store_full")) return;
+    if (outcome.done || !["overloaded", "store_full", "timeout"].includes(outcome.code)) return;
     this.host.metrics.count("requests_refused_total", { reason: outcome.code });
   }
 }

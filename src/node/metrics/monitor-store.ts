@@ -2,6 +2,7 @@
 
 import { addCount, groupNotes, type GroupNotes, type MonitorCall, type RequestCount } from "../../protocol/monitor.ts";
 import type { Sql } from "../../state-machine.ts";
+import { addTroubles, readTroubles } from "./trouble-store.ts";
 
 const maxSeries = 1000;
 /** A series without a request for this long makes way for others. */
@@ -51,6 +52,13 @@ export class MonitorStore {
       case "counts":
         // Prometheus would take a sum that falls after a restart for a new counter, and add all of it again.
         return JSON.stringify(this.saveCounts());
+      case "trouble":
+        addTroubles(this.sql, call.id, call);
+        return "null";
+      case "troubles": {
+        const { counts, lines } = readTroubles(this.sql);
+        return JSON.stringify({ counts, lines });
+      }
       default:
         return undefined;
     }

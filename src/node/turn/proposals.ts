@@ -101,6 +101,15 @@ const maxSpaceWaitMs = 2000;
 const maxLagWaitMs = 4000;
 /** A check of the lag reads the storage, so it follows only after this many bytes. */
 const lagCheckBytes = 256 * 1024;
+/** A longer wait in the queue is a good part of a slow request. */
+const longWaitMs = 500;
+
+/** The state of a queue whose first command has waited long. */
+interface Congestion {
+  readonly commands: number;
+  readonly waitedMs: number;
+  readonly behind: "slow_voter" | "cleanup" | "heavy_commands" | "earlier_commands";
+}
 
 /**
  * Group commit. The command of a single client is proposed at once. With several clients, the batch first lets all
@@ -108,6 +117,8 @@ const lagCheckBytes = 256 * 1024;
  * another. The previous batch shows how many clients there are.
  */
 export class Proposals {
+  /** The longest wait since `ClientRequests` has last cleared this field. */
+  congestion: Congestion | undefined;
   private readonly driver: ProposalsDriver;
   private readonly capacity: Capacity;
   private readonly lag: Pick<VoterLag, "isHigh">;
@@ -258,6 +269,15 @@ export class Proposals {
     const taken = lightFirst(this.take((queued) => this.refusalOf(queued, nowMs) !== null || mayTake(queued)));
     if (preparation.isNeeded) this.proposePrepared(taken, nowMs);
     else for (const queued of taken) this.proposeNext(queued, [queued.command], nowMs);
+    this.noteCongestion(awaitsVoter, nowMs);
+  }
+
+  private noteCongestion(awaitsVoter: boolean, nowMs: number): void {
+    const waitedMs = nowMs - (this.queue[0]?.proposedAtMs ?? nowMs);
+    if (waitedMs < (this.congestion?.waitedMs ?? longWaitMs)) return;
+    const ahead = this.pace.isBusy ? "heavy_commands" : "earlier_commands";
+    const behind = awaitsVoter ? "slow_voter" : this.isHeldUp ? "cleanup" : ahead;
+    this.congestion = { commands: this.queue.length, waitedMs, behind };
   }
 
   /**

@@ -1,0 +1,78 @@
+/** `report`: writes one file for a bug report, without keys, values or secrets. */
+
+import { writeFile } from "node:fs/promises";
+import type { Command } from "commander";
+import manifest from "../../../package.json" with { type: "json" };
+import { type RaftAdmin, RaftError } from "../../client/index.ts";
+import type { Connection } from "../connection.ts";
+import { contextOf } from "../context.ts";
+import { CliError, exitCode } from "../exit.ts";
+import { showElapsed } from "../terminal/progress.ts";
+import { visible } from "../terminal/visible.ts";
+
+/** None of these calls needs a leader. */
+const parts: Readonly<Record<string, (admin: RaftAdmin, timeoutMs: number) => Promise<unknown>>> = {
+  worker: async (admin, timeoutMs): Promise<unknown> =>
+    await (await admin.request("/v1/deployment/report", { signal: AbortSignal.timeout(timeoutMs) })).json(),
+  health: async (admin, timeoutMs) => withoutSentences(await admin.health({ timeoutMs })),
+  status: async (admin) => withoutSentences(await admin.status()),
+  metrics: async (admin) => (await admin.metrics()).split("\n").filter((line) => line.startsWith("durable_raft_")),
+};
+
+export function addReportCommand(program: Command): void {
+  const report = program
+    .command("report")
+    .description("write versions, settings, status and recent events to a file for a bug report")
+    .argument("[file]", "a new file, or - for standard output (default: raft-report-TIME.json)")
+    .action(async (given: string | undefined) => {
+      const { connection, output } = contextOf(report);
+      const time = new Date().toISOString();
+      const warnings: string[] = [];
+      const content = {
+        time,
+        raftctl: { version: manifest.version, node: process.version, platform: `${process.platform} ${process.arch}` },
+        group: connection.group,
+        ...(await showElapsed("asking the server", collect(connection, warnings))),
+      };
+      for (const warning of warnings) output.note(visible(warning), "yellow");
+      if (given === "-") return await output.json(content);
+      const file = given ?? `raft-report-${time.replaceAll(/[-:]|\.\d+/g, "")}.json`;
+      await save(file, content);
+      await (output.isJson ? output.json({ file, complete: warnings.length === 0 }) : output.line(file));
+    });
+}
+
+/** The message of an error can contain the server's address. So it goes to `warnings`, and the report gets only the code. */
+async function collect(connection: Connection, warnings: string[]): Promise<Record<string, unknown>> {
+  const asked = Object.entries(parts).map(async ([name, ask]): Promise<[string, unknown]> => {
+    try {
+      return [name, await connection.administer((admin) => ask(admin, connection.timeoutMs))];
+    } catch (error) {
+      warnings.push(`The report has no part "${name}". ${(error as Error).message}`);
+      const { code, facts } = error instanceof RaftError ? error : new RaftError("unreachable", "");
+      return [name, { error: code, platform: facts["platform"] }];
+    }
+  });
+  return Object.fromEntries(await Promise.all(asked));
+}
+
+/** A sentence in a status can quote the error of a node, and that can quote data. The codes beside it say what is wrong. */
+function withoutSentences(status: object): unknown {
+  const isSentence = (name: string, value: unknown): boolean =>
+    typeof value === "string" && name !== "version" && (name === "problem" || /\s/.test(value));
+  const keep = (name: string, value: unknown): unknown => {
+    if (name === "paused" && typeof value === "object" && value !== null) return { ...value, reason: undefined };
+    return isSentence(name, value) ? undefined : value;
+  };
+  return JSON.parse(JSON.stringify(status, keep));
+}
+
+async function save(file: string, content: object): Promise<void> {
+  try {
+    await writeFile(file, `${JSON.stringify(content, null, 2)}\n`, { flag: "wx" });
+  } catch (error) {
+    const { code, message } = error as NodeJS.ErrnoException;
+    if (code === "EEXIST") throw new CliError(`${file} already exists.`, exitCode.usage, "Name another file.");
+    throw new CliError(`Cannot write ${file}: ${message}`, exitCode.output);
+  }
+}

@@ -1,0 +1,109 @@
+/** Reports the failed and the slow requests of an isolate, in its log and to the monitor. */
+
+import type { MemberSpecification } from "../../protocol/calls.ts";
+import {
+  addTrouble,
+  maxRecentLines,
+  type MonitorCall,
+  type RequestLine,
+  sendAfterMs,
+  type Troubles,
+} from "../../protocol/monitor.ts";
+import { pause } from "../../support/time.ts";
+import { logAccess } from "../access/log.ts";
+import { ApiError, type ErrorCode } from "../errors.ts";
+import type { Target } from "../target.ts";
+import { type RequestTrace, withRegion } from "./request-trace.ts";
+
+/** A write from the far side of the world takes half as long. */
+const slowMs = 1000;
+/** In each period an isolate logs one line for each group and code, and at most `maxLines` in all. */
+const periodMs = 10_000;
+const maxLines = 20;
+const maxSeries = 200;
+const resendAfterMs = 60_000;
+
+/** Other errors are a decision about the request, and their messages can contain its keys or values. */
+const failures: ReadonlySet<ErrorCode> = new Set(["no_leader", "timeout", "unavailable", "overloaded", "store_full"]);
+
+export function isFailure(error: unknown): error is ApiError {
+  return error instanceof ApiError && failures.has(error.code);
+}
+
+/** Returns undefined if the monitor does not respond. */
+export type AskMonitor = (env: Target["env"], call: MonitorCall) => Promise<unknown>;
+
+export class RequestLog {
+  private readonly askMonitor: AskMonitor | undefined;
+  private readonly silentIn: (target: Target, sinceMs: number) => readonly MemberSpecification[];
+  private readonly logged = new Set<string>();
+  private periodEndsMs = 0;
+  private omitted = 0;
+  private collected: Troubles = { counts: {}, lines: [] };
+  /** The monitor may be in the region that has failed. So a report is kept, and a later request sends it again. */
+  private unconfirmed: (Troubles & { readonly id: string }) | undefined;
+  private hasNews = false;
+  private nextSendMs = 0;
+
+  constructor(silentIn: RequestLog["silentIn"], askMonitor?: AskMonitor) {
+    this.askMonitor = askMonitor;
+    this.silentIn = silentIn;
+  }
+
+  /** Called at the end of every request. */
+  ended(target: Target, call: RequestLine["call"], trace: RequestTrace, error?: unknown): void {
+    const failure = isFailure(error) ? error : undefined;
+    if (failure !== undefined || trace.ms >= slowMs) this.record(target, call, trace, failure);
+    const isDue = (this.hasNews || this.unconfirmed !== undefined) && Date.now() >= this.nextSendMs;
+    if (isDue && target.isMonitored === true) target.keepAlive?.(this.send(target.env));
+  }
+
+  private record(target: Target, call: RequestLine["call"], trace: RequestTrace, failure?: ApiError): void {
+    const { group } = target;
+    const series = `${failure?.code ?? "slow"} ${group}`;
+    addTrouble(this.collected.counts, series, 1, maxSeries);
+    this.hasNews = true;
+    if (!this.mayLog(series)) {
+      this.omitted += 1;
+      return;
+    }
+    const line: RequestLine = {
+      event: failure === undefined ? "request_slow" : "request_failed",
+      group,
+      call,
+      code: failure?.code ?? null,
+      reason: failure?.message ?? trace.reason ?? null,
+      ...trace.fields(),
+      silent: this.silentIn(target, trace.startMs).map(withRegion).join(", "),
+      omitted: this.omitted,
+    };
+    this.omitted = 0;
+    logAccess({ ...line });
+    const { lines } = this.collected;
+    if (lines.push({ time: new Date(Date.now()).toISOString(), ...line }) > maxRecentLines) lines.shift();
+  }
+
+  private mayLog(series: string): boolean {
+    if (Date.now() >= this.periodEndsMs) {
+      this.logged.clear();
+      this.periodEndsMs = Date.now() + periodMs;
+    }
+    if (this.logged.has(series) || this.logged.size >= maxLines) return false;
+    this.logged.add(series);
+    return true;
+  }
+
+  private async send(env: Target["env"]): Promise<void> {
+    // This time stays in force if the call fails, or if the platform ends the request that was to make it.
+    this.nextSendMs = Date.now() + resendAfterMs;
+    await pause(sendAfterMs);
+    if (this.unconfirmed === undefined) {
+      this.unconfirmed = { id: crypto.randomUUID(), ...this.collected };
+      this.collected = { counts: {}, lines: [] };
+      this.hasNews = false;
+    }
+    if ((await this.askMonitor?.(env, { kind: "trouble", ...this.unconfirmed })) === undefined) return;
+    this.unconfirmed = undefined;
+    this.nextSendMs = 0;
+  }
+}
