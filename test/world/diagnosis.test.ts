@@ -113,7 +113,10 @@ const update: Call = (raft) => raft.update("a", () => "1");
 const calls: Readonly<Record<string, Call>> = {
   get: (raft) => raft.get("a"),
   list: (raft) => raft.list(),
-  batch: async (raft) => Promise.reject((await raft.batch([key("a").put("1")]))[0]),
+  batch: async (raft) => {
+    const [result] = await raft.batch([key("a").put("1")]);
+    if (result instanceof Error) throw result;
+  },
   transaction: (raft) => raft.transaction((tx) => tx.put("a", "1")),
   update,
   "an update behind another": update,
