@@ -1,4 +1,4 @@
-/** Reads YAML, TOML and Java properties. Values on which readers disagree, such as `no`, `010` and dates, keep their spelling. */
+/** Reads YAML, TOML and Java properties, and keeps the spelling of values on which readers disagree, such as `no`. */
 
 import { type Pair, parseLines } from "dot-properties";
 import { type AST, getStaticTOMLValue, ParseError, parseTOML } from "toml-eslint-parser";
