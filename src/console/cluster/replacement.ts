@@ -55,8 +55,9 @@ export async function replaceNode(
     if (namesake === undefined) throw new Error(`${old} is not a member any more.`);
     return;
   }
-  if (namesake === replaced || namesake?.role === "voter")
+  if (namesake === replaced || namesake?.role === "voter") {
     throw new Error(`${by.id} is a member already. Choose a new name.`);
+  }
   const next = (present: readonly Member[]): NextChanges => {
     const changes = nextReplacementChanges(present, replaced, by);
     const isLast = changes?.some(({ remove }) => remove === old) ?? true;
