@@ -310,8 +310,17 @@ export interface Cost {
 export interface DeploymentHealth extends Pick<Health, "level" | "summary"> {
   /** That of the Worker. */
   readonly version: string;
-  /** The state of `RAFT_FORMAT`. Missing before 0.4.0. */
-  readonly format?: { readonly written: string; readonly newest: string; readonly can_raise: boolean };
+  /** The storage formats. Missing before 0.4.0. */
+  readonly format?: {
+    /** The later of `stored` and `allowed`. No earlier release is safe for a rollback. */
+    readonly written: string;
+    /** The latest format in any group. Null if no node has reported it, and missing before 0.5.0. */
+    readonly stored?: string | null;
+    /** That of `RAFT_FORMAT`. Missing before 0.5.0. */
+    readonly allowed?: string;
+    readonly newest: string;
+    readonly can_raise: boolean;
+  };
   /** `group` is null for the deployment itself. */
   readonly findings: readonly (Finding & { readonly group: string | null })[];
   readonly groups: readonly GroupHealth[];

@@ -386,6 +386,8 @@ export interface NodeStatus {
   readonly standingReason: string | null;
   /** Such as `AMS`. Missing unless `RAFT_TRACE_URL` has revealed it. */
   readonly dataCenter?: string;
+  /** The newest rules of a committed entry (`StateMachine.rules`). They never fall. Missing before 0.5.0. */
+  readonly storedRules?: number;
   /** Distinguishes groups of the same name. Each recovery changes it. */
   readonly groupId: string;
   /** Each recovery raises it. 0 before the first one. */

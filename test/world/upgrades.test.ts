@@ -61,9 +61,30 @@ test("the format can be raised once no node runs the former release, and that is
       return await operator.health("?fresh=true");
     };
     expect((await healthWith(former.KeyValueNode)).format?.can_raise).toBe(false);
-    const format = { written: "0.3", newest: "0.5", can_raise: true };
+    const format = { written: "0.3", stored: "0.3", newest: "0.5", can_raise: true };
     expect(await healthWith(KeyValueNode)).toMatchObject({ level: "ok", format });
   }));
+
+test.each([
+  ["0.4", (await loadRelease("d354855a")).KeyValueNode],
+  ["0.5", KeyValueNode],
+])("health reports the format %s that a group has stored, after the setting is removed", (stored, Node) =>
+  monitored({}, async (operator) => {
+    class RaisedNode extends Node {
+      constructor(...[ctx, env]: ConstructorParameters<typeof KeyValueNode>) {
+        super(ctx, { ...env, RAFT_FORMAT: stored });
+      }
+    }
+    for (const object of objectsOf(operator)) Object.assign(object, { nodeClass: RaisedNode }).crash();
+    for (let write = 0; write < 3; write += 1) await operator.write();
+    await operator.world.sleep(60_000);
+    for (const object of objectsOf(operator)) Object.assign(object, { nodeClass: KeyValueNode }).crash();
+    // The second report on the idle group comes from the monitor.
+    for (const query of ["?fresh=true", ""]) {
+      expect((await operator.health(query)).format).toMatchObject({ written: stored, stored, allowed: "0.3" });
+    }
+  }),
+);
 
 test("idempotency keys share rows only once all nodes allow it, and hold through each change of the format", () =>
   monitored({}, async (operator) => {

@@ -330,7 +330,10 @@ export const deploymentDescription: ResourceDescription = {
       level,
       summary: text,
       version: text,
-      format: described(objectOf({ written: text, newest: text, can_raise: truth }), "The state of `RAFT_FORMAT`."),
+      format: described(
+        objectOf({ written: text, stored: nullable(text), allowed: text, newest: text, can_raise: truth }),
+        "`stored` is the latest format in any group, `allowed` that of `RAFT_FORMAT`, and `written` the later of both.",
+      ),
       findings: listOf(objectOf({ group: nullable(text), ...finding })),
       groups: listOf(
         objectOf({

@@ -130,8 +130,13 @@ async function printDeployment({ connection, output }: Context, timeoutMs = surv
     ]);
     await output.table([["GROUP", "HEALTH", "STATE", "NODES UP", "VERSION", "BACKUP", "ASKED"], ...rows]);
     for (const one of health.findings) output.note(`${one.group ?? "deployment"}: ${sentenceOf(one)}`, colourOf(one));
-    if (health.format?.can_raise === true) {
-      const { written, newest } = health.format;
+    const { written, allowed = written, newest, can_raise: canRaise } = health.format ?? {};
+    if (written !== allowed) {
+      output.note(
+        `Data is stored in format ${written}, although RAFT_FORMAT allows only ${allowed}. Releases before ${written} can't read it. Set RAFT_FORMAT = "${written}" again.`,
+        "yellow",
+      );
+    } else if (canRaise === true) {
       output.note(
         `All nodes run ${newest}. When you no longer need a rollback to ${written}, set RAFT_FORMAT = "${newest}".`,
       );

@@ -39,6 +39,8 @@ interface Report extends GroupIdentity {
   readonly health: Health;
   readonly nodes: readonly NodeSummary[];
   readonly usage: GroupUsage;
+  /** Of each node that reports them. */
+  readonly storedRules?: readonly number[] | undefined;
   /** The `stampOf` under which it is current. Missing unless all nodes were idle, and will notify the monitor of their waking. */
   readonly stamp?: string;
 }
@@ -50,7 +52,7 @@ interface Notes extends BackupNote {
   readonly announced?: string;
 }
 
-export interface SurveyedGroup extends Pick<Report, "quiescent" | "leader" | "health" | "nodes"> {
+export interface SurveyedGroup extends Pick<Report, "quiescent" | "leader" | "health" | "nodes" | "storedRules"> {
   readonly group: string;
   /** The time since its nodes were asked. */
   readonly ageMs: number;
@@ -214,6 +216,7 @@ async function ask(
     health: healthOf(state, [], target.members),
     nodes,
     usage: usageOf(report.statuses),
+    storedRules: report.statuses.flatMap(({ storedRules }) => storedRules ?? []),
   };
   return { format, atMs: Date.now(), ...identityOf(report), ...facts, ...(isKept && { stamp }) };
 }
@@ -253,6 +256,7 @@ function surveyed(env: Env, group: string, report: Report, note: BackupNote | un
     health,
     nodes,
     backup,
+    storedRules: report.storedRules,
     cost: costOf(usage, nowMs),
   };
 }
