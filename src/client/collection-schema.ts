@@ -1,8 +1,8 @@
 /**
  * Converts between the values of a schema and their stored JSON.
  *
- * A Standard Schema converts in one direction only, from input to output. So a write has to find JSON that the schema reads as
- * the intended output, and proves it by reading that JSON before it is stored.
+ * The input may hold a secret that the schema removes, so the JSON derives from the output alone. Each read passes that JSON
+ * through the schema again, so a write first proves that this gives the same output.
  */
 
 import {
@@ -47,8 +47,12 @@ interface Checked {
   readonly cause?: unknown;
 }
 
-/** A schema may report its issues a few at a time. This bounds the search for a form that it accepts. */
-const maxRounds = 16;
+/** The result of a check, with the form of the value that the schema got. */
+type Offered = Checked & { readonly input: unknown };
+
+const unreadable =
+  "The schema's output is stored as JSON, and would not read back as itself. " +
+  "Convert the value before the write, and let the schema describe the result.";
 
 /** A schema, with the key that its errors name. */
 export class KeySchema {
@@ -69,58 +73,67 @@ export class KeySchema {
   }
 
   async decode(json: unknown): Promise<unknown> {
-    return this.outputOf(await this.checkWithDates(json), true);
+    return this.outputOf(await this.checkConverting(json, asDate), true);
   }
 
   /** Returns the JSON to store for an input. */
   async encode(given: unknown): Promise<unknown> {
-    // This refuses a cycle, which the copy would follow. The caller may change its object while the schema works.
-    lossyText(given);
-    const input = copyOf(given);
-    return await this.jsonFor(this.outputOf(await this.check(input)), input);
+    return await this.jsonFor(await this.parse(given));
   }
 
-  /**
-   * Finds JSON that reads as `output`. It starts with the output, which has the generated defaults and lacks unknown fields.
-   * If a field does not read back, the schema transforms it, and its input takes its place. If that is not enough, the input of
-   * the enclosing field does.
-   */
-  async jsonFor(output: unknown, input: unknown): Promise<unknown> {
-    let form = output;
-    let first: readonly Path[] | undefined;
-    for (let round = 0; round < maxRounds; round += 1) {
-      const json: unknown = JSON.parse(lossyText(form));
-      const paths = await this.misread(json, output);
-      if (paths.length === 0) return json;
-      const tried = form;
-      const isTried = (path: Path): boolean => isEqual(fieldAt(tried, path), fieldAt(input, path));
-      // The error names a field that fails in both forms, before wider replacements make other fields fail too.
-      if (paths.some(isTried)) first ??= paths.filter(isTried);
-      if (isTried([])) break;
-      const widen = (path: Path): Path => (isTried(path) ? widen(path.slice(0, -1)) : path);
-      const untried = paths.filter((path) => !isTried(path));
-      form = withFields(form, untried.length > 0 ? untried : paths.map(widen), (path) => fieldAt(input, path));
-    }
-    const message = "The schema would not read the same value back from JSON.";
-    throw this.error({ issues: (first ?? [[]]).map((path) => ({ path, message })) });
+  /** Returns the output for a new value, which may have fields of an earlier output. */
+  async parse(given: unknown): Promise<unknown> {
+    // This refuses a cycle, which the copy would follow. The caller may change its object while the schema works.
+    lossyText(given);
+    return this.outputOf(await this.checkParsed(copyOf(given)));
+  }
+
+  /** Returns the JSON of an output, or throws if it would read as another value. */
+  async jsonFor(output: unknown): Promise<unknown> {
+    const json: unknown = JSON.parse(lossyText((await this.checkParsed(output)).input));
+    const paths = await this.misread(json, output);
+    if (paths.length > 0) throw this.error({ issues: paths.map((path) => ({ path, message: unreadable })) });
+    return json;
   }
 
   /** The fields of the JSON that are invalid, or do not read as those of `output`. */
   async misread(json: unknown, output: unknown): Promise<Path[]> {
-    const { value, issues } = await this.checkWithDates(json);
+    const { value, issues } = await this.checkConverting(json, asDate);
     return issues.length > 0 ? issues.map(({ path }) => path) : differences(value, output);
   }
 
-  /** JSON has dates as text. Where the schema refuses a date or the text of one, this offers it the other form. */
-  async checkWithDates(given: unknown): Promise<Checked> {
+  /** A schema that parses text refuses its own output. It gets the text of such a field, if it parses that to the same value. */
+  async checkParsed(given: unknown): Promise<Offered> {
+    const plain = { ...(await this.check(given)), input: given };
+    if (plain.issues.length === 0) return plain;
+    let { issues } = plain;
+    // A union reports a whole object, whose numbers may have to stay numbers.
+    for (const convert of [asJson, asText]) {
+      const result = await this.checkConverting(given, convert);
+      const isRestored = (path: Path): boolean => isEqual(fieldAt(result.value, path), fieldAt(given, path));
+      const wrong =
+        result.issues.length > 0
+          ? result.issues.map(({ path }) => path)
+          : differences(given, result.input).filter((path) => !isRestored(path));
+      if (wrong.length === 0) return result;
+      // The error must not name a field that only needed its other form.
+      const fields = new Set(wrong.map(pathText));
+      const left = issues.filter(({ path }) => fields.has(pathText(path)));
+      if (left.length + result.issues.length > 0) issues = left.length > 0 ? left : result.issues;
+    }
+    return { ...plain, issues };
+  }
+
+  /** Offers the schema another form of each field that it refuses. */
+  async checkConverting(given: unknown, convert: (leaf: unknown) => unknown): Promise<Offered> {
     const tried = new Set<string>();
     for (let input = given; ;) {
-      const result = await this.check(input);
+      const result = { ...(await this.check(input)), input };
       if (result.issues.length === 0) return result;
       const fresh = result.issues.filter(({ path }) => !tried.has(pathText(path)));
       const refused = input;
       const paths = fresh.map(({ path }) => path);
-      input = withFields(refused, paths, (path) => copyOf(fieldAt(refused, path), otherDateForm));
+      input = withFields(refused, paths, (path) => copyOf(fieldAt(refused, path), convert));
       if (fresh.length === 0 || isEqual(input, refused)) return result;
       for (const path of paths) tried.add(pathText(path));
     }
@@ -158,7 +171,15 @@ export class KeySchema {
   }
 }
 
-function otherDateForm(value: unknown): unknown {
-  if (value instanceof Date) return value.toJSON() || value;
+function asJson(value: unknown): unknown {
+  if (value instanceof Set || value instanceof Map) return [...value];
+  return typeof value === "bigint" || typeof value === "object" ? JSON.parse(lossyText(value)) : value;
+}
+
+function asText(value: unknown): unknown {
+  return typeof value === "number" || typeof value === "boolean" ? String(value) : asJson(value);
+}
+
+function asDate(value: unknown): unknown {
   return typeof value === "string" && new Date(value).toJSON() === value ? new Date(value) : value;
 }

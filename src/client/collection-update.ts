@@ -1,6 +1,6 @@
-/** Applies the function of an update, which works on a schema's output, to the stored JSON, which is its input. */
+/** Applies the function of an update to the stored JSON, and keeps the fields that the schema does not know. */
 
-import { differences, fieldAt, isEqual, isRecord, lossyText, withFields } from "./collection-paths.ts";
+import { copyOf, differences, fieldAt, isEqual, isRecord, lossyText, withFields } from "./collection-paths.ts";
 import type { KeySchema } from "./collection-schema.ts";
 import type { ClientEntry } from "./types.ts";
 import { remove, skip } from "./update.ts";
@@ -16,33 +16,23 @@ export async function updatedJson(
   modify: (value: never) => unknown,
 ): Promise<unknown> {
   const stored = entry === null ? undefined : schema.jsonIn(entry);
-  // The function may change its argument, and so gets a value of its own.
-  const next = await modify((stored === undefined ? undefined : await schema.decode(stored)) as never);
+  const current = stored === undefined ? undefined : await schema.decode(stored);
+  // The function may change its argument, and a second read would generate other defaults.
+  const before = copyOf(current);
+  const next = await modify(current as never);
   if (next === skip || next === remove || next === undefined) return next;
   if (stored === undefined) return await schema.encode(next);
-  // This refuses a cycle, which the comparisons would follow.
-  lossyText(next);
-  const before = await schema.decode(stored);
-  const input = asInput(next, before, await schema.jsonFor(before, stored));
-  const after = schema.outputOf(await schema.checkWithDates(input));
-  const json = await schema.jsonFor(after, input);
+  const after = await schema.parse(next);
+  const json = await schema.jsonFor(after);
 
-  // The schema may trim a changed field, or parse its text. It must not scale a number again, or overwrite the change.
+  // The schema may trim a changed field, or parse its text. It must not overwrite the change.
   for (const path of differences(next, after)) {
-    const [old, wanted, found, kept] = [before, next, after, json].map((value) => fieldAt(value, path));
+    const [old, wanted, found] = [before, next, after].map((value) => fieldAt(value, path));
     if (wanted === undefined || found === undefined || isEqual(wanted, old)) continue;
-    const isReapplied = typeof wanted === typeof found && lossyText(kept) !== lossyText(found);
     // No schema of JSON accepts a symbol, unless it ignores the field.
-    if (
-      isReapplied ||
-      (
-        await schema.misread(
-          withFields(json, [path], () => skip),
-          after,
-        )
-      ).length === 0
-    ) {
-      const message = "The schema computes this field, so `update` can't set it. Pass its input to `put`.";
+    const probe = withFields(json, [path], () => skip);
+    if ((await schema.misread(probe, after)).length === 0) {
+      const message = "The schema computes this field, so `update` can't set it. Change the fields that it comes from.";
       throw schema.error({ issues: [{ path, message }] });
     }
   }
@@ -51,24 +41,10 @@ export async function updatedJson(
   return isEqual(whole, json) || (await schema.misread(whole, after)).length > 0 ? json : whole;
 }
 
-/** Gives the unchanged fields of `next` their stored form, so that the schema does not transform them twice. */
-function asInput(next: unknown, before: unknown, json: unknown): unknown {
-  if (isEqual(next, before)) return json;
-  return mapFields(next, next, before, json, (field, _, old, form) => asInput(field, old, form));
-}
-
 /** Puts back the stored fields that the schema has stripped, which a newer version of the program may have written. */
-function withUnknown(json: unknown, after: unknown, before: unknown, stored: unknown): unknown {
-  return mapFields(json, after, before, stored, withUnknown);
-}
-
-/**
- * Maps the fields of `value`, each with its counterparts in the other three values. Adds the fields of `stored` that `before`
- * lacks. If the shapes differ, it returns `value`.
- */
-function mapFields(value: unknown, after: unknown, before: unknown, stored: unknown, map: typeof withUnknown): unknown {
+function withUnknown(value: unknown, after: unknown, before: unknown, stored: unknown): unknown {
   const mapped = (name: PropertyKey, origin: PropertyKey): unknown =>
-    map(fieldAt(value, [name]), fieldAt(after, [name]), fieldAt(before, [origin]), fieldAt(stored, [origin]));
+    withUnknown(fieldAt(value, [name]), fieldAt(after, [name]), fieldAt(before, [origin]), fieldAt(stored, [origin]));
   if (isRecord(value) && isRecord(before) && isRecord(stored)) {
     const hidden = Object.entries(stored).filter(([name]) => !Object.hasOwn(before, name));
     const fields = Object.keys(value).map((name) => [name, mapped(name, name)] as const);

@@ -20,24 +20,22 @@ const split = (text: string): string[] => text.split(",");
 const pause = () => new Promise<boolean>((resolve) => void setTimeout(resolve, 1, true));
 const date = new Date("2027-03-01T12:00:00Z");
 
-const given = { name: " Ada ", at: date, price: 2, tags: "a,b", items: [{ count: 1 }] };
-type Order = Omit<typeof given, "tags"> & { id: string; tags: string[] };
+const given = { name: " Ada ", at: date, price: "2", items: [{ count: 1 }] };
+type Order = Omit<typeof given, "price"> & { id: string; price: number };
 
 const schemas: Record<string, StandardSchema<typeof given, Order>> = {
   Zod: z.object({
     id: z.string().default(newId),
     name: z.string().trim(),
     at: z.date(),
-    price: z.number().transform(toCents),
-    tags: z.string().transform(split),
+    price: z.string().transform(Number),
     items: z.array(z.object({ count: z.number().min(0) })),
   }),
   "async Valibot": v.objectAsync({
     id: v.optional(v.string(), newId),
     name: v.pipeAsync(v.string(), v.trim(), v.checkAsync<string>(pause)),
     at: v.date(),
-    price: v.pipe(v.number(), v.transform(toCents)),
-    tags: v.pipe(v.string(), v.transform(split)),
+    price: v.pipe(v.string(), v.transform(Number)),
     items: v.array(v.object({ count: v.pipe(v.number(), v.minValue(0)) })),
   }),
   ArkType: type({
@@ -45,8 +43,7 @@ const schemas: Record<string, StandardSchema<typeof given, Order>> = {
     id: type("string").default(newId),
     name: "string.trim",
     at: "Date",
-    price: type("number").pipe(toCents),
-    tags: type("string").pipe(split),
+    price: "string.numeric.parse",
     items: type({ count: "number >= 0" }).array(),
   }),
 };
@@ -62,7 +59,7 @@ describe.each(Object.entries(schemas))("with %s", (_, schema) => {
   test("dates, generated defaults and transforms make the round trip as plain JSON", async () => {
     const { orders, stored } = await withOrder();
     expect(stored).toEqual({ ...given, id: expect.any(String) as string, name: "Ada", at: date.toJSON() });
-    expect(await orders.get(1)).toEqual({ ...given, id: stored?.id, name: "Ada", price: 200, tags: ["a", "b"] });
+    expect(await orders.get(1)).toEqual({ ...given, id: stored?.id, name: "Ada", price: 2 });
     expect(await orders.get(2)).toBeNull();
   });
 
@@ -79,7 +76,7 @@ describe.each(Object.entries(schemas))("with %s", (_, schema) => {
     await expect(orders.update(2, () => skip)).rejects.toThrow('"orders/2" is invalid: It is not JSON');
   });
 
-  test("concurrent updates keep unknown fields and the TTL, and transform nothing twice", async () => {
+  test("concurrent updates keep unknown fields and the TTL", async () => {
     const { raft, orders, stored } = await withOrder();
     await raft.putJson("orders/1", { ...stored, gift: true, items: [{ count: 1, size: "L" }] }, { ttlMs: 60_000 });
     const add = () =>
@@ -87,20 +84,25 @@ describe.each(Object.entries(schemas))("with %s", (_, schema) => {
         for (const item of order?.items ?? []) item.count += 1;
         return order;
       });
-    expect(await Promise.all([add(), add()])).toMatchObject([{ price: 200, at: date }, { price: 200 }]);
+    expect(await Promise.all([add(), add()])).toMatchObject([{ price: 2, at: date }, { price: 2 }]);
     expect(await raft.getJson("orders/1")).toEqual({ ...stored, gift: true, items: [{ count: 3, size: "L" }] });
     expect(await orders.getTtl(1)).toBeLessThan(Infinity);
   });
 
-  test("an update may set a trimmed field and a date, but not a number that the schema scales", async () => {
-    const { orders } = await withOrder();
-    const patch = (fields: Partial<Order>) => orders.update(1, (order) => order && { ...order, ...fields });
-    await expect(patch({ price: 300 })).rejects.toMatchObject({ code: "invalid_value", facts: { field: "price" } });
-    expect(await patch({ name: " Bo ", at: new Date(5) })).toMatchObject({ name: "Bo", at: new Date(5), price: 200 });
+  test("an update may set trimmed and parsed fields, and stores no field that the schema strips", async () => {
+    const { raft, orders } = await withOrder();
+    const patch = (fields: object) => orders.update(1, (order) => order && { ...order, ...fields });
+    await expect(patch({ name: 5 })).rejects.toMatchObject({ facts: { field: "name" } });
+    await expect(patch({ items: [{ count: -1 }] })).rejects.toMatchObject({ facts: { field: "items[0].count" } });
+    expect(await patch({ price: 3, password: "secret" })).toMatchObject({ price: 3 });
+    expect(await raft.getText("orders/1")).not.toContain("secret");
+    expect(await patch({ name: " Bo ", at: new Date(5) })).toMatchObject({ name: "Bo", at: new Date(5), price: 3 });
   });
 });
 
-const fullName = z.object({ first: z.string(), last: z.string() }).transform((one) => ({ name: one.first + one.last }));
+const fullName = z
+  .object({ first: z.string(), last: z.string() })
+  .transform((one) => ({ ...one, name: one.first + one.last }));
 
 test.each<[string, StandardSchema, unknown]>([
   ["a date in a union", v.union([v.object({ at: v.date() }), v.object({ n: v.number() })]), { at: date }],
@@ -109,15 +111,16 @@ test.each<[string, StandardSchema, unknown]>([
   ["a coerced bigint", z.coerce.bigint(), 2n ** 70n],
   ["a set from an array", z.array(z.number()).transform((list) => new Set(list)), [1, 2]],
   ["a URL from text", type("string.url.parse"), "https://example.com/a"],
-  ["parsed JSON", type("string.json.parse"), '{"a":1}'],
-  ["a value with renamed fields", fullName, { first: "A", last: "B" }],
-  ["a reversed array", z.array(z.number()).transform((list) => list.toReversed()), [1, 2, 3]],
+  ["a bigint from text", z.string().transform(BigInt), "12"],
+  ["a coerced date", z.coerce.date(), 5],
+  ["a computed field", fullName, { first: "A", last: "B" }],
   ["a field named __proto__", z.unknown(), JSON.parse('{"__proto__":{"a":1}}')],
   ["false", v.boolean(), false],
 ])("%s reads as the schema's output, also after an update", async (_, schema, input) => {
   const values = newClient().collection("values/", schema);
   await values.put("a", input);
   await values.update("a", (value) => value);
+  await values.put("a", await values.get("a"));
   expect(await values.get("a")).toEqual(((await schema["~standard"].validate(input)) as { value: unknown }).value);
 });
 
@@ -126,21 +129,50 @@ test.each<[string, z.ZodType, unknown]>([
   ["a bigint", z.bigint(), 1n],
   ["NaN", z.any(), Number.NaN],
   ["a date that would return as text", z.unknown(), date],
+  ["a hashed secret", z.string().transform((text) => btoa(text)), "secret"],
+  ["a scaled number", z.number().transform(toCents), 2],
+  ["split text", z.string().transform(split), "a,b"],
   ["a random transform", z.string().transform(newId), "a"],
 ])("%s is refused before it is stored", async (_, field, input) => {
   const values = newClient().collection("values/", z.object({ id: z.string().default(newId), field }));
   await expect(values.put("a", { field: input })).rejects.toMatchObject({
     code: "invalid_value",
-    facts: { field: "field" },
+    message: expect.stringContaining("Convert the value before the write") as string,
+    facts: { key: "values/a", field: "field" },
   });
   expect(await values.get("a")).toBeNull();
+});
+
+test("a masked field is stored with its mask", async () => {
+  const raft = newClient();
+  await raft
+    .collection(
+      "cards/",
+      z.string().transform((card) => `*${card.slice(-4)}`),
+    )
+    .put(1, "12345678");
+  expect(await raft.getJson("cards/1")).toBe("*5678");
+});
+
+test("an update that changes nothing stores the random default that its function saw", async () => {
+  const raft = newClient();
+  const lists = raft.collection("lists/", z.array(z.object({ id: z.string().default(newId) })));
+  await raft.putJson("lists/a", [{ color: 1 }]);
+  let id: string | undefined;
+  await lists.update("a", (list) => {
+    id = list?.[0]?.id;
+    return list;
+  });
+  expect(await raft.getJson("lists/a")).toEqual([{ id, color: 1 }]);
 });
 
 test("an update of a computed field is refused instead of lost", async () => {
   const people = newClient().collection("people/", fullName);
   await people.put(1, { first: "A", last: "B" });
-  await expect(people.update(1, () => ({ name: "C" }))).rejects.toThrow("The schema computes this field");
-  expect(await people.update(1, () => ({ first: "C", last: "D" }))).toEqual({ name: "CD" });
+  await expect(people.update(1, (one) => one && { ...one, name: "C" })).rejects.toThrow(
+    "The schema computes this field",
+  );
+  expect(await people.update(1, () => ({ first: "C", last: "D" }))).toMatchObject({ name: "CD" });
 });
 
 test("unknown fields follow their elements when an update rearranges an array", async () => {
