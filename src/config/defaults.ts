@@ -65,7 +65,7 @@ export const minCompatibilityDate = "2024-10-14";
 /** Leaves out a feature that the project has enabled or disabled, or that its date implies. The runtime may refuse that flag. */
 export function missingFlags(date = "", present: readonly string[] = []): string[] {
   // Without `ctx.exports`, Cloudflare's vitest plugin does not find the entrypoint `Raft`.
-  return ["request_signal", ...(date < "2025-11-17" ? ["ctx_exports"] : [])]
+  return [...(date < "2026-11-17" ? ["request_signal"] : []), ...(date < "2025-11-17" ? ["ctx_exports"] : [])]
     .filter((feature) => !present.some((flag) => flag.endsWith(`able_${feature}`)))
     .map((feature) => `enable_${feature}`);
 }

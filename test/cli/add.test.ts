@@ -198,6 +198,12 @@ test("a project that binds itself keeps env.RAFT outside of previews, and each r
   expect(read(folder).previews?.services).toBeUndefined();
 });
 
+test("a date that includes the request's signal gets no flag", async () => {
+  const folder = project({ "wrangler.json": json({ compatibility_date: "2026-11-17" }) });
+  await add(folder);
+  expect(read(folder).compatibility_flags).toBeUndefined();
+});
+
 test("an environment with a date of its own gets the flags for that date", async () => {
   const folder = project({ "wrangler.json": json({ env: { a: { compatibility_date: "2025-01-01" } } }) });
   await add(folder);
