@@ -7,6 +7,7 @@ import type { RaftClient } from "./client.ts";
 import { endedError, errorOf, RaftError } from "./errors.ts";
 import { parseEvents } from "./events.ts";
 import {
+  bodyText,
   addressOf,
   type CallOptions,
   decoded,
@@ -257,7 +258,7 @@ export class RaftAdmin {
     const limit = new Limit(undefined, isLong ? undefined : this.waitMs(options));
     try {
       const response = await this.send(path, options, limit);
-      const text = await response.text().catch((error: unknown) => {
+      const text = await bodyText(response).catch((error: unknown) => {
         const writes = options.method !== "GET";
         throw options.signal?.aborted === true ? endedError(options.signal, writes) : this.incomplete(writes, error);
       });

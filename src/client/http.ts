@@ -180,7 +180,7 @@ async function send(
     if (isOver(signal, endMs)) return { error: endedError(signal, false) };
     const init = { method, signal: attempt.signal, body: body as BodyInit };
     const response = await fetchOnce(server, address, init, wanted);
-    const text = await response.text();
+    const text = await bodyText(response);
     if (response.ok) return { text, headers: response.headers };
     return {
       error: refusalIn(server, response, text, writes),
@@ -327,4 +327,9 @@ function errorIn(text: string): JsonObject | undefined {
   } catch {
     return undefined;
   }
+}
+
+/** workerd prints a warning if `text()` reads a type that it does not know as text, such as NDJSON. */
+export async function bodyText(response: Response): Promise<string> {
+  return new TextDecoder().decode(await response.arrayBuffer());
 }
