@@ -129,8 +129,8 @@ function limitIn(fields: Fields): number {
 
 /** The consistency of a read, and the node to read from. */
 export function readOptionsIn(fields: Fields): StoreReadOptions {
-  const consistency = fields.choice("consistency", ["linearizable", "stale"]) ?? "linearizable";
   const isBounded = fields.has("max_staleness_ms");
+  const consistency = fields.choice("consistency", ["linearizable", "stale"]) ?? (isBounded ? "stale" : "linearizable");
   if (isBounded && consistency !== "stale") fields.refuse("max_staleness_ms", 'requires consistency "stale"');
   const bounds = isBounded ? { maxStalenessMs: fields.number("max_staleness_ms") } : {};
   return { consistency, node: fields.text("node"), bounds };

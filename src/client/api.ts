@@ -72,7 +72,8 @@ export class Api {
 
   async #read<Result>(wanted: Wanted, options: ReadOptions & CallOptions, decode: Decode<Result>): Promise<Result> {
     // A linearizable read sees all earlier writes anyway.
-    const isSeen = options.consistency === "stale" && this.bookmark !== undefined;
+    const isStale = readQuery(options)["consistency"] === "stale";
+    const isSeen = isStale && this.bookmark !== undefined;
     const headers = isSeen ? { "x-raft-bookmark": this.bookmark ?? "" } : {};
     const send = (read: ReadOptions): Promise<Result> => {
       const query = { ...wanted.query, ...readQuery(read) };
@@ -83,8 +84,8 @@ export class Api {
     this.needsBookmark = false;
     this.#marking += 1;
     try {
-      const { consistency, maxStalenessMs: _, ...linearizable } = options;
-      return await send(consistency === "stale" ? linearizable : options);
+      const { consistency: _level, maxStalenessMs: _age, ...linearizable } = options;
+      return await send(isStale ? linearizable : options);
     } catch (error) {
       this.needsBookmark = true;
       throw error;
@@ -162,7 +163,8 @@ function isAtStartup(): boolean {
 
 export function readQuery({ consistency, maxStalenessMs, node }: ReadOptions): Record<string, string | undefined> {
   return {
-    consistency,
+    // A server before 0.5 does not infer it.
+    consistency: consistency ?? (maxStalenessMs === undefined ? undefined : "stale"),
     max_staleness: maxStalenessMs === undefined ? undefined : `${maxStalenessMs}ms`,
     node: node === undefined ? undefined : encodeURIComponent(node),
   };

@@ -52,7 +52,7 @@ export interface GetOptions extends ReadOptions {
 export interface ReadOptions {
   /** Default `linearizable`. `stale` returns the state of one node, which may lag. */
   readonly consistency?: "linearizable" | "stale";
-  /** With `stale`: the maximum age of the state. */
+  /** The maximum age of the state. It implies `stale`. */
   readonly maxStalenessMs?: number;
   /** The node to read from. */
   readonly node?: string;

@@ -1,6 +1,6 @@
 /** Tests that errors of the binding are sentences with the names that the caller wrote. */
 
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { grantLease, hold, renewWaiter } from "../../src/binding/coordination.ts";
 import { withPublicErrors } from "../../src/binding/failure.ts";
 import { getMany, list } from "../../src/binding/reading.ts";
@@ -23,7 +23,10 @@ const putOptions =
   "contentType, metadata, ttlMs, expiresAt, lease, keepLease, previous, idempotencyKey, ifRevision, ifAbsent, ifPresent";
 
 test.each<[string, (store: StoreClient) => Promise<unknown>]>([
-  ['maxStalenessMs requires consistency "stale".', (store) => getMany(store, ["a"], { maxStalenessMs: 5 })],
+  [
+    'maxStalenessMs requires consistency "stale".',
+    (store) => getMany(store, ["a"], { consistency: "linearizable", maxStalenessMs: 5 }),
+  ],
   [
     "The argument has an unknown field stale: use consistency, maxStalenessMs, node.",
     (store) => getMany(store, ["a"], any({ stale: true })),
@@ -101,4 +104,11 @@ test("has the caller's words, and no advice for HTTP, also when a write is in do
   const fails = (cause: ApiError) => withPublicErrors(() => Promise.reject(inDoubt(cause)));
   await expect(fails(storeRefusal({ reason: "too_many_keys" }))).rejects.toThrow("writes with an idempotencyKey");
   await expect(fails(forbidden(noAccess, "write"))).rejects.toThrow("You may not write. The request may have taken");
+});
+
+test("maxStalenessMs alone is no error, and implies a stale read", async () => {
+  const query = vi.fn<() => Promise<never>>().mockRejectedValue(new Error("asked"));
+  const store = new Proxy({}, { get: () => query }) as StoreClient;
+  await expect(getMany(store, ["a"], { maxStalenessMs: 5 })).rejects.toThrow("asked");
+  expect(query.mock.calls.flat()).toContainEqual(expect.objectContaining({ consistency: "stale" }));
 });

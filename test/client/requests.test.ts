@@ -190,7 +190,7 @@ test("a stale read shows at least what this client has written", async () => {
 test("a client drops its own bookmark of a replaced store, and reports one that it was given", async () => {
   let worker = new TestWorker();
   const fetch: Fetch = (input, init) => worker.send(init.method ?? "GET", input, init);
-  const [raft, recent] = [connect({ fetch }), { consistency: "stale", maxStalenessMs: 5000 } as const];
+  const [raft, recent] = [connect({ fetch }), { maxStalenessMs: 5000 } as const];
   for (const value of "123") await raft.put("a", value);
   const { bookmark } = raft;
   worker = new TestWorker();
@@ -198,6 +198,14 @@ test("a client drops its own bookmark of a replaced store, and reports one that 
   await raft.put("a", "new");
   expect(await raft.getText("a", recent)).toBe("new");
   expect(await errorOf(connect({ fetch, bookmark }).get("a", recent))).toMatchObject({ code: "future_index" });
+});
+
+test("an update does not read its NDJSON with text(), which workerd warns of", async () => {
+  const worker = new TestWorker();
+  const raft = connect({ fetch: (input, init) => worker.send(init.method ?? "GET", input, init) });
+  using text = vi.spyOn(Response.prototype, "text");
+  expect(await raft.update("a", () => 1)).toBe(1);
+  expect(text).not.toHaveBeenCalled();
 });
 
 test("a Worker can connect while it starts", () => {

@@ -524,7 +524,7 @@ describe("a read's bounds", () => {
   test("are sent to the node", async () => {
     const client = await settledClient();
     client.nodes.calls.length = 0;
-    await elapse(client.get("/v1/kv/a?consistency=stale&max_staleness=5s&node=n3"));
+    await elapse(client.get("/v1/kv/a?max_staleness=5s&node=n3"));
     await elapse(client.get("/v1/kv?consistency=stale&min_index=1&node=n2"));
     await elapse(client.get("/v1/kv?limit=1000&min_index=1"));
     expect(boundsTold(client)).toEqual([
@@ -557,7 +557,7 @@ describe("a read's bounds", () => {
   });
 
   test.each([
-    "max_staleness=5s",
+    "consistency=linearizable&max_staleness=5s",
     "consistency=stale&max_staleness=5",
     "consistency=stale&max_staleness=1441m",
     "min_index=-1",

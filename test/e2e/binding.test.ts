@@ -344,7 +344,7 @@ describe.each([
     ["get", [""], "invalid_key"],
     ["get", [7], "invalid_key"],
     ["get", ["a", { consistency: "eventual" }], "invalid_body"],
-    ["get", ["a", { maxStalenessMs: 5 }], "invalid_body"],
+    ["get", ["a", { consistency: "linearizable", maxStalenessMs: 5 }], "invalid_body"],
     ["get", ["a", { node: "n9" }], "invalid_parameter"],
     ["getMany", ["a"], "invalid_body"],
     ["getMany", [Array.from({ length: 101 }, () => "a")], "invalid_body"],
@@ -387,7 +387,7 @@ describe.each([
 
   test.each(
     ofBinding([
-      ["get", ["a", { maxStalenessMs: 5 }], /^maxStalenessMs requires /],
+      ["get", ["a", { consistency: "linearizable", maxStalenessMs: 5 }], /^maxStalenessMs requires /],
       ["put", ["a", "1", { ttlMs: -1 }], /^ttlMs must be a whole number from 1 to \d+\.$/],
       ["txn", [{ success: [{ put: { key: "a" } }] }], /^success\[0\]\.put\.value /],
       ["txn", [{ unknown: [] }], /^The argument .*\bsuccess, failure\b/],

@@ -139,7 +139,7 @@ export const consistencyParameter = {
 
 export const readDescriptions = {
   ...consistencyParameter,
-  max_staleness: described(duration, "The maximum age of the state. Requires `stale`. At most 24 hours."),
+  max_staleness: described(duration, "The maximum age of the state. Implies `stale`. At most 24 hours."),
   node: textThat("The node that serves the request."),
   min_index: described(whole, "The `X-Raft-Index` of an earlier response. The result is at least as new."),
 };

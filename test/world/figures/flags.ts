@@ -4,7 +4,7 @@ import type { AppWorker } from "../app-worker.ts";
 import { atRandom, every, type Figure, quantile, restMs } from "../scenes.ts";
 import { onStage, type Stage, within } from "../stage.ts";
 
-export const recent = { consistency: "stale", maxStalenessMs: 5000 } as const;
+export const recent = { maxStalenessMs: 5000 } as const;
 
 export function readFlag(worker: AppWorker, key = "flag"): Promise<string | null> {
   return worker.request((raft) => raft.getText(key, recent));

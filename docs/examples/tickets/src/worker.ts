@@ -33,7 +33,7 @@ app.use(
 app.put("/buyers/:buyer/seats/:seat", async (c) => {
   const { buyer, seat } = c.req.param();
   if (!/^[A-D][1-6]$/.test(seat)) return c.json({ error: "There is no such seat." }, 404);
-  const isPaused = await flags.get("paused", { consistency: "stale", maxStalenessMs: 2000 });
+  const isPaused = await flags.get("paused", { maxStalenessMs: 2000 });
   if (isPaused === true) return c.json({ error: "Sales are paused." }, 503);
   const error = await raft.transaction(async (tx) => {
     const owner = await owners.in(tx).get(seat);
