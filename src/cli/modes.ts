@@ -208,7 +208,7 @@ export const modes: Readonly<Record<string, readonly Mode[]>> = {
     {
       name: "of a file",
       when: hasOperands(1),
-      uses: [...restore, "--lease-ttl", "--accept-loss", "--format", "--skip-large"],
+      uses: [...restore, "--lease-ttl", "--accept-loss", "--format", "--skip-large", "--partitions"],
       refuses: ["--time", "--revision", "--only", "--exact", "--former", "--tenant", "--all-groups"],
       oneOf: [["--dry-run", "--continue"]],
       hints: { "--time": "A file has one state.", "--revision": "A file has one state." },

@@ -115,12 +115,13 @@ export function otherCount(name: string, recorded: number, count: number, hint =
 export async function sourcesOf(command: Command): Promise<readonly Context[]> {
   const { partitions: count, revision } = command.opts<{ partitions?: number; revision?: number }>();
   const partitions = await partitionsOf(command, { count });
-  if (revision !== undefined) refuseRevision(partitions);
+  refuseRevision(partitions, revision);
   return partitions.length === 0 ? [contextOf(command)] : partitions.map((group) => contextOf(command, group));
 }
 
-export function refuseRevision(partitions: readonly string[]): void {
-  if (partitions.length <= 1) return;
+/** Only the first revision is the same state in all partitions. */
+export function refuseRevision(partitions: readonly string[], revision = 0): void {
+  if (partitions.length <= 1 || revision <= 1) return;
   const hint = `Omit --revision, or select one partition, as in --group ${partitions[0]}.`;
   throw new CliError("Each partition has its own revisions.", exitCode.usage, hint);
 }

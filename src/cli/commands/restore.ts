@@ -103,7 +103,7 @@ async function restoreBucket(command: Command, id: string, flags: RestoreFlags):
   await checkIgnoredInput(flags, isNamed, source);
   const sources = await partitionsOf(command, { count: flags.partitions, mayBeDeleted: true });
   const isMany = sources.length > 0 && tenant === undefined;
-  if (isMany && flags.revision !== undefined) refuseRevision(sources);
+  if (isMany) refuseRevision(sources, flags.revision);
   if (exact === true) await confirmExact(flags, source, target, isNamed, isMany ? sources.length : 0);
   if (!isNamed) checkUnnamedSource(source, target);
   const isInPlace = into === source.connection.group;
@@ -188,18 +188,53 @@ async function restoreFile(command: Command, file: string, id: string, flags: Re
   } else if (contextOf(command).connection.group !== connection.group) {
     output.note(`--group is ignored: the file goes into ${connection.group}.`, "yellow");
   }
-  const asOneGroup = async (): Promise<void> =>
+  const asOneGroup = async (): Promise<void> => {
+    if (flags.partitions !== undefined) {
+      throw new CliError(
+        "--partitions needs a backup of partitions, and a target that is not one partition.",
+        exitCode.usage,
+      );
+    }
     await reportRestore(await restoreFromFile(file, id, flags, target), flags, target);
+  };
   const saved = parsePartition((await scopeOfFile(file))?.group ?? "");
   if (saved === null) return await warnOfPartitions(target).then(asOneGroup);
   await withParts(file, async (parts) => {
-    // The backup of a single partition may go into any group.
-    const isOfStore = parts.size > 1 || (parts.size === 1 && (await lookUp(target))?.partitions.length === saved.count);
-    const targets = isOfStore ? await targetPartitions(target, saved.count) : null;
-    if (targets !== null) return await restoreParts(command, id, flags, parts, targets);
-    if (isOfStore) output.note(`All partitions of the file go into the one group ${connection.group}.`, "yellow");
-    await asOneGroup();
+    const targets = await targetsOfParts(target, saved, parts.size, flags);
+    await (targets === null ? asOneGroup() : restoreParts(command, id, flags, parts, targets));
   });
+}
+
+/**
+ * Null if the file goes into one group. A script may put the backups of partitions into any group, so only a file that fits the
+ * target replaces keys of its partitions without `--partitions`.
+ */
+async function targetsOfParts(
+  target: Context,
+  { base, count }: { readonly base: string; readonly count: number },
+  found: number,
+  { partitions: wanted }: RestoreFlags,
+): Promise<readonly string[] | null> {
+  const { group = "" } = target.connection;
+  if (found === 0 || parsePartition(group) !== null) return null;
+  const { partitions = [], hasOwn = false } = (await lookUp(target)) ?? {};
+  const fits = partitions.length === 0 || partitions.length === count;
+  const content = `The file has ${found} of ${count} partitions.`;
+  if (wanted !== undefined) {
+    if (wanted !== count) throw otherCount("the file", count, wanted, tenantHint);
+    if (!fits) throw otherCount(group, partitions.length, count, tenantHint);
+    if (found < count) target.output.note(`${content} The others stay as they are.`, "yellow");
+    return partitionNames(group, count);
+  }
+  const isPartitioned = partitions.length > 0 || group === base;
+  if (isPartitioned && fits && found === count && !(hasOwn && (await isInUse(target)))) {
+    return partitionNames(group, count);
+  }
+  if (isPartitioned || found > 1) {
+    const advice = fits ? `To restore them into partitions, add --partitions ${count}.` : tenantHint;
+    target.output.note(`${content} Its keys go into the ordinary group ${group}. ${advice}`, "yellow");
+  }
+  return null;
 }
 
 /** Checks all parts before it writes the first. */
@@ -210,10 +245,6 @@ async function restoreParts(
   parts: ReadonlyMap<number, WithPart>,
   targets: readonly string[],
 ): Promise<void> {
-  if (parts.size < targets.length && flags.acceptLoss !== true) {
-    const sentence = `The file has only ${parts.size} of ${targets.length} partitions.`;
-    throw new CliError(sentence, exitCode.usage, "It may be truncated. --accept-loss restores those that it has.");
-  }
   const { dryRun: isPreview = false } = flags;
   for (const dryRun of isPreview ? [true] : [true, false]) {
     await forEachPartition(
