@@ -3,7 +3,7 @@
 import { lifetimeNames } from "../api/parse.ts";
 import { readCopy, reservePage } from "../api/routes/copy.ts";
 import { warnOfMissingBound, warnOfMissingRevision } from "../client/arguments.ts";
-import { copyPage, tallyOf } from "../cluster/copy/copy-page.ts";
+import { nextPage } from "../cluster/copy/copy.ts";
 import { ApiError } from "../cluster/errors.ts";
 import type { Position } from "../cluster/routing/transport/node-call.ts";
 import { revertKeyTo } from "../cluster/store/revert.ts";
@@ -81,15 +81,14 @@ export async function copy(
   const done = { keys: 0, skipped: 0, expired: 0 };
   for (let [after, count] = [request.after, 1]; ; count += 1) {
     const ofPage = once && { ...once, key: `${once.key}/${count}` };
-    const { txn, revision } = await withMemoryFor(null, store, async (memory) => {
+    const { copied, skipped, expired, next, revision, warning } = await withMemoryFor(null, store, async (memory) => {
       await reservePage(request, memory);
-      return await copyPage(store, { ...request, after }, ofPage);
+      return await nextPage(store, { ...request, after }, ofPage);
     });
-    const { copied, skipped, expired, next } = tallyOf(txn);
     done.keys += copied;
     done.skipped += skipped;
     done.expired += expired;
-    if (next === null) return { ...done, revision };
+    if (next === null) return { ...done, revision, ...(warning !== undefined && { warning }) };
     after = next;
   }
 }

@@ -35,6 +35,8 @@ export interface CopyResult {
   readonly expired: number;
   /** The revision of the store after the last page. */
   readonly revision: number;
+  /** Says why the prefix's results of `once`, limits or receipts were not copied. */
+  readonly warning?: string;
 }
 
 type PageJson = CopyResult & { readonly cursor: string | null };
@@ -71,6 +73,7 @@ export async function copy(
         skipped: done.skipped + page.skipped,
         expired: done.expired + page.expired,
         revision: page.revision,
+        ...(page.warning !== undefined && { warning: page.warning }),
       };
       cursor = page.cursor;
       onProgress?.(done);

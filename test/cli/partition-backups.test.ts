@@ -88,12 +88,12 @@ test.each(["all.ndjson", "all.ndjson.gz"])("the file %s returns each key to its 
   await tenant("a").put("a/order", "x".repeat(100_000));
   await tenant("acme").put("acme/long", 'ü\n{"export":{"format":1,"group":"other"'.repeat(3000));
   expect(await raftctl(`--group orders backup ${folder}/${name}`)).toContain("3 keys saved");
-  await raftctl(`restore ${folder}/${name} --into copy`);
+  await raftctl(`restore ${folder}/${name} --into copy --partitions 2`);
   expect(await pairsOf("copy")).toEqual(await pairsOf("orders"));
 });
 
 test.each([
-  ['{"export"', 2],
+  ['{"export"', 0],
   ['{"end"', 1],
 ])("a file that is cut before its last %s changes no partition", async (mark, code) => {
   const path = `${folder}/all.ndjson`;
@@ -103,6 +103,23 @@ test.each([
   await tenant("acme").put("acme/order", "later");
   await raftctl(`restore ${path} --into orders`, code);
   expect(await pairsOf("orders")).toEqual([["acme/order=later"], []]);
+});
+
+test("the file of one partition goes into the ordinary group with a warning, unless --partitions is given", async () => {
+  await raftctl(`--group orders._p2.0 backup ${folder}/one.ndjson`);
+  await tenant("acme").put("acme/order", "later");
+  expect(await raftctl(`restore ${folder}/one.ndjson --into orders`)).toContain("add --partitions 2");
+  expect([await server.pairs("orders"), await pairsOf("orders")]).toEqual([saved[0], [["acme/order=later"], []]]);
+  await raftctl(`restore ${folder}/one.ndjson --into orders --partitions 2`);
+  expect(await pairsOf("orders")).toEqual(saved);
+});
+
+test.each(["new", "more", "orders"])("a file of all partitions can go into the ordinary group %s", async (group) => {
+  await raftctl(`--group orders backup ${folder}/all.ndjson`);
+  await raftctl("group put more --partitions 3");
+  await raftctl("--group orders put acme/order own");
+  expect(await raftctl(`restore ${folder}/all.ndjson --into ${group}`)).toContain("ordinary group");
+  expect(await server.pairs(group)).toEqual(saved[0]);
 });
 
 test("a reader of the partitions exports all of them, and learns of no other group", async () => {
@@ -172,6 +189,69 @@ describe("a tenant's results of once, limits and receipts", () => {
     await raftctl(`backup ${folder}/acme.ndjson --prefix acme/`);
     expect(await raftctl(`restore ${folder}/acme.ndjson --into own --prefix new/`)).toContain("verified");
     expect(await act(connect({ url, group: "own" }), "new", "again")).toEqual(["first", "first", false]);
+  });
+
+  test.each(["mv", "cp"])("follow %s in several pages, uncounted, and stay until they are deleted", async (verb) => {
+    const raft = connect({ url });
+    await act(raft, "acme", "first");
+    await raft.batch(
+      Array.from({ length: 300 }, (_, at) => ({ put: { key: `_raft/acme%2F0${at}/result`, value: "{}" } })),
+    );
+    const { token } = JSON.parse(
+      await raftctl("token create app --role writer --prefix acme/ --prefix new/ --json"),
+    ) as {
+      token: string;
+    };
+    expect(JSON.parse(await raftctl(`${verb} --prefix acme/ new/ --json --token ${token}`))).toMatchObject({
+      keys: 1,
+      skipped: 0,
+    });
+    for (const name of ["new", "acme"]) expect(await act(raft, name, "again")).toEqual(["first", "first", false]);
+    await raftctl("del --prefix _raft/acme%2F");
+    expect((await server.pairs()).filter((pair) => pair.startsWith("_raft/acme"))).toEqual([]);
+  });
+
+  test("can still be moved by their own prefix after the keys", async () => {
+    await act(connect({ url }), "acme", "first");
+    await raftctl("mv --prefix acme/ new/");
+    await raftctl("mv --prefix _raft/acme%2F _raft/new%2F");
+    expect((await server.pairs()).join()).not.toContain("acme");
+  });
+
+  test("do not include the claim of running work, and replace no result of the new name", async () => {
+    const raft = connect({ url });
+    for (const name of ["acme", "new"]) await raft.once(`${name}/pay`, {}, () => name);
+    await raft.once("acme/move", {}, async () => {
+      await raft.move({ prefix: "acme/" }, "new/", { existing: "replace" });
+      expect(await raft.once("new/move", {}, () => "ran")).toBe("ran");
+    });
+    expect(await raft.once("new/pay", {}, () => "again")).toBe("new");
+  });
+
+  test("cause only a warning if a quota has no room for them", async () => {
+    await act(connect({ url }), "acme", "first");
+    const body = JSON.stringify({
+      name: "app",
+      role: "writer",
+      groups: ["default"],
+      prefixes: ["acme/", "new/"],
+      quotas: { keys: 5 },
+    });
+    const { token } = (await (await server.send("POST", "/v1/tokens", { body })).json()) as { token: string };
+    expect(await raftctl(`mv --prefix acme/ new/ --token ${token}`)).toMatch(/may be missing.*1 key moved/s);
+  });
+
+  test.each(["file", "bucket"])("follow a whole group below a prefix, from a %s", async (source) => {
+    const raft = connect({ url });
+    for (const name of ["A", "z"]) await act(raft, name, "first");
+    await raft.put("_raft/m", "plain");
+    await raftctl("--group all put acme/_raft/z%2Fpay/once stale");
+    const file = source === "file" ? ` ${folder}/all.ndjson` : "";
+    await raftctl(`backup${file}`);
+    const restore = `--group default restore${file || " --exact --yes"} --into all --prefix acme/`;
+    for (const _ of [1, 2]) expect(await raftctl(restore)).toContain("verified");
+    expect(await act(connect({ url, group: "all" }), "acme/z", "again")).toEqual(["first", "first", false]);
+    expect(await server.pairs("all")).toContain("acme/_raft/m=plain");
   });
 
   test("are rolled back with it, except for once, even if its work was running at the backup", async () => {

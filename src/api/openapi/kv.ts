@@ -271,6 +271,7 @@ export const copyDescription: ResourceDescription = {
       expired: described(whole, "The keys whose leases ended before the store kept past TTLs."),
       cursor: nullable(textThat("Leads to the next page.")),
       revision: whole,
+      "warning?": textThat("Why results of `once`, limits or receipts of the prefix were not copied."),
     }),
   },
   operations: {

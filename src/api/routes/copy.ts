@@ -1,8 +1,9 @@
 /** `POST /copy` and `POST /move`: give keys another name, with all that belongs to them. */
 
 import { equalBytes } from "../../bytes/compare.ts";
-import { copyPage, tallyOf } from "../../cluster/copy/copy-page.ts";
+import { nextPage } from "../../cluster/copy/copy.ts";
 import { type Copy, existingChoices } from "../../cluster/copy/plan.ts";
+import { companionPrefix } from "../../kv/companions.ts";
 import { maxPageValueBytes } from "../../kv/limits.ts";
 import type { GroupRequest } from "../group-request.ts";
 import { readJsonBody } from "../body/json-body.ts";
@@ -24,10 +25,13 @@ async function copyKeys({ request, headers, store }: GroupRequest, moves: boolea
   const { generation, ...copy } = readCopy(await readJsonBody(request), moves);
   if (generation !== undefined) store.target.writes?.generations.set(store.target.group, generation);
   await reservePage(copy, memoryOf(request));
-  const { txn, revision, position } = await copyPage(store, copy, idempotencyOf(headers));
-  const { copied, skipped, expired, next } = tallyOf(txn);
+  const { copied, skipped, expired, next, revision, position, warning } = await nextPage(
+    store,
+    copy,
+    idempotencyOf(headers),
+  );
   const cursor = next === null ? null : `${encodeCursor(next)}.${position.generation}`;
-  return jsonResponse(200, { keys: copied, skipped, expired, cursor, revision }, position);
+  return jsonResponse(200, { keys: copied, skipped, expired, cursor, revision, warning }, position);
 }
 
 /** An answer counts only until the next call to a node, but a copy keeps its page and builds a transaction from it. */
@@ -48,13 +52,29 @@ export function readCopy(body: unknown, moves: boolean, wording?: Wording): Copy
     fields.refuse("to", moves ? rule : `${rule}, unless revision is given`);
   }
   const existing = fields.choice("existing", existingChoices) ?? "refuse";
-  return { from, to, isPrefix, moves, revision, existing, ...readCursor(fields, isPrefix ? from : null) };
+  return {
+    from,
+    to,
+    isPrefix,
+    moves,
+    revision,
+    existing,
+    ...readCursor(
+      fields,
+      isPrefix ? [from, equalBytes(from, to) ? null : companionPrefix(to) && companionPrefix(from)] : [],
+    ),
+  };
 }
 
-function readCursor(fields: Fields, prefix: Uint8Array | null): { after: Uint8Array | null; generation?: number } {
+function readCursor(
+  fields: Fields,
+  prefixes: readonly (Uint8Array | null)[],
+): { after: Uint8Array | null; generation?: number } {
   if ((fields.text("cursor") ?? "") === "") return { after: null };
   const [, text = "", digits] = /^(.+)\.(\d{1,15})$/.exec(fields.text("cursor") ?? "") ?? [];
   const [after, generation] = [decodeCursor(text), Number(digits)];
-  if (prefix && after && equalBytes(after.subarray(0, prefix.length), prefix)) return { after, generation };
+  if (after && prefixes.some((prefix) => prefix !== null && equalBytes(after.subarray(0, prefix.length), prefix))) {
+    return { after, generation };
+  }
   return fields.refuse("cursor", "must come from an earlier page of this prefix");
 }

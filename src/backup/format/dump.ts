@@ -11,7 +11,7 @@ import { isObject } from "../../protocol/json.ts";
 import { YieldPoints, pause } from "../../support/time.ts";
 import { bulkAdvice, consulAdvice, type Dialect, etcdAdvice, listsOfKeys, mayBeBulk, readDialect } from "./dialects.ts";
 import { ContentChecksum, type Entry, hexOf, readEntry } from "./entry.ts";
-import { companionPrefix } from "./companions.ts";
+import { companionPrefix } from "../../kv/companions.ts";
 import { archiveFormat, etcdSource, exportFormat } from "./export-writer.ts";
 import { KeyNames } from "./key-names.ts";
 import { Lines, maxPartLength, type TextDivider, type TextPart, Values } from "./text-parts.ts";

@@ -2,7 +2,7 @@
 
 import { equalBytes } from "../../bytes/compare.ts";
 import { sha256 } from "../../bytes/digest.ts";
-import { ByteWriter, concatenate } from "../../bytes/records.ts";
+import { ByteWriter } from "../../bytes/records.ts";
 import type { ClusterClient, NodeAnswer } from "../../cluster/cluster-client.ts";
 import { ApiError } from "../../cluster/errors.ts";
 import type { Position } from "../../cluster/routing/transport/node-call.ts";
@@ -15,7 +15,7 @@ import type { CommandResult, Compare, Operation, OperationResult } from "../../k
 import { deleteOperation, hasWritten, oneKey, putOperation, single } from "../../kv/operations.ts";
 import { decodeResult } from "../../kv/result-codec.ts";
 import { pause } from "../../support/time.ts";
-import { movedPrefix } from "../format/companions.ts";
+import { movedKey } from "../../kv/companions.ts";
 import type { DumpedEntry } from "../format/dump.ts";
 import { type Entry, hasEnded } from "../format/entry.ts";
 import { type Chunk, ChunkWindow, type ImportCounts, type ImportedEntry } from "./import-chunks.ts";
@@ -131,13 +131,7 @@ export class Importer {
   private entryToWrite(entry: DumpedEntry): ImportedEntry {
     const { prefix, leaseTtlMs, ifAbsent } = this.options;
     const { lifetime } = entry;
-    const key =
-      prefix === null
-        ? entry.key
-        : concatenate([
-            movedPrefix(entry.key.subarray(0, entry.prefixBytes), prefix),
-            entry.key.subarray(entry.prefixBytes),
-          ]);
+    const key = prefix === null ? entry.key : movedKey(entry.key, entry.prefixBytes, prefix);
     if (key.length > maxKeyBytes) {
       const message = `A key would have ${key.length} bytes with this prefix, but the limit is ${maxKeyBytes}.`;
       throw new ApiError("invalid_parameter", message);

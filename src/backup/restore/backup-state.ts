@@ -5,7 +5,7 @@ import type { Archive } from "../archive/archive.ts";
 import type { Moment } from "../archive/backup.ts";
 import type { ReserveChanges } from "../archive-memory.ts";
 import { type Expected, expectedOf } from "../import/comparison.ts";
-import { companionKind } from "../format/companions.ts";
+import { isLasting } from "../../kv/companions.ts";
 import type { DumpedEntry } from "../format/dump.ts";
 import { MomentLeases } from "./restored-leases.ts";
 import type { SystemRestore } from "./system-restore.ts";
@@ -92,11 +92,8 @@ export class BackupState {
     return this.companions !== null && latin1FromBytes(key).startsWith(this.companions);
   }
 
-  private selects({ key, value, metadata }: DumpedEntry): boolean {
-    if (!this.isCompanion(key)) return latin1FromBytes(key).startsWith(this.only);
-    const kind = companionKind(key);
-    // The key of `once` is empty while the work runs. That claim must not replace the result which the work has stored since.
-    return kind === "once" ? value?.length !== 0 || metadata !== "" : kind !== undefined;
+  private selects(entry: DumpedEntry): boolean {
+    return this.isCompanion(entry.key) ? isLasting(entry) : latin1FromBytes(entry.key).startsWith(this.only);
   }
 
   private addChange(entry: DumpedEntry): void {

@@ -8,7 +8,7 @@ import type { Archive, Restored } from "../archive/archive.ts";
 import { noteAwaitedRestores, noteRestored } from "../archive/awaited-restores.ts";
 import { lastOf, type Moment } from "../archive/backup.ts";
 import { withArchiveMemory } from "../archive-memory.ts";
-import { companionPrefix } from "../format/companions.ts";
+import { companionPrefix } from "../../kv/companions.ts";
 import { BackupState } from "./backup-state.ts";
 import { isOfOtherDeployment, withoutLaterDeployments } from "../archive/deployment.ts";
 import { nameOfUnraised, type RestorePlan } from "./plan.ts";

@@ -1,18 +1,18 @@
 /** Writes a state from an archive to a group, and compares the group with it. */
 
-import { compareBytes, equalBytes } from "../../bytes/compare.ts";
+import { equalBytes } from "../../bytes/compare.ts";
 import { ApiError } from "../../cluster/errors.ts";
 import type { Position } from "../../cluster/routing/transport/node-call.ts";
 import type { StoreClient } from "../../cluster/store/store.ts";
 import { maxGetKeys } from "../../kv/limits.ts";
 import type { Item, LeaseId, TxnOperation } from "../../kv/model.ts";
 import { deleteOperation, oneKey, single } from "../../kv/operations.ts";
-import { type KeyText, latin1FromBytes } from "../../kv/store/mvcc/key-text.ts";
+import { bytesFromLatin1, type KeyText, latin1FromBytes } from "../../kv/store/mvcc/key-text.ts";
 import { emptyTxn, type IdempotencyKey } from "../../cluster/store/idempotency.ts";
 import type { Archive, Restored } from "../archive/archive.ts";
 import type { BackupState, Selection } from "./backup-state.ts";
 import { Comparison, type Expected } from "../import/comparison.ts";
-import { companionKind, movedPrefix } from "../format/companions.ts";
+import { companionKind, companionPrefix, movedKey, movedPrefix } from "../../kv/companions.ts";
 import type { Entry } from "../format/entry.ts";
 import { pagesOf } from "../export/export.ts";
 import { Importer, type ImportOptions, requireClient } from "../import/import.ts";
@@ -117,6 +117,8 @@ export class Restore {
     let extra = 0;
     for await (const pairs of options.dryRun ? [] : this.pairs()) {
       for (const [expected, item] of pairs) {
+        // Callers that write no key of the prefix still change its limits.
+        if (item !== null && this.isCompanion(item) && companionKind(item.key) === "limit") continue;
         if (expected === null) extra += 1;
         else comparison.add(expected, item);
       }
@@ -160,6 +162,10 @@ export class Restore {
       for (const item of items) {
         if (system?.spares(item.key) === true) continue;
         const key = this.savedKey(item);
+        if (this.isMisplaced(item, key)) {
+          if (this.isExtra(item)) pairs.push([null, item]);
+          continue;
+        }
         for (; next !== undefined && next[0] < key; { value: next } = await unchanged.next()) yield [[next[1], null]];
         const changed = state.changed.get(key);
         if (next?.[0] === key) {
@@ -208,21 +214,28 @@ export class Restore {
   /** The keys of the group that the restore covers, in the order of their names in the state. */
   private async *pages(): AsyncGenerator<readonly Item[], void> {
     const { only, companions, prefix } = this.options;
-    for (const saved of companions ? [only, companions].sort(compareBytes) : [only]) {
-      yield* pagesOf(this.store, movedPrefix(saved, prefix));
-    }
+    const moved = companions || only.length === 0 ? companionPrefix(prefix) : null;
+    const own = pagesOf(this.store, movedPrefix(only, prefix));
+    yield* moved === null ? own : merged(own, pagesOf(this.store, moved), (item) => this.savedKey(item));
   }
 
-  /** The prefix that a key of the group has in the state. */
-  private savedPrefix({ key }: Item): Uint8Array {
-    const { only, companions, prefix } = this.options;
-    return companions && !equalBytes(key.subarray(0, prefix.length), prefix) ? companions : only;
+  private isCompanion({ key }: Item): boolean {
+    const own = movedPrefix(this.options.only, this.options.prefix);
+    return !equalBytes(key.subarray(0, own.length), own);
   }
 
   /** The name that a key of the group has in the state. */
   private savedKey(item: Item): KeyText {
-    const saved = this.savedPrefix(item);
-    return latin1FromBytes(saved) + latin1FromBytes(item.key.subarray(movedPrefix(saved, this.options.prefix).length));
+    const { only, companions, prefix } = this.options;
+    const key = latin1FromBytes(item.key);
+    if (!this.isCompanion(item)) return latin1FromBytes(only) + key.slice(movedPrefix(only, prefix).length);
+    return (companions ? latin1FromBytes(companions) : "_raft/") + key.slice(companionPrefix(prefix)?.length);
+  }
+
+  /** If a whole group goes below `a/`, both `a/_raft/x` and `_raft/a%2Fx` have the saved name `_raft/x`. The restore writes only one. */
+  private isMisplaced({ key }: Item, saved: KeyText): boolean {
+    const { only, prefix } = this.options;
+    return only.length === 0 && prefix.length > 0 && !equalBytes(key, movedKey(bytesFromLatin1(saved), 0, prefix));
   }
 
   /**
@@ -230,7 +243,7 @@ export class Restore {
    * receipts must go. It can't undo the work of `once`, such as a payment, so those results stay.
    */
   private isExtra(item: Item): boolean {
-    if (this.savedPrefix(item) === this.options.only) return true;
+    if (!this.isCompanion(item)) return true;
     const kind = companionKind(item.key);
     return this.options.exact && (kind === "receipt" || kind === "limit");
   }
@@ -261,6 +274,26 @@ export class Restore {
     }
     return deleted;
   }
+}
+
+type Pages = AsyncGenerator<readonly Item[], void>;
+
+/** Joins two sequences that are each in the order of `nameOf`. */
+async function* merged(first: Pages, second: Pages, nameOf: (item: Item) => KeyText): Pages {
+  let [ahead, behind] = [first, second];
+  let waiting: readonly Item[] = [];
+  for (let page = await behind.next(); page.done !== true; page = await behind.next()) {
+    const [last, lastWaiting] = [page.value.at(-1), waiting.at(-1)];
+    if (last === undefined) continue;
+    const overtakes = lastWaiting === undefined || nameOf(last) > nameOf(lastWaiting);
+    const items: Item[] = [...waiting, ...page.value].sort((one, other) => (nameOf(one) < nameOf(other) ? -1 : 1));
+    const settled = items.findIndex((item) => item === (overtakes ? lastWaiting : last)) + 1;
+    yield items.slice(0, settled);
+    waiting = items.slice(settled);
+    if (overtakes) [ahead, behind] = [behind, ahead];
+  }
+  yield waiting;
+  yield* ahead;
 }
 
 /** On most routes `prefix` selects keys. Here it would delete the very keys that were to be rolled back. */

@@ -1,6 +1,6 @@
 /** Writes a backup to a file. */
 
-import { companionPrefix } from "../../backup/format/companions.ts";
+import { companionPrefix } from "../../kv/companions.ts";
 import { Checksum } from "../../bytes/checksum.ts";
 import { createReadStream } from "node:fs";
 import { pipeline } from "node:stream";

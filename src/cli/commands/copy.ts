@@ -64,6 +64,7 @@ async function copyKeys(command: Command, verb: Verb, names: [string, string], f
       throw explain(error, prefix);
     })
     .finally(() => progress.end());
+  if (result.warning !== undefined) context.output.note(result.warning, "yellow");
   if (result.keys + result.skipped + result.expired === 0) {
     throw new CliError(`No key begins with ${show(from, notation)}.`, exitCode.unmet);
   }
