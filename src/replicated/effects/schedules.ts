@@ -1,5 +1,6 @@
 /** Runs methods of a replicated object at a later time, once each. */
 
+import { hasTable } from "../../sql/definitions.ts";
 import type { Sql } from "../../state-machine.ts";
 import { deleteMarks, isHalfRestored, readMark, writeMark } from "../base/marks.ts";
 import type { Clock, CommandContext, Part } from "../base/parts.ts";
@@ -269,6 +270,13 @@ export class Schedules implements Part {
 function attemptOf({ args, time_ms: timeMs }: ScheduleRow): { retries: number; scheduledMs: number } {
   const [retries, scheduledMs = timeMs] = decodeValue(new Uint8Array(args)) as [number, number?];
   return { retries, scheduledMs };
+}
+
+/** The time at which the handler of the alarm runs next, which can be a retry; null if it does not. */
+export function nextAlarmMs(sql: Sql): number | null {
+  if (!hasTable(sql, "replicated_schedules")) return null;
+  const select = "SELECT time_ms FROM replicated_schedules WHERE id <= ? ORDER BY id DESC";
+  return sql.exec<{ time_ms: number }>(select, alarmId).toArray()[0]?.time_ms ?? null;
 }
 
 /** The cluster time until which a move holds the schedules; 0 if none does. */

@@ -99,6 +99,24 @@ export function withoutRowsTable(trigger: string, search: string): string {
   return edited(trigger, edits);
 }
 
+/** Returns these definitions as a plain object has them, in which each FTS5 table keeps its own rows. */
+export function plainSchema(schema: readonly SchemaEntry[]): readonly SchemaEntry[] {
+  const searches = schema.filter(hasRowsTable).map(({ name }) => name);
+  const rowsTables = searches.map((name) => folded(rowsTableOf(name)));
+  return schema.flatMap((entry) => {
+    if (rowsTables.includes(folded(entry.tbl_name))) return [];
+    if (entry.type === "trigger") return { ...entry, sql: searches.reduce(withoutRowsTable, entry.sql) };
+    return hasRowsTable(entry) ? { ...entry, sql: withoutContent(entry.sql) } : entry;
+  });
+}
+
+/** Reverts `creatingIndex`. */
+function withoutContent(definition: string): string {
+  const tokens = tokensOf(definition);
+  const at = tokens.findIndex(({ key }, place) => key === "content" && tokens[place + 1]?.key === "=");
+  return definition.slice(0, tokens[at - 1]?.start) + definition.slice(tokens[at + 2]?.end);
+}
+
 function redirecting(write: readonly Token[], searches: readonly string[]): readonly Edit[] {
   const at = writtenPosition(write);
   const target = write[at];

@@ -2,12 +2,13 @@
 
 import { machineTables, parentsFirst } from "../../sql/definitions.ts";
 import { isOwnName } from "../../sql/own-names.ts";
-import { readShape, type TableShape } from "../../sql/table-shape.ts";
+import { readShape, type SchemaEntry, type TableShape } from "../../sql/table-shape.ts";
 import type { Sql } from "../../state-machine.ts";
 import { tableVersionIn } from "../base/replicated-class.ts";
 import { contentOf, exportedParts, inRestoreOrder } from "./table-import.ts";
 import { digestOf, type Page, pageOf, readPage } from "./table-pages.ts";
-import { exportedSchema } from "./class-schema.ts";
+import { nextAlarmMs } from "../effects/schedules.ts";
+import { classSchema, exportedSchema } from "./class-schema.ts";
 
 /** The name by which an export calls `exportRanges`. No class can have a method of this name. */
 export const exportMethod = "#export";
@@ -25,9 +26,12 @@ export interface ExportRequest {
   readonly isAll: boolean;
   /** The version of the tables that the ranges belong to. */
   readonly version: number;
+  readonly withOutline?: boolean;
 }
 
 export interface ExportAnswer {
+  /** What a plain object needs beside the rows. */
+  readonly outline?: { readonly schema: readonly SchemaEntry[]; readonly alarmMs: number | null };
   readonly version: number;
   /** The ranges as they are divided now. Without a page the caller's is still right. */
   readonly read: readonly (ExportRange & { readonly page: Page | null })[];
@@ -63,5 +67,6 @@ export function exportRanges(sql: Sql, request: ExportRequest, withSchema = fals
     if (digest !== range.digest) bytes += page.exact.length;
     if (last !== null) rest.unshift({ bounds: pageOf(shape, last, upTo, []), digest: null });
   }
-  return { version, read, rest };
+  if (request.withOutline !== true) return { version, read, rest };
+  return { version, read, rest, outline: { schema: classSchema(sql), alarmMs: nextAlarmMs(sql) } };
 }

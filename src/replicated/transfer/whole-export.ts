@@ -4,7 +4,7 @@ import type { Target } from "../../cluster/target.ts";
 import { propose, read } from "../calls/object-calls.ts";
 import { encodeTimer } from "../codec/call-codec.ts";
 import { encodeWhole } from "./export-format.ts";
-import { type ExportAnswer, exportMethod, type ExportRange } from "./table-export.ts";
+import { type ExportAnswer, exportMethod, type ExportRange, type ExportRequest } from "./table-export.ts";
 import type { Page } from "./table-pages.ts";
 
 /** An isolate has 128 MB, and holds an export up to three times. */
@@ -40,12 +40,7 @@ async function readAll(
 ): Promise<readonly ExportAnswer[]> {
   const answers: ExportAnswer[] = [];
   for (let [request, bytes] = [{ ranges, version, isAll: true }, 0]; ;) {
-    const result = await read(target, { method: exportMethod, args: [request] }, "linearizable");
-    if (result.kind === "threw") throw result.error;
-    if (result.kind !== "returned") {
-      throw new Error("The leader of this object runs 0.2.0 or earlier, which can't export.");
-    }
-    const answer = result.value as ExportAnswer;
+    const answer = await readRanges(target, request);
     answers.push(answer);
     bytes += answer.read.reduce((sum, { page }) => sum + (page?.exact.length ?? 0), 0);
     if (bytes > maxExportBytes) {
@@ -56,4 +51,13 @@ async function readAll(
     if (answer.rest.length === 0) return answers;
     request = { ranges: answer.rest, version: answer.version, isAll: false };
   }
+}
+
+export async function readRanges(target: Target, request: ExportRequest): Promise<ExportAnswer> {
+  const result = await read(target, { method: exportMethod, args: [request] }, "linearizable");
+  if (result.kind === "threw") throw result.error;
+  if (result.kind !== "returned") {
+    throw new Error("The leader of this object runs 0.2.0 or earlier, which can't export.");
+  }
+  return result.value as ExportAnswer;
 }

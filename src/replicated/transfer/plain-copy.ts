@@ -1,0 +1,133 @@
+/** Copies a replicated object that takes no writes into the storage of a plain one. */
+
+import type { Target } from "../../cluster/target.ts";
+import {
+  backwardKeys,
+  dropDefinitions,
+  keyIndexes,
+  rebuilding,
+  settingSequence,
+  withoutForeignKeyChecks,
+} from "../../sql/definitions.ts";
+import { insertExact } from "../../sql/exact.ts";
+import { quoted, type SchemaEntry } from "../../sql/table-shape.ts";
+import type { Sql } from "../../state-machine.ts";
+import { decodeValue } from "../codec/values.ts";
+import { hasOwnRows, isSearch, plainSchema, rowsTableOf } from "../tables/search-rows.ts";
+import { valuesTable } from "../tables/stored-values.ts";
+import { type ExportAnswer, exportedTables, type ExportRange } from "./table-export.ts";
+import { contentOf, exportedParts } from "./table-import.ts";
+import type { Page } from "./table-pages.ts";
+import { readRanges } from "./whole-export.ts";
+
+export type PlainStorage = Pick<DurableObjectStorage, "kv" | "transactionSync" | "setAlarm" | "deleteAlarm"> & {
+  readonly sql: Sql;
+};
+
+/** Is stored together with the rows of each answer. */
+interface Progress {
+  readonly move: number;
+  /** Of the tables. */
+  readonly version: number;
+  readonly schema: readonly SchemaEntry[];
+  readonly alarmMs: number | null;
+  readonly rest: readonly ExportRange[];
+  /** Drop the indexes that only the copy needs. */
+  readonly cleanUp: readonly string[];
+}
+
+const libraryPrefix = "durable-raft:";
+const progressKey = `${libraryPrefix}moved-copy`;
+
+/**
+ * Replaces the tables, the values and the alarm. No code of the class may run until `onComplete`, which is called in the last
+ * transaction. After a failure, a call with the same `move` continues behind the last stored page.
+ */
+export async function copyToPlain(
+  storage: PlainStorage,
+  target: Target,
+  move: number,
+  onComplete: () => void,
+): Promise<void> {
+  const stored = storage.kv.get<Progress>(progressKey);
+  let progress = stored?.move === move ? stored : undefined;
+  while (progress === undefined || progress.rest.length > 0) {
+    const before: Progress | undefined = progress;
+    const { rest: ranges = [], version = -1 } = before ?? {};
+    const isAll = before === undefined;
+    const answer = await readRanges(target, { ranges, version, isAll, withOutline: isAll });
+    // If a deploy has migrated the tables, the stored rows are outdated, and the copy starts again.
+    if (!isAll && answer.version !== version) progress = undefined;
+    else progress = storage.transactionSync(() => store(storage, before ?? begin(storage, move, answer), answer));
+  }
+  const { schema, cleanUp, alarmMs } = progress;
+  storage.transactionSync(() => {
+    for (const statement of [...cleanUp, ...completing(schema)]) storage.sql.exec(statement);
+    storage.kv.delete(progressKey);
+    onComplete();
+  });
+  // No `await` precedes this, so the platform commits it together with the transaction.
+  await (alarmMs === null ? storage.deleteAlarm() : storage.setAlarm(alarmMs));
+}
+
+function begin({ sql, kv }: PlainStorage, move: number, { version, outline }: ExportAnswer): Progress {
+  if (outline === undefined) {
+    throw new Error("The leader of this object runs 0.4.0 or earlier. Call again when the deploy is over.");
+  }
+  deleteValues(kv);
+  withoutForeignKeyChecks(sql, () => dropDefinitions(sql));
+  const schema = plainSchema(outline.schema);
+  // Indexes precede the rows, because a foreign key can refer to a unique one.
+  for (const entry of schema) if (entry.type !== "trigger") sql.exec(entry.sql);
+  const order = exportedTables(sql).map(({ name }) => ({ table: name }));
+  const { before, after } = keyIndexes(sql, backwardKeys(sql, order));
+  for (const statement of before) sql.exec(statement);
+  return { move, version, schema, alarmMs: outline.alarmMs, rest: [], cleanUp: after };
+}
+
+/** `deleteAll` can't be part of a transaction, and would take the marks of the move with it. */
+function deleteValues(kv: SyncKvStorage): void {
+  for (let range: SyncKvListOptions = {}; ;) {
+    const keys = Array.from(kv.list({ ...range, limit: 1000 }), ([key]) => key);
+    const startAfter = keys.at(-1);
+    if (startAfter === undefined) return;
+    for (const key of keys) if (!key.startsWith(libraryPrefix)) kv.delete(key);
+    range = { startAfter };
+  }
+}
+
+function store({ sql, kv }: PlainStorage, before: Progress, { read, rest }: ExportAnswer): Progress {
+  const searches = new Map(before.schema.filter(hasOwnRows).map(({ name }) => [rowsTableOf(name), name]));
+  withoutForeignKeyChecks(sql, () => {
+    for (const page of read.flatMap((range) => range.page ?? [])) {
+      if (page.table === valuesTable) putValues(kv, page);
+      else if (!exportedParts.includes(page.table)) insertRows(sql, searches.get(page.table) ?? page.table, page);
+    }
+  });
+  const progress = { ...before, rest };
+  if (rest.length > 0) kv.put(progressKey, progress);
+  else kv.delete(progressKey);
+  return progress;
+}
+
+function putValues(kv: SyncKvStorage, page: Page): void {
+  for (const [key, value] of contentOf(page).rows) {
+    if (typeof key !== "string") throw new TypeError("A key of put() is not valid Unicode, so it can't be moved.");
+    kv.put(key, decodeValue(new Uint8Array(value as Uint8Array)));
+  }
+}
+
+function insertRows(sql: Sql, table: string, page: Page): void {
+  const { columns, sequence } = page;
+  const into = { table: quoted(table), columns: columns.map(quoted), insertion: "INSERT OR ABORT" } as const;
+  insertExact(sql, into, contentOf(page).rows);
+  if (sequence !== undefined) for (const statement of settingSequence(table, sequence)) sql.exec(statement);
+}
+
+/** Triggers come last, because the rows already have their effects. */
+function completing(schema: readonly SchemaEntry[]): readonly string[] {
+  return [
+    ...schema.filter((entry) => isSearch(entry) && !hasOwnRows(entry)).map(({ name }) => rebuilding(name)),
+    ...schema.filter(({ type }) => type === "trigger").map((entry) => entry.sql),
+  ];
+}
