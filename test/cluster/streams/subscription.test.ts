@@ -104,7 +104,14 @@ async function failure(promise: Promise<unknown>): Promise<{ code: string; elaps
 }
 
 describe("a stream", () => {
-  test("is opened at a follower, with the reader's request", async () => {
+  const measureAll = (): Promise<unknown> => elapse(client.callAll(nodes.target(10_000), internalPath.status, 1000));
+
+  test("is opened at the leader if that is the first node to respond", async () => {
+    expect((await open()).stream.position.node).toBe("n1");
+  });
+
+  test("is opened at a follower that is as near as the leader, with the reader's request", async () => {
+    await measureAll();
     await open({ bounds: { minIndex: 5 } });
     const { node, path, headers, body } = nodes.requests[0]!;
     expect(["n2", "n3"]).toContain(node);
@@ -113,6 +120,7 @@ describe("a stream", () => {
   });
 
   test("is opened at the leader if no other node can serve it", async () => {
+    await measureAll();
     answer = (call) => (call.node === "n1" ? serve(call) : group.refuse(call.node, "overloaded"));
     const { stream } = await open();
     expect([stream.position.node, nodes.requests.length]).toEqual(["n1", 3]);
