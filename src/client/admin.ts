@@ -1,4 +1,4 @@
-/** Administers tokens, groups, members and backups over the HTTP API. */
+/** Administers tokens, groups, members, backups and replicated objects over the HTTP API. */
 
 import type * as types from "./admin-types.ts";
 import { checkArguments, checked, invalid } from "./arguments.ts";
@@ -225,6 +225,45 @@ export class RaftAdmin {
     return decoded(true, () => jsonWith<types.ImportResult>(text, "created"));
   }
 
+  /** Lists the Worker's replicated classes by the names of their bindings, which the other calls for objects take. */
+  async listClasses(options: CallOptions = {}): Promise<types.ObjectClasses> {
+    return await this.call("GET", "/v1/objects", "classes", options);
+  }
+
+  /** Lists the objects that have registered in the bucket. It wakes none of them. */
+  async listObjects(className: string, options: types.ObjectListOptions = {}): Promise<types.ObjectPage> {
+    return await this.call("GET", `/v1/objects/${segment(className)}`, "objects", options);
+  }
+
+  /** Returns the nodes, the size and the backups of an object. An unknown name throws `not_found`, and creates nothing. */
+  async getObject(
+    className: string,
+    object: types.ObjectChoice,
+    options: CallOptions = {},
+  ): Promise<types.ObjectState> {
+    return await this.call("GET", objectPath(className, "object", object), "nodes", options);
+  }
+
+  /** Backs an object up to the bucket. `timeoutMs` limits each step of the server. */
+  async backUpObject(
+    className: string,
+    object: types.ObjectChoice,
+    options: CallOptions = {},
+  ): Promise<types.ObjectBackupResult> {
+    const { text } = await this.read(objectPath(className, "backups", object), requestOf("POST", options), true);
+    return decoded(true, () => jsonWith<types.ObjectBackupResult>(text, "backup"));
+  }
+
+  /** Replaces the data of an object with a backup, by default its last one. `timeoutMs` limits each step of the server. */
+  async restoreObject(
+    className: string,
+    object: types.ObjectChoice,
+    options: types.ObjectRestoreOptions = {},
+  ): Promise<types.ObjectRestoreResult> {
+    const { text } = await this.read(objectPath(className, "restore", object), requestOf("POST", options), true);
+    return decoded(true, () => jsonWith<types.ObjectRestoreResult>(text, "restored"));
+  }
+
   /**
    * Calls any route, and returns its response if the status is 2xx. `timeoutMs` limits the time until the headers arrive.
    *
@@ -337,6 +376,14 @@ function checkParameter(name: string, value: unknown): void {
   } else if (value !== true && typeof value !== "number" && (typeof value !== "string" || /\p{Cs}/u.test(value))) {
     throw invalid(`\`${name}\` is unknown, or must be valid text or a number.`);
   }
+}
+
+/** The name of an object can be any text, such as `..`, so it goes into the query. */
+function objectPath(className: string, route: string, object: unknown): string {
+  const [parameter, value] = isObject(object) ? ["group", (object as JsonObject)["group"]] : ["name", object];
+  if (typeof value !== "string") throw invalid("Select the object by its name, or by { group }.");
+  checkParameter(parameter, value);
+  return `/v1/objects/${segment(className)}/${route}?${parameter}=${encodeURIComponent(value)}`;
 }
 
 /** Encodes a name for a path. URLs resolve `.` and `..`, which would call another route. */
