@@ -18,7 +18,7 @@ const keyArguments = new Set(["key", "prefix"]);
 export async function complete(program: Command, words: readonly string[]): Promise<Candidate[]> {
   const last = words.at(-1) ?? "";
   let command = program;
-  let operands = 0;
+  const operands: string[] = [];
   let open: Option | undefined;
   for (const word of words.slice(0, -1)) {
     if (word === "--") return [];
@@ -32,7 +32,7 @@ export async function complete(program: Command, words: readonly string[]): Prom
       continue;
     }
     const next = command.commands.find((one) => one.name() === word || one.aliases().includes(word));
-    if (next === undefined) operands += 1;
+    if (next === undefined) operands.push(word);
     else command = next;
   }
   const [, name, value] = /^(--[^=]+)=(.*)$/.exec(last) ?? [];
@@ -55,15 +55,26 @@ function choicesOf({ argChoices = [] }: Option): Candidate[] {
   return argChoices.map((word) => ({ word, description: "" }));
 }
 
-async function candidatesOf(command: Command, operands: number, last: string): Promise<Candidate[]> {
+async function candidatesOf(command: Command, operands: readonly string[], last: string): Promise<Candidate[]> {
   if (last.startsWith("-")) {
     return optionsOf(command).map(({ long, short, description }) => ({ word: long ?? short ?? "", description }));
   }
   const commands = command.createHelp().visibleCommands(command);
   if (commands.length > 0) return commands.map((one) => ({ word: one.name(), description: one.description() }));
-  const argument = command.registeredArguments[operands];
+  const argument = command.registeredArguments[operands.length];
+  if (argument?.name() === "class" || argument?.name() === "object") return await objectsOf(command, operands[0], last);
   if (argument === undefined || !keyArguments.has(argument.name())) return [];
   return await keysOf(command, last);
+}
+
+/** Returns the objects of a class, or without one the classes. */
+async function objectsOf(command: Command, className: string | undefined, prefix: string): Promise<Candidate[]> {
+  const words = await contextOf(command).connection.administer(async (admin) =>
+    className === undefined
+      ? (await admin.listClasses()).classes.map((one) => one.class)
+      : (await admin.listObjects(className, { prefix, limit: maxKeys })).objects.map(({ name }) => name ?? ""),
+  );
+  return words.filter((word) => plainKey.test(word)).map((word) => ({ word, description: "" }));
 }
 
 async function keysOf(command: Command, prefix: string): Promise<Candidate[]> {

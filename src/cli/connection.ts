@@ -135,7 +135,11 @@ export class Connection {
     if (location !== undefined) {
       throw new RaftError("unexpected_response", `${url} redirects to ${location}. Check the url, and your sign-in.`);
     }
-    if (this.isForeign) throw new RaftError("unsupported", `${url} is not durable-raft, which this command needs.`);
+    if (this.isForeign) {
+      const advice =
+        "A Worker of your own must mount the API with withMount(), and the address must end with that path.";
+      throw new RaftError("unsupported", `${url} is not durable-raft, which this command needs. ${advice}`);
+    }
     if (response.status === 413) {
       throw new RaftError("too_large", `A proxy in front of ${url} refuses a request of this size. Raise its limit.`);
     }

@@ -75,6 +75,10 @@ With --etcd or a user, lock and elect take keys below both NAME/ and locks/NAME/
 A user without rights to both gets a warning, and excludes only clients of the etcd API.`,
   status: `
 An idle group is refreshed once a minute. --all wakes none, and exits with 4 if one is unavailable.`,
+  objects: `
+The Worker must mount the HTTP API, and bind the bucket RAFT_BACKUPS for lists and backups. list
+wakes no object. restore first saves the data that it replaces, and only --backup selects that copy.
+If a restore is interrupted, run it again. A time without an offset is local.`,
   members: `
 leave puts each new node in the named region with the fewest voters. New groups still start on
 RAFT_MEMBERS. If replace or leave is interrupted, run it again. An unknown node gives exit code 3.

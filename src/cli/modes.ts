@@ -85,6 +85,20 @@ const isFormat =
 const isTable = isFormat("csv", "tsv");
 const isOneKey = (given: Given): boolean => given.operands.length === 1 && !has(...span)(given);
 
+/** Either its name or `--group` selects an object. */
+function objectModes(own: readonly string[], oneOf: Mode["oneOf"] = []): Mode[] {
+  return [
+    {
+      name: "with a name",
+      when: hasOperands(2),
+      uses: [...deployment, ...own],
+      refuses: ["--group", ...notation],
+      oneOf,
+    },
+    { uses: [...group, ...own], oneOf },
+  ];
+}
+
 /** The notation changes only the preview of an import. */
 function importModes(name: string, when: (given: Given) => boolean, own: readonly string[]): Mode[] {
   const uses = [...importing, ...own];
@@ -358,6 +372,13 @@ export const modes: Readonly<Record<string, readonly Mode[]>> = {
   "token revoke": [
     { uses: [...deployment, "--disconnect"], hints: { "--group": "A token is revoked in all groups at once." } },
   ],
+  "objects list": [
+    { when: hasOperands(1), uses: [...deployment, "--prefix", "--limit", "--after", table] },
+    { name: "without a class", uses: [...deployment, table] },
+  ],
+  "objects show": objectModes([table]),
+  "objects backup": objectModes([]),
+  "objects restore": objectModes(["--backup", "--time", "--yes"], [["--backup", "--time"]]),
   bench: [{ uses: [...store, "--clients", "--duration", "--size", table] }],
   check: [{ uses: ["--url", "--token", "--json", "--yes", "--minutes", "--free", "--out", ...tls] }],
 

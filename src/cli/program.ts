@@ -19,6 +19,7 @@ import { addInitCommand } from "./commands/init.ts";
 import { addLeaseCommand } from "./commands/lease.ts";
 import { addLockCommands } from "./commands/lock.ts";
 import { addLoginCommands } from "./commands/login.ts";
+import { addObjectsCommand } from "./commands/objects.ts";
 import { addReadCommands } from "./commands/read.ts";
 import { addReportCommand } from "./commands/report.ts";
 import { addRevertCommand } from "./commands/revert.ts";
@@ -90,6 +91,7 @@ export function createProgram(): Command {
   addCostCommand(program);
   addClusterCommands(program);
   addGroupCommand(program);
+  addObjectsCommand(program);
   addTokenCommand(program);
   addBenchCommand(program);
   addCheckCommand(program);

@@ -14,6 +14,7 @@ import {
   warnOfExposure,
   writeSettings,
 } from "../settings.ts";
+import { classesInstead } from "./object-classes.ts";
 
 export function addLoginCommands(program: Command): void {
   const login = program
@@ -32,7 +33,8 @@ export function addLoginCommands(program: Command): void {
       const server: ServerSettings = { token, group, user: flags.user, etcd: flags.etcd };
       warnOfExposure({ ...server, url });
       // A wrong token is refused now, and not by the next command.
-      await new Connection({ ...server, url }, connection.timeoutMs).run((store) => store.check());
+      const trial = new Connection({ ...server, url }, connection.timeoutMs);
+      await trial.run((store) => store.check()).catch((error: unknown) => classesInstead(trial, error));
       writeSettings(path, { url, servers: { ...servers, [url]: server } });
       const location = token === undefined ? "" : ` ${path} stores the token, and only you can read it.`;
       if (output.isJson) await output.json({ url });

@@ -18,6 +18,7 @@ const parts: Readonly<Record<string, (admin: RaftAdmin, timeoutMs: number) => Pr
   status: async (admin) => withoutSentences(await admin.status()),
   metrics: async (admin) => (await admin.metrics()).split("\n").filter((line) => line.startsWith("durable_raft_")),
 };
+const partsOfStore = new Set(["status", "metrics"]);
 
 export function addReportCommand(program: Command): void {
   const report = program
@@ -44,16 +45,24 @@ export function addReportCommand(program: Command): void {
 
 /** The message of an error can contain the server's address. So it goes to `warnings`, and the report gets only the code. */
 async function collect(connection: Connection, warnings: string[]): Promise<Record<string, unknown>> {
+  // Servers before 0.5.0 do not list classes.
+  const listing = connection.administer((admin) => admin.listClasses()).catch(() => undefined);
   const asked = Object.entries(parts).map(async ([name, ask]): Promise<[string, unknown]> => {
     try {
       return [name, await connection.administer((admin) => ask(admin, connection.timeoutMs))];
     } catch (error) {
+      if (partsOfStore.has(name) && (await listing)?.has_store === false) return [name, undefined];
       warnings.push(`The report has no part "${name}". ${(error as Error).message}`);
       const { code, facts } = error instanceof RaftError ? error : new RaftError("unreachable", "");
       return [name, { error: code, platform: facts["platform"] }];
     }
   });
-  return Object.fromEntries(await Promise.all(asked));
+  // The failures have the names of objects, which are users' data.
+  const classes = (await listing)?.classes.map(({ last_run: run, ...one }) => ({
+    ...one,
+    last_run: run && { ...run, failures: undefined },
+  }));
+  return { ...Object.fromEntries(await Promise.all(asked)), classes };
 }
 
 /** A sentence in a status can quote the error of a node, and that can quote data. The codes beside it say what is wrong. */

@@ -11,6 +11,7 @@ import { showElapsed } from "../terminal/progress.ts";
 import { visible } from "../terminal/visible.ts";
 import { forEachPartition } from "./each-group.ts";
 import { addPartitionsFlag, partitionsOf } from "./named-groups.ts";
+import { classesInstead, printClasses } from "./object-classes.ts";
 
 interface StatusFlags {
   readonly partitions?: number;
@@ -35,9 +36,14 @@ export function addStatusCommands(program: Command): void {
     const context = contextOf(status);
     if (all === true) return await printDeployment(context, status.optsWithGlobals<{ timeout?: number }>().timeout);
     const partitions = await partitionsOf(status, { count });
-    if (partitions.length > 0) await printPartitions(status, partitions);
-    else if (once === true || !context.output.isTerminal || context.output.isJson) await printStatus(context);
-    else await followStatus(context, interval);
+    if (partitions.length > 0) return await printPartitions(status, partitions);
+    try {
+      if (once === true || !context.output.isTerminal || context.output.isJson) await printStatus(context);
+      else await followStatus(context, interval);
+    } catch (error) {
+      await classesInstead(context.connection, error);
+      await printDeployment(context, context.connection.timeoutMs);
+    }
   });
 
   const endpoint = program.command("endpoint").description("check the server that you call");
@@ -117,7 +123,9 @@ function stateOf(isAvailable: boolean, activeLeader: string | null): string {
 async function printDeployment({ connection, output }: Context, timeoutMs = surveyTimeoutMs): Promise<void> {
   const survey = connection.administer((admin) => admin.health({ fresh: true, timeoutMs }));
   const health = await showElapsed("asking the groups", survey);
-  if (output.isJson) await output.json(health);
+  // Servers before 0.5.0 do not list classes, and neither may every token.
+  const found = await connection.administer((admin) => admin.listClasses()).catch(() => undefined);
+  if (output.isJson) await output.json({ ...health, classes: found?.classes });
   else {
     const rows = health.groups.map(({ group, level, available, leader, quiescent, nodes, backup, age_ms: ageMs }) => [
       group,
@@ -128,7 +136,10 @@ async function printDeployment({ connection, output }: Context, timeoutMs = surv
       ago(backup?.age_ms ?? null),
       ago(ageMs),
     ]);
-    await output.table([["GROUP", "HEALTH", "STATE", "NODES UP", "VERSION", "BACKUP", "ASKED"], ...rows]);
+    if (found?.has_store === false) {
+      await printClasses(found, output);
+      output.note(`Version: ${health.version}. \`raftctl objects show CLASS NAME\` prints the nodes of an object.`);
+    } else await output.table([["GROUP", "HEALTH", "STATE", "NODES UP", "VERSION", "BACKUP", "ASKED"], ...rows]);
     for (const one of health.findings) output.note(`${one.group ?? "deployment"}: ${sentenceOf(one)}`, colourOf(one));
     const { written, allowed = written, newest, can_raise: canRaise } = health.format ?? {};
     if (written !== allowed) {

@@ -1,0 +1,192 @@
+/** `objects`: lists, shows, backs up and restores the objects of replicated classes. */
+
+import type { Command } from "commander";
+import type { ObjectBackup, ObjectChoice, ObjectIdentity, ObjectState } from "../../client/index.ts";
+import { timeIn } from "../../support/typed-time.ts";
+import { type Context, contextOf, parseCount } from "../context.ts";
+import { CliError, exitCode } from "../exit.ts";
+import { confirm } from "../input.ts";
+import { formatBytes, formatCount } from "../terminal/format.ts";
+import { showElapsed } from "../terminal/progress.ts";
+import { visible } from "../terminal/visible.ts";
+import { printClasses } from "./object-classes.ts";
+
+interface ListFlags {
+  readonly prefix?: string;
+  readonly limit?: number;
+  readonly after?: string;
+}
+
+interface RestoreFlags {
+  readonly backup?: string;
+  readonly time?: string;
+  readonly yes?: boolean;
+}
+
+/** The object that a command works on. */
+interface Target extends Context {
+  readonly className: string;
+  readonly object: ObjectChoice;
+  /** Without `--timeout`, the server's default applies. */
+  readonly options: { readonly timeoutMs: number | undefined };
+}
+
+const maxPageObjects = 1000;
+const classHelp = "the name of its binding, such as ROOM";
+
+export function addObjectsCommand(program: Command): void {
+  const objects = program.command("objects").description("list, show, back up and restore replicated objects");
+  const list = objects
+    .command("list", { isDefault: true })
+    .description("print the classes, or the objects of one")
+    .argument("[class]", classHelp)
+    .option("--prefix <text>", "only names with this prefix")
+    .option("--limit <count>", "at most this many objects", parseCount)
+    .option("--after <cursor>", "continue a list that --limit has cut short")
+    .action(async (className: string | undefined, flags: ListFlags) => {
+      const context = contextOf(list);
+      if (className !== undefined) return await printObjects(className, flags, context);
+      const found = await context.connection.administer((admin) => admin.listClasses());
+      if (context.output.isJson) for (const one of found.classes) await context.output.json(one);
+      else await printClasses(found, context.output);
+    });
+  const add = (name: string, action: (target: Target, flags: RestoreFlags) => Promise<void>): Command =>
+    objects
+      .command(name)
+      .argument("<class>", classHelp)
+      .argument("[object]", "its name; --group selects an object that has none")
+      .action((className: string, object: string | undefined, flags: RestoreFlags, command: Command) =>
+        action(targetOf(className, object, command), flags),
+      );
+  add("show", show).description("print the nodes, the size and the backups of an object");
+  add("backup", backUp).description("save an object to the bucket");
+  add("restore", restore)
+    .description("replace the data of an object with a backup, by default its last one")
+    .option("--backup <id>", "a backup that show lists")
+    .option("--time <time>", "the last backup up to this time, such as 2030-01-31T18:00:00Z")
+    .option("-y, --yes", "do not ask");
+}
+
+/** `RAFT_GROUP` and the group of a login belong to the store, so only the flag selects an object. */
+function targetOf(className: string, name: string | undefined, command: Command): Target {
+  const { group, timeout } = command.optsWithGlobals<{ group?: string; timeout?: number }>();
+  const object = name ?? (group === undefined ? undefined : { group });
+  if (object === undefined) {
+    throw new CliError("Name a class and an object.", exitCode.usage, "`raftctl objects list CLASS` prints the names.");
+  }
+  return { ...contextOf(command), className, object, options: { timeoutMs: timeout } };
+}
+
+function parseTime(text: string): string {
+  const time = timeIn(text);
+  if (time === undefined) throw new CliError("--time takes a time such as 2030-01-31T18:00:00Z.", exitCode.usage);
+  return time;
+}
+
+async function printObjects(className: string, flags: ListFlags, { connection, output }: Context): Promise<void> {
+  const rows: string[][] = [];
+  let { after } = flags;
+  // As for keys, a limit of 0 means no limit.
+  let remaining = flags.limit === undefined || flags.limit === 0 ? Infinity : flags.limit;
+  do {
+    const options = { prefix: flags.prefix, after, limit: Math.min(remaining, maxPageObjects) };
+    const page = await connection.administer((admin) => admin.listObjects(className, options));
+    for (const one of page.objects) {
+      const { name, group, state, last_backup: last } = one;
+      if (output.isJson) await output.json(one);
+      else rows.push([name ?? `(group ${group})`, state, last?.time ?? "–", sizeOf(last?.size_bytes)]);
+    }
+    remaining -= page.objects.length;
+    after = page.next ?? undefined;
+  } while (after !== undefined && remaining > 0);
+  if (!output.isJson) await output.table([["OBJECT", "STATE", "LAST BACKUP", "BACKUP SIZE"], ...rows]);
+  if (after !== undefined) output.note(`The list continues with --after=${after}`);
+}
+
+function readState({ connection, className, object, options }: Target): Promise<ObjectState> {
+  return connection.administer((admin) => admin.getObject(className, object, options));
+}
+
+async function show(target: Target): Promise<void> {
+  const { output } = target;
+  const state = await readState(target);
+  if (output.isJson) await output.json(state);
+  else await printState(state, target);
+  if (state.health?.available === false) throw new CliError("The object is unavailable.", exitCode.unavailable);
+}
+
+async function printState(state: ObjectState, { output }: Context): Promise<void> {
+  const { last_backup: last, size_bytes: bytes, leader } = state;
+  await output.line(`${titleOf(state)}: ${activityOf(state)}${bytes === null ? "" : `, ${formatBytes(bytes)}`}`);
+  const since = state.changed ? ", changed since" : "";
+  const plan = state.planned ? "" : "; not in RAFT_BACKUP_PLAN";
+  await output.line(`last backup: ${last === null ? "none" : last.time + since}${plan}`);
+  const nodes = state.nodes.map(({ id, reachable, member, location_hint: region, lag, version }) => [
+    id,
+    !reachable ? "unreachable" : id === leader ? "leader" : member,
+    region ?? "–",
+    lag === undefined ? "–" : formatCount(lag),
+    version ?? "–",
+  ]);
+  const backups = state.backups.map((one) => [one.id, one.time, sizeOf(one.size_bytes), one.reason + originOf(one)]);
+  const tables = [
+    [["NODE", "STATE", "REGION", "LAG", "VERSION"], ...nodes],
+    [["BACKUP", "TIME", "SIZE", "REASON"], ...backups],
+  ];
+  for (const table of tables.filter((rows) => rows.length > 1)) {
+    await output.line("");
+    await output.table(table);
+  }
+  for (const { text, advice } of state.health?.findings ?? []) output.note(`${text} ${advice}`, "yellow");
+}
+
+function activityOf({ state, health, quiescent, leader }: ObjectState): string {
+  if (state !== "present") return state;
+  if (health?.available === false) return "unavailable";
+  return quiescent ? "idle" : `${leader ?? "no node"} leads`;
+}
+
+async function backUp({ connection, output, className, object, options }: Target): Promise<void> {
+  const request = connection.administer((admin) => admin.backUpObject(className, object, options));
+  const result = await showElapsed("saving", request);
+  if (output.isJson) await output.json(result);
+  else await output.line(`${titleOf(result)} saved as backup ${result.backup.id}, ${sizeOf(result.backup.size_bytes)}`);
+}
+
+/** The cron trigger may save the damaged data while the question is open, so the request names the confirmed backup. */
+async function restore(target: Target, flags: RestoreFlags): Promise<void> {
+  const { connection, output, className, object, options } = target;
+  const state = await readState(target);
+  const chosen = chooseBackup(state, flags);
+  const place = `${titleOf(state)} at ${connection.settings.url}`;
+  await confirm(
+    visible(`This replaces all data of ${place} with the backup of ${chosen.time}${originOf(chosen)}.`),
+    flags.yes,
+  );
+  const request = connection.administer((admin) =>
+    admin.restoreObject(className, object, { ...options, backup: chosen.id }),
+  );
+  const result = await showElapsed("restoring", request);
+  if (output.isJson) return await output.json(result);
+  await output.line(`${titleOf(result)} restored to ${result.restored.time}`);
+  if (result.saved !== null) await output.line(`To undo this, restore with --backup ${result.saved.id}`);
+}
+
+/** A restore first saves what it replaces. Only its id selects such a backup, or repeating a command would undo it. */
+function chooseBackup(state: ObjectState, { backup: id, time }: RestoreFlags): ObjectBackup {
+  const untilMs = time === undefined ? Infinity : Date.parse(parseTime(time));
+  const chosen = state.backups.find((one) =>
+    id === undefined ? one.reason !== "before_restore" && Date.parse(one.time) <= untilMs : one.id === id,
+  );
+  if (chosen !== undefined) return chosen;
+  const which = id ?? (time === undefined ? "to restore" : `up to ${time}`);
+  const hint = state.backups.length > 0 ? "`raftctl objects show` lists the ids for --backup." : "";
+  throw new CliError(`${titleOf(state)} has no backup ${which}.`, exitCode.unmet, hint);
+}
+
+function titleOf({ class: className, name, group }: ObjectIdentity & { readonly class: string }): string {
+  return `${className} ${name === null ? `(group ${group})` : JSON.stringify(name)}`;
+}
+
+const originOf = (backup: ObjectBackup): string => (backup.other_deployment ? ", from another deployment" : "");
+const sizeOf = (bytes: number | undefined): string => (bytes === undefined ? "–" : formatBytes(bytes));
