@@ -19,6 +19,7 @@ const views = [
   ["coordination", "Locks"],
   ["backups", "Backups"],
   ["groups", "Groups"],
+  ["objects", "Objects"],
   ["tokens", "Tokens"],
 ] as const;
 const liveView = ["live", "Live"] as const;
@@ -28,14 +29,17 @@ interface FrameOptions {
   readonly route: Route;
   /** Whether the cluster runs on this machine and shows its messages. */
   readonly isLive: boolean;
+  readonly hasStore: boolean;
+  readonly hasClasses: boolean;
   readonly signOut: () => void;
   readonly children: ComponentChildren;
 }
 
-export function Frame({ session, route, isLive, signOut, children }: FrameOptions): VNode | null {
+export function Frame({ session, route, isLive, hasStore, hasClasses, signOut, children }: FrameOptions): VNode | null {
   const group = session.group === defaultGroup ? "" : session.group;
   const { rights } = session;
-  const open = [...views, ...(isLive ? [liveView] : [])].filter(([view]) => mayOpen(rights, view));
+  const exists = (view: string): boolean => (view === "objects" ? hasClasses || !hasStore : hasStore);
+  const open = [...views, ...(isLive ? [liveView] : [])].filter(([view]) => exists(view) && mayOpen(rights, view));
   const key = route.parameters.get("key") ?? "";
   const page = open.find(([view]) => view === route.view)?.[1];
   const tabTitle = [shownName(key), page, group, "durable-raft"].filter(Boolean).join(" · ");
@@ -60,7 +64,7 @@ export function Frame({ session, route, isLive, signOut, children }: FrameOption
             </a>
           ))}
         </nav>
-        <GroupChoice session={session} view={route.view} />
+        {route.view !== "objects" && <GroupChoice session={session} view={route.view} />}
         {session.token !== "" && (
           <button type="button" class="button" onClick={signOut} title={describeRights(rights)}>
             Sign out{rights.name !== null && ` ${rights.name}`}
@@ -95,7 +99,7 @@ export function SignIn({ error, signIn }: SignInOptions): VNode | null {
     event.preventDefault();
     setBusy(true);
     try {
-      await new Session(token.trim(), defaultGroup).admin.whoAmI();
+      await new Session(token.trim(), defaultGroup).enter();
       keepToken(token.trim(), isKept);
       signIn(token.trim());
     } catch (error_) {

@@ -1,5 +1,7 @@
 /** Parses what the user has typed, and throws an `Error` for ambiguous text. */
 
+import { timeIn } from "../support/typed-time.ts";
+
 /** @param unit how many of the API's units one typed unit has. With 1 a dot is refused, because it may separate thousands */
 export function limitIn(text: string, unit = 1): number | null {
   if (text.trim() === "") return null;
@@ -26,13 +28,10 @@ export function matchesFilter(typed: string, ...texts: readonly string[]): boole
   return texts.some((text) => text.toLowerCase().includes(typed.toLowerCase()));
 }
 
-const moment = /^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?:Z|[+-]\d\d:\d\d)?)$/;
-
-/** A revision, or a time that is local unless it has an offset. `Date` alone finds a day in "rev 5" and in February 31. */
+/** A revision, or a time that is local unless it has an offset. */
 export function momentIn(text: string): { readonly revision: number } | { readonly time: string } {
   if (/^\d+$/.test(text.trim())) return { revision: Number(text) };
-  const [, day = "", clock = ""] = moment.exec(text.trim()) ?? [];
-  const time = new Date(`${day}T${clock}`);
-  if (!Number.isNaN(time.getTime()) && new Date(day).toISOString().startsWith(day)) return { time: time.toISOString() };
+  const time = timeIn(text);
+  if (time !== undefined) return { time };
   throw new Error("Enter a revision, or a time such as 2030-01-31 18:00.");
 }

@@ -14,6 +14,7 @@ import { GroupsView } from "./groups.tsx";
 import { hasStage } from "./live/stage.ts";
 import { LiveView } from "./live/view.tsx";
 import { useLoaded } from "./loading.ts";
+import { ObjectsView } from "./objects/view.tsx";
 import { Overview } from "./overview.tsx";
 import { type Route, useRoute } from "./route.ts";
 import { allRights, coversGroup, defaultGroup, describeRights, firstGroup, mayOpen, type Rights } from "./rights.ts";
@@ -21,13 +22,17 @@ import { clearToken, readToken, Session } from "./session.ts";
 import { TokensView } from "./tokens.tsx";
 
 function Console(): VNode | null {
-  const route = useRoute();
+  const asked = useRoute();
   const [token, setToken] = useState(readToken);
-  const entry = useLoaded(() => new Session(token, defaultGroup).admin.whoAmI(), token);
-  const rights = entry.value ?? allRights;
+  const entry = useLoaded(() => new Session(token, defaultGroup).enter(), token);
+  const { rights = allRights, hasStore = true } = entry.value ?? {};
+  const route = hasStore ? asked : { ...asked, view: "objects" };
   const group = route.parameters.get("group") ?? firstGroup(rights);
   const session = useMemo(() => new Session(token, group, rights), [token, group, rights]);
   const live = useLoaded(() => hasStage(session), token);
+  const mayList = entry.value?.hasStore === true && mayOpen(rights, "objects");
+  const classes = useLoaded(async () => (mayList ? (await session.admin.listClasses()).classes : []), String(mayList));
+  const hasClasses = (classes.value ?? []).length > 0;
   const signOut = (): void => {
     clearToken();
     setToken("");
@@ -38,7 +43,14 @@ function Console(): VNode | null {
     return <SignIn error={token === "" && error.code === "unauthorized" ? undefined : error} signIn={setToken} />;
   }
   return (
-    <Frame session={session} route={route} isLive={live.value === true} signOut={signOut}>
+    <Frame
+      session={session}
+      route={route}
+      isLive={live.value === true}
+      hasStore={hasStore}
+      hasClasses={hasClasses}
+      signOut={signOut}
+    >
       {mayOpen(rights, route.view) && coversGroup(rights, group) ? (
         <View key={group} session={session} route={route} isLive={live.value === true} />
       ) : (
@@ -77,6 +89,8 @@ function View({ session, route, isLive }: ViewOptions): VNode | null {
       return <BackupsView session={session} />;
     case "groups":
       return <GroupsView session={session} />;
+    case "objects":
+      return <ObjectsView session={session} route={route} />;
     case "tokens":
       return <TokensView session={session} />;
     default:

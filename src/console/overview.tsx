@@ -55,7 +55,7 @@ export function Overview({ session, isLive }: { readonly session: Session; reado
       </div>
       <section aria-live="polite">
         <Problem error={status.error} retry={status.reload} />
-        {state && <Findings state={state} replace={isAdmin(session.rights) ? setReplaced : null} />}
+        {state && <Findings findings={state.health?.findings} replace={isAdmin(session.rights) ? setReplaced : null} />}
       </section>
       <Connect session={session} />
       {state?.cost && <CostTable cost={state.cost} nodes={state.nodes.length} isLive={isLive} />}

@@ -158,9 +158,16 @@ export function Filter({ label, value, onInput }: FilterOptions): VNode {
 
 /** After this time the user wants to know why. */
 const longMs = 4000;
+const leaderHint = "The Cluster page shows whether the group has a leader.";
 
 /** Reserves space for content that is loading, so that the layout does not shift. */
-export function Waiting({ rows = 3 }: { readonly rows?: number }): VNode | null {
+export function Waiting({
+  rows = 3,
+  hint = leaderHint,
+}: {
+  readonly rows?: number;
+  readonly hint?: string;
+}): VNode | null {
   const [isLong, setLong] = useState(false);
   useEffect(() => {
     const timer = setTimeout(() => setLong(true), longMs);
@@ -171,7 +178,7 @@ export function Waiting({ rows = 3 }: { readonly rows?: number }): VNode | null 
       {Array.from({ length: rows }, (_, at) => (
         <span key={at} />
       ))}
-      {isLong && <p class="muted">This is taking a while. The Cluster page shows whether the group has a leader.</p>}
+      {isLong && <p class="muted">This is taking a while. {hint}</p>}
     </div>
   );
 }

@@ -47,7 +47,7 @@ export function isAdmin({ role, prefixes }: Rights): boolean {
 export function mayOpen(rights: Rights, view: string): boolean {
   if (view === "backups") return isAdmin(rights);
   if (view === "live") return mayWrite(rights) && rights.prefixes.length === 0;
-  return (view !== "groups" && view !== "tokens") || (isAdmin(rights) && rights.groups.includes("*"));
+  return !["groups", "objects", "tokens"].includes(view) || (isAdmin(rights) && rights.groups.includes("*"));
 }
 
 export function describeRights({ role, groups, prefixes }: Rights): string {

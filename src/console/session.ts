@@ -31,6 +31,16 @@ export class Session {
     this.admin = new RaftAdmin(this.client);
   }
 
+  /** Checks the token. A Worker without a store keeps no tokens, so there only an admin gets in. */
+  async enter(): Promise<{ readonly rights: Rights; readonly hasStore: boolean }> {
+    try {
+      return { rights: await this.admin.whoAmI(), hasStore: true };
+    } catch (error) {
+      if (!(error instanceof RaftError) || error.code !== "not_found") throw error;
+      return { rights: allRights, hasStore: (await this.admin.listClasses()).has_store };
+    }
+  }
+
   /** The same user during an outage, who can only read what one node has stored. */
   stale(): Session {
     return new Session(this.token, this.group, { ...this.rights, role: "reader" }, { consistency: "stale" });

@@ -1,20 +1,20 @@
 /** Shows what is wrong with a group and what to do, with a button for each node that can be replaced. */
 
 import type { VNode } from "preact";
-import type { GroupState } from "../../client/index.ts";
+import type { Finding } from "../../client/index.ts";
 import { Button } from "../parts.tsx";
 import { tones } from "./status.ts";
 
 interface Options {
-  readonly state: GroupState;
+  readonly findings: readonly Finding[] | undefined;
   /** Null for a user who may not change the members. */
   readonly replace: ((id: string) => void) | null;
 }
 
-export function Findings({ state, replace }: Options): VNode {
+export function Findings({ findings, replace }: Options): VNode {
   return (
     <>
-      {state.health?.findings.map(({ level, text, advice, nodes, replaceable = false }) => (
+      {findings?.map(({ level, text, advice, nodes, replaceable = false }) => (
         <p key={text} class={`notice ${tones[level]}`}>
           <b>{text}</b> {advice.split("`").map((part, at) => (at % 2 === 0 ? part : <code key={at}>{part}</code>))}{" "}
           {replace !== null &&

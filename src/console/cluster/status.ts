@@ -1,6 +1,6 @@
 /** Words for the health of a group, as the server reports it. */
 
-import type { GroupState, HealthLevel } from "../../client/index.ts";
+import type { GroupState, HealthLevel, ObjectState } from "../../client/index.ts";
 import { plural } from "../../support/format.ts";
 
 export const scarceShare = 0.8;
@@ -14,7 +14,7 @@ export function toleranceOf(voters: number): number {
 }
 
 /** The state of a group in a word and a line. */
-export function headlineOf(state: GroupState): {
+export function headlineOf(state: GroupState | ObjectState): {
   readonly tone: string;
   readonly word: string;
   readonly detail: string;

@@ -2,7 +2,7 @@
 
 import type { ComponentChildren, VNode } from "preact";
 import { useState } from "preact/hooks";
-import type { GroupState, NodeState } from "../../client/index.ts";
+import type { GroupState, NodeState, ObjectState } from "../../client/index.ts";
 import { formatBytes, formatCount, formatDuration, plural } from "../../support/format.ts";
 import { useLoaded } from "../loading.ts";
 import { Button, Problem, Waiting } from "../parts.tsx";
@@ -68,7 +68,7 @@ export function ClusterView({ session }: { readonly session: Session }): VNode |
             <Button kind="main" onClick={wake}>
               Wake it
             </Button>
-            <Findings state={state} replace={replace} />
+            <Findings findings={state.health?.findings} replace={replace} />
           </section>
         ) : (
           <Summary state={state} replace={replace} />
@@ -99,16 +99,16 @@ function Summary({
         term {formatCount(term ?? 0)} · {plural(committed ?? 0, "entry", "entries")} committed
       </p>
       {state.health?.level === "ok" && <p class="notice good">{state.health.summary}</p>}
-      <Findings state={state} replace={replace} />
+      <Findings findings={state.health?.findings} replace={replace} />
     </section>
   );
 }
 
-function Nodes({
+export function Nodes({
   state,
   choose,
 }: {
-  readonly state: GroupState;
+  readonly state: GroupState | ObjectState;
   /** Null for a user who may not change the members. */
   readonly choose: ((action: MemberAction) => void) | null;
 }): VNode | null {
@@ -132,7 +132,7 @@ function Nodes({
   );
 }
 
-function cellsOf(node: NodeState, state: GroupState): ComponentChildren[] {
+function cellsOf(node: NodeState, state: GroupState | ObjectState): ComponentChildren[] {
   const { id, member, location_hint: region, reachable, lag, store, round_trip_ms: roundTripMs } = node;
   const isLeader = id === state.leader;
   const role = isLeader ? "leader" : member === "learner" ? "learner" : state.quiescent ? "voter" : "follower";
@@ -159,7 +159,7 @@ function cellsOf(node: NodeState, state: GroupState): ComponentChildren[] {
 
 interface ChangesOptions {
   readonly node: NodeState;
-  readonly state: GroupState;
+  readonly state: Pick<GroupState, "leader">;
   readonly choose: (action: MemberAction) => void;
 }
 

@@ -1,0 +1,168 @@
+/** One replicated object: its nodes, its size and its backups. */
+
+import type { VNode } from "preact";
+import { useEffect, useRef, useState } from "preact/hooks";
+import type { ObjectBackup, ObjectChoice, ObjectIdentity, ObjectState } from "../../client/index.ts";
+import { formatAge, formatBytes, formatTime } from "../../support/format.ts";
+import { Findings } from "../cluster/findings.tsx";
+import { headlineOf } from "../cluster/status.ts";
+import { Nodes } from "../cluster/view.tsx";
+import { shownName } from "../data/names.ts";
+import { useLoaded } from "../loading.ts";
+import { Button, Dialog, Problem, Waiting } from "../parts.tsx";
+import { linkTo } from "../route.ts";
+import type { Session } from "../session.ts";
+import { Table } from "../table.tsx";
+
+export const stateWords = { present: "Present", deleted: "Deleted", moved: "Moved back", absent: "Only backups" };
+const reasonWords = { plan: "Scheduled", manual: "On request", before_restore: "Before a restore" };
+
+export function labelOf({ name, group }: ObjectIdentity): string {
+  return name === null || name.trim() === "" ? group : shownName(name);
+}
+
+interface Options {
+  readonly session: Session;
+  readonly className: string;
+  readonly object: ObjectChoice;
+  readonly hasBucket: boolean;
+}
+
+/** Each request loads the object's nodes into memory, so this view does not poll. */
+export function ObjectView({ session, className, object, hasBucket }: Options): VNode {
+  const { value: state, error, reload } = useLoaded(() => session.admin.getObject(className, object), "");
+  const heading = useRef<HTMLHeadingElement>(null);
+  useEffect(() => heading.current?.focus(), []);
+  const asked = typeof object === "string" ? object : object.group;
+  return (
+    <>
+      <section>
+        <p>
+          <a href={linkTo("objects", { class: className })}>Objects of {className}</a>
+        </p>
+        <div class="heading">
+          <h1 ref={heading} tabIndex={-1}>
+            {state === undefined ? shownName(asked) : labelOf(state)}
+          </h1>
+          <Button onClick={reload}>Refresh</Button>
+        </div>
+        <Problem error={error} />
+        {state === undefined && error === undefined && <Waiting hint="A node may be unreachable." />}
+        {state !== undefined && <Facts state={state} />}
+        <Findings findings={state?.health?.findings} replace={null} />
+      </section>
+      {state?.state === "present" && <Nodes state={state} choose={null} />}
+      {state !== undefined && hasBucket && <Backups session={session} state={state} reload={reload} />}
+    </>
+  );
+}
+
+function Facts({ state }: { readonly state: ObjectState }): VNode {
+  const { last_backup: last, size_bytes: bytes } = state;
+  const { tone, word, detail } =
+    state.state === "present" ? headlineOf(state) : { tone: "notice", word: stateWords[state.state], detail: "" };
+  return (
+    <div class="tiles">
+      <div class="tile">
+        <span class="muted">State</span>
+        <strong class={`health-${tone}`}>{word}</strong>
+        <small>{detail}</small>
+      </div>
+      <div class="tile">
+        <span class="muted">Size</span>
+        <strong>{bytes === null ? "–" : formatBytes(bytes)}</strong>
+        {bytes !== null && <small>of one node's database</small>}
+      </div>
+      <div class="tile">
+        <span class="muted">Last backup</span>
+        <strong>{last === null ? "None" : formatAge(last.time, Date.now())}</strong>
+        <small>
+          {last !== null && state.changed && "changed since, "}
+          {state.planned ? "in the backup plan" : "not in the backup plan"}
+        </small>
+      </div>
+    </div>
+  );
+}
+
+interface BackupsOptions {
+  readonly session: Session;
+  readonly state: ObjectState;
+  readonly reload: () => void;
+}
+
+function Backups({ session: { admin }, state, reload }: BackupsOptions): VNode {
+  const [chosen, setChosen] = useState<ObjectBackup | null>(null);
+  const [{ isBusy = false, problem, done }, setOutcome] = useState<{
+    isBusy?: boolean;
+    problem?: unknown;
+    done?: string;
+  }>({});
+  const backUp = async (): Promise<void> => {
+    setOutcome({ isBusy: true });
+    try {
+      await admin.backUpObject(state.class, state);
+      setOutcome({ done: "The object is backed up." });
+      reload();
+    } catch (error) {
+      setOutcome({ problem: error });
+    }
+  };
+  const restore = async ({ id, time }: ObjectBackup): Promise<void> => {
+    setOutcome({});
+    const { saved } = await admin.restoreObject(state.class, state, { backup: id }).finally(reload);
+    const undo = saved === null ? "" : ` To undo this, restore the backup of ${formatTime(saved.time)}.`;
+    setOutcome({ done: `Restored to ${formatTime(time)}.${undo}` });
+  };
+  return (
+    <section>
+      <div class="heading">
+        <h2>Backups</h2>
+        {state.state === "present" && (
+          <Button kind="main" disabled={isBusy} onClick={backUp}>
+            {isBusy ? "Backing up…" : "Back up now"}
+          </Button>
+        )}
+      </div>
+      <Problem error={problem} />
+      <div role="status">{done !== undefined && <p class="notice good">{done}</p>}</div>
+      {state.backups.length === 0 ? (
+        <p class="empty">There is no backup of this object yet.</p>
+      ) : (
+        <Table
+          columns={["Time", "Reason", "Size"]}
+          numbers={["Size"]}
+          rows={state.backups.map((backup) => ({
+            key: backup.id,
+            cells: [
+              formatTime(backup.time),
+              reasonWords[backup.reason] + originOf(backup),
+              formatBytes(backup.size_bytes),
+            ],
+            actions: (
+              <Button kind="risky" onClick={() => setChosen(backup)} of={`the backup of ${formatTime(backup.time)}`}>
+                Restore…
+              </Button>
+            ),
+          }))}
+        />
+      )}
+      {chosen !== null && (
+        <Dialog
+          title={`Restore ${labelOf(state)}?`}
+          action="Replace its data"
+          kind="danger"
+          perform={() => restore(chosen)}
+          close={() => setChosen(null)}
+        >
+          <p>
+            This replaces all data of the object with the backup of {formatTime(chosen.time)}
+            {originOf(chosen)}. Calls to a large object fail until the restore is complete, so keep this page open.
+          </p>
+        </Dialog>
+      )}
+    </section>
+  );
+}
+
+const originOf = (backup: ObjectBackup): string => (backup.other_deployment ? ", from another deployment" : "");

@@ -1,0 +1,155 @@
+/** The objects of a replicated class, a page at a time and without waking them. */
+
+import type { VNode } from "preact";
+import { useEffect, useState } from "preact/hooks";
+import type { ObjectClass, ObjectIdentity } from "../../client/index.ts";
+import { formatBytes, formatCount, formatTime, plural } from "../../support/format.ts";
+import { Findings } from "../cluster/findings.tsx";
+import { useLoaded } from "../loading.ts";
+import { Button, Filter, Problem, Waiting } from "../parts.tsx";
+import { go, linkTo, type Route } from "../route.ts";
+import type { Session } from "../session.ts";
+import { Table } from "../table.tsx";
+import { labelOf, ObjectView, stateWords } from "./object.tsx";
+
+const pageObjects = 50;
+const typingPauseMs = 200;
+
+export function ObjectsView({ session, route }: { readonly session: Session; readonly route: Route }): VNode {
+  const { value, error, reload } = useLoaded(() => session.admin.listClasses(), "");
+  const { parameters } = route;
+  const className = parameters.get("class") ?? value?.classes[0]?.class;
+  const group = parameters.get("object");
+  const object = parameters.get("name") ?? (group === null ? null : { group });
+  const hasBucket = value?.has_bucket !== false;
+  const isOpen = className !== undefined && object !== null;
+  const current = value?.classes.find((one) => one.class === className);
+  // The list stays mounted behind an open object, so that it keeps its prefix and its page.
+  return (
+    <div class="objects">
+      {isOpen && <ObjectView key={parameters.toString()} {...{ session, className, object, hasBucket }} />}
+      <section hidden={isOpen}>
+        <div class="heading">
+          <h1>Objects</h1>
+          <nav class="classes" aria-label="Classes">
+            {value?.classes.map(({ class: name }) => (
+              <a key={name} href={linkTo("objects", { class: name })} aria-current={name === className && "page"}>
+                {name}
+              </a>
+            ))}
+          </nav>
+        </div>
+        <Problem error={error} retry={reload} />
+        {value === undefined && error === undefined && <Waiting hint="" />}
+        {value?.has_store === false && <WorkerFindings session={session} />}
+        {!hasBucket && (
+          <p class="notice">
+            To list and back up objects, bind an R2 bucket as <code>RAFT_BACKUPS</code>.
+          </p>
+        )}
+        {value !== undefined && className === undefined && <p class="empty">No replicated class is known yet.</p>}
+        {hasBucket && current !== undefined && <Plan {...current} />}
+        {value !== undefined && className !== undefined && (
+          <Listing key={className} {...{ session, className, hasBucket }} isShown={!isOpen} />
+        )}
+      </section>
+    </div>
+  );
+}
+
+/** In a Worker without a store, no other view shows a wrong setting or a cron trigger that does not run. */
+function WorkerFindings({ session }: { readonly session: Session }): VNode {
+  return <Findings findings={useLoaded(() => session.admin.health(), "").value?.findings} replace={null} />;
+}
+
+function Plan({ class: className, planned, last_run: run }: ObjectClass): VNode {
+  return (
+    <>
+      <p class="muted">
+        {className} is {planned ? "in" : "not in"} <code>RAFT_BACKUP_PLAN</code>, so the cron trigger{" "}
+        {planned ? "backs up the objects that have changed" : "does not back up its objects"}.
+        {run !== null && ` On ${formatTime(run.time)} it saved ${plural(run.saved, "object")}.`}
+        {run !== null && run.waiting > 0 && ` It left ${formatCount(run.waiting)} for its next run.`}
+      </p>
+      {run !== null && run.failed > 0 && (
+        <details class="notice bad">
+          <summary>{plural(run.failed, "backup")} failed</summary>
+          {run.failures.map((failure) => (
+            <p key={failure.group}>
+              {linkOf(className, failure)}: {failure.reason}
+            </p>
+          ))}
+        </details>
+      )}
+    </>
+  );
+}
+
+function linkOf(className: string, object: ObjectIdentity): VNode {
+  return <a href={linkTo("objects", { class: className, object: object.group })}>{labelOf(object)}</a>;
+}
+
+interface ListingOptions {
+  readonly session: Session;
+  readonly className: string;
+  readonly hasBucket: boolean;
+  readonly isShown: boolean;
+}
+
+function Listing({ session, className, hasBucket, isShown }: ListingOptions): VNode {
+  const [typed, setTyped] = useState("");
+  const [{ prefix, cursors }, setPosition] = useState({ prefix: "", cursors: [] as readonly string[] });
+  useEffect(() => {
+    if (typed === prefix) return undefined;
+    const timer = setTimeout(() => setPosition({ prefix: typed, cursors: [] }), typingPauseMs);
+    return () => clearTimeout(timer);
+  }, [typed, prefix]);
+  const options = { prefix, after: cursors.at(-1), limit: pageObjects };
+  const page = useLoaded(
+    async () => (hasBucket && isShown ? await session.admin.listObjects(className, options) : null),
+    JSON.stringify([options, isShown]),
+  );
+  const { objects, next = null } = page.value ?? {};
+  const open = (event: Event): void => {
+    event.preventDefault();
+    go(linkTo("objects", { class: className, name: typed }));
+  };
+  return (
+    <>
+      <form onSubmit={open}>
+        <Filter label={hasBucket ? "Name or prefix" : "Name"} value={typed} onInput={setTyped} />{" "}
+        <button class="button" disabled={typed === ""}>
+          Open
+        </button>
+      </form>
+      <Problem error={page.error} retry={page.reload} />
+      {page.value === undefined && page.error === undefined && <Waiting hint="" />}
+      {objects?.length === 0 && next === null && (
+        <p class="empty">
+          {prefix === "" ? "Objects appear here after their next write." : "No listed name has this prefix."}
+        </p>
+      )}
+      {objects !== undefined && objects.length > 0 && (
+        <Table
+          columns={["Object", "State", "Last backup", "Backup size"]}
+          numbers={["Backup size"]}
+          rows={objects.map(({ state, last_backup: last, ...object }) => ({
+            key: object.group,
+            cells: [
+              linkOf(className, object),
+              stateWords[state],
+              last === null ? "–" : formatTime(last.time),
+              last === null ? "–" : formatBytes(last.size_bytes),
+            ],
+          }))}
+        />
+      )}
+      <div class="actions start">
+        {cursors.length > 0 && (
+          <Button onClick={() => setPosition({ prefix, cursors: cursors.slice(0, -1) })}>Previous</Button>
+        )}
+        {next !== null && <Button onClick={() => setPosition({ prefix, cursors: [...cursors, next] })}>Next</Button>}
+      </div>
+    </>
+  );
+}
