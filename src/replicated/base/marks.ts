@@ -11,7 +11,9 @@ export function readMark(sql: Sql, name: string): number | undefined {
 /** Returns the rest of each name that begins with `prefix`. */
 export function marksAfter(sql: Sql, prefix: string): readonly string[] {
   if (!exists(sql)) return [];
-  const found = sql.exec<{ name: string }>("SELECT name FROM replicated_marks WHERE instr(name, ?) = 1", prefix);
+  // No text has the byte 255.
+  const select = "SELECT name FROM replicated_marks WHERE name >= ?1 AND name < ?1 || CAST(x'ff' AS TEXT)";
+  const found = sql.exec<{ name: string }>(select, prefix);
   return found.toArray().map(({ name }) => name.slice(prefix.length));
 }
 

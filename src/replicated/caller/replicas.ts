@@ -4,7 +4,9 @@ import { env as workerEnvironment } from "cloudflare:workers";
 import { real } from "../sandbox/deferred-calls.ts";
 import { groupOf, plainGroupOf } from "../calls/object-names.ts";
 import type { Replicated } from "../replicated.ts";
-import { idOf, requireUnique, uniqueName } from "../calls/ids.ts";
+import { idWith, isUnique, requireId, uniqueName } from "../calls/ids.ts";
+import { mayWrite } from "../../settings/format.ts";
+import { indexedId } from "./indexed-ids.ts";
 import type { Wrapped } from "../replicate.ts";
 import { type ReplicaConnections, type ReplicaOptions, stubOf } from "./stub.ts";
 
@@ -54,26 +56,30 @@ export function replicas<Class extends Replicated>(
 ): Replicas<Class>;
 export function replicas(namespace: object, env: object = workerEnvironment): object {
   const binding = (): DurableObjectNamespace => real(namespace) as DurableObjectNamespace;
-  const idFromName = (name: unknown): DurableObjectId => idOf(binding(), String(name));
+  const idFromName = (name: unknown): DurableObjectId => indexedId(binding(), env, String(name));
   const get = (which: string | DurableObjectId, options?: ReplicaOptions): ReplicaConnections => {
-    const [name, id] = typeof which === "string" ? [which] : [nameOf(which), which];
-    return stubOf(binding(), env, plainGroupOf(name) ?? groupOf(name), options, { name, id });
+    const [name, id] = typeof which === "string" ? [which] : [nameOf(which, env), which];
+    const needsLookup = id !== undefined && id.name !== name && !isUnique(name);
+    return stubOf(binding(), env, plainGroupOf(name) ?? groupOf(name), options, { name, id, needsLookup });
   };
   return {
     get,
     getByName: (name: string, options?: ReplicaOptions) => get(idFromName(name), options),
     idFromName,
-    idFromString: (text: string) => idFromName(requireUnique(text)),
+    idFromString: (text: string) => {
+      const id = requireId(text, mayWrite(env, "0.5"));
+      return idWith(undefined, () => id);
+    },
     newUniqueId: (options?: DurableObjectNamespaceNewUniqueIdOptions) =>
       options?.jurisdiction === undefined ? idFromName(uniqueName()) : refuseJurisdiction(),
     jurisdiction: refuseJurisdiction,
   };
 }
 
-function nameOf(id: DurableObjectId): string {
+function nameOf(id: DurableObjectId, env: object): string {
   if (!("equals" in Object(id))) throw new TypeError("The name of a replicated object is a string.");
   if (id.jurisdiction !== undefined) refuseJurisdiction();
-  return id.name ?? requireUnique(id.toString());
+  return id.name ?? requireId(id.toString(), mayWrite(env, "0.5"));
 }
 
 function refuseJurisdiction(): never {

@@ -3,32 +3,65 @@
 import { encodeHex } from "../../bytes/digest.ts";
 import type { Sql } from "../../state-machine.ts";
 import { plainGroupOf } from "./object-names.ts";
-import { marksAfter, writeMark } from "../base/marks.ts";
+import { deleteMarks, marksAfter, writeMark } from "../base/marks.ts";
 
 /** The call that gives an object its name, if that of its group is a hash. No class can have a method of this name. */
 export const nameMethod = "#name";
 
+/** The id that an object has brought along from its plain class. */
+export interface Identity {
+  readonly id: string;
+  readonly name?: string;
+  /** An export carries the identity, but a copy under another name must not take it. */
+  readonly group: string;
+}
+
+const identityMark = "identity ";
 const nameMark = "name ";
 /** The text of a unique id is the name of its object. These digits in its middle tell it from the hash of a name. */
 const uniqueDigits = "00004af70000";
 const unique = new RegExp(`^[\\da-f]{26}${uniqueDigits}[\\da-f]{26}$`);
 
 export function idOf(namespace: DurableObjectNamespace, name: string): DurableObjectId {
-  const isUnique = unique.test(name);
-  const toString = (): string => (isUnique ? name : namespace.idFromName(name).toString());
-  return { ...(!isUnique && { name }), toString, equals: (other) => other.toString() === toString() };
+  return isUnique(name) ? idWith(undefined, () => name) : idWith(name, () => namespace.idFromName(name).toString());
+}
+
+export function idWith(name: string | undefined, toString: () => string): DurableObjectId {
+  return { ...(name !== undefined && { name }), toString, equals: (other) => other.toString() === toString() };
+}
+
+export function isUnique(text: string): boolean {
+  return unique.test(text);
+}
+
+export function identityOf(id: DurableObjectId, group: string, name = id.name): Identity {
+  return { id: id.toString(), ...(typeof name === "string" && { name }), group };
+}
+
+export function identityIn(sql: Sql): Identity | undefined {
+  const [stored] = marksAfter(sql, identityMark);
+  return stored === undefined ? undefined : (JSON.parse(stored) as Identity);
+}
+
+export function storeIdentity(sql: Sql, identity: Identity): void {
+  deleteMarks(sql, identityMark);
+  writeMark(sql, identityMark + JSON.stringify(identity), 1);
 }
 
 export function uniqueName(): string {
   return [13, 13].map((bytes) => encodeHex(crypto.getRandomValues(new Uint8Array(bytes)))).join(uniqueDigits);
 }
 
-/** Throws an error for any other text, which would reach an empty object in place of the intended one. */
-export function requireUnique(text: string): string {
-  if (unique.test(text)) return text;
+/** Throws an error for a text by which no object can be found. */
+export function requireId(text: string, hasIndex: boolean): string {
+  if (isUnique(text)) return text;
+  if (hasIndex) {
+    if (/^[\da-f]{64}$/i.test(text)) return text.toLowerCase();
+    throw new TypeError("The id of a Durable Object has 64 hexadecimal digits. For a name, use getByName().");
+  }
   throw new TypeError(
     "This id is not from newUniqueId() of replicas(), and does not show the name of its object. Keep the name, and use " +
-      "getByName(). If the object has moved here under its old id, pass String(id) as the name.",
+      'getByName(), or set RAFT_FORMAT = "0.5". If moveTables() has moved it under its old id, pass String(id) as the name.',
   );
 }
 

@@ -1,4 +1,4 @@
-/** Gives a wrapped object the definitions of the object whose rows it receives. */
+/** Gives an object the definitions and the alarm of the object whose rows it receives. */
 
 import type { SchemaEntry } from "../../sql/table-shape.ts";
 import { dropTables } from "./erasure.ts";
@@ -6,10 +6,11 @@ import { deleteMarks, readMark, writeMark } from "../base/marks.ts";
 import type { Clock } from "../base/parts.ts";
 import type { MethodsHost } from "./methods-host.ts";
 import type { ClassSql } from "../tables/class-sql.ts";
+import type { MoveCheck } from "../transfer/move-marks.ts";
 import type { Adoption } from "../transfer/table-import.ts";
 
 /** @param sql that of the call */
-export function adoption(host: MethodsHost, sql: ClassSql, clock: Clock): Adoption {
+export function adoption(host: MethodsHost, sql: ClassSql): Adoption {
   const replace = (schema: readonly SchemaEntry[], isReplaced?: (name: string) => boolean): void => {
     sql.hasDefined = true;
     dropTables(host, isReplaced);
@@ -19,7 +20,7 @@ export function adoption(host: MethodsHost, sql: ClassSql, clock: Clock): Adopti
   };
   return {
     restore: replace,
-    move: ({ source, step, schema, alarmMs }) => {
+    move: ({ source, step, schema }) => {
       if (schema === undefined) {
         throw new Error("Call guardMove(ctx) in the constructor of the plain class, or its values would stay behind.");
       }
@@ -31,8 +32,14 @@ export function adoption(host: MethodsHost, sql: ClassSql, clock: Clock): Adopti
         writeMark(marks, mark, 1);
       } else if (readMark(marks, mark) === undefined) {
         throw new Error("The plain object has changed its tables meanwhile. Retry the move.");
-      } else if (typeof alarmMs === "number") host.parts.schedules.setAlarm(alarmMs, clock);
-      else host.parts.schedules.deleteAlarm();
+      }
     },
   };
+}
+
+/** A program that calls `moveTables` sends no identity, and sets the alarm of a `Replicated` class itself. */
+export function adoptAlarm({ object, parts }: MethodsHost, { step, alarmMs, identity }: MoveCheck, clock: Clock): void {
+  if (step === 0 || (object.isWrapped !== true && identity === undefined)) return;
+  if (typeof alarmMs === "number") parts.schedules.setAlarm(alarmMs, clock);
+  else parts.schedules.deleteAlarm();
 }

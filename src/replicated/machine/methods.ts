@@ -36,7 +36,8 @@ import { thrownText } from "../base/thrown-text.ts";
 import { requireContent, requireCopies } from "../tables/table-rules.ts";
 import { rehearseSnapshot } from "../transfer/snapshot-rehearsal.ts";
 import { nameMethod, storeName } from "../calls/ids.ts";
-import { adoption } from "./adoption.ts";
+import { indexMethod, storeEntry } from "../calls/id-index.ts";
+import { adoptAlarm, adoption } from "./adoption.ts";
 import { Journal } from "./journal.ts";
 import { lifeOf } from "../sandbox/life-of.ts";
 
@@ -263,8 +264,9 @@ export class Methods {
     sql: ClassSql,
   ): Steps<Pick<RunOptions, "code" | "instance">> {
     const { object, partTables, refusals } = this.host;
-    if (method === nameMethod && object.isWrapped === true) {
-      const run = (name: unknown): void => storeName(this.host.recorder.watch(this.host.sql), name);
+    if ((method === nameMethod || method === indexMethod) && object.isWrapped === true) {
+      const store = method === nameMethod ? storeName : storeEntry;
+      const run = (key: unknown, value: unknown): void => store(this.host.recorder.watch(this.host.sql), key, value);
       return { code: { run, isAsync: false }, instance: new Instance() };
     }
     if (object.instances.writer === null) object.requireName?.();
@@ -433,8 +435,9 @@ export class Methods {
     const run = (...pages: readonly unknown[]): number => {
       this.host.partTables.create();
       const steps = pages as readonly ImportStep[];
-      const wrapped = this.host.object.isWrapped === true && { adoption: adoption(this.host, sql, command) };
+      const wrapped = this.host.object.isWrapped === true && { adoption: adoption(this.host, sql) };
       const taken = importPages({ ...this.host, ...wrapped }, steps, command);
+      for (const step of steps) if ("tables" in step) adoptAlarm(this.host, step, command);
       // A method would see some of the moving rows, and later pages would replace some of its writes.
       if (steps.some((step) => "source" in step)) this.host.parts.schedules.hold(command);
       const isRestored = (pages[taken - 1] as TablePage | undefined)?.isLast === true;

@@ -10,6 +10,7 @@ import type { CallResult } from "../codec/call-codec.ts";
 import { isHalfRestored } from "../base/marks.ts";
 import { tableVersionIn } from "../base/replicated-class.ts";
 import type { Runner } from "../base/steps.ts";
+import { identityIn } from "../calls/ids.ts";
 import { exportedTables } from "./table-export.ts";
 import { contentOf, halfRestored } from "./table-import.ts";
 import { columnsOf, type Page, pageOf, type Row } from "./table-pages.ts";
@@ -93,12 +94,14 @@ export class ExportCut {
     const { sql } = this;
     if (hasTable(sql, "replicated_imports") && isHalfRestored(sql)) throw halfRestored();
     const budget = { ...answerBudget };
+    const identity = identityIn(sql);
     const sequences = readSequences(sql, countingTables(readSchema(sql)));
     const tables = exportedTables(sql).map((shape): CutPages => {
       const sequence = sequences.get(shape.name);
       const whole = {
         ...pageOf(shape, null, null, []),
         ...columnsOf(sql, shape),
+        ...(identity && { identity }),
         ...(withSchema && exportedSchema(sql, shape.name)),
         ...(sequence !== undefined && { sequence }),
       };

@@ -4,6 +4,7 @@ import { machineTables } from "../../sql/definitions.ts";
 import type { Sql } from "../../state-machine.ts";
 import { deleteMarks, marksAfter, readMark, writeMark } from "../base/marks.ts";
 import type { Clock } from "../base/parts.ts";
+import type { Identity } from "../calls/ids.ts";
 import { holdEndsMs } from "../effects/schedules.ts";
 import { valuesTable } from "../tables/stored-values.ts";
 import type { SchemaEntry } from "../../sql/table-shape.ts";
@@ -17,9 +18,11 @@ export interface MoveCheck {
   readonly step: number;
   /** All that the plain object has. */
   readonly tables: readonly string[];
-  /** Only a wrapped class takes these two. Missing without `guardMove`. */
+  /** These two are missing without `guardMove`. */
   readonly schema?: readonly SchemaEntry[];
   readonly alarmMs?: number | null;
+  /** With it, the object keeps its `ctx.id`. */
+  readonly identity?: Identity;
 }
 
 /** Says that a plain object has moved. Its rows are out of date from then on. */

@@ -2,6 +2,8 @@
 
 import type { Target } from "../../cluster/target.ts";
 import { Backoff } from "../../support/time.ts";
+import { mayWrite } from "../../settings/format.ts";
+import { leaveName } from "../calls/id-index.ts";
 import { maxChangeBytes } from "../tables/recorder.ts";
 import { decodeExport, type ExportHeader } from "./export-format.ts";
 import { nextCopy, sendPages } from "./page-calls.ts";
@@ -29,7 +31,7 @@ const libraryTables = [
  */
 export async function restoreObject(target: Target, source: ExportSource, create: () => Promise<void>): Promise<void> {
   const reader = new ExportReader(source);
-  const { empty, count, schema } = await survey(reader.read());
+  const { empty, count, schema, identity } = await survey(reader.read());
   await create();
   const restore = { copy: nextCopy(), version: reader.version };
   await sendAll(target, [], reader.readAgain(), (page) => ({
@@ -38,11 +40,14 @@ export async function restoreObject(target: Target, source: ExportSource, create
     isCheck: true,
     ...(schema && { hasSchema: true }),
   }));
+  const own = identity?.group === target.group ? identity : undefined;
+  // A new deployment has an empty index.
+  if (own?.name !== undefined && mayWrite(target.env, "0.5")) await leaveName({ ...target, group: own.id }, own.name);
   await sendAll(target, empty.toReversed(), reader.readAgain(), (page, step) => ({
     ...page,
     ...restore,
     step,
-    ...(step === 0 && { exported: empty.map(({ table }) => table), schema }),
+    ...(step === 0 && { exported: empty.map(({ table }) => table), schema, identity: own }),
     isLast: step === empty.length + count - 1,
   }));
 }
@@ -50,19 +55,21 @@ export async function restoreObject(target: Target, source: ExportSource, create
 /** Returns the number of pages, and for each table a page that empties it. */
 async function survey(
   pages: AsyncIterable<Page>,
-): Promise<{ readonly empty: readonly Page[]; readonly count: number } & Pick<Page, "schema">> {
+): Promise<{ readonly empty: readonly Page[]; readonly count: number } & Pick<Page, "schema" | "identity">> {
   const empty = new Map(libraryTables.map((table) => [table.name, pageOf(table, null, null, [])]));
   let count = 0;
   let schema: Page["schema"];
-  for await (const { table: name, key, columns, exact, schema: found } of pages) {
-    schema ??= found;
+  let identity: Page["identity"];
+  for await (const { table: name, key, columns, exact, ...found } of pages) {
+    schema ??= found.schema;
+    identity ??= found.identity;
     if (exact.length > maxPageBytes) {
       throw new RangeError(`A row of ${name} is too large for a restore. Nothing was changed.`);
     }
     empty.set(name, pageOf({ name, key, columns }, null, null, []));
     count += 1;
   }
-  return { empty: [...empty.values()], count, schema };
+  return { empty: [...empty.values()], count, schema, identity };
 }
 
 /** Sends nothing before it has read from `pages`, which may turn out to be those of another export. */

@@ -7,6 +7,7 @@ import type { Sql } from "../../state-machine.ts";
 import { tableVersionIn } from "../base/replicated-class.ts";
 import { contentOf, exportedParts, inRestoreOrder } from "./table-import.ts";
 import { digestOf, type Page, pageOf, readPage } from "./table-pages.ts";
+import { identityIn } from "../calls/ids.ts";
 import { nextAlarmMs } from "../effects/schedules.ts";
 import { classSchema, exportedSchema } from "./class-schema.ts";
 
@@ -49,6 +50,7 @@ export function exportedTables(sql: Sql): readonly TableShape[] {
 
 export function exportRanges(sql: Sql, request: ExportRequest, withSchema = false): ExportAnswer {
   const version = tableVersionIn({ sql });
+  const identity = identityIn(sql);
   const asked = request.version === version ? request.ranges : [];
   const isNew = (name: string): boolean => request.isAll && !asked.some(({ bounds }) => bounds.table === name);
   const shapes = new Map(exportedTables(sql).map((shape) => [shape.name, shape]));
@@ -61,7 +63,7 @@ export function exportRanges(sql: Sql, request: ExportRequest, withSchema = fals
     if (range === undefined || shape === undefined) break;
     const { after, upTo } = contentOf(range.bounds);
     const { page: rows, last } = readPage(sql, shape, after, upTo);
-    const page = { ...rows, ...(withSchema && exportedSchema(sql, shape.name)) };
+    const page = { ...rows, ...(identity && { identity }), ...(withSchema && exportedSchema(sql, shape.name)) };
     const digest = digestOf(page);
     read.push({ bounds: pageOf(shape, after, last ?? upTo, []), digest, page: digest === range.digest ? null : page });
     if (digest !== range.digest) bytes += page.exact.length;

@@ -6,6 +6,7 @@ import { decodePage } from "../../sql/page-codec.ts";
 import { quoted, readShape, type SchemaEntry, toRead } from "../../sql/table-shape.ts";
 import { type Exact, insertExact } from "../../sql/exact.ts";
 import type { Sql } from "../../state-machine.ts";
+import { type Identity, storeIdentity } from "../calls/ids.ts";
 import { countStep, requireEarlierSteps } from "./copy-steps.ts";
 import { orderedBy, rangeOf, readFirstRows } from "../../sql/key-ranges.ts";
 import { isHalfRestored, latestCopy } from "../base/marks.ts";
@@ -92,6 +93,8 @@ export interface TablePage extends SourceColumns {
   readonly hasSchema?: boolean;
   /** Whether to check only that the table would take these rows. */
   readonly isCheck?: boolean;
+  /** Of an object that has moved in. Each page of its export has it, and so does the first step of a restore. */
+  readonly identity?: Identity | undefined;
   /** Whether it completes its restore. */
   readonly isLast?: boolean;
 }
@@ -166,6 +169,7 @@ export function importPages(host: ImportHost, pages: readonly ImportStep[], now:
     if ("step" in page) requireEarlierSteps(sql, page.copy, page.step, "source" in page ? "move" : "restore");
     if ("source" in page && (page.step ?? 0) > 0) requireHold(sql, now);
     if ("source" in page && "table" in page) markCopied(sql, page.source, page.table);
+    if ("identity" in page && page.identity !== undefined && page.step === 0) storeIdentity(sql, page.identity);
     if ("tables" in page) {
       checkMove(sql, page);
       host.adoption?.move(page);

@@ -1,0 +1,105 @@
+/**
+ * Finds the name of an object by the text of its id.
+ *
+ * The text of a named id is a hash, and groups go by names. So a wrapped class has up to 16 further groups that list names by their
+ * ids. They exist only once a program has asked for such a text, or an object has moved in with one.
+ */
+
+import { countdown, type Target } from "../../cluster/target.ts";
+import type { Sql } from "../../state-machine.ts";
+import { BoundedMap } from "../../support/bounded-map.ts";
+import { Backoff, Deadline } from "../../support/time.ts";
+import { marksAfter, writeMark } from "../base/marks.ts";
+import { callIdBytes } from "../codec/call-codec.ts";
+import { namespaceOf } from "./fan-out.ts";
+import { identityIn } from "./ids.ts";
+import { read, withName, write } from "./object-calls.ts";
+import { groupOf } from "./object-names.ts";
+
+/** As a read it calls `findEntry`, and as a write `storeEntry`. No class can have a method of this name. */
+export const indexMethod = "#id";
+
+interface Entry {
+  readonly name: string | null;
+  /** False for a `Replicated` class, whose `onCreate` would run in the groups of the index. */
+  readonly hasIndex: boolean;
+}
+
+/** No name has such a hash, so these groups never get a name, and run no code of the class. */
+const groupPrefix = `sha256.${"0".repeat(55)}`;
+const maxKnownIds = 4096;
+/** The platform gives an id no longer name either. */
+const maxKnownLength = 1024;
+/** An entry is stored in the background, so its id can come back first. */
+const arrivalMs = 5000;
+const knownNames = new WeakMap<object, BoundedMap<string, string>>();
+
+export function isIndexGroup(group: string): boolean {
+  return group.startsWith(groupPrefix);
+}
+
+/** Returns null if no object is known by this id. @param target its `group` is the text of the id */
+export async function nameById(target: Target): Promise<string | null> {
+  const [id, left] = [target.group, countdown(target)];
+  const known = knownNames.get(namespaceOf(target)) ?? new BoundedMap<string, string>(maxKnownIds);
+  knownNames.set(namespaceOf(target), known);
+  // An object that has moved in with a unique id has that for its name, and needs no entry.
+  const name = known.get(id) ?? (await ask(indexOf(left()), id)).name ?? (await ask(left(), id)).name;
+  if (name !== null && name.length <= maxKnownLength) known.set(id, name);
+  return name;
+}
+
+/** Runs `work` for the object with this id. @param target its `group` is the text of the id */
+export async function withFoundObject<Result>(
+  target: Target,
+  work: (found: Target) => Promise<Result>,
+): Promise<Result> {
+  const left = countdown(target);
+  const name = await requireName(target);
+  const found = { ...left(), group: await groupOf(name) };
+  return await withName(found, name, () => work(found));
+}
+
+/** Throws an error for an unknown id, which would reach an empty object in place of the intended one. */
+async function requireName(target: Target): Promise<string> {
+  const [deadline, backoff] = [new Deadline(Math.min(arrivalMs, target.timeoutMs / 2)), new Backoff(100, 1000)];
+  for (const left = countdown(target); ; await backoff.wait(deadline)) {
+    const name = await nameById(left());
+    if (name !== null) return name;
+    if (deadline.remainingMs > 0) continue;
+    throw new TypeError(
+      `No replicated object is known by the id ${target.group}. Use getByName(), or movingFrom() for the id of a plain object.`,
+    );
+  }
+}
+
+/** Lets `nameById` find this name. @param target its `group` is the text of the id */
+export async function leaveName(target: Target, name: string): Promise<void> {
+  const left = countdown(indexOf(target));
+  const entry = await ask(left(), target.group);
+  if (entry.name !== null || !entry.hasIndex) return;
+  const id = crypto.getRandomValues(new Uint8Array(callIdBytes));
+  const result = await write(left(), { id, keptMs: 0, method: indexMethod, args: [target.group, name] });
+  if (result.kind === "threw") throw result.error;
+}
+
+export function findEntry(sql: Sql, id: string, hasIndex: boolean): Entry {
+  const [stored] = marksAfter(sql, `named ${id} `);
+  if (stored !== undefined) return { name: JSON.parse(stored) as string, hasIndex };
+  return { name: identityIn(sql)?.id === id ? id : null, hasIndex };
+}
+
+export function storeEntry(sql: Sql, id: unknown, name: unknown): void {
+  writeMark(sql, `named ${String(id)} ${JSON.stringify(name)}`, 1);
+}
+
+function indexOf(target: Target): Target {
+  return { ...target, group: groupPrefix + target.group.slice(-1) };
+}
+
+async function ask(target: Target, id: string): Promise<Entry> {
+  const result = await read(target, { method: indexMethod, args: [id] }, "linearizable");
+  if (result.kind === "returned") return result.value as Entry;
+  if (result.kind === "threw") throw result.error;
+  throw new Error("A node runs 0.4.0 or earlier, which can't look up an id. Call again when the deploy is over.");
+}
