@@ -332,3 +332,18 @@ describe("a call that stores nothing", () => {
     await object("heal");
   });
 });
+
+describe("idFromString", () => {
+  test("finds a named object by the text that the object or its caller has taken from the id", async () => {
+    const [inside] = (await objectOf("Zoë's room")("call", ["id"], ["count"])) as [string];
+    const outside = (await objectOf("unused")("idText")) as string;
+    // The index takes an id in the background.
+    await expect.poll(() => objectOf(inside)("byId", ["name"], ["count"]), patience).toEqual(["Zoë's room", 2]);
+    await expect.poll(() => objectOf(outside.toUpperCase())("byId", ["id"]), patience).toEqual([outside]);
+  });
+
+  test("refuses a text that is not the id of an object", async () => {
+    expect(await objectOf("lobby")("byId", ["count"])).toContain("64 hexadecimal digits");
+    expect(await objectOf("a".repeat(64))("byId", ["count"])).toContain("No replicated object is known");
+  });
+});

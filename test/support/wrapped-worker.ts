@@ -186,6 +186,8 @@ async function obey({ on, name, action, steps }: Order, env: Env): Promise<unkno
       await objects.get(id, { timeoutMs: 30_000 }).run(steps);
       return [id.toString(), await objects.get(objects.idFromString(id.toString())).run(steps)];
     },
+    idText: () => object.id.toString(),
+    byId: () => objects.get(objects.idFromString(name), { timeoutMs: 30_000 }).run(steps),
     parseNamed: () => objects.idFromString(object.id.toString()),
   };
   return await (actions[action] as () => unknown)();

@@ -32,7 +32,7 @@ export class Lab extends Replicated {
   constructor(ctx: DurableObjectState, env: Kept["env"]) {
     const early = { storage: ctx.storage, sql: ctx.storage.sql, kv: ctx.storage.kv };
     const bound = { exec: early.sql.exec.bind(early.sql), put: early.kv.put.bind(early.kv) };
-    super(ctx, env);
+    super(ctx, ctx.id.name?.startsWith("format-0.5") === true ? { ...env, RAFT_FORMAT: "0.5" } : env);
     const stub = (env["LAB"] as DurableObjectNamespace).getByName("other/n1");
     const insert = (env["D1"] as D1Database).withSession().prepare("INSERT INTO sent VALUES (?)");
     this.#kept = { object: this, ctx, storage: ctx.storage, sql: ctx.storage.sql, env, stub, insert, early, bound };

@@ -9,6 +9,7 @@ import { beginOf, createsTrigger, type Statement } from "./statement.ts";
 
 /** Has a row while a node repeats changes. `deleting` and `indexes` are explained in `watched-schema.ts`. */
 export const modeTable = "raft_watch_mode";
+const isLive = `WHEN NOT EXISTS (SELECT 1 FROM ${modeTable})`;
 
 /** The name of what a statement changes follows one of these. SQLite also takes a string there. */
 const beforeNames = new Set(
@@ -81,8 +82,18 @@ export function withQuietTrigger({ text, tokens }: Statement): string {
   if (begin === undefined) return text;
   const when = tokens.find(({ key, start }) => key === "when" && start < begin.start);
   const condition = when === undefined ? "" : ` AND (${text.slice(when.end, begin.start)})`;
-  const isLive = `WHEN NOT EXISTS (SELECT 1 FROM ${modeTable})`;
   return `${text.slice(0, (when ?? begin).start)}${isLive}${condition} ${text.slice(begin.start)}`;
+}
+
+/** Reverts `withQuietTrigger`. Each restore has applied that once more. */
+export function plainTrigger(text: string): string {
+  const tokens = tokensOf(text);
+  const [when, begin] = [tokens.find(({ key }) => key === "when"), tokens[beginOf(tokens)]];
+  if (when === undefined || begin === undefined || !text.startsWith(isLive, when.start)) return text;
+  const condition = /^ AND \((.*)\)\s*$/s.exec(text.slice(when.start + isLive.length, begin.start))?.[1];
+  return plainTrigger(
+    text.slice(0, when.start) + (condition === undefined ? "" : `WHEN${condition}`) + text.slice(begin.start),
+  );
 }
 
 /**

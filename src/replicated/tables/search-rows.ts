@@ -10,6 +10,7 @@ import { isVirtual, optionOf } from "../../sql/definitions.ts";
 import { literal, quoted, readShape, type SchemaEntry, type TableShape } from "../../sql/table-shape.ts";
 import { folded, type Token, tokensOf } from "../../sql/tokens.ts";
 import type { Sql } from "../../state-machine.ts";
+import { plainTrigger } from "./fence.ts";
 import { bodyOf, createsTrigger, type Statement, writtenPosition } from "./statement.ts";
 
 const rowsEnd = "_raft_rows";
@@ -105,7 +106,7 @@ export function plainSchema(schema: readonly SchemaEntry[]): readonly SchemaEntr
   const rowsTables = searches.map((name) => folded(rowsTableOf(name)));
   return schema.flatMap((entry) => {
     if (rowsTables.includes(folded(entry.tbl_name))) return [];
-    if (entry.type === "trigger") return { ...entry, sql: searches.reduce(withoutRowsTable, entry.sql) };
+    if (entry.type === "trigger") return { ...entry, sql: searches.reduce(withoutRowsTable, plainTrigger(entry.sql)) };
     return hasRowsTable(entry) ? { ...entry, sql: withoutContent(entry.sql) } : entry;
   });
 }
