@@ -80,8 +80,15 @@ export function backupStateOf(
   { epoch, firstMs }: GroupIdentity,
   note: BackupNote | undefined,
 ): { readonly backup: BackupState | null; readonly findings: readonly Finding[] } {
-  if (env.RAFT_BACKUPS === undefined) return { backup: null, findings: [] };
   const planned = isPlanned(env, group);
+  if (env.RAFT_BACKUPS === undefined) {
+    if (env.RAFT_BACKUP_PLAN === undefined || planned === false) return { backup: null, findings: [] };
+    const text = "No backups are made: RAFT_BACKUP_PLAN is set, but no bucket has the binding RAFT_BACKUPS.";
+    return {
+      backup: null,
+      findings: [finding("misconfigured", [], text, "Add the bucket to the Worker's configuration, and deploy.")],
+    };
+  }
   const atMs = note?.backup !== undefined && note.backup.epoch >= epoch ? note.backup.atMs : undefined;
   const ageMs = atMs === undefined ? null : Math.max(0, Date.now() - atMs);
   const time = atMs === undefined ? null : new Date(atMs).toISOString();
