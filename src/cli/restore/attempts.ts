@@ -10,6 +10,9 @@ import { PartlyDone, sentenceOf } from "../exit.ts";
 const maxAttempts = 5;
 const retryMs = 1000;
 
+/** The groups of one command share an id, and a signal interrupts several of them at once. */
+let interruptedId: string | undefined;
+
 export class Attempts {
   private readonly id: string;
   private readonly output: Context["output"];
@@ -31,7 +34,10 @@ export class Attempts {
         this.mayHaveWritten ||= writes;
         return result;
       } catch (error) {
-        if (signal.aborted && (writes || this.mayHaveWritten)) this.output.note(incomplete(this.id), "red");
+        if (signal.aborted && (writes || this.mayHaveWritten) && interruptedId !== this.id) {
+          interruptedId = this.id;
+          this.output.note(incomplete(this.id), "red");
+        }
         signal.throwIfAborted();
         const failure = error instanceof RaftError ? error : undefined;
         this.mayHaveWritten ||= writes && (failure?.ambiguous === true || Number(failure?.facts["imported"]) > 0);
