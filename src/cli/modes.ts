@@ -60,6 +60,7 @@ const fromBucket = [
   "--lease-ttl",
   "--partitions",
   "--tenant",
+  "--into-tenant",
 ];
 const ofBucket = [
   ["--time", "--revision"],
@@ -223,7 +224,7 @@ export const modes: Readonly<Record<string, readonly Mode[]>> = {
       name: "of a file",
       when: hasOperands(1),
       uses: [...restore, "--lease-ttl", "--accept-loss", "--format", "--skip-large", "--partitions"],
-      refuses: ["--time", "--revision", "--only", "--exact", "--former", "--tenant", "--all-groups"],
+      refuses: ["--time", "--revision", "--only", "--exact", "--former", "--tenant", "--into-tenant", "--all-groups"],
       oneOf: [["--dry-run", "--continue"]],
       hints: { "--time": "A file has one state.", "--revision": "A file has one state." },
     },
@@ -249,6 +250,7 @@ export const modes: Readonly<Record<string, readonly Mode[]>> = {
         "--exact",
         "--former",
         "--tenant",
+        "--into-tenant",
         "--partitions",
       ],
       oneOf: [["--dry-run", "--continue"]],

@@ -7,7 +7,7 @@ import { runBackups } from "../../src/backup/archive/schedule.ts";
 import { exitCodeOf } from "../../src/cli/exit.ts";
 import { createProgram } from "../../src/cli/program.ts";
 import { Output } from "../../src/cli/terminal/output.ts";
-import { connect, type RaftClient } from "../../src/client/index.ts";
+import { connect, RaftAdmin, type RaftClient } from "../../src/client/index.ts";
 import { BackupClient } from "../backup/backup-client.ts";
 import { fakeBucket } from "../backup/fake-bucket.ts";
 import { FakeNamespace } from "../cluster/fake-namespace.ts";
@@ -133,14 +133,77 @@ test("a reader of the partitions exports all of them, and learns of no other gro
   expect(await other.json()).toEqual({ groups: [], cursor: null });
 });
 
-test("an ordinary group hides the partitions of its name only once it has keys", async () => {
+test("an ordinary group that has keys takes the file, and the partitions of its name get a second one", async () => {
   const backup = `--group orders backup ${folder}/all.ndjson`;
   await raftctl("group put orders");
   expect(await raftctl(backup)).toContain("1 key saved");
   for (const key of ["a", "b"]) await raftctl(`--group orders put ${key} 1`);
-  expect(await raftctl(backup)).toMatch(/add --partitions 2.*2 keys saved/s);
+  expect(await raftctl(backup)).toMatch(/2 keys saved.*all.ndjson.partitions, with 1 key/s);
+  await raftctl(`restore ${folder}/all.ndjson.partitions --into copy --partitions 2`);
+  expect(await pairsOf("copy")).toEqual(saved);
+  expect(await raftctl(`${backup} --prefix b`)).toContain("partitions was not replaced");
+  expect(await raftctl(`${backup} --revision 2`)).toContain("not in this backup");
   expect(await raftctl(`${backup} --partitions 2`)).toContain("1 key saved");
   expect(await raftctl(`${backup} --partitions 3`, 2)).toContain("is 2, not 3");
+});
+
+test("a backup to the bucket saves an ordinary group and the partitions of its name, or fails", async () => {
+  await raftctl("group put orders");
+  await raftctl("--group orders put own 1");
+  await raftctl("--group orders backup");
+  await raftctl("--group orders restore --into solo");
+  await raftctl("--group orders restore --into copy --partitions 2");
+  expect([await server.pairs("solo"), await pairsOf("copy")]).toEqual([["own=1"], saved]);
+  failing = "orders._p2.0";
+  expect(await raftctl("--group orders backup", 1)).toContain("1 of 2 partitions");
+});
+
+test.each([
+  ["orders", 2],
+  ["more", 3],
+])("a tenant that is renamed into %s is found by its new name", async (into, count) => {
+  await raftctl("--group orders backup");
+  await raftctl("group put more --partitions 3");
+  const restore = `--group orders restore --into ${into} --only acme/`;
+  for (const words of ["--prefix a/", "--tenant acme --prefix a/"]) {
+    expect(await raftctl(`${restore} ${words}`, 2)).toContain("another partition");
+  }
+  expect(await raftctl(`${restore} --tenant acm`, 2)).toContain("does not name the tenant");
+  await raftctl(`${restore} --tenant acme`);
+  for (const name of ["a", "beta"]) await raftctl(`${restore} --tenant acme --into-tenant ${name} --prefix ${name}/`);
+  for (const name of ["acme", "a", "beta"]) {
+    expect(await tenant(name, into, count).getText(`${name}/order`)).toBe("tea");
+  }
+});
+
+test("a restore of a file warns that renamed keys stay in their partitions", async () => {
+  await raftctl(`--group orders backup ${folder}/acme.ndjson --prefix acme/`);
+  expect(await raftctl(`restore ${folder}/acme.ndjson --into orders --prefix a/`)).toContain("--into-tenant");
+});
+
+test("Ctrl-C during the restore of several partitions says once how to resume", async () => {
+  const others = process.listeners("SIGINT");
+  let running = 0;
+  vi.spyOn(RaftAdmin.prototype, "restore").mockImplementation(
+    ({ signal }) =>
+      new Promise((_, reject) => {
+        signal?.addEventListener("abort", () => reject(new Error("aborted")));
+        if ((running += 1) < 2) return;
+        for (const listener of process.listeners("SIGINT")) if (!others.includes(listener)) listener("SIGINT");
+      }),
+  );
+  const said = await raftctl("--group orders restore --into orders", exitCodeOf("SIGINT"));
+  expect(said.match(/--continue/g)).toHaveLength(1);
+});
+
+test.each([
+  ["no bucket", { RAFT_BACKUP_PLAN: { groups: ["default"] } }],
+  ["a mistake", { RAFT_BACKUP_PLAN: { group: ["default"] }, RAFT_BACKUPS: fakeBucket() }],
+  ["a mistake and no bucket", { RAFT_BACKUP_PLAN: { groups: "default" } }],
+])("health warns of a plan with %s", async (_, settings) => {
+  server = new BackupClient(new FakeNamespace(["n1"]), settings);
+  await raftctl("put a 1");
+  expect(await (await server.send("GET", "/v1/deployment/health")).text()).toContain("No backups are made");
 });
 
 test("one command saves all groups, and one restores them in a new deployment", async () => {
@@ -177,11 +240,13 @@ describe("a tenant's results of once, limits and receipts", () => {
     await raftctl("--group orders backup");
     await raftctl("group put more --partitions 3");
     expect(await raftctl("--group orders restore --into more", 2)).toContain("is 3, not 2");
-    expect(await raftctl(`--group orders restore --into more --tenant acme --only ${from}/ --prefix ${to}/`)).toContain(
-      "verified",
-    );
-    expect(await act(tenant("acme", "more", 3), to, "again")).toEqual(["first", "first", false]);
-    expect(await act(tenant("acme", "more", 3), `${from}2`, "again")).toEqual(["again", "again", true]);
+    expect(
+      await raftctl(
+        `--group orders restore --into more --tenant acme --into-tenant ${to} --only ${from}/ --prefix ${to}/`,
+      ),
+    ).toContain("verified");
+    expect(await act(tenant(to, "more", 3), to, "again")).toEqual(["first", "first", false]);
+    expect(await act(tenant(to, "more", 3), `${from}2`, "again")).toEqual(["again", "again", true]);
   });
 
   test("move in a file of its prefix, also to another name", async () => {

@@ -28,6 +28,7 @@ export interface BackupFlags {
 export interface RestoreFlags {
   readonly into?: string | undefined;
   readonly tenant?: string;
+  readonly intoTenant?: string;
   readonly partitions?: number;
   readonly allGroups?: boolean;
   readonly time?: string;

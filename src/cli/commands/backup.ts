@@ -2,12 +2,13 @@
 
 import type { Command } from "commander";
 import { type Context, contextOf, parseCount } from "../context.ts";
+import { CliError, exitCode } from "../exit.ts";
 import { isStandard, statOf } from "../files/paths.ts";
 import { formatBytes, formatCount, plural } from "../terminal/format.ts";
 import { showElapsed } from "../terminal/progress.ts";
 import { askOrWarn, backupAt, type BackupFlags, keysOf, save } from "./backup-file.ts";
 import { forEachGroup, forEachPartition, labelled } from "./each-group.ts";
-import { addPartitionsFlag, partitionsOf, sourcesOf } from "./named-groups.ts";
+import { addPartitionsFlag, partitionsOf, refuseRevision, selectGroups } from "./named-groups.ts";
 import { addRestoreCommand } from "./restore.ts";
 
 export function addBackupCommands(program: Command): void {
@@ -22,17 +23,73 @@ export function addBackupCommands(program: Command): void {
     .option("--former", "with --list: backups of deleted groups that had this name")
     .option("--all-groups", "save every group to the bucket");
   addPartitionsFlag(backup).action(async (path: string | undefined, flags: BackupFlags) => {
-    const { list = false, allGroups = false } = flags;
-    if (!list && path !== undefined) return await saveToFile(path, flags, contextOf(backup), await sourcesOf(backup));
-    if (!list && allGroups) return await forEachGroup(backup, (context) => saveToBucket(labelled(context), true));
-    const partitions = await partitionsOf(backup, { count: flags.partitions, mayBeDeleted: list });
-    const work = (context: Context): Promise<void> =>
-      list ? listBackups(flags, context) : saveToBucket(context, partitions.length > 0);
-    await (partitions.length === 0
-      ? work(contextOf(backup))
-      : forEachPartition(backup, partitions, { writes: false }, work));
+    if (flags.list === true) await listName(backup, flags);
+    else if (path !== undefined) await saveNameToFile(backup, path, flags);
+    else if (flags.allGroups === true) await forEachGroup(backup, (context) => saveToBucket(labelled(context), true));
+    else await saveNameToBucket(backup, flags);
   });
   addRestoreCommand(program);
+}
+
+async function listName(command: Command, flags: BackupFlags): Promise<void> {
+  const partitions = await partitionsOf(command, { count: flags.partitions, mayBeDeleted: true });
+  if (partitions.length === 0) await listBackups(flags, contextOf(command));
+  else await forEachPartition(command, partitions, { writes: false }, (context) => listBackups(flags, context));
+}
+
+/** A script for an ordinary group expects one result on standard output, so the partitions beside it get only notes. */
+async function saveNameToBucket(command: Command, flags: BackupFlags): Promise<void> {
+  const { partitions, hasOwn } = await selectGroups(command, { count: flags.partitions });
+  if (partitions.length === 0) return await saveToBucket(contextOf(command), false);
+  try {
+    if (hasOwn) await saveToBucket(contextOf(command), true);
+  } finally {
+    await forEachPartition(command, partitions, { writes: false }, (context) => saveToBucket(context, true, hasOwn));
+  }
+}
+
+async function saveNameToFile(command: Command, path: string, flags: BackupFlags): Promise<void> {
+  const context = contextOf(command);
+  const { partitions, hasOwn } = await selectGroups(command, { count: flags.partitions });
+  const ofPartitions = partitions.map((group) => contextOf(command, group));
+  const sources = hasOwn ? [context] : ofPartitions;
+  if (!hasOwn) refuseRevision(partitions, flags.revision);
+  await checkFileName(path, flags, context, sources);
+  try {
+    await saveToFile(path, flags, context, sources);
+  } finally {
+    if (hasOwn && partitions.length > 0) await saveBeside(path, flags, context, ofPartitions);
+  }
+}
+
+/** The partitions of an ordinary group's name get a file of their own, because a restore of one file would merge the two stores. */
+async function saveBeside(
+  path: string,
+  flags: BackupFlags,
+  context: Context,
+  partitions: readonly Context[],
+): Promise<void> {
+  const { connection, output } = context;
+  const [subject, option] = [`The partitions of ${connection.group}`, `--partitions ${partitions.length}`];
+  if (flags.revision !== undefined || isStream(path)) {
+    return output.note(`${subject} are not in this backup, only its ordinary group. Save them with ${option}.`, "red");
+  }
+  const beside = path.replace(/(?:\.gz)?$/, ".partitions$&");
+  try {
+    const { keys } = await save(beside, flags, context, partitions);
+    output.note(
+      `${subject} are in ${beside}, with ${plural(keys, "key")}. Restore that file with ${option}.`,
+      "yellow",
+    );
+  } catch (error) {
+    // Empty partitions leave an earlier file as it is, which is no failure of the ordinary group's backup.
+    if (!(error instanceof CliError) || error.exitCode !== exitCode.unmet) throw error;
+    output.note(`${subject} have no such keys, so ${beside} was not replaced.`, "yellow");
+  }
+}
+
+function isStream(path: string): boolean {
+  return isStandard(path, "output") || statOf(path)?.isFile() === false;
 }
 
 async function listBackups({ former }: BackupFlags, { connection, output }: Context): Promise<void> {
@@ -48,15 +105,16 @@ async function listBackups({ former }: BackupFlags, { connection, output }: Cont
   await output.table([["FROM", "TO", "REVISIONS", "KEYS", "SIZE", ""], ...rows]);
 }
 
-async function saveToBucket({ connection, output }: Context, mayBeEmpty: boolean): Promise<void> {
+async function saveToBucket({ connection, output }: Context, mayBeEmpty: boolean, asNote = false): Promise<void> {
   const request = connection.administer((admin) => admin.createBackup());
   const stored = await showElapsed("saving", request);
   const keys = plural(stored.until_keys ?? stored.keys, "key");
   if ((stored.until_keys ?? stored.keys) === 0 && !mayBeEmpty) {
     output.note(`${connection.name} has no keys. Check the name of the group.`, "yellow");
   }
-  if (output.isJson) await output.json(stored);
-  else await output.line(`${keys} saved to the bucket, ${formatBytes(stored.bytes)}`);
+  const line = `${keys} saved to the bucket, ${formatBytes(stored.bytes)}`;
+  if (asNote) output.note(line);
+  else await (output.isJson ? output.json(stored) : output.line(line));
 }
 
 /** The user may have meant a subcommand or a group, or forgotten `--group`. Scripts get only a warning. */
@@ -66,8 +124,7 @@ async function checkFileName(
   { connection, output }: Context,
   [first]: readonly Context[],
 ): Promise<void> {
-  const present = statOf(path);
-  if (isStandard(path, "output") || present?.isFile() === false) return;
+  if (isStream(path)) return;
   const saved = await backupAt(path);
   if (saved !== undefined && saved.group !== (first?.connection.group ?? "default")) {
     await askOrWarn(`${path} is a backup of ${saved.group}. This replaces it with one of ${connection.name}.`, output);
@@ -88,7 +145,6 @@ async function saveToFile(
   context: Context,
   sources: readonly Context[],
 ): Promise<void> {
-  await checkFileName(path, flags, context, sources);
   const { keys, content, bytes } = await save(path, flags, context, sources);
   if (keys === 0) context.output.note(`The backup is empty: ${context.connection.name} has no such keys.`, "yellow");
   if (isStandard(path, "output")) context.output.note(`${plural(keys, "key")} saved`);

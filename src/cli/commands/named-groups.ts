@@ -67,14 +67,11 @@ interface Choice {
   readonly mayBeDeleted?: boolean;
 }
 
-/**
- * The partitions that a command is to work on. Empty if it means one group. An ordinary group that is in use keeps its name, so
- * that a script for that group never rolls the partitions back.
- */
-export async function partitionsOf(
+/** The groups that a name selects. Beside partitions, an ordinary group counts only if it is in use. */
+export async function selectGroups(
   command: Command,
   { name, count, mayBeDeleted = false }: Choice,
-): Promise<readonly string[]> {
+): Promise<NamedGroups> {
   const context = contextOf(command, name);
   const { group = "" } = context.connection;
   let named = await lookUp(context);
@@ -82,11 +79,21 @@ export async function partitionsOf(
   const { partitions = [], hasOwn = false } = named ?? {};
   if (count !== undefined) {
     if (named !== null && partitions.length !== count) throw otherCount(group, partitions.length, count);
-    return partitionNames(group, count);
+    return { partitions: partitionNames(group, count), hasOwn: false };
   }
-  if (partitions.length === 0 || !hasOwn || !(await isInUse(context))) return partitions;
-  context.output.note(
-    `This is the ordinary group ${group}. For its partitions, add --partitions ${partitions.length}.`,
+  return { partitions, hasOwn: partitions.length === 0 || (hasOwn && (await isInUse(context))) };
+}
+
+/**
+ * The partitions that a command is to work on. Empty if it means one group. An ordinary group that is in use keeps its name, so
+ * that a script for that group never rolls the partitions back.
+ */
+export async function partitionsOf(command: Command, choice: Choice): Promise<readonly string[]> {
+  const { partitions, hasOwn } = await selectGroups(command, choice);
+  if (partitions.length === 0 || !hasOwn) return partitions;
+  const { connection, output } = contextOf(command, choice.name);
+  output.note(
+    `This is the ordinary group ${connection.group}. For its partitions, add --partitions ${partitions.length}.`,
     "yellow",
   );
   return [];

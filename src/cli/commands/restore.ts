@@ -15,7 +15,7 @@ import { restoreFromFile } from "../restore/file-restore.ts";
 import { type WithPart, withParts } from "../restore/partition-file.ts";
 import { reportRestore } from "../restore/report.ts";
 import { showElapsed } from "../terminal/progress.ts";
-import { importOptionsOf, keysOf, type RestoreFlags, scopeOfFile, storeOf } from "./backup-file.ts";
+import { askOrWarn, importOptionsOf, keysOf, type RestoreFlags, scopeOfFile, storeOf } from "./backup-file.ts";
 import { forEachGroup, forEachPartition, labelled } from "./each-group.ts";
 import { addPartitionsFlag, isInUse, lookUp, otherCount, partitionsOf, refuseRevision } from "./named-groups.ts";
 import { partitionNames } from "./partitions.ts";
@@ -24,6 +24,8 @@ import { partitionNames } from "./partitions.ts";
 const inputWaitMs = 1000;
 
 const tenantHint = "To move a tenant, restore it from the bucket with --tenant and --only.";
+const renameHint =
+  "To rename a tenant, restore it from the bucket with --tenant OLD --into-tenant NEW --only OLD/ --prefix NEW/.";
 
 export function addRestoreCommand(program: Command): void {
   const restore = program
@@ -60,6 +62,7 @@ export function addRestoreCommand(program: Command): void {
     .option("--skip-large", "leave out the keys whose values are too large, and name them")
     .option("--continue <id>", "resume an interrupted restore")
     .option("--tenant <name>", "with --only: use this tenant's partition of the source and of the target", parseName)
+    .option("--into-tenant <name>", "with --tenant: the tenant that the keys belong to in the target", parseName)
     .option("--all-groups", "restore every group into itself, beginning with _system");
   addPartitionsFlag(restore).action(async (path: string | undefined, flags: RestoreFlags) => {
     if ((flags.only !== undefined || flags.exact === true) && (flags.only === "" || flags.prefix === "")) {
@@ -94,19 +97,24 @@ async function restoreAllGroups(command: Command, id: string, flags: RestoreFlag
 }
 
 async function restoreBucket(command: Command, id: string, flags: RestoreFlags): Promise<void> {
-  const { into, tenant, only, exact } = flags;
+  const { into, tenant, intoTenant, only, exact } = flags;
   if (into === undefined) throw new CliError("Name a file, or the target group with --into.", exitCode.usage);
   if (tenant !== undefined && only === undefined) {
     throw new CliError("Tenants share partitions, so --tenant needs the tenant's prefix in --only.", exitCode.usage);
+  }
+  if (tenant === undefined && intoTenant !== undefined) {
+    throw new CliError("--into-tenant needs --tenant.", exitCode.usage, renameHint);
   }
   const [source, target, isNamed] = [contextOf(command), contextOf(command, into), namesSource(command)];
   await checkIgnoredInput(flags, isNamed, source);
   const sources = await partitionsOf(command, { count: flags.partitions, mayBeDeleted: true });
   const isMany = sources.length > 0 && tenant === undefined;
   if (isMany) refuseRevision(sources, flags.revision);
+  const isInPlace = into === source.connection.group;
+  const candidates = isInPlace || tenant === undefined ? sources : await partitionsOf(command, { name: into });
+  if (candidates.length > 1) requireTenant(flags);
   if (exact === true) await confirmExact(flags, source, target, isNamed, isMany ? sources.length : 0);
   if (!isNamed) checkUnnamedSource(source, target);
-  const isInPlace = into === source.connection.group;
   if (isMany) {
     const targets = isInPlace ? sources : await targetPartitions(target, sources.length);
     if (targets === null) {
@@ -119,10 +127,38 @@ async function restoreBucket(command: Command, id: string, flags: RestoreFlags):
     return await restorePartitions(command, id, flags, sources, targets);
   }
   if (tenant === undefined && !isInPlace) await warnOfPartitions(target);
-  const targets = isInPlace || tenant === undefined ? sources : await partitionsOf(command, { name: into });
-  const [from, to = into] = [sources, targets].map((all) => all[partitionIndex(tenant ?? "", all.length)]);
+  const from = sources[partitionIndex(tenant ?? "", sources.length)];
+  const to = candidates[partitionIndex(intoTenant ?? tenant ?? "", candidates.length)] ?? into;
   const result = await restoreFromBucket(id, { ...flags, into: to }, contextOf(command, from));
   await reportRestore(result, flags, contextOf(command, to));
+}
+
+/**
+ * Only the application knows which tenant a key belongs to, and it never finds a key in the partition of another. So the user must
+ * name the tenant in the target, unless the keys keep a prefix that has its name.
+ */
+function requireTenant({ tenant, intoTenant, only, prefix = only }: RestoreFlags): void {
+  if (only === undefined || intoTenant !== undefined) return;
+  const renamed = "With a new prefix, the keys may belong to another tenant, and so to another partition.";
+  if (prefix !== only) {
+    const missing = `${tenant === undefined ? "--tenant OLD " : ""}--into-tenant NEW`;
+    throw new CliError(
+      renamed,
+      exitCode.usage,
+      `Add ${missing}. NEW is the name that your application passes to partition() for them.`,
+    );
+  }
+  if (tenant === undefined || segmentsOf(only).includes(segmentsOf(tenant))) return;
+  const hint = "Correct --tenant or --only. If these keys do belong to that tenant, repeat its name in --into-tenant.";
+  throw new CliError(
+    `The prefix ${JSON.stringify(only)} does not name the tenant ${JSON.stringify(tenant)}.`,
+    exitCode.usage,
+    hint,
+  );
+}
+
+function segmentsOf(text: string): string {
+  return `/${text.replaceAll(":", "/")}/`;
 }
 
 /** The groups that take this many partitions, which need not exist yet. Null if the target is one group that is in use. */
@@ -197,10 +233,17 @@ async function restoreFile(command: Command, file: string, id: string, flags: Re
     }
     await reportRestore(await restoreFromFile(file, id, flags, target), flags, target);
   };
-  const saved = parsePartition((await scopeOfFile(file))?.group ?? "");
+  const { group = "", prefix = "" } = (await scopeOfFile(file)) ?? {};
+  const saved = parsePartition(group);
   if (saved === null) return await warnOfPartitions(target).then(asOneGroup);
   await withParts(file, async (parts) => {
     const targets = await targetsOfParts(target, saved, parts.size, flags);
+    if (targets !== null && prefix !== "" && (flags.prefix ?? prefix) !== prefix) {
+      await askOrWarn(
+        `The renamed keys stay in their partitions, where another tenant may not find them. ${renameHint}`,
+        output,
+      );
+    }
     await (targets === null ? asOneGroup() : restoreParts(command, id, flags, parts, targets));
   });
 }
