@@ -23,6 +23,8 @@ import { diagnosisRoutes } from "./api/routes/diagnosis.ts";
 import { groupRoutes } from "./api/routes/groups.ts";
 import { memberRoutes } from "./api/routes/members.ts";
 import { tokenRoutes, usageRoutes } from "./api/routes/tokens.ts";
+import { hasStore } from "./env.ts";
+import { objectRoutes } from "./objects/routes.ts";
 
 export { finishDeletions } from "./cluster/groups/deletion.ts";
 export { announceHealth } from "./cluster/health/alerts.ts";
@@ -36,6 +38,11 @@ export function createApp(): Hono<ApiEnvironment> {
   const registrar = new GroupRegistrar(cluster);
   const app = baseApp(cluster, registrar);
   app.route("/", routesOf(cluster, livenessRoutes)).route("/", consoleRoutes());
+  app.use(async (c, next) => {
+    if (hasStore(c.env) || needsNoStore.test(c.req.path)) return await next();
+    await authorizer.authorize(c.req.raw, bearerOf(c.req.raw), c.env, keepAliveOf(c));
+    throw new ApiError("not_found", noStore);
+  });
   // etcd's routes authorize requests themselves and have etcd's own errors.
   const etcd = etcdRoutes(cluster, authorizer);
   app.route("/", etcd).route("/v1/groups/:group", etcd);
@@ -52,6 +59,7 @@ export function createApp(): Hono<ApiEnvironment> {
     probeRoutes,
     deploymentRoutes,
     reportRoutes,
+    objectRoutes,
   ];
   app.route("/", routesOf(cluster, ofDeployment.flat()));
   const ofAdministration = [backupRoutes, archiveRoutes(registrar), clusterRoutes, memberRoutes, probeRoutes];
@@ -68,6 +76,9 @@ export function createApp(): Hono<ApiEnvironment> {
   return app;
 }
 
+const needsNoStore = /^\/(?:openapi\.json|v1\/objects(?:\/.*)?|v1\/deployment\/\w+)?$/;
+const noStore =
+  "This Worker has no key-value store, because it has no binding RAFT_NODE. GET /v1/objects lists its replicated classes.";
 const misplaced =
   "The API's paths begin with /v1/. To serve it below another path, use mountStore(path) of durable-raft.";
 

@@ -30,7 +30,7 @@ export interface Env extends TimingVariables, FormatVariables {
   readonly RAFT_REPAIR?: unknown;
   /** The bucket for backups. Missing: none are made. */
   readonly RAFT_BACKUPS?: R2Bucket;
-  /** Which groups the Worker's triggers back up, and for how long. Missing fields have defaults. */
+  /** Which groups and classes the Worker's triggers back up, and for how long. Missing fields have defaults. */
   readonly RAFT_BACKUP_PLAN?: unknown;
   /** True closes the store to all callers but `API_TOKEN`, and pauses the scheduled backups. */
   readonly RAFT_MAINTENANCE?: unknown;
@@ -52,6 +52,20 @@ export interface Env extends TimingVariables, FormatVariables {
   readonly RAFT_ALERT_WEBHOOK?: string;
   /** `loopback` opens the API without a token to requests for a loopback host name. Only `npm start` sets it. */
   readonly RAFT_OPEN?: string;
+}
+
+/** A Worker can have replicated classes alone. */
+export function hasStore(env: Partial<Env>): boolean {
+  return env.RAFT_NODE !== undefined;
+}
+
+/**
+ * A binding to another Worker seems to have any method that one asks for, so only its class tells them apart. A proxy around a
+ * binding, such as Sentry's, can wrap `constructor` like a method.
+ */
+export function isNamespace(binding: unknown): binding is DurableObjectNamespace {
+  if (typeof binding !== "object" || binding === null) return false;
+  return (Object.getPrototypeOf(binding) as object | null)?.constructor.name === "DurableObjectNamespace";
 }
 
 const idPattern = /^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$/;

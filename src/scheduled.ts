@@ -1,26 +1,33 @@
-/** Handles the cron triggers of a Worker that serves the store. */
+/** Handles the cron triggers of a Worker that has the store or replicated classes. */
 
 import { announceHealth, finishDeletions, registerUnlisted } from "./app.ts";
 import { runBackups } from "./backup/archive/schedule.ts";
-import type { Env } from "./env.ts";
+import { type Env, hasStore } from "./env.ts";
+import { runObjectBackups } from "./objects/schedule.ts";
 
 /**
  * Completes the deletions and registrations of groups, makes the backups of the plan, and posts changes of health. Throws if a
  * backup or the post fails, so that the platform shows the trigger as failed.
  */
 export const scheduled: ExportedHandlerScheduledHandler<Env> = async (_, env) => {
-  // The next trigger tries again.
-  await finishDeletions(env).catch(() => undefined);
-  await registerUnlisted(env).catch(() => undefined);
-  const backups = runBackups(env);
+  const firedMs = Date.now();
+  if (hasStore(env)) {
+    // The next trigger tries again.
+    await finishDeletions(env).catch(() => undefined);
+    await registerUnlisted(env).catch(() => undefined);
+  }
+  const ofGroups = hasStore(env) ? runBackups(env) : Promise.resolve();
+  // Both need all connections of the trigger, but slow groups must not take all of its time.
+  const ofObjects = settledOrLate(ofGroups, maxHeadStartMs).then(() => runObjectBackups(env, firedMs));
   // In an outage each backup waits for its timeout, and the platform may end the trigger before the last one.
-  await settledOrLate(backups, maxBackupWaitMs);
-  const results = await Promise.allSettled([backups, announceHealth(env)]);
+  await settledOrLate(ofObjects, maxBackupWaitMs);
+  const results = await Promise.allSettled([ofGroups, ofObjects, announceHealth(env)]);
   for (const result of results) if (result.status === "rejected") throw result.reason;
 };
 
 /** How long the post waits for the outcome of the backups. */
 const maxBackupWaitMs = 60_000;
+const maxHeadStartMs = 5 * 60_000;
 
 function settledOrLate(work: Promise<unknown>, timeoutMs: number): Promise<void> {
   return new Promise((resolve) => {

@@ -1,4 +1,4 @@
-/** Reads which groups the Worker's triggers back up, and for how long. */
+/** Reads which groups and classes the Worker's triggers back up, and for how long. */
 
 import { groupsNamed } from "../client/partition-name.ts";
 import { listOf, readFields } from "../settings/fields.ts";
@@ -8,6 +8,8 @@ import { type Env, isIdentifier, systemGroup } from "../env.ts";
 export interface BackupPlan {
   /** Names and patterns, as `groupsNamed` expands them. */
   readonly groups: readonly string[];
+  /** The bindings of replicated classes. */
+  readonly classes: readonly string[];
   /** How often all keys are copied. Between two copies, changes are recorded. */
   readonly copyEveryDays: number;
   /** Any state since then can be restored. */
@@ -21,6 +23,7 @@ const days = {
 const isName = (name: string): boolean => name === "*" || isIdentifier(name.replace(/\*$/, ""));
 const rules = {
   groups: listOf('names of groups, such as "shop" or "tenant-*"', isName),
+  classes: listOf('names of bindings, such as "ROOM"', (name) => /^[^/*]+$/.test(name)),
   copyEveryDays: days,
   keepDays: days,
 };
@@ -28,7 +31,7 @@ const rules = {
 /** Throws `misconfigured`, and names the mistake. */
 export function readBackupPlan(env: Pick<Env, "RAFT_BACKUP_PLAN">): BackupPlan {
   const given = readFields(env.RAFT_BACKUP_PLAN, "RAFT_BACKUP_PLAN", rules, mistake);
-  return { copyEveryDays: 1, keepDays: 30, groups: ["default"], ...given };
+  return { copyEveryDays: 1, keepDays: 30, groups: ["default"], classes: [], ...given };
 }
 
 /** Returns the error of an invalid plan. */

@@ -22,7 +22,7 @@ import { KnownGroups } from "./groups/known-groups.ts";
 import { askMonitor } from "./health/monitor.ts";
 import { Attempts } from "./routing/attempts.ts";
 import { askForLeader } from "./routing/health/discovery.ts";
-import { callMembers, findMember, withReportMemory } from "./all-members.ts";
+import { callMembers, findMember, noAnswer, withReportMemory } from "./all-members.ts";
 import { LeaderSearch, type SearchHost } from "./routing/leader-search.ts";
 import { type NodeAttempt, nodeCall, NodeClient, regionalRecords, statusCall } from "./routing/node-client.ts";
 import { NodeRounds } from "./routing/node-rounds.ts";
@@ -124,6 +124,15 @@ export class ClusterClient {
     // The read of the token needs as many of the request's six calls.
     if (target.members.length > 3) return;
     keepAlive?.(this.nodes.callEach(target.members, { ...statusCall(target, firstDiscoveryMs), ifExists: true }));
+  }
+
+  /** Whether a group was ever used. It creates no node. Throws an `ApiError` if too few respond to tell. */
+  async exists(target: Target): Promise<boolean> {
+    const call = { ...statusCall(target, Math.min(target.timeoutMs, maxDiscoveryMs)), ifExists: true };
+    const attempts = await this.nodes.callEach(target.members, call);
+    if (attempts.some(({ attempt }) => attempt.kind === "answer")) return true;
+    if (2 * attempts.filter(({ attempt }) => attempt.kind === "refusal").length > attempts.length) return false;
+    throw noAnswer(attempts, "Too few nodes responded to tell whether it exists.");
   }
 
   /** The nodes of a group, as the group last reported them. For an unknown group, the nodes in wrangler.toml. */

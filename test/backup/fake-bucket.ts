@@ -6,7 +6,8 @@ interface Stored {
   readonly uploaded: Date;
 }
 
-export function fakeBucket(): R2Bucket {
+/** @param before runs ahead of each call, and can count it, delay it or make it fail */
+export function fakeBucket(before?: (method: string, key: string) => unknown): R2Bucket {
   const objects = new Map<string, Stored>();
   const bucket = {
     async put(
@@ -14,25 +15,40 @@ export function fakeBucket(): R2Bucket {
       value: Uint8Array<ArrayBuffer> | string,
       options: R2PutOptions = {},
     ): Promise<object | null> {
+      if (before) await before("put", key);
       const isNew = "etagDoesNotMatch" in (options.onlyIf ?? {});
       if (isNew && objects.has(key)) return null;
       const bytes = new Uint8Array(typeof value === "string" ? new TextEncoder().encode(value) : value);
-      objects.set(key, { bytes, customMetadata: options.customMetadata ?? {}, uploaded: new Date() });
-      return {};
+      objects.set(key, { bytes, customMetadata: options.customMetadata ?? {}, uploaded: new Date(Date.now()) });
+      return { size: bytes.length };
     },
     async get(key: string): Promise<Response | null> {
+      if (before) await before("get", key);
       const found = objects.get(key);
       return found === undefined ? null : new Response(found.bytes);
     },
-    async list({ prefix = "" }: R2ListOptions): Promise<object> {
-      const keys = [...objects.keys()].filter((key) => key.startsWith(prefix)).sort();
+    async list({
+      prefix = "",
+      limit = Infinity,
+      startAfter = "",
+      cursor = startAfter,
+    }: R2ListOptions): Promise<object> {
+      if (before) await before("list", prefix);
+      const keys = [...objects.keys()].filter((key) => key.startsWith(prefix) && key > cursor).sort();
       return {
-        truncated: false,
-        objects: keys.map((key) => ({ key, size: objects.get(key)?.bytes.length, ...objects.get(key) })),
+        truncated: keys.length > limit,
+        cursor: keys[limit - 1],
+        objects: keys
+          .slice(0, limit)
+          .map((key) => ({ key, size: objects.get(key)?.bytes.length, ...objects.get(key) })),
       };
     },
     async delete(keys: string[]): Promise<void> {
+      if (before) await before("delete", keys.join());
       for (const key of keys) objects.delete(key);
+    },
+    createMultipartUpload(): never {
+      throw new Error("This bucket takes only small objects.");
     },
   };
   return bucket as unknown as R2Bucket;

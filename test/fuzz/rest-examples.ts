@@ -151,6 +151,7 @@ export const coordinationExamples: readonly Example[] = [
     headers: { "idempotency-session": ["of-old"], "idempotency-key": ["1"] },
     body: "2",
   },
+  { method: "GET", path: "/v1/objects" },
   { method: "GET", path: "/v1/cluster/members" },
   {
     method: "POST",

@@ -11,7 +11,7 @@ import { accessSettingsOf, defaultTimeoutMs } from "../../cluster/target.ts";
 import { readToken, resemblesToken } from "../../cluster/tokens/secret.ts";
 import { TokenDirectory } from "../../cluster/tokens/token-directory.ts";
 import { UserDirectory } from "../../cluster/users/user-directory.ts";
-import type { Env } from "../../env.ts";
+import { type Env, hasStore } from "../../env.ts";
 import { ApiError } from "../../cluster/errors.ts";
 import { maxTimeoutMs, rawPath } from "../group-request.ts";
 import { parseDurationMs } from "../parse.ts";
@@ -48,7 +48,7 @@ export class Authorizer {
     if (first === undefined && !isOpen(request, env)) {
       throw new ApiError("no_token_configured", closedReason(request, env));
     }
-    const token = given === undefined ? undefined : readToken(given);
+    const token = given === undefined || !hasStore(env) ? undefined : readToken(given);
     if (token !== undefined) {
       if (mayWriteDefaultGroup(request)) this.cluster.searchEarly(env, keepAlive);
       return await this.tokens.authorize(token, lookupFor(request, env, keepAlive));

@@ -64,7 +64,7 @@ export function unauthorized(message = "This API requires the header Authorizati
 /** The resources whose changes are everyday work, or have log lines of their own. A change of any other is logged. */
 const unlogged = /^(?:kv|get|txn|batch|leases|locks|elections|limits|tokens)(?:\/|$)|^sessions$/;
 /** Parameters that never hold a key. */
-const loggedParameters = ["into", "revision", "time", "force", "recreate", "dry_run"];
+const loggedParameters = ["into", "revision", "time", "force", "recreate", "dry_run", "backup"];
 
 /** @param rest the path after the group's */
 export function isAdministration(method: string, rest: string): boolean {

@@ -32,6 +32,7 @@ const newMember = { id: text, "role?": role, "location_hint?": text };
 
 const level = oneOf(...healthLevels);
 const finding = { code: oneOf(...findingCodes), level, text, advice: text, nodes: listOf(text), "replaceable?": truth };
+export const health = objectOf({ level, available: truth, summary: text, findings: listOf(objectOf(finding)) });
 const backup = objectOf({ planned: truth, time: nullable(text), age_ms: nullable(whole) });
 const amount = { type: "number" } as const;
 const items = { worker_requests: amount, object_requests: amount, rows_written: amount, storage: amount };
@@ -87,7 +88,7 @@ export const clusterDescription: ResourceDescription = {
       joint: truth,
       group_id: nullable(text),
       nodes: listOf("Node"),
-      health: objectOf({ level, available: truth, summary: text, findings: listOf(objectOf(finding)) }),
+      health,
       backup: nullable(backup),
       cost: nullable(cost),
     }),

@@ -24,6 +24,7 @@ import {
 } from "./schema.ts";
 import { streamDescription, txnDescription } from "./txn.ts";
 import { type ErrorCode, statusOfCode } from "../../cluster/errors.ts";
+import { objectsDescription } from "./objects.ts";
 
 export const resources: readonly ResourceDescription[] = [
   kvDescription,
@@ -40,6 +41,7 @@ export const resources: readonly ResourceDescription[] = [
   membersDescription,
   diagnosisDescription,
   groupsDescription,
+  objectsDescription,
   deploymentDescription,
   probesDescription,
   workerDescription,
@@ -88,6 +90,7 @@ const positionHeaders: Readonly<Record<string, string>> = {
 };
 
 const pathParameters: Readonly<Record<string, string>> = {
+  class: "The name of the binding of a replicated class.",
   id: "A node's id.",
   token: "The id of a token.",
   session: "The id of a session.",

@@ -61,10 +61,14 @@ async function describeHealth(request: GroupRequest): Promise<Response> {
     (one, other) => Number(other.level === "critical") - Number(one.level === "critical"),
   );
   const unwell = groups.filter(({ health }) => health.level !== "ok").length;
+  const allWell =
+    groups.length === 0
+      ? "The settings and backups have no findings."
+      : `All ${plural(groups.length, "group")} are healthy.`;
   const summary =
     unwell > 0
       ? `${unwell} of ${plural(groups.length, "group")} ${unwell === 1 ? "needs" : "need"} attention.`
-      : (findings[0]?.text ?? `All ${plural(groups.length, "group")} are healthy.`);
+      : (findings[0]?.text ?? allWell);
   const version = versionOf(request.target.env.RAFT_VERSION);
   const format = formatStateOf(request.target.env, surveyed);
   const body = { level: worstLevel(all), summary, version, format, findings: all, groups: groups.map(groupJson) };

@@ -33,7 +33,7 @@ export function resource(path: string, handlers: Handlers<GroupRequest>): Resour
 }
 
 /** The paths whose `POST` ignores its body, as each `DELETE` does. */
-const bodiless = /^\/(?:backups|restore)$/;
+const bodiless = /\/(?:backups|restore)$/;
 
 function withoutBody(handle: Handler<RouteCall>): Handler<RouteCall> {
   return (call) => ignoringBody(call.c.req.raw, call.known, () => handle(call));

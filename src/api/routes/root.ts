@@ -14,6 +14,7 @@ const signposts = {
   keys: "/v1/kv",
   key: "/v1/kv/{key}",
   groups: "/v1/groups/{group}/kv/{key}",
+  objects: "/v1/objects",
   etcd: "/v3/kv/range",
   metrics: "/metrics",
   ready: "/readyz",

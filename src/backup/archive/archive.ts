@@ -18,7 +18,7 @@ import {
   writeProgress,
   writeRenewalTimes,
 } from "./backup.ts";
-import { bucketFailed, callBucket } from "./bucket.ts";
+import { bucketFailed, callBucket } from "../../cluster/bucket.ts";
 import { type DumpedEntry, DumpReader } from "../format/dump.ts";
 import { deriveMetadata, type Metadata, metadataIn, withMetadata } from "../format/file-metadata.ts";
 import type { ImportCounts } from "../import/import-chunks.ts";

@@ -7,7 +7,7 @@ import { authorized, requireRole } from "../../cluster/access/access.ts";
 import { permitWhole } from "../../cluster/access/guard.ts";
 import { ApiError } from "../../cluster/errors.ts";
 import { scratchGroupPrefix } from "../../support/scratch-group.ts";
-import { bucketFailed } from "../archive/bucket.ts";
+import { bucketFailed } from "../../cluster/bucket.ts";
 
 export const scratchRoutes = [resource("/scratch-backups", { DELETE: deleteScratchBackups })];
 

@@ -1,6 +1,6 @@
 /** Posts the changes of a deployment's health to a webhook. */
 
-import type { Env } from "../../env.ts";
+import { type Env, hasStore } from "../../env.ts";
 import { readTiming } from "../../settings/timing.ts";
 import { maxSurveyBytes, type Share, withShare } from "../../support/memory.ts";
 import { Backoff, pause, withTimeout } from "../../support/time.ts";
@@ -9,6 +9,8 @@ import { ClusterClient } from "../cluster-client.ts";
 import { type Finding, type HealthLevel, worstLevel } from "./findings.ts";
 import { askMonitor } from "./monitor.ts";
 import { type Survey, surveyGroups } from "./survey.ts";
+import { boundClasses } from "../objects/classes.ts";
+import type { Registry } from "../objects/registry.ts";
 
 interface Change {
   /** Empty for the deployment itself. */
@@ -41,13 +43,23 @@ export async function announceHealth(env: Env): Promise<void> {
   await post(url, changes);
   const notes = changes.map(({ group, findings }) => ({ group, announced: keyOf(findings) }));
   await askMonitor(env, { kind: "write", notes });
+  await alertRegistry(env)?.putAnnounced(notes[0]?.announced ?? "");
+}
+
+/** A Worker without a store has no monitor, and only findings about the deployment itself. */
+function alertRegistry(env: Env): Registry | undefined {
+  return hasStore(env) ? undefined : boundClasses(env)[0]?.registry;
 }
 
 async function findChanges(cluster: ClusterClient, env: Env): Promise<readonly Change[]> {
   const survey = async (share: Share): Promise<readonly Change[]> => {
     share.hold(maxSurveyBytes);
     const counted = async (groups: number): Promise<void> => share.hold(Math.min(maxSurveyBytes, groups * reportBytes));
-    return changesIn(await surveyGroups(cluster, env, { timeoutMs: surveyMs, counted }));
+    const found = await surveyGroups(cluster, env, { timeoutMs: surveyMs, counted });
+    const told = await alertRegistry(env)
+      ?.announced()
+      .catch(() => undefined);
+    return changesIn(told === undefined ? found : { ...found, announced: new Map([["", told]]) });
   };
   // Scrapes must not silence the alerts, so it goes on in any case.
   return await withShare("surveys", { bytes: maxSurveyBytes, waitMs: surveyMs, refused: survey }, survey);

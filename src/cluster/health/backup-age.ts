@@ -38,7 +38,7 @@ export interface GroupIdentity {
 }
 
 /** A Worker does not know its schedule. This allows for a daily one. */
-const maxAgeMs = 26 * 3_600_000;
+export const maxBackupAgeMs = 26 * 3_600_000;
 
 export function backupMade(group: string, epoch: number): BackupOutcome {
   return { group, backup: { atMs: Date.now(), epoch }, backupFailed: false };
@@ -111,7 +111,7 @@ export function backupStateOf(
     const advice = "`raftctl backup` tries again and prints the reason. The log of the cron trigger has it, too.";
     return found("backup_failed", [], "The last scheduled backup failed.", advice);
   }
-  if ((ageMs ?? Date.now() - (firstMs ?? Date.now())) <= maxAgeMs) return { backup, findings: [] };
+  if ((ageMs ?? Date.now() - (firstMs ?? Date.now())) <= maxBackupAgeMs) return { backup, findings: [] };
   const text = ageMs === null ? "The group has no known backup." : `The last backup is ${formatDuration(ageMs)} old.`;
   const advice = "Check that the Worker's configuration has a cron trigger, and that the Worker exports `scheduled`.";
   return found("backup_old", [], text, advice);

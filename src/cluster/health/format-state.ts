@@ -30,7 +30,7 @@ export function formatStateOf(env: FormatVariables, { groups, findings }: Survey
   const isDeployed = groups.every(({ nodes }) =>
     nodes.every(({ version }) => version?.split("+")[0] === packageVersion),
   );
-  const isWhole = findings.every(({ code }) => code !== "groups_unchecked");
+  const isWhole = groups.length > 0 && findings.every(({ code }) => code !== "groups_unchecked");
   return {
     written,
     stored,

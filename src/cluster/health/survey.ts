@@ -1,6 +1,6 @@
 /** Finds the health of all groups, and takes that of an idle one from the monitor. */
 
-import { type Env, isIdentifier, systemGroup } from "../../env.ts";
+import { type Env, hasStore, isIdentifier, systemGroup } from "../../env.ts";
 import { listQuery } from "../../kv/operations.ts";
 import { internalPath } from "../../protocol/calls.ts";
 import { parseJson } from "../../protocol/json.ts";
@@ -27,6 +27,7 @@ import { type Finding, finding, type Health, healthOf, withFindings } from "./fi
 import { groupStateOf, type NodeState } from "./group-state.ts";
 import { askMonitor } from "./monitor.ts";
 import { settingFindings } from "./setting-warnings.ts";
+import { classFindings } from "./class-findings.ts";
 
 export type NodeSummary = Pick<NodeState, "id" | "reachable" | "version" | "quiescent" | "store">;
 
@@ -95,6 +96,16 @@ const maxFirstElectionMs = 4000;
 const firstElectionPauseMs = 400;
 
 export async function surveyGroups(cluster: ClusterClient, env: Env, options: SurveyOptions): Promise<Survey> {
+  const [survey, ofClasses] = await Promise.all([
+    hasStore(env)
+      ? surveyStore(cluster, env, options)
+      : { groups: [], findings: settingFindings(env), announced: undefined },
+    classFindings(env),
+  ]);
+  return { ...survey, findings: [...survey.findings, ...ofClasses] };
+}
+
+async function surveyStore(cluster: ClusterClient, env: Env, options: SurveyOptions): Promise<Survey> {
   const deadline = new Deadline(options.timeoutMs);
   const [stored, listed] = await Promise.all([readNotes(env), listGroups(cluster, env).catch(returning())]);
   const notes = new Map(stored?.map((one) => [one.group, one]));

@@ -52,4 +52,4 @@ export interface Part {
 export type Clock = Pick<CommandContext, "clusterMs" | "timeMs">;
 
 /** The numbers of the parts in commands, which never change. */
-export const partNumbers = { schedules: 0, effects: 1, presence: 2 } as const;
+export const partNumbers = { schedules: 0, effects: 1, presence: 2, notices: 3 } as const;

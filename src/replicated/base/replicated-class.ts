@@ -103,6 +103,21 @@ export interface ClassConstructor {
   readonly hasOnMigrate: boolean;
 }
 
+/** What the registry and a backup need to know of an object. */
+export interface BackupStanding {
+  /** Null unless it is stored. */
+  readonly name: string | null;
+  readonly state: "present" | "moved";
+  /** Since the start of its last backup. */
+  readonly isChanged: boolean;
+  readonly isHalfRestored: boolean;
+  readonly isWrapped: boolean;
+  /** These two make the key of its notice. The time is null until the bucket has that. */
+  readonly round: number;
+  readonly noticeMs: number | null;
+  readonly bytes: number;
+}
+
 /** The object whose methods are called. */
 export interface ReplicatedClass extends Transactions {
   /** Whether it comes from `replicate()`. Then it has no migrations, any call can change its tables, and each refusal fails its call. */
@@ -120,6 +135,10 @@ export interface ReplicatedClass extends Transactions {
   readonly deletes: readonly string[];
   /** The size of the database, with the writes of an open transaction. */
   storedBytes(): number;
+  /** Notifies the bucket of a change, and then proposes the confirmation. Returns false if either fails. Missing without a bucket. */
+  readonly registrar?:
+    | ((standing: BackupStanding, noticeMs: number, confirmation: Uint8Array) => Promise<boolean>)
+    | undefined;
   /** The code that brings the tables from this version to the next one, and creates them from 0. */
   migration(from: number): Code;
   /** Whether its migration may go past the next version, as a migrator does. */

@@ -16,6 +16,7 @@ import { clientOf, reworded } from "../calls/object-calls.ts";
 import { getStream, putStream } from "../transfer/bucket.ts";
 import { exportStream } from "../transfer/export-stream.ts";
 import { type ExportSource, restoreObject } from "../transfer/restore.ts";
+import { registerDeletion } from "../transfer/registration.ts";
 
 /** A node as `RAFT_MEMBERS` lists it. Its role is `voter` by default. */
 export interface ObjectNode extends Pick<MemberSpecification, "id" | "locationHint"> {
@@ -156,6 +157,7 @@ async function erase(target: Target): Promise<void> {
     );
   }
   if (hasJoined) await deleteRegionalRecords(cluster, target, { epoch });
+  await registerDeletion(target);
 }
 
 function hasOthers(voters: readonly string[] | null, silent: readonly string[]): boolean {

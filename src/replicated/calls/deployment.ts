@@ -1,6 +1,6 @@
 /** Finds what the nodes of a replicated class need in the environment. */
 
-import type { Env } from "../../env.ts";
+import { type Env, isNamespace } from "../../env.ts";
 import { type Circumstances, seedBytes } from "../codec/call-codec.ts";
 
 /** The environment of a group whose nodes are objects of this class. */
@@ -44,13 +44,4 @@ export function nodeEnvironment(id: DurableObjectId, env: object): Env {
   }) as DurableObjectNamespace | undefined;
   if (own === undefined) throw new Error("The Worker's configuration has no binding for the class of this object.");
   return groupEnvironment(own, env);
-}
-
-/**
- * A binding to another Worker seems to have any method that one asks for, so only its class tells them apart. A proxy around a
- * binding, such as Sentry's, can wrap `constructor` like a method.
- */
-function isNamespace(binding: unknown): binding is DurableObjectNamespace {
-  if (typeof binding !== "object" || binding === null) return false;
-  return (Object.getPrototypeOf(binding) as object | null)?.constructor.name === "DurableObjectNamespace";
 }

@@ -67,12 +67,16 @@ export function requireId(text: string, hasIndex: boolean): string {
 
 /** Throws an error for which `needsName` is true until the name is stored. */
 export function nameIn(sql: Sql, group: string): string {
-  if (plainGroupOf(group) !== null) return group;
-  const [stored] = marksAfter(sql, nameMark);
-  if (stored !== undefined) return JSON.parse(stored) as string;
+  const name = plainGroupOf(group) ?? storedName(sql);
+  if (name !== null) return name;
   throw Object.assign(new Error("This object does not have its name yet. Call it through replicas() first."), {
     needsName: true,
   });
+}
+
+export function storedName(sql: Sql): string | null {
+  const [stored] = marksAfter(sql, nameMark);
+  return stored === undefined ? null : (JSON.parse(stored) as string);
 }
 
 export function storeName(sql: Sql, name: unknown): void {

@@ -1,0 +1,123 @@
+/** Describes the routes for replicated objects, for the OpenAPI document. */
+
+import { backupReasons } from "../../cluster/objects/registry.ts";
+import { health } from "./cluster.ts";
+import {
+  answer,
+  described,
+  listOf,
+  nullable,
+  objectOf,
+  ok,
+  oneOf,
+  type ResourceDescription,
+  text,
+  textThat,
+  truth,
+  whole,
+} from "./schema.ts";
+
+const address = {
+  name: described(nullable(text), "Null if only its hash is known, or it is too long for a list."),
+  group: text,
+};
+const entry = {
+  ...address,
+  state: described(
+    oneOf("present", "deleted", "moved", "absent"),
+    "`moved`: its data is in the plain class. `absent`: only another deployment has it.",
+  ),
+  last_backup: nullable("ObjectBackup"),
+};
+const counted = described(whole, "Objects at present, counted up to 10,000.");
+const lastRun = objectOf({
+  time: text,
+  saved: whole,
+  failed: counted,
+  waiting: counted,
+  failures: listOf(objectOf({ ...address, reason: text })),
+});
+const query = { name: textThat("The object's name."), group: textThat("Its group, in place of the name.") };
+const bucketErrors = ["not_found", "misconfigured", "unavailable", "overloaded"] as const;
+const errors = [...bucketErrors, "invalid_group", "invalid_body", "no_leader", "timeout", "node_unreachable"] as const;
+
+export const objectsDescription: ResourceDescription = {
+  name: "objects",
+  description: "The objects of replicated classes, for an administrator of all groups.",
+  scope: "root",
+  schemas: {
+    ObjectBackup: objectOf({
+      id: text,
+      time: text,
+      size_bytes: whole,
+      reason: oneOf(...backupReasons),
+      other_deployment: truth,
+    }),
+    ReplicatedObject: objectOf({
+      class: text,
+      ...entry,
+      planned: truth,
+      changed: described(truth, "Whether it may have changed since its last backup."),
+      leader: nullable(text),
+      quiescent: truth,
+      size_bytes: nullable(whole),
+      nodes: listOf("Node"),
+      health: nullable(health),
+      backups: listOf("ObjectBackup"),
+    }),
+  },
+  operations: {
+    "GET /v1/objects": {
+      id: "listClasses",
+      summary: "Lists the replicated classes with the state of their backups.",
+      answers: ok(
+        "The classes.",
+        objectOf({
+          has_store: truth,
+          has_bucket: truth,
+          classes: listOf(objectOf({ class: text, planned: truth, last_run: nullable(lastRun) })),
+        }),
+      ),
+      errors: bucketErrors,
+    },
+    "GET /v1/objects/{class}": {
+      id: "listObjects",
+      summary: "Lists the objects of a class in the order of their percent-encoded names, and wakes none.",
+      query: {
+        prefix: textThat("The start of their names, with up to 64 characters."),
+        after: textThat("`next` of the previous page."),
+        limit: described(whole, "From 1 to 1,000. Default: 100."),
+      },
+      answers: ok("A page.", objectOf({ class: text, objects: listOf(objectOf(entry)), next: nullable(text) })),
+      errors: bucketErrors,
+    },
+    "GET /v1/objects/{class}/object": {
+      id: "getObject",
+      summary: "Shows the nodes and the backups of an object.",
+      query,
+      answers: ok("The object.", "ReplicatedObject"),
+      errors,
+    },
+    "POST /v1/objects/{class}/backups": {
+      id: "backUpObject",
+      summary: "Backs up an object now.",
+      query,
+      answers: { 201: answer("The backup.", objectOf({ class: text, ...address, backup: "ObjectBackup" })) },
+      errors,
+    },
+    "POST /v1/objects/{class}/restore": {
+      id: "restoreObject",
+      summary: "Backs up an object, and then replaces its data with that of an earlier backup.",
+      query: {
+        ...query,
+        backup: textThat("The id of a backup. Default: the newest that no restore has made."),
+        time: textThat("Takes the last backup up to this time, in RFC 3339 or milliseconds since 1970."),
+      },
+      answers: ok(
+        "Both backups.",
+        objectOf({ class: text, ...address, restored: "ObjectBackup", saved: nullable("ObjectBackup") }),
+      ),
+      errors: [...errors, "store_full"],
+    },
+  },
+};

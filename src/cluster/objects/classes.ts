@@ -1,0 +1,63 @@
+/** Finds the replicated classes of a Worker by the names of their bindings. */
+
+import { type Env, isNamespace } from "../../env.ts";
+import { listBucket, putShared } from "../bucket.ts";
+import { objectsFolder, Registry } from "./registry.ts";
+
+export interface ObjectClass {
+  /** The name of its binding. */
+  readonly name: string;
+  /** The environment of its groups. */
+  readonly env: Env;
+  readonly registry: Registry;
+}
+
+/** The class with the same binding in another deployment that has used the bucket. */
+export interface Relative {
+  readonly registry: Registry;
+  /** Whether its first backup came before that of this deployment. A later one is a copy, such as a preview. */
+  readonly isEarlier: boolean;
+}
+
+const maxRelatives = 50;
+
+/** A binding does not show whether its class is replicated, so these include plain ones. Empty without a bucket. */
+export function boundClasses(env: Env): readonly ObjectClass[] {
+  const bucket = env.RAFT_BACKUPS;
+  if (bucket === undefined) return [];
+  return Object.entries(env).flatMap(([name, binding]: [string, unknown]) =>
+    isNamespace(binding) && name !== "RAFT_NODE"
+      ? { name, env: { ...env, RAFT_NODE: binding }, registry: Registry.of(bucket, binding) }
+      : [],
+  );
+}
+
+/** Only replicated objects register, so this also proves that the binding takes the calls of nodes. */
+export async function hasObjects({ registry }: ObjectClass): Promise<boolean> {
+  return (await registry.entries(1)).length > 0;
+}
+
+export async function relativesOf(found: ObjectClass): Promise<readonly Relative[]> {
+  const { bucket, id: own } = found.registry;
+  const ids = await registriesOf(found);
+  return ids.flatMap((id, at) =>
+    id === own ? [] : { registry: new Registry(bucket, id), isEarlier: !ids.slice(0, at).includes(own) },
+  );
+}
+
+/** Lets a later deployment find the backups of this one. */
+export async function publishClass(found: ObjectClass): Promise<void> {
+  const { bucket, id } = found.registry;
+  const ids = await registriesOf(found, Infinity);
+  if (!ids.includes(id)) await putShared(bucket, `${folderOf(found)}${new Date().toISOString()}/${id}`, "");
+}
+
+function folderOf({ name }: ObjectClass): string {
+  return `${objectsFolder}classes/${name}/`;
+}
+
+/** In the order of their first backups. */
+async function registriesOf(found: ObjectClass, limit = maxRelatives): Promise<readonly string[]> {
+  const keys = await listBucket(found.registry.bucket, { prefix: folderOf(found) }, limit);
+  return [...new Set(keys.map(({ key }) => key.slice(key.lastIndexOf("/") + 1)))];
+}

@@ -1,0 +1,192 @@
+/** The keys by which the bucket of the backups knows the objects of one replicated class (docs/internals/object-backups.md). */
+
+import { callBucket, listBucket, putShared } from "../bucket.ts";
+
+export const objectsFolder = "_objects/";
+export const backupReasons = ["plan", "manual", "before_restore"] as const;
+
+export interface ObjectBackup {
+  readonly id: string;
+  readonly timeMs: number;
+  readonly bytes: number;
+  readonly reason: (typeof backupReasons)[number];
+  /** The id of the registry that has it. */
+  readonly registry: string;
+}
+
+export interface ObjectEntry {
+  readonly group: string;
+  /** Null if the group is a hash, and its name is unknown. */
+  readonly name: string | null;
+  /** A `moved` object has its data in the plain class. */
+  readonly state: "present" | "deleted" | "moved";
+  readonly lastBackup?: ObjectBackup;
+}
+
+/** A key that says that an object needs a backup. It stays until a backup that began after it has succeeded. */
+export interface Notice {
+  readonly key: string;
+  readonly group: string;
+  readonly timeMs: number;
+}
+
+export interface FailedBackup extends Notice {
+  readonly reason: string;
+}
+
+/** The work of one cron trigger on the class. */
+export interface Run {
+  /** When it last reported. */
+  readonly timeMs: number;
+  readonly saved: number;
+  readonly hasEnded: boolean;
+}
+
+/** A list returns the metadata of its keys, which can have 8 kB each (R2 docs, "Limits"). A longer name is only in the body. */
+const maxListedLength = 4000;
+const maxReasonLength = 300;
+const maxBackups = 20_000;
+const noticeForm = /\/(\d{13})-\w+\/([^/]+)$/;
+const backupForm = new RegExp(`^(\\d{13})-(${backupReasons.join("|")})-\\w+$`);
+
+const stampOf = (timeMs: number): string => String(Math.floor(timeMs)).padStart(13, "0");
+const randomTag = (): string => crypto.randomUUID().slice(0, 8);
+
+/** So many characters of a name are in its key, which can have 1,024 bytes. */
+export const maxPrefixLength = 64;
+const encodeName = (name: string): string => encodeURIComponent(name.slice(0, maxPrefixLength).toWellFormed());
+
+/** The key of an entry begins with its name, so that a list finds a prefix. */
+function positionOf({ group, name }: ObjectEntry): string {
+  return name === null || name === group ? group : `${encodeName(name)},${group}`;
+}
+
+/** Each method throws `unavailable` if the bucket fails. */
+export class Registry {
+  readonly bucket: R2Bucket;
+  readonly id: string;
+  private readonly folder: string;
+
+  /** Each class of each Worker has its own ids. So a copy of the Worker gets another folder, and a renamed binding does not. */
+  static of(bucket: R2Bucket, namespace: DurableObjectNamespace): Registry {
+    return new Registry(bucket, namespace.idFromName("deployment").toString().slice(0, 16));
+  }
+
+  constructor(bucket: R2Bucket, id: string) {
+    this.bucket = bucket;
+    this.id = id;
+    this.folder = `${objectsFolder}${id}/`;
+  }
+
+  async entry(group: string): Promise<ObjectEntry | undefined> {
+    const position = group.startsWith("sha256.") ? await this.read<string>(`hashes/${group}`) : undefined;
+    return await this.read(`names/${position ?? group}`);
+  }
+
+  /** Keeps a known name and the last backup, unless they are given. */
+  async register(given: ObjectEntry): Promise<void> {
+    const known = await this.entry(given.group);
+    const entry = { ...known, ...given, name: given.name ?? known?.name ?? null };
+    const text = JSON.stringify(entry);
+    if (text === JSON.stringify(known)) return;
+    const listed = encodeURI(text).length <= maxListedLength ? text : JSON.stringify({ ...entry, name: null });
+    const position = positionOf(entry);
+    await putShared(this.bucket, `${this.folder}names/${position}`, text, { entry: encodeURI(listed) });
+    if (position === entry.group || known?.name === entry.name) return;
+    if (known !== undefined) await this.delete([`${this.folder}names/${entry.group}`]);
+    await putShared(this.bucket, `${this.folder}hashes/${entry.group}`, JSON.stringify(position));
+  }
+
+  /** Returns them by their positions, in order. `prefix` is that of names, and `after` a position. */
+  async entries(limit: number, prefix = "", after?: string): Promise<readonly (readonly [string, ObjectEntry])[]> {
+    const names = `${this.folder}names/`;
+    const options = { prefix: names + encodeName(prefix), ...(after !== undefined && { startAfter: names + after }) };
+    const found = await listBucket(this.bucket, { ...options, include: ["customMetadata"] }, limit);
+    return found.map(({ key, customMetadata }) => {
+      const [position, text] = [key.slice(names.length), customMetadata?.["entry"]];
+      // A tool that copies buckets can drop the metadata.
+      const bare = { group: position.slice(position.indexOf(",") + 1), name: null, state: "present" } as const;
+      return [position, text === undefined ? bare : (JSON.parse(decodeURI(text)) as ObjectEntry)];
+    });
+  }
+
+  noticeOf(group: string, timeMs: number, round: number): Notice {
+    return { key: `${this.folder}changed/${stampOf(timeMs)}-${round}/${group}`, group, timeMs };
+  }
+
+  async addNotice({ key }: Notice): Promise<void> {
+    await putShared(this.bucket, key, "");
+  }
+
+  /** The oldest first. */
+  async notices(limit: number, after?: Notice): Promise<readonly Notice[]> {
+    const options = { prefix: `${this.folder}changed/`, ...(after && { startAfter: after.key }) };
+    return (await listBucket(this.bucket, options, limit)).flatMap(({ key }) => {
+      const [, stamp, group] = noticeForm.exec(key) ?? [];
+      return group === undefined ? [] : { key, group, timeMs: Number(stamp) };
+    });
+  }
+
+  /** Each has a key of its own, so a slow backup that began earlier can't delete it. */
+  async addFailure(group: string, reason: string): Promise<void> {
+    const metadata = { reason: encodeURI(reason.slice(0, maxReasonLength).toWellFormed()) };
+    await putShared(this.bucket, `${this.folder}failed/${group}/${randomTag()}`, "", metadata);
+  }
+
+  /** The longest untried first. */
+  async failures(limit: number, ofGroup?: string): Promise<readonly FailedBackup[]> {
+    const prefix = `${this.folder}failed/${ofGroup === undefined ? "" : `${ofGroup}/`}`;
+    const found = await listBucket(this.bucket, { prefix, include: ["customMetadata"] }, limit);
+    return found
+      .map(({ key, uploaded, customMetadata }) => {
+        const reason = decodeURI(customMetadata?.["reason"] ?? "");
+        return { key, group: key.split("/").at(-2) ?? "", timeMs: uploaded.getTime(), reason };
+      })
+      .toSorted((one, other) => one.timeMs - other.timeMs);
+  }
+
+  newBackup(reason: ObjectBackup["reason"]): Omit<ObjectBackup, "bytes"> {
+    const timeMs = Math.floor(Date.now());
+    return { id: `${stampOf(timeMs)}-${reason}-${randomTag()}`, timeMs, reason, registry: this.id };
+  }
+
+  backupKey(group: string, { id, registry }: Pick<ObjectBackup, "id" | "registry">): string {
+    return `${objectsFolder}${registry}/backups/${group}/${id}`;
+  }
+
+  /** The newest first. With a limit, these are the oldest ones. */
+  async backups(group: string, limit = maxBackups): Promise<readonly ObjectBackup[]> {
+    const prefix = `${this.folder}backups/${group}/`;
+    return (await listBucket(this.bucket, { prefix }, limit)).toReversed().flatMap(({ key, size: bytes }) => {
+      const [id = "", stamp, word] = backupForm.exec(key.slice(prefix.length)) ?? [];
+      const reason = backupReasons.find((one) => one === word);
+      return reason === undefined ? [] : { id, timeMs: Number(stamp), bytes, reason, registry: this.id };
+    });
+  }
+
+  /** Takes up to 1,000 keys. */
+  async delete(keys: readonly string[]): Promise<void> {
+    if (keys.length > 0) await callBucket(() => this.bucket.delete([...new Set(keys)]));
+  }
+
+  lastRun(): Promise<Run | undefined> {
+    return this.read("run");
+  }
+
+  putRun(run: Run): Promise<void> {
+    return putShared(this.bucket, `${this.folder}run`, JSON.stringify(run));
+  }
+
+  /** What the webhook was last told, in a Worker that has no store and so no monitor. */
+  announced(): Promise<string | undefined> {
+    return this.read("announced");
+  }
+
+  putAnnounced(findings: string): Promise<void> {
+    return putShared(this.bucket, `${this.folder}announced`, JSON.stringify(findings));
+  }
+
+  private read<Value>(name: string): Promise<Value | undefined> {
+    return callBucket(async () => await (await this.bucket.get(this.folder + name))?.json<Value>());
+  }
+}

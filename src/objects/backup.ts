@@ -1,0 +1,85 @@
+/** Backs up one replicated object. */
+
+import { readBackupPlan } from "../cluster/backup-plan.ts";
+import { ApiError, ignoring } from "../cluster/errors.ts";
+import type { Notice, ObjectBackup, Registry } from "../cluster/objects/registry.ts";
+import type { Target } from "../cluster/target.ts";
+import type { BackupStanding } from "../replicated/base/replicated-class.ts";
+import { thrownText } from "../replicated/base/thrown-text.ts";
+import { clientOf } from "../replicated/calls/object-calls.ts";
+import { decodeResult } from "../replicated/codec/call-codec.ts";
+import { plainGroupOf } from "../replicated/calls/object-names.ts";
+import { putStream } from "../replicated/transfer/bucket.ts";
+import { encodeBackupBegin } from "../replicated/transfer/change-notices.ts";
+import { exportStream } from "../replicated/transfer/export-stream.ts";
+import { readStanding } from "../replicated/transfer/registration.ts";
+
+export interface BackupJob {
+  readonly registry: Registry;
+  readonly target: Target;
+  readonly reason: ObjectBackup["reason"];
+  /** Those of the object that were in the bucket before the job began. */
+  readonly notices: readonly Notice[];
+  /** Runs the export of an object of this size when there is memory for it. */
+  readonly admit?: <Result>(bytes: number, work: () => Promise<Result>) => Promise<Result>;
+}
+
+const dayMs = 86_400_000;
+/** One list finds the expired backups, however many an object has. */
+const maxExpired = 500;
+
+/**
+ * Returns null for an object that is deleted or has moved back. Returns the error of a failed backup, which then has replaced the
+ * notices in the bucket. Throws if that has failed too, and leaves them.
+ */
+export async function backUpObject(job: BackupJob): Promise<ObjectBackup | Error | null> {
+  const { registry, target } = job;
+  const { group } = target;
+  const done = job.notices.map(({ key }) => key);
+  let outcome: ObjectBackup | Error | null = null;
+  try {
+    const standing = await begin(job, done).catch(ignoring("group_deleted"));
+    if (standing?.state === "present") {
+      outcome = await (job.admit?.(standing.bytes, () => save(job, standing)) ?? save(job, standing));
+    } else await registry.register({ group, name: plainGroupOf(group), state: standing?.state ?? "deleted" });
+  } catch (error) {
+    outcome = error instanceof Error ? error : new Error(thrownText(error));
+    await registry.addFailure(group, outcome.message);
+  }
+  await registry.delete(done);
+  return outcome;
+}
+
+async function save({ registry, target, reason }: BackupJob, { name }: BackupStanding): Promise<ObjectBackup> {
+  const { group } = target;
+  const begun = registry.newBackup(reason);
+  const { size } = await putStream(registry.bucket, registry.backupKey(group, begun), () => exportStream(target));
+  const backup = { ...begun, bytes: size };
+  await registry.register({ group, name, state: "present", lastBackup: backup });
+  // A restore is about to read one of the others.
+  if (reason !== "before_restore") await deleteExpired(registry, target);
+  return backup;
+}
+
+/**
+ * From this command on, a write sends a new notice. So the export has all writes that the earlier notices stand for.
+ *
+ * @param done receives the key of the object's own last notice
+ */
+async function begin({ registry, target }: BackupJob, done: string[]): Promise<BackupStanding> {
+  const { noticeMs, round } = await readStanding(target);
+  if (noticeMs !== null) done.push(registry.noticeOf(target.group, noticeMs, round).key);
+  const result = decodeResult((await clientOf(target).propose(target, encodeBackupBegin(), true)).body);
+  if (result.kind === "threw") throw result.error;
+  const standing = await readStanding(target);
+  // A leader of an earlier release ignores the command.
+  if (standing.round > round) return standing;
+  throw new ApiError("unavailable", "The object has not begun the backup. Retry when the deploy is over.");
+}
+
+/** As for a group, the newest backup from before `keepDays` stays, because it has the state at that time. */
+async function deleteExpired(registry: Registry, { env, group }: Target): Promise<void> {
+  const horizonMs = Date.now() - readBackupPlan(env).keepDays * dayMs;
+  const old = (await registry.backups(group, maxExpired)).filter(({ timeMs }) => timeMs <= horizonMs);
+  await registry.delete(old.slice(1).map((backup) => registry.backupKey(group, backup)));
+}

@@ -1,0 +1,85 @@
+/** Finds a class, its objects and their backups, and creates no object by that. */
+
+import { readBackupPlan } from "../cluster/backup-plan.ts";
+import { ApiError } from "../cluster/errors.ts";
+import { missingForObjects } from "../cluster/health/class-findings.ts";
+import { boundClasses, hasObjects, type ObjectClass, relativesOf } from "../cluster/objects/classes.ts";
+import type { ObjectBackup, ObjectEntry } from "../cluster/objects/registry.ts";
+import type { Target } from "../cluster/target.ts";
+import type { Env } from "../env.ts";
+import { clientOf } from "../replicated/calls/object-calls.ts";
+import { plainGroupOf } from "../replicated/calls/object-names.ts";
+
+/** An `absent` object has backups of another deployment, and does not exist in this one. */
+export type ListedObject = Omit<ObjectEntry, "state"> & { readonly state: ObjectEntry["state"] | "absent" };
+
+export interface FoundObject extends ListedObject {
+  /** Of all deployments, the newest first. */
+  readonly backups: readonly ObjectBackup[];
+  /** The ids of the registries of earlier deployments. */
+  readonly predecessors: readonly string[];
+}
+
+/** The classes that have objects or backups, or that the plan names. */
+export async function knownClasses(env: Env): Promise<readonly ObjectClass[]> {
+  const { classes } = readBackupPlan(env);
+  const known = boundClasses(env).map(async (one) =>
+    classes.includes(one.name) || (await hasObjects(one)) || (await relativesOf(one)).length > 0 ? [one] : [],
+  );
+  return (await Promise.all(known)).flat();
+}
+
+export function findClass(env: Env, name: string): ObjectClass {
+  const missing = missingForObjects(env);
+  if (missing !== null) throw new ApiError("misconfigured", `The list and the backups of objects need ${missing}.`);
+  const bound = boundClasses(env);
+  const found = bound.find((one) => one.name === name);
+  if (found !== undefined) return found;
+  const names = bound.map((one) => one.name).join(", ") || "none";
+  throw new ApiError("not_found", `No such class. Use the name of its binding. This Worker has: ${names}.`);
+}
+
+/** Includes the objects that an earlier deployment has backed up, so that an operator can restore them one by one. */
+export async function listObjects(
+  found: ObjectClass,
+  limit: number,
+  prefix?: string,
+  after?: string,
+): Promise<{ readonly objects: readonly ListedObject[]; readonly next: string | null }> {
+  let page: readonly (readonly [string, ListedObject])[] = await found.registry.entries(limit + 1, prefix, after);
+  for (const { registry } of (await relativesOf(found)).filter(({ isEarlier }) => isEarlier).toReversed()) {
+    const merged = new Map(page);
+    for (const [position, entry] of await registry.entries(limit + 1, prefix, after)) {
+      if (!merged.has(position))
+        merged.set(position, entry.state === "present" ? { ...entry, state: "absent" } : entry);
+    }
+    page = [...merged].toSorted(([one], [other]) => (one < other ? -1 : 1)).slice(0, limit + 1);
+  }
+  const objects = page.slice(0, limit).map(([, object]) => object);
+  return {
+    objects: objects.filter(({ state, lastBackup }) => state !== "absent" || lastBackup !== undefined),
+    next: page.length > limit ? (page[limit - 1]?.[0] ?? null) : null,
+  };
+}
+
+/** Throws `not_found` for an object that neither exists nor has a backup. */
+export async function findObject(found: ObjectClass, target: Target, givenName?: string): Promise<FoundObject> {
+  const [{ registry }, { group }] = [found, target];
+  const [entry, relatives] = await Promise.all([registry.entry(group), relativesOf(found)]);
+  const registries = [registry, ...relatives.map((one) => one.registry)];
+  const backups = (await Promise.all(registries.map((one) => one.backups(group))))
+    .flat()
+    .toSorted((one, other) => other.timeMs - one.timeMs);
+  // An object may not have registered yet. But a plain class would take the probe for a request.
+  const mayExist = entry === undefined && (backups.length > 0 || (await hasObjects(found)));
+  const state = entry?.state ?? (mayExist && (await clientOf(target).exists(target)) ? "present" : "absent");
+  if (state === "absent" && backups.length === 0) {
+    throw new ApiError("not_found", `${found.name} has no such object, and no backup of one.`);
+  }
+  let name = givenName ?? plainGroupOf(group) ?? entry?.name ?? null;
+  for (const relative of relatives) name ??= (await relative.registry.entry(group))?.name ?? null;
+  const predecessors = relatives.filter(({ isEarlier }) => isEarlier).map((one) => one.registry.id);
+  const lastBackup =
+    backups.find((one) => one.registry === registry.id) ?? backups.find((one) => predecessors.includes(one.registry));
+  return { group, name, state, backups, predecessors, ...(lastBackup && { lastBackup }) };
+}

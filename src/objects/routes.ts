@@ -1,0 +1,175 @@
+/** `/v1/objects`: the objects of replicated classes, and their backups. */
+
+import { callerOf } from "../api/auth/caller.ts";
+import { enterRequest, keepAliveOf, type RouteCall, timeoutMsOf } from "../api/group-request.ts";
+import { cursorRule, pageLimit, Parameters, refuseParameter } from "../api/parameters.ts";
+import { parseMomentMs } from "../api/parse.ts";
+import { jsonResponse } from "../api/respond.ts";
+import { plainResource } from "../api/routes/resource.ts";
+import { withArchiveMemory } from "../backup/archive-memory.ts";
+import { backupTimeoutMs } from "../backup/archive/schedule.ts";
+import { requireWholeDeployment } from "../cluster/access/access.ts";
+import { permitWhole } from "../cluster/access/guard.ts";
+import { refuseInMaintenance } from "../cluster/access/maintenance.ts";
+import { readBackupPlan } from "../cluster/backup-plan.ts";
+import { ApiError, ignoring, returning } from "../cluster/errors.ts";
+import { finding, healthOf } from "../cluster/health/findings.ts";
+import { groupStateOf } from "../cluster/health/group-state.ts";
+import { maxStatusMs, reportGroup } from "../cluster/node-status.ts";
+import type { ObjectClass } from "../cluster/objects/classes.ts";
+import { maxPrefixLength, type ObjectBackup } from "../cluster/objects/registry.ts";
+import { defaultTimeoutMs, groupTarget, type Target, within } from "../cluster/target.ts";
+import { hasStore } from "../env.ts";
+import { clientOf } from "../replicated/calls/object-calls.ts";
+import { groupOf, plainGroupOf } from "../replicated/calls/object-names.ts";
+import { readStanding } from "../replicated/transfer/registration.ts";
+import { findClass, findObject, type FoundObject, knownClasses, type ListedObject, listObjects } from "./lookup.ts";
+import { backUpNow, chooseBackup, restoreBackup } from "./restore.ts";
+
+export const objectRoutes = [
+  plainResource("/v1/objects", { GET: showClasses }),
+  plainResource("/v1/objects/:class", { GET: list }),
+  plainResource("/v1/objects/:class/object", { GET: show }),
+  plainResource("/v1/objects/:class/backups", { POST: backUp }),
+  plainResource("/v1/objects/:class/restore", { POST: restore }),
+];
+
+const maxPageObjects = 1000;
+const maxCounted = 10_000;
+const maxShownFailures = 10;
+
+/** Rights name groups and keys of the store, and no objects. So only an administrator of everything has access. */
+function admit({ c, known }: RouteCall): Parameters {
+  const access = callerOf(c.req.raw);
+  requireWholeDeployment(access);
+  permitWhole(access);
+  if (access !== undefined) refuseInMaintenance(c.env);
+  const parameters = new Parameters(c.req.raw, known);
+  enterRequest(c.req.raw, timeoutMsOf(parameters) ?? defaultTimeoutMs);
+  return parameters;
+}
+
+const classOf = ({ c }: RouteCall): ObjectClass => findClass(c.env, c.req.param("class") ?? "");
+const isPlanned = ({ env, name }: ObjectClass): boolean => readBackupPlan(env).classes.includes(name);
+
+async function objectOf(
+  call: RouteCall,
+  parameters: Parameters,
+): Promise<{ readonly found: ObjectClass; readonly target: Target; readonly object: FoundObject }> {
+  const [name, group] = [parameters.text("name"), parameters.text("group")];
+  if ((name === undefined) === (group === undefined)) refuseParameter("name or group", "must be given, but not both");
+  const [found, timeoutMs] = [classOf(call), timeoutMsOf(parameters) ?? backupTimeoutMs];
+  const target = groupTarget(found.env, group ?? (await groupOf(name ?? "")), timeoutMs, keepAliveOf(call.c));
+  return { found, target, object: await findObject(found, target, name) };
+}
+
+async function showClasses(call: RouteCall): Promise<Response> {
+  admit(call);
+  const { env } = call.c;
+  const classes: object[] = [];
+  for (const one of await knownClasses(env)) {
+    classes.push({ class: one.name, planned: isPlanned(one), last_run: await lastRunJson(one) });
+  }
+  return jsonResponse(
+    200,
+    { has_store: hasStore(env), has_bucket: env.RAFT_BACKUPS !== undefined, classes },
+    undefined,
+  );
+}
+
+async function lastRunJson({ registry }: ObjectClass): Promise<object | null> {
+  const run = await registry.lastRun();
+  if (run === undefined) return null;
+  const [failures, notices] = await Promise.all([registry.failures(maxCounted), registry.notices(maxCounted)]);
+  const [failed, waiting] = [failures, notices].map((all) => new Set(all.map(({ group }) => group)).size);
+  const shown = failures.slice(-maxShownFailures).map(async ({ group, reason }) => {
+    return { name: plainGroupOf(group) ?? (await registry.entry(group))?.name ?? null, group, reason };
+  });
+  const time = new Date(run.timeMs).toISOString();
+  return { time, saved: run.saved, failed, waiting, failures: await Promise.all(shown) };
+}
+
+async function list(call: RouteCall): Promise<Response> {
+  const parameters = admit(call);
+  const [prefix = "", after] = [parameters.text("prefix"), parameters.text("after")];
+  if (prefix.length > maxPrefixLength) refuseParameter("prefix", `must have at most ${maxPrefixLength} characters`);
+  if (!/^[!-~]{0,700}$/.test(after ?? "")) refuseParameter("after", cursorRule);
+  const [limit, found] = [pageLimit(parameters, maxPageObjects), classOf(call)];
+  const { objects, next } = await listObjects(found, limit, prefix, after);
+  return jsonResponse(
+    200,
+    { class: found.name, objects: objects.map((one) => entryJson(found, one)), next },
+    undefined,
+  );
+}
+
+/** Statuses and a stale read leave an idle group asleep. */
+async function show(call: RouteCall): Promise<Response> {
+  const { found, target, object } = await objectOf(call, admit(call));
+  const isAbsent = object.state === "absent";
+  const report = isAbsent ? undefined : await reportGroup(clientOf(target), target).catch(ignoring("group_deleted"));
+  const [read, failures] = await Promise.all([
+    report?.newest && readStanding(within(target, 2 * maxStatusMs), "stale").catch(returning()),
+    found.registry.failures(1, object.group),
+  ]);
+  const standing = read instanceof ApiError ? undefined : read;
+  const state = report === undefined && !isAbsent ? "deleted" : (standing?.state ?? object.state);
+  const group = report && groupStateOf(report);
+  const findings = failures.map(({ reason }) =>
+    finding("backup_failed", [], `The last backup failed: ${reason}`, "Back the object up again."),
+  );
+  const body = {
+    class: found.name,
+    ...entryJson(found, { ...object, state }),
+    planned: isPlanned(found),
+    changed: state === "present" && (standing?.isChanged !== false || failures.length > 0),
+    leader: group?.leader ?? null,
+    quiescent: group?.quiescent ?? false,
+    size_bytes: report?.newest?.status.store?.bytes ?? null,
+    nodes: group?.nodes ?? [],
+    health: group === undefined ? null : healthOf(group, findings, target.members),
+    backups: object.backups.map((one) => backupJson(found, one)),
+  };
+  return jsonResponse(200, body, undefined);
+}
+
+async function backUp(call: RouteCall): Promise<Response> {
+  const { found, target, object } = await objectOf(call, admit(call));
+  const { name, group, state } = object;
+  const backup =
+    state === "absent" ? null : await withArchiveMemory("imports", target, () => backUpNow(found, target, "manual"));
+  if (backup === null) {
+    throw new ApiError(
+      "not_found",
+      "This object has no data here: it is deleted, has moved back, or awaits a restore.",
+    );
+  }
+  return jsonResponse(201, { class: found.name, name, group, backup: backupJson(found, backup) }, undefined);
+}
+
+async function restore(call: RouteCall): Promise<Response> {
+  const parameters = admit(call);
+  const id = parameters.text("backup");
+  const timeMs = parameters.parsed(
+    "time",
+    // Milliseconds have 13 digits. Microseconds would select the newest backup.
+    (text) => (/^(?!\d{13}$)\d+$/.test(text.trim()) ? undefined : parseMomentMs(text)),
+    "must be in RFC 3339, such as 2030-01-31T18:00:00Z, or in milliseconds since 1970",
+  );
+  if (id !== undefined && timeMs !== undefined) refuseParameter("time", "can't be combined with backup");
+  const { found, target, object } = await objectOf(call, parameters);
+  const chosen = chooseBackup(found, object, { id, timeMs });
+  const saved = await withArchiveMemory("imports", target, () => restoreBackup(found, target, object, chosen));
+  const backups = { restored: backupJson(found, chosen), saved: saved && backupJson(found, saved) };
+  return jsonResponse(200, { class: found.name, name: object.name, group: object.group, ...backups }, undefined);
+}
+
+function entryJson(found: ObjectClass, { name, group, state, lastBackup }: ListedObject): object {
+  const last = lastBackup === undefined ? null : backupJson(found, lastBackup);
+  return { name: name ?? plainGroupOf(group), group, state, last_backup: last };
+}
+
+function backupJson(found: ObjectClass, { id, timeMs, bytes, reason, registry }: ObjectBackup): object {
+  const time = new Date(timeMs).toISOString();
+  return { id, time, size_bytes: bytes, reason, other_deployment: registry !== found.registry.id };
+}

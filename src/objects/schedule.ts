@@ -1,0 +1,139 @@
+/** Backs up the changed objects of the plan's classes when the Worker's cron trigger fires. */
+
+import { backupTimeoutMs } from "../backup/archive/schedule.ts";
+import { isInMaintenance } from "../cluster/access/maintenance.ts";
+import { readBackupPlan } from "../cluster/backup-plan.ts";
+import { missingForObjects } from "../cluster/health/class-findings.ts";
+import { boundClasses, type ObjectClass, publishClass } from "../cluster/objects/classes.ts";
+import type { Notice } from "../cluster/objects/registry.ts";
+import { groupTarget } from "../cluster/target.ts";
+import type { Env } from "../env.ts";
+import { plural } from "../support/format.ts";
+import { type BackupJob, backUpObject } from "./backup.ts";
+
+/** The platform ends a trigger after 15 minutes, and an invocation has six connections (Workers docs, "Limits"). */
+const maxRunMs = 13 * 60_000;
+const lanes = 6;
+const pageNotices = 1000;
+const maxFailures = 10_000;
+const reportEveryMs = 20_000;
+/** A run that has not reported for so long was ended by the platform. Two runs at once are safe, but repeat each other's work. */
+const abandonedMs = 90_000;
+/** The export of a larger object holds several parts of 5 MiB, so these take turns. */
+const largeBytes = 2_000_000;
+
+/**
+ * What a trigger leaves undone stays in the bucket, and the next one begins with it. Throws an `Error` if a backup has failed, so that
+ * the platform shows the trigger as failed.
+ *
+ * @param firedMs when the trigger began
+ */
+export async function runObjectBackups(env: Env, firedMs = Date.now()): Promise<void> {
+  const { classes } = readBackupPlan(env);
+  if (classes.length === 0 || isInMaintenance(env)) return;
+  const missing = missingForObjects(env);
+  if (missing !== null) throw new Error(`the backups of ${classes.join(", ")} need ${missing}`);
+  const bound = boundClasses(env).filter(({ name }) => classes.includes(name));
+  const runs: ClassRun[] = [];
+  for (const run of bound.map((one) => new ClassRun(one))) if (await run.open()) runs.push(run);
+  const admit = oneLargeAtATime();
+  const waiting = new Set(runs);
+  const work = async (lane: number): Promise<void> => {
+    while (waiting.size > 0) {
+      for (const run of waiting) {
+        if (Date.now() - firedMs >= maxRunMs) return;
+        // An object that fails can take a whole timeout, so only one lane begins with those.
+        if (!(await run.backUpNext(lane === 0, admit))) waiting.delete(run);
+      }
+    }
+  };
+  // A lane throws if the bucket fails, or if the trigger has used up its subrequests.
+  const ends = await Promise.allSettled(Array.from({ length: lanes }, (_, lane) => work(lane)));
+  for (const run of runs) await run.report(true);
+  for (const end of ends) if (end.status === "rejected") throw end.reason;
+  const unbound = classes.filter((name) => !bound.some((one) => one.name === name));
+  const failures = [
+    ...unbound.map((name) => `${name}: there is no such binding`),
+    ...runs.flatMap((run) => run.summary),
+  ];
+  if (failures.length > 0) throw new Error(`backups failed: ${failures.join("; ")}`);
+}
+
+function oneLargeAtATime(): NonNullable<BackupJob["admit"]> {
+  let last: Promise<unknown> = Promise.resolve();
+  return (bytes, work) => {
+    if (bytes < largeBytes) return work();
+    const result = last.then(work, work);
+    last = result;
+    return result;
+  };
+}
+
+/** The work of one trigger on one class. */
+class ClassRun {
+  private readonly found: ObjectClass;
+  private readonly startMs = Date.now();
+  /** Both are by group, the oldest first. */
+  private changed = new Map<string, Notice[]>();
+  private retries = new Map<string, Notice[]>();
+  /** The last notice of a full page. */
+  private cursor: Notice | undefined;
+  private loading: Promise<void> | undefined;
+  private reportedMs = 0;
+  private saved = 0;
+  private failed = 0;
+  private lastFailure = "";
+
+  constructor(found: ObjectClass) {
+    this.found = found;
+  }
+
+  get summary(): readonly string[] {
+    if (this.failed === 0) return [];
+    return [`${plural(this.failed, "object")} of ${this.found.name}, such as ${this.lastFailure}`];
+  }
+
+  /** Returns false if an earlier trigger is still at work. */
+  async open(): Promise<boolean> {
+    const { registry } = this.found;
+    const last = await registry.lastRun();
+    if (last?.hasEnded === false && Date.now() - last.timeMs < abandonedMs) return false;
+    this.retries = Map.groupBy(await registry.failures(maxFailures), ({ group }) => group);
+    await this.load();
+    this.reportedMs = Date.now();
+    if (this.changed.size + this.retries.size > 0) await publishClass(this.found);
+    return true;
+  }
+
+  /** Returns false if no object is left. */
+  async backUpNext(prefersRetry: boolean, admit: NonNullable<BackupJob["admit"]>): Promise<boolean> {
+    while (this.changed.size === 0 && this.cursor !== undefined) await (this.loading ??= this.load());
+    const { changed, retries, found } = this;
+    const [group] = ((prefersRetry && retries.size > 0) || changed.size === 0 ? retries : changed).keys();
+    if (group === undefined) return false;
+    const notices = [changed, retries].flatMap((queue) => queue.get(group) ?? []);
+    for (const queue of [changed, retries]) queue.delete(group);
+    const target = groupTarget(found.env, group, backupTimeoutMs);
+    const outcome = await backUpObject({ registry: found.registry, target, reason: "plan", notices, admit });
+    if (outcome instanceof Error) {
+      this.failed += 1;
+      this.lastFailure = `${group}: ${outcome.message}`;
+    } else if (outcome !== null) this.saved += 1;
+    if (Date.now() - this.reportedMs >= reportEveryMs) await this.report(false);
+    return true;
+  }
+
+  report(hasEnded: boolean): Promise<void> {
+    this.reportedMs = Date.now();
+    return this.found.registry.putRun({ timeMs: this.reportedMs, saved: this.saved, hasEnded });
+  }
+
+  private async load(): Promise<void> {
+    const page = await this.found.registry.notices(pageNotices, this.cursor);
+    // A busy object sends its next notice during this run, and that is for the next trigger.
+    const due = this.cursor === undefined ? page : page.filter(({ timeMs }) => timeMs <= this.startMs);
+    this.changed = Map.groupBy(due, ({ group }) => group);
+    this.cursor = due.length === pageNotices ? due.at(-1) : undefined;
+    this.loading = undefined;
+  }
+}

@@ -1,0 +1,182 @@
+/** Notifies the bucket of an object's first change after each backup (docs/internals/object-backups.md). */
+
+import { type ByteReader, ByteWriter } from "../../bytes/records.ts";
+import type { Sql } from "../../state-machine.ts";
+import { deleteMarks, isHalfRestored, readMark, writeMark } from "../base/marks.ts";
+import { type CommandContext, type Part, partNumbers } from "../base/parts.ts";
+import type { BackupStanding, ReplicatedClass } from "../base/replicated-class.ts";
+import { storedName, storeName } from "../calls/ids.ts";
+import { encodePartCommand } from "../codec/call-codec.ts";
+import type { Change } from "../tables/recorder.ts";
+import { decodeValue } from "../codec/values.ts";
+
+/** The read that returns the `BackupStanding`. No class can have a method of this name. */
+export const standingMethod = "#backup";
+
+const marks = {
+  /** The version of the tables at the start of the last backup. The next write deletes it. */
+  saved: "backup saved",
+  /** Counts the backups that have begun. A notice of an earlier round may have been deleted. */
+  round: "backup round",
+  /** The time in the key of this round's notice. */
+  notice: "backup notice key",
+  /** When the bucket last took that notice. */
+  confirmed: "backup notice confirmed",
+  /** The cluster time of the next attempt, and the pause before it. */
+  retry: "backup notice retry at",
+  pause: "backup notice retry pause",
+} as const;
+
+const kinds = ["begin", "confirm", "name"] as const;
+const firstPauseMs = 20_000;
+const maxPauseMs = 3_600_000;
+/** A write repeats a notice of this age, because an operator can have emptied or replaced the bucket. */
+const repeatAfterMs = 86_400_000;
+const ofMarks = /^(?:INSERT OR REPLACE INTO|DELETE FROM) replicated_marks /;
+/** Changes of these tables are in no export. */
+const unexported =
+  /^(?:INSERT (?:OR \w+ )?INTO|REPLACE INTO|UPDATE|DELETE FROM) replicated_(?:attendance|calls|effects|messages|presence|state|targets)\b/;
+
+/** Other marks than those above count, because they tell of a move or of `deleteAll`. */
+function needsBackup(change: Change): boolean {
+  if (!ofMarks.test(change.statement)) return !unexported.test(change.statement);
+  const [name] = decodeValue(change.bindings) as readonly unknown[];
+  return !String(name).startsWith("backup ");
+}
+
+function encode(kind: (typeof kinds)[number], write: (writer: ByteWriter) => unknown = () => null): Uint8Array {
+  const writer = new ByteWriter().u8(kinds.indexOf(kind));
+  write(writer);
+  return encodePartCommand(partNumbers.notices, writer.finish());
+}
+
+/** The command that precedes the export of a backup. It can be repeated. */
+export const encodeBackupBegin = (): Uint8Array => encode("begin");
+/** The command that gives a `Replicated` object the name whose hash is its group. */
+export const encodeListedName = (name: string): Uint8Array =>
+  encode("name", (writer) => writer.text(JSON.stringify(name)));
+
+interface NoticeHost {
+  /** Recorded. */
+  readonly sql: Sql;
+  readonly partTables: Sql;
+  readonly object: ReplicatedClass;
+  /** Of the tables. */
+  version(): number;
+}
+
+/** The marks are replicated, so any leader sends a notice that is owed, and the machine's timer wakes the group for it. */
+export class ChangeNotices implements Part {
+  /** The cluster time of the last entry that this instance has applied. */
+  appliedMs = 0;
+  private readonly host: NoticeHost;
+  private applied: Partial<Record<"saved" | "confirmed" | "retry", number | undefined>> = {};
+  /** Whether a command that is not applied yet may have set `marks.saved`. */
+  private hasBegun = false;
+  private isSending = false;
+  /** Limits the attempts of a busy object while the bucket fails. In cluster time. */
+  private quietUntilMs = 0;
+
+  constructor(host: NoticeHost) {
+    this.host = host;
+    this.readMarks();
+  }
+
+  /** Call it when an entry of the log has changed a mark. */
+  readMarks(): void {
+    const { sql, object } = this.host;
+    // A write must delete this mark even while no bucket is bound.
+    const saved = readMark(sql, marks.saved);
+    this.hasBegun = false;
+    this.applied =
+      object.registrar === undefined
+        ? { saved }
+        : { saved, confirmed: readMark(sql, marks.confirmed), retry: readMark(sql, marks.retry) };
+  }
+
+  /** Adds to the record of a command that the object needs another backup, so the write and that fact commit together. */
+  record(changes: readonly Change[], timeMs: number): void {
+    const { saved, confirmed = Infinity } = this.applied;
+    const isOld = timeMs - confirmed > repeatAfterMs;
+    if (saved === undefined && !this.hasBegun && !isOld) return;
+    if (!changes.some(needsBackup)) return;
+    deleteMarks(this.host.sql, marks.saved);
+    if (isOld) deleteMarks(this.host.sql, marks.confirmed);
+  }
+
+  standing(): BackupStanding {
+    const { sql, partTables, object } = this.host;
+    return {
+      name: storedName(sql),
+      state: "present",
+      isChanged: readMark(sql, marks.saved) !== this.host.version(),
+      isHalfRestored: isHalfRestored(partTables),
+      isWrapped: object.isWrapped === true,
+      round: this.round,
+      noticeMs: readMark(sql, marks.notice) ?? null,
+      bytes: object.storedBytes(),
+    };
+  }
+
+  apply(command: ByteReader, { timeMs }: CommandContext): void {
+    const { sql } = this.host;
+    switch (command.choice(kinds)) {
+      case "begin":
+        // Without a notice in the bucket, nothing would repeat this backup if its Worker ended now.
+        if (readMark(sql, marks.confirmed) !== undefined) writeMark(sql, marks.saved, this.host.version());
+        this.hasBegun = true;
+        return this.nextRound();
+      case "confirm": {
+        const [round, noticeMs] = [command.u53(), command.u53()];
+        if (round !== this.round) return;
+        deleteMarks(sql, "backup notice ");
+        writeMark(sql, marks.notice, noticeMs);
+        return writeMark(sql, marks.confirmed, Math.floor(timeMs));
+      }
+      case "name":
+        storeName(sql, JSON.parse(command.text()));
+        deleteMarks(sql, marks.saved);
+        return this.nextRound();
+    }
+  }
+
+  nextTimerMs(): number | null {
+    return this.owesNotice ? (this.applied.retry ?? this.appliedMs + firstPauseMs) : null;
+  }
+
+  /** The entry of the timer leads to `publish`. */
+  timeHasCome({ clusterMs }: CommandContext): void {
+    if (!this.owesNotice || clusterMs < (this.applied.retry ?? 0)) return;
+    const { sql } = this.host;
+    const pauseMs = Math.min(2 * (readMark(sql, marks.pause) ?? firstPauseMs), maxPauseMs);
+    writeMark(sql, marks.pause, pauseMs);
+    writeMark(sql, marks.retry, Math.ceil(clusterMs) + pauseMs);
+  }
+
+  publish(): void {
+    if (!this.owesNotice || this.isSending || this.appliedMs < this.quietUntilMs || !this.host.object.leads()) return;
+    const standing = this.standing();
+    const noticeMs = standing.noticeMs ?? Math.floor(Date.now());
+    const confirmation = encode("confirm", (writer) => writer.u53(standing.round).u53(noticeMs));
+    this.isSending = true;
+    void this.host.object.registrar?.(standing, noticeMs, confirmation).then((isSent) => {
+      this.isSending = false;
+      if (!isSent) this.quietUntilMs = this.appliedMs + firstPauseMs;
+    });
+  }
+
+  /** An object without any mark owes one too, so objects that are older than the bucket register when they wake. */
+  private get owesNotice(): boolean {
+    const [{ saved, confirmed }, version] = [this.applied, this.host.version()];
+    return this.host.object.registrar !== undefined && version > 0 && saved !== version && confirmed === undefined;
+  }
+
+  private get round(): number {
+    return readMark(this.host.sql, marks.round) ?? 0;
+  }
+
+  private nextRound(): void {
+    deleteMarks(this.host.sql, "backup notice ");
+    writeMark(this.host.sql, marks.round, this.round + 1);
+  }
+}

@@ -1,0 +1,368 @@
+/** Tests the registry, the backups and the routes of replicated objects, in a Worker without a store. */
+
+import { describe, expect, test, vi } from "vitest";
+import { createApp } from "../../src/app.ts";
+import type { Env } from "../../src/env.ts";
+import { type Replica, replicas, replicate, Replicated } from "../../src/index.ts";
+import { scheduled } from "../../src/scheduled.ts";
+import { fakeBucket } from "../backup/fake-bucket.ts";
+import { Invocation } from "../system/invocation.ts";
+import { Actor } from "../system/timeline.ts";
+import { placesOf } from "./map.ts";
+import { play, World } from "./world.ts";
+
+const dayMs = 86_400_000;
+
+class PlainRoom {
+  readonly #storage: DurableObjectStorage;
+
+  constructor(ctx: DurableObjectState) {
+    this.#storage = ctx.storage;
+    ctx.storage.sql.exec("CREATE TABLE IF NOT EXISTS lines (text)");
+  }
+
+  async say(text: string): Promise<void> {
+    // The write belongs to a later turn of the call.
+    await new Promise((resolve) => setTimeout(resolve, 5));
+    this.#storage.sql.exec("INSERT INTO lines VALUES (?)", text);
+  }
+
+  lines(): unknown[] {
+    return this.#storage.sql
+      .exec("SELECT text FROM lines")
+      .toArray()
+      .map(({ text }) => text);
+  }
+}
+
+class Room extends Replicated {
+  override onCreate(): void {
+    this.sql.exec("CREATE TABLE lines (text)");
+  }
+
+  say(text: string): void {
+    this.sql.exec("INSERT INTO lines VALUES (?)", text);
+  }
+
+  lines(): unknown[] {
+    return this.sql
+      .exec("SELECT text FROM lines")
+      .toArray()
+      .map(({ text }) => text);
+  }
+}
+
+class Bucket {
+  readonly calls: string[] = [];
+  before: (call: string) => unknown = () => undefined;
+  readonly binding = fakeBucket((method, key) => {
+    this.calls.push(`${method} ${key}`);
+    return this.before(`${method} ${key}`);
+  });
+
+  fail(calls: RegExp | null): void {
+    this.before = (call) => calls?.test(call) === true && Promise.reject(new Error("R2 is down"));
+  }
+
+  /** The groups that were exported since the last look. */
+  exported(): string[] {
+    return this.calls
+      .splice(0)
+      .flatMap((call) => /^put .*\/backups\/(.+)\//.exec(call)?.[1] ?? [])
+      .toSorted();
+  }
+}
+
+interface Body {
+  readonly status: number;
+  readonly objects: { name: string | null; group: string; state: string }[];
+  readonly next: string | null;
+  readonly backups: { id: string; time: string }[];
+  readonly saved: { id: string };
+  readonly findings: { code: string }[];
+}
+
+class Deployment extends World {
+  readonly bucket: Bucket;
+  private readonly id: string;
+  private readonly app = createApp();
+  private readonly actor = new Actor(this.nameIsolate(placesOf("A")[0]));
+  private readonly env: Env;
+
+  constructor(nodeClass: unknown, { bucket = new Bucket(), id = "first", vars = {} } = {}) {
+    const own = { RAFT_FORMAT: "0.5", RAFT_BACKUPS: bucket.binding, RAFT_BACKUP_PLAN: { classes: ["ROOM"] }, ...vars };
+    super({ seed: 1, map: "A", commitMs: 15, keepLeader: true, nodeClass: nodeClass as never, vars: own });
+    this.timeline.isTracing = false;
+    [this.bucket, this.id] = [bucket, id];
+    this.env = this.envOf(this.actor.name);
+  }
+
+  override envOf(from: string): Env {
+    const { RAFT_NODE: ROOM, ...vars } = super.envOf(from);
+    const idFromName = ROOM.idFromName.bind(ROOM);
+    ROOM.idFromName = (name) => Object.assign(idFromName(name), name === "deployment" && { toString: () => this.id });
+    return { ...vars, ROOM } as unknown as Env;
+  }
+
+  room<Result>(name: string, call: (room: Replica<Room>) => Promise<Result>): Promise<Result> {
+    return this.request(() => call(replicas<Room>(Reflect.get(this.env, "ROOM") as never, this.env).get(name)));
+  }
+
+  async say(text: string, ...names: string[]): Promise<void> {
+    for (const name of names) await this.room(name, (room) => room.say(text));
+    await this.sleep(2000);
+  }
+
+  lines(name: string): Promise<unknown[]> {
+    return this.room(name, (room) => room.lines());
+  }
+
+  async trigger(): Promise<string[]> {
+    await this.request(async () => await scheduled({} as never, this.env, {} as never));
+    await this.sleep(2000);
+    return this.bucket.exported();
+  }
+
+  http(path: string, method = "GET", headers = {}): Promise<Body> {
+    return this.request(async () => {
+      const response = await this.app.fetch(new Request(`http://localhost/v1/${path}`, { method, headers }), this.env);
+      return { ...(await response.json<Body>()), status: response.status };
+    });
+  }
+
+  restore(query: string): Promise<Body> {
+    return this.http(`objects/ROOM/restore?${query}`, "POST");
+  }
+
+  async findings(): Promise<string[]> {
+    return (await this.http("deployment/health")).findings.map(({ code }) => code);
+  }
+
+  private request<Result>(work: () => Promise<Result>): Promise<Result> {
+    this.timeline.current = this.actor;
+    return this.timeline.request.run(new Invocation(), work);
+  }
+}
+
+describe.each([
+  ["a Replicated class", Room],
+  ["a wrapped class", replicate(PlainRoom)],
+])("the objects of %s", (_, Class) => {
+  test("cost one notice for many writes, and are left alone until they change", () =>
+    play(new Deployment(Class), async (world) => {
+      await world.say("1", "a", "b");
+      expect(await world.trigger()).toEqual(["a", "b"]);
+      await world.say("2", ...Array.from({ length: 20 }, () => "a"));
+      await world.lines("b");
+      await world.sleep(60_000);
+      expect(world.bucket.calls.filter((call) => call.startsWith("put"))).toHaveLength(1);
+      expect(await world.trigger()).toEqual(["a"]);
+      await world.sleep(600_000);
+      const { requests } = world.bill();
+      await world.sleep(2 * dayMs);
+      expect([await world.trigger(), await world.findings(), world.bill().requests]).toEqual([[], [], requests]);
+      const shown = { state: "present", changed: false, quiescent: true, nodes: { length: 3 }, backups: { length: 2 } };
+      for (let look = 0; look < 2; look += 1)
+        expect(await world.http("objects/ROOM/object?name=a")).toMatchObject(shown);
+    }));
+
+  test("send their notice after an outage of the bucket and the loss of their leader, without another call", () =>
+    play(new Deployment(Class), async (world) => {
+      await world.say("1", "a");
+      await world.trigger();
+      world.bucket.fail(/./);
+      await world.say("2", "a");
+      world.network.faults.set(world.regions.get(world.leader("a")!)!, "down");
+      await world.sleep(600_000);
+      expect(world.bucket.calls.length).toBeLessThan(10);
+      world.bucket.fail(null);
+      await world.sleep(900_000);
+      expect(await world.trigger()).toEqual(["a"]);
+    }));
+
+  test("keep a write that arrives during their export for the next backup", () =>
+    play(new Deployment(Class), async (world) => {
+      await world.say("1", "a");
+      world.bucket.before = (call) => /^put .*backups/.test(call) && world.say("2", "a");
+      await world.trigger();
+      world.bucket.fail(null);
+      expect(await world.trigger()).toEqual(["a"]);
+      await world.restore("name=a");
+      expect(await world.lines("a")).toEqual(["1", "2"]);
+    }));
+
+  test("are saved before a restore, which can be repeated and undone", () =>
+    play(new Deployment(Class), async (world) => {
+      await world.say("1", "a");
+      expect(await world.http("objects/ROOM/backups?name=a", "POST")).toMatchObject({ status: 201 });
+      world.bucket.exported();
+      expect(await world.trigger()).toEqual([]);
+      await world.say("2", "a");
+      world.bucket.fail(/^put .*backups/);
+      expect([(await world.restore("name=a")).status, await world.lines("a")]).toEqual([503, ["1", "2"]]);
+      world.bucket.fail(null);
+      const { saved } = await world.restore("name=a");
+      await world.restore("name=a");
+      expect(await world.lines("a")).toEqual(["1"]);
+      await world.restore(`name=a&backup=${saved.id}`);
+      expect(await world.lines("a")).toEqual(["1", "2"]);
+      await world.sleep(30_000);
+      world.bucket.exported();
+      expect(await world.trigger()).toEqual(["a"]);
+    }));
+
+  test("are listed as deleted until a restore creates them again", () =>
+    play(new Deployment(Class), async (world) => {
+      await world.say("1", "a");
+      await world.trigger();
+      await world.say("2", "a");
+      await world.room("a", ({ $admin }) => $admin.delete());
+      expect((await world.http("objects/ROOM")).objects).toMatchObject([{ state: "deleted" }]);
+      expect(await world.trigger()).toEqual([]);
+      expect(await world.http("objects/ROOM/object?name=a")).toMatchObject({ state: "deleted" });
+      expect(await world.restore("name=a")).toMatchObject({ status: 200, saved: null });
+      expect(await world.lines("a")).toEqual(["1"]);
+      await world.sleep(2000);
+      expect((await world.http("objects/ROOM")).objects).toMatchObject([{ state: "present" }]);
+    }));
+
+  test("are found by any name, and restored in a new deployment", async () => {
+    const [bucket, names] = [new Bucket(), ["", "..", "a", "team/ü 1", "team/ü,2", "語".repeat(3000)]];
+    await play(new Deployment(Class, { bucket }), async (world) => {
+      await world.say("1", ...names);
+      await world.sleep(30_000);
+      expect(await world.trigger()).toHaveLength(names.length);
+      const { objects } = await world.http("objects/ROOM?prefix=team/");
+      expect(objects.map(({ name }) => name)).toEqual(["team/ü 1", "team/ü,2"]);
+    });
+    await play(new Deployment(Class, { bucket, id: "second" }), async (world) => {
+      const first = await world.http("objects/ROOM?limit=4");
+      const rest = await world.http(`objects/ROOM?after=${encodeURIComponent(first.next!)}`);
+      const objects = [...first.objects, ...rest.objects];
+      expect(objects.map(({ state }) => state)).toEqual(names.map(() => "absent"));
+      for (const { group } of objects) expect(await world.restore(`group=${group}`)).toMatchObject({ status: 200 });
+      for (const name of names) expect(await world.lines(name)).toEqual(["1"]);
+    });
+  });
+
+  test("are not created by a request for an unknown name", () =>
+    play(new Deployment(Class), async (world) => {
+      await world.say("1", "a");
+      for (const [path, method] of [["object"], ["backups", "POST"], ["restore", "POST"]]) {
+        expect(await world.http(`objects/ROOM/${path}?name=typo`, method)).toMatchObject({ status: 404 });
+      }
+      expect(world.object("typo/n1").sql.exec("SELECT name FROM sqlite_schema").toArray()).toEqual([]);
+    }));
+});
+
+test("a notice that a backup deletes before its confirmation does not hide later writes", () =>
+  play(new Deployment(Room), async (world) => {
+    const { binding } = world.bucket;
+    const put = binding.put.bind(binding);
+    const slow = vi.spyOn(binding, "put").mockImplementation(async (key, ...rest) => {
+      const stored = await put(key, ...rest);
+      if (key.includes("/changed/")) await new Promise((resolve) => setTimeout(resolve, 10_000));
+      return stored;
+    });
+    await world.say("1", "a");
+    slow.mockRestore();
+    expect(await world.trigger()).toEqual(["a"]);
+    await world.say("2", "a");
+    await world.sleep(60_000);
+    expect(await world.trigger()).toEqual(["a"]);
+  }));
+
+test("a failed backup spares the other objects, shows in health and is announced once, until a retry succeeds", () =>
+  play(new Deployment(Room, { vars: { RAFT_ALERT_WEBHOOK: "https://alerts.example/" } }), async (world) => {
+    using posts = vi.spyOn(globalThis, "fetch").mockImplementation(async () => new Response());
+    await world.say("1", "a", "b", "c");
+    world.bucket.fail(/^put .*backups\/a/);
+    for (const tried of [["a", "b", "c"], ["a"]]) {
+      await expect(world.trigger()).rejects.toThrow("1 object of ROOM, such as a: R2 is down");
+      expect(world.bucket.exported()).toEqual(tried);
+    }
+    expect([await world.findings(), posts.mock.calls.length]).toEqual([["backup_failed"], 1]);
+    const last_run = { failed: 1, waiting: 0, failures: [{ name: "a", reason: "R2 is down" }] };
+    expect(await world.http("objects")).toMatchObject({ has_store: false, classes: [{ class: "ROOM", last_run }] });
+    world.bucket.fail(null);
+    expect([await world.trigger(), await world.findings(), posts.mock.calls.length]).toEqual([["a"], [], 2]);
+  }));
+
+test("triggers that use up their subrequests reach every object, while the first ones keep changing", () =>
+  play(new Deployment(Room), async (world) => {
+    const names = Array.from({ length: 18 }, (_, at) => `r${10 + at}`);
+    await world.say("1", ...names);
+    const saved = new Set<string>();
+    for (let triggers = 0; triggers < 3; triggers += 1) {
+      let left = 45;
+      world.bucket.before = () => (left -= 1) < 0 && Promise.reject(new Error("Too many subrequests."));
+      await expect(world.trigger()).rejects.toThrow("bucket");
+      world.bucket.fail(null);
+      for (const name of world.bucket.exported()) saved.add(name);
+      await world.say("2", ...saved);
+    }
+    expect((await world.http("objects/ROOM")).objects).toMatchObject(
+      names.map(() => ({ last_backup: { reason: "plan" } })),
+    );
+  }));
+
+test("backups expire after keepDays, except the one with the state at that time", () =>
+  play(new Deployment(Room), async (world) => {
+    for (const text of ["1", "2", "3"]) {
+      await world.say(text, "a");
+      await world.trigger();
+      await world.sleep(40 * dayMs);
+    }
+    await world.trigger();
+    const { backups } = await world.http("objects/ROOM/object?name=a");
+    expect(backups).toHaveLength(2);
+    await world.restore(`name=a&time=${backups[1]!.time}`);
+    expect(await world.lines("a")).toEqual(["1", "2"]);
+  }));
+
+test("a write a day later replaces a notice that was deleted from the bucket, and health shows its age", () =>
+  play(new Deployment(Room), async (world) => {
+    await world.say("1", "a");
+    const { binding } = world.bucket;
+    await binding.delete((await binding.list({})).objects.map(({ key }) => key));
+    await world.sleep(2 * dayMs);
+    await world.say("2", "a");
+    expect([await world.findings(), await world.trigger()]).toEqual([["backup_old"], ["a"]]);
+  }));
+
+test("the later backups of a copy of the Worker are neither listed as objects nor restored by default", async () => {
+  const bucket = new Bucket();
+  for (const [at, id] of ["first", "preview"].entries()) {
+    await play(new Deployment(Room, { bucket, id }), async (world) => {
+      await world.sleep(at * dayMs);
+      await world.say(id, "a", id);
+      await world.trigger();
+    });
+  }
+  await play(new Deployment(Room, { bucket }), async (world) => {
+    expect((await world.http("objects/ROOM")).objects.map(({ name }) => name)).toEqual(["a", "first"]);
+    await world.restore("name=a");
+    expect(await world.lines("a")).toEqual(["first"]);
+  });
+});
+
+test.each([
+  [{ RAFT_FORMAT: "0.4" }, "misconfigured", "RAFT_FORMAT"],
+  [{ RAFT_BACKUPS: undefined }, "misconfigured", "RAFT_BACKUPS"],
+  [{ RAFT_BACKUP_PLAN: { classes: ["Room"] } }, "backup_unmatched", "no such binding"],
+])("with %o, objects serve, and health and the trigger name the mistake", (vars, code, text) =>
+  play(new Deployment(Room, { vars }), async (world) => {
+    await world.say("1", "a");
+    expect(await world.findings()).toEqual([code]);
+    await expect(world.trigger()).rejects.toThrow(text);
+  }),
+);
+
+test("a Worker without a store requires its token, and has no routes for keys", () =>
+  play(new Deployment(Room, { vars: { API_TOKEN: "secret" } }), async (world) => {
+    const statuses = { objects: 200, "deployment/report": 200, "kv/a": 404, tokens: 404 };
+    for (const [path, status] of Object.entries(statuses)) {
+      expect(await world.http(path)).toMatchObject({ status: 401 });
+      expect(await world.http(path, "GET", { authorization: "Bearer secret" })).toMatchObject({ status });
+    }
+  }));
