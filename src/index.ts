@@ -54,9 +54,17 @@ export type {
 } from "./replicated/effects/effect.ts";
 export type { ObjectAdmin, ObjectNode, ObjectStatus } from "./replicated/caller/admin.ts";
 export type { ExportSource } from "./replicated/transfer/restore.ts";
+export { movable, type MovableOptions } from "./replicated/movable.ts";
+export type { MoveOptions } from "./replicated/caller/moving.ts";
 export { moveTables } from "./replicated/transfer/move.ts";
 export { guardMove, hasMoved, movedTo } from "./replicated/transfer/moved-object.ts";
-export { type Replica, type ReplicaNamespace, type Replicas, replicas } from "./replicated/caller/replicas.ts";
+export {
+  type Moving,
+  type Replica,
+  type ReplicaNamespace,
+  type Replicas,
+  replicas,
+} from "./replicated/caller/replicas.ts";
 export type { ConnectOptions } from "./replicated/sockets/connect.ts";
 export type { Connection } from "./replicated/sockets/presence.ts";
 

@@ -71,7 +71,7 @@ export abstract class Wrapped<Plain = unknown> extends DurableObject<unknown> {
   }
 }
 
-type PlainClass<Plain> = new (ctx: never, env: never) => Plain;
+export type PlainClass<Plain> = new (ctx: never, env: never) => Plain;
 
 /**
  * Returns a replicated class for that of a plain Durable Object: `export class Cart extends replicate(PlainCart) {}`. Bind it

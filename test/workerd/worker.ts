@@ -4,6 +4,7 @@ export { Cart } from "./cart.ts";
 export { Cart as ShoppingCart, ChatRoom, Counter, Limit } from "../../docs/examples/src/worker.ts";
 export { Gate, Gateless, Sink } from "./gate-objects.ts";
 export { Moving } from "./moving.ts";
+export { Notes, OldNotes, PortedNotes, WrappedNotes } from "./movable-objects.ts";
 export { Habits } from "./habits.ts";
 export { KeyValueNode } from "./faulty-node.ts";
 export { Lab } from "./lab.ts";

@@ -25,6 +25,7 @@ const shownSettings: ReadonlySet<string> = new Set([
   "RAFT_COUNT_REQUESTS",
   "RAFT_CHECK_METHODS",
   "RAFT_STRICT",
+  "RAFT_MOVE_BACK",
   "RAFT_OPEN",
 ]);
 

@@ -19,6 +19,7 @@ export interface AccessLine {
     | "request_slow"
     | "webhook_failed"
     | "setup_failed"
+    | "move_failed"
     | "internal_error";
   readonly [field: string]: string | number | null;
 }

@@ -1,5 +1,6 @@
 /** Finds the settings that are wrong, unsafe or without effect, before a request needs them. */
 
+import { movingBack } from "../../settings/moves.ts";
 import * as settings from "../../env.ts";
 import { isObject } from "../../protocol/json.ts";
 import { readFormat } from "../../settings/format.ts";
@@ -36,6 +37,10 @@ const checks: Readonly<Record<string, Check>> = {
   RAFT_BACKUP_PLAN: readBackupPlan,
   RAFT_JWT: must("a table", isObject),
   RAFT_EFFECT_HOSTS: must("a list of host names", Array.isArray),
+  RAFT_MOVE_BACK: (env, warn) => {
+    for (const name of movingBack(env))
+      if (!(name in env)) warn(`RAFT_MOVE_BACK names ${name}, which is not a binding`);
+  },
   RAFT_TRACE_URL: url,
   RAFT_ALERT_WEBHOOK: url,
   RAFT_COUNT_REQUESTS: must("true or false, without quotes", (value) => typeof value === "boolean"),

@@ -41,6 +41,18 @@ export function isHalfRestored(sql: Sql): boolean {
   return latestCopy(sql) < 0;
 }
 
+export const residenceMark = "residence";
+
+/** Counts the steps by which a plain object has moved in and back: 0 without any, odd while it serves, and even while this one does. */
+export function residenceIn(sql: Sql): number {
+  return readMark(sql, residenceMark) ?? 0;
+}
+
+/** Whether the rows are not those of the object, because it is still arriving or has moved back. No method may run. */
+export function isVacant(sql: Sql): boolean {
+  return residenceIn(sql) % 2 === 1;
+}
+
 export function latestCopy(sql: Sql): number {
   return sql.exec<{ copy: number }>("SELECT copy FROM replicated_imports").toArray()[0]?.copy ?? 0;
 }

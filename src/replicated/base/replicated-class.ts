@@ -178,6 +178,8 @@ export interface ReplicatedClass extends Transactions {
   readonly sync?: () => Promise<void>;
   /** Whether a refusal fails a call even if the class has caught it, or if no caller has waited for it. */
   readonly isStrict: boolean;
+  /** See `noteSeeds`. */
+  readonly notesSeeds?: boolean;
   /** Reports that the error of a method has undone its writes. */
   readonly undone?: (method: string, error: unknown) => void;
   /** What differs from node to node, for a command that runs now. */

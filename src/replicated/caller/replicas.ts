@@ -1,12 +1,13 @@
 /** Calls replicated objects by their names. */
 
 import { env as workerEnvironment } from "cloudflare:workers";
-import { real } from "../sandbox/deferred-calls.ts";
+import { afterCall, real } from "../sandbox/deferred-calls.ts";
 import { groupOf, plainGroupOf } from "../calls/object-names.ts";
 import type { Replicated } from "../replicated.ts";
 import { idWith, isUnique, requireId, uniqueName } from "../calls/ids.ts";
 import { mayWrite } from "../../settings/format.ts";
 import { indexedId } from "./indexed-ids.ts";
+import { guardedRoute, type MoveOptions, movingRoute, type OldObject, sweep } from "./moving.ts";
 import type { Wrapped } from "../replicate.ts";
 import { type ReplicaConnections, type ReplicaOptions, stubOf } from "./stub.ts";
 
@@ -36,6 +37,20 @@ export interface ReplicaNamespace<Class> extends Replicas<Class>, Omit<DurableOb
   getByName(name: string, options?: StubOptions): OrderedStub<Class>;
 }
 
+/** A namespace whose objects move on their first use. */
+export interface Moving {
+  /**
+   * Moves an object now, in the direction of the settings, and returns the side that has it. If it throws an error, the object goes on
+   * serving, and you can call it again.
+   */
+  move(which: string | DurableObjectId, options?: MoveOptions): Promise<"plain" | "replicated">;
+}
+
+type Movable<Namespace> = Namespace & {
+  /** Returns the same namespace, with the objects and ids of a `movable` class. Each object moves at its first call. */
+  movingFrom(old: Pick<DurableObjectNamespace, "idFromName" | "idFromString" | "newUniqueId">): Namespace & Moving;
+};
+
 /** The same for a wrapped class. Routers that ask for the platform's type take it too. */
 type PlainNamespace<Plain> = ReplicaNamespace<Plain> &
   DurableObjectNamespace<Plain extends Rpc.DurableObjectBranded ? Plain : undefined>;
@@ -44,11 +59,11 @@ type PlainNamespace<Plain> = ReplicaNamespace<Plain> &
 export function replicas<Class extends Replicated | Wrapped>(
   namespace: DurableObjectNamespace<Class> & ([Class] extends [Wrapped] ? unknown : never),
   env?: object,
-): [Class] extends [Wrapped<infer Plain>] ? PlainNamespace<Plain> : ReplicaNamespace<Class>;
+): [Class] extends [Wrapped<infer Plain>] ? Movable<PlainNamespace<Plain>> : Movable<ReplicaNamespace<Class>>;
 export function replicas<Class extends Replicated>(
   namespace: DurableObjectNamespace<Class>,
   env?: object,
-): ReplicaNamespace<Class>;
+): Movable<ReplicaNamespace<Class>>;
 // `ReturnType` and `Parameters` read the last signature.
 export function replicas<Class extends Replicated>(
   namespace: DurableObjectNamespace<Class>,
@@ -60,7 +75,9 @@ export function replicas(namespace: object, env: object = workerEnvironment): ob
   const get = (which: string | DurableObjectId, options?: ReplicaOptions): ReplicaConnections => {
     const [name, id] = typeof which === "string" ? [which] : [nameOf(which, env), which];
     const needsLookup = id !== undefined && id.name !== name && !isUnique(name);
-    return stubOf(binding(), env, plainGroupOf(name) ?? groupOf(name), options, { name, id, needsLookup });
+    // No plain object can have an id from this `newUniqueId`.
+    const route = isUnique(name) ? undefined : guardedRoute(binding(), env);
+    return stubOf(binding(), env, plainGroupOf(name) ?? groupOf(name), options, { name, id, needsLookup, route });
   };
   return {
     get,
@@ -73,13 +90,58 @@ export function replicas(namespace: object, env: object = workerEnvironment): ob
     newUniqueId: (options?: DurableObjectNamespaceNewUniqueIdOptions) =>
       options?.jurisdiction === undefined ? idFromName(uniqueName()) : refuseJurisdiction(),
     jurisdiction: refuseJurisdiction,
+    movingFrom: (old: DurableObjectNamespace) => movingNamespace(binding(), real(old), env),
+  };
+}
+
+/** Its ids are those of the old namespace, so that both versions of a Worker understand them. */
+function movingNamespace(namespace: DurableObjectNamespace, old: DurableObjectNamespace, env: object): object {
+  if (old === namespace || !("idFromName" in Object(old))) {
+    throw new TypeError("movingFrom() takes the binding of the plain class.");
+  }
+  requireIdObject(old.idFromName(""));
+  const locate = (which: string | DurableObjectId, { locationHint }: StubOptions = {}) => {
+    const name = typeof which === "string" ? which : requireIdObject(which).name;
+    const text = name ?? which.toString();
+    const oldId = (): DurableObjectId => (name === undefined ? old.idFromString(text) : old.idFromName(name));
+    return { name, text, open: () => old.get(oldId(), locationHint && { locationHint }) as unknown as OldObject };
+  };
+  const get = (which: string | DurableObjectId, options?: StubOptions): ReplicaConnections => {
+    const { name, text, open } = locate(which, options);
+    return stubOf(namespace, env, plainGroupOf(text) ?? groupOf(text), options, {
+      name: text,
+      id: typeof which === "string" ? undefined : which,
+      ...(!isUnique(text) && { needsLookup: name === undefined, route: movingRoute(namespace, env, name, open) }),
+    });
+  };
+  // The platform's id drops a long name.
+  const idFromName = (name: unknown): DurableObjectId => {
+    const id = old.idFromName(String(name));
+    return id.name === String(name) ? id : idWith(String(name), () => id.toString());
+  };
+  return {
+    get,
+    getByName: (name: string, options?: StubOptions) => get(idFromName(name), options),
+    idFromName,
+    idFromString: (text: string) => (isUnique(text) ? idWith(undefined, () => text) : old.idFromString(text)),
+    newUniqueId: (options?: DurableObjectNamespaceNewUniqueIdOptions) =>
+      options?.jurisdiction === undefined ? old.newUniqueId() : refuseJurisdiction(),
+    jurisdiction: refuseJurisdiction,
+    move: (which: string | DurableObjectId, options?: MoveOptions) => {
+      const { name, open } = locate(which);
+      return afterCall(() => sweep(open, name, options));
+    },
   };
 }
 
 function nameOf(id: DurableObjectId, env: object): string {
+  return requireIdObject(id).name ?? requireId(id.toString(), mayWrite(env, "0.5"));
+}
+
+function requireIdObject(id: DurableObjectId): DurableObjectId {
   if (!("equals" in Object(id))) throw new TypeError("The name of a replicated object is a string.");
   if (id.jurisdiction !== undefined) refuseJurisdiction();
-  return id.name ?? requireId(id.toString(), mayWrite(env, "0.5"));
+  return id;
 }
 
 function refuseJurisdiction(): never {

@@ -3,7 +3,7 @@
 import type { Target } from "../../cluster/target.ts";
 import { collect } from "../calls/collect.ts";
 import { type Claim, interrupted } from "../codec/claim.ts";
-import { type Closing, isSendable, lifelineHeader, reconnect, unlessClosed, vanished } from "../codec/lifeline.ts";
+import { type Closing, lifelineHeader, reconnect, relay, unlessClosed, vanished } from "../codec/lifeline.ts";
 
 /** The pause between two probes, by whether the client has sent anything. A node leaves memory during the longer one. */
 const pauseMs = { sending: 2000, listening: 90_000 };
@@ -13,7 +13,6 @@ const patienceMs = 10_000;
 const lastWordsMs = 1000;
 /** No class has an automatic response to this, which the platform would also give for a node that hangs. */
 const probe = "durable-raft: probe";
-const noCode = 1005;
 
 /** Returns the client's end of a socket that a wrapped class has accepted. */
 export async function collectSocket(target: Target, claim: Claim, isWatched: boolean): Promise<WebSocket> {
@@ -56,25 +55,14 @@ class SocketWatchdog {
     this.toNode = toNode;
     this.lifeline = lifeline;
     this.pause();
-    this.relay(toClient, toNode, vanished);
-    this.relay(toNode, toClient, reconnect);
+    relay(toClient, toNode, vanished, (closing) => this.close(closing));
+    relay(toNode, toClient, reconnect, (closing) => this.close(closing));
     toClient.addEventListener("message", () => this.clientSent());
     lifeline.addEventListener("message", () => void (this.state === "probing" && this.pause()));
     for (const type of ["close", "error"] as const) {
       lifeline.addEventListener(type, () => this.enter("ending", lastWordsMs, () => this.close(reconnect)));
     }
     for (const one of [toClient, toNode, lifeline]) one.accept();
-  }
-
-  /** @param broken what the other side learns if this one ends without a close frame */
-  private relay(from: WebSocket, to: WebSocket, broken: Closing): void {
-    from.binaryType = "arraybuffer";
-    from.addEventListener("message", ({ data }) => unlessClosed(() => to.send(data as string | ArrayBuffer)));
-    from.addEventListener("error", () => this.close(broken));
-    from.addEventListener("close", ({ code, reason }) => {
-      if (code === noCode) this.close([]);
-      else this.close(isSendable(code) ? [code, reason] : broken);
-    });
   }
 
   private clientSent(): void {

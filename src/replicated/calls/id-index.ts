@@ -49,6 +49,11 @@ export async function nameById(target: Target): Promise<string | null> {
   return name;
 }
 
+/** An object that has moved in under its id moves again when it learns its name. */
+export function forgetName(target: Target): void {
+  knownNames.get(namespaceOf(target))?.delete(target.group);
+}
+
 /** Runs `work` for the object with this id. @param target its `group` is the text of the id */
 export async function withFoundObject<Result>(
   target: Target,

@@ -7,12 +7,16 @@ import { decodeValue, encodeUpTo, encodeValue } from "./values.ts";
 
 /** The first byte of each record. */
 const formatVersion = 1;
+/** Precedes the method for `mustHaveMoved`. A node of 0.4.0 finds no such method, and so refuses the call too. */
+const movedPrefix = "#moved ";
 export const seedBytes = 32;
 export const callIdBytes = 16;
 
 export interface Call {
   readonly method: string;
   readonly args: readonly unknown[];
+  /** Whether the object refuses the call unless a plain one has moved in. */
+  readonly mustHaveMoved?: boolean;
 }
 
 /** What differs from node to node, and is the leader's for each command. */
@@ -72,10 +76,11 @@ export function encodeArguments({ method, args }: Call): Uint8Array {
 export type Sent<Of extends Call> = Omit<Of, "args"> & { readonly args: Call["args"] | Uint8Array };
 
 /** Throws a `TypeError` for arguments that can't be copied. */
-export function encodeCall({ method, args }: Sent<Call>): Uint8Array<ArrayBuffer> {
+export function encodeCall({ method, args, mustHaveMoved }: Sent<Call>): Uint8Array<ArrayBuffer> {
   if (typeof method !== "string") throw new TypeError("The name of a method is a string.");
   const values = args instanceof Uint8Array ? args : encodeValue(args, `The arguments of ${method}() contain`);
-  return new ByteWriter(values.length + 32).u8(formatVersion).text(method).raw(values).finish();
+  const name = mustHaveMoved === true ? movedPrefix + method : method;
+  return new ByteWriter(values.length + 32).u8(formatVersion).text(name).raw(values).finish();
 }
 
 /** Throws a `TypeError` for arguments that can't be copied. */
@@ -121,7 +126,7 @@ export function methodOfCall(command: Uint8Array): string | undefined {
   return decoded(command.subarray(2 + callIdBytes), (reader) => {
     reader.u53();
     reader.u8();
-    return reader.text();
+    return readMethod(reader).method;
   });
 }
 
@@ -181,10 +186,17 @@ function readWrite(reader: ByteReader): WriteCall {
 
 function readCall(reader: ByteReader): Call {
   if (reader.u8() !== formatVersion) throw new MalformedError("unknown version");
-  const method = reader.text();
+  const method = readMethod(reader);
   const args = decodeValue(reader.raw(reader.remaining));
   if (!Array.isArray(args)) throw new MalformedError("arguments that are not a list");
-  return { method, args };
+  return { ...method, args };
+}
+
+function readMethod(reader: ByteReader): Omit<Call, "args"> {
+  const method = reader.text();
+  return method.startsWith(movedPrefix)
+    ? { method: method.slice(movedPrefix.length), mustHaveMoved: true }
+    : { method };
 }
 
 function decoded<Value>(bytes: Uint8Array, read: (reader: ByteReader) => Value): Value | undefined {

@@ -8,6 +8,7 @@ export type Closing = readonly [code?: number | undefined, reason?: string | und
 export const reconnect = [1012, "Connect again."] as const;
 /** No endpoint may send 1006, so this stands for a client that has vanished. The reason is the platform's. */
 export const vanished = [1001, "WebSocket disconnected without sending Close frame."] as const;
+const noCode = 1005;
 
 export function isVanished(code: number, reason: string): boolean {
   return code === vanished[0] && reason === vanished[1];
@@ -25,4 +26,19 @@ export function unlessClosed(work: () => void): void {
   } catch {
     // The close event reports it.
   }
+}
+
+/**
+ * Passes on the messages of one socket, and reports its end.
+ *
+ * @param broken what `close` gets if it ends without a close frame
+ */
+export function relay(from: WebSocket, to: WebSocket, broken: Closing, close: (closing: Closing) => void): void {
+  from.binaryType = "arraybuffer";
+  from.addEventListener("message", ({ data }) => unlessClosed(() => to.send(data as string | ArrayBuffer)));
+  from.addEventListener("error", () => close(broken));
+  from.addEventListener("close", ({ code, reason }) => {
+    if (code === noCode) close([]);
+    else close(isSendable(code) ? [code, reason] : broken);
+  });
 }

@@ -2,7 +2,7 @@
 
 import { hasTable } from "../../sql/definitions.ts";
 import type { Sql } from "../../state-machine.ts";
-import { deleteMarks, isHalfRestored, readMark, writeMark } from "../base/marks.ts";
+import { deleteMarks, isHalfRestored, isVacant, readMark, writeMark } from "../base/marks.ts";
 import type { Clock, CommandContext, Part } from "../base/parts.ts";
 import { decodeValue, encodeUpTo, encodeValue } from "../codec/values.ts";
 
@@ -160,7 +160,8 @@ export class Schedules implements Part {
     const [first] =
       retryMs === undefined ? this.dueBy(Number.MAX_SAFE_INTEGER, 1, null) : this.dueBy(retryMs, 1, this.deletes);
     const nextMs = first?.due_ms ?? retryMs;
-    return nextMs === undefined || isHalfRestored(this.sql) ? null : Math.max(nextMs, holdEndsMs(this.sql));
+    if (nextMs === undefined || isHalfRestored(this.sql) || isVacant(this.sql)) return null;
+    return Math.max(nextMs, holdEndsMs(this.sql));
   }
 
   /** By how much the first method that is due is late. Unlike the cluster's time, `timeMs` goes on without a leader. */
@@ -178,7 +179,7 @@ export class Schedules implements Part {
   }
 
   timeHasCome(command: CommandContext): void {
-    if (isHalfRestored(this.sql) || this.isHeld(command)) return;
+    if (isHalfRestored(this.sql) || isVacant(this.sql) || this.isHeld(command)) return;
     const retryMs = readMark(this.sql, spaceMark);
     const isWaiting = retryMs !== undefined && command.clusterMs < retryMs;
     const due = this.dueBy(command.clusterMs, methodsPerCommand, isWaiting ? this.deletes : null);

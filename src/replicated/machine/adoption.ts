@@ -6,6 +6,7 @@ import { deleteMarks, readMark, writeMark } from "../base/marks.ts";
 import type { Clock } from "../base/parts.ts";
 import type { MethodsHost } from "./methods-host.ts";
 import type { ClassSql } from "../tables/class-sql.ts";
+import { valuesTable } from "../tables/stored-values.ts";
 import type { MoveCheck } from "../transfer/move-marks.ts";
 import type { Adoption } from "../transfer/table-import.ts";
 
@@ -20,14 +21,14 @@ export function adoption(host: MethodsHost, sql: ClassSql): Adoption {
   };
   return {
     restore: replace,
-    move: ({ source, step, schema }) => {
+    move: ({ source, step, schema, residence }) => {
       if (schema === undefined) {
         throw new Error("Call guardMove(ctx) in the constructor of the plain class, or its values would stay behind.");
       }
       const [marks, prefix] = [host.recorder.watch(host.sql), `schema ${source} `];
       const mark = prefix + JSON.stringify(schema);
       if (step === 0) {
-        replace(schema, (name) => schema.some((entry) => entry.name === name));
+        replace(schema, (name) => residence !== undefined || schema.some((entry) => entry.name === name));
         deleteMarks(marks, prefix);
         writeMark(marks, mark, 1);
       } else if (readMark(marks, mark) === undefined) {
@@ -42,4 +43,16 @@ export function adoptAlarm({ object, parts }: MethodsHost, { step, alarmMs, iden
   if (step === 0 || (object.isWrapped !== true && identity === undefined)) return;
   if (typeof alarmMs === "number") parts.schedules.setAlarm(alarmMs, clock);
   else parts.schedules.deleteAlarm();
+}
+
+/** A `movable` object brings all its data. So what an earlier stay or attempt has left is outdated, unlike the values of a setup. */
+export function clearForMove(
+  { sql, recorder, parts, object }: MethodsHost,
+  { step, residence, source }: MoveCheck,
+): void {
+  if (step > 0 || residence === undefined || (residence === 1 && object.isWrapped !== true)) return;
+  parts.values.create();
+  parts.values.changed();
+  recorder.watch(sql).exec(`DELETE FROM ${valuesTable}`);
+  if (object.isWrapped === true) deleteMarks(recorder.watch(sql), `copied ${source} `);
 }

@@ -2,7 +2,7 @@
 
 import { encodeResult } from "../codec/call-codec.ts";
 import { encodeError, encodeOutcome, maxResultBytes } from "../codec/outcome.ts";
-import { isHalfRestored, latestCopy } from "../base/marks.ts";
+import { isHalfRestored, isVacant, latestCopy } from "../base/marks.ts";
 import { ClassSql } from "../tables/class-sql.ts";
 import { type DeferredCall, dropCalls } from "../sandbox/deferred-calls.ts";
 import { runAs } from "../sandbox/late-code.ts";
@@ -37,7 +37,17 @@ import { requireContent, requireCopies } from "../tables/table-rules.ts";
 import { rehearseSnapshot } from "../transfer/snapshot-rehearsal.ts";
 import { nameMethod, storeName } from "../calls/ids.ts";
 import { indexMethod, storeEntry } from "../calls/id-index.ts";
-import { adoptAlarm, adoption } from "./adoption.ts";
+import { adoptAlarm, adoption, clearForMove } from "./adoption.ts";
+import {
+  changeResidence,
+  notHere,
+  noteSeeds,
+  requireResidence,
+  type Residence,
+  type ResidenceChange,
+  residenceMethod,
+  residenceOf,
+} from "../transfer/residence.ts";
 import { Journal } from "./journal.ts";
 import { lifeOf } from "../sandbox/life-of.ts";
 
@@ -143,6 +153,7 @@ export class Methods {
     object.instances.writer = instance;
     this.deferred.push(...(yield* run(object.migration(from), instance)));
     if (construction !== null) this.deferred.push(...(yield* construction.afterHook(instance)));
+    if (from === 0 && object.notesSeeds === true) noteSeeds(this.host.recorder.watch(this.host.sql));
   }
 
   private *writer(moment: Moment, command: CommandContext): Steps<Instance> {
@@ -260,7 +271,7 @@ export class Methods {
   }
 
   private *find(
-    { method, moment, command, hasCaller }: Call,
+    { method, args, moment, command, hasCaller }: Call,
     sql: ClassSql,
   ): Steps<Pick<RunOptions, "code" | "instance">> {
     const { object, partTables, refusals } = this.host;
@@ -269,14 +280,20 @@ export class Methods {
       const run = (key: unknown, value: unknown): void => store(this.host.recorder.watch(this.host.sql), key, value);
       return { code: { run, isAsync: false }, instance: new Instance() };
     }
+    if (method === residenceMethod && command !== undefined) {
+      const run = (change: unknown): Residence => this.reside(change as ResidenceChange, command);
+      return { code: { run, isAsync: false }, instance: new Instance() };
+    }
     if (object.instances.writer === null) object.requireName?.();
     if (method === importMethod && command !== undefined) {
+      for (const step of args) requireResidence(this.host.sql, step as ImportStep);
       object.instances.drop("restore");
       return { code: this.importing(command, sql), instance: new Instance() };
     }
     const code = object.methodOf(method);
     if (code === undefined) throw missingMethod(method);
     if (isHalfRestored(partTables)) throw halfRestored();
+    if (isVacant(partTables)) throw notHere();
     if (hasCaller) refusals.throwIfUnseen();
     return { code, instance: yield* command === undefined ? this.reader(moment) : this.writer(moment, command) };
   }
@@ -431,21 +448,35 @@ export class Methods {
     return isWrapped === true && awaits !== true ? withPlainAdvice(error) : error;
   }
 
+  private reside(change: ResidenceChange, command: CommandContext): Residence {
+    const { sql, recorder, partTables, object } = this.host;
+    if (changeResidence(recorder.watch(sql), partTables, change, (this.journal.life?.calls.size ?? 0) > 0)) {
+      object.instances.drop("restore");
+      this.restartParts(command);
+    }
+    return residenceOf(sql);
+  }
+
+  /** Ends the hold of a copy, and lets all clients connect again. */
+  private restartParts(command: CommandContext): void {
+    const { parts, object } = this.host;
+    parts.schedules.release();
+    if (object.isWrapped === true) parts.sockets.restart(command);
+    parts.messages.restart(command);
+  }
+
   private importing(command: CommandContext, sql: ClassSql): Code {
     const run = (...pages: readonly unknown[]): number => {
       this.host.partTables.create();
       const steps = pages as readonly ImportStep[];
       const wrapped = this.host.object.isWrapped === true && { adoption: adoption(this.host, sql) };
+      for (const step of steps) if ("tables" in step) clearForMove(this.host, step);
       const taken = importPages({ ...this.host, ...wrapped }, steps, command);
       for (const step of steps) if ("tables" in step) adoptAlarm(this.host, step, command);
       // A method would see some of the moving rows, and later pages would replace some of its writes.
       if (steps.some((step) => "source" in step)) this.host.parts.schedules.hold(command);
       const isRestored = (pages[taken - 1] as TablePage | undefined)?.isLast === true;
-      if (isRestored || steps.some((step) => "moved" in step)) {
-        this.host.parts.schedules.release();
-        if (this.host.object.isWrapped === true) this.host.parts.sockets.restart(command);
-        this.host.parts.messages.restart(command);
-      }
+      if (isRestored || steps.some((step) => "moved" in step)) this.restartParts(command);
       if (!command.isInDeploy || !isHalfRestored(this.host.sql)) return taken;
       // A leader of 0.2.0 would serve the half state.
       throw new Error("A restore of this size needs this release on every node. Call again when the deploy is over.");

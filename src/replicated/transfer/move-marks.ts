@@ -23,6 +23,8 @@ export interface MoveCheck {
   readonly alarmMs?: number | null;
   /** With it, the object keeps its `ctx.id`. */
   readonly identity?: Identity;
+  /** See `residenceIn`. Each step of a `movable` object has it, and its copy replaces all data. */
+  readonly residence?: number;
 }
 
 /** Says that a plain object has moved. Its rows are out of date from then on. */

@@ -7,14 +7,24 @@ import { nextEvent } from "../../support/observed.ts";
 import { groupEnvironment } from "../calls/deployment.ts";
 import { groupOf } from "../calls/object-names.ts";
 import { reconnect, unlessClosed } from "../codec/lifeline.ts";
-import { changeMarkOf, hasMoved, isGuarded, markAsMoved, movedKey, movedTo } from "./moved-object.ts";
+import { changeMarkOf, hasMoved, isGuarded, markAsMoved, movedKey, movedTo, refuseWrites } from "./moved-object.ts";
 import { endMove, nextCopy, sendCheck, sendPages } from "./page-calls.ts";
 import type { Replicated } from "../replicated.ts";
 import { TableCopy } from "./table-copy.ts";
 import type { TablePage } from "./table-import.ts";
+import type { Identity } from "../calls/ids.ts";
 import { withName } from "../calls/object-calls.ts";
 import type { Wrapped } from "../replicate.ts";
 import { classSchema } from "./class-schema.ts";
+
+/** What a `movable` object adds to a copy. */
+interface WholeObject {
+  readonly residence: number;
+  readonly identity: Identity;
+  beforeLastPass(): Promise<void>;
+  /** The platform does not show an alarm whose handler is running. If the move interrupts that, it has to run again. */
+  ringingMs(): number | null;
+}
 
 /** Is set with the mark of the move, until the replicated object knows of it. */
 const untoldKey = `${movedKey}-untold`;
@@ -61,14 +71,28 @@ async function move<Class extends Replicated | Wrapped>(
 ): Promise<void> {
   const destination = movedTo(ctx) ?? name;
   const target = groupTarget(groupEnvironment(namespace, env), await groupOf(destination), timeoutMs);
-  if (!hasMoved(ctx)) await withName(target, name, () => copyTables(ctx, target, name));
+  const depart = (): void => {
+    markAsMoved(ctx, name);
+    refuseWrites(ctx);
+    ctx.storage.kv.put(untoldKey, true);
+    // Their messages could no longer be stored. A program of an earlier release may pass them on by itself.
+    const stranded = isGuarded(ctx) && mayWrite(target.env, "0.5") ? ctx.getWebSockets() : [];
+    for (const socket of stranded) unlessClosed(() => socket.close(...reconnect));
+  };
+  if (!hasMoved(ctx)) await withName(target, name, () => copyTables(ctx, target, depart));
   await endMove(target, String(ctx.id));
   ctx.storage.kv.delete(untoldKey);
 }
 
-async function copyTables(ctx: DurableObjectState, target: Target, name: string): Promise<void> {
+/** @param depart is called at a moment when both objects have the same data */
+export async function copyTables(
+  ctx: DurableObjectState,
+  target: Target,
+  depart: () => void,
+  whole?: WholeObject,
+): Promise<void> {
   const { sql, kv } = ctx.storage;
-  const attempt = { copy: nextCopy(), source: String(ctx.id), step: 0 };
+  const attempt = { copy: nextCopy(), source: String(ctx.id), step: 0, ...(whole && { residence: whole.residence }) };
   const send = async (page: TablePage): Promise<void> => {
     await sendPages(target, [{ ...page, ...attempt }]);
     attempt.step += 1;
@@ -76,7 +100,11 @@ async function copyTables(ctx: DurableObjectState, target: Target, name: string)
   // Programs of 0.2.0 have no guard, and may leave values behind on purpose. The guard also hides the marks of a move.
   const copy = new TableCopy(sql, attempt.copy, send, isGuarded(ctx) ? kv : undefined, () => nextEvent(ctx));
   const check = async (): Promise<void> => {
-    const rest = isGuarded(ctx) && { alarmMs: await ctx.storage.getAlarm(), schema: classSchema(sql) };
+    const rest = isGuarded(ctx) && {
+      alarmMs: (await ctx.storage.getAlarm()) ?? whole?.ringingMs() ?? null,
+      schema: classSchema(sql),
+      ...(whole && { identity: whole.identity }),
+    };
     await sendCheck(target, { ...attempt, ...rest, tables: copy.tables().map((table) => table.name) });
   };
   await check();
@@ -84,6 +112,7 @@ async function copyTables(ctx: DurableObjectState, target: Target, name: string)
   for (let updates = 0; updates < maxUpdates; updates += 1) {
     if ((await copy.update()) <= fewPages) break;
   }
+  await whole?.beforeLastPass();
   await whileCallsWait(ctx, async () => {
     // The platform holds back new events. A method can still go on if this work settles its promise, as a bundle of calls does.
     for (let pass = 0; pass < maxLastPasses; pass += 1) {
@@ -91,20 +120,14 @@ async function copyTables(ctx: DurableObjectState, target: Target, name: string)
       do await copy.update();
       while (!copy.isComplete);
       await check();
-      if (changeMarkOf(ctx) !== mark) continue;
-      markAsMoved(ctx, name);
-      ctx.storage.kv.put(untoldKey, true);
-      // Their messages could no longer be stored. A program of an earlier release may pass them on by itself.
-      const stranded = isGuarded(ctx) && mayWrite(target.env, "0.5") ? ctx.getWebSockets() : [];
-      for (const socket of stranded) unlessClosed(() => socket.close(...reconnect));
-      return;
+      if (changeMarkOf(ctx) === mark) return depart();
     }
     throw new Error("The object goes on writing while its calls wait. Retry the move.");
   });
 }
 
 /** The platform resets an object whose callback throws, which would fail all waiting calls. */
-async function whileCallsWait(ctx: DurableObjectState, work: () => Promise<void>): Promise<void> {
+export async function whileCallsWait(ctx: DurableObjectState, work: () => Promise<void>): Promise<void> {
   const errors: unknown[] = [];
   await ctx.blockConcurrencyWhile(() => work().catch((error: unknown) => void errors.push(error)));
   if (errors.length > 0) throw errors[0];

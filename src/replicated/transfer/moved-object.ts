@@ -10,8 +10,10 @@ import { thrownText } from "../base/thrown-text.ts";
 
 /** Begins the keys that the library stores in a plain object. */
 export const movedKey = "durable-raft:moved";
+/** Has the step that a `movable` object has reached. */
+export const departureKey = `${movedKey}-departure`;
 /** So many keys can begin with it. */
-const maxMarks = 2;
+const maxMarks = 4;
 
 /** How often `deleteAll` was called since `keepMark`. */
 const erasures = new WeakMap<DurableObjectStorage, number>();
@@ -37,12 +39,18 @@ export function hasMoved(ctx: DurableObjectState): boolean {
  * `DROP` (children of foreign keys first) and the alarm also stay available for the clean-up.
  */
 export function guardMove(ctx: DurableObjectState): void {
+  if (isGuarded(ctx)) return;
+  guardStorage(ctx);
+  if (hasMoved(ctx)) afterSetup(ctx, () => refuseWrites(ctx));
+}
+
+/** Hides the marks of a move, and prepares `refuseWrites`. */
+export function guardStorage(ctx: DurableObjectState): void {
   const { storage } = ctx;
   // The move would not recognize the guard, and leave the values behind.
   if (storage !== ctx.storage) {
     throw new TypeError("guardMove() needs the object's own ctx, not a proxy of an instrumentation.");
   }
-  if (guarded.has(storage)) return;
   guarded.add(storage);
   // At once, because the class may keep these functions.
   guardStatements(storage);
@@ -52,7 +60,6 @@ export function guardMove(ctx: DurableObjectState): void {
   storage.kv.list = <Value>(options?: SyncKvListOptions) => withoutMarks(list<Value>(withSpare(options)), options);
   guardTransactions(storage);
   keepMark(storage);
-  if (hasMoved(ctx)) afterSetup(ctx, () => refusing.add(storage));
 }
 
 /** Calls `work` when the constructor and all of its `blockConcurrencyWhile` have ended, which is before any call. */
@@ -88,6 +95,10 @@ export function isGuarded({ storage }: DurableObjectState): boolean {
 export function markAsMoved({ storage }: DurableObjectState, name: string): void {
   storage.kv.put(movedKey, name);
   keepMark(storage);
+}
+
+/** It lasts until the object restarts. */
+export function refuseWrites({ storage }: DurableObjectState): void {
   refusing.add(storage);
 }
 
@@ -189,6 +200,8 @@ function keepMark(storage: DurableObjectStorage): void {
   erasures.set(storage, 0);
   const deleteAll = storage.deleteAll.bind(storage);
   storage.deleteAll = async (options) => {
+    // Only code that a move has interrupted can still run in a `movable` object.
+    if (storage.kv.get(departureKey) !== undefined) throw refusal();
     const name = storage.kv.get(movedKey);
     const deleted = deleteAll(options);
     erasures.set(storage, (erasures.get(storage) ?? 0) + 1);

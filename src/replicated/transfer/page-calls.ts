@@ -5,6 +5,7 @@ import { callIdBytes } from "../codec/call-codec.ts";
 import { write } from "../calls/object-calls.ts";
 import type { MoveCheck } from "./move-marks.ts";
 import { importMethod, type ImportStep, type TablePage } from "./table-import.ts";
+import { type Residence, type ResidenceChange, residenceMethod } from "./residence.ts";
 import { encodeValue } from "../codec/values.ts";
 
 const callBytes = 1_000_000;
@@ -36,6 +37,11 @@ export async function endMove(target: Target, source: string): Promise<void> {
   await call(target, [{ moved: source }]);
 }
 
+/** Returns the state after the change. */
+export async function sendResidence(target: Target, change: ResidenceChange): Promise<Residence> {
+  return (await send(target, residenceMethod, [change])) as Residence;
+}
+
 /** A row can be larger than a call. Returns the rest of the page. */
 async function sendParts(target: Target, page: TablePage): Promise<TablePage> {
   const { copy, exact = new Uint8Array(0) } = page;
@@ -48,9 +54,14 @@ async function sendParts(target: Target, page: TablePage): Promise<TablePage> {
 
 /** Returns how many of the pages the object has taken. */
 async function call(target: Target, args: readonly ImportStep[]): Promise<number> {
-  const id = crypto.getRandomValues(new Uint8Array(callIdBytes));
-  const result = await write(target, { id, keptMs: target.timeoutMs + keptMs, method: importMethod, args });
-  if (result.kind === "threw") throw result.error;
-  if (result.kind === "returned" && typeof result.value === "number") return result.value;
+  const taken = await send(target, importMethod, args);
+  if (typeof taken === "number") return taken;
   throw new Error("The leader of this object runs 0.3.0 or earlier, which can't take these rows.");
+}
+
+async function send(target: Target, method: string, args: readonly unknown[]): Promise<unknown> {
+  const id = crypto.getRandomValues(new Uint8Array(callIdBytes));
+  const result = await write(target, { id, keptMs: target.timeoutMs + keptMs, method, args });
+  if (result.kind === "threw") throw result.error;
+  return result.kind === "returned" ? result.value : undefined;
 }

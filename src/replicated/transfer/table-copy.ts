@@ -65,6 +65,11 @@ export class TableCopy {
     return [...tablesOf(this.sql), ...(this.kv !== undefined && hasValues(this.kv) ? [valuesShape] : [])];
   }
 
+  /** Of the pages as they were last sent. */
+  get digests(): readonly (string | null)[] {
+    return this.ranges.map(({ digest }) => digest);
+  }
+
   /** False if the last update has left out a range, because the tables changed meanwhile. */
   get isComplete(): boolean {
     return this.ranges.every(({ collision }) => collision === undefined);

@@ -1,0 +1,141 @@
+/** Lets the objects of a plain class move to a replicated one and back while they serve. */
+
+import { DurableObject } from "cloudflare:workers";
+import { type MoveRequest, moveTargets, type Route, unlessAbsent } from "./caller/moving.ts";
+import { stubOf } from "./caller/stub.ts";
+import { isNamespace } from "../env.ts";
+import { groupOf, plainGroupOf } from "./calls/object-names.ts";
+import { reconnect, unlessClosed } from "./codec/lifeline.ts";
+import { Mover } from "./movable/mover.ts";
+import { type PlainClass, Wrapped } from "./replicate.ts";
+import { Replicated } from "./replicated.ts";
+import { real } from "./sandbox/deferred-calls.ts";
+import { guardStorage } from "./transfer/moved-object.ts";
+
+export interface MovableOptions {
+  /** The name of the replicated class's binding, such as `"ROOM"`. */
+  readonly to: string;
+}
+
+/** RPC reaches only names that are strings. */
+const dispatch = Symbol("dispatch");
+
+/** The object that the platform constructs. It passes each event to the plain class or to the replicated object. */
+class Movable extends DurableObject<object> {
+  readonly #mover: Mover;
+  readonly #namespace: () => DurableObjectNamespace;
+  /** One stub takes all calls of methods, because old callers rely on their order. */
+  #ordered: { readonly name: string; readonly stub: object } | undefined;
+
+  constructor(ctx: DurableObjectState, env: object, Class: PlainClass<object>, to: string) {
+    super(ctx, env);
+    // A wrong name fails only the move, and the object goes on serving.
+    this.#namespace = () => {
+      const binding = real(Reflect.get(env, to) as unknown);
+      if (isNamespace(binding)) return binding;
+      throw new TypeError(`movable() names ${to}, but the Worker has no Durable Object binding of that name.`);
+    };
+    guardStorage(ctx);
+    const construct = (): object => new Class(ctx as never, env as never);
+    this.#mover = new Mover({ ctx, env, to, namespace: this.#namespace, construct });
+    void ctx.blockConcurrencyWhile(() => this.#mover.start());
+  }
+
+  /** See `OldObject`. */
+  async $move(request: MoveRequest): Promise<string | null> {
+    await this.#mover.move(request);
+    return this.#mover.destination ?? null;
+  }
+
+  override fetch(request: Request): Promise<Response> {
+    return this.#mover.route((name) =>
+      name === undefined ? this.#mover.plain.fetch(request) : this.#stubOf(name).fetch(request),
+    );
+  }
+
+  override alarm(info?: AlarmInvocationInfo): Promise<void> {
+    return this.#mover.alarm(info);
+  }
+
+  override webSocketMessage(socket: WebSocket, ...rest: unknown[]): Promise<void> {
+    return this.#socketEvent("webSocketMessage", socket, rest);
+  }
+
+  override webSocketClose(socket: WebSocket, ...rest: unknown[]): Promise<void> {
+    return this.#socketEvent("webSocketClose", socket, rest);
+  }
+
+  override webSocketError(socket: WebSocket, ...rest: unknown[]): Promise<void> {
+    return this.#socketEvent("webSocketError", socket, rest);
+  }
+
+  /** @param args null for a getter */
+  [dispatch](method: string, args: readonly unknown[] | null): Promise<unknown> {
+    return this.#mover.route(async (name) => {
+      if (name === undefined) return await this.#mover.plain.call(method, args ?? []);
+      if (this.#ordered?.name !== name) this.#ordered = { name, stub: this.#stubOf(name, this.ctx.id) };
+      const member = Reflect.get(this.#ordered.stub, method) as (...args: readonly unknown[]) => unknown;
+      return await (args === null ? member : member(...args));
+    });
+  }
+
+  async #socketEvent(handler: string, socket: WebSocket, rest: readonly unknown[]): Promise<void> {
+    if (this.#mover.destination === undefined) await this.#mover.plain.call(handler, [socket, ...rest]);
+    else unlessClosed(() => socket.close(...reconnect));
+  }
+
+  /** A call that the replicated object refuses starts here again. */
+  #stubOf(name: string, id?: DurableObjectId): ReturnType<typeof stubOf> {
+    const route: Route = (call) =>
+      unlessAbsent(call.send(true), () => this.#mover.refused().then(() => call.toPlain(this)));
+    return stubOf(this.#namespace(), this.env, plainGroupOf(name) ?? groupOf(name), {}, { name, id, route });
+  }
+}
+
+/**
+ * Returns the class for the old binding: `export class Room extends movable(PlainRoom, { to: "ROOM" }) {}`. An object serves as
+ * before until `replicas(env.ROOM).movingFrom(oldBinding)` calls it. Then it moves, and forwards the calls of the old binding. With
+ * `RAFT_MOVE_BACK = ["ROOM"]` it moves back. It needs SQLite storage and `RAFT_FORMAT = "0.5"`.
+ */
+export function movable<Plain extends object>(
+  Class: PlainClass<Plain>,
+  options: MovableOptions,
+): new (ctx: DurableObjectState, env: unknown) => Plain & Rpc.DurableObjectBranded {
+  if (typeof Class !== "function" || [Wrapped, Replicated, Movable].some((base) => Class.prototype instanceof base)) {
+    throw new TypeError("movable() takes the class of a plain Durable Object.");
+  }
+  const { to }: { readonly to?: unknown } = { ...options };
+  if (typeof to !== "string") throw new TypeError('movable() needs the name of a binding, as in { to: "ROOM" }.');
+  moveTargets.add(to);
+  const Result = class extends Movable {
+    constructor(ctx: DurableObjectState, env: object) {
+      super(ctx, env, Class, to as string);
+    }
+  };
+  addMembers(Result.prototype, Class.prototype as object);
+  return Result as never;
+}
+
+/** The platform's RPC looks for methods and getters on the prototypes. */
+function addMembers(prototype: object, owner: object | null): void {
+  if (owner === null) return;
+  for (const [name, member] of Object.entries(Object.getOwnPropertyDescriptors(owner))) {
+    if (name in prototype || name === "ctx" || name === "env") continue;
+    const method = {
+      writable: true,
+      value(this: Movable, ...args: unknown[]) {
+        return this[dispatch](name, args);
+      },
+    };
+    const getter = {
+      get(this: Movable) {
+        return this[dispatch](name, null);
+      },
+    };
+    Object.defineProperty(prototype, name, {
+      configurable: true,
+      ...(typeof member.value === "function" ? method : getter),
+    });
+  }
+  addMembers(prototype, Object.getPrototypeOf(owner) as object | null);
+}

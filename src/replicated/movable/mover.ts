@@ -1,0 +1,300 @@
+/** Decides whether a plain object or its replicated one serves, and moves the data between them. See docs/internals/moves.md. */
+
+import { logAccess } from "../../cluster/access/log.ts";
+import { groupTarget, type Target } from "../../cluster/target.ts";
+import { movingBack } from "../../settings/moves.ts";
+import { awaitUpTo, Deadline, pause } from "../../support/time.ts";
+import { thrownText } from "../base/thrown-text.ts";
+import { type MoveRequest, requireMoveFormat, restartsToMove } from "../caller/moving.ts";
+import { groupEnvironment } from "../calls/deployment.ts";
+import { leaveName } from "../calls/id-index.ts";
+import { identityOf } from "../calls/ids.ts";
+import { withName } from "../calls/object-calls.ts";
+import { groupOf } from "../calls/object-names.ts";
+import { copyTables, whileCallsWait } from "../transfer/move.ts";
+import { departureKey, markAsMoved, movedKey, movedTo, refuseWrites } from "../transfer/moved-object.ts";
+import { sendResidence } from "../transfer/page-calls.ts";
+import { copyToPlain } from "../transfer/plain-copy.ts";
+import { digestOfData, hasData } from "./plain-data.ts";
+import { PlainInstance } from "./plain-instance.ts";
+
+/** Is stored for as long as the plain object does not serve. */
+interface Departure {
+  /** That of the replicated object after the present step. It is odd on the way back. */
+  readonly residence: number;
+  /** Whether the replicated object is known to serve. */
+  readonly isOpen?: true;
+  /** Of the data that has stayed behind. */
+  readonly digest?: string;
+}
+
+interface MoverHost {
+  readonly ctx: DurableObjectState;
+  readonly env: object;
+  /** The name of the replicated class's binding. */
+  readonly to: string;
+  readonly namespace: () => DurableObjectNamespace;
+  readonly construct: () => object;
+}
+
+const stepTimeoutMs = 10_000;
+/** New calls wait so long for the open ones to end. */
+const drainMs = 5000;
+const drainPollMs = 250;
+/** A long poll never ends in time. So after this many attempts, the next one interrupts what is open, as a deploy does. */
+const maxPostponements = 2;
+/** A call waits so long for the move that it has started. Then the plain object serves it while the copy goes on. */
+const patienceMs = 5000;
+const retryMs = 30_000;
+
+export class Mover {
+  private readonly host: MoverHost;
+  private readonly ctx: DurableObjectState;
+  private instance: PlainInstance | null = null;
+  private running: Promise<void> | null = null;
+  private holdsCalls = false;
+  /** False while this object is empty, and the replicated one may have data that was never here. */
+  private isOwner = false;
+  private retryAtMs = 0;
+  private postponements = 0;
+
+  constructor(host: MoverHost) {
+    this.host = host;
+    this.ctx = host.ctx;
+  }
+
+  /** The name of the replicated object, unless the plain one serves. */
+  get destination(): string | undefined {
+    return movedTo(this.ctx);
+  }
+
+  /** Use it only without a `destination`. */
+  get plain(): PlainInstance {
+    return (this.instance ??= new PlainInstance(this.ctx, this.host.construct));
+  }
+
+  /** A constructor must see the alarm that wakes it. An empty object waits for its first call, so that a new name stays empty. */
+  async start(): Promise<void> {
+    if (this.destination !== undefined || !(await hasData(this.ctx.storage))) return;
+    this.isOwner = true;
+    await this.plain.ready;
+  }
+
+  /** Calls `serve` when one side is ready, with the `destination` of that moment. */
+  async route<Result>(serve: (destination: string | undefined) => Promise<Result>): Promise<Result> {
+    while (!this.isSettled || (this.destination !== undefined && this.movesBack && this.mayRetry)) {
+      await (this.running ?? this.begin()).catch((error: unknown) => {
+        if (!this.isSettled) throw error;
+      });
+    }
+    return await serve(this.destination);
+  }
+
+  /** Moves the object as the settings of its own Worker version demand, so callers with other settings can't bounce it. */
+  async move(request: MoveRequest): Promise<void> {
+    if (request.isSweep === true) {
+      while (this.running !== null) await this.running.catch(() => undefined);
+      const id = String(this.ctx.id);
+      const hasName = (request.name ?? this.ctx.id.name ?? this.destination ?? id) !== id;
+      if (!hasName && request.isUnique !== true && !this.movesBack) throw unknownName();
+      return await this.begin(request);
+    }
+    if (this.mayRetry) await awaitUpTo(this.running ?? this.begin(request), patienceMs);
+  }
+
+  /** Call it when the replicated object has refused a call. A move back has overtaken that, or the object was deleted and created. */
+  async refused(): Promise<void> {
+    if (this.destination !== undefined && this.isSettled) await (this.running ?? this.begin());
+  }
+
+  /** Without a caller, the alarm continues a step that was interrupted. The alarm of the class is then with the data. */
+  async alarm(info?: AlarmInvocationInfo): Promise<void> {
+    if (this.destination === undefined) return await this.plain.alarm(info);
+    if (this.isSettled) return;
+    await this.ctx.storage.setAlarm(Date.now() + retryMs);
+    await (this.running ?? this.begin()).catch(() => undefined);
+  }
+
+  private get isSettled(): boolean {
+    if (this.holdsCalls) return false;
+    return this.destination === undefined ? this.isOwner || !this.movesBack : this.departure.isOpen === true;
+  }
+
+  private get movesBack(): boolean {
+    return movingBack(this.host.env).includes(this.host.to);
+  }
+
+  private get mayRetry(): boolean {
+    return Date.now() >= this.retryAtMs;
+  }
+
+  /** `moveTables` stores none. */
+  private get departure(): Departure {
+    return this.ctx.storage.kv.get<Departure>(departureKey) ?? { residence: 2 };
+  }
+
+  private set departure(departure: Departure) {
+    this.ctx.storage.kv.put(departureKey, departure);
+  }
+
+  private begin(request?: MoveRequest): Promise<void> {
+    const failed = (error: unknown): never => {
+      this.retryAtMs = Date.now() + retryMs;
+      const name = request?.name ?? this.ctx.id.name ?? null;
+      logAccess({ event: "move_failed", object: String(this.ctx.id), name, reason: thrownText(error) });
+      throw error;
+    };
+    this.running = this.advance(request)
+      .catch(failed)
+      .finally(() => ([this.running, this.holdsCalls] = [null, false]));
+    return this.running;
+  }
+
+  private async advance(request?: MoveRequest): Promise<void> {
+    const id = String(this.ctx.id);
+    const name = request?.name ?? this.ctx.id.name ?? id;
+    if (this.destination === undefined && !this.isSettled) await this.findOwner(name);
+    const { destination } = this;
+    if (destination !== undefined) {
+      const target = await this.targetOf(destination);
+      // A named object that was first reached by its id has moved under that id. It comes back, and moves under its name.
+      const isMisplaced = request !== undefined && destination === id && name !== id;
+      await (this.movesBack || isMisplaced ? this.moveBack(target, request?.keep) : this.open(target));
+    }
+    if (request === undefined || this.movesBack) return;
+    requireMoveFormat(this.host.env);
+    // Callers that have only the id then find the object without this one.
+    if ((this.destination ?? name) !== id) await leaveName(await this.targetOf(id), this.destination ?? name);
+    if (this.destination === undefined) await this.moveIn(name, request.keep);
+  }
+
+  private async findOwner(name: string): Promise<void> {
+    const { residence, isUsed } = await sendResidence(await this.targetOf(name), { to: 0 });
+    if (isUsed || (residence > 0 && residence % 2 === 0)) this.depart(name, Math.max(2, residence));
+    else this.isOwner = true;
+  }
+
+  private async moveIn(name: string, keep: MoveRequest["keep"]): Promise<void> {
+    const target = await this.targetOf(name);
+    let { residence } = await sendResidence(target, { to: 1, unless: "used" });
+    if (residence % 2 === 0 && keep === "plain") ({ residence } = await sendResidence(target, { to: residence + 1 }));
+    if (residence % 2 === 0) await this.giveWay(name, Math.max(2, residence), keep === "replicated");
+    else {
+      await withName(target, name, () =>
+        copyTables(this.ctx, target, () => this.depart(name, residence + 1), {
+          residence,
+          identity: identityOf(this.ctx.id, target.group, name === String(this.ctx.id) ? undefined : name),
+          beforeLastPass: () => this.quiesce(),
+          ringingMs: () => this.instance?.ringingMs ?? null,
+        }),
+      );
+    }
+    await this.open(target);
+    // Data that the operator has given up can be of a kind that no copy reads.
+    if (keep !== "replicated") this.departure = { ...this.departure, digest: await digestOfData(this.ctx) };
+  }
+
+  /** Leaves the name to a replicated object that already serves. */
+  private async giveWay(name: string, residence: number, dropsData: boolean): Promise<void> {
+    const requireEmpty = async (): Promise<void> => {
+      if (!dropsData && (await hasData(this.ctx.storage))) throw conflict();
+    };
+    await requireEmpty();
+    await this.quiesce();
+    await whileCallsWait(this.ctx, () => requireEmpty().then(() => this.depart(name, residence)));
+  }
+
+  private async quiesce(): Promise<void> {
+    this.holdsCalls = true;
+    if (this.instance === null) return;
+    const hasDrained = await this.instance.drain(drainMs);
+    if (!hasDrained) this.postpone();
+    await this.instance.closeSockets();
+    if (hasDrained) await this.instance.drain(drainMs);
+  }
+
+  /** Throws an error, unless the move has given way to open calls often enough. */
+  private postpone(): void {
+    this.postponements += 1;
+    if (this.postponements > maxPostponements) return;
+    throw new Error(
+      "The object has open calls or streams, so it has not moved yet. The third attempt interrupts them.",
+    );
+  }
+
+  /** This write decides the move. */
+  private depart(name: string, residence: number): void {
+    markAsMoved(this.ctx, name);
+    this.departure = { residence };
+    if (this.instance !== null) refuseWrites(this.ctx);
+    this.instance?.interrupt();
+  }
+
+  /** Also gives up a move back, which has left the replicated data as it was. */
+  private async open(target: Target): Promise<void> {
+    const { residence } = this.departure;
+    if (residence % 2 === 1) this.departure = { residence: residence + 1 };
+    if ((await sendResidence(target, { to: this.departure.residence })).residence % 2 === 1) throw taken();
+    this.departure = { ...this.departure, isOpen: true };
+    await this.ctx.storage.deleteAlarm();
+  }
+
+  private async moveBack(target: Target, keep: MoveRequest["keep"]): Promise<void> {
+    const { storage } = this.ctx;
+    // The timers of the instance from before the move would write again.
+    if (this.instance !== null) this.ctx.abort(restartsToMove);
+    this.holdsCalls = true;
+    const { residence: from, digest } = this.departure;
+    // After a rollback to a version without `movable`, the class has served from the data that stayed behind.
+    const hasChanged = digest !== undefined && digest !== (await digestOfData(this.ctx));
+    if (hasChanged && keep === undefined) throw conflict();
+    const residence = from % 2 === 0 ? from + 1 : from;
+    const arrive = (): void => {
+      for (const key of [movedKey, departureKey]) storage.kv.delete(key);
+      this.isOwner = true;
+    };
+    if (hasChanged && keep === "plain") {
+      await this.close(target, residence);
+      return arrive();
+    }
+    this.departure = { residence };
+    await storage.setAlarm(Date.now() + retryMs);
+    try {
+      await this.close(target, residence);
+      await copyToPlain(storage, target, residence, arrive);
+    } catch (error) {
+      if (this.destination !== undefined) await this.open(target);
+      throw error;
+    }
+  }
+
+  private async close(target: Target, to: number): Promise<void> {
+    for (const deadline = new Deadline(drainMs); deadline.remainingMs > 0; await pause(drainPollMs)) {
+      if ((await sendResidence(target, { to, unless: "busy" })).residence === to) return;
+    }
+    this.postpone();
+    if ((await sendResidence(target, { to })).residence === to) return;
+    throw taken();
+  }
+
+  private async targetOf(name: string): Promise<Target> {
+    return groupTarget(groupEnvironment(this.host.namespace(), this.host.env), await groupOf(name), stepTimeoutMs);
+  }
+}
+
+/** After the sweep the old class is deleted. Callers that use the name would then find an empty object. */
+function unknownName(): Error {
+  return new Error(
+    "This id does not show the name of its object. Pass the name to move(), or { isUnique: true } for an id of newUniqueId().",
+  );
+}
+
+function conflict(): Error {
+  return new Error(
+    'Both the plain and the replicated object have taken writes, so neither was replaced. Choose with move(name, { keep: "plain" }) or { keep: "replicated" }.',
+  );
+}
+
+function taken(): Error {
+  return new Error("Another plain object has moved to this name, or back from it.");
+}

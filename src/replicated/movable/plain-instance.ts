@@ -1,0 +1,141 @@
+/** Runs the class of a plain object that can move, and ends its calls and connections when it does. */
+
+import { Deadline, pause } from "../../support/time.ts";
+import { interrupted } from "../codec/claim.ts";
+import { type Closing, reconnect, relay, unlessClosed, vanished } from "../codec/lifeline.ts";
+
+/** The time for clients to confirm a close. The class still gets the messages that they have sent before. */
+const closingMs = 1000;
+const pollMs = 20;
+
+export class PlainInstance {
+  /** Resolves when the `blockConcurrencyWhile` of the constructor has ended. */
+  readonly ready: Promise<unknown>;
+  /** The time of the alarm whose handler is running. */
+  ringingMs: number | null = null;
+  private readonly ctx: DurableObjectState;
+  private readonly object: object;
+  /** Each fails an event, a stream or background work that has not ended. */
+  private readonly open = new Set<(error: Error) => void>();
+  /** The ends that lead to the clients of sockets which don't hibernate. */
+  private readonly relayed = new Set<WebSocket>();
+  /** How many sockets were accepted for hibernation, less those that responses have taken along. */
+  private unsent = 0;
+
+  constructor(ctx: DurableObjectState, construct: () => object) {
+    this.ctx = ctx;
+    const [accept, waitUntil] = [ctx.acceptWebSocket.bind(ctx), ctx.waitUntil.bind(ctx)];
+    ctx.acceptWebSocket = (...args) => {
+      accept(...args);
+      this.unsent += 1;
+    };
+    ctx.waitUntil = (work) => waitUntil(this.run(() => work));
+    const block = ctx.blockConcurrencyWhile.bind(ctx);
+    const blocks: Promise<unknown>[] = [];
+    ctx.blockConcurrencyWhile = (callback) => {
+      const result = block(callback);
+      blocks.push(result);
+      return result;
+    };
+    try {
+      this.object = construct();
+    } finally {
+      ctx.blockConcurrencyWhile = block;
+    }
+    this.ready = Promise.all(blocks);
+  }
+
+  get isBusy(): boolean {
+    return this.open.size > 0;
+  }
+
+  /** Calls a method or a handler, or reads a getter. A missing handler does nothing. */
+  call(name: string, args: readonly unknown[]): Promise<unknown> {
+    return this.run(async () => {
+      await this.ready;
+      const member: unknown = Reflect.get(this.object, name);
+      return typeof member === "function" ? (Reflect.apply(member, this.object, args) as unknown) : member;
+    });
+  }
+
+  async fetch(request: Request): Promise<Response> {
+    if (!("fetch" in this.object)) throw new TypeError("This class has no fetch() handler.");
+    const { unsent } = this;
+    const response = (await this.call("fetch", [request])) as Response;
+    if (response.webSocket) return this.withClosableSocket(response, response.webSocket);
+    // A class can accept a socket and then refuse the request.
+    if (!this.isBusy) this.unsent = Math.min(unsent, this.unsent);
+    const isEventStream = response.headers.get("content-type")?.startsWith("text/event-stream") === true;
+    return isEventStream && response.body !== null ? new Response(this.watched(response.body), response) : response;
+  }
+
+  async alarm(info?: AlarmInvocationInfo): Promise<void> {
+    this.ringingMs = Date.now();
+    await this.call("alarm", [info]).finally(() => (this.ringingMs = null));
+  }
+
+  /** Returns whether all open work has ended within this time. */
+  drain(withinMs: number): Promise<boolean> {
+    return until(() => !this.isBusy, withinMs);
+  }
+
+  /** Asks all clients to connect again. */
+  async closeSockets(): Promise<void> {
+    const sockets = (): readonly WebSocket[] => [...this.ctx.getWebSockets(), ...this.relayed];
+    for (const socket of sockets()) unlessClosed(() => socket.close(...reconnect));
+    await until(() => sockets().length === 0, closingMs);
+  }
+
+  /** Fails all open work. Its code goes on, but the storage refuses its writes. */
+  interrupt(): void {
+    for (const fail of this.open) fail(interrupted(new Error("The object has moved.")));
+    this.open.clear();
+  }
+
+  private run<Result>(work: () => Promise<Result>): Promise<Result> {
+    const { promise, resolve, reject } = Promise.withResolvers<Result>();
+    this.open.add(reject);
+    Promise.resolve(work()).then(resolve, reject);
+    return promise.finally(() => this.open.delete(reject));
+  }
+
+  /** The platform lists only sockets that hibernate. Any other one keeps the object awake anyway, so it can pass through a pair. */
+  private withClosableSocket(response: Response, toClass: WebSocket): Response {
+    if (this.unsent > 0) {
+      this.unsent -= 1;
+      return response;
+    }
+    const { 0: webSocket, 1: toClient } = new WebSocketPair();
+    const close = (closing: Closing): void => {
+      this.relayed.delete(toClient);
+      for (const one of [toClient, toClass]) unlessClosed(() => one.close(...closing));
+    };
+    relay(toClient, toClass, vanished, close);
+    relay(toClass, toClient, reconnect, close);
+    for (const one of [toClient, toClass]) one.accept();
+    this.relayed.add(toClient);
+    return new Response(null, { status: 101, headers: response.headers, webSocket });
+  }
+
+  /** A stream of events would stay open and silent after the move. */
+  private watched(body: ReadableStream): ReadableStream {
+    const reader = (body as ReadableStream<Uint8Array>).getReader();
+    const ended = Promise.withResolvers<void>();
+    return new ReadableStream({
+      start: (controller) => void this.run(() => ended.promise).catch((error: unknown) => controller.error(error)),
+      pull: async (controller) => {
+        const next = await reader.read().catch(ended.reject);
+        if (next?.done === false) return controller.enqueue(next.value);
+        if (next?.done === true) controller.close();
+        ended.resolve();
+      },
+      cancel: (reason) => reader.cancel(reason).finally(ended.resolve),
+    });
+  }
+}
+
+async function until(isDone: () => boolean, withinMs: number): Promise<boolean> {
+  const deadline = new Deadline(withinMs);
+  while (!isDone() && deadline.remainingMs > 0) await pause(pollMs);
+  return isDone();
+}

@@ -1,0 +1,112 @@
+/** Opens and closes a replicated object for a plain one that moves in or back. docs/internals/moves.md has the protocol. */
+
+import { quoted } from "../../sql/table-shape.ts";
+import type { Sql } from "../../state-machine.ts";
+import { deleteMarks, isVacant, marksAfter, residenceIn, residenceMark, writeMark } from "../base/marks.ts";
+import { type Call, encodeResult } from "../codec/call-codec.ts";
+import { exportedTables } from "./table-export.ts";
+import type { ImportStep } from "./table-import.ts";
+import { digestOf, readPage, type Row } from "./table-pages.ts";
+
+/** The name by which a plain object sends a `ResidenceChange`. No class can have a method of this name. */
+export const residenceMethod = "#residence";
+
+export interface ResidenceChange {
+  /** See `residenceIn`. A number that the object has reached changes nothing, so a late or repeated step is harmless. */
+  readonly to: number;
+  /** `used`: the object has never moved, and has data. `busy`: calls are waiting in it, or effects are under way. */
+  readonly unless?: "used" | "busy" | undefined;
+}
+
+/** On the error of a call that has not run, because the plain object may have the data. */
+export interface Absence {
+  /** Whether the replicated object has never moved, and has data of its own. */
+  readonly isUsed: boolean;
+}
+
+export interface Residence extends Absence {
+  readonly residence: number;
+}
+
+const seedsMark = "seeds ";
+
+/** Returns the encoded result of a call that may not run here; otherwise null. */
+export function refusalOf(sql: Sql, { mustHaveMoved }: Call): Uint8Array | null {
+  if (mustHaveMoved !== true) return null;
+  const { residence, ...absence } = residenceOf(sql);
+  if (residence > 0 && residence % 2 === 0) return null;
+  return encodeResult({ kind: "threw", error: Object.assign(notHere(), { absence }) }, "");
+}
+
+export function residenceOf(sql: Sql): Residence {
+  const residence = residenceIn(sql);
+  return { residence, isUsed: residence === 0 && isUsed(sql) };
+}
+
+/** Throws an error for a step of a copy that belongs to another residence, such as a late page or a restore after a move back. */
+export function requireResidence(sql: Sql, step: ImportStep): void {
+  if ("position" in step || ("residence" in step ? step.residence === residenceIn(sql) : !isVacant(sql))) return;
+  throw "residence" in step ? new Error("This move is over, or the replicated object was created again.") : notHere();
+}
+
+export function notHere(): Error {
+  return new Error(
+    "This object is in its plain class, or is being moved. Call it through replicas(binding).movingFrom(oldBinding).",
+  );
+}
+
+export function absenceIn(error: unknown): Absence | undefined {
+  return error instanceof Error ? (error as { readonly absence?: Absence }).absence : undefined;
+}
+
+/**
+ * Returns whether the residence has changed.
+ *
+ * @param parts reaches the tables of schedules and effects
+ */
+export function changeResidence(sql: Sql, parts: Sql, { to, unless }: ResidenceChange, hasCalls: boolean): boolean {
+  const from = residenceIn(sql);
+  if (to <= from || (unless === "used" && isUsed(sql))) return false;
+  if (to % 2 === 1 && from > 0 && !isVacant(sql)) {
+    const hasEffects = hasRows(parts, "replicated_effects");
+    if (unless === "busy" && (hasCalls || hasEffects)) return false;
+    if (hasEffects || hasRows(parts, "replicated_schedules WHERE id > 0")) {
+      throw new Error("The object has pending schedules or effects, which a plain object can't run.");
+    }
+  }
+  writeMark(sql, residenceMark, to);
+  // Calls look for the mark only where the tables of the parts exist, which a row brings about on every node.
+  parts.exec("INSERT OR IGNORE INTO replicated_imports VALUES (1, 0)");
+  // These guard a copy of `moveTables`. From here on the residence refuses late pages.
+  for (const prefix of ["moved ", "moving "]) deleteMarks(sql, prefix);
+  return true;
+}
+
+/** Call it when the class has set up a new object. A move may replace the rows of that setup, but not those of a call. */
+export function noteSeeds(sql: Sql): void {
+  const digests = [...digestsOf(sql)];
+  if (digests.length === 0) return;
+  deleteMarks(sql, seedsMark);
+  writeMark(sql, seedsMark + JSON.stringify(digests), 1);
+}
+
+function isUsed(sql: Sql): boolean {
+  const seeds = JSON.parse(marksAfter(sql, seedsMark)[0] ?? "[]") as string[];
+  for (const digest of digestsOf(sql)) if (digest !== seeds.shift()) return true;
+  return seeds.length > 0;
+}
+
+function* digestsOf(sql: Sql): Generator<string> {
+  for (const table of exportedTables(sql).filter(({ name }) => hasRows(sql, quoted(name)))) {
+    let after: Row | null = null;
+    do {
+      const { page, last } = readPage(sql, table, after, null);
+      yield `${table.name} ${digestOf(page)}`;
+      after = last;
+    } while (after !== null);
+  }
+}
+
+export function hasRows(sql: Sql, from: string): boolean {
+  return sql.exec(`SELECT 1 FROM ${from} LIMIT 1`).toArray().length > 0;
+}
