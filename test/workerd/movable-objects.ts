@@ -1,7 +1,8 @@
 /** A plain class with its movable and replicated forms, and the faults that a test can give one object. */
 
 import { DurableObject } from "cloudflare:workers";
-import { movable, replicate, Replicated } from "../../src/index.ts";
+import { movable, replicas, replicate, Replicated } from "../../src/index.ts";
+import { readBody } from "../../src/protocol/short-body.ts";
 
 interface Conditions {
   vars?: object;
@@ -26,6 +27,12 @@ export class Notes extends DurableObject<object> {
   async add(text: string, afterMs = 0): Promise<void> {
     if (afterMs > 0) await scheduler.wait(afterMs);
     this.ctx.storage.sql.exec("INSERT INTO notes VALUES (?)", text);
+  }
+
+  async addTo(name: string, text: string): Promise<void> {
+    const { NOTES, OLD_NOTES } = this.env as Record<"NOTES" | "OLD_NOTES", DurableObjectNamespace<WrappedNotes>>;
+    await replicas(NOTES, this.env).movingFrom(OLD_NOTES).get(name).add(text);
+    await this.add(`sent ${text}`);
   }
 
   list(): string[] {
@@ -130,9 +137,10 @@ export class OldNotes extends movable(Notes, { to: "NOTES" }) {
     const { vars, isDown, intercept } = conditions.get(String(ctx.id)) ?? {};
     if (isDown === true) throw new Error("The region is down.");
     const getByName = (name: string): object => ({
-      fetch: (url: string, init: RequestInit) => {
-        const body = init.body instanceof Uint8Array ? new TextDecoder().decode(init.body) : "";
-        return intercept?.(body, () => env.NOTES.getByName(name).fetch(url, init), ctx);
+      fetch: async (url: string, init: RequestInit) => {
+        const body = new TextDecoder().decode(await readBody(new Request(url, init)));
+        // A test can send it again later, when the signal of this object has ended.
+        return await intercept?.(body, () => env.NOTES.getByName(name).fetch(url, { ...init, signal: null }), ctx);
       },
     });
     const faulty = intercept && { NOTES: new Proxy(env.NOTES, { get: () => getByName }) };

@@ -76,6 +76,8 @@ export function movingRoute(
   open: () => OldObject,
 ): Route {
   let stub: OldObject | undefined;
+  // While the old object has calls of this stub, a direct one could overtake them.
+  let plainCalls = 0;
   // Calls keep their order only on one stub, and a stub can be broken after an error.
   const withOld = async <Result>(work: (old: OldObject) => Promise<Result>): Promise<Result> => {
     try {
@@ -86,8 +88,11 @@ export function movingRoute(
     }
   };
   return async <Result>(call: RoutedCall<Result>): Promise<Result> => {
-    const toPlain = (): Promise<Result> => withOld((old) => call.toPlain(old));
-    if (!mayWrite(env, "0.5") || isAmong(movingBack(env), namespace, env)) return await toPlain();
+    const toPlain = (): Promise<Result> => {
+      plainCalls += 1;
+      return withOld((old) => call.toPlain(old)).finally(() => (plainCalls -= 1));
+    };
+    if (plainCalls > 0 || !mayWrite(env, "0.5") || isAmong(movingBack(env), namespace, env)) return await toPlain();
     const sendTo = (found: string | null, otherwise: () => Promise<Result>): Promise<Result> =>
       found === null ? otherwise() : unlessAbsent(call.send(true, found), otherwise);
     // During a deploy, the old object can still run a version without `$move`.

@@ -1,6 +1,7 @@
 /** Decides whether a plain object or its replicated one serves, and moves the data between them. See docs/internals/moves.md. */
 
 import { logAccess } from "../../cluster/access/log.ts";
+import { ApiError } from "../../cluster/errors.ts";
 import { groupTarget, type Target } from "../../cluster/target.ts";
 import { movingBack } from "../../settings/moves.ts";
 import { awaitUpTo, Deadline, pause } from "../../support/time.ts";
@@ -43,7 +44,7 @@ const drainMs = 5000;
 const drainPollMs = 250;
 /** A long poll never ends in time. So after this many attempts, the next one interrupts what is open, as a deploy does. */
 const maxPostponements = 2;
-/** A call waits so long for the move that it has started. Then the plain object serves it while the copy goes on. */
+/** Calls wait until a move has taken so long. Then the plain object serves them while the copy goes on. */
 const patienceMs = 5000;
 const retryMs = 30_000;
 
@@ -55,6 +56,7 @@ export class Mover {
   private holdsCalls = false;
   /** False while this object is empty, and the replicated one may have data that was never here. */
   private isOwner = false;
+  private begunAtMs = 0;
   private retryAtMs = 0;
   private postponements = 0;
 
@@ -99,7 +101,9 @@ export class Mover {
       if (!hasName && request.isUnique !== true && !this.movesBack) throw unknownName();
       return await this.begin(request);
     }
-    if (this.mayRetry) await awaitUpTo(this.running ?? this.begin(request), patienceMs);
+    if (!this.mayRetry) return;
+    const running = this.running ?? this.begin(request);
+    await awaitUpTo(running, Math.max(0, this.begunAtMs + patienceMs - Date.now()));
   }
 
   /** Call it when the replicated object has refused a call. A move back has overtaken that, or the object was deleted and created. */
@@ -112,7 +116,9 @@ export class Mover {
     if (this.destination === undefined) return await this.plain.alarm(info);
     if (this.isSettled) return;
     await this.ctx.storage.setAlarm(Date.now() + retryMs);
-    await (this.running ?? this.begin()).catch(() => undefined);
+    await (this.running ?? this.begin()).catch(async (error: unknown) => {
+      if (error instanceof ApiError && error.code === "group_deleted") await this.ctx.storage.deleteAlarm();
+    });
   }
 
   private get isSettled(): boolean {
@@ -144,6 +150,7 @@ export class Mover {
       logAccess({ event: "move_failed", object: String(this.ctx.id), name, reason: thrownText(error) });
       throw error;
     };
+    this.begunAtMs = Date.now();
     this.running = this.advance(request)
       .catch(failed)
       .finally(() => ([this.running, this.holdsCalls] = [null, false]));
@@ -159,13 +166,25 @@ export class Mover {
       const target = await this.targetOf(destination);
       // A named object that was first reached by its id has moved under that id. It comes back, and moves under its name.
       const isMisplaced = request !== undefined && destination === id && name !== id;
-      await (this.movesBack || isMisplaced ? this.moveBack(target, request?.keep) : this.open(target));
+      const returns = this.movesBack || isMisplaced;
+      const keepsOwn = (returns || request?.isSweep === true) && (await this.keepsOwnWrites(request?.keep));
+      await (returns || keepsOwn ? this.moveBack(target, keepsOwn) : this.open(target));
     }
     if (request === undefined || this.movesBack) return;
     requireMoveFormat(this.host.env);
     // Callers that have only the id then find the object without this one.
     if ((this.destination ?? name) !== id) await leaveName(await this.targetOf(id), this.destination ?? name);
     if (this.destination === undefined) await this.moveIn(name, request.keep);
+  }
+
+  /** After a rollback to a version without `movable`, the class has served from the data that stayed behind. */
+  private async keepsOwnWrites(keep: MoveRequest["keep"]): Promise<boolean> {
+    if (this.departure.digest === undefined) return false;
+    const digest = await digestOfData(this.ctx);
+    if (digest === this.departure.digest) return false;
+    if (keep === undefined) throw conflict();
+    if (keep === "replicated") this.departure = { ...this.departure, digest };
+    return keep === "plain";
   }
 
   private async findOwner(name: string): Promise<void> {
@@ -239,21 +258,18 @@ export class Mover {
     await this.ctx.storage.deleteAlarm();
   }
 
-  private async moveBack(target: Target, keep: MoveRequest["keep"]): Promise<void> {
+  private async moveBack(target: Target, keepsOwn: boolean): Promise<void> {
     const { storage } = this.ctx;
     // The timers of the instance from before the move would write again.
     if (this.instance !== null) this.ctx.abort(restartsToMove);
     this.holdsCalls = true;
-    const { residence: from, digest } = this.departure;
-    // After a rollback to a version without `movable`, the class has served from the data that stayed behind.
-    const hasChanged = digest !== undefined && digest !== (await digestOfData(this.ctx));
-    if (hasChanged && keep === undefined) throw conflict();
+    const { residence: from } = this.departure;
     const residence = from % 2 === 0 ? from + 1 : from;
     const arrive = (): void => {
       for (const key of [movedKey, departureKey]) storage.kv.delete(key);
       this.isOwner = true;
     };
-    if (hasChanged && keep === "plain") {
+    if (keepsOwn) {
       await this.close(target, residence);
       return arrive();
     }

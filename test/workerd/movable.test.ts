@@ -1,0 +1,405 @@
+/** Tests how objects move to a replicated class on first use, and back, in the real runtime. */
+
+import { reset, runDurableObjectAlarm, runInDurableObject } from "cloudflare:test";
+import { env } from "cloudflare:workers";
+import { afterEach, describe, expect, test, vi } from "vitest";
+import { movable, moveTables, replicas } from "../../src/index.ts";
+import {
+  conditions,
+  format,
+  Notes,
+  type OldNotes,
+  type PortedNotes,
+  textsIn,
+  WrappedNotes,
+} from "./movable-objects.ts";
+
+const { NOTES, OLD_NOTES, PORTED_NOTES, UNMOVABLE_NOTES } = env as unknown as {
+  readonly NOTES: DurableObjectNamespace<WrappedNotes>;
+  readonly OLD_NOTES: DurableObjectNamespace<OldNotes>;
+  readonly PORTED_NOTES: DurableObjectNamespace<PortedNotes>;
+  readonly UNMOVABLE_NOTES: DurableObjectNamespace<Notes>;
+};
+const back = { RAFT_MOVE_BACK: ["NOTES"] };
+const current = { ...env, ...format };
+const moving = replicas(NOTES, current).movingFrom(OLD_NOTES);
+const returning = replicas(NOTES, { ...current, ...back }).movingFrom(OLD_NOTES);
+/** A Worker that knows nothing of the move. */
+const unaware = replicas(NOTES);
+const soon = (check: () => unknown): Promise<unknown> => vi.waitFor(check, { timeout: 15_000 });
+
+afterEach(() => reset());
+
+/** Returns a plain object with these notes. */
+async function plainWith(texts: readonly string[], id = OLD_NOTES.idFromName(`room ${crypto.randomUUID()}`)) {
+  const old = (): DurableObjectStub<OldNotes> => OLD_NOTES.get(id);
+  const inside = <Result>(work: (ctx: DurableObjectState) => Result) =>
+    runInDurableObject(old(), (_, ctx) => work(ctx));
+  const restart = async (given: Parameters<typeof conditions.set>[1] = {}): Promise<void> => {
+    await inside((ctx) => ctx.abort("deploy")).catch(() => undefined);
+    conditions.set(String(id), given);
+  };
+  for (const text of texts) await old().add(text);
+  return { id, name: id.name ?? "", old, inside, restart };
+}
+
+async function connect(stub: { fetch(url: string, init: RequestInit): Promise<Response> }, kind: string) {
+  const socket = (await stub.fetch(`http://notes/${kind}`, { headers: { upgrade: "websocket" } })).webSocket!;
+  const seen: unknown[] = [];
+  socket.addEventListener("message", ({ data }) => void seen.push(data));
+  socket.addEventListener("close", ({ code }) => void seen.push(code));
+  socket.accept();
+  return { socket, seen };
+}
+
+describe("a move on first use", () => {
+  test.each(["named", "unique"])("a %s object takes its rows, values, alarm and id there and back", async (kind) => {
+    const { id, old, inside, restart } = await plainWith(
+      ["a"],
+      kind === "unique" ? OLD_NOTES.newUniqueId() : undefined,
+    );
+    await Promise.all([old().put("one"), old().ringIn(3_600_000)]);
+    const before = { ...(await old().describe()) };
+    await moving.get(id).add("b");
+    expect(await inside(textsIn)).toEqual(["a"]);
+    expect(before).toMatchObject(await moving.get(id).describe());
+    expect(await inside(({ storage }) => storage.getAlarm())).toBeNull();
+    expect(await moving.get(id).put("two")).toEqual(["one", "two"]);
+    await restart({ vars: back });
+    await returning.get(id).add("c");
+    expect(await inside(textsIn)).toEqual(["a", "b", "c"]);
+    expect(await old().put("two")).toEqual(["one", "two"]);
+    expect((await old().describe()).alarmMs).toBe(before.alarmMs);
+  });
+
+  test("callers of the old binding are served before the move, and forwarded in their order after it", async () => {
+    const { name, old, inside } = await plainWith(["a"]);
+    const stub = old();
+    expect(await stub.size).toBe(1);
+    await moving.get(name).fetch("http://notes", { method: "POST", body: "b" });
+    await Promise.all(["c", "d", "e"].map((text) => stub.add(text)));
+    const response = await stub.fetch("http://notes", { method: "POST", body: "f" });
+    expect(await response.json()).toEqual(["a", "b", "c", "d", "e", "f"]);
+    expect(await inside(textsIn)).toEqual(["a"]);
+  });
+
+  test("a new name begins in the replicated class, and old callers find it there", async () => {
+    const { name, old, inside } = await plainWith([]);
+    const stub = moving.getByName(name);
+    await Promise.all(["a", "b", "c"].map((text) => stub.add(text)));
+    expect(await old().list()).toEqual(["a", "b", "c"]);
+    await expect(inside(textsIn)).rejects.toThrow("no such table");
+  });
+
+  test("a call that waits in the plain object ends there, and its write moves along", async () => {
+    const { name, old } = await plainWith(["a"]);
+    await Promise.all([old().add("late", 1000), moving.move(name)]);
+    expect(await unaware.get(name).list()).toEqual(["a", "late"]);
+  });
+
+  test("calls and streams that never end postpone a move twice, and are then interrupted", async () => {
+    const { name, old } = await plainWith(["a"]);
+    const poll = old().add("never", 60_000).then(String, String);
+    const events = (await old().fetch("http://notes/events")).arrayBuffer().catch(String);
+    await expect(moving.move(name)).rejects.toThrow("open calls or streams");
+    await moving.get(name).add("b");
+    await expect(moving.move(name)).rejects.toThrow("open calls or streams");
+    expect(await moving.move(name)).toBe("replicated");
+    expect(await poll).toContain("interrupted");
+    await events;
+    expect(await unaware.get(name).list()).toEqual(["a", "b"]);
+  });
+
+  test.each(["hibernating", "accepted"])("%s sockets close in both directions, and keep their writes", async (kind) => {
+    const { name, old, restart } = await plainWith([]);
+    const first = await connect(old(), kind);
+    first.socket.send("a");
+    const second = await connect(moving.get(name), kind);
+    await soon(() => expect(first.seen).toEqual(["a", 1012]));
+    const forwarded = await connect(old(), kind);
+    forwarded.socket.send("b");
+    await soon(() => expect(forwarded.seen).toEqual(["b"]));
+    await restart({ vars: back });
+    expect(await returning.get(name).list()).toEqual(["a", "b"]);
+    await soon(() => expect(second.seen).toEqual([1012]));
+  });
+
+  test.each(["hibernating", "accepted"])("each message on a %s socket until it closes is stored", async (kind) => {
+    const { name, old } = await plainWith(["0"]);
+    const { socket, seen } = await connect(old(), kind);
+    const [moved, sent] = [moving.move(name), ["0"]];
+    while (socket.readyState === WebSocket.OPEN) {
+      socket.send(String(sent.length));
+      sent.push(String(sent.length));
+      await scheduler.wait(2);
+    }
+    await moved;
+    expect(seen.at(-1)).toBe(1012);
+    expect(await unaware.get(name).list()).toEqual(sent);
+  });
+
+  test("code that stays behind can neither write nor erase the mark of the move", async () => {
+    const { name, inside } = await plainWith(["a"]);
+    await moving.move(name);
+    await expect(inside(({ storage }) => storage.kv.put("late", 1))).rejects.toThrow("has moved");
+    await expect(inside(({ storage }) => storage.deleteAll())).rejects.toThrow("has moved");
+  });
+
+  test("a moved object moves another one by calling it", async () => {
+    const [one, other] = [await plainWith([]), await plainWith(["a"])];
+    await moving.get(one.name).addTo(other.name, "b");
+    expect(await unaware.get(one.name).list()).toEqual(["sent b"]);
+    expect(await unaware.get(other.name).list()).toEqual(["a", "b"]);
+  });
+
+  test("an object that was deleted and created again serves both bindings, without its old data", async () => {
+    const { name, old } = await plainWith(["a"]);
+    await moving.move(name);
+    await moving.get(name).$admin.delete();
+    await moving.get(name).$admin.create();
+    await old().add("b");
+    expect(await moving.get(name).list()).toEqual(["b"]);
+  });
+
+  test("a moved object serves a new isolate without the old one, by name and by id, in as many requests", async () => {
+    const { id, name, restart } = await plainWith(["a"]);
+    await moving.get(name).add("b");
+    await moving.get(moving.idFromString(String(id))).add("c");
+    await restart({ isDown: true });
+    const paths: string[] = [];
+    const getByName = (node: string): object => ({
+      fetch: (url: string, init: RequestInit) => paths.push(url) > 0 && NOTES.getByName(node).fetch(url, init),
+    });
+    const cold = () => replicas(new Proxy(NOTES, { get: () => getByName }), current);
+    const sent = (): string[] => paths.splice(0).filter((path) => !path.includes("status"));
+    await cold().get(name).list();
+    const usual = sent();
+    expect(await cold().movingFrom(OLD_NOTES).get(name).list()).toEqual(["a", "b", "c"]);
+    expect(usual).not.toEqual([]);
+    expect(sent()).toEqual(usual);
+    expect(
+      await cold()
+        .movingFrom(OLD_NOTES)
+        .get(moving.idFromString(String(id)))
+        .list(),
+    ).toHaveLength(3);
+  });
+
+  test("an object that has moved under its id moves again when a caller brings its name", async () => {
+    const { id, name, restart } = await plainWith(["a"]);
+    await restart();
+    const nameless = moving.idFromString(String(id));
+    await expect(moving.move(nameless)).rejects.toThrow("does not show the name");
+    await moving.get(nameless).add("b");
+    expect(await moving.move(name)).toBe("replicated");
+    await restart({ isDown: true });
+    await moving.get(nameless).add("c");
+    expect(await unaware.get(name).list()).toEqual(["a", "b", "c"]);
+    expect(await unaware.get(name).describe()).toMatchObject({ id: String(id), name });
+  });
+
+  test("an object that moveTables has moved keeps its later writes", async () => {
+    const { name, old, inside } = await plainWith(["a"]);
+    await inside((ctx) => moveTables(ctx, NOTES, name, current));
+    await replicas(NOTES, current).get(name).add("b");
+    await moving.get(name).add("c");
+    expect(await old().list()).toEqual(["a", "b", "c"]);
+  });
+
+  test("an object that still runs the version without movable() serves new callers", async () => {
+    await replicas(NOTES, current).movingFrom(UNMOVABLE_NOTES).get("earlier").add("a");
+    expect(await UNMOVABLE_NOTES.getByName("earlier").list()).toEqual(["a"]);
+  });
+
+  test.each([
+    [{ RAFT_FORMAT: "0.4" }, 'RAFT_FORMAT = "0.5"'],
+    [{ NOTES: undefined }, "no Durable Object binding of that name"],
+  ])("with %o the plain object serves, and a sweep names the cause", async (vars, cause) => {
+    const { name, inside, restart } = await plainWith(["a"]);
+    await restart({ vars });
+    await moving.get(name).add("b");
+    await expect(moving.move(name)).rejects.toThrow(cause);
+    expect(await inside(textsIn)).toEqual(["a", "b"]);
+  });
+
+  test("wrong arguments are named", () => {
+    expect(() => movable(WrappedNotes, { to: "NOTES" })).toThrow("plain Durable Object");
+    expect(() => movable(Notes, { to: NOTES as never })).toThrow("the name of a binding");
+    expect(() => unaware.movingFrom(undefined as never)).toThrow("binding of the plain class");
+    expect(() => unaware.movingFrom(NOTES)).toThrow("binding of the plain class");
+  });
+});
+
+describe("writes on both sides", () => {
+  test("a caller that forgets movingFrom is refused until the object has moved", async () => {
+    const { name } = await plainWith(["a"]);
+    const forgetful = replicas(NOTES, current).get(name);
+    await expect(forgetful.add("b")).rejects.toThrow("movingFrom");
+    await moving.move(name);
+    await forgetful.add("c");
+    await moving.move(name);
+    expect(await forgetful.list()).toEqual(["a", "c"]);
+  });
+
+  test.each(["plain", "replicated"] as const)(
+    "a move replaces nothing until told to keep the %s data",
+    async (keep) => {
+      const { name, old } = await plainWith(["plain"]);
+      await unaware.get(name).add("replicated");
+      await expect(moving.move(name)).rejects.toThrow("neither was replaced");
+      expect([await old().list(), await unaware.get(name).list()]).toEqual([["plain"], ["replicated"]]);
+      await moving.move(name, { keep });
+      expect([await old().list(), await unaware.get(name).list()]).toEqual([[keep], [keep]]);
+    },
+  );
+
+  test.each([{}, back])("an empty plain object leaves the data of a replicated one alone, with %o", async (vars) => {
+    const { name, old, restart } = await plainWith([]);
+    await restart({ vars });
+    await unaware.get(name).add("a");
+    expect(await moving.move(name)).toBe(vars === back ? "plain" : "replicated");
+    expect(await old().list()).toEqual(["a"]);
+  });
+
+  test.each([
+    ["plain", {}],
+    ["plain", back],
+    ["replicated", back],
+  ] as const)(
+    "a sweep finds the writes of a rolled back version, and keeps the %s data with %o",
+    async (keep, vars) => {
+      const { name, old, inside, restart } = await plainWith(["a"]);
+      await moving.move(name);
+      await moving.get(name).add("replicated");
+      await restart({ vars });
+      await inside(({ storage }) => void storage.sql.exec("INSERT INTO notes VALUES ('plain')"));
+      await expect(moving.move(name)).rejects.toThrow("neither was replaced");
+      expect(await moving.move(name, { keep })).toBe(vars === back ? "plain" : "replicated");
+      expect(await old().list()).toEqual(["a", keep]);
+    },
+  );
+});
+
+describe("the way back", () => {
+  test("a call that waits in the replicated object ends there, and its write moves along", async () => {
+    const { name, inside, restart } = await plainWith(["a"]);
+    await moving.move(name);
+    await restart({ vars: back });
+    const stub = moving.getByName(name);
+    await Promise.all([stub.add("late", 500), stub.list().then(() => returning.move(name))]);
+    expect(await inside(textsIn)).toEqual(["a", "late"]);
+  });
+
+  test("callers with opposite settings lose and double nothing while an object moves in, back and in again", async () => {
+    const { name, old, restart } = await plainWith([]);
+    const added: string[] = [];
+    for (const [round, vars] of [{}, back, {}].entries()) {
+      await restart({ vars });
+      const callers = [moving.get(name), returning.get(name), old()].map(async (stub, caller) => {
+        for (let count = 0; count < 6; count += 1) {
+          await stub.add(`${round} ${caller} ${count}`, 20);
+          added.push(`${round} ${caller} ${count}`);
+        }
+      });
+      await Promise.all(callers);
+      expect(await moving.move(name)).toBe(vars === back ? "plain" : "replicated");
+    }
+    expect((await unaware.get(name).list()).toSorted()).toEqual(added.toSorted());
+  });
+
+  test("the replicated object that was left runs no call, restore or alarm, and its data does not return", async () => {
+    const { name, old, restart } = await plainWith(["a"]);
+    await moving.get(name).put("outdated");
+    const exported = await unaware.get(name).$admin.export();
+    await restart({ vars: back });
+    await moving.get(name).ringIn(1000);
+    await returning.move(name);
+    await expect(unaware.get(name).add("b")).rejects.toThrow("is in its plain class");
+    await expect(unaware.get(name).$admin.restore(exported)).rejects.toThrow("is in its plain class");
+    await soon(async () => expect(await old().list()).toEqual(["a", "rang"]));
+    await old().erase();
+    await restart();
+    expect(await moving.get(name).put("new")).toEqual(["new"]);
+    expect(await unaware.get(name).list()).toEqual([]);
+  });
+});
+
+describe.each(["before", "after"])("a plain object that ends %s a step arrives", (when) => {
+  test.each(["in", "back"])("continues its move %s, and the step does no harm if it arrives again", async (way) => {
+    let step = 0;
+    for (let isInterrupted = true; isInterrupted; step += 1) {
+      const { name, old, restart } = await plainWith(["a"]);
+      const vars = way === "back" ? back : {};
+      if (way === "back") await moving.move(name);
+      let [count, late]: [number, (() => Promise<Response>)?] = [0];
+      await restart({
+        vars,
+        intercept: async (body, send, ctx) => {
+          if (!/#(?:residence|import|export)/.test(body) || (count += 1) <= step) return await send();
+          await (when === "after" ? send() : ctx.storage.sync());
+          late ??= send;
+          ctx.abort("interrupted");
+          throw new Error("not reached");
+        },
+      });
+      await moving.move(name).catch(() => undefined);
+      isInterrupted = late !== undefined;
+      await restart({ vars });
+      await old().add("b");
+      await moving.get(name).add("c");
+      await (await late?.())?.arrayBuffer();
+      expect(await moving.move(name)).toBe(way === "back" ? "plain" : "replicated");
+      expect(await moving.get(name).list()).toEqual(["a", "b", "c"]);
+    }
+    expect(step).toBeGreaterThan(way === "back" ? 2 : 5);
+  });
+});
+
+test.each([back, {}])("without a caller, the alarm ends an interrupted move back as %o demands", async (vars) => {
+  const { name, old, inside, restart } = await plainWith(["a"]);
+  await moving.get(name).add("b");
+  await restart({
+    vars: back,
+    intercept: (body, send, ctx) => (body.includes("#export") ? (ctx.abort("interrupted") as never) : send()),
+  });
+  await expect(moving.move(name)).rejects.toThrow("interrupted");
+  await restart({ vars });
+  expect(await runDurableObjectAlarm(old())).toBe(true);
+  expect(await (vars === back ? inside(textsIn) : unaware.get(name).list())).toEqual(["a", "b"]);
+});
+
+describe("a class that extends Replicated", () => {
+  const ported = replicas(PORTED_NOTES, current).movingFrom(OLD_NOTES);
+  const vars = { NOTES: PORTED_NOTES };
+
+  test.each(["read", "request"])("a %s moves the object over the rows of onCreate, with its alarm", async (first) => {
+    const { name, old, inside, restart } = await plainWith(["a"]);
+    await restart({ vars });
+    await old().ringIn(3_600_000);
+    const { alarmMs } = await old().describe();
+    const stub = ported.get(name);
+    expect(await (first === "read" ? stub.list() : (await stub.fetch("http://notes")).json())).toEqual(["a"]);
+    expect(await stub.alarmMs()).toBe(alarmMs);
+    await stub.add("b");
+    await restart({ vars: { ...vars, ...back } });
+    await old().add("c");
+    expect(await inside(textsIn)).toEqual(["a", "b", "c"]);
+    expect(await stub.list()).toEqual(["a", "b", "c"]);
+  });
+
+  test("the write of a call is not taken for a row of onCreate", async () => {
+    const { name, restart } = await plainWith(["a"]);
+    await restart({ vars });
+    await replicas(PORTED_NOTES).get(name).add("b");
+    await expect(ported.move(name)).rejects.toThrow("neither was replaced");
+  });
+
+  test("an object with a schedule stays replicated, and goes on serving", async () => {
+    const { name, old, restart } = await plainWith([]);
+    await restart({ vars });
+    await ported.get(name).addTomorrow();
+    await restart({ vars: { ...vars, ...back } });
+    await expect(ported.move(name)).rejects.toThrow("pending schedules");
+    expect(await old().list()).toEqual(["seed"]);
+  });
+});
