@@ -52,6 +52,9 @@ async function tryNotes(project: Project): Promise<void> {
   const url = await project.start("--network");
   await expectText(url, "/", 'id="notes"');
   await expectText(url, "/notes", "[]");
+  await expectText(url, "/raft/", "app.js", { headers: { accept: "text/html" } });
+  await expectText(url, "/raft/v1/objects/NOTES/backups?name=everybody", "size_bytes", { method: "POST" });
+  await expectText(url, "/live/cron", "has run", { method: "POST" });
   await expectText(url, "/live/network", '"everybody/n2":"enam"');
   const path = "src/worker.ts";
   project.write(path, readFileSync(join(project.folder, path), "utf8").replace("Not found", "Changed"));

@@ -4,7 +4,7 @@ import { mkdirSync, openSync, writeSync } from "node:fs";
 import { dirname, relative, resolve } from "node:path";
 import { isSettingError } from "../settings/mistakes.ts";
 import { readClusterStatus } from "./cluster-status.ts";
-import { type Address, servesStore, storeAddress } from "./control.ts";
+import { type Address, control, servesStore, storeAddress } from "./control.ts";
 import { variablesOf } from "./emulate.ts";
 import { type LocalCluster, runCluster } from "./local-cluster.ts";
 import { parseRoleChange } from "./node-log.ts";
@@ -62,6 +62,7 @@ export async function serve(
   else printAddress(cluster, statePath);
   const host = hostOf(project);
   if (!isStore && hasStore(host)) print(`  The store is on ${await storeAddress(cluster.host)}\n`);
+  if (!isStore && !hasStore(host)) await printMount(cluster.host);
   for (const warning of warnOfSettings(host.worker.variables ?? {})) print(`  ${warning}\n`);
   if (network) printNetworkHelp(cluster.host, isStore ? "v1/kv/greeting" : "");
   const ids = cluster.members.map(({ id }) => id);
@@ -172,6 +173,11 @@ async function printWelcome(cluster: LocalCluster, statePath: string, demo: bool
 function printAddress({ url, members }: LocalCluster, statePath: string): void {
   const nodes = members.length === 1 ? "1 node" : `${members.length} nodes`;
   print(`\n  Your Worker is on ${url.origin}, with ${nodes} for each object\n\n  ${describeState(statePath)}\n`);
+}
+
+async function printMount(host: Address): Promise<void> {
+  const path = await control(host, "GET", "mount");
+  if (path !== "") print(`  See its objects: npx raftctl objects --url ${host.url.origin}${path}\n`);
 }
 
 function describeState(statePath: string): string {

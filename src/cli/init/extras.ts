@@ -9,7 +9,16 @@ const maxBucketNameLength = 63;
 const consolePath = "/store";
 
 export const backupNote = "The next deploy creates the bucket for backups. R2 must be enabled for your account.";
-export const tokenNote = `The console and the HTTP API are at ${consolePath}/. They need a token: npx wrangler secret put API_TOKEN`;
+
+/** @param entries as they were before `addConsole` */
+export function tokenNote(entries: readonly Entry[]): string {
+  const location = entries.every(isMounted) ? "stay where your Worker mounts them" : `are at ${consolePath}/`;
+  return `The console and the HTTP API ${location}. They need a token: npx wrangler secret put API_TOKEN`;
+}
+
+function isMounted({ imports }: Entry): boolean {
+  return imports.some((name) => ["createApp", "mountStore", "withMount"].includes(name));
+}
 
 /** Gives each environment a bucket, a plan and an hourly trigger. Returns the entries with a handler for that trigger. */
 export function addBackups(config: Document<WranglerConfig>, entries: readonly Entry[]): Entry[] {
@@ -26,6 +35,10 @@ export function addBackups(config: Document<WranglerConfig>, entries: readonly E
     const hasTrigger = entries.every(isHandled) && (all.triggers?.crons ?? []).length > 0;
     if (!hasTrigger && overrides(scope, "triggers")) config.append([...path, "triggers", "crons"], cron);
     config.setDefault([...path, "vars", "RAFT_BACKUP_PLAN"], { groups: ["default", "*"], keepDays: 30 });
+    // A project that began with a replicated class has a plan for that class only.
+    if (Object.hasOwn(own.vars?.["RAFT_BACKUP_PLAN"] ?? {}, "classes")) {
+      config.setDefault([...path, "vars", "RAFT_BACKUP_PLAN", "groups"], ["default", "*"]);
+    }
     if (own.r2_buckets?.some(({ binding }) => binding === "RAFT_BACKUPS")) continue;
     const jurisdiction = own.vars?.["RAFT_JURISDICTION"];
     config.append([...path, "r2_buckets"], {
@@ -44,8 +57,6 @@ function bucketName(workerName: string): string {
 
 /** Returns the entries with the HTTP API and the console mounted. */
 export function addConsole(config: Document<WranglerConfig>, entries: readonly Entry[]): Entry[] {
-  const isMounted = (entry: Entry): boolean =>
-    entry.imports.some((name) => ["createApp", "mountStore", "withMount"].includes(name));
   if (entries.every(isMounted)) return [...entries];
   for (const { path, own } of scopesOf(config.original)) {
     if (!Array.isArray(own.assets?.run_worker_first)) continue;

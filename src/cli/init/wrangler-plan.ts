@@ -140,7 +140,7 @@ async function planInside(config: Config, sources: Entry[], flags: AddFlags, out
     notes: [...notes, ...sharedDataNotes(config)],
     nextSteps: [
       hasBackups ? backupNote : isNew && noBackups,
-      hasConsole ? tokenNote : isNew && "For the console and `raftctl check`: npx raftctl add --console",
+      hasConsole ? tokenNote(sources) : isNew && "For the console and `raftctl check`: npx raftctl add --console",
       ...(hasConsole ? hiddenConsoleNotes(config.original) : []),
     ].filter((step) => step !== false),
   };

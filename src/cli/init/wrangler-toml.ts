@@ -77,6 +77,10 @@ crons = ["0 * * * *"]
 const pageTables = `# The page. Requests for other paths reach the Worker.
 [assets]
 directory = "public"
+
+# When the Worker backs up the objects that have changed, if it has a bucket.
+[triggers]
+crons = ["0 * * * *"]
 `;
 
 function ownTables({ prefix, workerName }: Scope, { template, layout, isFree = false }: Choices): string {
@@ -93,8 +97,17 @@ code_update_strategy = { mode = "immediate" }
 # The release whose formats are stored. After an upgrade, raise it when you no longer need a rollback.
 RAFT_FORMAT = "${newestFormat}"
 ${members(layout)}${isFree ? freeStore : ""}`;
-  if (template !== "store") return common;
   const { jurisdiction } = layout;
+  // R2 needs a subscription of its own, and Cloudflare runs no cron trigger in a preview.
+  const hasBucket = !isFree && workerName !== undefined;
+  const bucket = `
+[[${prefix}r2_buckets]]
+binding = "RAFT_BACKUPS"
+bucket_name = "${workerName}-backups"
+${jurisdiction === undefined ? "" : `jurisdiction = "${jurisdiction}"\n`}`;
+  if (template !== "store") {
+    return hasBucket ? `${common}RAFT_BACKUP_PLAN = { classes = ["${binding}"], keepDays = 30 }\n${bucket}` : common;
+  }
   const store = `${common}# Only \`raftctl group put NAME\` creates a group beside "default", so a mistyped name creates none.
 RAFT_ACCESS = { createGroupsByUse = false }
 RAFT_HISTORY = { keepRevisions = 100_000 }
@@ -104,16 +117,11 @@ RAFT_HISTORY = { keepRevisions = 100_000 }
 [${prefix}version_metadata]
 binding = "RAFT_VERSION"
 `;
-  // R2 needs a subscription of its own, and Cloudflare runs no cron trigger in a preview.
-  if (isFree || workerName === undefined) return store + others;
+  if (!hasBucket) return store + others;
   return `${store}RAFT_BACKUP_PLAN = { groups = ["default", "*"], copyEveryDays = 1, keepDays = 30 }
 # For the metrics of requests by status and token. It costs a call in five seconds for each busy isolate.
 RAFT_COUNT_REQUESTS = true
-${others}
-[[${prefix}r2_buckets]]
-binding = "RAFT_BACKUPS"
-bucket_name = "${workerName}-backups"
-${jurisdiction === undefined ? "" : `jurisdiction = "${jurisdiction}"\n`}`;
+${others}${bucket}`;
 }
 
 function members(layout: Layout): string {

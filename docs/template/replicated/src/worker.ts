@@ -1,6 +1,7 @@
 /** Notes that everybody sees at once: a class whose objects have a copy in three regions. */
 
-import { type Connection, Replicated, replicas } from "durable-raft";
+import { type Connection, Replicated, replicas, scheduled, withMount } from "durable-raft";
+import { consoleFiles } from "durable-raft/console";
 
 interface Note extends Record<string, string | number> {
   readonly id: number;
@@ -43,7 +44,7 @@ interface Env {
   readonly NOTES: DurableObjectNamespace<Notes>;
 }
 
-export default {
+const worker = {
   async fetch(request: Request, env: Env): Promise<Response> {
     const notes = replicas(env.NOTES).get("everybody");
     const { pathname } = new URL(request.url);
@@ -51,4 +52,9 @@ export default {
     if (pathname === "/notes") return Response.json(await notes.all());
     return new Response("Not found", { status: 404 });
   },
+  /** Backs up the objects that have changed. */
+  scheduled,
 };
+
+/** The console and raftctl show, back up and restore the objects at this path. A deployment requires API_TOKEN there. */
+export default withMount(worker, "/raft", { console: consoleFiles });
