@@ -76,8 +76,8 @@ A user without rights to both gets a warning, and excludes only clients of the e
   status: `
 An idle group is refreshed once a minute. --all wakes none, and exits with 4 if one is unavailable.`,
   objects: `
-The Worker must mount the HTTP API, and bind the bucket RAFT_BACKUPS for lists and backups. list
-wakes no object. restore first saves the data that it replaces, and only --backup selects that copy.
+The Worker must mount the HTTP API, and bind the bucket RAFT_BACKUPS. list wakes no object.
+restore first saves the data that it replaces, and only --backup selects that copy.
 If a restore is interrupted, run it again. A time without an offset is local.`,
   members: `
 leave puts each new node in the named region with the fewest voters. New groups still start on

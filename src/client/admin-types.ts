@@ -476,7 +476,7 @@ export interface ObjectClass {
   readonly class: string;
   /** Whether the cron trigger backs up its objects. */
   readonly planned: boolean;
-  /** The numbers of objects that the last cron trigger saved, failed to save, and left for the next one. */
+  /** How many objects the last cron trigger saved, how many have a failed backup, and how many now wait for one. */
   readonly last_run: {
     readonly time: string;
     readonly saved: number;

@@ -157,14 +157,16 @@ async function backUp({ connection, output, className, object, options }: Target
 async function restore(target: Target, flags: RestoreFlags): Promise<void> {
   const { connection, output, className, object, options } = target;
   const state = await readState(target);
-  const chosen = chooseBackup(state, flags);
+  const time = flags.time === undefined ? undefined : parseTime(flags.time);
+  const chosen = chooseBackup(state, flags.backup, time);
+  const source = chosen === undefined ? "an earlier deployment" : chosen.time + originOf(chosen);
   const place = `${titleOf(state)} at ${connection.settings.url}`;
-  await confirm(
-    visible(`This replaces all data of ${place} with the backup of ${chosen.time}${originOf(chosen)}.`),
-    flags.yes,
-  );
+  await confirm(visible(`This replaces all data of ${place} with the backup of ${source}.`), flags.yes);
   const request = connection.administer((admin) =>
-    admin.restoreObject(className, object, { ...options, backup: chosen.id }),
+    admin.restoreObject(className, object, {
+      ...options,
+      ...(chosen === undefined ? { time } : { backup: chosen.id }),
+    }),
   );
   const result = await showElapsed("restoring", request);
   if (output.isJson) return await output.json(result);
@@ -172,13 +174,16 @@ async function restore(target: Target, flags: RestoreFlags): Promise<void> {
   if (result.saved !== null) await output.line(`To undo this, restore with --backup ${result.saved.id}`);
 }
 
-/** A restore first saves what it replaces. Only its id selects such a backup, or repeating a command would undo it. */
-function chooseBackup(state: ObjectState, { backup: id, time }: RestoreFlags): ObjectBackup {
-  const untilMs = time === undefined ? Infinity : Date.parse(parseTime(time));
-  const chosen = state.backups.find((one) =>
+/**
+ * A restore first saves what it replaces. Only its id selects such a backup, or repeating a command would undo it. Returns
+ * undefined if all candidates come from other deployments, because only the server can distinguish a predecessor from a preview.
+ */
+function chooseBackup(state: ObjectState, id?: string, time?: string): ObjectBackup | undefined {
+  const untilMs = time === undefined ? Infinity : Date.parse(time);
+  const candidates = state.backups.filter((one) =>
     id === undefined ? one.reason !== "before_restore" && Date.parse(one.time) <= untilMs : one.id === id,
   );
-  if (chosen !== undefined) return chosen;
+  if (candidates.length > 0) return candidates.find((one) => id !== undefined || !one.other_deployment);
   const which = id ?? (time === undefined ? "to restore" : `up to ${time}`);
   const hint = state.backups.length > 0 ? "`raftctl objects show` lists the ids for --backup." : "";
   throw new CliError(`${titleOf(state)} has no backup ${which}.`, exitCode.unmet, hint);

@@ -25,11 +25,10 @@ interface Options {
   readonly session: Session;
   readonly className: string;
   readonly object: ObjectChoice;
-  readonly hasBucket: boolean;
 }
 
 /** Each request loads the object's nodes into memory, so this view does not poll. */
-export function ObjectView({ session, className, object, hasBucket }: Options): VNode {
+export function ObjectView({ session, className, object }: Options): VNode {
   const { value: state, error, reload } = useLoaded(() => session.admin.getObject(className, object), "");
   const heading = useRef<HTMLHeadingElement>(null);
   useEffect(() => heading.current?.focus(), []);
@@ -52,7 +51,7 @@ export function ObjectView({ session, className, object, hasBucket }: Options): 
         <Findings findings={state?.health?.findings} replace={null} />
       </section>
       {state?.state === "present" && <Nodes state={state} choose={null} />}
-      {state !== undefined && hasBucket && <Backups session={session} state={state} reload={reload} />}
+      {state !== undefined && <Backups object={object} session={session} state={state} reload={reload} />}
     </>
   );
 }
@@ -87,11 +86,12 @@ function Facts({ state }: { readonly state: ObjectState }): VNode {
 
 interface BackupsOptions {
   readonly session: Session;
+  readonly object: ObjectChoice;
   readonly state: ObjectState;
   readonly reload: () => void;
 }
 
-function Backups({ session: { admin }, state, reload }: BackupsOptions): VNode {
+function Backups({ session: { admin }, object, state, reload }: BackupsOptions): VNode {
   const [chosen, setChosen] = useState<ObjectBackup | null>(null);
   const [{ isBusy = false, problem, done }, setOutcome] = useState<{
     isBusy?: boolean;
@@ -101,7 +101,7 @@ function Backups({ session: { admin }, state, reload }: BackupsOptions): VNode {
   const backUp = async (): Promise<void> => {
     setOutcome({ isBusy: true });
     try {
-      await admin.backUpObject(state.class, state);
+      await admin.backUpObject(state.class, object);
       setOutcome({ done: "The object is backed up." });
       reload();
     } catch (error) {
@@ -110,7 +110,7 @@ function Backups({ session: { admin }, state, reload }: BackupsOptions): VNode {
   };
   const restore = async ({ id, time }: ObjectBackup): Promise<void> => {
     setOutcome({});
-    const { saved } = await admin.restoreObject(state.class, state, { backup: id }).finally(reload);
+    const { saved } = await admin.restoreObject(state.class, object, { backup: id }).finally(reload);
     const undo = saved === null ? "" : ` To undo this, restore the backup of ${formatTime(saved.time)}.`;
     setOutcome({ done: `Restored to ${formatTime(time)}.${undo}` });
   };
@@ -157,7 +157,8 @@ function Backups({ session: { admin }, state, reload }: BackupsOptions): VNode {
         >
           <p>
             This replaces all data of the object with the backup of {formatTime(chosen.time)}
-            {originOf(chosen)}. Calls to a large object fail until the restore is complete, so keep this page open.
+            {originOf(chosen)}. Its present data is backed up first. Calls to a large object fail until the restore is
+            complete, so keep this page open.
           </p>
         </Dialog>
       )}

@@ -3,7 +3,7 @@
 import type { VNode } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import type { ObjectClass, ObjectIdentity } from "../../client/index.ts";
-import { formatBytes, formatCount, formatTime, plural } from "../../support/format.ts";
+import { formatBytes, formatTime, plural } from "../../support/format.ts";
 import { Findings } from "../cluster/findings.tsx";
 import { useLoaded } from "../loading.ts";
 import { Button, Filter, Problem, Waiting } from "../parts.tsx";
@@ -21,13 +21,12 @@ export function ObjectsView({ session, route }: { readonly session: Session; rea
   const className = parameters.get("class") ?? value?.classes[0]?.class;
   const group = parameters.get("object");
   const object = parameters.get("name") ?? (group === null ? null : { group });
-  const hasBucket = value?.has_bucket !== false;
   const isOpen = className !== undefined && object !== null;
   const current = value?.classes.find((one) => one.class === className);
   // The list stays mounted behind an open object, so that it keeps its prefix and its page.
   return (
     <div class="objects">
-      {isOpen && <ObjectView key={parameters.toString()} {...{ session, className, object, hasBucket }} />}
+      {isOpen && <ObjectView key={parameters.toString()} {...{ session, className, object }} />}
       <section hidden={isOpen}>
         <div class="heading">
           <h1>Objects</h1>
@@ -42,15 +41,17 @@ export function ObjectsView({ session, route }: { readonly session: Session; rea
         <Problem error={error} retry={reload} />
         {value === undefined && error === undefined && <Waiting hint="" />}
         {value?.has_store === false && <WorkerFindings session={session} />}
-        {!hasBucket && (
+        {value?.has_bucket === false && (
           <p class="notice">
             To list and back up objects, bind an R2 bucket as <code>RAFT_BACKUPS</code>.
           </p>
         )}
-        {value !== undefined && className === undefined && <p class="empty">No replicated class is known yet.</p>}
-        {hasBucket && current !== undefined && <Plan {...current} />}
+        {value?.has_bucket === true && className === undefined && (
+          <p class="empty">No object has registered yet. That needs a RAFT_FORMAT of 0.5 or later.</p>
+        )}
+        {current !== undefined && <Plan {...current} />}
         {value !== undefined && className !== undefined && (
-          <Listing key={className} {...{ session, className, hasBucket }} isShown={!isOpen} />
+          <Listing key={className} session={session} className={className} isShown={!isOpen} />
         )}
       </section>
     </div>
@@ -69,7 +70,7 @@ function Plan({ class: className, planned, last_run: run }: ObjectClass): VNode 
         {className} is {planned ? "in" : "not in"} <code>RAFT_BACKUP_PLAN</code>, so the cron trigger{" "}
         {planned ? "backs up the objects that have changed" : "does not back up its objects"}.
         {run !== null && ` On ${formatTime(run.time)} it saved ${plural(run.saved, "object")}.`}
-        {run !== null && run.waiting > 0 && ` It left ${formatCount(run.waiting)} for its next run.`}
+        {run !== null && run.waiting > 0 && ` ${plural(run.waiting, "object is", "objects are")} waiting for a backup.`}
       </p>
       {run !== null && run.failed > 0 && (
         <details class="notice bad">
@@ -92,11 +93,10 @@ function linkOf(className: string, object: ObjectIdentity): VNode {
 interface ListingOptions {
   readonly session: Session;
   readonly className: string;
-  readonly hasBucket: boolean;
   readonly isShown: boolean;
 }
 
-function Listing({ session, className, hasBucket, isShown }: ListingOptions): VNode {
+function Listing({ session, className, isShown }: ListingOptions): VNode {
   const [typed, setTyped] = useState("");
   const [{ prefix, cursors }, setPosition] = useState({ prefix: "", cursors: [] as readonly string[] });
   useEffect(() => {
@@ -106,7 +106,7 @@ function Listing({ session, className, hasBucket, isShown }: ListingOptions): VN
   }, [typed, prefix]);
   const options = { prefix, after: cursors.at(-1), limit: pageObjects };
   const page = useLoaded(
-    async () => (hasBucket && isShown ? await session.admin.listObjects(className, options) : null),
+    async () => (isShown ? await session.admin.listObjects(className, options) : null),
     JSON.stringify([options, isShown]),
   );
   const { objects, next = null } = page.value ?? {};
@@ -117,7 +117,7 @@ function Listing({ session, className, hasBucket, isShown }: ListingOptions): VN
   return (
     <>
       <form onSubmit={open}>
-        <Filter label={hasBucket ? "Name or prefix" : "Name"} value={typed} onInput={setTyped} />{" "}
+        <Filter label="Name or prefix" value={typed} onInput={setTyped} />{" "}
         <button class="button" disabled={typed === ""}>
           Open
         </button>
