@@ -8,6 +8,7 @@ import type { Page } from "playwright-core";
 import { launchBrowser } from "./lib/browser.ts";
 import { projectPath } from "./lib/deployment.ts";
 import { startLocalCluster } from "./lib/local-cluster.ts";
+import { startRooms, visitRoom } from "./lib/rooms.ts";
 
 const pictures = resolve(projectPath, "docs/images");
 const folder = mkdtempSync(join(tmpdir(), "durable-raft-screenshots-"));
@@ -43,6 +44,7 @@ try {
     await page.getByRole("button", { name: "History" }).click();
     await sleep(1000);
   });
+  await takeObject();
 } finally {
   await browser.close();
   await cluster.stop();
@@ -54,13 +56,30 @@ async function take(
   view: string,
   colorScheme: "light" | "dark",
   prepare: (page: Page) => Promise<void>,
+  address = cluster.url.href,
 ): Promise<void> {
   const page = await browser.newPage({ viewport: { width: 1120, height: 760 }, colorScheme });
-  await page.goto(`${cluster.url.href}#/${view}`);
+  await page.goto(`${address}#/${view}`);
   await page.getByRole("main").waitFor();
   await prepare(page);
   await page.screenshot({ path: join(pictures, `${name}.png`) });
   await page.close();
+}
+
+async function takeObject(): Promise<void> {
+  const rooms = await startRooms({ statePath: join(folder, "rooms") });
+  const address = `${rooms.url.href}raft/`;
+  try {
+    for (const text of ["Hello", "Welcome"]) {
+      await visitRoom(rooms, "lobby", text.repeat(5000));
+      await fetch(`${address}v1/objects/ROOM/backups?name=lobby`, { method: "POST" });
+      await sleep(1000);
+    }
+    await visitRoom(rooms, "lobby", "Goodbye");
+    await take("console-object", "objects?class=ROOM&name=lobby", "light", () => sleep(1500), address);
+  } finally {
+    await rooms.stop();
+  }
 }
 
 async function fill(): Promise<void> {
@@ -68,9 +87,9 @@ async function fill(): Promise<void> {
     const address = new URL(`/v1/kv/${key}`, cluster.url);
     await fetch(address, { method: "PUT", body: value, headers: { "content-type": type } });
   };
-  for (const key of ["config/theme", "users/ada", "users/grace", "shop/apples", "shop/pears", "shop/plums"]) {
-    await put(key, "one");
-  }
+  for (const key of ["config/theme", "users/ada", "users/grace"]) await put(key, "one");
+  const stock = { apples: "120 in stock", pears: "8 in stock", plums: "sold out" };
+  for (const [fruit, value] of Object.entries(stock)) await put(`shop/${fruit}`, value);
   for (const apples of [2.4, 2.6, 2.5]) {
     await put("shop/prices.json", JSON.stringify({ currency: "EUR", apples, pears: 3.1 }), "application/json");
   }
