@@ -50,8 +50,9 @@ export async function listObjects(
   for (const { registry } of (await relativesOf(found)).filter(({ isEarlier }) => isEarlier).toReversed()) {
     const merged = new Map(page);
     for (const [position, entry] of await registry.entries(limit + 1, prefix, after)) {
-      if (!merged.has(position))
+      if (!merged.has(position)) {
         merged.set(position, entry.state === "present" ? { ...entry, state: "absent" } : entry);
+      }
     }
     page = [...merged].toSorted(([one], [other]) => (one < other ? -1 : 1)).slice(0, limit + 1);
   }

@@ -10,6 +10,7 @@ import { Invocation } from "../system/invocation.ts";
 import { Actor } from "../system/timeline.ts";
 import { placesOf } from "./map.ts";
 import { play, World } from "./world.ts";
+import { residenceMethod } from "../../src/replicated/transfer/residence.ts";
 
 const dayMs = 86_400_000;
 
@@ -162,8 +163,9 @@ describe.each([
       await world.sleep(2 * dayMs);
       expect([await world.trigger(), await world.findings(), world.bill().requests]).toEqual([[], [], requests]);
       const shown = { state: "present", changed: false, quiescent: true, nodes: { length: 3 }, backups: { length: 2 } };
-      for (let look = 0; look < 2; look += 1)
+      for (let look = 0; look < 2; look += 1) {
         expect(await world.http("objects/ROOM/object?name=a")).toMatchObject(shown);
+      }
     }));
 
   test("send their notice after an outage of the bucket and the loss of their leader, without another call", () =>
@@ -173,10 +175,11 @@ describe.each([
       world.bucket.fail(/./);
       await world.say("2", "a");
       world.network.faults.set(world.regions.get(world.leader("a")!)!, "down");
-      await world.sleep(600_000);
-      expect(world.bucket.calls.length).toBeLessThan(10);
+      await world.sleep(150_000);
+      // The timer fires after 20, 60 and 140 s, and each of three instances that lead makes an attempt at once.
+      expect(world.bucket.calls.length).toBeLessThanOrEqual(3 + 3);
       world.bucket.fail(null);
-      await world.sleep(900_000);
+      await world.sleep(240_000);
       expect(await world.trigger()).toEqual(["a"]);
     }));
 
@@ -254,6 +257,21 @@ describe.each([
       expect(world.object("typo/n1").sql.exec("SELECT name FROM sqlite_schema").toArray()).toEqual([]);
     }));
 });
+
+test("an object is listed and backed up once it has moved in, and keeps that backup after it has moved back", () =>
+  play(new Deployment(Room), async (world) => {
+    const stateAfter = async (to: number): Promise<string | undefined> => {
+      await world.room("a", (room) => (Reflect.get(room, residenceMethod) as (to: object) => Promise<void>)({ to }));
+      await world.sleep(2000);
+      return (await world.http("objects/ROOM")).objects[0]?.state;
+    };
+    expect([await stateAfter(1), await stateAfter(2), await world.trigger()]).toEqual([undefined, "present", ["a"]]);
+    await world.say("1", "a");
+    expect([await stateAfter(3), await world.trigger()]).toEqual(["moved", []]);
+    expect(await world.http("objects/ROOM/object?name=a")).toMatchObject({ state: "moved", backups: { length: 1 } });
+    expect(await world.restore("name=a")).toMatchObject({ status: 400 });
+    expect([await stateAfter(4), await world.trigger()]).toEqual(["present", ["a"]]);
+  }));
 
 test("a notice that a backup deletes before its confirmation does not hide later writes", () =>
   play(new Deployment(Room), async (world) => {

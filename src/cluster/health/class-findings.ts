@@ -23,8 +23,9 @@ export async function classFindings(env: Env): Promise<readonly Finding[]> {
   ];
   const mistake = isPlanned(env, "");
   // Each group reports an invalid plan.
-  if (mistake instanceof ApiError)
+  if (mistake instanceof ApiError) {
     return hasStore(env) ? [] : misconfigured(`No backups are made: ${mistake.message}.`);
+  }
   const { classes } = readBackupPlan(env);
   if (classes.length === 0) return [];
   const missing = missingForObjects(env);

@@ -2,7 +2,7 @@
 
 import { type ByteReader, ByteWriter } from "../../bytes/records.ts";
 import type { Sql } from "../../state-machine.ts";
-import { deleteMarks, isHalfRestored, readMark, writeMark } from "../base/marks.ts";
+import { deleteMarks, isHalfRestored, isVacant, readMark, residenceIn, writeMark } from "../base/marks.ts";
 import { type CommandContext, type Part, partNumbers } from "../base/parts.ts";
 import type { BackupStanding, ReplicatedClass } from "../base/replicated-class.ts";
 import { storedName, storeName } from "../calls/ids.ts";
@@ -22,6 +22,8 @@ const marks = {
   notice: "backup notice key",
   /** When the bucket last took that notice. */
   confirmed: "backup notice confirmed",
+  /** The residence that the registry knows, if the object has ever moved. */
+  residence: "backup notice residence",
   /** The cluster time of the next attempt, and the pause before it. */
   retry: "backup notice retry at",
   pause: "backup notice retry pause",
@@ -73,6 +75,8 @@ export class ChangeNotices implements Part {
   private applied: Partial<Record<"saved" | "confirmed" | "retry", number | undefined>> = {};
   /** Whether a command that is not applied yet may have set `marks.saved`. */
   private hasBegun = false;
+  /** Whether a plain object is moving in for the first time. It registers when it has arrived. */
+  private isArriving = false;
   private isSending = false;
   /** Limits the attempts of a busy object while the bucket fails. In cluster time. */
   private quietUntilMs = 0;
@@ -88,10 +92,13 @@ export class ChangeNotices implements Part {
     // A write must delete this mark even while no bucket is bound.
     const saved = readMark(sql, marks.saved);
     this.hasBegun = false;
-    this.applied =
-      object.registrar === undefined
-        ? { saved }
-        : { saved, confirmed: readMark(sql, marks.confirmed), retry: readMark(sql, marks.retry) };
+    this.applied = { saved };
+    if (object.registrar === undefined) return;
+    const residence = residenceIn(sql);
+    this.isArriving = residence === 1;
+    this.applied.retry = readMark(sql, marks.retry);
+    // After a move the notice is repeated, because that also updates the object's entry.
+    if (residence === (readMark(sql, marks.residence) ?? 0)) this.applied.confirmed = readMark(sql, marks.confirmed);
   }
 
   /** Adds to the record of a command that the object needs another backup, so the write and that fact commit together. */
@@ -108,7 +115,7 @@ export class ChangeNotices implements Part {
     const { sql, partTables, object } = this.host;
     return {
       name: storedName(sql),
-      state: "present",
+      state: isVacant(sql) ? "moved" : "present",
       isChanged: readMark(sql, marks.saved) !== this.host.version(),
       isHalfRestored: isHalfRestored(partTables),
       isWrapped: object.isWrapped === true,
@@ -127,10 +134,11 @@ export class ChangeNotices implements Part {
         this.hasBegun = true;
         return this.nextRound();
       case "confirm": {
-        const [round, noticeMs] = [command.u53(), command.u53()];
+        const [round, noticeMs, residence] = [command.u53(), command.u53(), command.u53()];
         if (round !== this.round) return;
         deleteMarks(sql, "backup notice ");
         writeMark(sql, marks.notice, noticeMs);
+        if (residence > 0) writeMark(sql, marks.residence, residence);
         return writeMark(sql, marks.confirmed, Math.floor(timeMs));
       }
       case "name":
@@ -157,7 +165,9 @@ export class ChangeNotices implements Part {
     if (!this.owesNotice || this.isSending || this.appliedMs < this.quietUntilMs || !this.host.object.leads()) return;
     const standing = this.standing();
     const noticeMs = standing.noticeMs ?? Math.floor(Date.now());
-    const confirmation = encode("confirm", (writer) => writer.u53(standing.round).u53(noticeMs));
+    const confirmation = encode("confirm", (writer) =>
+      writer.u53(standing.round).u53(noticeMs).u53(residenceIn(this.host.sql)),
+    );
     this.isSending = true;
     void this.host.object.registrar?.(standing, noticeMs, confirmation).then((isSent) => {
       this.isSending = false;
@@ -168,7 +178,8 @@ export class ChangeNotices implements Part {
   /** An object without any mark owes one too, so objects that are older than the bucket register when they wake. */
   private get owesNotice(): boolean {
     const [{ saved, confirmed }, version] = [this.applied, this.host.version()];
-    return this.host.object.registrar !== undefined && version > 0 && saved !== version && confirmed === undefined;
+    if (this.host.object.registrar === undefined || this.isArriving) return false;
+    return version > 0 && saved !== version && confirmed === undefined;
   }
 
   private get round(): number {

@@ -25,7 +25,7 @@ const named = new WeakMap<object, BoundedMap<string, true> | null>();
 
 /** Earlier releases write without clearing the mark of a backup, so objects register only once a rollback is ruled out. */
 function bucketOf(env: Env): R2Bucket | undefined {
-  return env.RAFT_BACKUPS !== undefined && mayWrite(env, "0.5") ? (real(env.RAFT_BACKUPS) as R2Bucket) : undefined;
+  return env.RAFT_BACKUPS !== undefined && mayWrite(env, "0.5") ? real(env.RAFT_BACKUPS) : undefined;
 }
 
 export function registrarOf(
