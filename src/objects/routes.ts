@@ -23,6 +23,7 @@ import { hasStore } from "../env.ts";
 import { clientOf } from "../replicated/calls/object-calls.ts";
 import { groupOf, plainGroupOf } from "../replicated/calls/object-names.ts";
 import { readStanding } from "../replicated/transfer/registration.ts";
+import { forObject } from "./advice.ts";
 import { findClass, findObject, type FoundObject, knownClasses, type ListedObject, listObjects } from "./lookup.ts";
 import { backUpNow, chooseBackup, restoreBackup } from "./restore.ts";
 
@@ -127,7 +128,7 @@ async function show(call: RouteCall): Promise<Response> {
     quiescent: group?.quiescent ?? false,
     size_bytes: report?.newest?.status.store?.bytes ?? null,
     nodes: group?.nodes ?? [],
-    health: group === undefined ? null : healthOf(group, findings, target.members),
+    health: group === undefined ? null : forObject(healthOf(group, findings, target.members)),
     backups: object.backups.map((one) => backupJson(found, one)),
   };
   return jsonResponse(200, body, undefined);
