@@ -13,7 +13,7 @@ import { real } from "./sandbox/deferred-calls.ts";
 import { guardStorage } from "./transfer/moved-object.ts";
 
 export interface MovableOptions {
-  /** The name of the replicated class's binding, such as `"ROOM"`. */
+  /** The name of the replicated class's binding, such as `"CART"`. */
   readonly to: string;
 }
 
@@ -93,9 +93,9 @@ class Movable extends DurableObject<object> {
 }
 
 /**
- * Returns the class for the old binding: `export class Room extends movable(PlainRoom, { to: "ROOM" }) {}`. An object serves as
- * before until `replicas(env.ROOM).movingFrom(oldBinding)` calls it. Then it moves, and forwards the calls of the old binding. With
- * `RAFT_MOVE_BACK = ["ROOM"]` it moves back. It needs SQLite storage and `RAFT_FORMAT = "0.5"`.
+ * Returns the class for the old binding: `export class Cart extends movable(PlainCart, { to: "CART" }) {}`. An object serves as
+ * before until `replicas(env.CART).movingFrom(oldBinding)` calls it. Then it moves, and forwards the calls of the old binding. With
+ * `RAFT_MOVE_BACK = ["CART"]` it moves back. It needs SQLite storage and `RAFT_FORMAT = "0.5"`.
  */
 export function movable<Plain extends object>(
   Class: PlainClass<Plain>,

@@ -3,6 +3,7 @@
 import { join } from "node:path";
 import { AgentClient } from "agents/client";
 import { afterAll, afterEach, describe, expect, onTestFinished, test } from "vitest";
+import { WebSocket } from "ws";
 import { startCluster } from "../../src/local/testing.ts";
 import { joinTinyBase, joinTldraw, joinYjs } from "./libraries/clients.ts";
 import { answer, halfAnswer, startModel } from "./libraries/model.ts";
@@ -26,8 +27,24 @@ const read = async (path: string): Promise<string> => await (await cluster.fetch
 const post = (path: string, body: string): Promise<Response> =>
   cluster.fetch(path, { method: "POST", body, headers: { "accept-encoding": "identity" } });
 
-async function joinAgent(agent: string, name: string) {
-  const client = new AgentClient({ host: new URL(cluster.url).host, agent, name, minReconnectionDelay: 200 });
+/** After the closing handshake, workerd can keep the connection. A browser stops waiting for its end, but Node.js does not. */
+class PromptSocket extends WebSocket {
+  constructor(url: string) {
+    super(url);
+    this.on("upgrade", ({ socket }) => socket.once("finish", () => socket.destroy()));
+    // `ws` reports an error if the client gives up an attempt to connect.
+    this.on("error", () => undefined);
+  }
+}
+
+async function joinAgent(agent: string, name: string, options = {}) {
+  const client = new AgentClient({
+    host: new URL(cluster.url).host,
+    agent,
+    name,
+    minReconnectionDelay: 200,
+    ...options,
+  });
   onTestFinished(() => client.close());
   const heard: string[] = [];
   client.addEventListener("message", ({ data }) => void heard.push(data as string));
@@ -126,3 +143,24 @@ describe.each([
     },
   );
 });
+
+test(
+  "an agent moves in and back with its state and schedules, and its clients reconnect",
+  { timeout: 145_000 },
+  async () => {
+    const [writer, old] = [
+      await joinAgent("old", "mover"),
+      await joinAgent("old", "mover", { WebSocket: PromptSocket }),
+    ];
+    writer.setState(["first"]);
+    await expect.poll(() => old.state, patience).toEqual(["first"]);
+    expect(await read("/later-on-both/mover")).toBe("replicated");
+    const moved = await joinAgent("moving", "mover");
+    for (const client of [old, moved])
+      await expect.poll(() => client.state, patience).toEqual(["first", answer, answer]);
+
+    await cluster.restart({ vars: { MODEL_URL: model.url, RAFT_PROFILE: "world", RAFT_MOVE_BACK: ["MOVED_CLERK"] } });
+    expect(await read("/later-on-both/mover")).toBe("plain");
+    await expect.poll(() => moved.state, patience).toEqual(["first", answer, answer, answer, answer]);
+  },
+);

@@ -123,8 +123,8 @@ export class PortedNotes extends Replicated {
     return this.ctx.storage.getAlarm();
   }
 
-  override alarm(): void {
-    this.add("rang");
+  override alarm(): Promise<void> {
+    return Promise.resolve(this.add("rang"));
   }
 
   override onRequest(): Response {

@@ -331,23 +331,24 @@ describe.each(["before", "after"])("a plain object that ends %s a step arrives",
       const { name, old, restart } = await plainWith(["a"]);
       const vars = way === "back" ? back : {};
       if (way === "back") await moving.move(name);
-      let [count, late]: [number, (() => Promise<Response>)?] = [0];
+      let count = 0;
+      const late: (() => Promise<Response>)[] = [];
       await restart({
         vars,
         intercept: async (body, send, ctx) => {
           if (!/#(?:residence|import|export)/.test(body) || (count += 1) <= step) return await send();
           await (when === "after" ? send() : ctx.storage.sync());
-          late ??= send;
+          late.push(send);
           ctx.abort("interrupted");
           throw new Error("not reached");
         },
       });
       await moving.move(name).catch(() => undefined);
-      isInterrupted = late !== undefined;
+      isInterrupted = late.length > 0;
       await restart({ vars });
       await old().add("b");
       await moving.get(name).add("c");
-      await (await late?.())?.arrayBuffer();
+      for (const send of late) await (await send()).arrayBuffer();
       expect(await moving.move(name)).toBe(way === "back" ? "plain" : "replicated");
       expect(await moving.get(name).list()).toEqual(["a", "b", "c"]);
     }

@@ -38,6 +38,8 @@ const checks: Readonly<Record<string, Check>> = {
   RAFT_JWT: must("a table", isObject),
   RAFT_EFFECT_HOSTS: must("a list of host names", Array.isArray),
   RAFT_MOVE_BACK: (env, warn) => {
+    // A check of the configuration file has only the variables.
+    if (!Object.values(env).some(settings.isNamespace)) return;
     for (const name of movingBack(env))
       if (!(name in env)) warn(`RAFT_MOVE_BACK names ${name}, which is not a binding`);
   },

@@ -1,4 +1,4 @@
-/** Sends each call to the side that has the object, while a class moves. See docs/internals/moves.md. */
+/** Sends each call to the side that has the object, while a class moves (docs/internals/moves.md). */
 
 import type { Target } from "../../cluster/target.ts";
 import { mayWrite } from "../../settings/format.ts";

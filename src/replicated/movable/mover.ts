@@ -1,4 +1,4 @@
-/** Decides whether a plain object or its replicated one serves, and moves the data between them. See docs/internals/moves.md. */
+/** Decides whether a plain object or its replicated one serves, and moves the data between them (docs/internals/moves.md). */
 
 import { logAccess } from "../../cluster/access/log.ts";
 import { ApiError } from "../../cluster/errors.ts";

@@ -3,10 +3,12 @@
 import { getAgentByName, routeAgentRequest } from "agents";
 import { routePartykitRequest } from "partyserver";
 import { getWsServerDurableObjectFetch } from "tinybase/synchronizers/synchronizer-ws-server-durable-object";
-import { replicas, replicate } from "../../../src/index.ts";
+import { movable, replicas, replicate } from "../../../src/index.ts";
 import { PlainBoard, PlainChat, PlainClerk, PlainDocument, PlainTables } from "./classes.ts";
 
 export class Clerk extends replicate(PlainClerk) {}
+export class OldClerk extends movable(PlainClerk, { to: "MOVED_CLERK" }) {}
+export class MovedClerk extends replicate(PlainClerk) {}
 export class Chat extends replicate(PlainChat) {}
 export class Document extends replicate(PlainDocument) {}
 export class Board extends replicate(PlainBoard) {}
@@ -14,6 +16,8 @@ export class Tables extends replicate(PlainTables) {}
 
 interface Env {
   readonly CLERK: DurableObjectNamespace<Clerk>;
+  readonly OLD_CLERK: DurableObjectNamespace<OldClerk>;
+  readonly MOVED_CLERK: DurableObjectNamespace<MovedClerk>;
   readonly CHAT: DurableObjectNamespace<Chat>;
   readonly DOCUMENT: DurableObjectNamespace<Document>;
   readonly BOARD: DurableObjectNamespace<Board>;
@@ -22,12 +26,22 @@ interface Env {
 
 async function route(request: Request, env: Env): Promise<Response | null> {
   const [, kind, name = ""] = new URL(request.url).pathname.split("/");
+  const moving = replicas(env.MOVED_CLERK).movingFrom(env.OLD_CLERK);
   switch (kind) {
     case "agents":
-      return await routeAgentRequest(request, { CLERK: replicas(env.CLERK), CHAT: replicas(env.CHAT) });
+      return await routeAgentRequest(request, {
+        CLERK: replicas(env.CLERK),
+        CHAT: replicas(env.CHAT),
+        OLD: env.OLD_CLERK,
+        MOVING: moving,
+      });
     case "later":
       await (await getAgentByName(replicas(env.CLERK), name)).askLater(await request.text());
       return new Response("scheduled");
+    case "later-on-both":
+      await (await getAgentByName(env.OLD_CLERK, name)).askLater("through the old binding");
+      await (await getAgentByName(moving, name)).askLater("through the new binding");
+      return new Response(await moving.move(name));
     case "parties":
       return await routePartykitRequest(request, { DOCUMENT: replicas(env.DOCUMENT) });
     case "boards":
