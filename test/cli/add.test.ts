@@ -112,8 +112,8 @@ test("keeps the regions and the format of nodes that may have data", async () =>
 
 test("--backups adds the store's groups to the plan of a project that began with a class", async () => {
   const settings = wranglerToml("app", { template: "replicated", layout: presets.asia });
-  const worker = readFileSync("docs/template/replicated/src/worker.ts", "utf8");
-  const folder = project({ "wrangler.toml": settings, "src/worker.ts": worker });
+  const source = readFileSync("docs/template/replicated/src/worker.ts", "utf8");
+  const folder = project({ "wrangler.toml": settings, "src/worker.ts": source });
   expect(await add(folder, { backups: true, console: true })).not.toContain("/store/");
   expect(read(folder, "wrangler.toml").vars?.["RAFT_BACKUP_PLAN"]).toMatchObject({
     classes: ["NOTES"],
