@@ -95,9 +95,8 @@ export class HeldSockets {
   /** Does what the restart of a plain object does, so no handler runs. */
   reset(): void {
     for (const one of this.held) {
-      unlessClosed(() => one.socket.serializeAttachment(forgotten));
       // Code of the dropped instance can still be running.
-      one.socket.serializeAttachment = () => undefined;
+      one.seal(forgotten);
       one.closeNow(reconnect);
     }
     if (this.held.size > 0) this.host.own.setWebSocketAutoResponse();

@@ -3,13 +3,14 @@
 import { utf8Bytes } from "../../bytes/records.ts";
 import { type Closing, isSendable, unlessClosed } from "../codec/lifeline.ts";
 
-type Outlets = Pick<WebSocket, "send" | "close">;
+type Outlets = Pick<WebSocket, "send" | "close" | "serializeAttachment">;
 /** Runs the work in order, after the writes before it, and only on a confirmed leader. */
 export type Gate = (work: () => void) => void;
 
 const [open, closing, closed] = [1, 2, 3];
 const maxReasonBytes = 123;
 const gated = new WeakMap<WebSocket, GatedSocket>();
+const sealed = new WeakSet<WebSocket>();
 let platform: Outlets | undefined;
 
 /** The real socket is ahead of the class in what arrives, and behind it in what leaves. So the class sees a state of its own. */
@@ -76,6 +77,15 @@ export class GatedSocket {
     this.gate(() => this.closeNow(code === undefined ? [] : [code, reason]));
   }
 
+  /**
+   * Stores an attachment that no later one replaces. partyserver gives each socket a read-only `serializeAttachment` of its own,
+   * which wraps the value. So only the method of the prototype is of use here.
+   */
+  seal(attachment: unknown): void {
+    unlessClosed(() => this.real.serializeAttachment.call(this.socket, attachment));
+    sealed.add(this.socket);
+  }
+
   /** Passes no gate. */
   closeNow(how: Closing): void {
     unlessClosed(() => this.real.close.call(this.socket, ...how));
@@ -84,7 +94,7 @@ export class GatedSocket {
 
 /** Gates `WebSocket.prototype.send.call(socket)` too. Other sockets behave as before. Returns the former methods. */
 function divert(prototype: Outlets): Outlets {
-  const { send, close } = prototype;
+  const { send, close, serializeAttachment } = prototype;
   prototype.send = function (this: WebSocket, ...args) {
     const one = gated.get(this);
     return one === undefined ? send.apply(this, args) : one.send(...args);
@@ -93,7 +103,10 @@ function divert(prototype: Outlets): Outlets {
     const one = gated.get(this);
     return one === undefined ? close.apply(this, args) : one.close(...args);
   };
-  return { send, close };
+  prototype.serializeAttachment = function (this: WebSocket, ...args) {
+    if (!sealed.has(this)) serializeAttachment.apply(this, args);
+  };
+  return { send, close, serializeAttachment };
 }
 
 /** The class can change its buffer before the message leaves. */
