@@ -9,6 +9,17 @@ interface Stored {
 /** @param before runs ahead of each call, and can count it, delay it or make it fail */
 export function fakeBucket(before?: (method: string, key: string) => unknown): R2Bucket {
   const objects = new Map<string, Stored>();
+  const sorted: string[] = [];
+  /** The position of the first key that is not less than this one. */
+  const positionOf = (key: string): number => {
+    let [from, to] = [0, sorted.length];
+    while (from < to) {
+      const middle = (from + to) >> 1;
+      if (sorted[middle]! < key) from = middle + 1;
+      else to = middle;
+    }
+    return from;
+  };
   const bucket = {
     async put(
       key: string,
@@ -19,6 +30,7 @@ export function fakeBucket(before?: (method: string, key: string) => unknown): R
       const isNew = "etagDoesNotMatch" in (options.onlyIf ?? {});
       if (isNew && objects.has(key)) return null;
       const bytes = new Uint8Array(typeof value === "string" ? new TextEncoder().encode(value) : value);
+      if (!objects.has(key)) sorted.splice(positionOf(key), 0, key);
       objects.set(key, { bytes, customMetadata: options.customMetadata ?? {}, uploaded: new Date(Date.now()) });
       return { size: bytes.length };
     },
@@ -34,7 +46,7 @@ export function fakeBucket(before?: (method: string, key: string) => unknown): R
       cursor = startAfter,
     }: R2ListOptions): Promise<object> {
       if (before) await before("list", prefix);
-      const keys = [...objects.keys()].filter((key) => key.startsWith(prefix) && key > cursor).sort();
+      const keys = sorted.slice(positionOf(prefix), positionOf(`${prefix}\uFFFF`)).filter((key) => key > cursor);
       return {
         truncated: keys.length > limit,
         cursor: keys[limit - 1],
@@ -45,7 +57,7 @@ export function fakeBucket(before?: (method: string, key: string) => unknown): R
     },
     async delete(keys: string[]): Promise<void> {
       if (before) await before("delete", keys.join());
-      for (const key of keys) objects.delete(key);
+      for (const key of keys) if (objects.delete(key)) sorted.splice(positionOf(key), 1);
     },
     createMultipartUpload(): never {
       throw new Error("This bucket takes only small objects.");

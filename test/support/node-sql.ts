@@ -1,6 +1,7 @@
 /** Implements `Sql` with the SQLite of Node.js, for tests outside workerd. */
 
 import { DatabaseSync, type SQLInputValue, type StatementSync } from "node:sqlite";
+import { zstdCompressSync, zstdDecompressSync } from "node:zlib";
 import type { Sql, SqlCursor, SqlRow, SqlValue } from "../../src/state-machine.ts";
 
 /** SQLite's default. */
@@ -32,7 +33,9 @@ const platformLimits = {
 
 /** A database in memory with the limits of `ctx.storage.sql`, which returns values like it: blobs as `ArrayBuffer`. */
 export class NodeSql implements Sql {
-  private readonly database = new DatabaseSync(":memory:", { limits: platformLimits });
+  private readonly connection = new DatabaseSync(":memory:", { limits: platformLimits });
+  /** The compressed pages, while it is parked. */
+  private image: Uint8Array | null = null;
   private readonly statements = new Map<string, StatementSync>();
   /** Cursors with unread rows. workerd keeps their statements active until its garbage collection (2026-12). */
   readonly openCursors = new Set<object>();
@@ -100,7 +103,24 @@ export class NodeSql implements Sql {
   }
 
   close(): void {
-    this.database.close();
+    if (this.image === null) this.connection.close();
+    this.image = null;
+  }
+
+  /** Closes the connection until its next use, so that many thousands of databases fit in memory. This resets `maxBytes`. */
+  park(): void {
+    this.image = new Uint8Array(zstdCompressSync(this.database.serialize()));
+    this.statements.clear();
+    this.connection.close();
+  }
+
+  private get database(): DatabaseSync {
+    if (this.image !== null) {
+      this.connection.open();
+      this.connection.deserialize(zstdDecompressSync(this.image));
+      this.image = null;
+    }
+    return this.connection;
   }
 
   private run<Row extends SqlRow>(text: string, bindings: readonly (SqlValue | Uint8Array)[]): SqlCursor<Row> {

@@ -93,14 +93,18 @@ export class StoredObject implements Callee {
   sql = new NodeSql();
   /** The class of the next instance. */
   nodeClass = KeyValueNode;
+  /** The environment of the next instance. */
+  env: Env;
+  /** Is called before each new instance. */
+  onStart = (): void => {};
+  /** In the time of the run. */
+  alarmAtMs: number | null = null;
   private readonly runtime: Runtime;
-  private env: Env;
   private readonly onAbort: (reason: string) => void;
   private instance: Instance | null = null;
   private instances = 0;
   /** The WebSockets of an instance that has left memory. */
   private sleeping: readonly ObjectSocket[] = [];
-  private alarmAtMs: number | null = null;
   private isSuspended = false;
 
   /** @param onAbort is called when a node aborts because of a broken invariant */
@@ -188,13 +192,19 @@ export class StoredObject implements Callee {
     this.alarmAtMs = null;
   }
 
-  private use(): Instance {
+  /** Ends an instance that has been idle for long enough. Returns whether the object is out of memory. */
+  evict(): boolean {
     const { nowMs } = this.runtime.timeline;
     const { instance } = this;
     const isIdle = instance?.actor.timers === 0 && instance.onEnd.size === 0;
     if (isIdle && nowMs - instance.usedAtMs >= limits.evictionMs.value) this.leaveMemory(instance);
+    return this.instance === null;
+  }
+
+  private use(): Instance {
+    this.evict();
     this.instance ??= this.begin();
-    this.instance.usedAtMs = nowMs;
+    this.instance.usedAtMs = this.runtime.timeline.nowMs;
     return this.instance;
   }
 
@@ -205,6 +215,7 @@ export class StoredObject implements Callee {
   }
 
   private begin(): Instance {
+    this.onStart();
     this.instances += 1;
     const actor = new Actor(`${this.name}#${this.instances}`);
     actor.skewMs = this.skewMs;

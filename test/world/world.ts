@@ -36,6 +36,11 @@ interface Leadership {
   readonly term: number;
 }
 
+export interface MeteredObject {
+  readonly object: StoredObject;
+  readonly meter: Meter;
+}
+
 const shipped = JSON.stringify(parse(readFileSync(join(import.meta.dirname, "../../wrangler.toml"), "utf8"))["vars"]);
 
 export class World {
@@ -48,7 +53,9 @@ export class World {
   readonly regions: Map<string, Region>;
   /** The nodes that have won an election, in order, by group. */
   readonly leaders = new Map<string, readonly Leadership[]>();
-  private readonly objects = new Map<string, { readonly object: StoredObject; readonly meter: Meter }>();
+  protected readonly objects = new Map<string, MeteredObject>();
+  /** Only these can be billed for duration. A scene with many objects removes those that have left memory. */
+  protected readonly started = new Set<MeteredObject>();
   private readonly vars: object;
   private readonly undo: () => void;
   private billedToMs = 0;
@@ -120,7 +127,9 @@ export class World {
     const object = new StoredObject(name, this.runtime, this.envOf(name), fail);
     const meter = new Meter(this.timeline, this.settings.commitMs);
     object.nodeClass = meter.metered(this.settings.nodeClass ?? KeyValueNode);
-    this.objects.set(name, { object, meter });
+    const metered = { object, meter };
+    object.onStart = () => this.start(metered);
+    this.objects.set(name, metered);
     return object;
   }
 
@@ -143,6 +152,10 @@ export class World {
     return { ...this.vars, RAFT_NODE: new DurableObjectNamespace(send) } as unknown as Env;
   }
 
+  protected start(metered: MeteredObject): void {
+    this.started.add(metered);
+  }
+
   protected note(line: string): void {
     if (!line.includes('"role":"leader"')) return;
     const { group, node, term } = JSON.parse(line) as Leadership & { readonly group: string };
@@ -151,14 +164,14 @@ export class World {
   }
 
   /** An object is billed while it has a request, a timer or a commit under way. */
-  private billDuration(): void {
-    const passedMs = this.nowMs - this.billedToMs;
+  protected billDuration(toMs = this.nowMs): void {
+    const passedMs = toMs - this.billedToMs;
     if (passedMs <= 0) return;
-    for (const { object, meter } of this.objects.values()) {
+    for (const { object, meter } of this.started) {
       const committingMs = Math.min(passedMs, Math.max(0, meter.durableAtMs - this.billedToMs));
       meter.activeMs += object.isBusy ? passedMs : committingMs;
     }
-    this.billedToMs = this.nowMs;
+    this.billedToMs = toMs;
   }
 }
 

@@ -1,0 +1,35 @@
+/** Tests a small fleet of rooms that moves in and back. `npm run simulate:fleet` plays the same scene with thousands. */
+
+import { expect, test } from "vitest";
+import { Fleet, type Room } from "./fleet/fleet.ts";
+import { playFleet } from "./fleet/scene.ts";
+import { play } from "./world.ts";
+
+test("rooms keep their writes through a move, an outage, backups and the way back", { timeout: 120_000 }, async () => {
+  const { calls, phases } = await playFleet(5, 1);
+  expect(calls.acknowledged).toBeGreaterThanOrEqual(16);
+  expect(phases.find(({ name }) => name === "an idle day")).toMatchObject({ requests: 0, rows: 0 });
+});
+
+function withRoom(scene: (fleet: Fleet, room: Room) => Promise<void>): Promise<void> {
+  return play(new Fleet(1), (fleet) => fleet.populate(1).then(() => scene(fleet, fleet.rooms[0]!)));
+}
+
+test("the check finds a call that the platform has delivered twice", () =>
+  withRoom(async (fleet, room) => {
+    fleet.repeatsCalls = true;
+    await fleet.say(room, "plain");
+    await expect(fleet.checkPlain()).rejects.toThrow("line 20 of room:0 is doubled");
+  }));
+
+test("the check finds the write that an outdated backup, or a rollback without a move back, has lost", () =>
+  withRoom(async (fleet, room) => {
+    fleet.deploy(fleet.plainObjectOf(String(room.id)), "in");
+    await fleet.sweep("in");
+    await fleet.sleep(5000);
+    await fleet.backUp("in");
+    await fleet.checkBackups();
+    await fleet.say(room, "in");
+    await expect(fleet.checkBackups()).rejects.toThrow("line 20 of room:0 is lost in its backup");
+    await expect(fleet.checkPlain()).rejects.toThrow("line 20 of room:0 is lost in the plain object");
+  }));

@@ -1,0 +1,128 @@
+/** A Worker with plain rooms, replicated rooms and a bucket, whose versions run side by side. */
+
+import type { Env } from "../../../src/env.ts";
+import { movable, replicate } from "../../../src/index.ts";
+import { fakeBucket } from "../../backup/fake-bucket.ts";
+import { exchange } from "../../system/exchange.ts";
+import { Actor } from "../../system/timeline.ts";
+import { type Place, placesOf } from "../map.ts";
+import { WorkerRequest } from "../worker-request.ts";
+import { type MeteredObject, World } from "../world.ts";
+import { hosting, PlainNamespace } from "./plain-objects.ts";
+import { PlainRoom } from "./room.ts";
+
+class OldRoom extends movable(PlainRoom, { to: "ROOM" }) {}
+class SafeRoom extends replicate(PlainRoom) {}
+
+/** `plain` is the Worker without the library, `in` has `movable` and `movingFrom`, and `back` adds `RAFT_MOVE_BACK`. */
+export type Version = "plain" | "in" | "back";
+
+export interface RoomsEnv extends Env {
+  readonly OLD_ROOM: DurableObjectNamespace<OldRoom>;
+  readonly ROOM: DurableObjectNamespace<SafeRoom>;
+}
+
+/** Assumed, for any call of R2 from any place. */
+const bucketMs = 60;
+/** Looking at thousands of objects before each event would take most of a run, so duration is sampled. */
+const sampleMs = 20;
+const evictEveryMs = 2000;
+
+export class Deployment extends World {
+  readonly bucketCalls: Record<string, number> = {};
+  readonly bucket = fakeBucket((method) => {
+    const { timeline } = this;
+    this.bucketCalls[method] = (this.bucketCalls[method] ?? 0) + 1;
+    return new Promise<void>((resolve) => timeline.after(bucketMs, timeline.current, timeline.forRequest(resolve)));
+  });
+  /** A staged fault: plain objects receive each call twice. */
+  repeatsCalls = false;
+  /** Both are by the name of the object. */
+  private readonly plainIds = new Map<string, DurableObjectId>();
+  private readonly versions = new Map<string, Version>();
+  private readonly workers = new Map<string, { readonly actor: Actor; readonly env: RoomsEnv }>();
+  private evictedMs = 0;
+
+  constructor(seed: number) {
+    const vars = { RAFT_FORMAT: "0.5", RAFT_BACKUP_PLAN: { classes: ["ROOM"] } };
+    super({ seed, map: "A", commitMs: 15, keepLeader: true, nodeClass: SafeRoom as never, vars });
+    this.timeline.isTracing = false;
+    this.timeline.beforeEvent = () => {
+      this.billDuration(this.nowMs - (this.nowMs % sampleMs));
+      if (this.nowMs - this.evictedMs >= evictEveryMs) this.evictIdle();
+    };
+  }
+
+  /** Plain objects are spread over the regions of the nodes. */
+  plainObjectOf(id: string): string {
+    return `plain.${id}/n${1 + (Number.parseInt(id.slice(0, 4), 16) % this.regions.size)}`;
+  }
+
+  nodesOf(group: string): string[] {
+    return [...this.regions.keys()].map((node) => `${group}/${node}`);
+  }
+
+  /** Restarts one object with this version. */
+  deploy(name: string, version: Version): void {
+    this.versions.set(name, version);
+    this.objects.get(name)?.object.crash();
+  }
+
+  /** Serves a request in the isolate that this version has at a place. */
+  request<Result>(
+    version: Version,
+    handle: (env: RoomsEnv) => Promise<Result>,
+    place: Place = this.random.pick(placesOf("A")),
+  ): Promise<Result> {
+    const name = `${place}.${version}`;
+    const worker = this.workers.get(name) ?? { actor: new Actor(name), env: this.envWith(name, version) };
+    this.workers.set(name, worker);
+    const { timeline } = this;
+    const request = new WorkerRequest(timeline);
+    return new Promise<Result>((resolve) => {
+      timeline.after(0, worker.actor, () => resolve(timeline.request.run(request, handle, worker.env)));
+    }).finally(() => request.release());
+  }
+
+  storedBytes(side: "plain" | "replicated"): number {
+    let bytes = 0;
+    for (const [name, { object }] of this.objects) {
+      if (this.plainIds.has(name) !== (side === "plain")) continue;
+      bytes += object.sql.databaseSize;
+      if (object.evict()) object.sql.park();
+    }
+    return bytes;
+  }
+
+  /** Each instance is in a new isolate, which knows no leader. */
+  protected override start(metered: MeteredObject): void {
+    super.start(metered);
+    const { object, meter } = metered;
+    const [id, version = "plain"] = [this.plainIds.get(object.name), this.versions.get(object.name)];
+    object.env = this.envWith(object.name, version);
+    if (id !== undefined)
+      object.nodeClass = meter.metered(hosting(version === "plain" ? PlainRoom : OldRoom, id, object));
+  }
+
+  private envWith(from: string, version: Version): RoomsEnv {
+    const { RAFT_NODE: ROOM, ...vars } = this.envOf(from);
+    const OLD_ROOM = new PlainNamespace(async (id, body) => {
+      const callee = this.object(this.plainObjectOf(String(id)));
+      this.plainIds.set(callee.name, id);
+      const call = { from, callee, what: "rpc", url: "", init: { body } };
+      if (this.repeatsCalls) await exchange(this.runtime, call);
+      return await exchange(this.runtime, call);
+    });
+    const direction = version === "back" && { RAFT_MOVE_BACK: ["ROOM"] };
+    return { ...vars, ...direction, ROOM, OLD_ROOM, RAFT_BACKUPS: this.bucket } as unknown as RoomsEnv;
+  }
+
+  private evictIdle(): void {
+    this.evictedMs = this.nowMs;
+    for (const metered of this.started) {
+      if (!metered.object.evict()) continue;
+      metered.object.sql.park();
+      this.started.delete(metered);
+    }
+  }
+}
