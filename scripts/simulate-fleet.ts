@@ -5,7 +5,7 @@ import { provideWorkerdModules } from "../test/fuzz/workerd-modules.ts";
 import type { FleetReport, Phase } from "../test/world/fleet/scene.ts";
 
 const { values } = parseArgs({
-  options: { rooms: { type: "string", default: "1000,10000" }, seed: { type: "string", default: "1" } },
+  options: { rooms: { type: "string", default: "100,1000" }, seed: { type: "string", default: "1" } },
 });
 if (!/^[1-9]\d*(?:,[1-9]\d*)*$/.test(values.rooms)) throw new Error("--rooms takes sizes of fleets, such as 100,1000");
 if (!/^\d+$/.test(values.seed)) throw new Error("--seed takes a whole number");
@@ -33,6 +33,8 @@ function printSummary({ calls, triggers, storage }: FleetReport): void {
   print(`Cron triggers for the first backup: ${triggers}`);
   print(`Writes during the deploys: ${whole(calls.acknowledged)} acknowledged, none of them lost or doubled`);
   print(`Failed calls: ${whole(calls.failedInOutage)} in the outages, ${whole(calls.failedAtRestart)} at restarts`);
+  for (const failure of calls.unexplained) print(`Failed without a fault: ${failure}`);
+  if (calls.unexplained.length > 0) process.exitCode = 1;
 }
 
 let previous: { readonly count: number; readonly report: FleetReport } | undefined;

@@ -1,4 +1,4 @@
-/** Many rooms, with the steps that their callers and their operator take. Each step throws if a promise is broken. */
+/** Many rooms, with the steps that their callers and their operator take. */
 
 import assert from "node:assert/strict";
 import { hash } from "node:crypto";
@@ -9,6 +9,7 @@ import { decodeValue } from "../../../src/replicated/codec/values.ts";
 import { valuesTable } from "../../../src/replicated/tables/stored-values.ts";
 import { decodeExport } from "../../../src/replicated/transfer/export-format.ts";
 import { contentOf } from "../../../src/replicated/transfer/table-import.ts";
+import type { Page } from "../../../src/replicated/transfer/table-pages.ts";
 import { scheduled } from "../../../src/scheduled.ts";
 import { epochMs } from "../../system/timeline.ts";
 import { maps } from "../map.ts";
@@ -32,10 +33,11 @@ const outage = { fromMs: 240_000, forMs: 120_000 };
 const raceMs = 2000;
 const operatorLanes = 6;
 
+/** Each step throws if a promise is broken. */
 export class Fleet extends Deployment {
   readonly rooms: Room[] = [];
-  /** The calls of the rollouts. Only a restart or the outage may fail one. */
-  readonly calls = { acknowledged: 0, failedInOutage: 0, failedAtRestart: 0 };
+  /** The calls of the rollouts. Only a restart, or an outage of the plain object's own region, explains a failure. */
+  readonly calls = { acknowledged: 0, failedInOutage: 0, failedAtRestart: 0, unexplained: [] as string[] };
 
   /** A tenth of the rooms have unique ids, three tenths have names whose groups are hashes, and a third have an alarm. */
   async populate(count: number): Promise<void> {
@@ -140,17 +142,19 @@ export class Fleet extends Deployment {
 
   private async visit(room: Room, version: Version, restarts: boolean): Promise<void> {
     const { calls, network } = this;
+    const isCutOff = (): boolean => network.faults.has(this.placeOf(this.plainObjectOf(String(room.id))));
     for (let write = 0; write < writesPerCaller; write += 1) {
       await this.race();
-      const wasDown = network.faults.size > 0;
+      const wasDown = isCutOff();
       try {
         await this.say(room, version);
         calls.acknowledged += 1;
       } catch (error) {
         if (error instanceof assert.AssertionError) throw error;
-        if (wasDown || network.faults.size > 0) calls.failedInOutage += 1;
+        if (wasDown || isCutOff()) calls.failedInOutage += 1;
         else if (restarts) calls.failedAtRestart += 1;
-        else throw new Error(`a call of ${room.group} from "${version}" failed without a fault`, { cause: error });
+        else
+          calls.unexplained.push(`${room.group}, from "${version}" at ${Math.round(this.nowMs)} ms: ${String(error)}`);
       }
     }
   }
@@ -179,7 +183,8 @@ export async function inLanes(rooms: readonly Room[], work: (room: Room) => Prom
 }
 
 async function contentOfExport(bytes: Uint8Array): Promise<Content> {
-  const pages = await Array.fromAsync(decodeExport(bytes, () => {}));
+  const pages: Page[] = [];
+  for await (const page of decodeExport(bytes, () => {})) pages.push(page);
   const column = (table: string, name: string): unknown[] =>
     pages
       .filter((page) => page.table === table)
