@@ -156,8 +156,9 @@ test(
     await expect.poll(() => old.state, patience).toEqual(["first"]);
     expect(await read("/later-on-both/mover")).toBe("replicated");
     const moved = await joinAgent("moving", "mover");
-    for (const client of [old, moved])
+    for (const client of [old, moved]) {
       await expect.poll(() => client.state, patience).toEqual(["first", answer, answer]);
+    }
 
     await cluster.restart({ vars: { MODEL_URL: model.url, RAFT_PROFILE: "world", RAFT_MOVE_BACK: ["MOVED_CLERK"] } });
     expect(await read("/later-on-both/mover")).toBe("plain");

@@ -331,12 +331,12 @@ describe.each(["before", "after"])("a plain object that ends %s a step arrives",
       const { name, old, restart } = await plainWith(["a"]);
       const vars = way === "back" ? back : {};
       if (way === "back") await moving.move(name);
-      let count = 0;
+      let left = step;
       const late: (() => Promise<Response>)[] = [];
       await restart({
         vars,
         intercept: async (body, send, ctx) => {
-          if (!/#(?:residence|import|export)/.test(body) || (count += 1) <= step) return await send();
+          if (!/#(?:residence|import|export)/.test(body) || (left -= 1) >= 0) return await send();
           await (when === "after" ? send() : ctx.storage.sync());
           late.push(send);
           ctx.abort("interrupted");

@@ -40,8 +40,9 @@ const checks: Readonly<Record<string, Check>> = {
   RAFT_MOVE_BACK: (env, warn) => {
     // A check of the configuration file has only the variables.
     if (!Object.values(env).some(settings.isNamespace)) return;
-    for (const name of movingBack(env))
+    for (const name of movingBack(env)) {
       if (!(name in env)) warn(`RAFT_MOVE_BACK names ${name}, which is not a binding`);
+    }
   },
   RAFT_TRACE_URL: url,
   RAFT_ALERT_WEBHOOK: url,
