@@ -38,7 +38,7 @@ function ask<Answer>(path: string, method = "GET"): Promise<Answer> {
   return vi.waitFor(async () => {
     const response = await cluster.fetch(path, { method });
     if (!response.ok) throw new Error(`${path}: ${await response.text()}`);
-    return (await response.json()) as Answer;
+    return await response.json<Answer>();
   }, patience);
 }
 
@@ -77,8 +77,9 @@ async function expectWhole({ first, writers }: Room, path: string): Promise<void
   const { messages } = state;
   expect(state).toEqual({ ...first, messages: [...new Set(messages)], count: messages.length });
   expect(writers.flatMap(({ sent }) => sent)).toEqual(expect.arrayContaining([...messages]));
-  for (const { acknowledged } of writers)
+  for (const { acknowledged } of writers) {
     expect(messages.filter((text) => acknowledged.includes(text))).toEqual(acknowledged);
+  }
 }
 
 /** This path finds the replicated object by the plain one's id, and without the old binding. */
@@ -88,7 +89,7 @@ const plainPath = ({ name }: Room): string => `/parties/old-room/${name}`;
 async function runPlan(): Promise<Set<unknown>> {
   await cluster.runCron();
   const { objects } = await ask<{ objects: { name: string; last_backup: unknown }[] }>("/raft/v1/objects/ROOM");
-  return new Set(objects.map(({ name, last_backup: backup }) => backup && name));
+  return new Set(objects.map(({ name, last_backup: backup }) => (backup === null ? null : name)));
 }
 
 test(

@@ -111,6 +111,10 @@ export class PortedNotes extends Replicated {
     this.ctx.storage.sql.exec("INSERT INTO notes VALUES (?)", text);
   }
 
+  identity(): unknown {
+    return [String(this.ctx.id), this.ctx.id.name];
+  }
+
   addTomorrow(): void {
     this.schedule(86_400_000, "add", "late");
   }

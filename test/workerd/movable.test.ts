@@ -381,6 +381,7 @@ describe("a class that extends Replicated", () => {
     const stub = ported.get(name);
     expect(await (first === "read" ? stub.list() : (await stub.fetch("http://notes")).json())).toEqual(["a"]);
     expect(await stub.alarmMs()).toBe(alarmMs);
+    expect(await stub.identity()).toEqual([String(old().id), name]);
     await stub.add("b");
     await restart({ vars: { ...vars, ...back } });
     await old().add("c");

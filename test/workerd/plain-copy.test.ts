@@ -9,7 +9,7 @@ import { copyToPlain } from "../../src/replicated/transfer/plain-copy.ts";
 import { type Kept, LAB, lab } from "./lab.ts";
 
 const { SINK } = env as unknown as { readonly SINK: DurableObjectNamespace };
-const targetOf = (name: string) => groupTarget(groupEnvironment(LAB as never, env), name, 30_000);
+const targetOf = (name: string) => groupTarget(groupEnvironment(LAB, env), name, 30_000);
 const inPlain = <Result>(name: string, work: (storage: DurableObjectStorage) => Result) =>
   runInDurableObject(SINK.getByName(name), (_, { storage }) => work(storage));
 

@@ -17,11 +17,10 @@ async function fetch(request: Request, env: Env): Promise<Response> {
   const replicated = replicas(env.ROOM);
   const rooms = replicated.movingFrom(env.OLD_ROOM);
   if (kind === "sweep") return Response.json(await rooms.move(which));
-  if (kind === "erase")
-    return await replicated
-      .get(which)
-      .$admin.delete()
-      .then(() => Response.json(null));
+  if (kind === "erase") {
+    await replicated.get(which).$admin.delete();
+    return Response.json(null);
+  }
   if (kind === "replicated") return await replicated.get(replicated.idFromString(which)).fetch(request);
   const response = await routePartykitRequest(request, { OLD_ROOM: env.OLD_ROOM, ROOM: rooms });
   return response ?? new Response(null, { status: 404 });
