@@ -1,4 +1,4 @@
-/** The same Worker while its rooms move. A path chooses the binding, as if two versions ran at once. */
+/** The same Worker while its rooms move, with a path for each binding as if two versions ran at once. */
 
 import { routePartykitRequest } from "partyserver";
 import { movable, replicas, replicate, scheduled, withMount } from "../../../src/index.ts";
