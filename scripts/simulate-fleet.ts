@@ -5,10 +5,15 @@ import { provideWorkerdModules } from "../test/fuzz/workerd-modules.ts";
 import type { FleetReport, Phase } from "../test/world/fleet/scene.ts";
 
 const { values } = parseArgs({
-  options: { rooms: { type: "string", default: "100,1000" }, seed: { type: "string", default: "1" } },
+  options: {
+    rooms: { type: "string", default: "100,1000" },
+    seed: { type: "string", default: "1" },
+    busy: { type: "string", default: "20" },
+  },
 });
 if (!/^[1-9]\d*(?:,[1-9]\d*)*$/.test(values.rooms)) throw new Error("--rooms takes sizes of fleets, such as 100,1000");
 if (!/^\d+$/.test(values.seed)) throw new Error("--seed takes a whole number");
+if (!/^(?:\d\d?|100)$/.test(values.busy)) throw new Error("--busy takes a percentage of the rooms, from 0 to 100");
 
 // Not before, because this module imports what only workerd has.
 provideWorkerdModules();
@@ -40,7 +45,7 @@ function printSummary({ calls, triggers, storage }: FleetReport): void {
 let previous: { readonly count: number; readonly report: FleetReport } | undefined;
 for (const count of values.rooms.split(",").map(Number)) {
   printRow(`${whole(count)} rooms`, "minutes", "requests", "rows written", "active s", "R2 class A", "R2 class B", "$");
-  const report = await playFleet(count, Number(values.seed), printPhase);
+  const report = await playFleet({ count, seed: Number(values.seed), busyPercent: Number(values.busy) }, printPhase);
   printSummary(report);
   if (previous !== undefined) {
     print(`\nThe bill of ${whole(count)} rooms, divided by that of ${whole(previous.count)}:`);

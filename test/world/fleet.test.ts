@@ -6,7 +6,7 @@ import { playFleet } from "./fleet/scene.ts";
 import { play } from "./world.ts";
 
 test("rooms keep their writes through a move, an outage, backups and the way back", { timeout: 120_000 }, async () => {
-  const { calls, phases } = await playFleet(5, 1);
+  const { calls, phases } = await playFleet({ count: 5, seed: 1, busyPercent: 80 });
   expect(calls.unexplained).toEqual([]);
   expect(calls.acknowledged).toBeGreaterThanOrEqual(16);
   expect(phases.find(({ name }) => name === "an idle day")).toMatchObject({ requests: 0, rows: 0 });

@@ -122,6 +122,8 @@ export class Deployment extends World {
     for (const metered of this.started) {
       if (!metered.object.evict()) continue;
       metered.object.sql.park();
+      // The caches of an isolate live as long as its bindings.
+      metered.object.env = {} as Env;
       this.started.delete(metered);
     }
   }

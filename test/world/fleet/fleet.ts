@@ -31,7 +31,7 @@ const rolloutMs = 600_000;
 const outage = { fromMs: 240_000, forMs: 120_000 };
 /** About the time of a move. Calls, restarts and the outage are drawn within it, so that they meet each of its steps. */
 const raceMs = 2000;
-const operatorLanes = 6;
+const operatorLanes = 25;
 
 /** Each step throws if a promise is broken. */
 export class Fleet extends Deployment {
@@ -68,17 +68,18 @@ export class Fleet extends Deployment {
     ledger.acknowledge(lines, receipt.position);
   }
 
-  /** Deploys a version room by room, through an outage. Four rooms in five have a caller of each version at that time. */
-  async rollOut(from: Version, to: Version): Promise<void> {
+  /** Deploys a version room by room, through an outage. So many of the rooms have a caller of each version at that time. */
+  async rollOut(from: Version, to: Version, busyPercent: number): Promise<void> {
     const visits = this.random.shuffle(this.rooms).map(async (room, at) => {
       await this.sleep((at * rolloutMs) / this.rooms.length);
       const objects = [this.plainObjectOf(String(room.id)), ...this.nodesOf(room.group)];
+      const isBusy = (at * busyPercent) % 100 < busyPercent;
       const restarts = at % 3 === 0;
       // The platform can restart an object that already has the new version, which interrupts its move.
       if (!restarts || at % 2 === 0) for (const name of objects) this.deploy(name, to);
       await Promise.all([
         ...(restarts ? objects : []).map((name) => this.race().then(() => this.deploy(name, to))),
-        ...(at % 5 === 4 ? [] : [from, to]).map((version) => this.visit(room, version, restarts)),
+        ...(isBusy ? [from, to] : []).map((version) => this.visit(room, version, restarts)),
       ]);
     });
     await Promise.all([...visits, this.loseRegion()]);

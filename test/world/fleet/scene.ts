@@ -31,7 +31,17 @@ export interface FleetReport {
   readonly storage: readonly { readonly name: string; readonly bytes: number; readonly dollarsPerMonth: number }[];
 }
 
-export function playFleet(count: number, seed: number, onPhase?: (phase: Phase) => void): Promise<FleetReport> {
+interface FleetSettings {
+  readonly count: number;
+  readonly seed: number;
+  /** The share of the rooms that have callers during each deploy. */
+  readonly busyPercent: number;
+}
+
+export function playFleet(
+  { count, seed, busyPercent }: FleetSettings,
+  onPhase?: (phase: Phase) => void,
+): Promise<FleetReport> {
   return play(new Fleet(seed), async (fleet) => {
     const phases: Phase[] = [];
     const phase = async <Result>(name: string, work: () => Promise<Result>): Promise<Result> => {
@@ -45,7 +55,7 @@ export function playFleet(count: number, seed: number, onPhase?: (phase: Phase) 
       return result;
     };
     await fleet.populate(count);
-    await phase("move in", () => fleet.rollOut("plain", "in").then(() => fleet.sweep("in")));
+    await phase("move in", () => fleet.rollOut("plain", "in", busyPercent).then(() => fleet.sweep("in")));
     const triggers = await phase("back up all", () => fleet.backUp("in"));
     await fleet.checkBackups();
     const storage = await storageOf(fleet);
@@ -61,7 +71,7 @@ export function playFleet(count: number, seed: number, onPhase?: (phase: Phase) 
     assert.equal(fleet.requestsOf(idle), requests, "idle rooms were woken");
     await fleet.checkBackups();
 
-    await phase("move back", () => fleet.rollOut("in", "back").then(() => fleet.sweep("back")));
+    await phase("move back", () => fleet.rollOut("in", "back", busyPercent).then(() => fleet.sweep("back")));
     await fleet.checkPlain();
     return { phases, calls: fleet.calls, triggers, storage };
   });
