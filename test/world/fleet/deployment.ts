@@ -100,8 +100,9 @@ export class Deployment extends World {
     const { object, meter } = metered;
     const [id, version = "plain"] = [this.plainIds.get(object.name), this.versions.get(object.name)];
     object.env = this.envWith(object.name, version);
-    if (id !== undefined)
+    if (id !== undefined) {
       object.nodeClass = meter.metered(hosting(version === "plain" ? PlainRoom : OldRoom, id, object));
+    }
   }
 
   private envWith(from: string, version: Version): RoomsEnv {

@@ -154,8 +154,9 @@ export class Fleet extends Deployment {
         if (error instanceof assert.AssertionError) throw error;
         if (wasDown || isCutOff()) calls.failedInOutage += 1;
         else if (restarts) calls.failedAtRestart += 1;
-        else
+        else {
           calls.unexplained.push(`${room.group}, from "${version}" at ${Math.round(this.nowMs)} ms: ${String(error)}`);
+        }
       }
     }
   }
@@ -191,5 +192,5 @@ async function contentOfExport(bytes: Uint8Array): Promise<Content> {
       .filter((page) => page.table === table)
       .flatMap((page) => contentOf(page).rows.map((row) => row[page.columns.indexOf(name)]));
   const [count] = column(valuesTable, "value").map((value) => decodeValue(new Uint8Array(value as ArrayBuffer)));
-  return { lines: column("lines", "text") as string[], count };
+  return { lines: column("lines", "text") as string[], count: count as number | undefined };
 }

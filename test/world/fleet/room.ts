@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 export interface Content {
   readonly lines: readonly string[];
   /** A stored value that counts the lines. */
-  readonly count: unknown;
+  readonly count: number | undefined;
 }
 
 interface Receipt {
