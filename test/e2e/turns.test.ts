@@ -10,6 +10,9 @@ import type { ObjectStatus } from "../../src/replicated/caller/admin.ts";
 
 type Remote = (action: string, ...steps: Step[]) => Promise<unknown>;
 
+/** Followers replace a leader that callers doubt if it leaves their probes unanswered for a heartbeat. So that is long too. */
+const steady = { extends: "world", heartbeatMs: 2000, electionMinMs: 8000, electionMaxMs: 9000 };
+
 let miniflare: Awaited<ReturnType<typeof startWorkers>>;
 let objects = 0;
 
@@ -21,7 +24,7 @@ beforeAll(async () => {
       objects: { PLAIN: "Plain", BASED: "Based" },
       services: { MAIL: { worker: "app", exportName: "Mail" } },
       // An election would interrupt the open calls, so a busy machine must not cause one.
-      variables: { RAFT_FORMAT: "0.5", RAFT_PROFILE: "world" },
+      variables: { RAFT_FORMAT: "0.5", RAFT_PROFILE: "steady", RAFT_TIMINGS: { steady } },
       compatibilityDate: readDeployment().compatibilityDate,
     },
   ]);
@@ -107,7 +110,8 @@ test("concurrent calls with mixed waits lose no increment", async () => {
   const { object } = await create();
   const waits: Step[] = [nap, unseen, ["awaitMail"]];
   const call = (wait: Step): Promise<unknown> => object("call", ["loop", "3", [wait, ["loop", "20", [["increment"]]]]]);
-  await Promise.all([...waits, ...waits, ...waits, ...waits].map(call));
+  const outcomes = await Promise.all([...waits, ...waits, ...waits, ...waits].map(call));
+  expect(outcomes.filter((outcome) => !Array.isArray(outcome))).toEqual([]);
   expect(await object("call", ["list"])).toEqual([[["sum", 12 * 3 * 20]]]);
 });
 
