@@ -84,10 +84,11 @@ test.each([
 function restoreServer(listener: RequestListener): Server {
   return createServer((request, response) => {
     if (request.method !== "GET") listener(request, response);
-    else
+    else {
       response
         .writeHead(200, { "content-type": "application/json", connection: "close" })
         .end('{"groups":[],"cursor":null}');
+    }
   });
 }
 
