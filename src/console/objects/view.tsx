@@ -1,7 +1,7 @@
 /** The objects of a replicated class, a page at a time and without waking them. */
 
 import type { VNode } from "preact";
-import { useEffect, useState } from "preact/hooks";
+import { useEffect, useRef, useState } from "preact/hooks";
 import type { ObjectClass, ObjectIdentity } from "../../client/index.ts";
 import { formatBytes, formatTime, plural } from "../../support/format.ts";
 import { Findings } from "../cluster/findings.tsx";
@@ -23,6 +23,11 @@ export function ObjectsView({ session, route }: { readonly session: Session; rea
   const object = parameters.get("name") ?? (group === null ? null : { group });
   const isOpen = className !== undefined && object !== null;
   const current = value?.classes.find((one) => one.class === className);
+  const wasOpen = useRef(isOpen);
+  useEffect(() => {
+    if (wasOpen.current && !isOpen) reload();
+    wasOpen.current = isOpen;
+  }, [isOpen, reload]);
   // The list stays mounted behind an open object, so that it keeps its prefix and its page.
   return (
     <div class="objects">
@@ -40,7 +45,7 @@ export function ObjectsView({ session, route }: { readonly session: Session; rea
         </div>
         <Problem error={error} retry={reload} />
         {value === undefined && error === undefined && <Waiting hint="" />}
-        {value?.has_store === false && <WorkerFindings session={session} />}
+        {value?.has_store === false && !isOpen && <WorkerFindings session={session} current={current} />}
         {value?.has_bucket === false && (
           <p class="notice">
             To list and back up objects, bind an R2 bucket as <code>RAFT_BACKUPS</code>.
@@ -51,7 +56,13 @@ export function ObjectsView({ session, route }: { readonly session: Session; rea
         )}
         {current !== undefined && <Plan {...current} />}
         {value !== undefined && className !== undefined && (
-          <Listing key={className} session={session} className={className} isShown={!isOpen} />
+          <Listing
+            key={className}
+            session={session}
+            className={className}
+            isShown={!isOpen}
+            failures={current?.last_run?.failures ?? []}
+          />
         )}
       </section>
     </div>
@@ -59,8 +70,20 @@ export function ObjectsView({ session, route }: { readonly session: Session; rea
 }
 
 /** In a Worker without a store, no other view shows a wrong setting or a cron trigger that does not run. */
-function WorkerFindings({ session }: { readonly session: Session }): VNode {
-  return <Findings findings={useLoaded(() => session.admin.health(), "").value?.findings} replace={null} />;
+function WorkerFindings({
+  session,
+  current,
+}: {
+  readonly session: Session;
+  readonly current: ObjectClass | undefined;
+}): VNode {
+  const { value } = useLoaded(() => session.admin.health(), "");
+  // `Plan` shows the failures of the current class, with their reasons.
+  const hasBanner = (current?.last_run?.failed ?? 0) > 0;
+  const findings = value?.findings.filter(
+    ({ code, text }) => !(hasBanner && code === "backup_failed" && text.endsWith(` of ${current?.class}.`)),
+  );
+  return <Findings findings={findings} replace={null} />;
 }
 
 function Plan({ class: className, planned, last_run: run }: ObjectClass): VNode {
@@ -94,9 +117,10 @@ interface ListingOptions {
   readonly session: Session;
   readonly className: string;
   readonly isShown: boolean;
+  readonly failures: readonly ObjectIdentity[];
 }
 
-function Listing({ session, className, isShown }: ListingOptions): VNode {
+function Listing({ session, className, isShown, failures }: ListingOptions): VNode {
   const [typed, setTyped] = useState("");
   const [{ prefix, cursors }, setPosition] = useState({ prefix: "", cursors: [] as readonly string[] });
   useEffect(() => {
@@ -137,7 +161,11 @@ function Listing({ session, className, isShown }: ListingOptions): VNode {
             key: object.group,
             cells: [
               linkOf(className, object),
-              stateWords[state],
+              failures.some(({ group }) => group === object.group) ? (
+                <strong class="health-bad">Backup failed</strong>
+              ) : (
+                stateWords[state]
+              ),
               last === null ? "–" : formatTime(last.time),
               last === null ? "–" : formatBytes(last.size_bytes),
             ],
