@@ -553,6 +553,6 @@ export interface ObjectRestoreOptions extends CallOptions {
 export interface ObjectRestoreResult extends ObjectIdentity {
   readonly class: string;
   readonly restored: ObjectBackup;
-  /** The backup of the data that was replaced, if there is one. */
+  /** The backup of the data that was replaced, if there is one. A repeat names that of its first attempt. */
   readonly saved: ObjectBackup | null;
 }

@@ -20,11 +20,20 @@ export interface FoundObject extends ListedObject {
   readonly predecessors: readonly string[];
 }
 
+/** An invalid plan backs up nothing. Health names its mistake, which must not prevent a look at the objects or a restore. */
+export function isPlanned({ env, name }: ObjectClass): boolean {
+  try {
+    return readBackupPlan(env).classes.includes(name);
+  } catch (error) {
+    if (error instanceof ApiError) return false;
+    throw error;
+  }
+}
+
 /** The classes that have objects or backups, or that the plan names. */
 export async function knownClasses(env: Env): Promise<readonly ObjectClass[]> {
-  const { classes } = readBackupPlan(env);
   const known = boundClasses(env).map(async (one) =>
-    classes.includes(one.name) || (await hasObjects(one)) || (await relativesOf(one)).length > 0 ? [one] : [],
+    isPlanned(one) || (await hasObjects(one)) || (await relativesOf(one)).length > 0 ? [one] : [],
   );
   return (await Promise.all(known)).flat();
 }
@@ -58,9 +67,15 @@ export async function listObjects(
   }
   const objects = page.slice(0, limit).map(([, object]) => object);
   return {
-    objects: objects.filter(({ state, lastBackup }) => state !== "absent" || lastBackup !== undefined),
+    objects: objects.filter(isListed),
     next: page.length > limit ? (page[limit - 1]?.[0] ?? null) : null,
   };
+}
+
+/** A named object that is first called by its id moves in under that id and out again, which leaves an entry without data. */
+function isListed({ group, name, state, lastBackup }: ListedObject): boolean {
+  const isVacatedId = state === "moved" && /^[\da-f]{64}$/.test(name ?? group);
+  return lastBackup !== undefined || (state !== "absent" && !isVacatedId);
 }
 
 /** Throws `not_found` for an object that neither exists nor has a backup. */

@@ -8,7 +8,10 @@ import { thrownText } from "../replicated/base/thrown-text.ts";
 import { adminOf } from "../replicated/caller/admin.ts";
 import { withName } from "../replicated/calls/object-calls.ts";
 import { plainGroupOf } from "../replicated/calls/object-names.ts";
+import { haveSamePages } from "../replicated/transfer/export-format.ts";
+import { exportStream } from "../replicated/transfer/export-stream.ts";
 import { offerName, readStanding } from "../replicated/transfer/registration.ts";
+import { halfRestoredText } from "../replicated/transfer/table-import.ts";
 import { backUpObject } from "./backup.ts";
 import type { FoundObject } from "./lookup.ts";
 
@@ -53,11 +56,11 @@ export async function backUpNow(
   throw new ApiError(code, `The backup of the present state failed: ${outcome.message}`, { ambiguous: false });
 }
 
-/** Returns the backup of the state that it has replaced. Null if there was none, or an interrupted restore has saved it. */
+/** Returns the backup of the state before the first attempt at this restore, or null if there is none. */
 export async function restoreBackup(
   found: ObjectClass,
   target: Target,
-  { name, group, state }: FoundObject,
+  { name, group, state, backups }: FoundObject,
   backup: ObjectBackup,
 ): Promise<ObjectBackup | null> {
   const { registry } = found;
@@ -65,12 +68,40 @@ export async function restoreBackup(
   if (standing?.state === "moved") {
     throw new ApiError("invalid_parameter", "This object's data is in its plain class. Move it here before a restore.");
   }
-  const saved = standing?.isHalfRestored === false ? await backUpNow(found, target, "before_restore") : null;
+  const later = backups.filter((one) => one.registry === registry.id && one.timeMs > backup.timeMs);
+  let saved: ObjectBackup | null = null;
+  if (standing?.isHalfRestored === true) {
+    // No backup succeeds in this state, so that of the first attempt is still the newest.
+    if (later[0]?.reason === "before_restore") saved = later[0];
+  } else if (standing !== undefined) {
+    const first = later.find(({ reason }) => reason === "before_restore");
+    const isRepeat = first !== undefined && (await hasDataOf(found, target, backup));
+    saved = isRepeat ? first : await backUpNow(found, target, "before_restore");
+  }
   const admin = adminOf((work) => (name === null ? work(target) : withName(target, name, () => work(target))));
   await admin.restoreFrom(registry.bucket, registry.backupKey(group, backup)).catch((error: unknown) => {
     if (error instanceof ApiError) throw error;
     throw new ApiError("invalid_body", `The restore failed: ${thrownText(error)}`, { ambiguous: true });
   });
   if (name !== null && plainGroupOf(name) === null) offerName(target, name);
+  await forgetRefusedBackups(found, group).catch(ignoring("unavailable"));
   return saved;
+}
+
+async function hasDataOf({ registry }: ObjectClass, target: Target, backup: ObjectBackup): Promise<boolean> {
+  try {
+    const stored = await registry.bucket.get(registry.backupKey(target.group, backup));
+    return (
+      stored !== null && (await haveSamePages(stored.body as ReadableStream<Uint8Array>, await exportStream(target)))
+    );
+  } catch {
+    // Another backup is always safe, and it or the restore reports a fault that lasts.
+    return false;
+  }
+}
+
+/** These backups began before the last write of the restore, so the notice of that write replaces their failures. */
+async function forgetRefusedBackups({ registry }: ObjectClass, group: string): Promise<void> {
+  const failures = await registry.failures(maxFailures, group);
+  await registry.delete(failures.filter(({ reason }) => reason === halfRestoredText).map(({ key }) => key));
 }

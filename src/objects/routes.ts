@@ -11,9 +11,8 @@ import { backupTimeoutMs } from "../backup/archive/schedule.ts";
 import { requireWholeDeployment } from "../cluster/access/access.ts";
 import { permitWhole } from "../cluster/access/guard.ts";
 import { refuseInMaintenance } from "../cluster/access/maintenance.ts";
-import { readBackupPlan } from "../cluster/backup-plan.ts";
 import { ApiError, ignoring, returning } from "../cluster/errors.ts";
-import { finding, healthOf } from "../cluster/health/findings.ts";
+import { type Finding, finding, healthOf } from "../cluster/health/findings.ts";
 import { groupStateOf } from "../cluster/health/group-state.ts";
 import { maxStatusMs, reportGroup } from "../cluster/node-status.ts";
 import type { ObjectClass } from "../cluster/objects/classes.ts";
@@ -24,7 +23,15 @@ import { clientOf } from "../replicated/calls/object-calls.ts";
 import { groupOf, plainGroupOf } from "../replicated/calls/object-names.ts";
 import { readStanding } from "../replicated/transfer/registration.ts";
 import { forObject } from "./advice.ts";
-import { findClass, findObject, type FoundObject, knownClasses, type ListedObject, listObjects } from "./lookup.ts";
+import {
+  findClass,
+  findObject,
+  type FoundObject,
+  isPlanned,
+  knownClasses,
+  type ListedObject,
+  listObjects,
+} from "./lookup.ts";
 import { backUpNow, chooseBackup, restoreBackup } from "./restore.ts";
 
 export const objectRoutes = [
@@ -51,7 +58,6 @@ function admit({ c, known }: RouteCall): Parameters {
 }
 
 const classOf = ({ c }: RouteCall): ObjectClass => findClass(c.env, c.req.param("class") ?? "");
-const isPlanned = ({ env, name }: ObjectClass): boolean => readBackupPlan(env).classes.includes(name);
 
 async function objectOf(
   call: RouteCall,
@@ -119,6 +125,8 @@ async function show(call: RouteCall): Promise<Response> {
   const findings = failures.map(({ reason }) =>
     finding("backup_failed", [], `The last backup failed: ${reason}`, "Back the object up again."),
   );
+  const isHalfRestored = standing?.isHalfRestored === true;
+  const health = group && forObject(healthOf(group, isHalfRestored ? [halfRestored()] : findings, target.members));
   const body = {
     class: found.name,
     ...entryJson(found, { ...object, state }),
@@ -128,10 +136,15 @@ async function show(call: RouteCall): Promise<Response> {
     quiescent: group?.quiescent ?? false,
     size_bytes: report?.newest?.status.store?.bytes ?? null,
     nodes: group?.nodes ?? [],
-    health: group === undefined ? null : forObject(healthOf(group, findings, target.members)),
+    health: health === undefined ? null : { ...health, available: health.available && !isHalfRestored },
     backups: object.backups.map((one) => backupJson(found, one)),
   };
   return jsonResponse(200, body, undefined);
+}
+
+function halfRestored(): Finding {
+  const text = "A restore is under way or was interrupted, so calls and backups fail.";
+  return finding("awaits_restore", [], text, "If it was interrupted, restore the object again.");
 }
 
 async function backUp(call: RouteCall): Promise<Response> {

@@ -12,6 +12,7 @@ import { createProgram } from "../../src/cli/program.ts";
 import { Output } from "../../src/cli/terminal/output.ts";
 import { prepareWords } from "../../src/cli/words.ts";
 import { type ObjectState, RaftAdmin } from "../../src/client/index.ts";
+import { finding } from "../../src/cluster/health/findings.ts";
 import { laptop, type LocalCluster } from "../support/calm-cluster.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "durable-raft-objects-"));
@@ -67,7 +68,7 @@ test("a restore needs a confirmation, and can be repeated and undone", async () 
   await expect(restore("--yes", "--time=2020-01-01 10:00")).rejects.toThrow("has no backup up to");
   expect(await visitRoom(cluster, "..")).toEqual(["first", "second"]);
   const [, undo = ""] = /--backup (\S+)/.exec(await restore("--yes")) ?? [];
-  await restore("--yes");
+  expect(await restore("--yes")).toContain(`--backup ${undo}`);
   expect(await visitRoom(cluster, "..")).toEqual(["first"]);
   await restore("--yes", "--backup", undo);
   expect(await visitRoom(cluster, "..")).toEqual(["first", "second"]);
@@ -102,6 +103,14 @@ test.skipIf(findBrowser() === undefined)(
     const browser = await launchBrowser();
     onTestFinished(() => browser.close());
     const page = await browser.newPage({ viewport: { width: 360, height: 740 } });
+    const failures = [{ name: "room-1", group: "room-1", reason: "R2 is down" }];
+    const last_run = { time: new Date().toISOString(), saved: 0, failed: 1, waiting: 0, failures };
+    const classes = [{ class: "ROOM", planned: true, last_run }];
+    const findings = [finding("backup_failed", [], "The last backup failed for 1 object of ROOM.", "")];
+    await page.route(/v1\/objects(\?|$)/, (route) =>
+      route.fulfill({ json: { has_store: false, has_bucket: true, classes } }),
+    );
+    await page.route(/deployment\/health/, (route) => route.fulfill({ json: { findings } }));
     await page.goto(`${cluster.url.href}raft/`);
     await page.evaluate(readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8"));
     const expectAccessible = async (): Promise<void> => {
@@ -116,6 +125,8 @@ test.skipIf(findBrowser() === undefined)(
     await page.getByRole("link", { name: markup }).waitFor();
     expect(await page.getByLabel("Views").textContent()).toBe("Objects");
     await expectAccessible();
+    expect(await page.getByText("backup failed").allTextContents()).toEqual(["1 backup failed", "Backup failed"]);
+    await page.unrouteAll();
     await page.getByRole("link", { name: markup }).click();
     await page.getByRole("button", { name: "Back up now" }).click();
     await page.getByRole("button", { name: "Restore…" }).click();
@@ -125,6 +136,7 @@ test.skipIf(findBrowser() === undefined)(
     expect(await visitRoom(cluster, markup)).toEqual(["first"]);
     await expectAccessible();
     await page.getByRole("link", { name: "Objects of ROOM" }).click();
+    await expect.poll(() => page.getByText("backup failed").count(), patience).toBe(0);
     await page.getByRole("searchbox").fill("room-");
     await expect.poll(() => page.getByRole("rowheader").allTextContents(), patience).toEqual(["room-1", "room-2"]);
   },

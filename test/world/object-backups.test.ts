@@ -205,8 +205,13 @@ describe.each([
       expect([(await world.restore("name=a")).status, await world.lines("a")]).toEqual([503, ["1", "2"]]);
       world.bucket.fail(null);
       const { saved } = await world.restore("name=a");
-      await world.restore("name=a");
-      expect(await world.lines("a")).toEqual(["1"]);
+      for (let repeats = 0; repeats < 2; repeats += 1) {
+        expect(await world.lines("a")).toEqual(["1"]);
+        expect((await world.restore("name=a")).saved).toEqual(saved);
+      }
+      await world.say("3", "a");
+      await world.restore(`name=a&backup=${(await world.restore("name=a")).saved.id}`);
+      expect(await world.lines("a")).toEqual(["1", "3"]);
       await world.restore(`name=a&backup=${saved.id}`);
       expect(await world.lines("a")).toEqual(["1", "2"]);
       await world.sleep(30_000);
@@ -271,6 +276,56 @@ test("an object is listed and backed up once it has moved in, and keeps that bac
     expect(await world.http("objects/ROOM/object?name=a")).toMatchObject({ state: "moved", backups: { length: 1 } });
     expect(await world.restore("name=a")).toMatchObject({ status: 400 });
     expect([await stateAfter(4), await world.trigger()]).toEqual(["present", ["a"]]);
+  }));
+
+test("an id that an object has left without a backup is not listed", () =>
+  play(new Deployment(Room), async (world) => {
+    for (const [to, rows] of [
+      [1, 0],
+      [2, 1],
+      [3, 0],
+    ] as const) {
+      await world.room("3f".repeat(32), (room) =>
+        (Reflect.get(room, residenceMethod) as (to: object) => Promise<void>)({ to }),
+      );
+      await world.sleep(2000);
+      expect((await world.http("objects/ROOM")).objects).toHaveLength(rows);
+    }
+  }));
+
+test("an interrupted restore shows as unavailable, and its retry clears that and names the state before it", () =>
+  play(new Deployment(Room), async (world) => {
+    await world.say("x".repeat(400_000), ...Array.from({ length: 12 }, () => "a"));
+    await world.trigger();
+    const { binding } = world.bucket;
+    const get = binding.get.bind(binding);
+    let reads = 0;
+    // The third read of the backup replaces the rows.
+    const broken = vi.spyOn(binding, "get").mockImplementation(async (key) => {
+      const stored = await get(key);
+      if (!key.includes("/backups/") || (reads += 1) < 3) return stored;
+      return new Response((await stored!.arrayBuffer()).slice(0, -1)) as never;
+    });
+    await world.restore("name=a");
+    broken.mockRestore();
+    await expect(world.trigger()).rejects.toThrow("interrupted");
+    const shown = await world.http("objects/ROOM/object?name=a");
+    expect(shown).toMatchObject({ health: { available: false, findings: [{ code: "awaits_restore" }] } });
+    expect((await world.restore("name=a")).saved).toEqual({ ...shown.backups[0], reason: "before_restore" });
+    await world.sleep(2000);
+    expect(await world.http("objects/ROOM/object?name=a")).toMatchObject({ health: { available: true, findings: [] } });
+    expect((await world.restore("name=a")).saved).toEqual(shown.backups[0]);
+    await world.trigger();
+    expect(await world.http("objects/ROOM/object?name=a")).toMatchObject({ changed: false, backups: { length: 3 } });
+  }));
+
+test("with a mistyped plan, the classes are listed and health names the field", () =>
+  play(new Deployment(Room, { vars: { RAFT_BACKUP_PLAN: { class: ["ROOM"] } } }), async (world) => {
+    await world.say("1", "a");
+    expect(await world.http("objects")).toMatchObject({ has_store: false, classes: [{ planned: false }] });
+    expect((await world.http("deployment/health")).findings).toMatchObject([
+      { text: expect.stringMatching(/\bclass\b/) as unknown },
+    ]);
   }));
 
 test("a notice that a backup deletes before its confirmation does not hide later writes", () =>

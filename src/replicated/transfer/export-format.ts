@@ -11,7 +11,7 @@ import { encodeHex, sha256 } from "../../bytes/digest.ts";
 import { ByteReader, ByteWriter, concatenate } from "../../bytes/records.ts";
 import { type ChunkReader, chunkReader } from "../../cluster/streams/chunk-reader.ts";
 import { decodeValue, encodeValue } from "../codec/values.ts";
-import { inRestoreOrder } from "./table-import.ts";
+import { contentOf, exportedParts, inRestoreOrder } from "./table-import.ts";
 import type { Page } from "./table-pages.ts";
 
 export interface ExportHeader {
@@ -78,6 +78,30 @@ export async function* decodeExport(
     if ((await input.takeUpTo(1)).length > 0) throw incomplete();
   } finally {
     await input.cancel();
+  }
+}
+
+/** Reads both exports up to their first difference. */
+export async function haveSamePages(
+  one: ReadableStream<Uint8Array>,
+  other: ReadableStream<Uint8Array>,
+): Promise<boolean> {
+  const [left, right] = [comparedPages(one), comparedPages(other)];
+  try {
+    for (;;) {
+      const [first, second] = await Promise.all([left.next(), right.next()]);
+      if (first.done === true || second.done === true) return first.done === second.done;
+      if (!equalBytes(encodeValue(first.value, ""), encodeValue(second.value, ""))) return false;
+    }
+  } finally {
+    await Promise.all([left.return(), right.return()]);
+  }
+}
+
+/** A restore creates the library's tables even if its export has none, so those count only with content. */
+async function* comparedPages(source: ReadableStream<Uint8Array>): AsyncGenerator<Page, void> {
+  for await (const page of decodeExport(source, () => undefined)) {
+    if (!exportedParts.includes(page.table) || page.schema !== undefined || contentOf(page).rows.length > 0) yield page;
   }
 }
 

@@ -138,10 +138,11 @@ export function createImports(sql: Sql): void {
   );
 }
 
+export const halfRestoredText =
+  "A restore of this object is under way or was interrupted. Calls fail until $admin.restore() has succeeded.";
+
 export function halfRestored(): Error {
-  return new Error(
-    "A restore of this object is under way or was interrupted. Calls fail until $admin.restore() has succeeded.",
-  );
+  return new Error(halfRestoredText);
 }
 
 /**
