@@ -1,15 +1,15 @@
 /** Lets the objects of a plain class move to a replicated one and back while they serve. */
 
 import { DurableObject } from "cloudflare:workers";
-import { type MoveRequest, moveTargets, type Route, unlessAbsent } from "./caller/moving.ts";
+import { type MoveRequest, moveTargets, type Route, swappedAdvice, unlessAbsent } from "./caller/moving.ts";
 import { stubOf } from "./caller/stub.ts";
-import { isNamespace } from "../env.ts";
+import { internalOrigin } from "../protocol/calls.ts";
 import { groupOf, plainGroupOf } from "./calls/object-names.ts";
 import { reconnect, unlessClosed } from "./codec/lifeline.ts";
+import { Bindings } from "./movable/bindings.ts";
 import { Mover } from "./movable/mover.ts";
 import { type PlainClass, Wrapped } from "./replicate.ts";
 import { Replicated } from "./replicated.ts";
-import { real } from "./sandbox/deferred-calls.ts";
 import { guardStorage } from "./transfer/moved-object.ts";
 
 export interface MovableOptions {
@@ -23,21 +23,14 @@ const dispatch = Symbol("dispatch");
 /** The object that the platform constructs. It passes each event to the plain class or to the replicated object. */
 class Movable extends DurableObject<object> {
   readonly #mover: Mover;
-  readonly #namespace: () => DurableObjectNamespace;
   /** One stub takes all calls of methods, because old callers rely on their order. */
-  #ordered: { readonly name: string; readonly stub: object } | undefined;
+  #ordered: { readonly name: string; readonly namespace: object; readonly stub: object } | undefined;
 
   constructor(ctx: DurableObjectState, env: object, Class: PlainClass<object>, to: string) {
     super(ctx, env);
-    // A wrong name fails only the move, and the object goes on serving.
-    this.#namespace = () => {
-      const binding = real(Reflect.get(env, to) as unknown);
-      if (isNamespace(binding)) return binding;
-      throw new TypeError(`movable() names ${to}, but the Worker has no Durable Object binding of that name.`);
-    };
     guardStorage(ctx);
     const construct = (): object => new Class(ctx as never, env as never);
-    this.#mover = new Mover({ ctx, env, to, namespace: this.#namespace, construct });
+    this.#mover = new Mover({ ctx, env, bindings: new Bindings(ctx.id, env, to), construct });
     void ctx.blockConcurrencyWhile(() => this.#mover.start());
   }
 
@@ -48,6 +41,10 @@ class Movable extends DurableObject<object> {
   }
 
   override fetch(request: Request): Promise<Response> {
+    // The caller takes this object for a node, so the class must not see the request.
+    if (request.url.startsWith(`${internalOrigin}/`) && this.ctx.id.name?.includes("/") === true) {
+      throw new TypeError(`replicas() got the binding of a movable class. ${swappedAdvice}`);
+    }
     return this.#mover.route((name) =>
       name === undefined ? this.#mover.plain.fetch(request) : this.#stubOf(name).fetch(request),
     );
@@ -73,7 +70,10 @@ class Movable extends DurableObject<object> {
   [dispatch](method: string, args: readonly unknown[] | null): Promise<unknown> {
     return this.#mover.route(async (name) => {
       if (name === undefined) return await this.#mover.plain.call(method, args ?? []);
-      if (this.#ordered?.name !== name) this.#ordered = { name, stub: this.#stubOf(name, this.ctx.id) };
+      const { namespace } = this.#mover;
+      if (this.#ordered?.name !== name || this.#ordered.namespace !== namespace) {
+        this.#ordered = { name, namespace, stub: this.#stubOf(name, this.ctx.id) };
+      }
       const member = Reflect.get(this.#ordered.stub, method) as (...args: readonly unknown[]) => unknown;
       return await (args === null ? member : member(...args));
     });
@@ -88,7 +88,7 @@ class Movable extends DurableObject<object> {
   #stubOf(name: string, id?: DurableObjectId): ReturnType<typeof stubOf> {
     const route: Route = (call) =>
       unlessAbsent(call.send(true), () => this.#mover.refused().then(() => call.toPlain(this)));
-    return stubOf(this.#namespace(), this.env, plainGroupOf(name) ?? groupOf(name), {}, { name, id, route });
+    return stubOf(this.#mover.namespace, this.env, plainGroupOf(name) ?? groupOf(name), {}, { name, id, route });
   }
 }
 

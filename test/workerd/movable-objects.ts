@@ -147,7 +147,10 @@ export class OldNotes extends movable(Notes, { to: "NOTES" }) {
         return await intercept?.(body, () => env.NOTES.getByName(name).fetch(url, { ...init, signal: null }), ctx);
       },
     });
-    const faulty = intercept && { NOTES: new Proxy(env.NOTES, { get: () => getByName }) };
+    const members = { getByName, idFromName: (name: string) => env.NOTES.idFromName(name) };
+    const faulty = intercept && {
+      NOTES: new Proxy(env.NOTES, { get: (_, key): unknown => Reflect.get(members, key) }),
+    };
     super(ctx, { ...env, ...format, ...faulty, ...vars });
   }
 }

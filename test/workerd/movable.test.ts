@@ -3,7 +3,12 @@
 import { reset, runDurableObjectAlarm, runInDurableObject } from "cloudflare:test";
 import { env } from "cloudflare:workers";
 import { afterEach, describe, expect, test, vi } from "vitest";
+import { groupTarget } from "../../src/cluster/target.ts";
 import { movable, moveTables, replicas } from "../../src/index.ts";
+import { groupEnvironment } from "../../src/replicated/calls/deployment.ts";
+import { groupOf } from "../../src/replicated/calls/object-names.ts";
+import { nextCopy, sendPages } from "../../src/replicated/transfer/page-calls.ts";
+import { pageOf } from "../../src/replicated/transfer/table-pages.ts";
 import {
   conditions,
   format,
@@ -206,15 +211,28 @@ describe("a move on first use", () => {
     expect(await old().list()).toEqual(["a", "b", "c"]);
   });
 
-  test("an object that still runs the version without movable() serves new callers", async () => {
-    await replicas(NOTES, current).movingFrom(UNMOVABLE_NOTES).get("earlier").add("a");
-    expect(await UNMOVABLE_NOTES.getByName("earlier").list()).toEqual(["a"]);
+  test("an object without movable() serves new callers, and the log and a sweep name the cause", async () => {
+    using log = vi.spyOn(console, "log");
+    const notes = replicas(NOTES, current).movingFrom(UNMOVABLE_NOTES);
+    for (const text of ["a", "b"]) await notes.get("earlier").add(text);
+    expect(await UNMOVABLE_NOTES.getByName("earlier").list()).toEqual(["a", "b"]);
+    expect(log.mock.calls.filter(([line]) => String(line).includes("is not movable"))).toHaveLength(1);
+    await expect(notes.move("earlier")).rejects.toThrow("is not movable");
+  });
+
+  test("swapped bindings are named by a call and by a sweep", async () => {
+    const swapped = replicas(OLD_NOTES as unknown as typeof NOTES, current).movingFrom(NOTES);
+    const advice = "replicas(newBinding).movingFrom(oldBinding)";
+    await expect(swapped.move("swapped")).rejects.toThrow(advice);
+    await expect(swapped.get("swapped", { timeoutMs: 5000 }).add("a")).rejects.toThrow(advice);
   });
 
   test.each([
     [{ RAFT_FORMAT: "0.4" }, 'RAFT_FORMAT = "0.5"'],
     [{ NOTES: undefined }, "no Durable Object binding of that name"],
-  ])("with %o the plain object serves, and a sweep names the cause", async (vars, cause) => {
+    [{ NOTES: OLD_NOTES }, "its own binding"],
+    [{ NOTES: PORTED_NOTES, CALLED: NOTES }, "names NOTES, but the caller passes CALLED"],
+  ])("with %o the plain object serves, and a sweep reports: %s", async (vars, cause) => {
     const { name, inside, restart } = await plainWith(["a"]);
     await restart({ vars });
     await moving.get(name).add("b");
@@ -280,7 +298,67 @@ describe("writes on both sides", () => {
   );
 });
 
+describe("bindings that change after a move", () => {
+  const ported = replicas(PORTED_NOTES, current).movingFrom(OLD_NOTES);
+  const changed = { NOTES: PORTED_NOTES, FORMER: NOTES };
+
+  test("with another target, the object serves where it is until the advised setting moves it on", async () => {
+    const { name, old, restart } = await plainWith(["a"]);
+    await moving.move(name);
+    await restart({ vars: changed });
+    await ported.get(name).add("b");
+    await expect(ported.move(name)).rejects.toThrow('RAFT_MOVE_BACK = ["FORMER"]');
+    expect(await unaware.get(name).list()).toEqual(["a", "b"]);
+    await restart({ vars: { ...changed, RAFT_MOVE_BACK: ["FORMER"] } });
+    expect(await ported.move(name)).toBe("replicated");
+    await old().add("c");
+    expect(await replicas(PORTED_NOTES).get(name).list()).toEqual(["a", "b", "c"]);
+  });
+
+  test.each([{}, back])("with %o, calls fail until the class with the data is bound under some name", async (vars) => {
+    const { name, old, inside, restart } = await plainWith(["a"]);
+    await moving.move(name);
+    await old().add("b");
+    await restart({ vars: { ...vars, NOTES: PORTED_NOTES } });
+    await expect(ported.move(name)).rejects.toThrow("Bind that class again");
+    await expect(ported.get(name).list()).rejects.toThrow("Bind that class again");
+    await restart({ vars: { ...vars, ...changed } });
+    expect(await old().list()).toEqual(["a", "b"]);
+    expect(await inside(textsIn)).toEqual(vars === back ? ["a", "b"] : ["a"]);
+  });
+});
+
 describe("the way back", () => {
+  test("RAFT_MOVE_BACK can name the old binding, and that of another class has no effect", async () => {
+    const { name, inside, restart } = await plainWith(["a"]);
+    await restart({ vars: { RAFT_MOVE_BACK: ["UNMOVABLE_NOTES"] } });
+    expect(await moving.move(name)).toBe("replicated");
+    const vars = { RAFT_MOVE_BACK: ["OLD_NOTES"] };
+    await restart({ vars });
+    await replicas(NOTES, { ...current, ...vars })
+      .movingFrom(OLD_NOTES)
+      .get(name)
+      .add("b");
+    expect(await inside(textsIn)).toEqual(["a", "b"]);
+  });
+
+  test("a half restored object returns only after a whole restore", async () => {
+    const { name, inside, restart } = await plainWith(["a"]);
+    await moving.move(name);
+    await moving.get(name).add("b");
+    const exported = await unaware.get(name).$admin.export();
+    const target = groupTarget(groupEnvironment(NOTES, current), await groupOf(name), 10_000);
+    const page = pageOf({ name: "replicated_values", key: ["key"], columns: ["key"] }, null, null, []);
+    await sendPages(target, [{ ...page, copy: nextCopy(), version: 1, step: 0, isLast: false }]);
+    await expect(unaware.get(name).list()).rejects.toThrow("A restore of this object");
+    await restart({ vars: back });
+    await expect(returning.move(name)).rejects.toThrow("A restore of this object");
+    expect(await inside(textsIn)).toEqual(["a"]);
+    await unaware.get(name).$admin.restore(exported);
+    expect(await returning.move(name)).toBe("plain");
+    expect(await inside(textsIn)).toEqual(["a", "b"]);
+  });
+
   test("a call that waits in the replicated object ends there, and its write moves along", async () => {
     const { name, inside, restart } = await plainWith(["a"]);
     await moving.move(name);

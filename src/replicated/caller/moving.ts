@@ -1,5 +1,6 @@
 /** Sends each call to the side that has the object, while a class moves (docs/internals/moves.md). */
 
+import { logAccess } from "../../cluster/access/log.ts";
 import type { Target } from "../../cluster/target.ts";
 import { mayWrite } from "../../settings/format.ts";
 import { movingBack } from "../../settings/moves.ts";
@@ -16,6 +17,8 @@ export interface MoveOptions {
 
 export interface MoveRequest extends MoveOptions {
   readonly name: string | undefined;
+  /** Of the class in which the caller looks for the object. */
+  readonly namespaceId: string;
   /** Whether the caller waits for the end of the move, and wants its error. */
   readonly isSweep?: true;
 }
@@ -39,6 +42,15 @@ export type Route = <Result>(call: RoutedCall<Result>) => Promise<Result>;
 
 /** The bindings to which the `movable` classes of this Worker move. */
 export const moveTargets = new Set<string>();
+
+export const swappedAdvice = "Write replicas(newBinding).movingFrom(oldBinding).";
+/** The old bindings whose mistake this isolate has logged. Every call would repeat it. */
+const reported = new WeakSet<object>();
+
+/** Is equal for all bindings of one class, in any Worker. Departures store it. */
+export function namespaceId(namespace: DurableObjectNamespace): string {
+  return namespace.idFromName("deployment").toString();
+}
 
 export function requireMoveFormat(env: object): void {
   if (!mayWrite(env, "0.5")) throw new Error('Objects move only with RAFT_FORMAT = "0.5" or later.');
@@ -70,7 +82,7 @@ export function guardedRoute(namespace: DurableObjectNamespace, env: object): Ro
  * @param open returns a new stub of the old binding
  */
 export function movingRoute(
-  namespace: DurableObjectNamespace,
+  sides: { readonly from: DurableObjectNamespace; readonly to: DurableObjectNamespace },
   env: object,
   name: string | undefined,
   open: () => OldObject,
@@ -87,17 +99,28 @@ export function movingRoute(
       throw error;
     }
   };
+  // During a deploy, the old object can still run a version without `$move`.
+  const notMoved = (error: unknown): null => {
+    const mistake = mistakeBehind(error);
+    if (mistake === undefined || reported.has(sides.from)) return null;
+    reported.add(sides.from);
+    logAccess({ event: "move_failed", name: name ?? null, reason: mistake.message });
+    return null;
+  };
   return async <Result>(call: RoutedCall<Result>): Promise<Result> => {
     const toPlain = (): Promise<Result> => {
       plainCalls += 1;
       return withOld((old) => call.toPlain(old)).finally(() => (plainCalls -= 1));
     };
-    if (plainCalls > 0 || !mayWrite(env, "0.5") || isAmong(movingBack(env), namespace, env)) return await toPlain();
+    const movesBack = [sides.from, sides.to].some((side) => isAmong(movingBack(env), side, env));
+    if (plainCalls > 0 || !mayWrite(env, "0.5") || movesBack) return await toPlain();
     const sendTo = (found: string | null, otherwise: () => Promise<Result>): Promise<Result> =>
       found === null ? otherwise() : unlessAbsent(call.send(true, found), otherwise);
-    // During a deploy, the old object can still run a version without `$move`.
     const move = async (): Promise<Result> =>
-      await sendTo(await withOld((old) => old.$move({ name })).catch(() => null), toPlain);
+      await sendTo(
+        await withOld((old) => old.$move({ name, namespaceId: namespaceId(sides.to) })).catch(notMoved),
+        toPlain,
+      );
     if (name !== undefined) return await sendTo(name, move);
     return await sendTo(await nameById(call.target), () => {
       forgetName(call.target);
@@ -108,6 +131,7 @@ export function movingRoute(
 
 /** Moves one object now, in the direction of the settings. Returns the side that has it. */
 export async function sweep(
+  namespace: DurableObjectNamespace,
   open: () => OldObject,
   name: string | undefined,
   options?: MoveOptions,
@@ -115,15 +139,28 @@ export async function sweep(
   if (![undefined, "plain", "replicated"].includes(options?.keep)) {
     throw new TypeError('keep must be "plain" or "replicated".');
   }
-  const move = async (): Promise<string | null> => await open().$move({ ...options, name, isSweep: true });
+  const move = async (): Promise<string | null> =>
+    await open().$move({ ...options, name, namespaceId: namespaceId(namespace), isSweep: true });
   const destination = await move().catch((error: unknown) => {
-    if (!String(error).includes(restartsToMove)) throw error;
+    if (!String(error).includes(restartsToMove)) throw mistakeBehind(error) ?? error;
     return move();
   });
   return destination === null ? "plain" : "replicated";
 }
 
 export const restartsToMove = "The object restarts in order to move. Call again.";
+
+/** Explains the error of `$move` in a class that is not `movable`. */
+function mistakeBehind(cause: unknown): TypeError | undefined {
+  if (String(cause).includes("is replicated. Use replicas(binding)")) {
+    return new TypeError(`movingFrom() got the binding of a replicated class. ${swappedAdvice}`, { cause });
+  }
+  if (!/\$move|does not support RPC/.test(String(cause))) return undefined;
+  return new TypeError(
+    "The class in movingFrom() is not movable, or its deploy is not over. Export movable(PlainClass, { to }) under the old class's name, and pass its binding.",
+    { cause },
+  );
+}
 
 function isAmong(bindings: Iterable<string>, namespace: DurableObjectNamespace, env: object): boolean {
   return [...bindings].some((binding) => real(Reflect.get(env, binding) as unknown) === namespace);

@@ -111,7 +111,10 @@ function movingNamespace(namespace: DurableObjectNamespace, old: DurableObjectNa
     return stubOf(namespace, env, plainGroupOf(text) ?? groupOf(text), options, {
       name: text,
       id: typeof which === "string" ? undefined : which,
-      ...(!isUnique(text) && { needsLookup: name === undefined, route: movingRoute(namespace, env, name, open) }),
+      ...(!isUnique(text) && {
+        needsLookup: name === undefined,
+        route: movingRoute({ from: old, to: namespace }, env, name, open),
+      }),
     });
   };
   // The platform's id drops a long name.
@@ -129,7 +132,7 @@ function movingNamespace(namespace: DurableObjectNamespace, old: DurableObjectNa
     jurisdiction: refuseJurisdiction,
     move: (which: string | DurableObjectId, options?: MoveOptions) => {
       const { name, open } = locate(which);
-      return afterCall(() => sweep(open, name, options));
+      return afterCall(() => sweep(namespace, open, name, options));
     },
   };
 }

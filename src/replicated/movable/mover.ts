@@ -3,7 +3,6 @@
 import { logAccess } from "../../cluster/access/log.ts";
 import { ApiError } from "../../cluster/errors.ts";
 import { groupTarget, type Target } from "../../cluster/target.ts";
-import { movingBack } from "../../settings/moves.ts";
 import { awaitUpTo, Deadline, pause } from "../../support/time.ts";
 import { thrownText } from "../base/thrown-text.ts";
 import { type MoveRequest, requireMoveFormat, restartsToMove } from "../caller/moving.ts";
@@ -16,6 +15,7 @@ import { copyTables, whileCallsWait } from "../transfer/move.ts";
 import { departureKey, markAsMoved, movedKey, movedTo, refuseWrites } from "../transfer/moved-object.ts";
 import { sendResidence } from "../transfer/page-calls.ts";
 import { copyToPlain } from "../transfer/plain-copy.ts";
+import type { Bindings, Home } from "./bindings.ts";
 import { digestOfData, hasData } from "./plain-data.ts";
 import { PlainInstance } from "./plain-instance.ts";
 
@@ -27,14 +27,14 @@ interface Departure {
   readonly isOpen?: true;
   /** Of the data that has stayed behind. */
   readonly digest?: string;
+  /** Stays the same until the object has returned, even if `to` changes. */
+  readonly home?: Home;
 }
 
 interface MoverHost {
   readonly ctx: DurableObjectState;
   readonly env: object;
-  /** The name of the replicated class's binding. */
-  readonly to: string;
-  readonly namespace: () => DurableObjectNamespace;
+  readonly bindings: Bindings;
   readonly construct: () => object;
 }
 
@@ -68,6 +68,11 @@ export class Mover {
   /** The name of the replicated object, unless the plain one serves. */
   get destination(): string | undefined {
     return movedTo(this.ctx);
+  }
+
+  /** Of the replicated class that has the object, or would get it. */
+  get namespace(): DurableObjectNamespace {
+    return this.host.bindings.namespaceOf(this.departure.home);
   }
 
   /** Use it only without a `destination`. */
@@ -127,7 +132,7 @@ export class Mover {
   }
 
   private get movesBack(): boolean {
-    return movingBack(this.host.env).includes(this.host.to);
+    return this.host.bindings.movesBack(this.departure.home);
   }
 
   private get mayRetry(): boolean {
@@ -140,7 +145,7 @@ export class Mover {
   }
 
   private set departure(departure: Departure) {
-    this.ctx.storage.kv.put(departureKey, departure);
+    this.ctx.storage.kv.put(departureKey, { ...departure, home: this.departure.home ?? this.host.bindings.nextHome });
   }
 
   private begin(request?: MoveRequest): Promise<void> {
@@ -158,6 +163,7 @@ export class Mover {
   }
 
   private async advance(request?: MoveRequest): Promise<void> {
+    if (request !== undefined) this.host.bindings.requireAgreement(request.namespaceId, this.departure.home);
     const id = String(this.ctx.id);
     const name = request?.name ?? this.ctx.id.name ?? id;
     if (this.destination === undefined && !this.isSettled) await this.findOwner(name);
@@ -294,7 +300,7 @@ export class Mover {
   }
 
   private async targetOf(name: string): Promise<Target> {
-    return groupTarget(groupEnvironment(this.host.namespace(), this.host.env), await groupOf(name), stepTimeoutMs);
+    return groupTarget(groupEnvironment(this.namespace, this.host.env), await groupOf(name), stepTimeoutMs);
   }
 }
 

@@ -2,10 +2,18 @@
 
 import { quoted } from "../../sql/table-shape.ts";
 import type { Sql } from "../../state-machine.ts";
-import { deleteMarks, isVacant, marksAfter, residenceIn, residenceMark, writeMark } from "../base/marks.ts";
+import {
+  deleteMarks,
+  isHalfRestored,
+  isVacant,
+  marksAfter,
+  residenceIn,
+  residenceMark,
+  writeMark,
+} from "../base/marks.ts";
 import { type Call, encodeResult } from "../codec/call-codec.ts";
 import { exportedTables } from "./table-export.ts";
-import type { ImportStep } from "./table-import.ts";
+import { halfRestored, type ImportStep } from "./table-import.ts";
 import { digestOf, readPage, type Row } from "./table-pages.ts";
 
 /** The name by which a plain object sends a `ResidenceChange`. No class can have a method of this name. */
@@ -67,6 +75,8 @@ export function absenceIn(error: unknown): Absence | undefined {
 export function changeResidence(sql: Sql, parts: Sql, { to, unless }: ResidenceChange, hasCalls: boolean): boolean {
   const from = residenceIn(sql);
   if (to <= from || (unless === "used" && isUsed(sql))) return false;
+  // A closed object would refuse the rest of the restore.
+  if (to % 2 === 1 && isHalfRestored(parts)) throw halfRestored();
   if (to % 2 === 1 && from > 0 && !isVacant(sql)) {
     const hasEffects = hasRows(parts, "replicated_effects");
     if (unless === "busy" && (hasCalls || hasEffects)) return false;
