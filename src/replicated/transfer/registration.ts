@@ -13,7 +13,7 @@ import type { BackupStanding, ReplicatedClass } from "../base/replicated-class.t
 import { namespaceOf } from "../calls/fan-out.ts";
 import { propose, read } from "../calls/object-calls.ts";
 import { plainGroupOf } from "../calls/object-names.ts";
-import { real } from "../sandbox/deferred-calls.ts";
+import { real } from "../sandbox/binding-values.ts";
 import { encodeListedName, standingMethod } from "./change-notices.ts";
 import { isIndexGroup } from "../calls/id-index.ts";
 
