@@ -13,7 +13,7 @@ export const depthHeader = "x-network-depth";
 
 /** @param callerOf returns the context that is making a call */
 export function namespaceOnNetwork(namespace: Env["RAFT_NODE"], callerOf: () => Context): Env["RAFT_NODE"] {
-  return networkOver(namespace, (call) => {
+  const network = networkOver(namespace, (call) => {
     const caller = callerOf();
     if (caller.object !== null && caller.slots.areTaken) world.counts.queued_calls += 1;
     const { signal } = call.init;
@@ -22,6 +22,9 @@ export function namespaceOnNetwork(namespace: Env["RAFT_NODE"], callerOf: () => 
     // A call that is still queued ends with its signal, too.
     return untilAborted(signal, () => made);
   });
+  // Backups and moves of objects recognize a binding by its class, and tell bindings apart by their ids.
+  Object.setPrototypeOf(network, Object.getPrototypeOf(namespace) as object);
+  return Object.assign(network, { idFromName: (name: string) => namespace.idFromName(name) });
 }
 
 async function untilAborted(signal: RequestInit["signal"], work: () => Promise<Response>): Promise<Response> {
