@@ -2,6 +2,7 @@
 
 import { describe, expect, test, vi } from "vitest";
 import { createApp } from "../../src/app.ts";
+import { Registry } from "../../src/cluster/objects/registry.ts";
 import type { Env } from "../../src/env.ts";
 import { type Replica, replicas, replicate, Replicated } from "../../src/index.ts";
 import { scheduled } from "../../src/scheduled.ts";
@@ -439,3 +440,11 @@ test("a Worker without a store requires its token, and has no routes for keys", 
       expect(await world.http(path, "GET", { authorization: "Bearer secret" })).toMatchObject({ status });
     }
   }));
+
+test("an object that has registered with and without its name at once is listed once after its backup", async () => {
+  const registry = new Registry(fakeBucket(), "class");
+  const object = { group: `sha256.${"a".repeat(56)}`, name: "team:5", state: "present" } as const;
+  await Promise.all([registry.register(object), registry.register({ ...object, name: null })]);
+  await registry.register({ ...object, lastBackup: { ...registry.newBackup("plan"), bytes: 1 } });
+  expect((await registry.entries(10)).map(([, { name }]) => name)).toEqual(["team:5"]);
+});

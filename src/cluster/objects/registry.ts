@@ -92,8 +92,10 @@ export class Registry {
     const listed = encodeURI(text).length <= maxListedLength ? text : JSON.stringify({ ...entry, name: null });
     const position = positionOf(entry);
     await putShared(this.bucket, `${this.folder}names/${position}`, text, { entry: encodeURI(listed) });
-    if (position === entry.group || known?.name === entry.name) return;
-    if (known !== undefined) await this.delete([`${this.folder}names/${entry.group}`]);
+    if (position === entry.group) return;
+    // A former leader's entry without the name can arrive after this one's first read. So each update removes it.
+    await this.delete([`${this.folder}names/${entry.group}`]);
+    if (known?.name === entry.name) return;
     await putShared(this.bucket, `${this.folder}hashes/${entry.group}`, JSON.stringify(position));
   }
 
