@@ -126,19 +126,26 @@ for (const page of [...pages, ...transcripts]) {
   }
 }
 
-/** The bindings that a program declares for its class, beside the one that every local cluster has. */
+/** The last class of a program is that of its nodes. */
+function nodeClassOf(text: string): string {
+  return text.match(/(?<=^export class )\w+/gm)?.at(-1) ?? "";
+}
+
+/** The bindings that a program declares for its classes, beside the one that every local cluster has. */
 function bindingsOf({ text }: Block): Record<string, string> {
-  const names = [...text.matchAll(/readonly (\w+): DurableObjectNamespace/g)].map(([, name = ""]) => name);
-  return Object.fromEntries(names.map((name) => [name, "KeyValueNode"]));
+  const nodeClass = nodeClassOf(text);
+  const declared = [...text.matchAll(/readonly (\w+): DurableObjectNamespace(?:<(\w+)>)?/g)];
+  return Object.fromEntries(
+    declared.map(([, name = "", bound = nodeClass]) => [name, bound === nodeClass ? "KeyValueNode" : bound]),
+  );
 }
 
 /** Writes a program into a project, and returns its path. Throws if it does not compile. */
 function writeProgram({ text, line }: Block): string {
   const path = mkdtempSync(join(folder, `program-${line}-`));
-  const [nodeClass = ""] = /(?<=^export class )\w+/m.exec(text) ?? [];
   writeFileSync(join(path, "program.ts"), text);
   // The local cluster calls the class of its nodes by this name.
-  const entry = `export { default, ${nodeClass} as KeyValueNode } from "./program.ts";\n`;
+  const entry = `export * from "./program.ts";\nexport { default, ${nodeClassOf(text)} as KeyValueNode } from "./program.ts";\n`;
   writeFileSync(join(path, "entry.ts"), entry);
   const compilerOptions = { paths: { "durable-raft": [relative(path, resolve(projectPath, "src/index.ts"))] } };
   const configuration = { extends: resolve(projectPath, "tsconfig.json"), compilerOptions, include: ["."] };
