@@ -39,7 +39,7 @@ export function createApp(): Hono<ApiEnvironment> {
   const app = baseApp(cluster, registrar);
   app.route("/", routesOf(cluster, livenessRoutes)).route("/", consoleRoutes());
   app.use(async (c, next) => {
-    if (hasStore(c.env) || needsNoStore.test(c.req.path)) return await next();
+    if (isMisplaced(c.req.path) || hasStore(c.env) || needsNoStore.test(c.req.path)) return await next();
     await authorizer.authorize(c.req.raw, bearerOf(c.req.raw), c.env, keepAliveOf(c));
     throw new ApiError("not_found", noStore);
   });
@@ -47,8 +47,7 @@ export function createApp(): Hono<ApiEnvironment> {
   const etcd = etcdRoutes(cluster, authorizer);
   app.route("/", etcd).route("/v1/groups/:group", etcd);
   guardRoutes(app, (c) => {
-    // Groups and keys are read from the full path, so it must begin with `/v1/`.
-    if (c.req.path.indexOf("/v1/") > 0) throw new ApiError("not_found", misplaced);
+    if (isMisplaced(c.req.path)) throw new ApiError("not_found", misplaced);
     return authorizer.authorize(c.req.raw, bearerOf(c.req.raw), c.env, keepAliveOf(c));
   });
   const { tokens } = authorizer;
@@ -74,6 +73,11 @@ export function createApp(): Hono<ApiEnvironment> {
     );
   });
   return app;
+}
+
+/** Groups and keys are read from the full path, so it must begin with `/v1/`. */
+function isMisplaced(path: string): boolean {
+  return path.indexOf("/v1/") > 0;
 }
 
 const needsNoStore = /^\/(?:openapi\.json|v1\/objects(?:\/.*)?|v1\/deployment\/\w+)?$/;
