@@ -70,7 +70,8 @@ export default defineConfig({
           isolate: true,
           include: simulated,
           ...native,
-          testTimeout: 30_000,
+          // These tests check virtual time. Some compute for half a minute beside other files, so this only ends what hangs.
+          testTimeout: 120_000,
         },
       },
       {

@@ -211,7 +211,7 @@ test.each([
 ])("`%s` gives the server about %d s for its groups", async (line, seconds) => {
   let timeout = "";
   vi.stubGlobal("fetch", async (url: string) => {
-    timeout = new URL(url).searchParams.get("timeout") ?? "";
+    if (url.includes("/health")) timeout = new URL(url).searchParams.get("timeout") ?? "";
     return Response.json({ groups: [], findings: [] });
   });
   expect(await run(line)).toBe(exitCode.done);

@@ -87,9 +87,10 @@ test("the leader starts compactions, and all nodes delete the same revisions", a
     const all = await Promise.all(group.ids.map((id) => keptBy(group, id)));
     // The last compaction follows the last write after a few milliseconds.
     const isShort = all.every((one) => one.revision === 61 && one.compact_revision >= 61 - 12);
-    return isShort && equal(all) ? all[0] : null;
+    // Each node deletes the compacted rows in later steps.
+    return isShort && all.every(({ rows }) => rows <= 12 + 3) && equal(all) ? all[0] : null;
   });
-  expect(kept?.rows).toBeLessThanOrEqual(12 + 3);
+  expect(kept?.rows).toBeGreaterThanOrEqual(10);
 });
 
 function equal(all: readonly Kept[]): boolean {

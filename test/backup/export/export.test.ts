@@ -77,6 +77,9 @@ describe("an export", () => {
   });
 
   test("is read from nodes that do not lead, and continues at another one", async () => {
+    // A follower that a busy machine delays would count as more distant than the leader. So no time passes.
+    vi.setSystemTime(Date.now());
+    onTestFinished(() => void vi.useRealTimers());
     const client = new BackupClient();
     await client.fill(3500);
     client.nodes.calls.length = 0;
