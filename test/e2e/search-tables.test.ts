@@ -16,9 +16,9 @@ beforeAll(async () => {
       name: "app",
       entry: "test/support/wrapped-worker.ts",
       objects: { PLAIN: "Plain", BASED: "Based" },
-      // A node that was cut off needs a snapshot.
+      // An unintended election would interrupt a call that waits. A node that was cut off needs a snapshot.
       variables: {
-        RAFT_PROFILE: "laptop",
+        RAFT_PROFILE: "world",
         RAFT_FORMAT: "0.5",
         RAFT_STRICT: false,
         RAFT_LOG: { keepEntries: 3, maxEntries: 6 },

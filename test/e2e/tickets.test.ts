@@ -2,14 +2,19 @@
 
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { afterAll, expect, onTestFinished, test } from "vitest";
+import { afterAll, afterEach, expect, onTestFinished, test } from "vitest";
 import { findBrowser, launchBrowser } from "../../scripts/lib/browser.ts";
 import { startCluster } from "../../src/local/testing.ts";
 import { EventReader } from "../support/event-reader.ts";
 import { projectPath } from "../support/source-tree.ts";
 import { visit } from "../support/visitor.ts";
 
-const cluster = await startCluster({ config: join(projectPath, "docs/examples/tickets/wrangler.toml") });
+// With the timing for one machine, a rush on a busy machine would cause further elections.
+const cluster = await startCluster({
+  config: join(projectPath, "docs/examples/tickets/wrangler.toml"),
+  vars: { RAFT_PROFILE: "world" },
+});
+afterEach(() => cluster.heal());
 afterAll(() => cluster.stop());
 
 const patience = { timeout: 40_000 };
@@ -81,7 +86,6 @@ test("each seat is sold once, although the leader crashes during the rush", asyn
   );
   expect(await owners()).toEqual(expect.arrayContaining(sold.map(({ seat, buyer }) => ({ seat, buyer }))));
   expect(await Promise.all(sold.map(({ buyer, seat }) => buy(buyer, seat)))).toEqual(sold);
-  await cluster.heal();
 });
 
 test("a buyer gets two seats, and one ticket for a double click", async () => {
