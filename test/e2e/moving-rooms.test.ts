@@ -1,8 +1,9 @@
-/** Moves 50 partyserver rooms into replicated objects and back while clients write to them, in the real runtime. */
+/** Moves partyserver rooms into replicated objects and back while clients write to them, in the real runtime. */
 
 import { join } from "node:path";
 import { afterAll, expect, test, vi } from "vitest";
 import { startCluster } from "../../src/local/testing.ts";
+import { isLong } from "../support/extent.ts";
 import type { RoomState } from "./moving-rooms/plain.ts";
 import { Writer } from "./moving-rooms/writer.ts";
 
@@ -15,10 +16,10 @@ const cluster = await startCluster({
 });
 const patience = { timeout: 120_000, interval: 100 };
 
-/** One process runs 200 objects. With traffic in all rooms at once, a busy machine would only produce timeouts. */
+/** One process runs four objects for each room. With traffic in all rooms at once, a busy machine would only produce timeouts. */
 const activeRooms = 5;
 
-const rooms = Array.from({ length: 50 }, (_, at) => {
+const rooms = Array.from({ length: isLong ? 50 : 20 }, (_, at) => {
   // A name with a colon is hashed for its group.
   const name = at % 5 === 0 ? `team:${at}` : `room-${at}`;
   const oldUrl = (): string => `${cluster.url}/parties/old-room/${name}`;
@@ -93,7 +94,7 @@ async function runPlan(): Promise<Set<unknown>> {
 }
 
 test(
-  "50 rooms move through a deploy and a region's outage, are backed up and move back, and no acknowledged write is lost or doubled",
+  "rooms move through a deploy and a region's outage, are backed up and move back, and no acknowledged write is lost or doubled",
   { timeout: 600_000 },
   async () => {
     await inEach(rooms, async (room) => {
@@ -102,7 +103,8 @@ test(
       expect(room.first).toMatchObject({ name: room.name, alarmMs: expect.any(Number) as number });
     });
 
-    const [early, late] = [rooms.slice(0, 35), rooms.slice(35)];
+    const early = rooms.slice(0, Math.round(0.7 * rooms.length));
+    const late = rooms.slice(early.length);
     await cluster.restart({ config: configOf("moving") });
     await moveThroughDeploy(early, "replicated");
 

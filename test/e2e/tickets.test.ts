@@ -76,10 +76,19 @@ test.skipIf(findBrowser() === undefined)(
 test("each seat is sold once, although the leader crashes during the rush", async () => {
   await cluster.leader();
   let open = 24;
-  const rush = Array.from({ length: open }, (_, at) => buy(`fan${at}`, `A${(at % 6) + 1}`).finally(() => (open -= 1)));
-  await Promise.race(rush);
-  await cluster.stopLeader();
-  expect(open).toBeGreaterThan(0);
+  // The rush could end before the leader stops. So its winners wait for the printer until then.
+  const atPrinter = <Result>(work: () => Promise<Result>) =>
+    cluster.connect().withPermit("printer", { slots: 3 }, work);
+  const begin = async () => {
+    const calls = Array.from({ length: open }, (_, at) =>
+      buy(`fan${at}`, `A${(at % 6) + 1}`).finally(() => (open -= 1)),
+    );
+    await Promise.race(calls);
+    await cluster.stopLeader();
+    expect(open).toBeGreaterThan(0);
+    return calls;
+  };
+  const rush = await atPrinter(() => atPrinter(() => atPrinter(begin)));
   const sold = (await Promise.all(rush)).filter(({ status }) => status !== 409);
   expect(sold.map(({ seat, status }) => `${seat} ${status}`).toSorted()).toEqual(
     [1, 2, 3, 4, 5, 6].map((at) => `A${at} 200`),
