@@ -30,7 +30,7 @@ async function sectionsOf(path: string): Promise<Section[]> {
 }
 
 /**
- * Runs `action` with the parts of the file by the index of their partition. There are none if the file has other groups than the
+ * Splits the file by partition, and passes the parts to `action`. The map is empty unless all groups in the file are
  * partitions of one name.
  */
 export async function withParts<Result>(
