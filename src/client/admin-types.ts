@@ -526,6 +526,8 @@ export interface ObjectState extends ObjectSummary, Pick<GroupState, "leader" | 
   readonly health: Health | null;
   /** The newest one first. */
   readonly backups: readonly ObjectBackup[];
+  /** The last backup of an earlier deployment, if the object has begun again without it. */
+  readonly unrestored: ObjectBackup | null;
 }
 
 export interface ObjectBackup {
@@ -550,7 +552,7 @@ export interface ObjectRestoreOptions extends CallOptions {
   readonly time?: string | undefined;
 }
 
-export interface ObjectRestoreResult extends ObjectIdentity {
+export interface ObjectRestoreResult extends ObjectIdentity, Pick<ObjectState, "unrestored"> {
   readonly class: string;
   readonly restored: ObjectBackup;
   /** The backup of the data that was replaced, if there is one. A repeat names that of its first attempt. */

@@ -6,6 +6,7 @@ import type { Notice, ObjectBackup, Registry } from "../cluster/objects/registry
 import type { Target } from "../cluster/target.ts";
 import type { BackupStanding } from "../replicated/base/replicated-class.ts";
 import { thrownText } from "../replicated/base/thrown-text.ts";
+import { idOf, isUnique } from "../replicated/calls/ids.ts";
 import { clientOf } from "../replicated/calls/object-calls.ts";
 import { decodeResult } from "../replicated/codec/call-codec.ts";
 import { plainGroupOf } from "../replicated/calls/object-names.ts";
@@ -29,7 +30,7 @@ const dayMs = 86_400_000;
 const maxExpired = 500;
 
 /**
- * Returns null for an object that is deleted or has moved back. Returns the error of a failed backup, which then has replaced the
+ * Returns null for an object that its group does not hold. Returns the error of a failed backup, which then has replaced the
  * notices in the bucket. Throws if that has failed too, and leaves them.
  */
 export async function backUpObject(job: BackupJob): Promise<ObjectBackup | Error | null> {
@@ -41,7 +42,9 @@ export async function backUpObject(job: BackupJob): Promise<ObjectBackup | Error
     const standing = await begin(job, done).catch(ignoring("group_deleted"));
     if (standing?.state === "present") {
       outcome = await (job.admit?.(standing.bytes, () => save(job, standing)) ?? save(job, standing));
-    } else await registry.register({ group, name: plainGroupOf(group), state: standing?.state ?? "deleted" });
+    } else if (standing?.state !== "absent") {
+      await registry.register({ group, name: plainGroupOf(group), state: standing?.state ?? "deleted" });
+    }
   } catch (error) {
     outcome = error instanceof Error ? error : new Error(thrownText(error));
     await registry.addFailure(group, outcome.message);
@@ -50,12 +53,16 @@ export async function backUpObject(job: BackupJob): Promise<ObjectBackup | Error
   return outcome;
 }
 
-async function save({ registry, target, reason }: BackupJob, { name }: BackupStanding): Promise<ObjectBackup> {
+async function save(
+  { registry, target, reason }: BackupJob,
+  { name, isWrapped }: BackupStanding,
+): Promise<ObjectBackup> {
   const { group } = target;
   const begun = registry.newBackup(reason);
   const { size } = await putStream(registry.bucket, registry.backupKey(group, begun), () => exportStream(target));
   const backup = { ...begun, bytes: size };
-  await registry.register({ group, name, state: "present", lastBackup: backup });
+  const id = isWrapped && name !== null && !isUnique(name) && { id: String(idOf(target.env.RAFT_NODE, name)) };
+  await registry.register({ group, name, ...id, state: "present", lastBackup: backup });
   // A restore is about to read one of the others.
   if (reason !== "before_restore") await deleteExpired(registry, target);
   return backup;
@@ -67,7 +74,9 @@ async function save({ registry, target, reason }: BackupJob, { name }: BackupSta
  * @param done receives the key of the object's own last notice
  */
 async function begin({ registry, target }: BackupJob, done: string[]): Promise<BackupStanding> {
-  const { noticeMs, round } = await readStanding(target);
+  const before = await readStanding(target);
+  if (before.state === "absent") return before;
+  const { noticeMs, round } = before;
   if (noticeMs !== null) done.push(registry.noticeOf(target.group, noticeMs, round).key);
   const result = decodeResult((await clientOf(target).propose(target, encodeBackupBegin(), true)).body);
   if (result.kind === "threw") throw result.error;

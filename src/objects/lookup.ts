@@ -1,14 +1,16 @@
 /** Finds a class, its objects and their backups, and creates no object by that. */
 
 import { readBackupPlan } from "../cluster/backup-plan.ts";
-import { ApiError } from "../cluster/errors.ts";
+import { ApiError, returning } from "../cluster/errors.ts";
 import { missingForObjects } from "../cluster/health/class-findings.ts";
+import { maxStatusMs } from "../cluster/node-status.ts";
 import { boundClasses, hasObjects, type ObjectClass, relativesOf } from "../cluster/objects/classes.ts";
 import type { ObjectBackup, ObjectEntry } from "../cluster/objects/registry.ts";
-import type { Target } from "../cluster/target.ts";
+import { type Target, within } from "../cluster/target.ts";
 import type { Env } from "../env.ts";
 import { clientOf } from "../replicated/calls/object-calls.ts";
 import { plainGroupOf } from "../replicated/calls/object-names.ts";
+import { readStanding } from "../replicated/transfer/registration.ts";
 
 /** An `absent` object has backups of another deployment, and does not exist in this one. */
 export type ListedObject = Omit<ObjectEntry, "state"> & { readonly state: ObjectEntry["state"] | "absent" };
@@ -38,13 +40,12 @@ export async function knownClasses(env: Env): Promise<readonly ObjectClass[]> {
   return (await Promise.all(known)).flat();
 }
 
-export function findClass(env: Env, name: string): ObjectClass {
+export async function findClass(env: Env, name: string): Promise<ObjectClass> {
   const missing = missingForObjects(env);
   if (missing !== null) throw new ApiError("misconfigured", `The list and the backups of objects need ${missing}.`);
-  const bound = boundClasses(env);
-  const found = bound.find((one) => one.name === name);
+  const found = boundClasses(env).find((one) => one.name === name);
   if (found !== undefined) return found;
-  const names = bound.map((one) => one.name).join(", ") || "none";
+  const names = (await knownClasses(env)).map((one) => one.name).join(", ") || "none";
   throw new ApiError("not_found", `No such class. Use the name of its binding. This Worker has: ${names}.`);
 }
 
@@ -88,7 +89,7 @@ export async function findObject(found: ObjectClass, target: Target, givenName?:
     .toSorted((one, other) => other.timeMs - one.timeMs);
   // An object may not have registered yet. But a plain class would take the probe for a request.
   const mayExist = entry === undefined && (backups.length > 0 || (await hasObjects(found)));
-  const state = entry?.state ?? (mayExist && (await clientOf(target).exists(target)) ? "present" : "absent");
+  const state = entry?.state ?? (mayExist ? await askState(target) : "absent");
   if (state === "absent" && backups.length === 0) {
     throw new ApiError("not_found", `${found.name} has no such object, and no backup of one.`);
   }
@@ -98,4 +99,20 @@ export async function findObject(found: ObjectClass, target: Target, givenName?:
   const lastBackup =
     backups.find((one) => one.registry === registry.id) ?? backups.find((one) => predecessors.includes(one.registry));
   return { group, name, state, backups, predecessors, ...(lastBackup && { lastBackup }) };
+}
+
+/** A group without a leader may hold the object, and an operator needs to see its nodes. */
+async function askState(target: Target): Promise<ListedObject["state"]> {
+  if (!(await clientOf(target).exists(target))) return "absent";
+  const standing = await readStanding(within(target, 2 * maxStatusMs)).catch(returning());
+  return standing instanceof ApiError ? "present" : standing.state;
+}
+
+/** Returns the last backup of an earlier deployment, if the object has begun again in this one without such a backup. */
+export async function unrestoredBackup(
+  { registry }: ObjectClass,
+  { group, state, backups, predecessors }: FoundObject,
+): Promise<ObjectBackup | null> {
+  const last = backups.find((one) => predecessors.includes(one.registry) && one.reason !== "before_restore");
+  return last === undefined || state === "absent" || (await registry.hasInherited(group)) ? null : last;
 }

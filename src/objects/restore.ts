@@ -2,15 +2,18 @@
 
 import { ApiError, ignoring } from "../cluster/errors.ts";
 import { type ObjectClass, publishClass } from "../cluster/objects/classes.ts";
-import type { ObjectBackup } from "../cluster/objects/registry.ts";
+import { type ObjectBackup, Registry } from "../cluster/objects/registry.ts";
 import type { Target } from "../cluster/target.ts";
 import { thrownText } from "../replicated/base/thrown-text.ts";
-import { adminOf } from "../replicated/caller/admin.ts";
+import { createObject } from "../replicated/caller/admin.ts";
+import { leaveName } from "../replicated/calls/id-index.ts";
 import { withName } from "../replicated/calls/object-calls.ts";
 import { plainGroupOf } from "../replicated/calls/object-names.ts";
+import { getStream } from "../replicated/transfer/bucket.ts";
 import { haveSamePages } from "../replicated/transfer/export-format.ts";
 import { exportStream } from "../replicated/transfer/export-stream.ts";
 import { offerName, readStanding } from "../replicated/transfer/registration.ts";
+import { restoreObject } from "../replicated/transfer/restore.ts";
 import { halfRestoredText } from "../replicated/transfer/table-import.ts";
 import { backUpObject } from "./backup.ts";
 import type { FoundObject } from "./lookup.ts";
@@ -60,32 +63,58 @@ export async function backUpNow(
 export async function restoreBackup(
   found: ObjectClass,
   target: Target,
-  { name, group, state, backups }: FoundObject,
+  object: FoundObject,
   backup: ObjectBackup,
 ): Promise<ObjectBackup | null> {
-  const { registry } = found;
+  const [{ registry }, { name, group, state }] = [found, object];
   const standing = state === "absent" ? undefined : await readStanding(target).catch(ignoring("group_deleted"));
   if (standing?.state === "moved") {
     throw new ApiError("invalid_parameter", "This object's data is in its plain class. Move it here before a restore.");
   }
-  const later = backups.filter((one) => one.registry === registry.id && one.timeMs > backup.timeMs);
   let saved: ObjectBackup | null = null;
-  if (standing?.isHalfRestored === true) {
-    // No backup succeeds in this state, so that of the first attempt is still the newest.
-    if (later[0]?.reason === "before_restore") saved = later[0];
-  } else if (standing !== undefined) {
-    const first = later.find(({ reason }) => reason === "before_restore");
-    const isRepeat = first !== undefined && (await hasDataOf(found, target, backup));
-    saved = isRepeat ? first : await backUpNow(found, target, "before_restore");
-  }
-  const admin = adminOf((work) => (name === null ? work(target) : withName(target, name, () => work(target))));
-  await admin.restoreFrom(registry.bucket, registry.backupKey(group, backup)).catch((error: unknown) => {
+  const save = async (): Promise<void> => {
+    saved = await saveForUndo(found, target, object, backup);
+  };
+  const open = (): Promise<ReadableStream<Uint8Array>> => getStream(registry.bucket, registry.backupKey(group, backup));
+  const restore = (): Promise<void> => restoreObject(target, open, () => createObject(target), save);
+  await (name === null ? restore() : withName(target, name, restore)).catch((error: unknown) => {
     if (error instanceof ApiError) throw error;
     throw new ApiError("invalid_body", `The restore failed: ${thrownText(error)}`, { ambiguous: true });
   });
   if (name !== null && plainGroupOf(name) === null) offerName(target, name);
+  if (backup.registry !== registry.id) await inherit(found, target, object, backup);
   await forgetRefusedBackups(found, group).catch(ignoring("unavailable"));
   return saved;
+}
+
+async function saveForUndo(
+  found: ObjectClass,
+  target: Target,
+  { backups }: FoundObject,
+  backup: ObjectBackup,
+): Promise<ObjectBackup | null> {
+  const { state, isHalfRestored } = await readStanding(target);
+  if (state === "absent") return null;
+  const later = backups.filter((one) => one.registry === found.registry.id && one.timeMs > backup.timeMs);
+  // No backup succeeds in this state, so that of the first attempt is still the newest.
+  if (isHalfRestored) return later[0]?.reason === "before_restore" ? later[0] : null;
+  const first = later.find(({ reason }) => reason === "before_restore");
+  const isRepeat = first !== undefined && (await hasDataOf(found, target, backup));
+  return isRepeat ? first : await backUpNow(found, target, "before_restore");
+}
+
+/** Programs may have stored the ids that earlier deployments gave to the name, and the index of ids has no backup. */
+async function inherit(
+  { registry }: ObjectClass,
+  target: Target,
+  { name, group, predecessors }: FoundObject,
+  backup: ObjectBackup,
+): Promise<void> {
+  for (const earlier of predecessors) {
+    const { id } = (await new Registry(registry.bucket, earlier).entry(group)) ?? {};
+    if (id !== undefined && name !== null) await leaveName({ ...target, group: id }, name);
+  }
+  await registry.putInherited(group, backup);
 }
 
 async function hasDataOf({ registry }: ObjectClass, target: Target, backup: ObjectBackup): Promise<boolean> {

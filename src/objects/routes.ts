@@ -31,6 +31,7 @@ import {
   knownClasses,
   type ListedObject,
   listObjects,
+  unrestoredBackup,
 } from "./lookup.ts";
 import { backUpNow, chooseBackup, restoreBackup } from "./restore.ts";
 
@@ -57,7 +58,7 @@ function admit({ c, known }: RouteCall): Parameters {
   return parameters;
 }
 
-const classOf = ({ c }: RouteCall): ObjectClass => findClass(c.env, c.req.param("class") ?? "");
+const classOf = ({ c }: RouteCall): Promise<ObjectClass> => findClass(c.env, c.req.param("class") ?? "");
 
 async function objectOf(
   call: RouteCall,
@@ -65,7 +66,7 @@ async function objectOf(
 ): Promise<{ readonly found: ObjectClass; readonly target: Target; readonly object: FoundObject }> {
   const [name, group] = [parameters.text("name"), parameters.text("group")];
   if ((name === undefined) === (group === undefined)) refuseParameter("name or group", "must be given, but not both");
-  const [found, timeoutMs] = [classOf(call), timeoutMsOf(parameters) ?? backupTimeoutMs];
+  const [found, timeoutMs] = [await classOf(call), timeoutMsOf(parameters) ?? backupTimeoutMs];
   const target = groupTarget(found.env, group ?? (await groupOf(name ?? "")), timeoutMs, keepAliveOf(call.c));
   return { found, target, object: await findObject(found, target, name) };
 }
@@ -101,7 +102,7 @@ async function list(call: RouteCall): Promise<Response> {
   const [prefix = "", after] = [parameters.text("prefix"), parameters.text("after")];
   if (prefix.length > maxPrefixLength) refuseParameter("prefix", `must have at most ${maxPrefixLength} characters`);
   if (!/^[!-~]{0,700}$/.test(after ?? "")) refuseParameter("after", cursorRule);
-  const [limit, found] = [pageLimit(parameters, maxPageObjects), classOf(call)];
+  const [limit, found] = [pageLimit(parameters, maxPageObjects), await classOf(call)];
   const { objects, next } = await listObjects(found, limit, prefix, after);
   return jsonResponse(
     200,
@@ -138,6 +139,7 @@ async function show(call: RouteCall): Promise<Response> {
     nodes: group?.nodes ?? [],
     health: health === undefined ? null : { ...health, available: health.available && !isHalfRestored },
     backups: object.backups.map((one) => backupJson(found, one)),
+    unrestored: await unrestoredJson(found, object),
   };
   return jsonResponse(200, body, undefined);
 }
@@ -155,7 +157,7 @@ async function backUp(call: RouteCall): Promise<Response> {
   if (backup === null) {
     throw new ApiError(
       "not_found",
-      "This object has no data here: it is deleted, has moved back, or awaits a restore.",
+      "This object has no data here: it is deleted, is in its plain class, or awaits a restore.",
     );
   }
   return jsonResponse(201, { class: found.name, name, group, backup: backupJson(found, backup) }, undefined);
@@ -173,9 +175,15 @@ async function restore(call: RouteCall): Promise<Response> {
   if (id !== undefined && timeMs !== undefined) refuseParameter("time", "can't be combined with backup");
   const { found, target, object } = await objectOf(call, parameters);
   const chosen = chooseBackup(found, object, { id, timeMs });
+  const unrestored = chosen.registry === found.registry.id ? await unrestoredJson(found, object) : null;
   const saved = await withArchiveMemory("imports", target, () => restoreBackup(found, target, object, chosen));
-  const backups = { restored: backupJson(found, chosen), saved: saved && backupJson(found, saved) };
+  const backups = { restored: backupJson(found, chosen), saved: saved && backupJson(found, saved), unrestored };
   return jsonResponse(200, { class: found.name, name: object.name, group: object.group, ...backups }, undefined);
+}
+
+async function unrestoredJson(found: ObjectClass, object: FoundObject): Promise<object | null> {
+  const backup = await unrestoredBackup(found, object);
+  return backup && backupJson(found, backup);
 }
 
 function entryJson(found: ObjectClass, { name, group, state, lastBackup }: ListedObject): object {

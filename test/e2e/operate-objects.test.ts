@@ -86,6 +86,14 @@ test("a restore ignores a newer backup that a preview has written to the same bu
   expect(result).toMatchObject({ restored: state.backups[0] });
 });
 
+test("a restore names the backup of an earlier deployment that it passes over", async () => {
+  await raftctl("objects", "backup", "ROOM", "room-2");
+  const state = JSON.parse(await raftctl("objects", "show", "ROOM", "room-2", "--json")) as ObjectState;
+  using read = vi.spyOn(RaftAdmin.prototype, "getObject");
+  read.mockResolvedValueOnce({ ...state, unrestored: { ...state.backups[0]!, id: "earlier", other_deployment: true } });
+  expect(await raftctl("objects", "restore", "ROOM", "room-2", "--yes")).toContain("restore with --backup earlier");
+});
+
 test("login, status and report work without a store", async () => {
   const login = (secret: string): Promise<string> => raftctl("login", `${cluster.url.href}raft`, "--token", secret);
   await expect(login("wrong")).rejects.toThrow("unauthorized");

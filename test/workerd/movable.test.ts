@@ -6,7 +6,9 @@ import { afterEach, describe, expect, test, vi } from "vitest";
 import { groupTarget } from "../../src/cluster/target.ts";
 import { movable, moveTables, replicas } from "../../src/index.ts";
 import { groupEnvironment } from "../../src/replicated/calls/deployment.ts";
+import { identityOf } from "../../src/replicated/calls/ids.ts";
 import { groupOf } from "../../src/replicated/calls/object-names.ts";
+import { decodeExport, encodeWhole } from "../../src/replicated/transfer/export-format.ts";
 import { nextCopy, sendPages } from "../../src/replicated/transfer/page-calls.ts";
 import { pageOf } from "../../src/replicated/transfer/table-pages.ts";
 import {
@@ -271,6 +273,37 @@ describe("writes on both sides", () => {
     },
   );
 
+  test.each([
+    ["before the move", {}],
+    ["in the rollback", back],
+  ])("the plain data is kept with the alarm that was set %s", async (when, vars) => {
+    const { name, old, inside, restart } = await plainWith(["a"]);
+    const [first, second] = [Date.now() + 3_600_000, Date.now() + 7_200_000];
+    await inside(({ storage }) => storage.setAlarm(first));
+    await moving.move(name);
+    await restart();
+    await inside(({ storage }) => void storage.sql.exec("INSERT INTO notes VALUES ('plain')"));
+    if (when === "in the rollback") await inside(({ storage }) => storage.setAlarm(second));
+    await restart({ vars });
+    await runDurableObjectAlarm(old());
+    await moving.move(name, { keep: "plain" });
+    expect((await old().describe()).alarmMs).toBe(when === "in the rollback" ? second : first);
+  });
+
+  test("the error describes both sides, and its advice shows the plain data without losing the other", async () => {
+    const { name, old } = await plainWith(["a", "b"]);
+    await unaware.get(name).add("c");
+    await unaware.get(name).put("one");
+    await expect(moving.move(name)).rejects.toThrow(
+      "plain object (rows of notes: 2, values: 0) and the replicated one (rows of notes: 1, values: 1)",
+    );
+    const exported = await moving.get(name).$admin.export();
+    await moving.move(name, { keep: "plain" });
+    expect(await old().list()).toEqual(["a", "b"]);
+    await moving.get(name).$admin.restore(exported);
+    expect(await old().list()).toEqual(["c"]);
+  });
+
   test.each([{}, back])("an empty plain object leaves the data of a replicated one alone, with %o", async (vars) => {
     const { name, old, restart } = await plainWith([]);
     await restart({ vars });
@@ -313,6 +346,44 @@ describe("bindings that change after a move", () => {
     expect(await ported.move(name)).toBe("replicated");
     await old().add("c");
     expect(await replicas(PORTED_NOTES).get(name).list()).toEqual(["a", "b", "c"]);
+  });
+
+  test.each([{}, back])("with %o, an object of moveTables fails while another class is the target", async (vars) => {
+    const { name, old, inside, restart } = await plainWith(["a"]);
+    await inside((ctx) => moveTables(ctx, NOTES, name, current));
+    await restart({ vars: { ...vars, ...changed } });
+    await expect(ported.get(name).list()).rejects.toThrow("NOTES does not have it");
+    await restart({ vars });
+    expect(await old().list()).toEqual(["a"]);
+  });
+
+  test("an object of moveTables that was deleted and created again serves once its class is confirmed", async () => {
+    const { name, old, inside } = await plainWith(["a"]);
+    await inside((ctx) => moveTables(ctx, NOTES, name, current));
+    await unaware.get(name).$admin.delete();
+    await unaware.get(name).$admin.create();
+    await expect(moving.move(name)).rejects.toThrow('keep: "replicated"');
+    await moving.move(name, { keep: "replicated" });
+    expect(await old().list()).toEqual([]);
+  });
+
+  test.each(["named", "unique"])("a restored %s object is found by its id of an earlier deployment", async (kind) => {
+    const { name: given, restart } = await plainWith([]);
+    const id = kind === "named" ? UNMOVABLE_NOTES.idFromName(given) : UNMOVABLE_NOTES.newUniqueId();
+    const name = id.name ?? String(id);
+    const identity = identityOf(id, await groupOf(name));
+    await unaware.get(`source ${given}`).add("a");
+    const pages = [];
+    for await (const page of decodeExport(await unaware.get(`source ${given}`).$admin.export(), () => {})) {
+      pages.push({ ...page, identity });
+    }
+    await moving.get(name).$admin.restore(await encodeWhole({ version: 1, pages }));
+    const former = moving.idFromString(String(id));
+    await moving.get(former).add("b");
+    expect(await moving.move(former)).toBe("replicated");
+    await restart({ vars: back });
+    expect(await returning.move(former)).toBe(kind === "named" ? "plain" : "replicated");
+    expect(await returning.get(former).list()).toEqual(["a", "b"]);
   });
 
   test.each([{}, back])("with %o, calls fail until the class with the data is bound under some name", async (vars) => {

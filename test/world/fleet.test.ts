@@ -16,6 +16,15 @@ function withRoom(scene: (fleet: Fleet, room: Room) => Promise<void>): Promise<v
   return play(new Fleet(1), (fleet) => fleet.populate(1).then(() => scene(fleet, fleet.rooms[0]!)));
 }
 
+test("a move that times out advises a retry", () =>
+  withRoom(async (fleet, room) => {
+    fleet.deploy(fleet.plainObjectOf(String(room.id)), "in");
+    await fleet.sweep("in");
+    const own = fleet.placeOf(fleet.plainObjectOf(String(room.id)));
+    for (const region of fleet.regions.values()) if (region !== own) fleet.network.faults.set(region, "down");
+    await expect(fleet.sweep("in")).rejects.toThrow("It is safe to retry the move.");
+  }));
+
 test("the check finds a call that the platform has delivered twice", () =>
   withRoom(async (fleet, room) => {
     fleet.repeatsCalls = true;

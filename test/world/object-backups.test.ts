@@ -1,17 +1,20 @@
 /** Tests the registry, the backups and the routes of replicated objects, in a Worker without a store. */
 
+import { hash } from "node:crypto";
 import { describe, expect, test, vi } from "vitest";
 import { createApp } from "../../src/app.ts";
 import { Registry } from "../../src/cluster/objects/registry.ts";
 import type { Env } from "../../src/env.ts";
-import { type Replica, replicas, replicate, Replicated } from "../../src/index.ts";
+import { type Replica, type ReplicaNamespace, replicas, replicate, Replicated } from "../../src/index.ts";
 import { scheduled } from "../../src/scheduled.ts";
 import { fakeBucket } from "../backup/fake-bucket.ts";
 import { Invocation } from "../system/invocation.ts";
 import { Actor } from "../system/timeline.ts";
+import { PlainNamespace } from "./fleet/plain-objects.ts";
 import { placesOf } from "./map.ts";
 import { play, World } from "./world.ts";
 import { residenceMethod } from "../../src/replicated/transfer/residence.ts";
+import { stubOf } from "../../src/replicated/caller/stub.ts";
 
 const dayMs = 86_400_000;
 
@@ -22,6 +25,16 @@ class PlainRoom {
     this.#storage = ctx.storage;
     ctx.storage.sql.exec("CREATE TABLE IF NOT EXISTS lines (text)");
   }
+
+  clear(): Promise<void> {
+    return this.#storage.deleteAll();
+  }
+
+  remind(): Promise<void> {
+    return this.#storage.setAlarm(Date.now() + dayMs);
+  }
+
+  alarm(): void {}
 
   async say(text: string): Promise<void> {
     // The write belongs to a later turn of the call.
@@ -40,6 +53,14 @@ class PlainRoom {
 class Room extends Replicated {
   override onCreate(): void {
     this.sql.exec("CREATE TABLE lines (text)");
+  }
+
+  clear(): void {
+    this.sql.exec("DELETE FROM lines");
+  }
+
+  remind(): void {
+    this.schedule(dayMs, "clear");
   }
 
   say(text: string): void {
@@ -81,6 +102,7 @@ interface Body {
   readonly next: string | null;
   readonly backups: { id: string; time: string }[];
   readonly saved: { id: string };
+  readonly unrestored: { id: string } | null;
   readonly findings: { code: string }[];
 }
 
@@ -102,12 +124,37 @@ class Deployment extends World {
   override envOf(from: string): Env {
     const { RAFT_NODE: ROOM, ...vars } = super.envOf(from);
     const idFromName = ROOM.idFromName.bind(ROOM);
-    ROOM.idFromName = (name) => Object.assign(idFromName(name), name === "deployment" && { toString: () => this.id });
-    return { ...vars, ROOM } as unknown as Env;
+    ROOM.idFromName = (name) =>
+      Object.assign(idFromName(name), !/\/\w+$/.test(name) && { toString: () => hash("sha256", `${this.id} ${name}`) });
+    return {
+      ...vars,
+      ROOM,
+      PLAIN: new PlainNamespace(() => Promise.reject(new Error("not a node"))),
+    } as unknown as Env;
   }
 
   room<Result>(name: string, call: (room: Replica<Room>) => Promise<Result>): Promise<Result> {
-    return this.request(() => call(replicas<Room>(Reflect.get(this.env, "ROOM") as never, this.env).get(name)));
+    return this.rooms((rooms) => call(rooms.get(name)));
+  }
+
+  rooms<Result>(call: (rooms: ReplicaNamespace<Room>) => Promise<Result>): Promise<Result> {
+    return this.request(() =>
+      call(replicas<Room>(Reflect.get(this.env, "ROOM") as DurableObjectNamespace<Room>, this.env)),
+    );
+  }
+
+  /** The first attempt of a caller with `movingFrom`. */
+  sayIfMoved(name: string): Promise<void> {
+    return this.request(() => {
+      const stub = stubOf(
+        Reflect.get(this.env, "ROOM") as never,
+        this.env,
+        name,
+        {},
+        { route: (call) => call.send(true) },
+      );
+      return (stub as Replica<Room>).say("refused");
+    });
   }
 
   async say(text: string, ...names: string[]): Promise<void> {
@@ -254,6 +301,65 @@ describe.each([
     });
   });
 
+  test("are neither listed nor backed up while a call, a move or an export has only looked for them", () =>
+    play(new Deployment(Class), async (world) => {
+      const names = ["exported", "probed", "refused"];
+      await world.room("exported", async ({ $admin }) => await (await $admin.exportStream()).cancel());
+      await world.room("probed", (room) =>
+        (Reflect.get(room, residenceMethod) as (to: object) => Promise<void>)({ to: 0 }),
+      );
+      await expect(world.sayIfMoved("refused")).rejects.toThrow("is in its plain class");
+      await world.say("1", "emptied");
+      await world.room("emptied", (room) => room.clear());
+      await world.sleep(dayMs);
+      for (const name of [...names, "emptied"]) await expect(world.sayIfMoved(name)).rejects.toThrow("plain class");
+      for (const name of names) {
+        expect(await world.http(`objects/ROOM/backups?name=${name}`, "POST")).toMatchObject({ status: 404 });
+        expect(await world.http(`objects/ROOM/object?name=${name}`)).toMatchObject({ status: 404 });
+      }
+      expect(await world.trigger()).toEqual(["emptied"]);
+      expect((await world.http("objects/ROOM")).objects).toMatchObject([{ name: "emptied" }]);
+      await world.lines("exported");
+      await world.say("1", "probed", "refused");
+      expect(await world.trigger()).toEqual(names);
+    }));
+
+  test("serve reads, but take no write that a restore would drop after their backup, however long that takes", () =>
+    play(new Deployment(Class), async (world) => {
+      await world.say("1", "a");
+      await world.trigger();
+      const seen: unknown[] = [];
+      world.bucket.before = async (call) => {
+        if (!/^put .*before_restore/.test(call)) return;
+        await world.sleep(90_000);
+        seen.push(
+          await world.say("2", "a").catch(String),
+          await world.room("a", (room) => room.remind()).catch(String),
+        );
+        seen.push(await world.lines("a"));
+      };
+      expect(await world.restore("name=a")).toMatchObject({ status: 200 });
+      const refused: unknown = expect.stringContaining("is being restored");
+      expect(seen).toEqual([refused, refused, ["1"]]);
+      await world.say("3", "a");
+      expect(await world.lines("a")).toEqual(["1", "3"]);
+    }));
+
+  test("take writes again when a restore has failed or stalled, and the stalled one does not replace them", () =>
+    play(new Deployment(Class), async (world) => {
+      await world.say("1", "a");
+      await world.trigger();
+      world.bucket.fail(/^put .*backups/);
+      await world.restore("name=a");
+      await world.say("2", "a");
+      let reads = 0;
+      // The third read of the backup replaces the rows.
+      world.bucket.before = (call) =>
+        /^get .*backups/.test(call) && (reads += 1) === 3 && world.sleep(70_000).then(() => world.say("3", "a"));
+      expect(JSON.stringify(await world.restore("name=a"))).toContain("has stalled");
+      expect(await world.lines("a")).toEqual(["1", "2", "3"]);
+    }));
+
   test("are not created by a request for an unknown name", () =>
     play(new Deployment(Class), async (world) => {
       await world.say("1", "a");
@@ -277,6 +383,32 @@ test("an object is listed and backed up once it has moved in, and keeps that bac
     expect(await world.http("objects/ROOM/object?name=a")).toMatchObject({ state: "moved", backups: { length: 1 } });
     expect(await world.restore("name=a")).toMatchObject({ status: 400 });
     expect([await stateAfter(4), await world.trigger()]).toEqual(["present", ["a"]]);
+  }));
+
+test("an object that was called early in a new deployment names its earlier backup, which brings its former id back", async () => {
+  const [bucket, Class] = [new Bucket(), replicate(PlainRoom)];
+  await play(new Deployment(Class, { bucket }), async (world) => {
+    await world.say("1", "a");
+    await world.trigger();
+  });
+  await play(new Deployment(Class, { bucket, id: "second" }), async (world) => {
+    await world.sleep(dayMs);
+    await world.say("early", "a");
+    await world.trigger();
+    const { unrestored } = await world.restore("name=a");
+    expect(unrestored).toMatchObject({ other_deployment: true });
+    expect(await world.http("objects/ROOM/object?name=a")).toMatchObject({ unrestored });
+    await world.restore(`name=a&backup=${unrestored!.id}`);
+    expect(await world.http("objects/ROOM/object?name=a")).toMatchObject({ unrestored: null });
+    expect(await world.rooms((rooms) => rooms.get(rooms.idFromString(hash("sha256", "first a"))).lines())).toEqual([
+      "1",
+    ]);
+  });
+});
+
+test("the error for an unknown class suggests no binding of a plain one", () =>
+  play(new Deployment(Room), async (world) => {
+    expect(JSON.stringify(await world.http("objects/Room"))).toContain("This Worker has: ROOM.");
   }));
 
 test("an id that an object has left without a backup is not listed", () =>

@@ -29,6 +29,10 @@ const entry = {
   ),
   last_backup: nullable("ObjectBackup"),
 };
+const unrestored = described(
+  nullable("ObjectBackup"),
+  "The last backup of an earlier deployment, if the object has begun again without it.",
+);
 const counted = described(whole, "Objects at present, counted up to 10,000.");
 const lastRun = objectOf({
   time: text,
@@ -64,6 +68,7 @@ export const objectsDescription: ResourceDescription = {
       nodes: listOf("Node"),
       health: nullable(health),
       backups: listOf("ObjectBackup"),
+      unrestored,
     }),
   },
   operations: {
@@ -115,7 +120,7 @@ export const objectsDescription: ResourceDescription = {
       },
       answers: ok(
         "Both backups.",
-        objectOf({ class: text, ...address, restored: "ObjectBackup", saved: nullable("ObjectBackup") }),
+        objectOf({ class: text, ...address, restored: "ObjectBackup", saved: nullable("ObjectBackup"), unrestored }),
       ),
       errors: [...errors, "store_full"],
     },

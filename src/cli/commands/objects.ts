@@ -138,6 +138,14 @@ async function printState(state: ObjectState, { output }: Context): Promise<void
     await output.table(table);
   }
   for (const { text, advice } of state.health?.findings ?? []) output.note(`${text} ${advice}`, "yellow");
+  noteUnrestored(state, output);
+}
+
+function noteUnrestored({ unrestored }: ObjectState, output: Context["output"]): void {
+  if (unrestored === null) return;
+  const { id, time, size_bytes: bytes } = unrestored;
+  const cause = `This object has begun again without its data of an earlier deployment (${time}, ${sizeOf(bytes)}).`;
+  output.note(`${cause} To get that data, restore with --backup ${id}`, "yellow");
 }
 
 function activityOf({ state, health, quiescent, leader }: ObjectState): string {
@@ -161,6 +169,7 @@ async function restore(target: Target, flags: RestoreFlags): Promise<void> {
   const chosen = chooseBackup(state, flags.backup, time);
   const source = chosen === undefined ? "an earlier deployment" : chosen.time + originOf(chosen);
   const place = `${titleOf(state)} at ${connection.settings.url}`;
+  if (chosen?.other_deployment === false) noteUnrestored(state, output);
   await confirm(visible(`This replaces all data of ${place} with the backup of ${source}.`), flags.yes);
   const request = connection.administer((admin) =>
     admin.restoreObject(className, object, {

@@ -18,6 +18,8 @@ export interface ObjectEntry {
   readonly group: string;
   /** Null if the group is a hash, and its name is unknown. */
   readonly name: string | null;
+  /** The text of the id that this deployment gives to the name of a wrapped object. */
+  readonly id?: string;
   /** A `moved` object has its data in the plain class. */
   readonly state: "present" | "deleted" | "moved";
   readonly lastBackup?: ObjectBackup;
@@ -164,6 +166,15 @@ export class Registry {
       const reason = backupReasons.find((one) => one === word);
       return reason === undefined ? [] : { id, timeMs: Number(stamp), bytes, reason, registry: this.id };
     });
+  }
+
+  /** Whether the object was ever restored from a backup of another deployment. */
+  async hasInherited(group: string): Promise<boolean> {
+    return (await this.read(`inherited/${group}`)) !== undefined;
+  }
+
+  putInherited(group: string, { id }: ObjectBackup): Promise<void> {
+    return putShared(this.bucket, `${this.folder}inherited/${group}`, JSON.stringify(id));
   }
 
   /** Takes up to 1,000 keys. */

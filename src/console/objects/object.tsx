@@ -157,8 +157,8 @@ function Backups({ session: { admin }, object, state, reload }: BackupsOptions):
         >
           <p>
             This replaces all data of the object with the backup of {formatTime(chosen.time)}
-            {originOf(chosen)}. Its present data is backed up first. Calls to a large object fail until the restore is
-            complete, so keep this page open.
+            {originOf(chosen)}. Its present data is backed up first. Writes, and all calls to a large object, fail until
+            the restore is complete, so keep this page open.
           </p>
         </Dialog>
       )}

@@ -107,7 +107,8 @@ export interface ClassConstructor {
 export interface BackupStanding {
   /** Null unless it is stored. */
   readonly name: string | null;
-  readonly state: "present" | "moved";
+  /** `moved`: the plain object has the data. `absent`: this group has never held the object. */
+  readonly state: "present" | "moved" | "absent";
   /** Since the start of its last backup. */
   readonly isChanged: boolean;
   readonly isHalfRestored: boolean;
@@ -178,7 +179,7 @@ export interface ReplicatedClass extends Transactions {
   readonly sync?: () => Promise<void>;
   /** Whether a refusal fails a call even if the class has caught it, or if no caller has waited for it. */
   readonly isStrict: boolean;
-  /** See `noteSeeds`. */
+  /** See `noteSeeds` and `blankMark`. */
   readonly notesSeeds?: boolean;
   /** Reports that the error of a method has undone its writes. */
   readonly undone?: (method: string, error: unknown) => void;

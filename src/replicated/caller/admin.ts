@@ -81,7 +81,7 @@ const silenceMs = 5000;
 /** @param using calls its argument with the object's target */
 export function adminOf(using: <Result>(work: (target: Target) => Promise<Result>) => Promise<Result>): ObjectAdmin {
   const restore = (source: ExportSource): Promise<void> =>
-    using((target) => restoreObject(target, source, () => create(target)));
+    using((target) => restoreObject(target, source, () => createObject(target)));
   return {
     status: () => using(status),
     export: () => using(exportObject),
@@ -90,7 +90,7 @@ export function adminOf(using: <Result>(work: (target: Target) => Promise<Result
     restore,
     restoreFrom: (bucket, key) => restore(() => getStream(bucket, key)),
     delete: () => using(erase),
-    create: () => using(create),
+    create: () => using(createObject),
     replaceNode: (id, by) => using((target) => replaceNode(target, id, by)),
     setNodes: (nodes) => using((target) => setNodes(target, nodes)),
     recover: (node, options) =>
@@ -218,7 +218,7 @@ async function settleDeletion(target: Target): Promise<number | null> {
 }
 
 /** All callers derive the same group from the deleted one, so they need no agreement. */
-async function create(target: Target): Promise<void> {
+export async function createObject(target: Target): Promise<void> {
   const deletedEpoch = await settleDeletion(target);
   if (deletedEpoch === null) return;
   const epoch = deletedEpoch + 1;

@@ -4,7 +4,7 @@ import { logAccess } from "../../cluster/access/log.ts";
 import type { Target } from "../../cluster/target.ts";
 import { mayWrite } from "../../settings/format.ts";
 import { movingBack } from "../../settings/moves.ts";
-import { forgetName, nameById } from "../calls/id-index.ts";
+import { forgetName, nameById, requireName } from "../calls/id-index.ts";
 import { real } from "../sandbox/deferred-calls.ts";
 import { type Absence, absenceIn, notHere } from "../transfer/residence.ts";
 
@@ -127,6 +127,27 @@ export function movingRoute(
       return move();
     });
   };
+}
+
+/**
+ * Routes the calls for an id that the old namespace refuses, such as one of an earlier deployment. Only a name leads from it to a
+ * plain object.
+ */
+export function foreignRoute(routeOf: (name: string) => Route): Route {
+  let named: Route | undefined;
+  return async (call) => {
+    const name = await requireName(call.target);
+    return await (name === call.target.group ? call.send(false, name) : (named ??= routeOf(name))(call));
+  };
+}
+
+/** A namespace refuses the ids of all others. */
+export function isIdOf(namespace: DurableObjectNamespace | undefined, text: string): boolean {
+  try {
+    return namespace?.idFromString(text) !== undefined;
+  } catch {
+    return false;
+  }
 }
 
 /** Moves one object now, in the direction of the settings. Returns the side that has it. */

@@ -2,12 +2,24 @@
 
 import { env as workerEnvironment } from "cloudflare:workers";
 import { afterCall, real } from "../sandbox/deferred-calls.ts";
+import { defaultTimeoutMs, groupTarget } from "../../cluster/target.ts";
+import { groupEnvironment } from "../calls/deployment.ts";
+import { requireName } from "../calls/id-index.ts";
 import { groupOf, plainGroupOf } from "../calls/object-names.ts";
 import type { Replicated } from "../replicated.ts";
 import { idWith, isUnique, requireId, uniqueName } from "../calls/ids.ts";
 import { mayWrite } from "../../settings/format.ts";
 import { indexedId } from "./indexed-ids.ts";
-import { guardedRoute, type MoveOptions, movingRoute, type OldObject, sweep } from "./moving.ts";
+import {
+  foreignRoute,
+  guardedRoute,
+  isIdOf,
+  type MoveOptions,
+  movingRoute,
+  type OldObject,
+  type Route,
+  sweep,
+} from "./moving.ts";
 import type { Wrapped } from "../replicate.ts";
 import { type ReplicaConnections, type ReplicaOptions, stubOf } from "./stub.ts";
 
@@ -83,10 +95,7 @@ export function replicas(namespace: object, env: object = workerEnvironment): ob
     get,
     getByName: (name: string, options?: ReplicaOptions) => get(idFromName(name), options),
     idFromName,
-    idFromString: (text: string) => {
-      const id = requireId(text, mayWrite(env, "0.5"));
-      return idWith(undefined, () => id);
-    },
+    idFromString: (text: string) => idFromText(text, env),
     newUniqueId: (options?: DurableObjectNamespaceNewUniqueIdOptions) =>
       options?.jurisdiction === undefined ? idFromName(uniqueName()) : refuseJurisdiction(),
     jurisdiction: refuseJurisdiction,
@@ -104,16 +113,28 @@ function movingNamespace(namespace: DurableObjectNamespace, old: DurableObjectNa
     const name = typeof which === "string" ? which : requireIdObject(which).name;
     const text = name ?? which.toString();
     const oldId = (): DurableObjectId => (name === undefined ? old.idFromString(text) : old.idFromName(name));
-    return { name, text, open: () => old.get(oldId(), locationHint && { locationHint }) as unknown as OldObject };
+    const open = (): OldObject => old.get(oldId(), locationHint && { locationHint }) as unknown as OldObject;
+    return { name, text, open, isForeign: name === undefined && !isIdOf(old, text) };
+  };
+  const routeOf = (which: string | DurableObjectId, options?: StubOptions): Route => {
+    const { name, open, isForeign } = locate(which, options);
+    if (isForeign) return foreignRoute((found) => routeOf(found, options));
+    return movingRoute({ from: old, to: namespace }, env, name, open);
+  };
+  const moveForeign = async (text: string, options?: MoveOptions): ReturnType<Moving["move"]> => {
+    const name = isUnique(text)
+      ? text
+      : await requireName(groupTarget(groupEnvironment(namespace, env), text, defaultTimeoutMs));
+    return name === text ? "replicated" : await sweep(namespace, locate(name).open, name, options);
   };
   const get = (which: string | DurableObjectId, options?: StubOptions): ReplicaConnections => {
-    const { name, text, open } = locate(which, options);
+    const { name, text } = locate(which);
     return stubOf(namespace, env, plainGroupOf(text) ?? groupOf(text), options, {
       name: text,
       id: typeof which === "string" ? undefined : which,
       ...(!isUnique(text) && {
         needsLookup: name === undefined,
-        route: movingRoute({ from: old, to: namespace }, env, name, open),
+        route: routeOf(which, options),
       }),
     });
   };
@@ -126,15 +147,21 @@ function movingNamespace(namespace: DurableObjectNamespace, old: DurableObjectNa
     get,
     getByName: (name: string, options?: StubOptions) => get(idFromName(name), options),
     idFromName,
-    idFromString: (text: string) => (isUnique(text) ? idWith(undefined, () => text) : old.idFromString(text)),
+    idFromString: (text: string) =>
+      isUnique(text) || !isIdOf(old, text) ? idFromText(text, env) : old.idFromString(text),
     newUniqueId: (options?: DurableObjectNamespaceNewUniqueIdOptions) =>
       options?.jurisdiction === undefined ? old.newUniqueId() : refuseJurisdiction(),
     jurisdiction: refuseJurisdiction,
     move: (which: string | DurableObjectId, options?: MoveOptions) => {
-      const { name, open } = locate(which);
-      return afterCall(() => sweep(namespace, open, name, options));
+      const { name, text, open, isForeign } = locate(which);
+      return afterCall(() => (isForeign ? moveForeign(text, options) : sweep(namespace, open, name, options)));
     },
   };
+}
+
+function idFromText(text: string, env: object): DurableObjectId {
+  const id = requireId(text, mayWrite(env, "0.5"));
+  return idWith(undefined, () => id);
 }
 
 function nameOf(id: DurableObjectId, env: object): string {

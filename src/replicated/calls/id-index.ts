@@ -66,7 +66,7 @@ export async function withFoundObject<Result>(
 }
 
 /** Throws an error for an unknown id, which would reach an empty object in place of the intended one. */
-async function requireName(target: Target): Promise<string> {
+export async function requireName(target: Target): Promise<string> {
   const [deadline, backoff] = [new Deadline(Math.min(arrivalMs, target.timeoutMs / 2)), new Backoff(100, 1000)];
   for (const left = countdown(target); ; await backoff.wait(deadline)) {
     const name = await nameById(left());

@@ -77,6 +77,11 @@ export function reworded(advice: RegExp, instead: string): (error: unknown) => n
   };
 }
 
+/** The client of a group advises an `Idempotency-Key`, which neither a stub nor a move takes. */
+export function advising(instead: string): (error: unknown) => never {
+  return reworded(/[^.]*Idempotency-Key[^.]*\.$/, ` ${instead}`);
+}
+
 /** How often a caller that waits checks on its node, and how long that node has to respond. */
 export function patienceOf({ timeoutMs }: Target): number {
   return Math.min(Math.max(Math.ceil(timeoutMs / 2), minPatienceMs), maxPatienceMs);

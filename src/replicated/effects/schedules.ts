@@ -25,6 +25,7 @@ const putOffMs = 10_000;
 const missingMethodMs = 3_600_000;
 /** Far longer than a move takes from one page to the next. */
 const holdMs = 600_000;
+export const holdMark = "held";
 /**
  * The cluster time at which a method that has found no space runs again. The later ones wait behind it, unless they delete. The mark
  * stays until all have run.
@@ -133,12 +134,12 @@ export class Schedules implements Part {
 
   /** Postpones all methods. The hold expires, because a move can be given up without notice. */
   hold({ clusterMs }: Clock): void {
-    writeMark(this.sql, "held", clusterMs + holdMs);
+    writeMark(this.sql, holdMark, clusterMs + holdMs);
   }
 
   /** Ends a hold. */
   release(): void {
-    deleteMarks(this.sql, "held");
+    deleteMarks(this.sql, holdMark);
   }
 
   isHeld({ clusterMs }: Clock): boolean {
@@ -280,9 +281,9 @@ export function nextAlarmMs(sql: Sql): number | null {
   return sql.exec<{ time_ms: number }>(select, alarmId).toArray()[0]?.time_ms ?? null;
 }
 
-/** The cluster time until which a move holds the schedules; 0 if none does. */
+/** The cluster time until which a move or a restore holds the schedules; 0 if none does. */
 export function holdEndsMs(sql: Sql): number {
-  return readMark(sql, "held") ?? 0;
+  return readMark(sql, holdMark) ?? 0;
 }
 
 /** A thousand years, far below 2^53 together with any present time. */

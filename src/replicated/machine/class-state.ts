@@ -23,6 +23,7 @@ import { requireContent, requireCopies } from "../tables/table-rules.ts";
 import { readWatchedSchema } from "../tables/watched-schema.ts";
 import { thrownText } from "../base/thrown-text.ts";
 import { requirePortable, withoutRowids } from "../compat/portable-tables.ts";
+import { blankMark } from "../transfer/occupancy.ts";
 import { rehearseSnapshot } from "../transfer/snapshot-rehearsal.ts";
 
 /** Each entry of the log names the version in one byte. */
@@ -156,8 +157,10 @@ export class ClassState {
    *
    * A migration of large tables can take longer than an election. Then this node leads no more, and need not make it again when
    * it does.
+   *
+   * @param isBlank see `blankMark`
    */
-  *advance(next: NextEntry): Steps<MigrationRecord | null> {
+  *advance(next: NextEntry, isBlank: boolean): Steps<MigrationRecord | null> {
     const [{ partTables }, { instances }] = [this.host, this.host.object];
     const isInDeploy = hasEarlierRelease(next.rules);
     const to = Math.max(this.version, this.versionUnder(next.rules));
@@ -172,7 +175,7 @@ export class ClassState {
         : null;
     const { deferred } = this.methods;
     if (record === null) {
-      record = yield* this.prepare(to, isInDeploy, next);
+      record = yield* this.prepare(to, isInDeploy, next, isBlank);
       this.preparedCalls = deferred.splice(0);
       this.preparedIndex = next.index;
     } else {
@@ -244,11 +247,11 @@ export class ClassState {
   }
 
   /** Runs the code of the class, undoes it, and repeats its record as the other nodes will. */
-  private *prepare(to: number, isInDeploy: boolean, next: NextEntry): Steps<MigrationRecord | null> {
+  private *prepare(to: number, isInDeploy: boolean, next: NextEntry, isBlank: boolean): Steps<MigrationRecord | null> {
     const { sql, capture, runner } = this.host;
     const progress = { from: this.version };
     try {
-      const changes = yield* undone(this.change(progress, to, isInDeploy, next));
+      const changes = yield* undone(this.change(progress, to, isInDeploy, next, isBlank));
       runner.attempt(() => {
         this.repeat(changes);
         requireCopies(sql, capture, runner, rehearseSnapshot);
@@ -270,6 +273,7 @@ export class ClassState {
     to: number,
     isInDeploy: boolean,
     { index, timeMs: clusterMs }: NextEntry,
+    isBlank: boolean,
   ): Steps<readonly Change[]> {
     const { sql, recorder, runner } = this.host;
     const rewrite = isInDeploy ? (statement: Statement): Statement => withoutRowids(statement, sql, runner) : undefined;
@@ -290,6 +294,7 @@ export class ClassState {
         if (recorder.bytes > maxChangeBytes) throw new RangeError(`It wrote more than ${maxChangeBytes} bytes.`);
       }
       restoreLaterWrites?.();
+      if (isNew && isBlank) writeMark(recorder.watch(sql), blankMark, 1);
       if (isNew && isSetupUnstated(this.host.object)) writeMark(recorder.watch(sql), setupMarks.assignments, 1);
       requireContent(this.host.capture.watch());
       markMigrated(recorder.watch(sql), this.host.capture.watch());

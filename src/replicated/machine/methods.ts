@@ -27,10 +27,16 @@ import { type Moment, noWaiting } from "../sandbox/deterministic-globals.ts";
 import { alarmMethod } from "../effects/schedules.ts";
 import { SpaceCheck } from "./space-check.ts";
 import type { Statement } from "../tables/statement.ts";
-import { valuesTable } from "../tables/stored-values.ts";
 import { MustAwait, type Steps, undone, WaitsForOutside } from "../base/steps.ts";
-import { refuseMovingTables } from "../transfer/move-marks.ts";
-import { halfRestored, importMethod, importPages, type ImportStep, type TablePage } from "../transfer/table-import.ts";
+import { hasReceived, refuseMovingTables } from "../transfer/move-marks.ts";
+import {
+  exportedParts,
+  halfRestored,
+  importMethod,
+  importPages,
+  type ImportStep,
+  type TablePage,
+} from "../transfer/table-import.ts";
 import { decodeValue, encodeValue } from "../codec/values.ts";
 import { thrownText } from "../base/thrown-text.ts";
 import { requireContent, requireCopies } from "../tables/table-rules.ts";
@@ -40,6 +46,7 @@ import { indexMethod, storeEntry } from "../calls/id-index.ts";
 import { adoptAlarm, adoption, clearForMove } from "./adoption.ts";
 import {
   changeResidence,
+  describeContent,
   notHere,
   noteSeeds,
   requireResidence,
@@ -438,9 +445,10 @@ export class Methods {
   refuseMoving(method: string, { options: { sql, clock } }: Run, changes: () => readonly Change[]): void {
     const { partTables, capture } = this.host;
     if (clock === undefined || latestCopy(partTables) === 0) return;
-    const hasPut = method !== importMethod && changes().some(({ statement }) => statement.includes(valuesTable));
+    const own = method === importMethod ? [] : changes();
+    const parts = exportedParts.filter((name) => own.some(({ statement }) => statement.includes(name)));
     const tables = sql.hasErased || (sql.hasDefined && method !== importMethod) ? capture.watch().tables : sql.changed;
-    refuseMovingTables(this.host.sql, [...tables, ...(hasPut ? [{ name: valuesTable }] : [])], clock);
+    refuseMovingTables(this.host.sql, [...tables, ...parts.map((name) => ({ name }))], clock);
   }
 
   private withAdvice(error: unknown): unknown {
@@ -449,12 +457,17 @@ export class Methods {
   }
 
   private reside(change: ResidenceChange, command: CommandContext): Residence {
-    const { sql, recorder, partTables, object } = this.host;
+    const { sql, recorder, partTables, parts, object } = this.host;
     if (changeResidence(recorder.watch(sql), partTables, change, (this.journal.life?.calls.size ?? 0) > 0)) {
       object.instances.drop("restore");
       this.restartParts(command);
     }
-    return residenceOf(sql);
+    const { source, counts } = change;
+    return {
+      ...residenceOf(sql),
+      ...(source !== undefined && { hasSource: hasReceived(sql, partTables, source) }),
+      ...(counts === true && { content: describeContent(sql, parts.values) }),
+    };
   }
 
   /** Ends the hold of a copy, and lets all clients connect again. */

@@ -2,7 +2,7 @@
 
 import { isNamespace } from "../../env.ts";
 import { movingBack } from "../../settings/moves.ts";
-import { namespaceId } from "../caller/moving.ts";
+import { isIdOf, namespaceId } from "../caller/moving.ts";
 import { real } from "../sandbox/deferred-calls.ts";
 
 /** The class to which an object has moved. */
@@ -80,13 +80,8 @@ export class Bindings {
     return namespace !== undefined && namespaceId(namespace) === id;
   }
 
-  /** A namespace refuses the ids of all others. */
   private isOwn(name: string): boolean {
-    try {
-      return this.find(name)?.idFromString(String(this.own)) !== undefined;
-    } catch {
-      return false;
-    }
+    return isIdOf(this.find(name), String(this.own));
   }
 
   private find(name: string): DurableObjectNamespace | undefined {

@@ -11,10 +11,11 @@ import { leaveName } from "../calls/id-index.ts";
 import { identityOf } from "../calls/ids.ts";
 import { withName } from "../calls/object-calls.ts";
 import { groupOf } from "../calls/object-names.ts";
-import { copyTables, whileCallsWait } from "../transfer/move.ts";
+import { copyTables, whileCallsWait, withMoveAdvice } from "../transfer/move.ts";
 import { departureKey, markAsMoved, movedKey, movedTo, refuseWrites } from "../transfer/moved-object.ts";
 import { sendResidence } from "../transfer/page-calls.ts";
 import { copyToPlain } from "../transfer/plain-copy.ts";
+import { describeContent } from "../transfer/residence.ts";
 import type { Bindings, Home } from "./bindings.ts";
 import { digestOfData, hasData } from "./plain-data.ts";
 import { PlainInstance } from "./plain-instance.ts";
@@ -27,6 +28,8 @@ interface Departure {
   readonly isOpen?: true;
   /** Of the data that has stayed behind. */
   readonly digest?: string;
+  /** The alarm that belongs to that data. It is set again if an operator keeps the data. */
+  readonly alarmMs?: number | null;
   /** Stays the same until the object has returned, even if `to` changes. */
   readonly home?: Home;
 }
@@ -82,6 +85,9 @@ export class Mover {
 
   /** A constructor must see the alarm that wakes it. An empty object waits for its first call, so that a new name stays empty. */
   async start(): Promise<void> {
+    // Only a version without `movable` can have set this alarm.
+    const alarmMs = this.departure.isOpen === true ? await this.ctx.storage.getAlarm() : null;
+    if (alarmMs !== null) this.departure = { ...this.departure, alarmMs };
     if (this.destination !== undefined || !(await hasData(this.ctx.storage))) return;
     this.isOwner = true;
     await this.plain.ready;
@@ -157,6 +163,7 @@ export class Mover {
     };
     this.begunAtMs = Date.now();
     this.running = this.advance(request)
+      .catch(withMoveAdvice)
       .catch(failed)
       .finally(() => ([this.running, this.holdsCalls] = [null, false]));
     return this.running;
@@ -170,10 +177,11 @@ export class Mover {
     const { destination } = this;
     if (destination !== undefined) {
       const target = await this.targetOf(destination);
+      if (this.departure.home === undefined && request?.keep !== "replicated") await this.requireReceiver(target);
       // A named object that was first reached by its id has moved under that id. It comes back, and moves under its name.
       const isMisplaced = request !== undefined && destination === id && name !== id;
       const returns = this.movesBack || isMisplaced;
-      const keepsOwn = (returns || request?.isSweep === true) && (await this.keepsOwnWrites(request?.keep));
+      const keepsOwn = (returns || request?.isSweep === true) && (await this.keepsOwnWrites(target, request?.keep));
       await (returns || keepsOwn ? this.moveBack(target, keepsOwn) : this.open(target));
     }
     if (request === undefined || this.movesBack) return;
@@ -183,12 +191,29 @@ export class Mover {
     if (this.destination === undefined) await this.moveIn(name, request.keep);
   }
 
+  /** `moveTables` has not stored the class to which it moved the object. Any other one would serve it empty. */
+  private async requireReceiver(target: Target): Promise<void> {
+    if ((await sendResidence(target, { to: 0, source: String(this.ctx.id) })).hasSource === true) return;
+    const { binding } = this.host.bindings.nextHome;
+    throw new Error(
+      `moveTables() has moved this object, but ${binding} does not have it. Set "to" of movable() to the class that has. If the object was deleted there, confirm ${binding} with move(name, { keep: "replicated" }).`,
+    );
+  }
+
+  private async conflict(target: Target): Promise<Error> {
+    const { content = "" } = await sendResidence(target, { to: 0, counts: true });
+    const own = describeContent(this.ctx.storage.sql, this.ctx.storage.kv);
+    return new Error(
+      `Both the plain object (${own}) and the replicated one (${content}) have taken writes, so neither was replaced. Choose with move(name, { keep: "plain" }) or { keep: "replicated" }. To see both, export the replicated one with $admin, and keep the plain one.`,
+    );
+  }
+
   /** After a rollback to a version without `movable`, the class has served from the data that stayed behind. */
-  private async keepsOwnWrites(keep: MoveRequest["keep"]): Promise<boolean> {
+  private async keepsOwnWrites(target: Target, keep: MoveRequest["keep"]): Promise<boolean> {
     if (this.departure.digest === undefined) return false;
     const digest = await digestOfData(this.ctx);
     if (digest === this.departure.digest) return false;
-    if (keep === undefined) throw conflict();
+    if (keep === undefined) throw await this.conflict(target);
     if (keep === "replicated") this.departure = { ...this.departure, digest };
     return keep === "plain";
   }
@@ -206,7 +231,7 @@ export class Mover {
     if (residence % 2 === 0) await this.giveWay(name, Math.max(2, residence), keep === "replicated");
     else {
       await withName(target, name, () =>
-        copyTables(this.ctx, target, () => this.depart(name, residence + 1), {
+        copyTables(this.ctx, target, (alarmMs) => this.depart(name, residence + 1, alarmMs), {
           residence,
           identity: identityOf(this.ctx.id, target.group, name === String(this.ctx.id) ? undefined : name),
           beforeLastPass: () => this.quiesce(),
@@ -222,7 +247,7 @@ export class Mover {
   /** Leaves the name to a replicated object that already serves. */
   private async giveWay(name: string, residence: number, dropsData: boolean): Promise<void> {
     const requireEmpty = async (): Promise<void> => {
-      if (!dropsData && (await hasData(this.ctx.storage))) throw conflict();
+      if (!dropsData && (await hasData(this.ctx.storage))) throw await this.conflict(await this.targetOf(name));
     };
     await requireEmpty();
     await this.quiesce();
@@ -248,9 +273,9 @@ export class Mover {
   }
 
   /** This write decides the move. */
-  private depart(name: string, residence: number): void {
+  private depart(name: string, residence: number, alarmMs: number | null = null): void {
     markAsMoved(this.ctx, name);
-    this.departure = { residence };
+    this.departure = { residence, alarmMs };
     if (this.instance !== null) refuseWrites(this.ctx);
     this.instance?.interrupt();
   }
@@ -269,7 +294,7 @@ export class Mover {
     // The timers of the instance from before the move would write again.
     if (this.instance !== null) this.ctx.abort(restartsToMove);
     this.holdsCalls = true;
-    const { residence: from } = this.departure;
+    const { residence: from, alarmMs = null } = this.departure;
     const residence = from % 2 === 0 ? from + 1 : from;
     const arrive = (): void => {
       for (const key of [movedKey, departureKey]) storage.kv.delete(key);
@@ -277,7 +302,9 @@ export class Mover {
     };
     if (keepsOwn) {
       await this.close(target, residence);
-      return arrive();
+      arrive();
+      if (alarmMs !== null) await storage.setAlarm(alarmMs);
+      return;
     }
     this.departure = { residence };
     await storage.setAlarm(Date.now() + retryMs);
@@ -308,12 +335,6 @@ export class Mover {
 function unknownName(): Error {
   return new Error(
     "This id does not show the name of its object. Pass the name to move(), or { isUnique: true } for an id of newUniqueId().",
-  );
-}
-
-function conflict(): Error {
-  return new Error(
-    'Both the plain and the replicated object have taken writes, so neither was replaced. Choose with move(name, { keep: "plain" }) or { keep: "replicated" }.',
   );
 }
 

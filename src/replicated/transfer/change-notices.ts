@@ -2,13 +2,14 @@
 
 import { type ByteReader, ByteWriter } from "../../bytes/records.ts";
 import type { Sql } from "../../state-machine.ts";
-import { deleteMarks, isHalfRestored, isVacant, readMark, residenceIn, writeMark } from "../base/marks.ts";
+import { deleteMarks, isHalfRestored, namesMarks, readMark, residenceIn, writeMark } from "../base/marks.ts";
 import { type CommandContext, type Part, partNumbers } from "../base/parts.ts";
 import type { BackupStanding, ReplicatedClass } from "../base/replicated-class.ts";
 import { storedName, storeName } from "../calls/ids.ts";
-import { encodePartCommand } from "../codec/call-codec.ts";
+import { type Command, encodePartCommand } from "../codec/call-codec.ts";
 import type { Change } from "../tables/recorder.ts";
 import { decodeValue } from "../codec/values.ts";
+import { blankMark, isUse, occupancyOf } from "./occupancy.ts";
 
 /** The read that returns the `BackupStanding`. No class can have a method of this name. */
 export const standingMethod = "#backup";
@@ -46,6 +47,10 @@ function needsBackup(change: Change): boolean {
   return !String(name).startsWith("backup ");
 }
 
+function changesData(change: Change): boolean {
+  return !namesMarks(change) && !/^[A-Z ]+ replicated_import/.test(change.statement) && needsBackup(change);
+}
+
 function encode(kind: (typeof kinds)[number], write: (writer: ByteWriter) => unknown = () => null): Uint8Array {
   const writer = new ByteWriter().u8(kinds.indexOf(kind));
   write(writer);
@@ -77,6 +82,7 @@ export class ChangeNotices implements Part {
   private hasBegun = false;
   /** Whether a plain object is moving in for the first time. It registers when it has arrived. */
   private isArriving = false;
+  private isAbsent = false;
   private isSending = false;
   /** Limits the attempts of a busy object while the bucket fails. In cluster time. */
   private quietUntilMs = 0;
@@ -86,13 +92,14 @@ export class ChangeNotices implements Part {
     this.readMarks();
   }
 
-  /** Call it when an entry of the log has changed a mark. */
+  /** Call it when an entry of the log has changed a mark, or the version of the tables. */
   readMarks(): void {
     const { sql, object } = this.host;
     // A write must delete this mark even while no bucket is bound.
     const saved = readMark(sql, marks.saved);
     this.hasBegun = false;
     this.applied = { saved };
+    this.isAbsent = occupancyOf(sql, this.host.version()) === "absent";
     if (object.registrar === undefined) return;
     const residence = residenceIn(sql);
     this.isArriving = residence === 1;
@@ -102,7 +109,9 @@ export class ChangeNotices implements Part {
   }
 
   /** Adds to the record of a command that the object needs another backup, so the write and that fact commit together. */
-  record(changes: readonly Change[], timeMs: number): void {
+  record(command: Command, changes: readonly Change[], timeMs: number): void {
+    const arrives = this.isAbsent && (isUse(command) || changes.some(changesData));
+    if (arrives && readMark(this.host.sql, blankMark) !== undefined) deleteMarks(this.host.sql, blankMark);
     const { saved, confirmed = Infinity } = this.applied;
     const isOld = timeMs - confirmed > repeatAfterMs;
     if (saved === undefined && !this.hasBegun && !isOld) return;
@@ -115,7 +124,7 @@ export class ChangeNotices implements Part {
     const { sql, partTables, object } = this.host;
     return {
       name: storedName(sql),
-      state: isVacant(sql) ? "moved" : "present",
+      state: occupancyOf(sql, this.host.version()),
       isChanged: readMark(sql, marks.saved) !== this.host.version(),
       isHalfRestored: isHalfRestored(partTables),
       isWrapped: object.isWrapped === true,
@@ -178,8 +187,8 @@ export class ChangeNotices implements Part {
   /** An object without any mark owes one too, so objects that are older than the bucket register when they wake. */
   private get owesNotice(): boolean {
     const [{ saved, confirmed }, version] = [this.applied, this.host.version()];
-    if (this.host.object.registrar === undefined || this.isArriving) return false;
-    return version > 0 && saved !== version && confirmed === undefined;
+    if (this.host.object.registrar === undefined || this.isAbsent || this.isArriving) return false;
+    return saved !== version && confirmed === undefined;
   }
 
   private get round(): number {

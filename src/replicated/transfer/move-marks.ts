@@ -2,12 +2,13 @@
 
 import { machineTables } from "../../sql/definitions.ts";
 import type { Sql } from "../../state-machine.ts";
-import { deleteMarks, marksAfter, readMark, writeMark } from "../base/marks.ts";
+import { deleteMarks, latestCopy, marksAfter, readMark, writeMark } from "../base/marks.ts";
 import type { Clock } from "../base/parts.ts";
 import type { Identity } from "../calls/ids.ts";
 import { holdEndsMs } from "../effects/schedules.ts";
 import { valuesTable } from "../tables/stored-values.ts";
 import type { SchemaEntry } from "../../sql/table-shape.ts";
+import { isHeldForRestore } from "./restore-hold.ts";
 
 /** Precedes and follows the pages of each attempt to move. */
 export interface MoveCheck {
@@ -48,6 +49,12 @@ function refuseLaterValues(sql: Sql, source: string): void {
   throw new Error(
     "Another plain object has moved here, and this move would replace the values of put(). Move to another name.",
   );
+}
+
+/** Whether `moveTables` can have moved this plain object here. 0.2.0 and a restore leave only the number of their copy. */
+export function hasReceived(sql: Sql, parts: Sql, source: string): boolean {
+  const sources = marksAfter(sql, "claimed ");
+  return sources.length === 0 ? latestCopy(parts) !== 0 : sources.includes(source);
 }
 
 export function refuseSecondMove(sql: Sql, source: string): void {
@@ -92,9 +99,12 @@ export function checkMove(sql: Sql, { source, step, tables }: MoveCheck): void {
   if (step === 0) for (const table of tables) writeMark(sql, `moving ${table}`, 1);
 }
 
-/** Throws an error if a move could replace what a call has written to these tables. */
+/** Throws an error if a move or a restore could replace what a call has written to these tables. */
 export function refuseMovingTables(sql: Sql, changed: readonly { readonly name: string }[], now: Clock): void {
   if (changed.length === 0 || now.clusterMs >= holdEndsMs(sql)) return;
+  if (isHeldForRestore(sql, now)) {
+    throw new Error("This object is being restored, so it takes no writes. Call again later.");
+  }
   const found = changed.find(({ name }) => readMark(sql, `moving ${name}`) !== undefined);
   if (found === undefined) return;
   throw new Error(`The table ${found.name} is being moved here. Call again when moveTables() has succeeded.`);

@@ -13,7 +13,7 @@ import type { Replicated } from "../replicated.ts";
 import { TableCopy } from "./table-copy.ts";
 import type { TablePage } from "./table-import.ts";
 import type { Identity } from "../calls/ids.ts";
-import { withName } from "../calls/object-calls.ts";
+import { advising, withName } from "../calls/object-calls.ts";
 import type { Wrapped } from "../replicate.ts";
 import { classSchema } from "./class-schema.ts";
 
@@ -35,6 +35,8 @@ const maxLastPasses = 10;
 const timeoutMs = 25_000;
 /** The copies of the objects in this isolate. */
 const running = new WeakMap<DurableObjectState, Promise<void>>();
+
+export const withMoveAdvice = advising("It is safe to retry the move.");
 
 /**
  * Copies all SQL tables of a plain object, and after `guardMove` its values, into the replicated object of this name. Meanwhile the plain one serves. At the end its
@@ -58,7 +60,7 @@ export async function moveTables<Class extends Replicated | Wrapped>(
     // A second copy would go on after the end of the first one, and undo what the replicated object has done since.
     const moving = running.get(ctx) ?? move(ctx, namespace, name, env).finally(() => running.delete(ctx));
     running.set(ctx, moving);
-    await moving;
+    await moving.catch(withMoveAdvice);
   }
   if (movedTo(ctx) !== name) throw new Error(`This object has already moved to ${JSON.stringify(movedTo(ctx))}.`);
 }
@@ -88,7 +90,7 @@ async function move<Class extends Replicated | Wrapped>(
 export async function copyTables(
   ctx: DurableObjectState,
   target: Target,
-  depart: () => void,
+  depart: (alarmMs: number | null) => void,
   whole?: WholeObject,
 ): Promise<void> {
   const { sql, kv } = ctx.storage;
@@ -99,13 +101,14 @@ export async function copyTables(
   };
   // Programs of 0.2.0 have no guard, and may leave values behind on purpose. The guard also hides the marks of a move.
   const copy = new TableCopy(sql, attempt.copy, send, isGuarded(ctx) ? kv : undefined, () => nextEvent(ctx));
-  const check = async (): Promise<void> => {
+  const check = async (): Promise<number | null> => {
     const rest = isGuarded(ctx) && {
       alarmMs: (await ctx.storage.getAlarm()) ?? whole?.ringingMs() ?? null,
       schema: classSchema(sql),
       ...(whole && { identity: whole.identity }),
     };
     await sendCheck(target, { ...attempt, ...rest, tables: copy.tables().map((table) => table.name) });
+    return rest === false ? null : rest.alarmMs;
   };
   await check();
   attempt.step += 1;
@@ -119,8 +122,8 @@ export async function copyTables(
       const mark = changeMarkOf(ctx);
       do await copy.update();
       while (!copy.isComplete);
-      await check();
-      if (changeMarkOf(ctx) === mark) return depart();
+      const alarmMs = await check();
+      if (changeMarkOf(ctx) === mark) return depart(alarmMs);
     }
     throw new Error("The object goes on writing while its calls wait. Retry the move.");
   });

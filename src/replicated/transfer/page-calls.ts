@@ -6,6 +6,7 @@ import { write } from "../calls/object-calls.ts";
 import type { MoveCheck } from "./move-marks.ts";
 import { importMethod, type ImportStep, type TablePage } from "./table-import.ts";
 import { type Residence, type ResidenceChange, residenceMethod } from "./residence.ts";
+import type { HoldStep } from "./restore-hold.ts";
 import { encodeValue } from "../codec/values.ts";
 
 const callBytes = 1_000_000;
@@ -30,6 +31,10 @@ export async function sendPages(target: Target, pages: readonly TablePage[]): Pr
 /** Throws an error if the object refuses this move. */
 export async function sendCheck(target: Target, check: MoveCheck): Promise<void> {
   await call(target, [check]);
+}
+
+export async function sendHold(target: Target, step: HoldStep): Promise<void> {
+  await call(target, [step]);
 }
 
 /** Makes the object refuse all later pages of this plain object. */

@@ -36,6 +36,7 @@ export function registrarOf(
   const bucket = bucketOf(env);
   if (bucket === undefined || isIndexGroup(group)) return undefined;
   return async ({ name, state, round }, noticeMs, confirmation) => {
+    if (state === "absent") return false;
     const send = async (): Promise<void> => {
       const registry = Registry.of(bucket, env.RAFT_NODE);
       await registry.register({ group, name: plainGroupOf(group) ?? name, state });

@@ -12,6 +12,7 @@ import {
   writeMark,
 } from "../base/marks.ts";
 import { type Call, encodeResult } from "../codec/call-codec.ts";
+import { classSchema } from "./class-schema.ts";
 import { exportedTables } from "./table-export.ts";
 import { halfRestored, type ImportStep } from "./table-import.ts";
 import { digestOf, readPage, type Row } from "./table-pages.ts";
@@ -24,6 +25,10 @@ export interface ResidenceChange {
   readonly to: number;
   /** `used`: the object has never moved, and has data. `busy`: calls are waiting in it, or effects are under way. */
   readonly unless?: "used" | "busy" | undefined;
+  /** The id of a plain object, for `hasSource`. */
+  readonly source?: string;
+  /** Asks for `content`. */
+  readonly counts?: true;
 }
 
 /** On the error of a call that has not run, because the plain object may have the data. */
@@ -34,9 +39,14 @@ export interface Absence {
 
 export interface Residence extends Absence {
   readonly residence: number;
+  /** See `hasReceived`. */
+  readonly hasSource?: boolean;
+  /** See `describeContent`. */
+  readonly content?: string;
 }
 
 const seedsMark = "seeds ";
+const maxDescribed = { tables: 20, rows: 100_000, values: 100 };
 
 /** Returns the encoded result of a call that may not run here; otherwise null. */
 export function refusalOf(sql: Sql, { mustHaveMoved }: Call): Uint8Array | null {
@@ -115,6 +125,18 @@ function* digestsOf(sql: Sql): Generator<string> {
       after = last;
     } while (after !== null);
   }
+}
+
+/** Summarizes either side for an operator who has to choose between them. */
+export function describeContent(sql: Sql, values: { list(options: { limit: number }): Iterable<unknown> }): string {
+  const upTo = (count: number, max: number): string => (count < max ? String(count) : `${max} or more`);
+  const tables = classSchema(sql).filter(({ type, name }) => type === "table" && hasRows(sql, quoted(name)));
+  const rows = tables.slice(0, maxDescribed.tables).map(({ name }) => {
+    const select = `SELECT count(*) AS count FROM (SELECT 1 FROM ${quoted(name)} LIMIT ${maxDescribed.rows})`;
+    return `rows of ${name}: ${upTo(Number(sql.exec(select).toArray()[0]?.["count"]), maxDescribed.rows)}`;
+  });
+  const { length } = Array.from(values.list({ limit: maxDescribed.values }), () => null);
+  return [...rows, `values: ${upTo(length, maxDescribed.values)}`].join(", ");
 }
 
 export function hasRows(sql: Sql, from: string): boolean {

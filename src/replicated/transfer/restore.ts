@@ -6,7 +6,8 @@ import { mayWrite } from "../../settings/format.ts";
 import { leaveName } from "../calls/id-index.ts";
 import { maxChangeBytes } from "../tables/recorder.ts";
 import { decodeExport, type ExportHeader } from "./export-format.ts";
-import { nextCopy, sendPages } from "./page-calls.ts";
+import { nextCopy, sendHold, sendPages } from "./page-calls.ts";
+import { type HoldStep, restoreHoldMs } from "./restore-hold.ts";
 import type { TablePage } from "./table-import.ts";
 import { type Page, pageOf } from "./table-pages.ts";
 
@@ -28,8 +29,15 @@ const libraryTables = [
 /**
  * Reads the export three times: to check its bytes, to let the object try every row, and only then to replace the rows. Neither
  * the Worker nor a large object has room for a copy.
+ *
+ * @param save runs before the rows are replaced. From its start the object takes no writes
  */
-export async function restoreObject(target: Target, source: ExportSource, create: () => Promise<void>): Promise<void> {
+export async function restoreObject(
+  target: Target,
+  source: ExportSource,
+  create: () => Promise<void>,
+  save?: () => Promise<void>,
+): Promise<void> {
   const reader = new ExportReader(source);
   const { empty, count, schema, identity } = await survey(reader.read());
   await create();
@@ -43,13 +51,39 @@ export async function restoreObject(target: Target, source: ExportSource, create
   const own = identity?.group === target.group ? identity : undefined;
   // A new deployment has an empty index.
   if (own?.name !== undefined && mayWrite(target.env, "0.5")) await leaveName({ ...target, group: own.id }, own.name);
-  await sendAll(target, empty.toReversed(), reader.readAgain(), (page, step) => ({
-    ...page,
-    ...restore,
-    step,
-    ...(step === 0 && { exported: empty.map(({ table }) => table), schema, identity: own }),
-    isLast: step === empty.length + count - 1,
-  }));
+  const replace = (): Promise<void> =>
+    sendAll(target, empty.toReversed(), reader.readAgain(), (page, step) => ({
+      ...page,
+      ...restore,
+      step,
+      ...(step === 0 && {
+        exported: empty.map(({ table }) => table),
+        schema,
+        identity: own,
+        ...(save && { needsHold: true }),
+      }),
+      isLast: step === empty.length + count - 1,
+    }));
+  await (save === undefined ? replace() : whileHeld(target, restore.copy, save, replace));
+}
+
+/** If a renewal fails, the hold can expire. The object then refuses the first step of `replace`, whose last one ends the hold. */
+async function whileHeld(
+  target: Target,
+  copy: number,
+  save: () => Promise<void>,
+  replace: () => Promise<void>,
+): Promise<void> {
+  const tryTo = (hold: HoldStep["hold"]): Promise<void> => sendHold(target, { copy, hold }).catch(() => undefined);
+  await sendHold(target, { copy, hold: "begin" });
+  const timer = setInterval(() => void tryTo("renew"), restoreHoldMs / 4);
+  try {
+    await save().finally(() => clearInterval(timer));
+    await replace();
+  } catch (error) {
+    await tryTo("end");
+    throw error;
+  }
 }
 
 /** Returns the number of pages, and for each table a page that empties it. */

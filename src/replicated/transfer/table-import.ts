@@ -37,6 +37,7 @@ import {
   tooLarge,
   tryingRows,
 } from "./row-checks.ts";
+import { changeHold, type HoldStep, requireRestoreHold } from "./restore-hold.ts";
 import type { Clock } from "../base/parts.ts";
 import { type Change, changeOf, maxChangeBytes, recordBytesOf, type Recorder } from "../tables/recorder.ts";
 import { failureOf, isStorageFailure, tableVersionIn } from "../base/replicated-class.ts";
@@ -95,6 +96,8 @@ export interface TablePage extends SourceColumns {
   readonly isCheck?: boolean;
   /** Of an object that has moved in. Each page of its export has it, and so does the first step of a restore. */
   readonly identity?: Identity | undefined;
+  /** Whether the object must have taken no write since a `HoldStep`. */
+  readonly needsHold?: true;
   /** Whether it completes its restore. */
   readonly isLast?: boolean;
 }
@@ -106,7 +109,7 @@ export interface PagePart {
   readonly bytes: Uint8Array;
 }
 
-export type ImportStep = TablePage | PagePart | MoveCheck | MoveEnd;
+export type ImportStep = TablePage | PagePart | MoveCheck | MoveEnd | HoldStep;
 
 export interface Adoption {
   restore(schema: readonly SchemaEntry[]): void;
@@ -166,6 +169,7 @@ export function importPages(host: ImportHost, pages: readonly ImportStep[], now:
     if ("source" in page) refuseSecondMove(sql, page.source);
     // Only a restore ends that state, and it would replace the moved rows.
     if ("source" in page && isHalfRestored(sql)) throw halfRestored();
+    if ("needsHold" in page && !isHalfRestored(sql)) requireRestoreHold(sql, now);
     requireLatest(sql, page.copy, "version" in page && page.isCheck !== true);
     if ("step" in page) requireEarlierSteps(sql, page.copy, page.step, "source" in page ? "move" : "restore");
     if ("source" in page && (page.step ?? 0) > 0) requireHold(sql, now);
@@ -175,6 +179,7 @@ export function importPages(host: ImportHost, pages: readonly ImportStep[], now:
       checkMove(sql, page);
       host.adoption?.move(page);
     } else if ("position" in page) keepPart(sql, page);
+    else if ("hold" in page) changeHold(sql, page, now);
     // Workers of 0.2.0 send nothing again.
     else if (page.exact === undefined) importPage(host, page, now, () => true);
     else if (

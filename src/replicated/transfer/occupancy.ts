@@ -1,0 +1,31 @@
+/** Decides whether a group holds its object, for registration, lists, backups and restores alike. */
+
+import type { Sql } from "../../state-machine.ts";
+import { readMark, residenceIn } from "../base/marks.ts";
+import { partNumbers } from "../base/parts.ts";
+import type { BackupStanding } from "../base/replicated-class.ts";
+import { nameMethod } from "../calls/ids.ts";
+import type { Command } from "../codec/call-codec.ts";
+import { residenceMethod } from "./residence.ts";
+import { importMethod } from "./table-import.ts";
+
+/**
+ * Any command creates the tables, even one that only looks for the object. Such a command sets this mark with them, and the first use or
+ * write deletes it. So an object that was emptied has none, and neither has one of an earlier release.
+ */
+export const blankMark = "blank";
+
+/** @param version of the tables */
+export function occupancyOf(sql: Sql, version: number): BackupStanding["state"] {
+  if (version === 0) return "absent";
+  const residence = residenceIn(sql);
+  if (residence > 0) return residence % 2 === 0 ? "present" : "moved";
+  return readMark(sql, blankMark) === undefined ? "present" : "absent";
+}
+
+/** Whether a command reaches the class in a group to which no object has moved. Its caller may then rely on the rows of the setup. */
+export function isUse(command: Command | undefined): boolean {
+  if (command?.kind !== "call") return command?.kind === "part" && command.part !== partNumbers.notices;
+  const { mustHaveMoved, method } = command.call;
+  return mustHaveMoved !== true && ![residenceMethod, nameMethod, importMethod].includes(method);
+}

@@ -1,0 +1,31 @@
+/** Keeps an object unchanged from the backup that can undo a restore until that restore has replaced its rows. */
+
+import type { Sql } from "../../state-machine.ts";
+import { deleteMarks, readMark, writeMark } from "../base/marks.ts";
+import type { Clock } from "../base/parts.ts";
+import { holdMark } from "../effects/schedules.ts";
+
+export interface HoldStep {
+  readonly copy: number;
+  readonly hold: "begin" | "renew" | "end";
+}
+
+/** The Worker of a restore can end at any time, so a hold expires unless it is renewed. */
+export const restoreHoldMs = 60_000;
+/** With this prefix, it is deleted together with the hold of the schedules. */
+const mark = `${holdMark} for a restore`;
+
+export function changeHold(sql: Sql, { hold }: HoldStep, now: Clock): void {
+  if (hold === "end") return deleteMarks(sql, holdMark);
+  if (hold === "renew") requireRestoreHold(sql, now);
+  for (const name of [holdMark, mark]) writeMark(sql, name, now.clusterMs + restoreHoldMs);
+}
+
+export function isHeldForRestore(sql: Sql, { clusterMs }: Clock): boolean {
+  return clusterMs < (readMark(sql, mark) ?? 0);
+}
+
+export function requireRestoreHold(sql: Sql, now: Clock): void {
+  if (isHeldForRestore(sql, now)) return;
+  throw new Error("The restore has stalled, and the object may have taken writes since its backup. Retry the restore.");
+}
