@@ -4,7 +4,8 @@ import { existsSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { type Browser, chromium } from "playwright-core";
 
-const names = ["chromium", "chromium-browser", "google-chrome", "google-chrome-stable"];
+/** A whole browser draws its own windows even without a screen, which takes most of its time. So the headless shell comes first. */
+const names = ["chromium-headless-shell", "chromium", "chromium-browser", "google-chrome", "google-chrome-stable"];
 const macPath = "/Applications/Google Chrome.app/Contents/MacOS/Google Chrome";
 
 export const browserHint = "No browser was found: install Chrome, or Debian's package chromium.";
@@ -12,7 +13,7 @@ export const browserHint = "No browser was found: install Chrome, or Debian's pa
 /** Returns its path, or undefined if there is none. */
 export function findBrowser(): string | undefined {
   const folders = (process.env["PATH"] ?? "").split(delimiter);
-  const paths = folders.flatMap((folder) => names.map((name) => join(folder, name)));
+  const paths = names.flatMap((name) => folders.map((folder) => join(folder, name)));
   return [...paths, macPath].find((path) => existsSync(path));
 }
 
