@@ -22,6 +22,10 @@ import { projectPath } from "../support/source-tree.ts";
 let folder: string;
 /** Serves the examples of all pages, because readers come from other pages. */
 let store: LocalCluster | undefined;
+/** The programs of all pages, each with the name of its folder. */
+const programNames = new Map<Block, string>();
+/** What the compiler has printed for them. */
+let compilerLines: readonly string[] | undefined;
 
 beforeAll(() => {
   // Inside the project, so that the compiler finds its types.
@@ -88,7 +92,7 @@ function describeSessions(name: string, sessions: readonly Session[], program?: 
     let cluster: LocalCluster;
 
     beforeAll(async () => {
-      const start = async (block: Block) => await startCluster(writeProgram(block), bindingsOf(block));
+      const start = async (block: Block) => await startCluster(entryOf(block), bindingsOf(block));
       cluster = program === undefined ? (store ??= await startCluster()) : await start(program);
     });
 
@@ -121,6 +125,7 @@ for (const page of [...pages, ...transcripts]) {
   if (isLong || page === "README.md") sessions.push(...readSessions(ofTheStore, "zsh").toReversed());
   if (sessions.length > 0) describeSessions(page, sessions);
   for (const program of programs) {
+    programNames.set(program, `program-${programNames.size}`);
     const examples = readSessions(blocks.filter(({ heading }) => heading === program.heading));
     describeSessions(`${page}, ${program.heading}`, examples, program);
   }
@@ -140,22 +145,32 @@ function bindingsOf({ text }: Block): Record<string, string> {
   );
 }
 
-/** Writes a program into a project, and returns its path. Throws if it does not compile. */
-function writeProgram({ text, line }: Block): string {
-  const path = mkdtempSync(join(folder, `program-${line}-`));
-  writeFileSync(join(path, "program.ts"), text);
-  // The local cluster calls the class of its nodes by this name.
-  const entry = `export * from "./program.ts";\nexport { default, ${nodeClassOf(text)} as KeyValueNode } from "./program.ts";\n`;
-  writeFileSync(join(path, "entry.ts"), entry);
+/** Returns the path of a program's entry. Throws if the program does not compile. */
+function entryOf(program: Block): string {
+  const name = programNames.get(program)!;
+  compilerLines ??= compilePrograms();
+  // A user's compiler sees this project's types alone, not how it comes to them.
+  const complaints = compilerLines.filter((line) => line.includes(`${name}/program.ts`)).join("\n");
+  if (complaints !== "") throw new Error(`the program at line ${program.line} does not compile: ${complaints}`);
+  return join(folder, "programs", name, "entry.ts");
+}
+
+/** The compiler takes seconds for the library, so all programs share one project. */
+function compilePrograms(): string[] {
+  const path = join(folder, "programs");
+  for (const [{ text }, name] of programNames) {
+    mkdirSync(join(path, name), { recursive: true });
+    writeFileSync(join(path, name, "program.ts"), text);
+    // The local cluster calls the class of its nodes by this name.
+    const entry = `export * from "./program.ts";\nexport { default, ${nodeClassOf(text)} as KeyValueNode } from "./program.ts";\n`;
+    writeFileSync(join(path, name, "entry.ts"), entry);
+  }
   const compilerOptions = { paths: { "durable-raft": [relative(path, resolve(projectPath, "src/index.ts"))] } };
   const configuration = { extends: resolve(projectPath, "tsconfig.json"), compilerOptions, include: ["."] };
   writeFileSync(join(path, "tsconfig.json"), JSON.stringify(configuration));
   const compiler = resolve(projectPath, "node_modules/typescript/bin/tsc");
   const { stdout } = spawnSync(process.execPath, [compiler, "--pretty", "false", "-p", path], { encoding: "utf8" });
-  // A user's compiler sees this project's types alone, not how it comes to them.
-  const complaints = stdout.split("\n").filter((complaint) => complaint.includes("program.ts"));
-  if (complaints.length > 0) throw new Error(`the program at line ${line} does not compile: ${complaints.join("\n")}`);
-  return join(path, "entry.ts");
+  return stdout.split("\n");
 }
 
 test("the examples are found", () => {
