@@ -84,7 +84,8 @@ export interface LabObject {
 /** @param create the code of `onCreate`, or its SQL */
 export function lab(name: string, create: string | Work): LabObject {
   creations.set(name, typeof create === "string" ? ({ sql }) => void (create !== "" && sql.exec(create)) : create);
-  const stub = replicas(LAB, { ...bindings, RAFT_PROFILE: "laptop" }).get(name);
+  // Some statements take seconds to compile, and all three nodes share one thread. So only the test's own limit ends a call.
+  const stub = replicas(LAB, { ...bindings, RAFT_PROFILE: "laptop" }).get(name, { timeoutMs: 30_000 });
   const run = (work: Work): Promise<unknown> => stub.run(works.push(work) - 1);
   return {
     stub,
