@@ -46,21 +46,30 @@ process.exitCode = total.failed === 0 ? 0 : 1;
 async function runAll(): Promise<Tally> {
   const isWhole = given.includes("--all") || process.env["DURABLE_RAFT_TESTS"] === "long";
   if (!isWhole) process.env["DURABLE_RAFT_TESTS"] = "quick";
-  const cores = `--maxWorkers=${availableParallelism()}`;
-  const optionsOf = (project: keyof typeof quick): string[] => [
-    `--project=${project}`,
-    ...(isWhole ? [] : quick[project]),
-  ];
-  // The tests in workerd mostly wait, so they run beside the others, which need the processor.
-  const waiting = runTests([...optionsOf("workerd"), ...(isWhole ? [] : ["--maxWorkers=1"])]);
-  const busyRuns = isWhole
-    ? [["--project=unit", "--project=simulated", cores], optionsOf("e2e")]
-    : [["--project=unit", cores], optionsOf("simulated"), optionsOf("e2e")];
-  const tallies: Tally[] = [];
-  for (const options of busyRuns) tallies.push(await runTests(options));
-  const all = addTallies(...tallies, await waiting, await runSmoke());
+  const cores = availableParallelism();
+  // Tests in real time fail if they wait too long for the processor. So only one project of them runs at a time, and the
+  // tests in virtual time use their pauses.
+  const lanes: readonly Lane[] = isWhole
+    ? [{ simulated: Math.ceil(cores / 2) }, { workerd: cores + 1, e2e: cores, unit: cores }]
+    : [
+        { workerd: 1, e2e: 1 },
+        { unit: cores, simulated: cores },
+      ];
+  const tallies = await Promise.all(lanes.map((lane) => runLane(lane, isWhole ? {} : quick)));
+  const all = addTallies(...tallies, await runSmoke());
   if (!isWhole) console.log("The slow files were left out. npm test -- --all runs all of them, as CI does.");
   return all;
+}
+
+/** Projects that run one after another, each with its number of workers. */
+type Lane = Readonly<Record<string, number>>;
+
+async function runLane(lane: Lane, files: Readonly<Record<string, readonly string[]>>): Promise<Tally> {
+  const tallies: Tally[] = [];
+  for (const [project, workers] of Object.entries(lane)) {
+    tallies.push(await runTests([`--project=${project}`, `--maxWorkers=${workers}`, ...(files[project] ?? [])]));
+  }
+  return addTallies(...tallies);
 }
 
 async function runTests(options: readonly string[]): Promise<Tally> {
