@@ -66,12 +66,14 @@ export default defineConfig({
       {
         test: {
           name: "simulated",
-          // Requests that tests of other files have left waiting would draw from the chance of a run.
-          isolate: true,
+          // A new process takes seconds to load and compile the product, so these files share one. Unit tests stay out of it,
+          // because requests that they have left waiting would draw from the chance of a run.
+          isolate: false,
           include: simulated,
           ...native,
-          // These tests check virtual time. Some compute for half a minute beside other files, so this only ends what hangs.
-          testTimeout: 120_000,
+          // These tests check virtual time. An interrupted one would leave it installed for the others, so this only ends what hangs.
+          testTimeout: 600_000,
+          hookTimeout: 600_000,
         },
       },
       {

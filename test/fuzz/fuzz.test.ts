@@ -25,16 +25,12 @@ beforeAll(() => {
 afterAll(() => vi.restoreAllMocks());
 
 describe("invalid input", () => {
-  test.each(targets)(
-    "to $name breaks nothing",
-    async (target) => {
-      const count = extent(inputs[target.name]!);
-      const tally = emptyTally();
-      expect(await fuzz(target, { inputs: count, seed }, tally)).toBeNull();
-      expect(tally.inputs).toBe(count);
-      // The inputs are only useful if some are accepted and some refused.
-      expect(Math.min(tally.outcomes.refused, tally.outcomes.accepted)).toBeGreaterThan(0);
-    },
-    60_000,
-  );
+  test.each(targets)("to $name breaks nothing", async (target) => {
+    const count = extent(inputs[target.name]!);
+    const tally = emptyTally();
+    expect(await fuzz(target, { inputs: count, seed }, tally)).toBeNull();
+    expect(tally.inputs).toBe(count);
+    // The inputs are only useful if some are accepted and some refused.
+    expect(Math.min(tally.outcomes.refused, tally.outcomes.accepted)).toBeGreaterThan(0);
+  });
 });

@@ -4,12 +4,8 @@ import { expect, test } from "vitest";
 import { loadRelease, releases } from "./nodes.ts";
 import { upgrade } from "./upgrade-run.ts";
 
-/** A bound for what hangs, not for what is slow on a busy machine. */
-const timeout = 240_000;
-
 test.each(releases)(
   "from %s on, clients are told the committed, and all nodes end with the same state",
-  { timeout },
   async (commit) => {
     const { KeyValueNode: released } = await loadRelease(commit);
     let snapshots = 0;

@@ -1,15 +1,12 @@
 /** Runs `raftctl check` against a sound deployment, and against one that is broken in each way that it looks for. */
 
-import { describe, expect, test, vi } from "vitest";
+import { describe, expect, test } from "vitest";
 import { renderCheckPage } from "../../src/cli/check/page.ts";
 import type { CheckReport, VerdictId } from "../../src/cli/check/verdict.ts";
 import type { Env } from "../../src/env.ts";
 import { isLong } from "../support/extent.ts";
 import * as broken from "./check-defects.ts";
 import { apiToken, CheckedSystem, scratchName } from "./checked-deployment.ts";
-
-// A bound for a busy machine. The time of a run is virtual.
-vi.setConfig({ testTimeout: 120_000 });
 
 const hourMs = 3_600_000;
 const idsWith = ({ checks }: CheckReport, wanted: string): VerdictId[] =>

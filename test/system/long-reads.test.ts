@@ -43,4 +43,4 @@ test("reads in steps are linearizable through faults", async () => {
   }
   expect(failures).toEqual([null, null, null]);
   expect(pauses).toBeGreaterThan(0);
-}, 60_000);
+});

@@ -19,7 +19,7 @@ test.each([
   ["seven voters serve while three begin to hang and a call to a fourth is lost", "seven-voters hang-and-lose", 1],
   ["nine voters serve while four begin to hang and a call is lost", "nine-voters lease-reads hang-and-lose", 21],
   ["a voter that returns completes a majority while three others hang", "seven-voters return-last", 1],
-])("%s", { timeout: 180_000 }, async (_, steps, seed) => {
+])("%s", async (_, steps, seed) => {
   expect((await run(seed, { plot: parsePlot(`on-network far ${steps}`, seed) })).failure).toBeNull();
 });
 
@@ -39,7 +39,7 @@ test.each([
     "far.1655 slow-steps.2224 stand-still.5271 stand-still.4764 keep-leader.0",
     819,
   ],
-])("%s", { timeout: 60_000 }, async (_, steps, seed) => {
+])("%s", async (_, steps, seed) => {
   expect((await run(seed, { plot: parsePlot(steps, seed) })).failure).toBeNull();
 });
 
@@ -65,7 +65,7 @@ test("the timers of a request end with it", async () => {
   expect(fired).toEqual([12_000, 24_000]);
 });
 
-test("all promises hold while a quota refuses statements again and again", { timeout: 180_000 }, async () => {
+test("all promises hold while a quota refuses statements again and again", async () => {
   let aborts = 0;
   const listener = (_atMs: number, _actor: string, what: string) => void (aborts += Number(what.includes('"abort"')));
   // At 403 one instance fails nine times.

@@ -14,16 +14,15 @@ import { SimulatedSystem } from "./simulated-system.ts";
 import { begin } from "./steps/step-kind.ts";
 import { TraceHash } from "./trace-hash.ts";
 
-const timeout = 180_000;
 const minuteMs = 60_000;
 
-test("a repair keeps its promises while leaders fail and an operator changes the members", { timeout }, async () => {
+test("a repair keeps its promises while leaders fail and an operator changes the members", async () => {
   for (let seed = 1; seed <= extent({ share: 1, all: 40 }); seed += 1) {
     expect((await run(seed, { plot: drawRepairPlot(new Random(seed, "repairs")) })).failure).toBeNull();
   }
 });
 
-describe("a group of three", { timeout }, () => {
+describe("a group of three", () => {
   let system: SimulatedSystem;
   let faults: RepairAudit;
   /** The field `repair` of each log line. */

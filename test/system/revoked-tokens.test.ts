@@ -14,7 +14,6 @@ import { SimulatedSystem } from "./simulated-system.ts";
 import { begin } from "./steps/step-kind.ts";
 import { TraceHash } from "./trace-hash.ts";
 
-const timeout = 180_000;
 const nodes = ["n1", "n2", "n3"] as const;
 /** How often clients use the token, and after how many times it is revoked. */
 const [rounds, revokedAfter] = [30, 8];
@@ -132,7 +131,7 @@ async function search(kind: keyof typeof credentials, seeds: number): Promise<Re
   return { served, late };
 }
 
-test.each(kinds)("a revoked %s is refused in time, whatever fails", { timeout }, async (kind) => {
+test.each(kinds)("a revoked %s is refused in time, whatever fails", async (kind) => {
   const { served, late } = await search(kind, 5);
   expect(served).toBeGreaterThan(20);
   expect(late).toBe(0);
@@ -140,7 +139,6 @@ test.each(kinds)("a revoked %s is refused in time, whatever fails", { timeout },
 
 test.each(kinds)(
   "it is found that an isolate authorizes a %s by the last record while it can't read another",
-  { timeout },
   async (kind) => {
     const undo = patchMethod(RecordCache.prototype, "load", async (self, inputs, original) => {
       const last = (self["known"] as Map<unknown, unknown>).get(inputs[0]);
@@ -154,7 +152,7 @@ test.each(kinds)(
   },
 );
 
-test("it is found that an isolate keeps what it has once granted an etcd user", { timeout }, async () => {
+test("it is found that an isolate keeps what it has once granted an etcd user", async () => {
   const known = new Map<unknown, Access>();
   const undo = patchMethod(UserDirectory.prototype, "authorize", async (_, inputs, original) => {
     const [{ secret }] = inputs as Parameters<UserDirectory["authorize"]>;

@@ -3,7 +3,7 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, expect, test, vi } from "vitest";
+import { afterAll, expect, test } from "vitest";
 import { backupMade, noteBackups } from "../../src/cluster/health/backup-age.ts";
 import { findingCodes } from "../../src/cluster/health/findings.ts";
 import { fakeBucket } from "../backup/fake-bucket.ts";
@@ -12,8 +12,6 @@ import { hasPromtool, promtoolErrors, promtoolHint } from "../support/promtool.t
 import { projectPath } from "../support/source-tree.ts";
 import { monitored, type Operator } from "./monitored.ts";
 import { restMs, served } from "./scenes.ts";
-
-vi.setConfig({ testTimeout: 120_000 });
 
 const rulesPath = join(projectPath, "docs/monitoring/alerts.yml");
 const folder = mkdtempSync(join(tmpdir(), "durable-raft-rules-"));

@@ -9,7 +9,7 @@ import { inWorld } from "./world.ts";
 const conditions = { map: "C", commitMs: 32, keepLeader: true, scale: 1 } as const;
 const chosen = /client: (?!put)|binding: (?:second|put a minute)|RPC: put after/;
 
-test.each(applications.filter(({ name }) => chosen.test(name)))("$name", { timeout: 60_000 }, async (figure) => {
+test.each(applications.filter(({ name }) => chosen.test(name)))("$name", async (figure) => {
   const { values } = await figure.measure(conditions);
   for (const [at, bound] of figure.targetsOn!(conditions).entries()) expect(values[at]).toBeLessThanOrEqual(bound);
 });

@@ -4,8 +4,6 @@ import { expect, test, vi } from "vitest";
 import { backups, writeAll } from "./backups.ts";
 import { inProject, minute, type Project } from "./project.ts";
 
-vi.setConfig({ testTimeout: 120_000 });
-
 const vars = { RAFT_ACCESS: undefined };
 
 test("a trigger has the pace for 1,000 changed groups", async () => {

@@ -1,11 +1,9 @@
 /** Tests the numbers in etcd's headers by which Patroni recognizes an outdated node. */
 
-import { expect, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { profiles } from "../../src/settings/timing.ts";
 import { loadRelease } from "../released/nodes.ts";
 import { inProject, minute, type Project } from "./project.ts";
-
-vi.setConfig({ testTimeout: 120_000 });
 
 type Header = Readonly<Record<"cluster_id" | "raft_term", string>>;
 

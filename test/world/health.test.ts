@@ -15,8 +15,6 @@ import { monitored, Operator } from "./monitored.ts";
 import { restMs, served, tokenIn } from "./scenes.ts";
 import { User } from "./user.ts";
 
-vi.setConfig({ testTimeout: 120_000 });
-
 afterEach(() => {
   vi.unstubAllGlobals();
   vi.restoreAllMocks();

@@ -1,6 +1,6 @@
 /** Tests rate limits in aged groups, under overload, and across formats, releases and restores. */
 
-import { describe, expect, expectTypeOf, test, vi } from "vitest";
+import { describe, expect, expectTypeOf, test } from "vitest";
 import type { LimitOptions } from "../../src/client/index.ts";
 import type { ClusterMs, Update } from "../../src/kv/model.ts";
 import { loadRelease } from "../released/nodes.ts";
@@ -10,8 +10,6 @@ import { type Rule, visit } from "./figures/limits.ts";
 import { inProject, minute, type Project } from "./project.ts";
 import { atRandom, every } from "./scenes.ts";
 import { onStage, type Stage } from "./stage.ts";
-
-vi.setConfig({ testTimeout: 120_000 });
 
 const released = await loadRelease("d354855a");
 

@@ -7,20 +7,16 @@ import { inWorld } from "./world.ts";
 const settings = { seed: 1, map: "A", commitMs: 21, keepLeader: true, nodeClass: cartClass } as const;
 
 // Simulating 90 nodes takes much processor time.
-test.each(["new", "warm"])(
-  "a %s isolate reaches 30 objects whose leaders hang",
-  { timeout: 120_000 },
-  async (isolate) => {
-    const errors = await inWorld(settings, async (world) => {
-      const warm = new User(world, "eu");
-      expect(await warm.addToEach(30)).toEqual([]);
-      await world.sleep(3000);
-      world.network.faults.set("weur", "hanging");
-      return await (isolate === "warm" ? warm : new User(world, "eu")).addToEach(30);
-    });
-    expect(errors).toEqual([]);
-  },
-);
+test.each(["new", "warm"])("a %s isolate reaches 30 objects whose leaders hang", async (isolate) => {
+  const errors = await inWorld(settings, async (world) => {
+    const warm = new User(world, "eu");
+    expect(await warm.addToEach(30)).toEqual([]);
+    await world.sleep(3000);
+    world.network.faults.set("weur", "hanging");
+    return await (isolate === "warm" ? warm : new User(world, "eu")).addToEach(30);
+  });
+  expect(errors).toEqual([]);
+});
 
 test("an isolate that has found all regions silent reaches them when they are back", async () => {
   const counts = await inWorld(settings, async (world) => {

@@ -122,4 +122,4 @@ test("after a month, the clock, the regions, the latency and the daily bill are 
     // The bound of "Time" in docs/reference/guarantees.md.
     expect(Math.abs(last.clockLagMs)).toBeLessThan(20_000);
   });
-}, 300_000);
+});

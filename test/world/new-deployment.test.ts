@@ -14,7 +14,7 @@ async function findingsOf(project: Project): Promise<string[]> {
   return findings.map(({ group, code }) => `${group ?? "deployment"} ${code}`);
 }
 
-test("health names what awaits its restore, and the application pays only once", { timeout: 60_000 }, async () => {
+test("health names what awaits its restore, and the application pays only once", async () => {
   const [before, during, after] = [await loadBinding(), await loadBinding(), await loadBinding()];
   let payments = 0;
   const pay = (app: AppWorker): Promise<number> =>

@@ -19,18 +19,15 @@ const loads: Rush[] = [
 ];
 
 describe.each(["0.5", "0.4"] as const)("format %s", (format) => {
-  test.each(loads)(
-    "in a rush, $slots slots stay busy and only the surplus is refused",
-    (load) =>
-      onStage({ format, isAged: true, isolates: 6 }, async (stage) => {
-        const { most, busyShare, errors } = await rush(stage, load);
-        expect(most).toBeLessThanOrEqual(load.slots);
-        expect(busyShare).toBeGreaterThan(0.5);
-        expect([...errors]).toEqual(["lock_held"]);
-        await stage.sleep(5000);
-        expect(await placesIn(stage)).toBe(0);
-      }),
-    240_000,
+  test.each(loads)("in a rush, $slots slots stay busy and only the surplus is refused", (load) =>
+    onStage({ format, isAged: true, isolates: 6 }, async (stage) => {
+      const { most, busyShare, errors } = await rush(stage, load);
+      expect(most).toBeLessThanOrEqual(load.slots);
+      expect(busyShare).toBeGreaterThan(0.5);
+      expect([...errors]).toEqual(["lock_held"]);
+      await stage.sleep(5000);
+      expect(await placesIn(stage)).toBe(0);
+    }),
   );
 
   test.each(Object.entries(holds))("work of %s ends, whenever its visitor leaves", (call, hold) =>

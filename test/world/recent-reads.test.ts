@@ -1,14 +1,12 @@
 /** Tests reads with a maximum age, which an isolate may answer from its cache. */
 
-import { expect, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import type { RaftClient } from "../../src/client/index.ts";
 import type { Client } from "../system/client.ts";
 import { readFlag, recent, watchDelaysMs } from "./figures/flags.ts";
 import { inProject, type Project, type Reply } from "./project.ts";
 import { every, restMs } from "./scenes.ts";
 import { onStage } from "./stage.ts";
-
-vi.setConfig({ testTimeout: 120_000 });
 
 test.each([1800, 3500])("the age at a node that was cut off %i ms ago counts towards the bound", (cutMs) =>
   onStage({}, async (stage) => {

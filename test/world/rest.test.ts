@@ -21,7 +21,7 @@ function afterRest<Value>(scene: (world: World, user: User) => Promise<Value>, m
   });
 }
 
-describe("a leader that has failed during the rest", { timeout: 60_000 }, () => {
+describe("a leader that has failed during the rest", () => {
   test.each([true, false])("is replaced while a write waits for it (keepLeader: %s)", async (keepLeader) => {
     const write = (world: World, user: User) => {
       world.network.faults.set("weur", "hanging");
@@ -161,7 +161,7 @@ describe("a key with a lifetime of a day ends in time", () => {
   });
 });
 
-describe("a replicated object", { timeout: 60_000 }, () => {
+describe("a replicated object", () => {
   const measure = async (name: string) =>
     (await [...latencies, ...costs].find((figure) => figure.name === name)!.measure(conditions)).values;
 

@@ -11,7 +11,6 @@ const settings = { map: "A", commitMs: 21, keepLeader: true, nodeClass: cartClas
 
 test.each(["Durable Object", "Worker"])(
   "the calls of a %s to ten distant objects are prompt again after a hang",
-  { timeout: 120_000 },
   async (caller) => {
     await inWorld({ ...settings, seed: 1 }, async (world) => {
       await begin(world);

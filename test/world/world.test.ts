@@ -41,13 +41,13 @@ test.each([
   ["a month of one read a minute", [0.3]],
   ["a month of one write a minute", [1.3]],
   ["rows that a cold read reads", [1000]],
-])("%s stays within %j", { timeout: 60_000 }, async (name, bounds) => {
+])("%s stays within %j", async (name, bounds) => {
   const figure = [...latencies, ...faults, ...costs].find((one) => one.name.startsWith(name))!;
   const { values } = await figure.measure(conditions);
   for (const [at, bound] of bounds.entries()) expect(values[at]).toBeLessThanOrEqual(bound);
 });
 
-describe("a leader whose calls fail", { timeout: 60_000 }, () => {
+describe("a leader whose calls fail", () => {
   /** The leader at the end, and how many transfers the nodes have begun. */
   const afterWrites = (seconds: number, prepare: (world: World) => void) =>
     play(async (world) => {
@@ -89,7 +89,7 @@ describe("a leader whose calls fail", { timeout: 60_000 }, () => {
   });
 });
 
-describe("the place of the leader", { timeout: 60_000 }, () => {
+describe("the place of the leader", () => {
   /** The first request makes n2 the leader. */
   const inUs = <Value>(scene: (world: World, admin: User) => Promise<Value>) =>
     inWorld({ ...conditions, keepLeader: false, seed: 1 }, async (world) => {
@@ -142,7 +142,7 @@ describe("the place of the leader", { timeout: 60_000 }, () => {
   });
 });
 
-describe("a leader that has left memory", { timeout: 60_000 }, () => {
+describe("a leader that has left memory", () => {
   test("keeps its term, wherever the next request comes from, and takes a write with a key at the first attempt", async () => {
     const [before, after, keyed] = await play(async (world) => {
       const first = termOf(world);
@@ -289,7 +289,7 @@ test("a caller that can't reach a healthy leader causes no election", async () =
   expect(after).toBe(before);
 });
 
-describe("a leader whose own calls work", { timeout: 60_000 }, () => {
+describe("a leader whose own calls work", () => {
   type Change = (usual: Delivery) => Delivery;
   const lost: Change = () => ({ kind: "lost", noticedAfterMs: null });
   const failed: Change = () => ({ kind: "lost", noticedAfterMs: 100 });
@@ -357,7 +357,7 @@ describe("a leader whose own calls work", { timeout: 60_000 }, () => {
 test.each([
   ["nobody", ""],
   ["no Worker", "eu.worker"],
-])("a leader that %s can call hands over, although its heartbeats arrive", { timeout: 60_000 }, async (_, callers) => {
+])("a leader that %s can call hands over, although its heartbeats arrive", async (_, callers) => {
   const answer = await play(async (world) => {
     const user = await warm(world, "eu");
     const deliveryOf = world.network.deliveryOf.bind(world.network);
@@ -370,7 +370,7 @@ test.each([
   expect(answer.status).toBe(200);
 });
 
-describe("a leader that the platform calls overloaded", { timeout: 60_000 }, () => {
+describe("a leader that the platform calls overloaded", () => {
   function overload(world: World, isRefused: () => boolean): void {
     world.timeline.isTracing = false;
     const object = world.object("default/n1");

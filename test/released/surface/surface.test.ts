@@ -9,4 +9,4 @@ test("every released export, member, flag, setting, route, JSON field, error cod
   expect(released).toContain("value . runBackups");
   const present = await listSurface();
   expect(released.filter((name) => !present.has(name))).toEqual([]);
-}, 120_000);
+});

@@ -118,7 +118,7 @@ test("a long loop of reads and writes is refused after an unseen wait, and runs 
   expect(await call((stub) => stub.count())).toBe(0);
   await call((stub) => stub.alternate(false));
   expect(await call((stub) => stub.count())).toBe(700);
-}, 60_000);
+});
 
 test("a deletion interrupts a call that waits, and the next object of that name has none of its rows", async () => {
   const error = await call(async (stub) => {

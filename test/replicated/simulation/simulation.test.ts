@@ -6,28 +6,26 @@ import { findMutant, sampleMutants } from "../../support/mutant-runner.ts";
 import { mutants } from "./mutants.ts";
 import { run } from "./run.ts";
 
-/** Long enough for a busy machine, because an interrupted run would leave virtual time installed for other tests. */
-const timeout = 180_000;
 const seeds = extent({ share: 2, all: 9 });
 /** So few take a small part of their time. */
 const perTest = 4;
 const firstSeeds = Array.from({ length: Math.ceil((seeds - 1) / perTest) }, (_, at) => 2 + at * perTest);
 
-test.each(firstSeeds)("objects do what one thread would do, once, from seed %i on", { timeout }, async (first) => {
+test.each(firstSeeds)("objects do what one thread would do, once, from seed %i on", async (first) => {
   for (let seed = first; seed < first + perTest && seed <= seeds; seed += 1) {
     const { failure } = await run(seed);
     expect(failure && `seed ${seed}: ${failure.message}`).toBeNull();
   }
 });
 
-test("a seed leads to the same run each time", { timeout }, async () => {
+test("a seed leads to the same run each time", async () => {
   const [one, other] = [await run(1), await run(1)];
   expect(one.failure?.message).toBeUndefined();
   expect(one.hash).toBe(other.hash);
   expect(one.calls).toBeGreaterThan(5);
 });
 
-test.each(sampleMutants(mutants, 3))("it is found that $name", { timeout }, async (mutant) => {
+test.each(sampleMutants(mutants, 3))("it is found that $name", async (mutant) => {
   const trial = async (seed: number) => (await run(seed)).failure?.message ?? null;
   expect((await findMutant(mutant, trial, { maxSeeds: mutant.withinSeeds })).by).not.toBeNull();
 });

@@ -6,22 +6,20 @@ import { findMutant } from "../../../support/mutant-runner.ts";
 import { mutants } from "./mutants.ts";
 import { run } from "./run.ts";
 
-/** Long enough for a busy machine, because an interrupted run would leave virtual time installed for other tests. */
-const timeout = 180_000;
 /** Any four in a row have all endings. */
 const seeds = Array.from({ length: extent({ share: 4, all: 24 }) }, (_, at) => at + 2);
 const trial = async (seed: number): Promise<string | null> => (await run(seed)).failure?.message ?? null;
 
-test.each(seeds)("calls that wait keep their promises with seed %i", { timeout }, async (seed) => {
+test.each(seeds)("calls that wait keep their promises with seed %i", async (seed) => {
   expect(await trial(seed)).toBeNull();
 });
 
-test("a seed of waiting programs leads to the same run each time", { timeout }, async () => {
+test("a seed of waiting programs leads to the same run each time", async () => {
   const [one, other] = [await run(1), await run(1)];
   expect(one.failure).toBeNull();
   expect(one.hash).toBe(other.hash);
 });
 
-test.each(mutants)("it is found that $name", { timeout }, async (mutant) => {
+test.each(mutants)("it is found that $name", async (mutant) => {
   expect((await findMutant(mutant, trial, { maxSeeds: mutant.withinSeeds })).by).toContain(mutant.breaks);
 });
