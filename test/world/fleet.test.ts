@@ -5,7 +5,7 @@ import { Fleet, type Room } from "./fleet/fleet.ts";
 import { playFleet } from "./fleet/scene.ts";
 import { play } from "./world.ts";
 
-test("rooms keep their writes through a move, an outage, backups and the way back", { timeout: 120_000 }, async () => {
+test("rooms keep their writes through a move, an outage, backups and the way back", async () => {
   const { calls, phases } = await playFleet({ count: 5, seed: 1, busyPercent: 80 });
   expect(calls.unexplained).toEqual([]);
   expect(calls.acknowledged).toBeGreaterThanOrEqual(16);
