@@ -16,10 +16,14 @@ const conditions = ["workerd", "worker", "browser"];
 const loader = { ".html": "text", ".sql": "text", ".txt": "text" } as const;
 
 let runningBuilds = 0;
+/** Tests start this package's own Workers many times, and those don't change meanwhile. So each is bundled once. */
+const ownScripts = new Map<string, string>();
 
 /** Bundles the module at `entry`, a path in this package or an absolute one. Throws if it does not compile. */
 export async function bundleWorker(entry: string): Promise<string> {
-  return (await bundle({ entryPoints: [entry] })).script;
+  const script = ownScripts.get(entry) ?? (await bundle({ entryPoints: [entry] })).script;
+  if (!isAbsolute(entry)) ownScripts.set(entry, script);
+  return script;
 }
 
 /** Bundles with the tools of a project. Throws if the modules do not compile. */
