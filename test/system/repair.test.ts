@@ -46,7 +46,7 @@ describe("a group of three", () => {
     faults = system.repairs!;
     await ask("PUT", "kv/a", { kept: true });
     await system.pass(minuteMs);
-  }, timeout);
+  });
 
   afterEach(() => system.close());
 
