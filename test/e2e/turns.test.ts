@@ -106,6 +106,15 @@ describe.for<[string, Step]>([
   });
 });
 
+test.for(["setTimeout", "scheduler"])(
+  "a write commits during a loop whose waits with %s are always over",
+  async (wait) => {
+    const { name, object } = await create();
+    const results = await object("call", note("a"), ["background", name, []], ["busyUntilMailed", name, wait]);
+    expect(results).toEqual([[], null, true]);
+  },
+);
+
 test("concurrent calls with mixed waits lose no increment", async () => {
   const { object } = await create();
   const waits: Step[] = [nap, unseen, ["awaitMail"]];

@@ -17,6 +17,7 @@ export interface MailEnv {
 /** What the objects share with their Worker. */
 export const shared = {
   setups: new Map<string | undefined, readonly Step[]>(),
+  mails: [] as string[],
   cutOff: new Set<string>(),
   released: new Set<string>(),
   unclaimed: new Set<string>(),
@@ -104,6 +105,17 @@ export class Script {
       throw: fail,
       fetch: () => fetch("data:,"),
       sleep: () => new Promise((resolve) => setTimeout(resolve, 10)),
+      // Each round works until its timer is due. Returns whether the text was mailed before the last one.
+      busyUntilMailed: async () => {
+        for (let left = 200; left > 0 && !shared.mails.includes(text); left -= 1) {
+          const due = value === "scheduler" ? scheduler.wait(1) : new Promise((resolve) => setTimeout(resolve, 1));
+          storage.sql.exec(
+            `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 100000) SELECT max(i) FROM n`,
+          );
+          await due;
+        }
+        return shared.mails.includes(text);
+      },
       awaitMail: () => this.#mail.send("awaited"),
       ask: () => this.#mail.ask(text),
       // The library can't see this wait.

@@ -21,7 +21,7 @@ type ReminderBinding = "PLAIN_REMINDER" | "WRAPPED_REMINDER" | "REPLICATED_REMIN
 type Nodes = DurableObjectNamespace<Wrapped<Script> & { evict(): void }>;
 type Env = MailEnv & { readonly PLAIN: DurableObjectNamespace<Plain> } & Record<Exclude<Order["on"], "PLAIN">, Nodes>;
 
-const mails: string[] = [];
+const { mails } = shared;
 const sightings: unknown[][] = [];
 
 export class Mail extends WorkerEntrypoint {
