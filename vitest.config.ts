@@ -57,6 +57,7 @@ export default defineConfig({
             "test/support/seed-properties.ts",
             "test/support/fresh-budget.ts",
             "test/support/signal-listeners.ts",
+            "test/support/left-timers.ts",
           ],
           ...native,
           // A bound for what hangs, not for what is slow on a busy machine.
