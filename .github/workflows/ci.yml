@@ -15,6 +15,10 @@ jobs:
   ci:
     if: github.event_name != 'schedule'
     runs-on: ubuntu-latest
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [tests, campaigns]
     # .ci/run installs Debian's packages. The tests of processes need an init that reaps them.
     container:
       image: node:20-bookworm
@@ -23,7 +27,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: .ci/run
+      - run: .ci/run ${{ matrix.part }}
 
   # Cloudflare updates its runtime several times a week, whatever the lockfile says.
   canary:
