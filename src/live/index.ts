@@ -84,7 +84,7 @@ export class LiveConnection {
   private readonly address: URL;
   private readonly options: LiveOptions;
   private socket: WebSocket | null = null;
-  /** The last message seen. Null before the first connection. */
+  /** The last message seen. Null before the first state. */
   private seen: number | null = null;
   private sent = 0;
   /** The id of the last message that the present socket has taken. */
@@ -168,6 +168,8 @@ export class LiveConnection {
     this.expire();
     const [oldest] = this.pending.keys();
     if (oldest === undefined || this.socket?.readyState !== 1) return;
+    // A message that overtook the first state would be part of it, and what it causes would never reach `onMessage`.
+    if (this.seen === null) return;
     const last = Math.min(this.sent, oldest + maxUnanswered - 1);
     for (let id = Math.max(oldest, this.written + 1); id <= last; id += 1) {
       const message = this.pending.get(id);
@@ -227,6 +229,7 @@ export class LiveConnection {
       case "state":
         this.id = frame.id;
         this.seen = frame.number;
+        this.write();
         for (const [topic, connected] of Object.entries(frame.connected)) {
           this.topics.set(topic, new Map(connected.map((one) => [one.id, one])));
           this.notifyConnections(topic);

@@ -8,9 +8,11 @@ const sockets: Socket[] = [];
 class Socket extends EventTarget {
   readyState = 0;
   readonly ids: number[] = [];
+  readonly url: string;
 
-  constructor() {
+  constructor(url: string) {
     super();
+    this.url = url;
     sockets.push(this);
   }
 
@@ -18,9 +20,20 @@ class Socket extends EventTarget {
     if (text !== "ping") this.ids.push((JSON.parse(text) as { id: number }).id);
   }
 
+  /** A node begins with the state, unless the client continues from one. */
   open(): void {
+    this.shakeHands();
+    if (!this.url.includes("after=")) this.sendState();
+  }
+
+  shakeHands(): void {
     this.readyState = 1;
     this.dispatchEvent(new Event("open"));
+  }
+
+  sendState(): void {
+    const data = JSON.stringify({ type: "state", number: 0, connected: {} });
+    this.dispatchEvent(new MessageEvent("message", { data }));
   }
 
   close(): void {}
@@ -67,6 +80,19 @@ test("the error of a handler is reported, and stops neither the state nor the ne
   vi.advanceTimersByTime(1000);
   vi.unstubAllGlobals();
   expect([states, sockets.length, reported.mock.calls.length]).toEqual([[5], 2, 2]);
+});
+
+test("no message leaves before the first state has arrived, even if that takes a second connection", () => {
+  const room = live("http://localhost");
+  void room.send("before the handshake");
+  sockets[0]?.shakeHands();
+  void room.send("after it");
+  sockets[0]?.dispatchEvent(new Event("close"));
+  vi.advanceTimersByTime(1000);
+  sockets[1]?.shakeHands();
+  expect(sockets.map(({ ids }) => ids)).toEqual([[], []]);
+  sockets[1]?.sendState();
+  expect(sockets.map(({ ids }) => ids)).toEqual([[], [1, 2]]);
 });
 
 const range = (first: number, last: number) => Array.from({ length: last - first + 1 }, (_, at) => first + at);
