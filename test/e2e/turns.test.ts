@@ -70,6 +70,7 @@ describe.for<[string, Step]>([
   ["a timer", nap],
   ["a binding", ["awaitMail"]],
   ["an unseen wait", unseen],
+  ["an unseen wait that is over before its turn", ["overdue"]],
 ])("after %s, a call equals that of a plain object", ([, wait]) => {
   const family = sql("CREATE TABLE a (id INTEGER PRIMARY KEY); CREATE TABLE b (id REFERENCES a)");
   const childFirst = ["PRAGMA defer_foreign_keys = ON", "INSERT INTO b VALUES (1)", "INSERT INTO a VALUES (1)"].map(
@@ -117,9 +118,9 @@ test.for(["setTimeout", "scheduler"])(
 
 test("concurrent calls with mixed waits lose no increment", async () => {
   const { object } = await create();
-  const waits: Step[] = [nap, unseen, ["awaitMail"]];
+  const waits: Step[] = [nap, unseen, ["overdue"], ["awaitMail"]];
   const call = (wait: Step): Promise<unknown> => object("call", ["loop", "3", [wait, ["loop", "20", [["increment"]]]]]);
-  const outcomes = await Promise.all([...waits, ...waits, ...waits, ...waits].map(call));
+  const outcomes = await Promise.all([...waits, ...waits, ...waits].map(call));
   expect(outcomes.filter((outcome) => !Array.isArray(outcome))).toEqual([]);
   expect(await object("call", ["list"])).toEqual([[["sum", 12 * 3 * 20]]]);
 });
@@ -177,12 +178,16 @@ test("the next call of an ordered stub does not wait for a long poll", async () 
 
 describe("code that resumes unseen", () => {
   test.for<[string, Step, Step, unknown]>([
-    ["inserts", ["repeat", "2000", [note("x")]], countNotes, [{ "count(*)": 2000 }]],
+    ["inserts", ["repeat", "2000", [note("x")]], countNotes, [{ "count(*)": 2001 }]],
     ["unawaited puts", ["repeat", "2000", [["count"]]], ["list"], [["count", 2000]]],
     ["awaited reads and writes", ["loop", "2000", [["increment"]]], ["list"], [["sum", 2000]]],
   ])("makes 2,000 %s, and writes fewer than ten rows for each", async ([, loop, read, expected]) => {
-    const { object } = await create();
-    await object("call", unseen, loop);
+    const { object, name, texts } = await create();
+    // A lazy turn can't pause while a transaction is open, so the wait lasts until the first turn has committed.
+    const call = object("call", note("first"), ["unseenUntil", name], loop);
+    await expect.poll(texts, patience).toBe("first");
+    await object("release");
+    await call;
     // SQLite's count includes the rows that were undone.
     const [[{ rows }]] = (await object("call", sql("SELECT total_changes() AS rows"))) as [[{ rows: number }]];
     expect(rows).toBeLessThan(10 * 2000);

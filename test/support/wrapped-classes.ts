@@ -14,6 +14,13 @@ export interface MailEnv {
   readonly MAIL: Mailer;
 }
 
+const longQuery = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 100000) SELECT max(i) FROM n";
+
+/** The library can't see this wait. */
+function unseenWait(ms: number): Promise<void> {
+  return new Promise((resolve) => AbortSignal.timeout(ms).addEventListener("abort", () => resolve()));
+}
+
 /** What the objects share with their Worker. */
 export const shared = {
   setups: new Map<string | undefined, readonly Step[]>(),
@@ -109,17 +116,20 @@ export class Script {
       busyUntilMailed: async () => {
         for (let left = 200; left > 0 && !shared.mails.includes(text); left -= 1) {
           const due = value === "scheduler" ? scheduler.wait(1) : new Promise((resolve) => setTimeout(resolve, 1));
-          storage.sql.exec(
-            `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 100000) SELECT max(i) FROM n`,
-          );
+          storage.sql.exec(longQuery);
           await due;
         }
         return shared.mails.includes(text);
       },
       awaitMail: () => this.#mail.send("awaited"),
       ask: () => this.#mail.ask(text),
-      // The library can't see this wait.
-      unseen: () => new Promise<void>((resolve) => AbortSignal.timeout(20).addEventListener("abort", () => resolve())),
+      unseen: () => unseenWait(20),
+      // Its code resumes while the transaction of its turn is closing.
+      overdue: () => {
+        const due = unseenWait(1);
+        storage.sql.exec(longQuery);
+        return due;
+      },
       unseenUntil: async () => {
         while (!shared.released.has(text)) await this.#take(["unseen"]);
       },
