@@ -142,6 +142,14 @@ test.skipIf(findBrowser() === undefined)(
     await page.getByRole("button", { name: "Replace its data" }).click();
     await page.getByText("Before a restore").waitFor();
     expect(await visitRoom(cluster, markup)).toEqual(["first"]);
+    const warning = page.getByText("without its data of an earlier deployment");
+    expect(await warning.count()).toBe(0);
+    await page.route(/ROOM\/object\?/, async (route) => {
+      const state = (await (await route.fetch()).json()) as ObjectState;
+      await route.fulfill({ json: { ...state, unrestored: state.backups[0] } });
+    });
+    await page.getByRole("button", { name: "Refresh" }).click();
+    await warning.waitFor();
     await expectAccessible();
     await page.getByRole("link", { name: "Objects of ROOM" }).click();
     await expect.poll(() => page.getByText("backup failed").count(), patience).toBe(0);

@@ -126,6 +126,12 @@ function Backups({ session: { admin }, object, state, reload }: BackupsOptions):
       </div>
       <Problem error={problem} />
       <div role="status">{done !== undefined && <p class="notice good">{done}</p>}</div>
+      {state.unrestored !== null && (
+        <p class="notice">
+          This object has begun again without its data of an earlier deployment. To get that data, restore the backup of{" "}
+          {formatTime(state.unrestored.time)}.
+        </p>
+      )}
       {state.backups.length === 0 ? (
         <p class="empty">There is no backup of this object yet.</p>
       ) : (
