@@ -11,7 +11,7 @@ import type { ObjectStatus } from "../../src/replicated/caller/admin.ts";
 type Remote = (action: string, ...steps: Step[]) => Promise<unknown>;
 
 /** Followers replace a leader that callers doubt if it leaves their probes unanswered for a heartbeat. So that is long too. */
-const steady = { extends: "world", heartbeatMs: 2000, electionMinMs: 8000, electionMaxMs: 9000 };
+const steady = { extends: "world", heartbeatMs: 4000, electionMinMs: 8000, electionMaxMs: 9000 };
 
 let miniflare: Awaited<ReturnType<typeof startWorkers>>;
 let objects = 0;

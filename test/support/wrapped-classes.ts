@@ -14,7 +14,7 @@ export interface MailEnv {
   readonly MAIL: Mailer;
 }
 
-const longQuery = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 100000) SELECT max(i) FROM n";
+const countTo = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT ?) SELECT max(i) FROM n";
 
 /** The library can't see this wait. */
 function unseenWait(ms: number): Promise<void> {
@@ -116,7 +116,7 @@ export class Script {
       busyUntilMailed: async () => {
         for (let left = 200; left > 0 && !shared.mails.includes(text); left -= 1) {
           const due = value === "scheduler" ? scheduler.wait(1) : new Promise((resolve) => setTimeout(resolve, 1));
-          storage.sql.exec(longQuery);
+          storage.sql.exec(countTo, 100_000);
           await due;
         }
         return shared.mails.includes(text);
@@ -127,7 +127,7 @@ export class Script {
       // Its code resumes while the transaction of its turn is closing.
       overdue: () => {
         const due = unseenWait(1);
-        storage.sql.exec(longQuery);
+        storage.sql.exec(countTo, 10_000);
         return due;
       },
       unseenUntil: async () => {

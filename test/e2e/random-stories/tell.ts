@@ -15,8 +15,13 @@ export interface Setting {
   readonly sockets: "relayed" | "at the leader";
 }
 
-/** A busy machine must not depose a leader, and a node can only be evicted from an idle group. */
-const steady = { extends: "world", electionMinMs: 3000, electionMaxMs: 3500, idleAfterMs: 3500 };
+/**
+ * A busy machine must not depose a leader, and a node can only be evicted from an idle group. A leader that callers doubt has one
+ * heartbeat to answer a probe, so that is long too.
+ */
+const steady = { extends: "world", heartbeatMs: 1500, electionMinMs: 3000, electionMaxMs: 3500, idleAfterMs: 3500 };
+/** All nodes share one thread, so each further story delays the heartbeats of the others. */
+const storiesAtOnce = 3;
 
 /** Returns a report for each story whose twins differ. The stories run side by side, and share a deploy between two chapters. */
 export async function tellStories(setting: Setting, seeds: readonly number[], chapters: number): Promise<string[]> {
@@ -27,7 +32,11 @@ export async function tellStories(setting: Setting, seeds: readonly number[], ch
   const stories = seeds.map((seed) => new Story(cluster, setting, seed));
   for (let chapter = 0; chapter < chapters; chapter += 1) {
     if (chapter > 0) await cluster.restart();
-    await Promise.all(stories.map((story) => story.tellChapter()));
+    const rest = stories.values();
+    const lane = async (): Promise<void> => {
+      for (const story of rest) await story.tellChapter();
+    };
+    await Promise.all(Array.from({ length: storiesAtOnce }, lane));
   }
   return stories.flatMap(({ difference }) => difference ?? []);
 }
