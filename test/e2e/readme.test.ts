@@ -25,14 +25,17 @@ let store: LocalCluster | undefined;
 /** The programs of all pages, each with the name of its folder. */
 const programNames = new Map<Block, string>();
 /** What the compiler has printed for them. */
-let compilerLines: readonly string[] | undefined;
+let compilerLines: readonly string[];
+/** A bound for what hangs: the compiler checks the whole library. */
+const compileTimeoutMs = 240_000;
 
 beforeAll(() => {
   // Inside the project, so that the compiler finds its types.
   mkdirSync(resolve(projectPath, ".wrangler"), { recursive: true });
   folder = mkdtempSync(resolve(projectPath, ".wrangler/readme-"));
   buildRaftctl(folder);
-});
+  compilerLines = compilePrograms();
+}, compileTimeoutMs);
 
 afterAll(async () => {
   await store?.stop();
@@ -148,7 +151,6 @@ function bindingsOf({ text }: Block): Record<string, string> {
 /** Returns the path of a program's entry. Throws if the program does not compile. */
 function entryOf(program: Block): string {
   const name = programNames.get(program)!;
-  compilerLines ??= compilePrograms();
   // A user's compiler sees this project's types alone, not how it comes to them.
   const complaints = compilerLines.filter((line) => line.includes(`${name}/program.ts`)).join("\n");
   if (complaints !== "") throw new Error(`the program at line ${program.line} does not compile: ${complaints}`);
