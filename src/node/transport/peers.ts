@@ -79,9 +79,7 @@ export class Peers {
         // This is the last event of a leader that becomes idle.
         if (host.driver.raft.quiescent) host.limitCaches();
       },
-      abort: (error) => {
-        if (!host.driver.hasAborted) host.driver.abort(error);
-      },
+      abort: (error) => this.abort(error),
       scheduler: host.scheduler,
       isSpare: (peer) => this.spares.includes(peer, host.nowMs()),
       waited: (messages) => this.spares.waited(messages, host.nowMs()),
@@ -93,7 +91,11 @@ export class Peers {
   /** Sends a peer an empty frame. */
   async probe(peer: NodeId): Promise<CallAnswer> {
     const answer = await this.host.environment.calls.call(peer, []);
-    this.observe(peer, answer, []);
+    try {
+      this.observe(peer, answer, []);
+    } catch (error) {
+      this.abort(error);
+    }
     return answer;
   }
 
@@ -123,9 +125,22 @@ export class Peers {
     const { environment, metrics } = this.host;
     await new Promise((resolve) => this.host.scheduler.after(this.pauseMs(), resolve));
     const outcome = await environment.calls.sendPart(to, part);
-    this.observe(to, outcome, []);
-    if (outcome.result === "ok") metrics.count("snapshot_bytes_total", { direction: "sent" }, part.page.bytes.length);
-    this.host.driver.partAnswered(part, outcome.result === "ok" ? outcome.answer : null, this.host.nowMs());
+    try {
+      this.observe(to, outcome, []);
+      if (outcome.result === "ok") metrics.count("snapshot_bytes_total", { direction: "sent" }, part.page.bytes.length);
+      this.host.driver.partAnswered(part, outcome.result === "ok" ? outcome.answer : null, this.host.nowMs());
+    } catch (error) {
+      this.abort(error);
+    }
+  }
+
+  /** A response can arrive after the object has lost its storage. No caller waits for it, so the error only ends the instance. */
+  private abort(error: unknown): void {
+    try {
+      if (!this.host.driver.hasAborted) this.host.driver.abort(error);
+    } catch {
+      // The driver throws it again.
+    }
   }
 
   /** How long to leave the processor to others before the next page. Even 0 ms let all waiting events come first. */

@@ -1,4 +1,4 @@
-/** How a node paces the pages of a snapshot that it sends. */
+/** How a node paces the pages of a snapshot that it sends, and takes late responses. */
 
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { Peers, type PeersHost } from "../../../src/node/transport/peers.ts";
@@ -37,4 +37,26 @@ test("a page of a snapshot waits only if requests have arrived since the last on
   driver.gate.writes.accepted += 1;
   expect(await leavesAtOnce()).toBe(false);
   expect(await leavesAtOnce()).toBe(true);
+});
+
+test.for<[string, (peers: Peers) => Promise<unknown>]>([
+  ["probe", (peers) => peers.probe("n2")],
+  ["page", (peers) => peers.sendPart("n2", part)],
+])("the response to a %s ends an instance that has lost its storage, and rejects nothing", async ([, send]) => {
+  const lost = new Error("database has been closed");
+  const fail = (): never => {
+    throw lost;
+  };
+  const driver = { gate: { reads: { accepted: 0 }, writes: { accepted: 0 } }, abort: vi.fn<() => never>(fail) };
+  const answer = Promise.resolve({ result: "ok" });
+  const host = {
+    scheduler: new Scheduler(runtimeTimers(plainTimers, () => 0)),
+    environment: { calls: { call: () => answer, sendPart: () => answer } },
+    events: { called: () => {} },
+    capacity: { reclaim: fail },
+    rules: 0,
+    driver,
+  };
+  await Promise.all([send(new Peers(host as unknown as PeersHost)), vi.advanceTimersByTimeAsync(0)]);
+  expect(driver.abort.mock.calls).toEqual([[lost]]);
 });
