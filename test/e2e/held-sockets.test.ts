@@ -5,10 +5,11 @@ import { afterAll, describe, expect, test, vi } from "vitest";
 import { WebSocket } from "ws";
 import { control } from "../../src/local/control.ts";
 import { startCluster } from "../../src/local/testing.ts";
+import { steady } from "../support/calm-cluster.ts";
 
 const cluster = await startCluster({
   config: join(import.meta.dirname, "held-sockets/wrangler.toml"),
-  vars: { RAFT_FORMAT: "0.5", RAFT_PROFILE: "world" },
+  vars: { RAFT_FORMAT: "0.5", RAFT_TIMINGS: { laptop: steady } },
 });
 afterAll(() => cluster.stop());
 

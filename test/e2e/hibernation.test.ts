@@ -4,11 +4,13 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, afterEach, expect, onTestFinished, test } from "vitest";
 import { startCluster } from "../../src/local/testing.ts";
+import { steady } from "../support/calm-cluster.ts";
 import { projectPath } from "../support/source-tree.ts";
 
 const logged: string[] = [];
 const config = join(projectPath, "test/support/hibernation.toml");
-const cluster = await startCluster({ config, onLog: (line) => void logged.push(line) });
+const vars = { RAFT_TIMINGS: { laptop: steady } };
+const cluster = await startCluster({ config, vars, onLog: (line) => void logged.push(line) });
 afterEach(() => cluster.heal());
 afterAll(() => cluster.stop());
 
@@ -220,7 +222,7 @@ test("all nodes of an idle room leave the memory, and its sockets stay", async (
   const [one, two, three] = await enterAtEachNode("idle");
   let count = 0;
   // workerd evicts an object after 10 s without an event, and to look is one. A busy machine needs the longer pause.
-  for (const pauseMs of [14_000, 30_000]) {
+  for (const pauseMs of [steady.idleAfterMs + 14_000, 30_000]) {
     await sleep(pauseMs);
     two.send("marco");
     await two.expectNext("polo");

@@ -8,7 +8,7 @@ import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { readDeployment } from "../../scripts/lib/deployment.ts";
 import { bundleWorker } from "../../src/local/bundle.ts";
 import { startWorkers } from "../../src/local/local-worker.ts";
-import { laptop } from "../support/calm-cluster.ts";
+import { steady } from "../support/calm-cluster.ts";
 import type { Order, Turn } from "../support/ways-out-worker.ts";
 
 const heard: string[] = [];
@@ -41,7 +41,7 @@ beforeAll(async () => {
       buckets: ["BUCKET"],
       configured: { config: { env: { DB: { type: "d1", id: "db" } } } } as never,
       namespaces: ["KV"],
-      variables: { API, RAFT_FORMAT, RAFT_STRICT: false, RAFT_PROFILE: "laptop", RAFT_TIMINGS: { laptop } },
+      variables: { API, RAFT_FORMAT, RAFT_STRICT: false, RAFT_PROFILE: "laptop", RAFT_TIMINGS: { laptop: steady } },
       compatibilityDate: readDeployment().compatibilityDate,
     })),
   );

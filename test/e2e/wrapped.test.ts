@@ -5,6 +5,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { readDeployment } from "../../scripts/lib/deployment.ts";
 import { startWorkers } from "../../src/local/local-worker.ts";
 import { Random } from "../sim/random.ts";
+import { steady } from "../support/calm-cluster.ts";
 import type { Step } from "../support/wrapped-classes.ts";
 import type { Order } from "../support/wrapped-worker.ts";
 
@@ -25,7 +26,12 @@ beforeAll(async () => {
       },
       services: { MAIL: { worker: "app", exportName: "Mail" } },
       // A node that was cut off needs a snapshot.
-      variables: { RAFT_PROFILE: "laptop", RAFT_STRICT: false, RAFT_LOG: { keepEntries: 3, maxEntries: 6 } },
+      variables: {
+        RAFT_PROFILE: "laptop",
+        RAFT_TIMINGS: { laptop: steady },
+        RAFT_STRICT: false,
+        RAFT_LOG: { keepEntries: 3, maxEntries: 6 },
+      },
       compatibilityDate: readDeployment().compatibilityDate,
     },
   ]);

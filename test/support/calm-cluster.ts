@@ -14,6 +14,12 @@ export const laptop = {
   idleAfterMs: 3500,
 };
 
+/**
+ * For tests of a class's fields and sockets, which an election takes away. A leader that callers doubt has one heartbeat to answer
+ * a probe, so that is long too. Groups still go idle soon, because only then can their nodes be evicted.
+ */
+export const steady = { ...laptop, heartbeatMs: 1500, electionLimitMs: 10_000 };
+
 export function startCalmCluster(options: LocalClusterOptions): Promise<LocalCluster> {
   return startLocalCluster({ ...options, variables: { RAFT_TIMINGS: { laptop }, ...options.variables } });
 }

@@ -6,6 +6,7 @@ import { control } from "../../../src/local/control.ts";
 import { startCluster, type TestCluster } from "../../../src/local/testing.ts";
 import type { Format } from "../../../src/settings/format.ts";
 import { Random } from "../../sim/random.ts";
+import { steady } from "../../support/calm-cluster.ts";
 import { drawChapter, nodes, type Step, vanishedCode } from "./story.ts";
 import { Twin } from "./twin.ts";
 
@@ -15,11 +16,6 @@ export interface Setting {
   readonly sockets: "relayed" | "at the leader";
 }
 
-/**
- * A busy machine must not depose a leader, and a node can only be evicted from an idle group. A leader that callers doubt has one
- * heartbeat to answer a probe, so that is long too.
- */
-const steady = { extends: "world", heartbeatMs: 1500, electionMinMs: 3000, electionMaxMs: 3500, idleAfterMs: 3500 };
 /** All nodes share one thread, so each further story delays the heartbeats of the others. */
 const storiesAtOnce = 3;
 
