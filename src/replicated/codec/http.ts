@@ -9,8 +9,11 @@ export const fetchMethod = "#fetch";
 
 /** With its headers it fits into one command, and into the row of one result. */
 const maxBodyBytes = 1_048_576;
-/** The node does nothing else meanwhile. A complete body needs no timer to be read. */
-const maxBodyMs = 50;
+/**
+ * The node does nothing else while it reads a body. A complete one takes many events, and a busy machine can pause between any two.
+ * So a body counts as a stream after `quiet` checks in a row without a chunk, or after `most` in all.
+ */
+const bodyChecks = { everyMs: 25, quiet: 2, most: 20 };
 
 export interface PackedRequest {
   readonly url: string;
@@ -62,12 +65,22 @@ export function readResponse(
   if (response.status === 101) return { ...head, body: null, ticket: ticket() };
   if (response.body === null) return { ...head, body: null };
   const reader = response.body.getReader();
-  const reading = readBody(reader, "response", progress);
+  const checks = { quiet: 0, all: 0 };
+  const reading = readBody(reader, "response", () => {
+    checks.quiet = 0;
+    progress();
+  });
   reading.catch(() => undefined);
   return new Unfinished(async (): Promise<PackedResponse> => {
     const late = Promise.withResolvers<never>();
     const reason = `A replicated object can't stream its response. Return a complete body, or use a WebSocket. ${waitingAdvice}`;
-    const timer = setTimeout(() => late.reject(new TypeError(reason)), maxBodyMs);
+    const check = (): void => {
+      checks.quiet += 1;
+      checks.all += 1;
+      if (checks.quiet >= bodyChecks.quiet || checks.all >= bodyChecks.most) late.reject(new TypeError(reason));
+      else timer = setTimeout(check, bodyChecks.everyMs);
+    };
+    let timer = setTimeout(check, bodyChecks.everyMs);
     try {
       return { ...head, body: await Promise.race([reading, late.promise]) };
     } finally {
