@@ -15,13 +15,17 @@ afterEach(async () => {
   await reset();
 });
 
-/** Deletes an object's storage and memory. */
+/** Deletes an object's storage and memory. A node fails if it meets its missing tables, so no event may come in between. */
 async function wipe(group: TestGroup, id: string): Promise<void> {
-  await runInDurableObject(group.stub(id), async (_, { storage }) => {
-    await storage.deleteAll();
-    await storage.sync();
-  });
-  await group.abort(id);
+  const wiped = runInDurableObject(group.stub(id), (_, state) =>
+    state.blockConcurrencyWhile(async () => {
+      const { storage } = state;
+      await storage.deleteAll();
+      await storage.sync();
+      state.abort("aborted by the test");
+    }),
+  );
+  await expect(wiped).rejects.toThrow("aborted by the test");
 }
 
 /** How many of its peers' storages a node knows. */
