@@ -101,6 +101,7 @@ test.each([
   ["4-upgrade", undefined, { RAFT_FORMAT: "0.4" }],
   ["5-rollback", "d354855a", { RAFT_FORMAT: "0.4" }],
   ["6-upgrade", undefined, { RAFT_FORMAT: "0.5" }],
+  ["7-rollback", "9f29c3bf", { RAFT_FORMAT: "0.5" }],
 ])("the deploy %s has all that earlier ones wrote", { timeout: 240_000 }, async (name, commit, format) => {
   const [statePath, entry] = [join(folder, "state"), writeApplication(commit, folder)];
   cluster = await startCalmCluster({

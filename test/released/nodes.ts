@@ -12,7 +12,7 @@ import type { Replicated } from "../../src/replicated/replicated.ts";
 import { projectPath } from "../support/source-tree.ts";
 
 /** The commits that `make.sh` has stored here, the oldest first. */
-export const releases = ["1d6e049", "75fb1e0", "05641c9", "d354855a"] as const;
+export const releases = ["1d6e049", "75fb1e0", "05641c9", "d354855a", "9f29c3bf"] as const;
 
 export type Commit = (typeof releases)[number];
 
