@@ -26,7 +26,7 @@ export function startDeploy(group: string): Deploy {
   return {
     deploy(release) {
       for (const id of ids) {
-        const object = system.deployment.objectNamed(`${group}/${id}`);
+        const object = system.deployment.object(`${group}/${id}`);
         object.nodeClass = release;
         object.crash();
       }

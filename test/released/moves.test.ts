@@ -20,7 +20,7 @@ beforeEach(() => {
 
 afterEach(() => system.close());
 
-const objectOf = (id: string) => system.deployment.objectNamed(`tenant/${id}`);
+const objectOf = (id: string) => system.deployment.object(`tenant/${id}`);
 
 async function ask(method: string, path: string, body?: unknown) {
   const sent = body === undefined ? {} : { body: JSON.stringify(body) };

@@ -31,11 +31,11 @@ beforeEach(async ({ task }) => {
 afterEach(() => system.close());
 
 function deploy(nodeClass: typeof KeyValueNode, ...nodes: readonly string[]): void {
-  for (const id of nodes) Object.assign(system.deployment.objectNamed(`tenant/${id}`), { nodeClass }).crash();
+  for (const id of nodes) Object.assign(system.deployment.object(`tenant/${id}`), { nodeClass }).crash();
 }
 
 function takeDown(id: string): void {
-  Object.assign(system.deployment.objectNamed(`tenant/${id}`), { isDown: true }).crash();
+  Object.assign(system.deployment.object(`tenant/${id}`), { isDown: true }).crash();
 }
 
 async function ask(isolate: number, method: string, path: string): Promise<number | undefined> {

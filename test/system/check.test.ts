@@ -69,7 +69,7 @@ describe("the check fails", () => {
   test("at each step that has a defect, and says what to do", async () => {
     const deployment = new CheckedSystem();
     deployment.proxy = broken.inSeries(broken.defects.map(([, , create]) => create()));
-    deployment.system.deployment.objectNamed(`${scratchName}/n3`).skewMs = -5000;
+    deployment.system.deployment.object(`${scratchName}/n3`).skewMs = -5000;
     // No trigger backs up this change.
     await deployment.ask("PUT", "/v1/groups/shop", {});
     await deployment.system.pass(26 * hourMs);
@@ -105,7 +105,7 @@ describe("the check fails", () => {
 
   test("if a node is down", async () => {
     const deployment = new CheckedSystem();
-    deployment.system.deployment.objectNamed(`${scratchName}/n3`).isDown = true;
+    deployment.system.deployment.object(`${scratchName}/n3`).isDown = true;
     const { status, evidence } = verdictOf(await deployment.check(until("nodes")), "nodes") ?? {};
     expect([status, evidence]).toEqual(["failed", [expect.stringContaining("n3")]]);
   });
@@ -117,7 +117,7 @@ describe("the check fails", () => {
     await deployment.system.pass(60_000);
     await deployment.ask("GET", "/v1/deployment/health");
     const checkWithout = (node: string, group: string): Promise<CheckReport> => {
-      deployment.system.deployment.objectNamed(`customer/${node}`).isDown = true;
+      deployment.system.deployment.object(`customer/${node}`).isDown = true;
       return deployment.check({ ...until("health"), group });
     };
     expect(verdictOf(await checkWithout("n1", `${scratchName}-1`), "health")?.status).toBe("warning");

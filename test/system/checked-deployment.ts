@@ -1,10 +1,8 @@
 /** A simulated deployment for `raftctl check`, which a test can break. */
 
-import { gunzipSync, gzipSync } from "node:zlib";
-import { onTestFinished, vi } from "vitest";
+import { onTestFinished } from "vitest";
 import { deployedProtocol } from "../../src/settings/timing.ts";
 import { runBackups } from "../../src/backup/archive/schedule.ts";
-import { concatenate } from "../../src/bytes/records.ts";
 import { type CheckPlan, runCheck } from "../../src/cli/check/run.ts";
 import type { CheckReport } from "../../src/cli/check/verdict.ts";
 import type { Fetch } from "../../src/client/index.ts";
@@ -51,13 +49,7 @@ export class CheckedSystem {
       return () => own === callers;
     };
     this.isolate = new Isolate("edge", this.env, this.system.timeline);
-    // Those of Node.js use another thread, and so need real time.
-    vi.stubGlobal("CompressionStream", streamClassOf(gzipSync));
-    vi.stubGlobal("DecompressionStream", streamClassOf(gunzipSync));
-    onTestFinished(() => {
-      this.system.close();
-      vi.unstubAllGlobals();
-    });
+    onTestFinished(() => this.system.close());
   }
 
   /** Reaches the Worker without the proxy. */
@@ -96,18 +88,6 @@ export class CheckedSystem {
     if (!(await this.system.until(begin(work), 600_000))) throw new Error("the work does not end");
     return await work;
   }
-}
-
-function streamClassOf(convert: (bytes: Uint8Array) => Uint8Array): unknown {
-  return class extends TransformStream<Uint8Array, Uint8Array> {
-    constructor() {
-      const chunks: Uint8Array[] = [];
-      super({
-        transform: (chunk) => void chunks.push(chunk.slice()),
-        flush: (controller) => controller.enqueue(new Uint8Array(convert(concatenate(chunks)))),
-      });
-    }
-  };
 }
 
 /** Over all runs, because the Worker remembers its last caller. */

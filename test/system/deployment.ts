@@ -1,95 +1,154 @@
-/** The deployed product: isolates of the Worker, and the objects of the nodes. */
+/** The deployed product in virtual time: isolates of the Worker and the objects of the nodes, over a given network. */
 
-import type { Env, Repair } from "../../src/env.ts";
-import type { Timing } from "../../src/settings/timing.ts";
+import { type Layout, presets, variablesFor } from "../../src/config/defaults.ts";
+import type { Env } from "../../src/env.ts";
 import { KeyValueNode } from "../../src/kv-node.ts";
-import { internalOrigin, type MemberSpecification } from "../../src/protocol/calls.ts";
+import { crashes } from "../../src/node/capacity/crash-history.ts";
+import { internalOrigin } from "../../src/protocol/calls.ts";
+import { Random } from "../sim/random.ts";
 import { Breach } from "./breach.ts";
-import { exchange, type Runtime } from "./exchange.ts";
+import { type Call, exchange, type Runtime } from "./exchange.ts";
 import type { VirtualResponse } from "./http.ts";
 import { Isolate } from "./isolate.ts";
+import type { Network } from "./network.ts";
 import { StoredObject } from "./object.ts";
 import { PlacementCheck } from "./placement.ts";
+import { installPlatform } from "./platform.ts";
+import type { Timeline } from "./timeline.ts";
 
-export interface DeploymentSettings {
-  readonly members: readonly MemberSpecification[];
-  readonly timing: Timing;
-  readonly format?: string;
-  readonly repair?: Repair;
+export interface DeploymentSettings<Net extends Network, Time extends Timeline> {
+  readonly seed: number;
+  readonly timeline: Time;
+  readonly network: Net;
+  /** The layout of the new project. Default: Europe. */
+  readonly layout?: Layout | undefined;
+  /** Added to the variables of a new project. `undefined` removes one. */
+  readonly vars?: object | undefined;
+  /** The name of the nodes' binding. Default: `RAFT_NODE`. */
+  readonly binding?: string;
+  readonly nodeClass?: typeof KeyValueNode | undefined;
+  /** How long the platform takes to confirm a write. Default: no time, so that no restart can lose one. */
+  readonly commitMs?: number | undefined;
+  /** Whether the test changes the tables of a node. */
+  readonly mayDiffer?: boolean | undefined;
 }
 
-type FetchOptions = Parameters<typeof exchange>[1]["init"];
-
-export class Deployment {
+/** It replaces the globals of the process until `close`, so only one can be open at a time. */
+export class Deployment<Net extends Network = Network, Time extends Timeline = Timeline> {
+  readonly timeline: Time;
+  readonly network: Net;
+  readonly runtime: Runtime;
+  /** By `group/node`. */
   readonly objects = new Map<string, StoredObject>();
-  /** The region of each object: that of wrangler.toml, or else the hint of its first call. */
-  readonly regions = new Map<string, string | undefined>();
+  /** The location hint of the first call of each object. */
+  readonly hints = new Map<string, string | undefined>();
+  /** Those of `startIsolate`. */
   readonly isolates: Isolate[] = [];
-  /** The class of objects that are created from now on. */
-  nodeClass = KeyValueNode;
-  private readonly placement: PlacementCheck;
-  private readonly runtime: Runtime;
-  private readonly settings: DeploymentSettings;
+  /** The variables and the class of the isolates and objects that are created from now on. */
+  readonly variables: Record<string, unknown>;
+  nodeClass: typeof KeyValueNode;
+  /** Null while nodes of 0.3.0 run with location hints, because they fail it. */
+  placement: PlacementCheck | null;
+  /** Receives the trace of the run, with the logs of the nodes. */
+  onNote: Runtime["note"] = () => undefined;
+  onCall: (from: string, to: string, hint: string | undefined) => void = () => undefined;
+  private readonly binding: string;
+  private readonly commitMs: number;
+  private readonly undo: () => void;
 
-  constructor(runtime: Runtime, settings: DeploymentSettings) {
-    this.runtime = runtime;
-    this.settings = settings;
-    this.placement = new PlacementCheck(runtime.timeline);
+  constructor(settings: DeploymentSettings<Net, Time>) {
+    const { seed, timeline, network, layout = presets.europe } = settings;
+    this.timeline = timeline;
+    this.network = network;
+    this.runtime = { timeline, network, note: (actor, what) => this.onNote(actor, what) };
+    // The simulated platform has no jurisdictions.
+    const all = { ...variablesFor({ layout }), RAFT_OPEN: "loopback", ...settings.vars, RAFT_JURISDICTION: undefined };
+    this.variables = Object.fromEntries(Object.entries(all).filter(([, value]) => value !== undefined));
+    this.nodeClass = settings.nodeClass ?? KeyValueNode;
+    this.binding = settings.binding ?? "RAFT_NODE";
+    this.commitMs = settings.commitMs ?? 0;
+    this.placement = new PlacementCheck(timeline);
+    network.gateOf = (name) => this.objects.get(name)?.gate;
+    this.undo = installPlatform(timeline, new Random(seed, "platform"), this.runtime, settings.mayDiffer);
+    // Earlier runs have used the same memory.
+    crashes.forget();
   }
 
-  /** The object of a node of the default group, created on first use. */
-  object(id: string): StoredObject {
-    return this.objectNamed(`default/${id}`);
-  }
-
-  startIsolate(): Isolate {
-    const name = `worker${this.isolates.length + 1}`;
-    const isolate = new Isolate(name, this.envOf(name), this.runtime.timeline);
-    isolate.isEmbedded = this.isolates.length % 3 === 2;
-    this.isolates.push(isolate);
-    return isolate;
+  get nowMs(): number {
+    return this.timeline.nowMs;
   }
 
   close(): void {
     for (const isolate of this.isolates) isolate.actor.alive = false;
     for (const object of this.objects.values()) object.close();
+    this.undo();
   }
 
-  /** The object `group/node`, created on first use. */
-  objectNamed(name: string): StoredObject {
-    const known = this.objects.get(name);
-    if (known !== undefined) return known;
-    const object = new StoredObject(name, this.runtime, this.envOf(name), (reason) => {
-      this.runtime.timeline.fail(new Breach("a node stays whole", `${name} ended itself: ${reason}`));
-    });
-    object.nodeClass = this.nodeClass;
-    this.objects.set(name, object);
-    return object;
+  /** The object `group/node`, created on first use. A node without a group belongs to the default group. */
+  object(name: string): StoredObject {
+    const whole = name.includes("/") ? name : `default/${name}`;
+    return this.objects.get(whole) ?? this.create(whole);
+  }
+
+  startIsolate(): Isolate {
+    const name = `worker${this.isolates.length + 1}`;
+    const isolate = new Isolate(name, this.envOf(name), this.timeline);
+    isolate.isEmbedded = this.isolates.length % 3 === 2;
+    this.isolates.push(isolate);
+    return isolate;
   }
 
   /** The environment of an isolate or object with this name. */
   envOf(from: string): Env {
-    const { members, timing, repair, format } = this.settings;
-    const getByName = (
-      name: string,
-      options?: { readonly locationHint?: string },
-    ): { fetch: (url: string, init: FetchOptions) => Promise<VirtualResponse> } => ({
-      fetch: (url, init) => {
-        const listed = members.find(({ id }) => name.endsWith(`/${id}`));
-        if (!this.regions.has(name)) this.regions.set(name, listed?.locationHint ?? options?.locationHint);
-        const callee = this.objectNamed(name);
-        this.placement.called(from, callee, options?.locationHint);
-        return exchange(this.runtime, { from, callee, what: url.slice(internalOrigin.length), url, init });
-      },
-    });
-    return {
-      RAFT_NODE: { getByName } as unknown as DurableObjectNamespace,
-      RAFT_MEMBERS: members,
-      RAFT_PROFILE: "simulated",
-      RAFT_TIMINGS: { simulated: timing },
-      RAFT_FORMAT: format,
-      RAFT_REPAIR: repair,
-      RAFT_OPEN: "loopback",
+    const send: Send = (name, hint, url, init) => {
+      const callee = this.object(name);
+      this.called(from, callee, hint);
+      return exchange(this.runtime, { from, callee, what: url.slice(internalOrigin.length), url, init });
     };
+    return { ...this.variables, [this.binding]: new DurableObjectNamespace(send) } as unknown as Env;
+  }
+
+  /** Ends all faults of the network, the objects and the alarms. */
+  heal(): void {
+    this.network.heal();
+    for (const object of this.objects.values()) {
+      object.resume();
+      Object.assign(object, { isDown: false, alarmLagMs: 0 });
+    }
+  }
+
+  protected create(name: string): StoredObject {
+    const object = new StoredObject(name, this.runtime, this.envOf(name), (reason) => {
+      this.timeline.fail(new Breach("a node stays whole", `${name} ended itself: ${reason}`));
+    });
+    object.nodeClass = this.nodeClass;
+    object.commitMs = this.commitMs;
+    this.objects.set(name, object);
+    return object;
+  }
+
+  protected called(from: string, callee: StoredObject, hint: string | undefined): void {
+    this.onCall(from, callee.name, hint);
+    this.placement?.called(from, callee, hint);
+    if (!this.hints.has(callee.name)) this.hints.set(callee.name, hint);
+  }
+}
+
+type Send = (name: string, hint: string | undefined, url: string, init: Call["init"]) => Promise<VirtualResponse>;
+
+/** The product recognizes a binding by the name of this class. */
+class DurableObjectNamespace {
+  private readonly send: Send;
+
+  constructor(send: Send) {
+    this.send = send;
+  }
+
+  getByName(name: string, options?: { readonly locationHint?: string }): object {
+    return { fetch: (url: string, init: Call["init"]) => this.send(name, options?.locationHint, url, init) };
+  }
+
+  idFromName(name: string): { readonly name: string; equals(other: { readonly name: string }): boolean } {
+    return { name, equals: (other) => other.name === name };
   }
 }

@@ -21,7 +21,7 @@ async function deletedShop() {
     deployment.wait(send(method, path, body, token));
   await ask("PUT", `${shop}/kv/a`, "old");
   await system.pass(10_000);
-  const n1 = Object.assign(system.deployment.objectNamed("shop/n1"), { isDown: true, alarmLagMs: 1e9 });
+  const n1 = Object.assign(system.deployment.object("shop/n1"), { isDown: true, alarmLagMs: 1e9 });
   n1.crash();
   expect(await ask("DELETE", `${shop}?confirm=shop`)).toMatchObject({ status: 202 });
   const recreate = async () => expect(await ask("PUT", `${shop}?recreate=true`)).toMatchObject({ status: 200 });

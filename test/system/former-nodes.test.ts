@@ -26,11 +26,11 @@ beforeEach(() => start(ids));
 afterEach(() => system.close());
 
 function setDown(isDown: boolean, ...nodes: readonly string[]): void {
-  for (const id of nodes) Object.assign(system.deployment.objectNamed(`tenant/${id}`), { isDown }).crash();
+  for (const id of nodes) Object.assign(system.deployment.object(`tenant/${id}`), { isDown }).crash();
 }
 
 function wipe(...nodes: readonly string[]): void {
-  for (const id of nodes) system.deployment.objectNamed(`tenant/${id}`).wipe();
+  for (const id of nodes) system.deployment.object(`tenant/${id}`).wipe();
 }
 
 async function countRequests(durationMs: number): Promise<number> {
@@ -107,7 +107,7 @@ test.each(["n1 n4 n5", "n4 n5 n6"])("a new RAFT_MEMBERS of %s founds no second g
   await system.pass(8000);
   system.newIsolate();
   expect([await ask(3, "PUT", "/kv/new"), await ask(0, "GET", "/kv/new")]).toEqual([201, 200]);
-  expect(deployment.objectNamed("tenant/n4").node?.membership.status).toBe("fenced");
+  expect(deployment.object("tenant/n4").node?.membership.status).toBe("fenced");
 });
 
 test.each([
@@ -183,7 +183,7 @@ test("a former majority that has removed the survivor stops, although no client 
   isCut = false;
   await system.pass(61_000);
   const standings = ["n1", "n2"].map((id) =>
-    system.deployment.objectNamed(`tenant/${id}`).sql.exec("SELECT * FROM raft_membership").toArray(),
+    system.deployment.object(`tenant/${id}`).sql.exec("SELECT * FROM raft_membership").toArray(),
   );
   expect(standings.map((rows) => JSON.stringify(rows).includes("superseded"))).toEqual([true, true]);
   await system.pass(hourMs);
@@ -240,10 +240,10 @@ test("a group is found although its listed nodes and its record are lost, and it
   setDown(true, ...lost);
   system.newIsolate();
   expect(await ask(system.deployment.isolates.length - 1, "GET", "/kv/order?timeout=30s")).toBe(200);
-  expect(system.deployment.regions.get("tenant/_members-oc")).toBe("oc");
+  expect(system.deployment.hints.get("tenant/_members-oc")).toBe("oc");
   setDown(false, ...lost);
   expect(await remove()).toBe(200);
-  const { sql } = system.deployment.objectNamed("tenant/_members-oc");
+  const { sql } = system.deployment.object("tenant/_members-oc");
   expect(sql.exec("SELECT name FROM sqlite_schema").toArray()).toEqual([]);
 });
 
@@ -279,11 +279,11 @@ test("nodes and records that hang do not delay the search for those that respond
 test("a group costs nothing once the record has confirmed its nodes", async () => {
   await leaveFirstNodeBehind();
   await system.pass(60_000);
-  const { requests } = system.deployment.objectNamed("tenant/_members");
+  const { requests } = system.deployment.object("tenant/_members");
   setDown(false, "n4", "n5", "n6");
   expect(await ask(0, "GET", "/kv/order")).toBe(200);
   await system.pass(hourMs);
-  expect(system.deployment.objectNamed("tenant/_members").requests).toBe(requests);
+  expect(system.deployment.object("tenant/_members").requests).toBe(requests);
 });
 
 test("a recovery asks the record although the isolate has just failed to read it", async () => {
@@ -379,7 +379,7 @@ test("nor does the only founder of a successor when an unfinished creation is re
   expect([await ask(0, "PUT", "/kv/old"), await remove()]).toEqual([201, 200]);
   const creator = system.deployment.isolates[0]!;
   void system.clientOf(0).ask({ kind: "other" }, "PUT", "groups/tenant?recreate=true");
-  await system.until(() => system.deployment.objectNamed("tenant/n1").node !== null, 10_000);
+  await system.until(() => system.deployment.object("tenant/n1").node !== null, 10_000);
   creator.end();
   const changes = ["n2", "n3"].map((id) => ({ add: { id } }));
   expect(await ask(1, "PUT", "/kv/order")).toBe(201);
@@ -423,7 +423,7 @@ test("a group becomes idle after a replaced node has returned that does not know
   expect([await move("n2", "n3", "n4"), await ask(0, "POST", "/cluster/transfer", { to: "n4" })]).toEqual([200, 200]);
   setDown(false, "n1");
   expect(await ask(1, "GET", "/kv/old")).toBe(200);
-  const former = system.deployment.objectNamed("tenant/n1").node!;
+  const former = system.deployment.object("tenant/n1").node!;
   former.driver.wakeGroup(former.driver.raft.leader, former.nowMs());
   await system.pass(5000);
   expect([former.membership.status, await countRequests(10_000)]).toEqual(["removed", 0]);
@@ -444,13 +444,13 @@ test("a removed node is not emptied while other voters may still need its vote",
   expect(await change({ id: "n4", role: "learner" })).toBe(200);
   expect(await ask(0, "POST", "/cluster/transfer", { to: "n2" })).toBe(200);
   await system.pass(1000);
-  const { membership } = system.deployment.objectNamed("tenant/n2").node!;
+  const { membership } = system.deployment.object("tenant/n2").node!;
   // Only n1 hears that its removal is committed.
   system.network.rules.add(({ from, to }) => {
     const isCut = from === "tenant/n2" && ["tenant/n3", "tenant/n4"].includes(to) && membership.members.length === 3;
     return isCut ? { kind: "lost", noticedAfterMs: 5 } : null;
   });
-  const before = system.deployment.objectNamed("tenant/n1").node!.stored.identity;
+  const before = system.deployment.object("tenant/n1").node!.stored.identity;
   const client = system.clientOf(0);
   const send = (body: object) =>
     client.ask({ kind: "other" }, "POST", "groups/tenant/cluster/members?timeout=1s", { body: JSON.stringify(body) });
@@ -459,7 +459,7 @@ test("a removed node is not emptied while other voters may still need its vote",
   void send({ id: "n1", role: "learner" });
   await system.pass(50);
   setDown(true, "n2");
-  expect(system.deployment.objectNamed("tenant/n1").node!.stored.identity).toEqual(before);
+  expect(system.deployment.object("tenant/n1").node!.stored.identity).toEqual(before);
   expect(await ask(1, "GET", "/kv/order")).toBe(404);
 });
 

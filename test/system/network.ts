@@ -1,6 +1,7 @@
 /** The network between isolates, objects and clients, with latencies, losses and partitions. */
 
 import type { Random } from "../sim/random.ts";
+import type { OutputGate } from "./output-gate.ts";
 
 /** The direction of a message. */
 export type Way = "request" | "answer";
@@ -37,6 +38,8 @@ export class Network {
   readonly rules = new Set<Rule>();
   /** Rules that `heal` leaves in force. */
   readonly lastingRules = new Set<Rule>();
+  /** Only objects have one. */
+  gateOf = (_name: string): OutputGate | undefined => undefined;
   private readonly random: Random;
   private readonly settings: NetworkSettings;
   /** The directions that lose all messages. */
@@ -56,6 +59,7 @@ export class Network {
     if (cut !== undefined) return { kind: "lost", noticedAfterMs: cut.silent ? null : this.latencyOf(from, to) };
     for (const rule of this.lastingRules.size === 0 ? this.rules : [...this.lastingRules, ...this.rules]) {
       const delivery = rule(passage);
+      if (delivery?.kind === "arrives") return { ...delivery, afterMs: Math.max(delivery.afterMs, this.gateMs(from)) };
       if (delivery !== null) return delivery;
     }
     return { kind: "arrives", afterMs: this.latencyOf(from, to) };
@@ -90,7 +94,12 @@ export class Network {
     const isSlow = slowShare > 0 && !this.latencies.has(line) && this.random.chance(slowShare);
     const usual = this.latencies.get(line) ?? (isSlow ? slowMs : latencyMs * this.random.between(0.5, 2));
     this.latencies.set(line, usual);
-    return usual + this.random.next() * jitterMs;
+    return this.gateMs(from) + usual + this.random.next() * jitterMs;
+  }
+
+  /** How long a message waits for the writes of its sender. */
+  protected gateMs(from: string): number {
+    return this.gateOf(from)?.waitMs() ?? 0;
   }
 }
 

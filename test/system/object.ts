@@ -4,12 +4,13 @@ import { limits, platformError } from "../../src/emulator/network/rules.ts";
 import type { Env } from "../../src/env.ts";
 import { KeyValueNode } from "../../src/kv-node.ts";
 import type { Node } from "../../src/node/node.ts";
-import type { SqlRow, SqlValue } from "../../src/state-machine.ts";
+import type { SqlCursor, SqlRow, SqlValue } from "../../src/state-machine.ts";
 import { NodeSql } from "../support/node-sql.ts";
 import { type Callee, type Runtime, PlatformError, type Server } from "./exchange.ts";
 import type { VirtualRequest, VirtualResponse } from "./http.ts";
 import { Invocation } from "./invocation.ts";
 import { NetworkClock, type Stand } from "./network-clock.ts";
+import { OutputGate } from "./output-gate.ts";
 import type { ObjectSocket, SocketServer } from "./socket.ts";
 import { Actor, epochMs } from "./timeline.ts";
 
@@ -91,12 +92,17 @@ export class StoredObject implements Callee {
   /** The number of calls and alarms so far. */
   requests = 0;
   sql = new NodeSql();
+  /** How long the platform takes to confirm a write. In favour of the product, commits overlap, and neither undone writes nor alarms hold a message. */
+  commitMs = 0;
+  gate: OutputGate;
   /** The class of the next instance. */
   nodeClass = KeyValueNode;
   /** The environment of the next instance. */
   env: Env;
   /** Is called before each new instance. */
   onStart = (): void => {};
+  onStatement = (_text: string, _cursor: SqlCursor<SqlRow> & { readonly rowsRead?: number }): void => {};
+  onAlarmSet = (): void => {};
   /** In the time of the run. */
   alarmAtMs: number | null = null;
   private readonly runtime: Runtime;
@@ -113,6 +119,7 @@ export class StoredObject implements Callee {
     this.runtime = runtime;
     this.env = env;
     this.onAbort = onAbort;
+    this.gate = new OutputGate(runtime.timeline);
   }
 
   /** The running node. Null if there is none. */
@@ -249,15 +256,15 @@ export class StoredObject implements Callee {
         sql: inheriting({
           databaseSize: 0,
           exec: <Row extends SqlRow>(text: string, ...values: (SqlValue | Uint8Array)[]) =>
-            held(() => {
-              if (this.isOverQuota) throw platformError("quota");
-              return this.sql.exec<Row>(text, ...values);
-            }),
+            held(() => this.exec<Row>(text, values)),
         }),
-        setAlarm: (atMs: number) => Promise.resolve(held(() => this.setAlarm(atMs - epochMs - instance.actor.skewMs))),
-        transactionSync: <Result>(body: () => Result) => held(() => this.sql.transaction(body)),
-        transaction: <Result>(body: () => Promise<Result>) => held(() => this.sql.transactionAsync(body)),
-        sync: () => Promise.resolve(),
+        setAlarm: (atMs: number) => {
+          this.onAlarmSet();
+          return Promise.resolve(held(() => this.setAlarm(atMs - epochMs - instance.actor.skewMs)));
+        },
+        transactionSync: <Result>(body: () => Result) => held(() => this.transaction(body)),
+        transaction: <Result>(body: () => Promise<Result>) => held(() => this.transactionAsync(body)),
+        sync: () => this.sync(),
         deleteAll: () => Promise.resolve(held(() => this.forget())),
       }),
       // A tick comes after all microtasks, and before the next event of the timeline.
@@ -283,6 +290,46 @@ export class StoredObject implements Callee {
     };
     Object.defineProperty(context.storage.sql, "databaseSize", { get: () => this.sql.databaseSize });
     return context as unknown as DurableObjectState;
+  }
+
+  private exec<Row extends SqlRow>(text: string, values: readonly (SqlValue | Uint8Array)[]): SqlCursor<Row> {
+    if (this.isOverQuota) throw platformError("quota");
+    const { gate, commitMs } = this;
+    const cursor = this.sql.exec<Row>(text, ...values);
+    if (cursor.rowsWritten > 0) gate.opensAtMs = Math.max(gate.opensAtMs, this.runtime.timeline.nowMs + commitMs);
+    this.onStatement(text, cursor);
+    return cursor;
+  }
+
+  private transaction<Result>(body: () => Result): Result {
+    const undo = this.mark();
+    try {
+      return this.sql.transaction(body);
+    } catch (error) {
+      undo();
+      throw error;
+    }
+  }
+
+  private transactionAsync<Result>(body: () => Promise<Result>): Promise<Result> {
+    const undo = this.mark();
+    return this.sql.transactionAsync(body).catch((error: unknown) => {
+      undo();
+      throw error;
+    });
+  }
+
+  /** The result forgets the writes since this call. */
+  private mark(): () => void {
+    const { gate } = this;
+    const { opensAtMs } = gate;
+    return () => void (gate.opensAtMs = opensAtMs);
+  }
+
+  private sync(): Promise<void> {
+    const { timeline } = this.runtime;
+    if (this.commitMs === 0) return Promise.resolve();
+    return new Promise((resolve) => timeline.after(this.gate.waitMs(), timeline.current, resolve));
   }
 
   /** Calls the instance that has accepted a WebSocket, or the next one if it has left memory. */

@@ -1,7 +1,9 @@
 /** Replaces the globals that depend on time and randomness for the duration of a run. */
 
 import { createHash, pbkdf2Sync } from "node:crypto";
+import { gunzipSync, gzipSync } from "node:zlib";
 import { jsonBody } from "../../src/api/respond.ts";
+import { concatenate } from "../../src/bytes/records.ts";
 import { allSeries } from "../../src/client/numbered-keys.ts";
 import { callContext } from "../../src/support/observed.ts";
 import { ObjectTimers } from "../../src/node/timers.ts";
@@ -72,6 +74,9 @@ export function installPlatform(
     deriveBits: (rule: { salt: Uint8Array }, key: Uint8Array, bits: number) =>
       Promise.resolve(derive(rule.salt, key, bits)),
   });
+  // So do these.
+  replace(globalThis, "CompressionStream", streamOf(gzipSync));
+  replace(globalThis, "DecompressionStream", streamOf(gunzipSync));
   replace(
     ObjectTimers.prototype,
     "nextEvent",
@@ -80,6 +85,8 @@ export function installPlatform(
   replace(globalThis, "Headers", VirtualHeaders);
   replace(globalThis, "Request", VirtualRequest);
   replace(globalThis, "Response", VirtualResponse);
+  // A world with the isolates of an application replaces this one.
+  replace(globalThis, "WebSocket", globalThis.WebSocket);
   replace(globalThis, "WebSocketPair", VirtualSocketPair);
   replace(globalThis, "WebSocketRequestResponsePair", Object);
   // Node.js has no such class. A `TransformStream` behaves the same here, because nothing waits for the output gate.
@@ -115,6 +122,18 @@ function timeoutSignal(timeline: Timeline, delayMs: number): AbortSignal {
     controller.abort(new DOMException("The operation was aborted due to timeout", "TimeoutError"));
   });
   return controller.signal;
+}
+
+function streamOf(convert: (whole: Uint8Array) => Uint8Array): new () => TransformStream<Uint8Array, Uint8Array> {
+  return class extends TransformStream<Uint8Array, Uint8Array> {
+    constructor() {
+      const chunks: Uint8Array[] = [];
+      super({
+        transform: (chunk) => void chunks.push(chunk.slice()),
+        flush: (output) => output.enqueue(new Uint8Array(convert(concatenate(chunks)))),
+      });
+    }
+  };
 }
 
 function sha256(bytes: Uint8Array): ArrayBuffer {

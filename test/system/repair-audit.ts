@@ -56,7 +56,7 @@ export class RepairAudit {
   isGone(name: string): boolean {
     const [group, id = ""] = name.split("/");
     const isDead = group === "default" && (this.dead.has(id) || (this.isBarren && id.startsWith("r")));
-    return isDead || this.sickRegions.has(this.deployment.regions.get(name) ?? "");
+    return isDead || this.sickRegions.has(this.deployment.hints.get(name) ?? "");
   }
 
   endFaults(): void {
@@ -101,7 +101,7 @@ export class RepairAudit {
     demand(byOperator === undefined || this.hasWaitedSince(byOperator), "a repair yields to an operator", describe);
     for (const id of removed.filter((one) => voters.includes(one))) this.checkNeed(leader, core, id);
     if (this.hasOperatorActed) return;
-    const regions = new Set(after.map((id) => this.deployment.regions.get(`default/${id}`)));
+    const regions = new Set(after.map((id) => this.deployment.hints.get(`default/${id}`)));
     demand(regions.size === after.length, "a repair keeps the fault tolerance", describe);
     const size = voters.length + learners.length + added.length;
     demand(size <= (this.deployment.envOf("").RAFT_MEMBERS as unknown[]).length + 1, "a repair ends", describe);

@@ -151,7 +151,7 @@ describe("a group of three", () => {
     await members("groups/_system/");
     await useAndWait(45);
     expect([await members(), await members("groups/_system/")]).toEqual(["n1 n3 r2-wnam", "n1 n3 r2-wnam"]);
-    expect(system.deployment.regions.get("default/r2-wnam")).toBe("wnam");
+    expect(system.deployment.hints.get("default/r2-wnam")).toBe("wnam");
   });
 
   test("becomes idle again after a replaced node has returned, even if that node does not know the leader", async () => {

@@ -1,7 +1,6 @@
 /** The simulated product with its clients, and the actions that steps need. */
 
 import type { Node } from "../../src/node/node.ts";
-import { crashes } from "../../src/node/capacity/crash-history.ts";
 import type { Configuration } from "../../src/raft/configuration.ts";
 import { Random } from "../sim/random.ts";
 import { Client } from "./client.ts";
@@ -9,7 +8,6 @@ import { Deployment } from "./deployment.ts";
 import type { Runtime } from "./exchange.ts";
 import { Network } from "./network.ts";
 import { RecoveredHistories } from "./recovered-histories.ts";
-import { installPlatform } from "./platform.ts";
 import type { RecordedRequest } from "./record.ts";
 import { RepairAudit } from "./repair-audit.ts";
 import type { StreamedPuts } from "./steps/streams.ts";
@@ -38,13 +36,21 @@ export class SimulatedSystem {
   constructor(settings: Settings, trace: TraceHash) {
     this.settings = settings;
     const { timeline } = this;
-    this.network = new Network(new Random(settings.seed, "network"), settings.network);
-    this.runtime = { timeline, network: this.network, note: (actor, what) => trace.note(timeline.nowMs, actor, what) };
-    const chance = new Random(settings.seed, "platform");
-    this.undo = [installPlatform(timeline, chance, this.runtime), this.recoveredHistories.listen()];
-    // Earlier runs have used the same memory.
-    crashes.forget();
-    this.deployment = new Deployment(this.runtime, settings);
+    const { seed, members, timing, format, repair } = settings;
+    const network = new Network(new Random(seed, "network"), settings.network);
+    const vars = {
+      RAFT_MEMBERS: members,
+      RAFT_PROFILE: "simulated",
+      RAFT_TIMINGS: { simulated: timing },
+      RAFT_FORMAT: format,
+      RAFT_REPAIR: repair,
+      RAFT_HISTORY: undefined,
+    };
+    this.deployment = new Deployment({ seed, timeline, network, vars });
+    this.deployment.onNote = (actor, what) => trace.note(timeline.nowMs, actor, what);
+    this.network = network;
+    this.runtime = this.deployment.runtime;
+    this.undo = [this.recoveredHistories.listen()];
     this.repairs = settings.repair ? new RepairAudit(this.runtime, this.deployment, settings.repair) : null;
     if (this.repairs !== null) this.undo.push(this.repairs.listen());
     this.newIsolate();
@@ -160,7 +166,6 @@ export class SimulatedSystem {
 
   /** Ends all faults of the network, the objects and the alarms. */
   heal(): void {
-    this.network.heal();
-    for (const object of this.deployment.objects.values()) Object.assign(object, { isDown: false, alarmLagMs: 0 });
+    this.deployment.heal();
   }
 }

@@ -36,7 +36,7 @@ async function ask(...request: Parameters<typeof send>) {
 }
 
 function stop(...names: readonly string[]): void {
-  for (const name of names) Object.assign(system.deployment["objectNamed"](name), { isDown: true }).crash();
+  for (const name of names) Object.assign(system.deployment["object"](name), { isDown: true }).crash();
 }
 
 const large = "x".repeat(30_000);

@@ -43,7 +43,7 @@ async function expectOrder(): Promise<void> {
 }
 
 test.each([true, false])("a deletion with 202 is repeated in vain (its node is back: %s)", async (isBack) => {
-  Object.assign(system.deployment.objectNamed("t/n3"), { isDown: true }).crash();
+  Object.assign(system.deployment.object("t/n3"), { isDown: true }).crash();
   expect(await remove()).toMatchObject({ status: 202 });
   if (isBack) system.heal();
   await recreate();

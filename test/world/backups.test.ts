@@ -2,7 +2,7 @@
 
 import { expect, test, vi } from "vitest";
 import { backups, writeAll } from "./backups.ts";
-import { inProject, minute, type Project } from "./project.ts";
+import { inProject, minute, type World } from "./world.ts";
 
 const vars = { RAFT_ACCESS: undefined };
 
@@ -45,13 +45,12 @@ test("a trigger outlasts an error of each call to R2, also of one that has taken
     expect((await project.ask("weur", "GET", "backups")).json).toMatchObject({ backups: [{ until_revision: 3 }] });
   }));
 
-async function writeMany(project: Project, count: number, value = "v"): Promise<void> {
+async function writeMany(project: World, count: number, value = "v"): Promise<void> {
   await writeAll(project, Array<string>(count).fill("default"), value);
   await project.sleep(minute);
 }
 
-const readOld = async (project: Project): Promise<number> =>
-  (await project.ask("weur", "GET", "kv/k?revision=3")).status;
+const readOld = async (project: World): Promise<number> => (await project.ask("weur", "GET", "kv/k?revision=3")).status;
 
 test.each([{ keepRevisions: 5 }, { keepMs: 1000 }])("history beyond %j stays until it is backed up", (history) =>
   inProject({ vars: { RAFT_HISTORY: history } }, async (project) => {

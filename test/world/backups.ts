@@ -1,14 +1,14 @@
 /** Measures one cron trigger that finds many changed groups. */
 
 import { presets } from "../../src/config/defaults.ts";
-import { inProject, minute, type Project } from "./project.ts";
 import type { Figure } from "./scenes.ts";
+import { inProject, minute, type World } from "./world.ts";
 
 const bucketCallMs = 90;
 /** After 30 days of hourly changes a folder has 780 objects. With metadata, Miniflare lists 100 a page. */
 const monthPages = 8;
 
-export async function writeAll(project: Project, groups: readonly string[], value: string): Promise<void> {
+export async function writeAll(project: World, groups: readonly string[], value: string): Promise<void> {
   const client = project.caller("weur");
   for (const group of groups) {
     const { status, text } = await project.ask(client, "PUT", `groups/${group}/kv/k`, { body: value });
@@ -17,7 +17,7 @@ export async function writeAll(project: Project, groups: readonly string[], valu
 }
 
 /** Each call then takes time and one of the trigger's connections. Each folder has the pages of a busy month. */
-function delayBucket({ bucket, timeline }: Project): void {
+function delayBucket({ bucket, timeline }: World): void {
   const trip = (): Promise<void> => new Promise((resolve) => void setTimeout(resolve, bucketCallMs));
   for (const method of ["get", "put", "list", "delete"] as const) {
     const direct = bucket[method].bind(bucket) as (...given: unknown[]) => Promise<unknown>;

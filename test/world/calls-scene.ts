@@ -1,18 +1,18 @@
 /** Clients with wrong clocks on three continents, whose responses get lost while leaders and regions fail. */
 
 import { connect, type RaftClient } from "../../src/client/index.ts";
-import { inProject, type Project } from "./project.ts";
+import { inProject, type World } from "./world.ts";
 
 const regions = ["weur", "enam", "apac"];
 
 export class Scene {
-  readonly project: Project;
+  readonly project: World;
   /** No request of these clients arrives. */
   readonly dead = new Set<RaftClient>();
   requests = 0;
   lostShare = 0;
 
-  constructor(project: Project) {
+  constructor(project: World) {
     this.project = project;
   }
 

@@ -1,7 +1,7 @@
 /** Clients that wait for a lock while its group is deleted. */
 
 import { expect, test } from "vitest";
-import { inProject } from "./project.ts";
+import { inProject } from "./world.ts";
 
 test.each([
   ["a lease of their own", false],

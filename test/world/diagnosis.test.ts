@@ -6,18 +6,19 @@ import { platformError } from "../../src/emulator/network/rules.ts";
 import type { RequestLine } from "../../src/protocol/monitor.ts";
 import type { Fault } from "./map-network.ts";
 import { served } from "./scenes.ts";
-import { onStage, type Stage } from "./stage.ts";
+import { onStage } from "./stage.ts";
 import { User } from "./user.ts";
+import type { World } from "./world.ts";
 
 type Call = (raft: RaftClient) => Promise<unknown>;
 
 const put: Call = (raft) => raft.put("private-key", "private-value");
 
-function strike(stage: Stage, fault: Fault, ...nodes: string[]): void {
+function strike(stage: World, fault: Fault, ...nodes: string[]): void {
   for (const node of nodes) stage.network.faults.set(stage.placeOf(`default/${node}`), fault);
 }
 
-function errorOf(stage: Stage, call: Call): Promise<RaftError | undefined> {
+function errorOf(stage: World, call: Call): Promise<RaftError | undefined> {
   return stage
     .worker(0)
     .request(call)
@@ -28,7 +29,7 @@ function errorOf(stage: Stage, call: Call): Promise<RaftError | undefined> {
 }
 
 /** Returns the error of a call after a fault, and the Worker's lines since the fault began. */
-async function incident(stage: Stage, cause: () => unknown, call = put) {
+async function incident(stage: World, cause: () => unknown, call = put) {
   const log: string[] = [];
   Object.assign(stage, { note: (line: string) => line.startsWith("{") && log.push(line) });
   await cause();
@@ -149,7 +150,7 @@ test("requests over a binding are not counted as those of API_TOKEN", () =>
     expect(await read(stage, "metrics")).toContain('{group="default",status="200",token="_binding"} 5\n');
   }));
 
-async function read(stage: Stage, name: string): Promise<string> {
+async function read(stage: World, name: string): Promise<string> {
   return served(await new User(stage, "eu").ask("GET", `deployment/${name}`)).text;
 }
 

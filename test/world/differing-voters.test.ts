@@ -1,7 +1,7 @@
 /** Tests reads without the leader that find different values at one index. */
 
 import { expect, test } from "vitest";
-import { hour, inProject, minute } from "./project.ts";
+import { hour, inProject, minute } from "./world.ts";
 
 test.each(["leader", "follower"])("one such read gets a damaged %s rebuilt", async (role) => {
   await inProject({ mayDiffer: true }, async (project) => {

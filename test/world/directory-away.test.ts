@@ -1,10 +1,10 @@
 /** Tests a healthy group while the system group has no majority. */
 
 import { expect, test } from "vitest";
-import { hour, inProject, type Project } from "./project.ts";
+import { hour, inProject, type World } from "./world.ts";
 
 /** Creates the group `us` outside Europe, which then fails with two of the three nodes of `_system`. */
-async function loseEurope(project: Project, fault: Parameters<Project["fail"]>[1] = "dark"): Promise<void> {
+async function loseEurope(project: World, fault: Parameters<World["fail"]>[1] = "dark"): Promise<void> {
   const nodes = [
     { id: "n2", location_hint: "enam" },
     { id: "west", location_hint: "wnam" },

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { connect, RaftAdmin } from "../../src/client/index.ts";
 import { drawId, drawSecret, writeToken } from "../../src/cluster/tokens/secret.ts";
 import { isolateFetch } from "./partitions.ts";
-import { inProject, minute } from "./project.ts";
+import { inProject, minute } from "./world.ts";
 
 test.each(["the same", "a new"])("an unknown token creates no group, but a valid one in %s isolate does", (isolate) =>
   inProject({}, async (project) => {

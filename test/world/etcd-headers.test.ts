@@ -3,11 +3,11 @@
 import { expect, test } from "vitest";
 import { profiles } from "../../src/settings/timing.ts";
 import { loadRelease } from "../released/nodes.ts";
-import { inProject, minute, type Project } from "./project.ts";
+import { inProject, minute, type World } from "./world.ts";
 
 type Header = Readonly<Record<"cluster_id" | "raft_term", string>>;
 
-async function call(project: Project, method: string): Promise<Header> {
+async function call(project: World, method: string): Promise<Header> {
   const { status, text } = await project.ask("weur", "POST", `groups/default/v3/${method}`, { body: '{"key":"YQ=="}' });
   if (status !== 200) throw new Error(text);
   return (JSON.parse(text) as { header: Header }).header;
@@ -44,7 +44,7 @@ test("a restore into a new deployment gives a new cluster_id, which 0.3.0 ignore
       await project.trigger();
       const { cluster_id: id } = await call(project, "kv/put");
       expect(id).not.toBe(lost);
-      const classes = [...project.all.values()].map((object) => [object, object.nodeClass] as const);
+      const classes = [...project.objects.values()].map((object) => [object, object.nodeClass] as const);
       for (const isRolledBack of [true, false]) {
         for (const [object, own] of classes) object.nodeClass = isRolledBack ? released.KeyValueNode : own;
         await project.deploy();

@@ -138,7 +138,7 @@ function calm(
 function addTails(world: World): void {
   world.network.hasTails = true;
   void world.sleep(60_000).then(() => {
-    for (const meter of world.meters().slice(0, 1)) meter.durableAtMs = world.nowMs + commits.stallMs.value;
+    for (const { object } of world.meters().slice(0, 1)) object.gate.opensAtMs = world.nowMs + commits.stallMs.value;
   });
 }
 

@@ -18,7 +18,7 @@ function withRoom(scene: (fleet: Fleet, room: Room) => Promise<void>): Promise<v
 
 test("a move that times out advises a retry", () =>
   withRoom(async (fleet, room) => {
-    fleet.deploy(fleet.plainObjectOf(String(room.id)), "in");
+    fleet.deployOn(fleet.plainObjectOf(String(room.id)), "in");
     await fleet.sweep("in");
     const own = fleet.placeOf(fleet.plainObjectOf(String(room.id)));
     for (const region of fleet.regions.values()) if (region !== own) fleet.network.faults.set(region, "down");
@@ -34,7 +34,7 @@ test("the check finds a call that the platform has delivered twice", () =>
 
 test("the check finds the write that an outdated backup, or a rollback without a move back, has lost", () =>
   withRoom(async (fleet, room) => {
-    fleet.deploy(fleet.plainObjectOf(String(room.id)), "in");
+    fleet.deployOn(fleet.plainObjectOf(String(room.id)), "in");
     await fleet.sweep("in");
     await fleet.sleep(5000);
     await fleet.backUp("in");

@@ -1,7 +1,7 @@
 /** Restores the backup of a group that was deleted and created again. */
 
 import { expect, test } from "vitest";
-import { inProject } from "./project.ts";
+import { inProject } from "./world.ts";
 
 test("only an administrator of all groups gets it, with a warning, and so does a repetition", async () => {
   await inProject({}, async (project) => {

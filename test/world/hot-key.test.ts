@@ -7,10 +7,11 @@ import type { AppWorker } from "./app-worker.ts";
 import { inScene } from "./calls-scene.ts";
 import { adders, rush } from "./hot-key.ts";
 import { atRandom, every } from "./scenes.ts";
-import { onStage, type Stage } from "./stage.ts";
+import { onStage } from "./stage.ts";
+import type { World } from "./world.ts";
 
 const { update: add } = adders;
-const stored = (stage: Stage) => stage.other.request((raft) => raft.getJson<number>("hot"));
+const stored = (stage: World) => stage.other.request((raft) => raft.getJson<number>("hot"));
 const append = (raft: RaftClient, item: number, options = {}) =>
   raft.update<number[]>("list", (list = []) => [...list, item], options);
 

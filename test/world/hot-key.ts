@@ -2,7 +2,7 @@
 
 import type { RaftClient } from "../../src/client/index.ts";
 import { every } from "./scenes.ts";
-import type { Stage } from "./stage.ts";
+import type { World } from "./world.ts";
 
 /** Each returns the sum. */
 export const adders = {
@@ -24,7 +24,7 @@ export interface Added {
 
 /** Sends requests to the workers in turn. Throws if an addition is lost or doubled, or shares its revision. */
 export async function rush(
-  stage: Stage,
+  stage: World,
   call: keyof typeof adders,
   count: number,
   intervalMs = () => 1,

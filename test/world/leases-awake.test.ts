@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import type { RaftClient } from "../../src/client/index.ts";
 import { inScene } from "./calls-scene.ts";
-import { inProject, minute } from "./project.ts";
+import { inProject, minute } from "./world.ts";
 
 test.each<[string, (raft: RaftClient) => Promise<unknown>]>([
   ["a key with a TTL", (raft) => raft.put(`session/${crypto.randomUUID()}`, "v", { ttlMs: minute })],

@@ -7,25 +7,25 @@ import { loadRelease } from "../released/nodes.ts";
 import { Client } from "../system/client.ts";
 import { Isolate } from "../system/isolate.ts";
 import { type Rule, visit } from "./figures/limits.ts";
-import { inProject, minute, type Project } from "./project.ts";
 import { atRandom, every } from "./scenes.ts";
-import { onStage, type Stage } from "./stage.ts";
+import { onStage } from "./stage.ts";
+import { inProject, minute, type World } from "./world.ts";
 
 const released = await loadRelease("d354855a");
 
-function limit(stage: Stage, at: number, options: LimitOptions, name = "ada") {
+function limit(stage: World, at: number, options: LimitOptions, name = "ada") {
   return stage.worker(at).request((raft) => raft.limit(name, options));
 }
 
 /** An isolate with a format of its own, as during a deploy. */
-function callerWith(project: Project, format: string, app?: typeof released.default): Client {
+function callerWith(project: World, format: string, app?: typeof released.default): Client {
   const name = project.nameIsolate("@enam");
   const isolate = new Isolate(name, { ...project.envOf(name), RAFT_FORMAT: format }, project.timeline, app);
   return new Client("@enam.client", isolate, project.runtime, []);
 }
 
 async function post(
-  project: Project,
+  project: World,
   from: Client | string,
   path: string,
   key?: string,

@@ -1,21 +1,13 @@
-/** Delivers messages after the distance between their places, behind the output gate of their sender. */
+/** Delivers messages after the distance between their places. */
 
 import { distances, sickness, transferMs } from "../../src/emulator/network/rules.ts";
 import type { Random } from "../sim/random.ts";
 import { type Delivery, Network, type Passage } from "../system/network.ts";
+import type { Geography } from "./geography.ts";
 import type { TracedTimeline } from "./traced-timeline.ts";
 
 /** `hanging` loses all messages silently and `down` with an error. `failing` fails some calls, and `slow` delays all. */
 export type Fault = "hanging" | "down" | "failing" | "slow";
-
-export interface Geography {
-  readonly timeline: TracedTimeline;
-  placeOf(name: string): string;
-  /** The round trip between two objects, isolates or clients. */
-  routeMs(from: string, to: string): number;
-  /** Until when the output gate holds the messages of an object. */
-  durableAtMs(name: string): number;
-}
 
 const jitterMs = 0.2;
 
@@ -28,11 +20,13 @@ export class MapNetwork extends Network {
   hasSizes = false;
   /** The share of all calls that fail, wherever they go. */
   failedShare = 0;
+  private readonly timeline: TracedTimeline;
   private readonly geography: Geography;
   private readonly chance: Random;
 
-  constructor(geography: Geography, chance: Random) {
+  constructor(timeline: TracedTimeline, geography: Geography, chance: Random) {
     super(chance, { latencyMs: 0, jitterMs: 0, slowShare: 0 });
+    this.timeline = timeline;
     this.geography = geography;
     this.chance = chance;
   }
@@ -53,9 +47,14 @@ export class MapNetwork extends Network {
     return { kind: "arrives", afterMs: this.latencyOf(from, to, text) + addedMs + sizeMs };
   }
 
+  override heal(): void {
+    super.heal();
+    this.faults.clear();
+  }
+
   override latencyOf(from: string, to: string, what = "message"): number {
-    const { timeline } = this.geography;
-    const gateMs = Math.max(0, this.geography.durableAtMs(from) - timeline.nowMs);
+    const { timeline } = this;
+    const gateMs = this.gateMs(from);
     const routeMs = this.geography.routeMs(from, to);
     if (routeMs === 0) return gateMs;
     timeline.nextTrip = { text: `${from} > ${to}: ${what}`, gateMs };

@@ -3,7 +3,7 @@
 import { assert, expect, test } from "vitest";
 import { epochMs } from "../system/timeline.ts";
 import { dollarsOf } from "./meter.ts";
-import { day, hour, inProject, minute, type Project, type Reply } from "./project.ts";
+import { day, hour, inProject, minute, type Reply, type World } from "./world.ts";
 
 const regions = ["weur", "enam", "eeur"];
 /** Each region meets each of them once. Those from 45 minutes on outlast the patience of the repair. */
@@ -16,10 +16,10 @@ const faults = [
 ] as const;
 
 class Production {
-  private readonly project: Project;
+  private readonly project: World;
   private visits = 0;
 
-  constructor(project: Project) {
+  constructor(project: World) {
     this.project = project;
   }
 
@@ -89,7 +89,7 @@ class Production {
     };
   }
 
-  private async ask(...request: Parameters<Project["ask"]>): Promise<Reply> {
+  private async ask(...request: Parameters<World["ask"]>): Promise<Reply> {
     const reply = await this.project.ask(...request);
     assert.oneOf(reply.status, [200, 201], reply.text);
     return reply;

@@ -3,13 +3,13 @@
 import { expect, test } from "vitest";
 import type { DeploymentHealth } from "../../src/client/index.ts";
 import { AppWorker } from "./app-worker.ts";
-import { hour, inProject, type Project } from "./project.ts";
 import { loadBinding } from "./transports.ts";
+import { hour, inProject, type World } from "./world.ts";
 
 const partitions = ["orders._p2.0", "orders._p2.1"];
 const vars = { RAFT_ACCESS: {}, RAFT_BACKUP_PLAN: { groups: ["default", "orders"] } };
 
-async function findingsOf(project: Project): Promise<string[]> {
+async function findingsOf(project: World): Promise<string[]> {
   const { findings } = (await project.ask("weur", "GET", "deployment/health?timeout=60s")).json as DeploymentHealth;
   return findings.map(({ group, code }) => `${group ?? "deployment"} ${code}`);
 }

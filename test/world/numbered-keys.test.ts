@@ -6,10 +6,11 @@ import { connect, type Fetch } from "../../src/client/index.ts";
 import { loadRelease } from "../released/nodes.ts";
 import { Isolate } from "../system/isolate.ts";
 import { namedToken } from "./scenes.ts";
-import { onStage, type Stage } from "./stage.ts";
+import { onStage } from "./stage.ts";
 import { fetchFrom, overHttp } from "./transports.ts";
+import type { World } from "./world.ts";
 
-async function rowsOf64(stage: Stage, put: () => Promise<unknown>): Promise<number> {
+async function rowsOf64(stage: World, put: () => Promise<unknown>): Promise<number> {
   const count = (): number => stage.object("default/n1").sql.exec("SELECT slot FROM kv_remembered").toArray().length;
   const before = count();
   for (let made = 0; made < 64; made += 1) await put();

@@ -106,8 +106,8 @@ interface Body {
   readonly findings: { code: string }[];
 }
 
-class Deployment extends World {
-  readonly bucket: Bucket;
+class Rooms extends World {
+  readonly r2: Bucket;
   private readonly id: string;
   private readonly app = createApp();
   private readonly actor = new Actor(this.nameIsolate(placesOf("A")[0]));
@@ -117,7 +117,7 @@ class Deployment extends World {
     const own = { RAFT_FORMAT: "0.5", RAFT_BACKUPS: bucket.binding, RAFT_BACKUP_PLAN: { classes: ["ROOM"] }, ...vars };
     super({ seed: 1, map: "A", commitMs: 15, keepLeader: true, nodeClass: nodeClass as never, vars: own });
     this.timeline.isTracing = false;
-    [this.bucket, this.id] = [bucket, id];
+    [this.r2, this.id] = [bucket, id];
     this.env = this.envOf(this.actor.name);
   }
 
@@ -166,10 +166,10 @@ class Deployment extends World {
     return this.room(name, (room) => room.lines());
   }
 
-  async trigger(): Promise<string[]> {
+  async backUp(): Promise<string[]> {
     await this.request(async () => await scheduled({} as never, this.env, {} as never));
     await this.sleep(2000);
-    return this.bucket.exported();
+    return this.r2.exported();
   }
 
   http(path: string, method = "GET", headers = {}): Promise<Body> {
@@ -198,18 +198,18 @@ describe.each([
   ["a wrapped class", replicate(PlainRoom)],
 ])("the objects of %s", (_, Class) => {
   test("cost one notice for many writes, and are left alone until they change", () =>
-    play(new Deployment(Class), async (world) => {
+    play(new Rooms(Class), async (world) => {
       await world.say("1", "a", "b");
-      expect(await world.trigger()).toEqual(["a", "b"]);
+      expect(await world.backUp()).toEqual(["a", "b"]);
       await world.say("2", ...Array.from({ length: 20 }, () => "a"));
       await world.lines("b");
       await world.sleep(60_000);
-      expect(world.bucket.calls.filter((call) => call.startsWith("put"))).toHaveLength(1);
-      expect(await world.trigger()).toEqual(["a"]);
+      expect(world.r2.calls.filter((call) => call.startsWith("put"))).toHaveLength(1);
+      expect(await world.backUp()).toEqual(["a"]);
       await world.sleep(600_000);
       const { requests } = world.bill();
       await world.sleep(2 * dayMs);
-      expect([await world.trigger(), await world.findings(), world.bill().requests]).toEqual([[], [], requests]);
+      expect([await world.backUp(), await world.findings(), world.bill().requests]).toEqual([[], [], requests]);
       const shown = { state: "present", changed: false, quiescent: true, nodes: { length: 3 }, backups: { length: 2 } };
       for (let look = 0; look < 2; look += 1) {
         expect(await world.http("objects/ROOM/object?name=a")).toMatchObject(shown);
@@ -217,41 +217,41 @@ describe.each([
     }));
 
   test("send their notice after an outage of the bucket and the loss of their leader, without another call", () =>
-    play(new Deployment(Class), async (world) => {
+    play(new Rooms(Class), async (world) => {
       await world.say("1", "a");
-      await world.trigger();
-      world.bucket.fail(/./);
+      await world.backUp();
+      world.r2.fail(/./);
       await world.say("2", "a");
       world.network.faults.set(world.regions.get(world.leader("a")!)!, "down");
       await world.sleep(150_000);
       // The timer fires after 20, 60 and 140 s, and each of three instances that lead makes an attempt at once.
-      expect(world.bucket.calls.length).toBeLessThanOrEqual(3 + 3);
-      world.bucket.fail(null);
+      expect(world.r2.calls.length).toBeLessThanOrEqual(3 + 3);
+      world.r2.fail(null);
       await world.sleep(240_000);
-      expect(await world.trigger()).toEqual(["a"]);
+      expect(await world.backUp()).toEqual(["a"]);
     }));
 
   test("keep a write that arrives during their export for the next backup", () =>
-    play(new Deployment(Class), async (world) => {
+    play(new Rooms(Class), async (world) => {
       await world.say("1", "a");
-      world.bucket.before = (call) => /^put .*backups/.test(call) && world.say("2", "a");
-      await world.trigger();
-      world.bucket.fail(null);
-      expect(await world.trigger()).toEqual(["a"]);
+      world.r2.before = (call) => /^put .*backups/.test(call) && world.say("2", "a");
+      await world.backUp();
+      world.r2.fail(null);
+      expect(await world.backUp()).toEqual(["a"]);
       await world.restore("name=a");
       expect(await world.lines("a")).toEqual(["1", "2"]);
     }));
 
   test("are saved before a restore, which can be repeated and undone", () =>
-    play(new Deployment(Class), async (world) => {
+    play(new Rooms(Class), async (world) => {
       await world.say("1", "a");
       expect(await world.http("objects/ROOM/backups?name=a", "POST")).toMatchObject({ status: 201 });
-      world.bucket.exported();
-      expect(await world.trigger()).toEqual([]);
+      world.r2.exported();
+      expect(await world.backUp()).toEqual([]);
       await world.say("2", "a");
-      world.bucket.fail(/^put .*backups/);
+      world.r2.fail(/^put .*backups/);
       expect([(await world.restore("name=a")).status, await world.lines("a")]).toEqual([503, ["1", "2"]]);
-      world.bucket.fail(null);
+      world.r2.fail(null);
       const { saved } = await world.restore("name=a");
       for (let repeats = 0; repeats < 2; repeats += 1) {
         expect(await world.lines("a")).toEqual(["1"]);
@@ -263,18 +263,18 @@ describe.each([
       await world.restore(`name=a&backup=${saved.id}`);
       expect(await world.lines("a")).toEqual(["1", "2"]);
       await world.sleep(30_000);
-      world.bucket.exported();
-      expect(await world.trigger()).toEqual(["a"]);
+      world.r2.exported();
+      expect(await world.backUp()).toEqual(["a"]);
     }));
 
   test("are listed as deleted until a restore creates them again", () =>
-    play(new Deployment(Class), async (world) => {
+    play(new Rooms(Class), async (world) => {
       await world.say("1", "a");
-      await world.trigger();
+      await world.backUp();
       await world.say("2", "a");
       await world.room("a", ({ $admin }) => $admin.delete());
       expect((await world.http("objects/ROOM")).objects).toMatchObject([{ state: "deleted" }]);
-      expect(await world.trigger()).toEqual([]);
+      expect(await world.backUp()).toEqual([]);
       expect(await world.http("objects/ROOM/object?name=a")).toMatchObject({ state: "deleted" });
       expect(await world.restore("name=a")).toMatchObject({ status: 200, saved: null });
       expect(await world.lines("a")).toEqual(["1"]);
@@ -284,14 +284,14 @@ describe.each([
 
   test("are found by any name, and restored in a new deployment", async () => {
     const [bucket, names] = [new Bucket(), ["", "..", "a", "team/ü 1", "team/ü,2", "語".repeat(3000)]];
-    await play(new Deployment(Class, { bucket }), async (world) => {
+    await play(new Rooms(Class, { bucket }), async (world) => {
       await world.say("1", ...names);
       await world.sleep(30_000);
-      expect(await world.trigger()).toHaveLength(names.length);
+      expect(await world.backUp()).toHaveLength(names.length);
       const { objects } = await world.http("objects/ROOM?prefix=team/");
       expect(objects.map(({ name }) => name)).toEqual(["team/ü 1", "team/ü,2"]);
     });
-    await play(new Deployment(Class, { bucket, id: "second" }), async (world) => {
+    await play(new Rooms(Class, { bucket, id: "second" }), async (world) => {
       const first = await world.http("objects/ROOM?limit=4");
       const rest = await world.http(`objects/ROOM?after=${encodeURIComponent(first.next!)}`);
       const objects = [...first.objects, ...rest.objects];
@@ -302,7 +302,7 @@ describe.each([
   });
 
   test("are neither listed nor backed up while a call, a move or an export has only looked for them", () =>
-    play(new Deployment(Class), async (world) => {
+    play(new Rooms(Class), async (world) => {
       const names = ["exported", "probed", "refused"];
       await world.room("exported", async ({ $admin }) => await (await $admin.exportStream()).cancel());
       await world.room("probed", (room) =>
@@ -317,19 +317,19 @@ describe.each([
         expect(await world.http(`objects/ROOM/backups?name=${name}`, "POST")).toMatchObject({ status: 404 });
         expect(await world.http(`objects/ROOM/object?name=${name}`)).toMatchObject({ status: 404 });
       }
-      expect(await world.trigger()).toEqual(["emptied"]);
+      expect(await world.backUp()).toEqual(["emptied"]);
       expect((await world.http("objects/ROOM")).objects).toMatchObject([{ name: "emptied" }]);
       await world.lines("exported");
       await world.say("1", "probed", "refused");
-      expect(await world.trigger()).toEqual(names);
+      expect(await world.backUp()).toEqual(names);
     }));
 
   test("serve reads, but take no write that a restore would drop after their backup, however long that takes", () =>
-    play(new Deployment(Class), async (world) => {
+    play(new Rooms(Class), async (world) => {
       await world.say("1", "a");
-      await world.trigger();
+      await world.backUp();
       const seen: unknown[] = [];
-      world.bucket.before = async (call) => {
+      world.r2.before = async (call) => {
         if (!/^put .*before_restore/.test(call)) return;
         await world.sleep(90_000);
         seen.push(
@@ -346,22 +346,22 @@ describe.each([
     }));
 
   test("take writes again when a restore has failed or stalled, and the stalled one does not replace them", () =>
-    play(new Deployment(Class), async (world) => {
+    play(new Rooms(Class), async (world) => {
       await world.say("1", "a");
-      await world.trigger();
-      world.bucket.fail(/^put .*backups/);
+      await world.backUp();
+      world.r2.fail(/^put .*backups/);
       await world.restore("name=a");
       await world.say("2", "a");
       let reads = 0;
       // The third read of the backup replaces the rows.
-      world.bucket.before = (call) =>
+      world.r2.before = (call) =>
         /^get .*backups/.test(call) && (reads += 1) === 3 && world.sleep(70_000).then(() => world.say("3", "a"));
       expect(JSON.stringify(await world.restore("name=a"))).toContain("has stalled");
       expect(await world.lines("a")).toEqual(["1", "2", "3"]);
     }));
 
   test("are not created by a request for an unknown name", () =>
-    play(new Deployment(Class), async (world) => {
+    play(new Rooms(Class), async (world) => {
       await world.say("1", "a");
       for (const [path, method] of [["object"], ["backups", "POST"], ["restore", "POST"]]) {
         expect(await world.http(`objects/ROOM/${path}?name=typo`, method)).toMatchObject({ status: 404 });
@@ -371,30 +371,30 @@ describe.each([
 });
 
 test("an object is listed and backed up once it has moved in, and keeps that backup after it has moved back", () =>
-  play(new Deployment(Room), async (world) => {
+  play(new Rooms(Room), async (world) => {
     const stateAfter = async (to: number): Promise<string | undefined> => {
       await world.room("a", (room) => (Reflect.get(room, residenceMethod) as (to: object) => Promise<void>)({ to }));
       await world.sleep(2000);
       return (await world.http("objects/ROOM")).objects[0]?.state;
     };
-    expect([await stateAfter(1), await stateAfter(2), await world.trigger()]).toEqual([undefined, "present", ["a"]]);
+    expect([await stateAfter(1), await stateAfter(2), await world.backUp()]).toEqual([undefined, "present", ["a"]]);
     await world.say("1", "a");
-    expect([await stateAfter(3), await world.trigger()]).toEqual(["moved", []]);
+    expect([await stateAfter(3), await world.backUp()]).toEqual(["moved", []]);
     expect(await world.http("objects/ROOM/object?name=a")).toMatchObject({ state: "moved", backups: { length: 1 } });
     expect(await world.restore("name=a")).toMatchObject({ status: 400 });
-    expect([await stateAfter(4), await world.trigger()]).toEqual(["present", ["a"]]);
+    expect([await stateAfter(4), await world.backUp()]).toEqual(["present", ["a"]]);
   }));
 
 test("an object that was called early in a new deployment names its earlier backup, which brings its former id back", async () => {
   const [bucket, Class] = [new Bucket(), replicate(PlainRoom)];
-  await play(new Deployment(Class, { bucket }), async (world) => {
+  await play(new Rooms(Class, { bucket }), async (world) => {
     await world.say("1", "a");
-    await world.trigger();
+    await world.backUp();
   });
-  await play(new Deployment(Class, { bucket, id: "second" }), async (world) => {
+  await play(new Rooms(Class, { bucket, id: "second" }), async (world) => {
     await world.sleep(dayMs);
     await world.say("early", "a");
-    await world.trigger();
+    await world.backUp();
     const { unrestored } = await world.restore("name=a");
     expect(unrestored).toMatchObject({ other_deployment: true });
     expect(await world.http("objects/ROOM/object?name=a")).toMatchObject({ unrestored });
@@ -407,12 +407,12 @@ test("an object that was called early in a new deployment names its earlier back
 });
 
 test("the error for an unknown class suggests no binding of a plain one", () =>
-  play(new Deployment(Room), async (world) => {
+  play(new Rooms(Room), async (world) => {
     expect(JSON.stringify(await world.http("objects/Room"))).toContain("This Worker has: ROOM.");
   }));
 
 test("an id that an object has left without a backup is not listed", () =>
-  play(new Deployment(Room), async (world) => {
+  play(new Rooms(Room), async (world) => {
     for (const [to, rows] of [
       [1, 0],
       [2, 1],
@@ -427,10 +427,10 @@ test("an id that an object has left without a backup is not listed", () =>
   }));
 
 test("an interrupted restore shows as unavailable, and its retry clears that and names the state before it", () =>
-  play(new Deployment(Room), async (world) => {
+  play(new Rooms(Room), async (world) => {
     await world.say("x".repeat(400_000), ...Array.from({ length: 12 }, () => "a"));
-    await world.trigger();
-    const { binding } = world.bucket;
+    await world.backUp();
+    const { binding } = world.r2;
     const get = binding.get.bind(binding);
     let reads = 0;
     // The third read of the backup replaces the rows.
@@ -441,19 +441,19 @@ test("an interrupted restore shows as unavailable, and its retry clears that and
     });
     await world.restore("name=a");
     broken.mockRestore();
-    await expect(world.trigger()).rejects.toThrow("interrupted");
+    await expect(world.backUp()).rejects.toThrow("interrupted");
     const shown = await world.http("objects/ROOM/object?name=a");
     expect(shown).toMatchObject({ health: { available: false, findings: [{ code: "awaits_restore" }] } });
     expect((await world.restore("name=a")).saved).toEqual({ ...shown.backups[0], reason: "before_restore" });
     await world.sleep(2000);
     expect(await world.http("objects/ROOM/object?name=a")).toMatchObject({ health: { available: true, findings: [] } });
     expect((await world.restore("name=a")).saved).toEqual(shown.backups[0]);
-    await world.trigger();
+    await world.backUp();
     expect(await world.http("objects/ROOM/object?name=a")).toMatchObject({ changed: false, backups: { length: 3 } });
   }));
 
 test("with a mistyped plan, the classes are listed and health names the field", () =>
-  play(new Deployment(Room, { vars: { RAFT_BACKUP_PLAN: { class: ["ROOM"] } } }), async (world) => {
+  play(new Rooms(Room, { vars: { RAFT_BACKUP_PLAN: { class: ["ROOM"] } } }), async (world) => {
     await world.say("1", "a");
     expect(await world.http("objects")).toMatchObject({ has_store: false, classes: [{ planned: false }] });
     expect((await world.http("deployment/health")).findings).toMatchObject([
@@ -462,8 +462,8 @@ test("with a mistyped plan, the classes are listed and health names the field", 
   }));
 
 test("a notice that a backup deletes before its confirmation does not hide later writes", () =>
-  play(new Deployment(Room), async (world) => {
-    const { binding } = world.bucket;
+  play(new Rooms(Room), async (world) => {
+    const { binding } = world.r2;
     const put = binding.put.bind(binding);
     const slow = vi.spyOn(binding, "put").mockImplementation(async (key, ...rest) => {
       const stored = await put(key, ...rest);
@@ -472,39 +472,39 @@ test("a notice that a backup deletes before its confirmation does not hide later
     });
     await world.say("1", "a");
     slow.mockRestore();
-    expect(await world.trigger()).toEqual(["a"]);
+    expect(await world.backUp()).toEqual(["a"]);
     await world.say("2", "a");
     await world.sleep(60_000);
-    expect(await world.trigger()).toEqual(["a"]);
+    expect(await world.backUp()).toEqual(["a"]);
   }));
 
 test("a failed backup spares the other objects, shows in health and is announced once, until a retry succeeds", () =>
-  play(new Deployment(Room, { vars: { RAFT_ALERT_WEBHOOK: "https://alerts.example/" } }), async (world) => {
+  play(new Rooms(Room, { vars: { RAFT_ALERT_WEBHOOK: "https://alerts.example/" } }), async (world) => {
     using posts = vi.spyOn(globalThis, "fetch").mockImplementation(async () => new Response());
     await world.say("1", "a", "b", "c");
-    world.bucket.fail(/^put .*backups\/a/);
+    world.r2.fail(/^put .*backups\/a/);
     for (const tried of [["a", "b", "c"], ["a"]]) {
-      await expect(world.trigger()).rejects.toThrow("1 object of ROOM, such as a: R2 is down");
-      expect(world.bucket.exported()).toEqual(tried);
+      await expect(world.backUp()).rejects.toThrow("1 object of ROOM, such as a: R2 is down");
+      expect(world.r2.exported()).toEqual(tried);
     }
     expect([await world.findings(), posts.mock.calls.length]).toEqual([["backup_failed"], 1]);
     const last_run = { failed: 1, waiting: 0, failures: [{ name: "a", reason: "R2 is down" }] };
     expect(await world.http("objects")).toMatchObject({ has_store: false, classes: [{ class: "ROOM", last_run }] });
-    world.bucket.fail(null);
-    expect([await world.trigger(), await world.findings(), posts.mock.calls.length]).toEqual([["a"], [], 2]);
+    world.r2.fail(null);
+    expect([await world.backUp(), await world.findings(), posts.mock.calls.length]).toEqual([["a"], [], 2]);
   }));
 
 test("triggers that use up their subrequests reach every object, while the first ones keep changing", () =>
-  play(new Deployment(Room), async (world) => {
+  play(new Rooms(Room), async (world) => {
     const names = Array.from({ length: 18 }, (_, at) => `r${10 + at}`);
     await world.say("1", ...names);
     const saved = new Set<string>();
     for (let triggers = 0; triggers < 3; triggers += 1) {
       let left = 45;
-      world.bucket.before = () => (left -= 1) < 0 && Promise.reject(new Error("Too many subrequests."));
-      await expect(world.trigger()).rejects.toThrow("bucket");
-      world.bucket.fail(null);
-      for (const name of world.bucket.exported()) saved.add(name);
+      world.r2.before = () => (left -= 1) < 0 && Promise.reject(new Error("Too many subrequests."));
+      await expect(world.backUp()).rejects.toThrow("bucket");
+      world.r2.fail(null);
+      for (const name of world.r2.exported()) saved.add(name);
       await world.say("2", ...saved);
     }
     expect((await world.http("objects/ROOM")).objects).toMatchObject(
@@ -513,13 +513,13 @@ test("triggers that use up their subrequests reach every object, while the first
   }));
 
 test("backups expire after keepDays, except the one with the state at that time", () =>
-  play(new Deployment(Room), async (world) => {
+  play(new Rooms(Room), async (world) => {
     for (const text of ["1", "2", "3"]) {
       await world.say(text, "a");
-      await world.trigger();
+      await world.backUp();
       await world.sleep(40 * dayMs);
     }
-    await world.trigger();
+    await world.backUp();
     const { backups } = await world.http("objects/ROOM/object?name=a");
     expect(backups).toHaveLength(2);
     await world.restore(`name=a&time=${backups[1]!.time}`);
@@ -527,25 +527,25 @@ test("backups expire after keepDays, except the one with the state at that time"
   }));
 
 test("a write a day later replaces a notice that was deleted from the bucket, and health shows its age", () =>
-  play(new Deployment(Room), async (world) => {
+  play(new Rooms(Room), async (world) => {
     await world.say("1", "a");
-    const { binding } = world.bucket;
+    const { binding } = world.r2;
     await binding.delete((await binding.list({})).objects.map(({ key }) => key));
     await world.sleep(2 * dayMs);
     await world.say("2", "a");
-    expect([await world.findings(), await world.trigger()]).toEqual([["backup_old"], ["a"]]);
+    expect([await world.findings(), await world.backUp()]).toEqual([["backup_old"], ["a"]]);
   }));
 
 test("the later backups of a copy of the Worker are neither listed as objects nor restored by default", async () => {
   const bucket = new Bucket();
   for (const [at, id] of ["first", "preview"].entries()) {
-    await play(new Deployment(Room, { bucket, id }), async (world) => {
+    await play(new Rooms(Room, { bucket, id }), async (world) => {
       await world.sleep(at * dayMs);
       await world.say(id, "a", id);
-      await world.trigger();
+      await world.backUp();
     });
   }
-  await play(new Deployment(Room, { bucket }), async (world) => {
+  await play(new Rooms(Room, { bucket }), async (world) => {
     expect((await world.http("objects/ROOM")).objects.map(({ name }) => name)).toEqual(["a", "first"]);
     await world.restore("name=a");
     expect(await world.lines("a")).toEqual(["first"]);
@@ -557,15 +557,15 @@ test.each([
   [{ RAFT_BACKUPS: undefined }, "misconfigured", "RAFT_BACKUPS"],
   [{ RAFT_BACKUP_PLAN: { classes: ["Room"] } }, "backup_unmatched", "no such binding"],
 ])("with %o, objects serve, and health and the trigger name the mistake", (vars, code, text) =>
-  play(new Deployment(Room, { vars }), async (world) => {
+  play(new Rooms(Room, { vars }), async (world) => {
     await world.say("1", "a");
     expect(await world.findings()).toEqual([code]);
-    await expect(world.trigger()).rejects.toThrow(text);
+    await expect(world.backUp()).rejects.toThrow(text);
   }),
 );
 
 test("a Worker without a store requires its token, and has no routes for keys", () =>
-  play(new Deployment(Room, { vars: { API_TOKEN: "secret" } }), async (world) => {
+  play(new Rooms(Room, { vars: { API_TOKEN: "secret" } }), async (world) => {
     const statuses = { objects: 200, "deployment/report": 200, "kv/a": 404, tokens: 404 };
     for (const [path, status] of Object.entries(statuses)) {
       expect(await world.http(path)).toMatchObject({ status: 401 });

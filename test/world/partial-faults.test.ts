@@ -177,7 +177,7 @@ test.each([600, 1200, 2000])("a leader whose own calls alone take %i ms longer h
 
 test("a leader whose commits alone are slow hands over, although writes are rare", async () => {
   const answers = await afterRest((world, admin) => {
-    Object.assign(world.meters()[0]!, { commitMs: 700 });
+    world.meters()[0]!.object.commitMs = 700;
     return every(
       world,
       () => 8000,
@@ -200,7 +200,7 @@ test.each([800, 825, 850, 875, 900, 950])(
           () => admin.put(),
         );
       await write(5);
-      world.meters()[0]!.durableAtMs = world.nowMs + stallMs;
+      world.meters()[0]!.object.gate.opensAtMs = world.nowMs + stallMs;
       return await write(8);
     });
     expect(Math.max(...answers.map((answer) => served(answer).ms))).toBeLessThan(2500);

@@ -3,16 +3,16 @@
 import { expect, test } from "vitest";
 import { connect, type RaftClient } from "../../src/client/index.ts";
 import { createPartitions, isolateFetch } from "./partitions.ts";
-import { inProject, type Project } from "./project.ts";
+import { inProject, type World } from "./world.ts";
 
 const byUse = { vars: { RAFT_ACCESS: undefined } };
 const names = ["shop._p3.0", "shop._p3.1", "shop._p3.2"];
 
-function shop(project: Project, token: string, partitions: number, fetch = isolateFetch(project)): RaftClient {
+function shop(project: World, token: string, partitions: number, fetch = isolateFetch(project)): RaftClient {
   return connect({ fetch, token, group: "shop", partitions });
 }
 
-async function expectOtherCountsToFail(project: Project, token: string): Promise<void> {
+async function expectOtherCountsToFail(project: World, token: string): Promise<void> {
   for (const count of [1, 2, 6]) {
     const message = `The number of partitions of shop is 3, not ${count}.`;
     for (const client of shop(project, token, count).allPartitions()) {
@@ -22,7 +22,7 @@ async function expectOtherCountsToFail(project: Project, token: string): Promise
     }
     expect((await project.ask("weur", "PUT", `groups/shop._p${count}.0?partitioned=true`)).text).toContain(message);
   }
-  expect([...project.all.keys()].filter((name) => /^shop(?!\._p3\.)/.test(name))).toEqual([]);
+  expect([...project.objects.keys()].filter((name) => /^shop(?!\._p3\.)/.test(name))).toEqual([]);
 }
 
 test.each([{}, byUse])("another number is an error in each partition, and creates nothing (%#)", (settings) =>

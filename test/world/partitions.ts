@@ -5,8 +5,8 @@ import { partitionName } from "../../src/client/partition-name.ts";
 import { internalPath } from "../../src/protocol/calls.ts";
 import type { Server } from "../system/exchange.ts";
 import type { StoredObject } from "../system/object.ts";
-import { inProject, type Project } from "./project.ts";
 import type { Figure } from "./scenes.ts";
+import { inProject, type World } from "./world.ts";
 
 /**
  * A call with one write takes 5 ms. Cloudflare's objects are about five times as fast, and would need five times the load to
@@ -24,7 +24,7 @@ const measuredMs = 2000;
 const value = "v".repeat(100);
 
 /** Returns the `fetch` of a new isolate. */
-export function isolateFetch(project: Project): Fetch {
+export function isolateFetch(project: World): Fetch {
   const client = project.caller("weur");
   return async (url, { method = "GET", headers, body }) => {
     const text = body instanceof Uint8Array ? new TextDecoder().decode(body) : ((body as string | undefined) ?? "");
@@ -34,7 +34,7 @@ export function isolateFetch(project: Project): Fetch {
 }
 
 /** Creates the partitions of `shop`, and returns a token for them. */
-export async function createPartitions(project: Project, count: number): Promise<string> {
+export async function createPartitions(project: World, count: number): Promise<string> {
   const admin = new RaftAdmin(connect({ fetch: isolateFetch(project), token: "root" }));
   for (let index = 0; index < count; index += 1) await admin.putGroup(partitionName({ base: "shop", count, index }));
   return (await admin.createToken({ name: "app", role: "writer", groups: ["shop.*"] })).token;
@@ -44,7 +44,7 @@ const unused = { busyMs: 0, calls: 0, statuses: 0, writes: 0 };
 type Usage = typeof unused;
 
 /** Makes the calls of an object wait for its thread. */
-function addThread({ timeline }: Project, object: StoredObject): Usage {
+function addThread({ timeline }: World, object: StoredObject): Usage {
   const thread = { ...unused, freeAtMs: 0 };
   const receive = object.receive.bind(object);
   object.receive = (): Server => {
@@ -67,7 +67,7 @@ function addThread({ timeline }: Project, object: StoredObject): Usage {
   return thread;
 }
 
-function describeUsage(project: Project, threads: ReadonlyMap<string, Usage>): string {
+function describeUsage(project: World, threads: ReadonlyMap<string, Usage>): string {
   const roles = Map.groupBy(threads, ([name]) => {
     const [group = "", node = ""] = name.split("/");
     if (!group.startsWith("shop") || !project.regions.has(node)) return "others";
@@ -86,7 +86,7 @@ function saturate(count: number): Promise<{ readonly rate: number; readonly deta
     // The bill would visit each object at each event.
     project.timeline.beforeEvent = () => undefined;
     const token = await createPartitions(project, count);
-    const threads = new Map([...project.all].map(([name, object]) => [name, addThread(project, object)]));
+    const threads = new Map([...project.objects].map(([name, object]) => [name, addThread(project, object)]));
     const endMs = project.nowMs + warmUpMs + measuredMs;
     const counted = { writes: 0, isolates: 0 };
     const length = count * isolatesPerPartition;

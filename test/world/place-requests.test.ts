@@ -3,11 +3,11 @@
 import { expect, test, vi } from "vitest";
 import { connect, type Fetch, type RaftClient } from "../../src/client/index.ts";
 import { exchange } from "../system/exchange.ts";
-import { inProject, type Project } from "./project.ts";
+import { inProject, type World } from "./world.ts";
 
 type Wire = (send: Fetch, url: string, init: RequestInit) => Promise<Response>;
 
-function clientOf(project: Project, wire: Wire = (send, url, init) => send(url, init), token = "root"): RaftClient {
+function clientOf(project: World, wire: Wire = (send, url, init) => send(url, init), token = "root"): RaftClient {
   const { isolate, actor, name } = project.caller("weur");
   const send: Fetch = async (url, { method = "GET", headers, body, signal }) => {
     if ("upgrade" in Object(headers)) return new Response(null, { status: 426 });

@@ -3,9 +3,10 @@
 import { describe, expect, test } from "vitest";
 import { isLong } from "../support/extent.ts";
 import { holds, type Rush, rush } from "./rush.ts";
-import { onStage, type Stage } from "./stage.ts";
+import { onStage } from "./stage.ts";
+import type { World } from "./world.ts";
 
-async function placesIn({ other }: Stage): Promise<number> {
+async function placesIn({ other }: World): Promise<number> {
   const count = (prefix: string) => other.request(async (raft) => (await raft.list({ prefix })).entries.length);
   return (await count("locks/")) + (await count("_raft/gpu/permits/"));
 }

@@ -4,9 +4,9 @@ import { expect, test } from "vitest";
 import type { RaftClient } from "../../src/client/index.ts";
 import type { Client } from "../system/client.ts";
 import { readFlag, recent, watchDelaysMs } from "./figures/flags.ts";
-import { inProject, type Project, type Reply } from "./project.ts";
 import { every, restMs } from "./scenes.ts";
 import { onStage } from "./stage.ts";
+import { inProject, type Reply, type World } from "./world.ts";
 
 test.each([1800, 3500])("the age at a node that was cut off %i ms ago counts towards the bound", (cutMs) =>
   onStage({}, async (stage) => {
@@ -107,7 +107,7 @@ test("a client reads each kind of its own writes, and so does one that has its b
 test("a binding beside the leader watches there", () =>
   onStage({}, async (stage) => expect((await watchDelaysMs(stage, 9))[0]).toBeLessThan(75)));
 
-function readIn(project: Project, caller: Client, group: string, headers = {}): Promise<Reply> {
+function readIn(project: World, caller: Client, group: string, headers = {}): Promise<Reply> {
   return project.ask(caller, "GET", `groups/${group}/kv/flag?consistency=stale&max_staleness=60m`, { headers });
 }
 

@@ -8,21 +8,21 @@ import { askStatus } from "../../src/node/membership/member-record.ts";
 import { callObject } from "../../src/node/transport/peer-calls.ts";
 import { profiles } from "../../src/settings/timing.ts";
 import { loadRelease } from "../released/nodes.ts";
-import { day, hour, inProject, minute, type Project } from "./project.ts";
 import { cartClass, User } from "./user.ts";
+import { day, hour, inProject, minute, type World } from "./world.ts";
 
 const founders = ["n1", "n2", "n3"];
 const former = await loadRelease("05641c9");
 
 /** Returns how long it took. */
-async function write(project: Project): Promise<number> {
+async function write(project: World): Promise<number> {
   const { status, ms } = await project.ask("weur", "PUT", "kv/k", { body: "v" });
   expect(status).toBeLessThan(300);
   await project.sleep(minute);
   return ms;
 }
 
-async function outage(project: Project, region: string, forMs = 45 * minute): Promise<void> {
+async function outage(project: World, region: string, forMs = 45 * minute): Promise<void> {
   await write(project);
   project.fail(region, "dark");
   await write(project);
@@ -30,19 +30,19 @@ async function outage(project: Project, region: string, forMs = 45 * minute): Pr
   project.heal(region);
 }
 
-async function displaced(project: Project): Promise<readonly string[]> {
+async function displaced(project: World): Promise<readonly string[]> {
   const { health } = (await project.ask("weur", "GET", "cluster")).json as { health: Health };
   return health.findings.flatMap(({ code, nodes }) => (code === "node_displaced" ? nodes : []));
 }
 
-async function change(project: Project, ...changes: readonly object[]): Promise<void> {
+async function change(project: World, ...changes: readonly object[]): Promise<void> {
   const reply = await project.ask("weur", "POST", "cluster/members", { body: JSON.stringify({ changes }) });
   expect(reply.status).toBeLessThan(300);
 }
 
 const voterIn = (region: string, id: string): object => ({ add: { id, role: "voter", location_hint: region } });
 
-async function expectOnly(project: Project, ids: readonly string[]): Promise<void> {
+async function expectOnly(project: World, ids: readonly string[]): Promise<void> {
   expect(project.holders()).toEqual(ids);
   expect(await project.members()).toEqual(ids);
   expect(await displaced(project)).toEqual([]);
@@ -208,7 +208,7 @@ test("each call to a node that does not exist yet names its region", async () =>
 
 /** Plays a scene that begins with the nodes of 0.3.0, and can deploy either release. */
 async function withReleases(
-  scene: (project: Project, deploy: (to: typeof KeyValueNode) => Promise<void>) => Promise<void>,
+  scene: (project: World, deploy: (to: typeof KeyValueNode) => Promise<void>) => Promise<void>,
 ): Promise<void> {
   let Deployed = former.KeyValueNode;
   const nodeClass = new Proxy(KeyValueNode, {

@@ -2,7 +2,7 @@
 
 import type { RaftClient } from "../../src/client/index.ts";
 import { atRandom, every } from "./scenes.ts";
-import type { Stage } from "./stage.ts";
+import type { World } from "./world.ts";
 
 export type Hold = (raft: RaftClient, work: () => Promise<void>, name?: string) => Promise<unknown>;
 
@@ -33,7 +33,7 @@ interface Served {
 }
 
 export async function rush(
-  stage: Stage,
+  stage: World,
   { slots, waitMs, perSecond, seconds, workMs, leaving = 0 }: Rush,
 ): Promise<Served> {
   const seen = { working: 0, most: 0, busyShare: 0, errors: new Set<string>() };

@@ -4,10 +4,10 @@ import { expect, test } from "vitest";
 import type { Raft } from "../../src/binding/entrypoint.ts";
 import type { RaftClient } from "../../src/client/index.ts";
 import { AppWorker } from "./app-worker.ts";
-import { inProject } from "./project.ts";
 import { restMs } from "./scenes.ts";
 import { onStage, within } from "./stage.ts";
 import { loadBinding } from "./transports.ts";
+import { inProject } from "./world.ts";
 
 const regions = ["weur", "enam", "eeur", "wnam", "apac"];
 

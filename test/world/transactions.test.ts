@@ -5,8 +5,8 @@ import { type RaftClient, remove, skip, type Transaction } from "../../src/clien
 import { partitionName } from "../../src/client/partition-name.ts";
 import { inScene, type Scene } from "./calls-scene.ts";
 import { adders } from "./hot-key.ts";
-import { day } from "./project.ts";
 import { onStage } from "./stage.ts";
+import { day } from "./world.ts";
 
 const credit = (raft: RaftClient, key = "credits", options = {}) =>
   raft.transaction(

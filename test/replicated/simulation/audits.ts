@@ -3,11 +3,11 @@
 import type { Replica } from "../../../src/replicated/caller/replicas.ts";
 import type { ReplicaOptions } from "../../../src/replicated/caller/stub.ts";
 import type { Random } from "../../sim/random.ts";
-import { type Deployment, nodes } from "./deployment.ts";
+import { type Application, nodes } from "./application.ts";
 import type { Generated } from "./generated.ts";
 
 /** Lets the leader or any node compare, and fails the run if it finds a difference. */
-export function auditSoon(deployment: Deployment, random: Random, name: string): void {
+export function auditSoon(deployment: Application, random: Random, name: string): void {
   const { actor, objects } = deployment.isolate(random);
   const consistency = random.pick(["stale", "linearizable"] as const);
   deployment.timeline.after(random.below(20), actor, () => {
@@ -25,10 +25,10 @@ export const endings = ["restore", "lostEntry", "snapshot"] as const;
 
 /** These come after the comparison with the model, whose history they change. */
 export class Ending {
-  private readonly deployment: Deployment;
+  private readonly deployment: Application;
   private readonly random: Random;
 
-  constructor(deployment: Deployment, random: Random) {
+  constructor(deployment: Application, random: Random) {
     this.deployment = deployment;
     this.random = random;
   }

@@ -1,8 +1,8 @@
 /** Compares what the objects did with a model in one thread, and with what their clients and the service saw. */
 
 import { exactRows } from "../copies.ts";
-import type { Deployment } from "./deployment.ts";
-import { nodes } from "./deployment.ts";
+import type { Application } from "./application.ts";
+import { nodes } from "./application.ts";
 import { type Cause, Model, type Ran } from "./generated.ts";
 import type { Program, Step } from "./program.ts";
 import type { Watcher } from "./watcher.ts";
@@ -24,7 +24,7 @@ function demand(condition: boolean, message: () => string): void {
 
 /** Throws an error that names the first difference. */
 export function check(
-  deployment: Deployment,
+  deployment: Application,
   names: readonly string[],
   asked: readonly Asked[],
   watchers: readonly Watcher[],
@@ -53,7 +53,7 @@ function checkWatcher({ object, first, heard, hasMissed }: Watcher, history: rea
 }
 
 /** All nodes hold the same rows in the end. */
-function historyOf(deployment: Deployment, name: string): readonly Ran[] {
+function historyOf(deployment: Application, name: string): readonly Ran[] {
   const [first = "", ...others] = nodes.map((id) => contentOf(deployment, `${name}/${id}`));
   for (const [position, other] of others.entries()) {
     demand(other === first, () => `${name}/n${position + 2} differs from ${name}/n1: ${differenceOf(first, other)}`);
@@ -64,7 +64,7 @@ function historyOf(deployment: Deployment, name: string): readonly Ran[] {
   return sql.exec<Ran>("SELECT * FROM ran ORDER BY position").toArray();
 }
 
-function contentOf(deployment: Deployment, object: string): string {
+function contentOf(deployment: Application, object: string): string {
   const { sql } = deployment.object(object);
   const tables = "SELECT name FROM sqlite_schema WHERE type = 'table' AND name LIKE 'replicated%' ORDER BY name";
   return sql
@@ -94,7 +94,7 @@ function differenceOf(one: string, other: string): string {
 
 /** Clients got the results of the model, and all that it ran took effect once. */
 function checkModel(
-  deployment: Deployment,
+  deployment: Application,
   name: string,
   history: readonly Ran[],
   programs: ReadonlyMap<string, Program>,
@@ -181,7 +181,7 @@ function runsOnce(cause: Cause, program: Program): readonly string[] {
 
 /** The service was asked only for what took effect, with one key each, and first in this order. */
 function checkService(
-  { service }: Deployment,
+  { service }: Application,
   histories: ReadonlyMap<string, readonly Ran[]>,
   programs: ReadonlyMap<string, Program>,
 ): void {

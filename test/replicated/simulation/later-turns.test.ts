@@ -7,10 +7,10 @@ import { importMethod } from "../../../src/replicated/transfer/table-import.ts";
 import { Random } from "../../sim/random.ts";
 import { StoredObject } from "../../system/object.ts";
 import { TraceHash } from "../../system/trace-hash.ts";
-import { Deployment, nodes } from "./deployment.ts";
+import { Application, nodes } from "./application.ts";
 
 const definition = "CREATE TABLE IF NOT EXISTS notes (text)";
-let deployment: Deployment;
+let deployment: Application;
 let hasQuota = true;
 /** The node that has last ended a wait. */
 let leader: StoredObject;
@@ -56,8 +56,7 @@ class Notes {
 class Wrapped extends replicate(Notes) {}
 
 beforeEach(() => {
-  deployment = new Deployment(1, new TraceHash());
-  Object.assign(deployment, { firstClass: Wrapped, variables: { RAFT_FORMAT: "0.5" } });
+  deployment = new Application(1, new TraceHash(), { nodeClass: Wrapped, vars: { RAFT_FORMAT: "0.5" } });
   hasQuota = true;
 });
 

@@ -10,7 +10,7 @@ import { hasMoved } from "../../../src/replicated/transfer/moved-object.ts";
 import { Random } from "../../sim/random.ts";
 import { NodeSql } from "../../support/node-sql.ts";
 import { TraceHash } from "../../system/trace-hash.ts";
-import { Deployment, nodes } from "./deployment.ts";
+import { Application, nodes } from "./application.ts";
 import { Watcher } from "./watcher.ts";
 
 const pending = "CREATE TABLE pending (cents)";
@@ -49,10 +49,10 @@ class Till extends Replicated {
   }
 }
 
-let deployment: Deployment;
+let deployment: Application;
 
 beforeEach(() => {
-  deployment = new Deployment(1, new TraceHash());
+  deployment = new Application(1, new TraceHash());
   deployment.firstClass = Till;
 });
 

@@ -10,7 +10,7 @@ import { Random } from "../../sim/random.ts";
 import { Actor, Timeline } from "../../system/timeline.ts";
 import { TraceHash } from "../../system/trace-hash.ts";
 import { exactRows } from "../copies.ts";
-import { Deployment, nodes } from "./deployment.ts";
+import { Application, nodes } from "./application.ts";
 import { serviceUrl } from "./generated.ts";
 import { Watcher } from "./watcher.ts";
 import { concatenate } from "../../../src/bytes/records.ts";
@@ -52,10 +52,10 @@ function ledgerOn(base: typeof Replicated, version = 1) {
 const Ledger = ledgerOn(Replicated);
 type Stub = Replica<InstanceType<typeof Ledger>>;
 
-let deployment: Deployment;
+let deployment: Application;
 
 beforeEach(() => {
-  deployment = new Deployment(1, new TraceHash());
+  deployment = new Application(1, new TraceHash());
   deployment.firstClass = Ledger;
 });
 
@@ -64,7 +64,7 @@ afterEach(() => deployment.close());
 /** For a test that gives its nodes different definitions, which their comparison reports. */
 function allowDivergence(): void {
   deployment.close();
-  deployment = new Deployment(1, new TraceHash(), true);
+  deployment = new Application(1, new TraceHash(), { mayDiffer: true });
 }
 
 /** Calls the object from a Worker. */
@@ -94,7 +94,7 @@ test.each(mixtures)("nodes of %s and from %i new ones on lead, follow and send s
     use((stub) => stub.add((last.cents += step)), "a", using);
   for (const [count, upgraded] of nodes.entries()) {
     change(upgraded, { nodeClass: Ledger });
-    if (count === 0 && first === 0) change(upgraded, { nodeClass: deployment.firstClass });
+    if (count === 0 && first === 0) change(upgraded, { nodeClass: deployment.nodeClass });
     if (count + 1 < first) continue;
     for (const away of nodes) {
       // The first call is made with all nodes, so that the new ones know of the old ones.
@@ -603,7 +603,7 @@ test("a lost node is replaced, and an object that has lost its majority is recov
 });
 
 test("an object replaces its missing nodes by itself, and a deletion reaches the new ones", async () => {
-  deployment.variables = { RAFT_REPAIR: { afterMs: 2000 } };
+  deployment.variables["RAFT_REPAIR"] = { afterMs: 2000 };
   for (let cents = 1; cents <= 8; cents += 1) await use((stub) => stub.add(cents));
   change("n2", { isDown: true });
   await use((stub) => stub.count());

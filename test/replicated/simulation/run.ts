@@ -4,7 +4,7 @@ import { Random } from "../../sim/random.ts";
 import { type Listener, TraceHash } from "../../system/trace-hash.ts";
 import { auditSoon, Ending, endings } from "./audits.ts";
 import { type Asked, check } from "./check.ts";
-import { Deployment, nodes } from "./deployment.ts";
+import { Application, nodes } from "./application.ts";
 import { drawProgram, type Program } from "./program.ts";
 import { Watcher } from "./watcher.ts";
 
@@ -22,7 +22,7 @@ const quietMs = 180_000;
 
 export async function run(seed: number, listener?: Listener): Promise<RunResult> {
   const trace = new TraceHash(listener);
-  const deployment = new Deployment(seed, trace);
+  const deployment = new Application(seed, trace);
   const asked: Asked[] = [];
   const watchers = names.map((name) => new Watcher(name));
   const { timeline } = deployment;
@@ -49,7 +49,7 @@ export async function run(seed: number, listener?: Listener): Promise<RunResult>
   return { failure, calls: asked.length, simulatedMs: timeline.nowMs, hash: trace.value };
 }
 
-async function play(deployment: Deployment, random: Random, audits: Random, asked: Asked[]): Promise<void> {
+async function play(deployment: Application, random: Random, audits: Random, asked: Asked[]): Promise<void> {
   const { timeline } = deployment;
   const steps = 10 + random.below(20);
   for (let step = 0; step < steps; step += 1) {
@@ -64,7 +64,7 @@ async function play(deployment: Deployment, random: Random, audits: Random, aske
   }
 }
 
-function call(deployment: Deployment, random: Random, object: string, program: Program, asked: Asked[]): void {
+function call(deployment: Application, random: Random, object: string, program: Program, asked: Asked[]): void {
   const { timeline, runtime } = deployment;
   const { actor, objects } = deployment.isolate(random);
   const one: Asked = { object, program, beganMs: timeline.nowMs, endedMs: null, result: null, error: null };
@@ -101,7 +101,7 @@ const faults = [
 ] as const;
 
 /** Ends, replaces or isolates a node, loses the Worker's calls, or ends all faults. */
-function disturb(deployment: Deployment, random: Random): void {
+function disturb(deployment: Application, random: Random): void {
   const { network, objects, runtime } = deployment;
   const object = deployment.object(`${random.pick(names)}/${random.pick(nodes)}`);
   const kind = random.pick([...faults, "heal", "heal", "heal"]);

@@ -4,7 +4,7 @@ import { groupTarget } from "../../../src/cluster/target.ts";
 import type { Env } from "../../../src/env.ts";
 import { encodeLiveRequest } from "../../../src/replicated/sockets/live-request.ts";
 import { clientOf } from "../../../src/replicated/calls/object-calls.ts";
-import type { Isolate } from "./deployment.ts";
+import type { Isolate } from "./application.ts";
 
 interface Frame {
   readonly type: string;

@@ -42,7 +42,7 @@ export async function checkRecreation(system: SimulatedSystem): Promise<void> {
 
   const states = (): readonly string[] =>
     system.settings.members.map(({ id }) => {
-      const { node, sql } = system.deployment.objectNamed(`${tenant}/${id}`);
+      const { node, sql } = system.deployment.object(`${tenant}/${id}`);
       return node?.membership.status === "member" ? `${node.stored.identity.groupId} ${storeHash(sql)}` : id;
     });
   for (let waitedMs = 0; new Set(states()).size > 1 && waitedMs < withinMs; waitedMs += 1000) await system.pass(1000);

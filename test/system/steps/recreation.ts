@@ -80,7 +80,7 @@ export const recreationSteps: readonly StepKind[] = [
   fault("tenant-late", disturbNode),
   fault("end-isolate", endIsolate),
   fault("tenant-down", (system, random) => {
-    const object = system.deployment.objectNamed(pickObject(system, random));
+    const object = system.deployment.object(pickObject(system, random));
     object.crash();
     object.isDown = true;
   }),

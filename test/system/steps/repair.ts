@@ -155,10 +155,8 @@ export const repairSteps: readonly StepKind[] = [
   },
   lose("lose-node", (_, audit, id) => audit.dead.add(id)),
   lose("lose-region", (system, audit, id) => {
-    const region = system.deployment.regions.get(`default/${id}`);
-    const sharing = [...system.deployment.regions].filter(
-      ([name, one]) => name.startsWith("default/") && one === region,
-    );
+    const region = system.deployment.hints.get(`default/${id}`);
+    const sharing = [...system.deployment.hints].filter(([name, one]) => name.startsWith("default/") && one === region);
     if (region !== undefined && sharing.length === 1) audit.sickRegions.add(region);
   }),
   lose("lose-storage", (system, audit, id) => {

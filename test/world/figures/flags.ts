@@ -2,7 +2,8 @@
 
 import type { AppWorker } from "../app-worker.ts";
 import { atRandom, every, type Figure, quantile, restMs } from "../scenes.ts";
-import { onStage, type Stage, within } from "../stage.ts";
+import { onStage, within } from "../stage.ts";
+import type { World } from "../world.ts";
 
 export const recent = { maxStalenessMs: 5000 } as const;
 
@@ -23,7 +24,7 @@ interface Load {
 }
 
 function reads(item: "ms" | "$", { perSecond, count, hasWrites, hasNewKeys }: Load): Pick<Figure, "unit" | "measure"> {
-  const scene = async (stage: Stage) => {
+  const scene = async (stage: World) => {
     await stage.other.request((raft) => raft.put("flag", "on"));
     await stage.sleep(restMs);
     const read = async (at: number): Promise<void> => {
@@ -42,7 +43,7 @@ function reads(item: "ms" | "$", { perSecond, count, hasWrites, hasNewKeys }: Lo
 }
 
 /** The median time at each place from the start of a put until a watcher has it. */
-export async function watchDelaysMs(stage: Stage, watchers: number): Promise<number[]> {
+export async function watchDelaysMs(stage: World, watchers: number): Promise<number[]> {
   const watchOnce = (at: number): Promise<number> =>
     stage.worker(at).request(async (raft) => {
       for await (const { type } of raft.watch({ key: "flag" })) if (type === "changes") return stage.nowMs;

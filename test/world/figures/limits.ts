@@ -3,7 +3,8 @@
 import type { RateLimitOptions } from "../../../src/adapters/hono.ts";
 import type { AppWorker } from "../app-worker.ts";
 import { atRandom, every, type Figure, quantile } from "../scenes.ts";
-import { onStage, type Stage, within } from "../stage.ts";
+import { onStage, within } from "../stage.ts";
+import type { World } from "../world.ts";
 
 export type Rule = Partial<RateLimitOptions<object>> & Pick<RateLimitOptions<object>, "max" | "windowMs">;
 
@@ -21,7 +22,7 @@ async function expectStatus(status: number, response: Promise<Response>): Promis
 }
 
 /** The bill for each request, and the median time at each place. */
-async function underLoad(stage: Stage, perSecond: number, count: number, ask: (at: number) => Promise<unknown>) {
+async function underLoad(stage: World, perSecond: number, count: number, ask: (at: number) => Promise<unknown>) {
   const { result, ...bill } = await stage.metered(count, () =>
     every(stage, atRandom(stage, perSecond), count, (at) => stage.timed(() => ask(at))),
   );
@@ -38,14 +39,14 @@ async function underLoad(stage: Stage, perSecond: number, count: number, ask: (a
   };
 }
 
-async function admissions(stage: Stage, sliding: boolean): ReturnType<typeof underLoad> {
+async function admissions(stage: World, sliding: boolean): ReturnType<typeof underLoad> {
   const ask = (at: number) =>
     expectStatus(200, visit(stage.worker(at), `u${at % 20}`, { max: 1000, windowMs: 60_000, sliding }));
   await underLoad(stage, 100, 60, ask);
   return await underLoad(stage, 100, 400, ask);
 }
 
-async function refusals(stage: Stage, sliding: boolean): ReturnType<typeof underLoad> {
+async function refusals(stage: World, sliding: boolean): ReturnType<typeof underLoad> {
   const ask = (at: number) => visit(stage.worker(at), "one", { max: 20, windowMs: 30_000, sliding });
   await underLoad(stage, 500, 300, ask);
   return await underLoad(stage, 500, 1500, (at) => expectStatus(429, ask(at)));

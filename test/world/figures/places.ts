@@ -2,12 +2,13 @@
 
 import { type Hold, holds, rush } from "../rush.ts";
 import { atRandom, every, type Figure } from "../scenes.ts";
-import { onStage, type Stage, within } from "../stage.ts";
+import { onStage, within } from "../stage.ts";
+import type { World } from "../world.ts";
 
 const count = 60;
 
 /** Each time is the median of three calls, because one call may wait for a commit that the group makes by itself. */
-async function timesOf(stage: Stage, hold: Hold): Promise<Record<"until the work" | "whole", number[]>> {
+async function timesOf(stage: World, hold: Hold): Promise<Record<"until the work" | "whole", number[]>> {
   const untilMs: number[] = [];
   const wholeMs: number[] = [];
   for (let round = 0; round < 3; round += 1) {

@@ -2,15 +2,16 @@
 
 import { placesOf } from "../map.ts";
 import { atRandom, every, type Figure, namedToken } from "../scenes.ts";
-import { onStage, type Stage } from "../stage.ts";
+import { onStage } from "../stage.ts";
 import { fetchOfIsolate } from "../transports.ts";
+import type { World } from "../world.ts";
 
 const count = 400;
 
 type Put = (caller: number, key: string) => Promise<unknown>;
 
 /** Three callers in three places, which make a client for each put. */
-function price(caller: string, prepare: (stage: Stage) => Put | Promise<Put>): Figure {
+function price(caller: string, prepare: (stage: World) => Put | Promise<Put>): Figure {
   return {
     name: `a million puts at 100 a second, ${caller}`,
     unit: "$",

@@ -101,7 +101,7 @@ async function withService<Value>(on: Conditions, Class: unknown, format: Format
   return await inWorld(settings, (world) => {
     const { timeline } = world;
     globalThis.fetch = () => {
-      const sentMs = Math.max(world.nowMs, world.durableAtMs(timeline.current.name.split("#")[0]!));
+      const sentMs = world.nowMs + (world.objects.get(timeline.current.name.split("#")[0]!)?.gate.waitMs() ?? 0);
       return new Promise((resolve) => timeline.at(sentMs + serviceMs, timeline.current, () => resolve(new Response())));
     };
     return scene(

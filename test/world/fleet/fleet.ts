@@ -13,7 +13,7 @@ import type { Page } from "../../../src/replicated/transfer/table-pages.ts";
 import { scheduled } from "../../../src/scheduled.ts";
 import { epochMs } from "../../system/timeline.ts";
 import { maps } from "../map.ts";
-import { Deployment, type RoomsEnv, type Version } from "./deployment.ts";
+import { RoomsWorld, type RoomsEnv, type Version } from "./rooms-world.ts";
 import { type Content, Ledger } from "./room.ts";
 
 export interface Room {
@@ -34,7 +34,7 @@ const raceMs = 2000;
 const operatorLanes = 25;
 
 /** Each step throws if a promise is broken. */
-export class Fleet extends Deployment {
+export class Fleet extends RoomsWorld {
   readonly rooms: Room[] = [];
   /** The calls of the rollouts. Only a restart, or an outage of the plain object's own region, explains a failure. */
   readonly calls = { acknowledged: 0, failedInOutage: 0, failedAtRestart: 0, unexplained: [] as string[] };
@@ -76,9 +76,9 @@ export class Fleet extends Deployment {
       const isBusy = (at * busyPercent) % 100 < busyPercent;
       const restarts = at % 3 === 0;
       // The platform can restart an object that already has the new version, which interrupts its move.
-      if (!restarts || at % 2 === 0) for (const name of objects) this.deploy(name, to);
+      if (!restarts || at % 2 === 0) for (const name of objects) this.deployOn(name, to);
       await Promise.all([
-        ...(restarts ? objects : []).map((name) => this.race().then(() => this.deploy(name, to))),
+        ...(restarts ? objects : []).map((name) => this.race().then(() => this.deployOn(name, to))),
         ...(isBusy ? [from, to] : []).map((version) => this.visit(room, version, restarts)),
       ]);
     });
@@ -95,14 +95,14 @@ export class Fleet extends Deployment {
     });
   }
 
-  trigger(version: Version): Promise<void> {
+  triggerIn(version: Version): Promise<void> {
     return this.request(version, async (env) => await scheduled({} as never, env, {} as never), "eu");
   }
 
   /** Fires the cron trigger until no room is waiting for its backup. Returns the number of triggers. */
   async backUp(version: Version): Promise<number> {
     for (let triggers = 1; ; triggers += 1) {
-      await this.trigger(version);
+      await this.triggerIn(version);
       if ((await this.withRegistry((registry) => registry.notices(1))).length === 0) return triggers;
       assert(triggers < 2 + this.rooms.length / 500, "the backups don't catch up");
     }
@@ -123,7 +123,7 @@ export class Fleet extends Deployment {
   /** Deploys the Worker without the library, and reads each room. */
   checkPlain(): Promise<void> {
     return inLanes(this.rooms, async ({ id, group, alarmMs, ledger }) => {
-      this.deploy(this.plainObjectOf(String(id)), "plain");
+      this.deployOn(this.plainObjectOf(String(id)), "plain");
       const content = await this.request("plain", async (env) => await env.OLD_ROOM.get(id).content());
       ledger.check(content, "the plain object");
       assert.equal(content.alarmMs, alarmMs, `the alarm of ${group} has changed`);

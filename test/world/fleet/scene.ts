@@ -66,7 +66,7 @@ export function playFleet(
     await phase("write to a tenth", () => inLanes(active, (room) => fleet.say(room, "in")));
     await phase("back up that tenth", () => fleet.backUp("in"));
     await phase("an idle day", async () => {
-      for (let hour = 0; hour < 24; hour += 1) await Promise.all([fleet.trigger("in"), fleet.sleep(3_600_000)]);
+      for (let hour = 0; hour < 24; hour += 1) await Promise.all([fleet.triggerIn("in"), fleet.sleep(3_600_000)]);
     });
     assert.equal(fleet.requestsOf(idle), requests, "idle rooms were woken");
     await fleet.checkBackups();

@@ -5,7 +5,7 @@ import { Random } from "../../../sim/random.ts";
 import type { StoredObject } from "../../../system/object.ts";
 import type { Timeline } from "../../../system/timeline.ts";
 import type { TraceHash } from "../../../system/trace-hash.ts";
-import { Deployment, nodes } from "../deployment.ts";
+import { Application, nodes } from "../application.ts";
 import { History } from "./history.ts";
 import type { Program } from "./program.ts";
 import { type Outside, present, Waiter } from "./waiter.ts";
@@ -22,7 +22,7 @@ export interface Outcome<Value> {
 const maxCallMs = 120_000;
 
 export class Scene implements Outside {
-  readonly deployment: Deployment;
+  readonly deployment: Application;
   readonly timeline: Timeline;
   readonly history = new History((error) => this.timeline.fail(error));
   readonly random: Random;
@@ -35,8 +35,7 @@ export class Scene implements Outside {
   inNextTurn: (() => void) | null = null;
 
   constructor(seed: number, trace: TraceHash) {
-    const deployment = new Deployment(seed, trace);
-    Object.assign(deployment, { firstClass: Wrapped, variables: { RAFT_FORMAT: "0.5" } });
+    const deployment = new Application(seed, trace, { nodeClass: Wrapped, vars: { RAFT_FORMAT: "0.5" } });
     deployment.service.onSent = (path) => this.onSent(path);
     this.deployment = deployment;
     this.timeline = deployment.timeline;

@@ -6,8 +6,9 @@ import { fakeBucket } from "../../backup/fake-bucket.ts";
 import { exchange } from "../../system/exchange.ts";
 import { Actor } from "../../system/timeline.ts";
 import { type Place, placesOf } from "../map.ts";
+import type { Meter } from "../meter.ts";
 import { WorkerRequest } from "../worker-request.ts";
-import { type MeteredObject, World } from "../world.ts";
+import { World } from "../world.ts";
 import { hosting, PlainNamespace } from "./plain-objects.ts";
 import { PlainRoom } from "./room.ts";
 
@@ -28,24 +29,24 @@ const bucketMs = 60;
 const sampleMs = 20;
 const evictEveryMs = 2000;
 
-export class Deployment extends World {
+export class RoomsWorld extends World {
   readonly bucketCalls: Record<string, number> = {};
-  readonly bucket = fakeBucket((method) => {
-    const { timeline } = this;
-    this.bucketCalls[method] = (this.bucketCalls[method] ?? 0) + 1;
-    return new Promise<void>((resolve) => timeline.after(bucketMs, timeline.current, timeline.forRequest(resolve)));
-  });
   /** A staged fault: plain objects receive each call twice. */
   repeatsCalls = false;
   /** Both are by the name of the object. */
   private readonly plainIds = new Map<string, DurableObjectId>();
   private readonly versions = new Map<string, Version>();
-  private readonly workers = new Map<string, { readonly actor: Actor; readonly env: RoomsEnv }>();
+  private readonly roomWorkers = new Map<string, { readonly actor: Actor; readonly env: RoomsEnv }>();
   private evictedMs = 0;
 
   constructor(seed: number) {
     const vars = { RAFT_FORMAT: "0.5", RAFT_BACKUP_PLAN: { classes: ["ROOM"] } };
     super({ seed, map: "A", commitMs: 15, keepLeader: true, nodeClass: SafeRoom as never, vars });
+    this.variables["RAFT_BACKUPS"] = fakeBucket((method) => {
+      const { timeline } = this;
+      this.bucketCalls[method] = (this.bucketCalls[method] ?? 0) + 1;
+      return new Promise<void>((resolve) => timeline.after(bucketMs, timeline.current, timeline.forRequest(resolve)));
+    });
     this.timeline.isTracing = false;
     this.timeline.beforeEvent = () => {
       this.billDuration(this.nowMs - (this.nowMs % sampleMs));
@@ -63,9 +64,9 @@ export class Deployment extends World {
   }
 
   /** Restarts one object with this version. */
-  deploy(name: string, version: Version): void {
+  deployOn(name: string, version: Version): void {
     this.versions.set(name, version);
-    this.objects.get(name)?.object.crash();
+    this.objects.get(name)?.crash();
   }
 
   /** Serves a request in the isolate that this version has at a place. */
@@ -75,8 +76,8 @@ export class Deployment extends World {
     place: Place = this.random.pick(placesOf("A")),
   ): Promise<Result> {
     const name = `${place}.${version}`;
-    const worker = this.workers.get(name) ?? { actor: new Actor(name), env: this.envWith(name, version) };
-    this.workers.set(name, worker);
+    const worker = this.roomWorkers.get(name) ?? { actor: new Actor(name), env: this.envWith(name, version) };
+    this.roomWorkers.set(name, worker);
     const { timeline } = this;
     const request = new WorkerRequest(timeline);
     return new Promise<Result>((resolve) => {
@@ -86,7 +87,7 @@ export class Deployment extends World {
 
   storedBytes(side: "plain" | "replicated"): number {
     let bytes = 0;
-    for (const [name, { object }] of this.objects) {
+    for (const [name, object] of this.objects) {
       if (this.plainIds.has(name) !== (side === "plain")) continue;
       bytes += object.sql.databaseSize;
       if (object.evict()) object.sql.park();
@@ -95,13 +96,13 @@ export class Deployment extends World {
   }
 
   /** Each instance is in a new isolate, which knows no leader. */
-  protected override start(metered: MeteredObject): void {
-    super.start(metered);
-    const { object, meter } = metered;
+  protected override start(meter: Meter): void {
+    super.start(meter);
+    const { object } = meter;
     const [id, version = "plain"] = [this.plainIds.get(object.name), this.versions.get(object.name)];
     object.env = this.envWith(object.name, version);
     if (id !== undefined) {
-      object.nodeClass = meter.metered(hosting(version === "plain" ? PlainRoom : OldRoom, id, object));
+      object.nodeClass = hosting(version === "plain" ? PlainRoom : OldRoom, id, object);
     }
   }
 
@@ -115,17 +116,17 @@ export class Deployment extends World {
       return await exchange(this.runtime, call);
     });
     const direction = version === "back" && { RAFT_MOVE_BACK: ["ROOM"] };
-    return { ...vars, ...direction, ROOM, OLD_ROOM, RAFT_BACKUPS: this.bucket } as unknown as RoomsEnv;
+    return { ...vars, ...direction, ROOM, OLD_ROOM } as unknown as RoomsEnv;
   }
 
   private evictIdle(): void {
     this.evictedMs = this.nowMs;
-    for (const metered of this.started) {
-      if (!metered.object.evict()) continue;
-      metered.object.sql.park();
+    for (const meter of this.started) {
+      if (!meter.object.evict()) continue;
+      meter.object.sql.park();
       // The caches of an isolate live as long as its bindings.
-      metered.object.env = {} as Env;
-      this.started.delete(metered);
+      meter.object.env = {} as Env;
+      this.started.delete(meter);
     }
   }
 }
