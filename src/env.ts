@@ -32,7 +32,7 @@ export interface Env extends TimingVariables, FormatVariables {
   readonly RAFT_BACKUPS?: R2Bucket;
   /** Which groups and classes the Worker's triggers back up, and for how long. Missing fields have defaults. */
   readonly RAFT_BACKUP_PLAN?: unknown;
-  /** True closes the store to all callers but `API_TOKEN`, and pauses the scheduled backups. */
+  /** True closes the store to all callers but `API_TOKEN`, and pauses its scheduled backups. `"all"` also closes replicated classes. */
   readonly RAFT_MAINTENANCE?: unknown;
   /** The bearer token of the public API; a secret. */
   readonly API_TOKEN?: string;

@@ -65,7 +65,7 @@ export function guardRoutes(
   app.use(async (c, next) => {
     const { raw } = c.req;
     const access = await authorize(c);
-    setCaller(raw, access);
+    setCaller(raw, c.env, access);
     await next();
     const { group, rest } = splitPath(c.req.path);
     const { status } = c.res;

@@ -468,7 +468,11 @@ export interface ObjectClasses {
   readonly has_store: boolean;
   /** Without the bucket `RAFT_BACKUPS`, objects are neither listed nor backed up. */
   readonly has_bucket: boolean;
+  /** What `RAFT_MAINTENANCE` has closed. Missing before 0.6.0. */
+  readonly maintenance?: "store" | "all" | null;
   readonly classes: readonly ObjectClass[];
+  /** The Durable Object bindings without a plan or registered objects, such as those of plain classes. Missing before 0.6.0. */
+  readonly other_bindings?: readonly string[];
 }
 
 export interface ObjectClass {
@@ -484,6 +488,17 @@ export interface ObjectClass {
     readonly waiting: number;
     readonly failures: readonly (ObjectIdentity & { readonly reason: string })[];
   } | null;
+  /** The objects whose newest data is in an earlier deployment, with the first 100 of them. Missing before 0.6.0. */
+  readonly left_behind?: {
+    readonly count: number;
+    readonly objects: readonly (ObjectIdentity & {
+      /** `missing`: it was never restored here. `changed`: it has changed there after the restored backup. */
+      readonly reason: "missing" | "changed";
+      /** Whether it has changes there that are in no backup. */
+      readonly unsaved: boolean;
+      readonly last_backup: ObjectBackup | null;
+    })[];
+  };
 }
 
 export interface ObjectIdentity {

@@ -16,7 +16,6 @@ import { readTiming } from "../settings/timing.ts";
 import { ownText } from "../support/own-text.ts";
 import type { MemberSpecification } from "../protocol/calls.ts";
 import { type Access, authorized, forbidden, rateOf, RequestRate, requireGroup } from "./access/access.ts";
-import { refuseInMaintenance } from "./access/maintenance.ts";
 import { ApiError } from "./errors.ts";
 import type { AnswerHolder } from "../support/memory.ts";
 import { Deadline } from "../support/time.ts";
@@ -90,7 +89,6 @@ export function storeTarget(
     if (access !== undefined) throw forbidden(access, "use the system group, which needs API_TOKEN");
     return systemTarget(env, timeoutMs, keepAlive, writes);
   }
-  if (access !== undefined) refuseInMaintenance(env);
   const target = { ...groupTarget(env, group, timeoutMs, keepAlive, access, writes), isMonitored: true };
   return accessSettingsOf(env).createGroupsByUse || group === defaultGroup ? target : { ...target, mustExist: true };
 }

@@ -120,7 +120,7 @@ function callOf(
   { start, group, keepAlive }: Site,
   caller: Caller | null,
 ): Call {
-  if (caller !== null) setCaller(c.req.raw, caller.access);
+  if (caller !== null) setCaller(c.req.raw, c.env, caller.access);
   const named = storeTarget(c.env, group, undefined, keepAlive, caller?.access, writesOf(c.req.raw));
   const target = caller === null ? { ...named, access: noAccess } : { ...named, memory: memoryOf(c.req.raw) };
   const store = new StoreClient(cluster, target);

@@ -55,14 +55,14 @@ export async function backUpObject(job: BackupJob): Promise<ObjectBackup | Error
 
 async function save(
   { registry, target, reason }: BackupJob,
-  { name, isWrapped }: BackupStanding,
+  { name, isWrapped, round }: BackupStanding,
 ): Promise<ObjectBackup> {
   const { group } = target;
   const begun = registry.newBackup(reason);
   const { size } = await putStream(registry.bucket, registry.backupKey(group, begun), () => exportStream(target));
   const backup = { ...begun, bytes: size };
   const id = isWrapped && name !== null && !isUnique(name) && { id: String(idOf(target.env.RAFT_NODE, name)) };
-  await registry.register({ group, name, ...id, state: "present", lastBackup: backup });
+  await registry.register({ group, name, ...id, state: "present", lastBackup: backup, round });
   // A restore is about to read one of the others.
   if (reason !== "before_restore") await deleteExpired(registry, target);
   return backup;

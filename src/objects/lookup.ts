@@ -5,6 +5,7 @@ import { ApiError, returning } from "../cluster/errors.ts";
 import { missingForObjects } from "../cluster/health/class-findings.ts";
 import { maxStatusMs } from "../cluster/node-status.ts";
 import { boundClasses, hasObjects, type ObjectClass, relativesOf } from "../cluster/objects/classes.ts";
+import { earlierObjects } from "../cluster/objects/predecessors.ts";
 import type { ObjectBackup, ObjectEntry } from "../cluster/objects/registry.ts";
 import { type Target, within } from "../cluster/target.ts";
 import type { Env } from "../env.ts";
@@ -49,23 +50,18 @@ export async function findClass(env: Env, name: string): Promise<ObjectClass> {
   throw new ApiError("not_found", `No such class. Use the name of its binding. This Worker has: ${names}.`);
 }
 
-/** Includes the objects that an earlier deployment has backed up, so that an operator can restore them one by one. */
+/** Includes the objects that an earlier deployment has backed up, so that an operator can restore them. */
 export async function listObjects(
   found: ObjectClass,
   limit: number,
   prefix?: string,
   after?: string,
 ): Promise<{ readonly objects: readonly ListedObject[]; readonly next: string | null }> {
-  let page: readonly (readonly [string, ListedObject])[] = await found.registry.entries(limit + 1, prefix, after);
-  for (const { registry } of (await relativesOf(found)).filter(({ isEarlier }) => isEarlier).toReversed()) {
-    const merged = new Map(page);
-    for (const [position, entry] of await registry.entries(limit + 1, prefix, after)) {
-      if (!merged.has(position)) {
-        merged.set(position, entry.state === "present" ? { ...entry, state: "absent" } : entry);
-      }
-    }
-    page = [...merged].toSorted(([one], [other]) => (one < other ? -1 : 1)).slice(0, limit + 1);
+  const merged = new Map<string, ListedObject>(await found.registry.entries(limit + 1, prefix, after));
+  for (const { position, entry } of await earlierObjects(found, limit + 1, prefix, after)) {
+    if (!merged.has(position)) merged.set(position, entry.state === "present" ? { ...entry, state: "absent" } : entry);
   }
+  const page = [...merged].toSorted(([one], [other]) => (one < other ? -1 : 1));
   const objects = page.slice(0, limit).map(([, object]) => object);
   return {
     objects: objects.filter(isListed),

@@ -21,17 +21,22 @@ import type { FoundObject } from "./lookup.ts";
 const maxFailures = 100;
 
 /** Without an id, it ignores copies of the Worker. It also ignores the state before a restore, or a retry would undo that restore. */
-export function chooseBackup(
+export async function chooseBackup(
   { registry }: ObjectClass,
-  { backups, predecessors }: FoundObject,
+  { group, backups, predecessors }: FoundObject,
   { id, timeMs = Infinity }: { readonly id?: string | undefined; readonly timeMs?: number | undefined },
-): ObjectBackup {
+): Promise<ObjectBackup> {
   if (id !== undefined) return backups.find((one) => one.id === id) ?? noBackup(" with this id");
   const early = backups.filter((one) => one.timeMs <= timeMs && one.reason !== "before_restore");
   const own = early.find((one) => one.registry === registry.id);
   if (own !== undefined) return own;
   const inherited = early.filter((one) => predecessors.includes(one.registry));
-  if (new Set(inherited.map((one) => one.registry)).size > 1) {
+  // After several moves, all deployments but the first have restored the object from another, and the newest backup applies.
+  let origins = 0;
+  for (const earlier of new Set(inherited.map((one) => one.registry))) {
+    if (!(await new Registry(registry.bucket, earlier).hasInherited(group))) origins += 1;
+  }
+  if (origins > 1) {
     throw new ApiError(
       "invalid_parameter",
       "Several other deployments have backed up this object. Name a backup's id.",
@@ -114,6 +119,8 @@ async function inherit(
     const { id } = (await new Registry(registry.bucket, earlier).entry(group)) ?? {};
     if (id !== undefined && name !== null) await leaveName({ ...target, group: id }, name);
   }
+  // A list merges the entries of deployments by their names, and the object may have registered with only the hash of its own.
+  await registry.register({ group, name, state: "present" });
   await registry.putInherited(group, backup);
 }
 

@@ -10,12 +10,13 @@ import { withArchiveMemory } from "../backup/archive-memory.ts";
 import { backupTimeoutMs } from "../backup/archive/schedule.ts";
 import { requireWholeDeployment } from "../cluster/access/access.ts";
 import { permitWhole } from "../cluster/access/guard.ts";
-import { refuseInMaintenance } from "../cluster/access/maintenance.ts";
+import { maintenanceOf } from "../cluster/access/maintenance.ts";
 import { ApiError, ignoring, returning } from "../cluster/errors.ts";
 import { type Finding, finding, healthOf } from "../cluster/health/findings.ts";
 import { groupStateOf } from "../cluster/health/group-state.ts";
 import { maxStatusMs, reportGroup } from "../cluster/node-status.ts";
-import type { ObjectClass } from "../cluster/objects/classes.ts";
+import { boundClasses, type ObjectClass } from "../cluster/objects/classes.ts";
+import { leftBehind } from "../cluster/objects/predecessors.ts";
 import { maxPrefixLength, type ObjectBackup } from "../cluster/objects/registry.ts";
 import { defaultTimeoutMs, groupTarget, type Target, within } from "../cluster/target.ts";
 import { hasStore } from "../env.ts";
@@ -46,13 +47,13 @@ export const objectRoutes = [
 const maxPageObjects = 1000;
 const maxCounted = 10_000;
 const maxShownFailures = 10;
+const maxShownLeft = 100;
 
 /** Rights name groups and keys of the store, and no objects. So only an administrator of everything has access. */
 function admit({ c, known }: RouteCall): Parameters {
   const access = callerOf(c.req.raw);
   requireWholeDeployment(access);
   permitWhole(access);
-  if (access !== undefined) refuseInMaintenance(c.env);
   const parameters = new Parameters(c.req.raw, known);
   enterRequest(c.req.raw, timeoutMsOf(parameters) ?? defaultTimeoutMs);
   return parameters;
@@ -75,14 +76,28 @@ async function showClasses(call: RouteCall): Promise<Response> {
   admit(call);
   const { env } = call.c;
   const classes: object[] = [];
-  for (const one of await knownClasses(env)) {
-    classes.push({ class: one.name, planned: isPlanned(one), last_run: await lastRunJson(one) });
+  const known = await knownClasses(env);
+  for (const one of known) {
+    const [run, left] = await Promise.all([lastRunJson(one), leftBehindJson(one)]);
+    classes.push({ class: one.name, planned: isPlanned(one), last_run: run, left_behind: left });
   }
-  return jsonResponse(
-    200,
-    { has_store: hasStore(env), has_bucket: env.RAFT_BACKUPS !== undefined, classes },
-    undefined,
-  );
+  const body = {
+    has_store: hasStore(env),
+    has_bucket: env.RAFT_BACKUPS !== undefined,
+    maintenance: maintenanceOf(env),
+    classes,
+    other_bindings: boundClasses(env).flatMap(({ name }) => (known.some((one) => one.name === name) ? [] : name)),
+  };
+  return jsonResponse(200, body, undefined);
+}
+
+async function leftBehindJson(found: ObjectClass): Promise<object> {
+  const all = await leftBehind(found);
+  const objects = all.slice(0, maxShownLeft).map(({ entry: { name, group, lastBackup }, reason, isUnsaved }) => {
+    const last = lastBackup === undefined ? null : backupJson(found, lastBackup);
+    return { name: name ?? plainGroupOf(group), group, reason, unsaved: isUnsaved, last_backup: last };
+  });
+  return { count: all.length, objects };
 }
 
 async function lastRunJson({ registry }: ObjectClass): Promise<object | null> {
@@ -174,7 +189,7 @@ async function restore(call: RouteCall): Promise<Response> {
   );
   if (id !== undefined && timeMs !== undefined) refuseParameter("time", "can't be combined with backup");
   const { found, target, object } = await objectOf(call, parameters);
-  const chosen = chooseBackup(found, object, { id, timeMs });
+  const chosen = await chooseBackup(found, object, { id, timeMs });
   const unrestored = chosen.registry === found.registry.id ? await unrestoredJson(found, object) : null;
   const saved = await withArchiveMemory("imports", target, () => restoreBackup(found, target, object, chosen));
   const backups = { restored: backupJson(found, chosen), saved: saved && backupJson(found, saved), unrestored };

@@ -1,7 +1,6 @@
 /** Backs up the changed objects of the plan's classes when the Worker's cron trigger fires. */
 
 import { backupTimeoutMs } from "../backup/archive/schedule.ts";
-import { isInMaintenance } from "../cluster/access/maintenance.ts";
 import { readBackupPlan } from "../cluster/backup-plan.ts";
 import { missingForObjects } from "../cluster/health/class-findings.ts";
 import { boundClasses, type ObjectClass, publishClass } from "../cluster/objects/classes.ts";
@@ -24,13 +23,13 @@ const largeBytes = 2_000_000;
 
 /**
  * What a trigger leaves undone stays in the bucket, and the next one begins with it. Throws an `Error` if a backup has failed, so that
- * the platform shows the trigger as failed.
+ * the platform shows the trigger as failed. It also runs during maintenance, because each deployment writes to a folder of its own.
  *
  * @param firedMs when the trigger began
  */
 export async function runObjectBackups(env: Env, firedMs = Date.now()): Promise<void> {
   const { classes } = readBackupPlan(env);
-  if (classes.length === 0 || isInMaintenance(env)) return;
+  if (classes.length === 0) return;
   const missing = missingForObjects(env);
   if (missing !== null) throw new Error(`the backups of ${classes.join(", ")} need ${missing}`);
   const bound = boundClasses(env).filter(({ name }) => classes.includes(name));

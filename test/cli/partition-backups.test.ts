@@ -7,7 +7,7 @@ import { runBackups } from "../../src/backup/archive/schedule.ts";
 import { exitCodeOf } from "../../src/cli/exit.ts";
 import { createProgram } from "../../src/cli/program.ts";
 import { Output } from "../../src/cli/terminal/output.ts";
-import { connect, RaftAdmin, type RaftClient } from "../../src/client/index.ts";
+import { connect, RaftAdmin, type RaftClient, RaftError } from "../../src/client/index.ts";
 import { BackupClient } from "../backup/backup-client.ts";
 import { fakeBucket } from "../backup/fake-bucket.ts";
 import { FakeNamespace } from "../cluster/fake-namespace.ts";
@@ -176,6 +176,35 @@ test.each([
   }
 });
 
+test("--tenant splits an ordinary group into the partitions of its own name, and fails if it reads the wrong source", async () => {
+  await raftctl("group put orders");
+  await raftctl("--group orders put a/order milk");
+  await raftctl("--group orders backup");
+  const restore = "--group orders restore --into orders --tenant";
+  expect(await raftctl(`${restore} a --only a/ --partitions 2`, 3)).toContain("orders._p2.1 has no such keys");
+  expect(await raftctl(`${restore} acme --only acme/`, 3)).toContain("orders has no such keys");
+  expect(await raftctl(`${restore} a --only a/`)).toContain("into the partition orders._p2.1");
+  expect(await pairsOf("orders")).toEqual([["acme/order=tea"], ["a/order=milk"]]);
+});
+
+test("--tenant reaches the partition although an ordinary group of the target's name has keys", async () => {
+  await raftctl("--group orders backup");
+  await raftctl("group put more --partitions 3");
+  await raftctl("--group more put stray 1");
+  await raftctl("--group orders restore --into more --tenant acme --only acme/");
+  expect([await tenant("acme", "more", 3).getText("acme/order"), await server.pairs("more")]).toEqual([
+    "tea",
+    ["stray=1"],
+  ]);
+});
+
+test("--tenant writes nothing while the partitions of the target can't be listed", async () => {
+  await raftctl("--group orders backup");
+  vi.spyOn(RaftAdmin.prototype, "listGroups").mockRejectedValue(new RaftError("no_leader", "No leader."));
+  await raftctl("--group orders restore --partitions 2 --into more --tenant acme --only acme/", 4);
+  expect(await server.pairs("more")).toEqual([]);
+});
+
 test("a restore of a file warns that renamed keys stay in their partitions", async () => {
   await raftctl(`--group orders backup ${folder}/acme.ndjson --prefix acme/`);
   expect(await raftctl(`restore ${folder}/acme.ndjson --into orders --prefix a/`)).toContain("--into-tenant");
@@ -212,6 +241,23 @@ test("one command saves all groups, and one restores them in a new deployment", 
   server = new BackupClient(new FakeNamespace(["n1"]), { RAFT_BACKUPS: bucket, RAFT_MAINTENANCE: true });
   await raftctl("restore --all-groups --yes");
   expect([await server.pairs(), await pairsOf("orders")]).toEqual([["a=1"], saved]);
+});
+
+test("during maintenance, a stored admin token reaches no route, and API_TOKEN reaches all", async () => {
+  const { token } = JSON.parse(await raftctl("token create portal --role admin --json")) as { token: string };
+  server = new BackupClient(server.nodes, { RAFT_BACKUPS: bucket, RAFT_MAINTENANCE: true, API_TOKEN: "first" });
+  const lines = ["GET /v1/kv", "GET /v1/token", "GET /v1/tokens", "GET /v1/groups?name=orders", "GET /v1/objects"];
+  const statuses = async (secret: string): Promise<number[]> => {
+    const found: number[] = [];
+    for (const line of [...lines, "POST /v3/cluster/member/list", "POST /v1/tokens"]) {
+      const [method = "", path = ""] = line.split(" ");
+      const body = line === "POST /v1/tokens" && { body: '{"name":"late","role":"reader"}' };
+      found.push((await server.send(method, path, { headers: { authorization: `Bearer ${secret}` }, ...body })).status);
+    }
+    return found;
+  };
+  expect(await statuses(token)).toEqual([503, 503, 503, 503, 503, 503, 503]);
+  expect(await statuses("first")).toEqual([200, 200, 200, 200, 200, 200, 201]);
 });
 
 describe("a tenant's results of once, limits and receipts", () => {

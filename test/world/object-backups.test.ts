@@ -3,6 +3,9 @@
 import { hash } from "node:crypto";
 import { describe, expect, test, vi } from "vitest";
 import { createApp } from "../../src/app.ts";
+import { exitCodeOf } from "../../src/cli/exit.ts";
+import { createProgram } from "../../src/cli/program.ts";
+import { Output } from "../../src/cli/terminal/output.ts";
 import { Registry } from "../../src/cluster/objects/registry.ts";
 import type { Env } from "../../src/env.ts";
 import { type Replica, type ReplicaNamespace, replicas, replicate, Replicated } from "../../src/index.ts";
@@ -111,7 +114,7 @@ class Rooms extends World {
   private readonly id: string;
   private readonly app = createApp();
   private readonly actor = new Actor(this.nameIsolate(placesOf("A")[0]));
-  private readonly env: Env;
+  private env: Env;
 
   constructor(nodeClass: unknown, { bucket = new Bucket(), id = "first", vars = {} } = {}) {
     const own = { RAFT_FORMAT: "0.5", RAFT_BACKUPS: bucket.binding, RAFT_BACKUP_PLAN: { classes: ["ROOM"] }, ...vars };
@@ -177,6 +180,28 @@ class Rooms extends World {
       const response = await this.app.fetch(new Request(`http://localhost/v1/${path}`, { method, headers }), this.env);
       return { ...(await response.json<Body>()), status: response.status };
     });
+  }
+
+  /** Returns the output, followed by the exit code. */
+  async raftctl(line: string): Promise<string> {
+    using _ = vi
+      .spyOn(globalThis, "fetch")
+      .mockImplementation((url, init) =>
+        this.request(async () => await this.app.fetch(new Request(url, init), this.env)),
+      );
+    using write = vi.spyOn(Output.prototype, "write").mockResolvedValue();
+    using note = vi.spyOn(Output.prototype, "note").mockReturnValue();
+    const words = `${line} --url http://localhost`.split(" ");
+    const code = await this.request(() => createProgram().parseAsync(words, { from: "user" })).then(
+      () => 0,
+      exitCodeOf,
+    );
+    return [...[...write.mock.calls, ...note.mock.calls].map(([text]) => String(text)), `exit ${code}`].join("\n");
+  }
+
+  /** Changes the variable for callers, as a deploy does. */
+  closeFor(maintenance: string): void {
+    this.env = { ...this.env, RAFT_MAINTENANCE: maintenance };
   }
 
   restore(query: string): Promise<Body> {
@@ -404,6 +429,82 @@ test("an object that was called early in a new deployment names its earlier back
       "1",
     ]);
   });
+});
+
+describe("a move with backup and restore --all-groups", () => {
+  test("takes every acknowledged write twice in a row, keeps callers out, and leaves a deleted object deleted", async () => {
+    const bucket = new Bucket();
+    await play(new Deployment(Room, { bucket }), async (world) => {
+      await world.say("1", "a", "gone");
+      await world.trigger();
+      await world.say("2", "a", "late one");
+      await world.room("gone", (room) => room.$admin.delete());
+      world.closeFor("all");
+      await expect(world.say("refused", "a")).rejects.toMatchObject({ code: "unavailable", ambiguous: false });
+      expect(await world.room("a", (room) => room.$admin.status())).toHaveProperty("leader");
+      expect(await world.raftctl("backup --all-groups")).toMatch(/PLAIN is left out.*ROOM: 2 objects saved.*exit 0/s);
+    });
+    for (const [at, id] of ["second", "third"].entries()) {
+      await play(new Deployment(Room, { bucket, id }), async (world) => {
+        await world.sleep((at + 1) * dayMs);
+        world.closeFor("all");
+        await expect(world.lines("a")).rejects.toThrow("RAFT_MAINTENANCE");
+        expect(await world.raftctl("restore --all-groups --dry-run")).toContain("2 objects would be restored");
+        expect(await world.findings()).toContain("awaits_restore");
+        expect(await world.raftctl("restore --all-groups --yes")).toMatch(/ROOM: 2 objects restored\nexit 0$/);
+        await world.sleep(2000);
+        expect(await world.raftctl("backup --all-groups")).toMatch(/^PLAIN.*\nROOM: 2 objects saved.*\nexit 0$/);
+        world.closeFor("false");
+        expect(await world.findings()).toEqual([]);
+        expect([await world.lines("a"), await world.lines("late one")]).toEqual([
+          ["1", "2", ...(at > 0 ? ["second"] : [])],
+          ["2"],
+        ]);
+        await world.say(id, "a");
+        await world.trigger();
+      });
+    }
+  });
+
+  test("names the writes that open objects have taken on either side, and health misses an object for 30 days", async () => {
+    const bucket = new Bucket();
+    await play(new Deployment(Room, { bucket }), async (world) => {
+      world.closeFor("true");
+      await world.say("1", "a", "b");
+      expect(await world.trigger()).toEqual(["a", "b"]);
+      expect(await world.raftctl("backup --all-groups")).toContain('set RAFT_MAINTENANCE to "all"');
+      await world.say("2", "a", "late");
+    });
+    await play(new Deployment(Room, { bucket, id: "second" }), async (world) => {
+      await world.sleep(dayMs);
+      await world.say("early", "b");
+      await world.trigger();
+      const said = await world.raftctl("restore --all-groups --yes");
+      expect(said).toMatch(/"b" has failed. It was called before its restore.*--backup \d+-manual.*exit 6/s);
+      for (const text of [said, await world.raftctl("status --all")]) {
+        expect(text).toMatch(/"a" has changed in an earlier deployment.* in no backup/);
+        expect(text).toMatch(/"late" is not restored.* in no backup/);
+      }
+      expect([await world.lines("a"), await world.lines("b")]).toEqual([["1"], ["early"]]);
+      await world.trigger();
+      expect(await world.findings()).toEqual(["awaits_restore"]);
+      await world.sleep(31 * dayMs);
+      expect(await world.findings()).toEqual([]);
+    });
+  });
+
+  test("names an object whose backup fails, and saves the others", () =>
+    play(new Deployment(Room), async (world) => {
+      await world.say("1", "a", "b");
+      world.bucket.fail(/^put .*\/backups\/a\//);
+      expect(await world.raftctl("backup --all-groups")).toMatch(/"a" has failed.*1 object saved.*exit 6/s);
+    }));
+
+  test("names a class outside the plan", () =>
+    play(new Deployment(Room, { vars: { RAFT_BACKUP_PLAN: {} } }), async (world) => {
+      await world.say("1", "a");
+      expect(await world.raftctl("backup --all-groups")).toMatch(/ROOM is left out.*RAFT_BACKUP_PLAN.*exit 0/s);
+    }));
 });
 
 test("the error for an unknown class suggests no binding of a plain one", () =>

@@ -2,15 +2,18 @@
 
 import { type Access, hasGroup } from "../../cluster/access/access.ts";
 import { authorOf, logAccess } from "../../cluster/access/log.ts";
+import { refuseInMaintenance } from "../../cluster/access/maintenance.ts";
 import { ApiError } from "../../cluster/errors.ts";
 import { SentWrites } from "../../cluster/sent-writes.ts";
-import { systemGroup } from "../../env.ts";
+import { type Env, systemGroup } from "../../env.ts";
 import { memoryOf } from "../body/request-memory.ts";
 
 /** Undefined for a caller that may do everything. */
 const callers = new WeakMap<Request, Access | undefined>();
 
-export function setCaller(request: Request, access: Access | undefined): void {
+/** Every authenticated request passes here. During maintenance, it throws for all callers but the holder of `API_TOKEN`. */
+export function setCaller(request: Request, env: Env, access: Access | undefined): void {
+  if (access !== undefined) refuseInMaintenance(env);
   callers.set(request, access);
   if (access !== undefined) memoryOf(request).caller = access;
   // Other callers are refused the system group, and that is logged.

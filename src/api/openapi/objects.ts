@@ -41,6 +41,23 @@ const lastRun = objectOf({
   waiting: counted,
   failures: listOf(objectOf({ ...address, reason: text })),
 });
+const leftBehind = described(
+  objectOf({
+    count: counted,
+    objects: listOf(
+      objectOf({
+        ...address,
+        reason: described(
+          oneOf("missing", "changed"),
+          "It was never restored, or has changed there since that backup.",
+        ),
+        unsaved: described(truth, "Whether it has changes there that are in no backup."),
+        last_backup: nullable("ObjectBackup"),
+      }),
+    ),
+  }),
+  "The objects whose newest data is in an earlier deployment, with the first 100 of them.",
+);
 const query = { name: textThat("The object's name."), group: textThat("Its group, in place of the name.") };
 const bucketErrors = ["not_found", "misconfigured", "unavailable", "overloaded"] as const;
 const errors = [...bucketErrors, "invalid_group", "invalid_body", "no_leader", "timeout", "node_unreachable"] as const;
@@ -80,7 +97,11 @@ export const objectsDescription: ResourceDescription = {
         objectOf({
           has_store: truth,
           has_bucket: truth,
-          classes: listOf(objectOf({ class: text, planned: truth, last_run: nullable(lastRun) })),
+          maintenance: described(nullable(oneOf("store", "all")), "What `RAFT_MAINTENANCE` has closed."),
+          classes: listOf(
+            objectOf({ class: text, planned: truth, last_run: nullable(lastRun), left_behind: leftBehind }),
+          ),
+          other_bindings: described(listOf(text), "The Durable Object bindings without a plan or registered objects."),
         }),
       ),
       errors: bucketErrors,

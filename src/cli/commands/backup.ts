@@ -8,6 +8,7 @@ import { formatBytes, formatCount, plural } from "../terminal/format.ts";
 import { showElapsed } from "../terminal/progress.ts";
 import { askOrWarn, backupAt, type BackupFlags, keysOf, save } from "./backup-file.ts";
 import { forEachGroup, forEachPartition, labelled } from "./each-group.ts";
+import { inGroupsAndObjects, savingObjects } from "./each-object.ts";
 import { addPartitionsFlag, partitionsOf, refuseRevision, selectGroups } from "./named-groups.ts";
 import { addRestoreCommand } from "./restore.ts";
 
@@ -21,14 +22,19 @@ export function addBackupCommands(program: Command): void {
     .option("--allow-empty", "replace the file even if the backup has no keys")
     .option("--list", "print the backups in the bucket")
     .option("--former", "with --list: backups of deleted groups that had this name")
-    .option("--all-groups", "save every group to the bucket");
+    .option("--all-groups", "save every group and the objects of the planned classes to the bucket");
   addPartitionsFlag(backup).action(async (path: string | undefined, flags: BackupFlags) => {
     if (flags.list === true) await listName(backup, flags);
     else if (path !== undefined) await saveNameToFile(backup, path, flags);
-    else if (flags.allGroups === true) await forEachGroup(backup, (context) => saveToBucket(labelled(context), true));
+    else if (flags.allGroups === true) await saveAllGroups(backup);
     else await saveNameToBucket(backup, flags);
   });
   addRestoreCommand(program);
+}
+
+function saveAllGroups(command: Command): Promise<void> {
+  const inGroups = (): Promise<void> => forEachGroup(command, (context) => saveToBucket(labelled(context), true));
+  return inGroupsAndObjects(command, inGroups, savingObjects);
 }
 
 async function listName(command: Command, flags: BackupFlags): Promise<void> {

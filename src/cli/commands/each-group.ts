@@ -98,15 +98,16 @@ function reportFailure(context: Context, error: unknown): number {
   return exitCodeOf(error);
 }
 
-/** After `work` has thrown, no further group begins. */
-async function inLanes(
-  groups: readonly string[],
-  work: (group: string, index: number) => Promise<void>,
+/** After `work` has thrown, no further item begins. */
+export async function inLanes<Item>(
+  items: readonly Item[],
+  work: (item: Item, index: number) => Promise<void>,
+  task = "groups",
 ): Promise<void> {
   // The restore of each group listens for signals, which Node would report as a leak.
   process.setMaxListeners(0);
-  const progress = new Progress("groups", groups.length);
-  const waiting = [...groups.entries()];
+  const progress = new Progress(task, items.length);
+  const waiting = [...items.entries()];
   let done = 0;
   const lanes = Array.from({ length: concurrentGroups }, async () => {
     for (let next = waiting.shift(); next !== undefined; next = waiting.shift()) {

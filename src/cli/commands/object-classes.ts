@@ -1,8 +1,8 @@
 /** The replicated classes of a Worker, which commands report in place of a missing key-value store. */
 
-import { type ObjectClasses, RaftError } from "../../client/index.ts";
+import { type ObjectClasses, type ObjectIdentity, RaftError } from "../../client/index.ts";
 import type { Connection } from "../connection.ts";
-import { formatCount } from "../terminal/format.ts";
+import { formatCount, plural } from "../terminal/format.ts";
 import type { Output } from "../terminal/output.ts";
 
 /** Returns the classes if a call has failed because the Worker has no store. Otherwise it rethrows the error of that call. */
@@ -27,4 +27,28 @@ export async function printClasses({ classes, has_bucket: hasBucket }: ObjectCla
       output.note(`${one.class} ${JSON.stringify(name ?? group)} was not saved: ${reason}`, "yellow");
     }
   }
+  noteLeftBehind(classes, output);
+}
+
+/** Names the objects whose newest data is in an earlier deployment. */
+export function noteLeftBehind(classes: ObjectClasses["classes"], output: Output): void {
+  for (const { class: className, left_behind: { count, objects } = { count: 0, objects: [] } } of classes) {
+    for (const { reason, unsaved, last_backup: last, ...identity } of objects) {
+      const fact =
+        reason === "missing"
+          ? "is not restored from an earlier deployment."
+          : "has changed in an earlier deployment after the restored backup.";
+      const advice =
+        unsaved || last === null
+          ? "Its last changes are in no backup. Back it up there, and restore it here."
+          : `Its newest data is in the backup ${last.id}`;
+      output.note(`${titleOf({ ...identity, class: className })} ${fact} ${advice}`, "yellow");
+    }
+    const more = count - objects.length;
+    if (more > 0) output.note(`${className} has ${plural(more, "more such object")}.`, "yellow");
+  }
+}
+
+export function titleOf({ class: className, name, group }: ObjectIdentity & { readonly class: string }): string {
+  return `${className} ${name === null ? `(group ${group})` : JSON.stringify(name)}`;
 }

@@ -1,7 +1,7 @@
 /** `objects`: lists, shows, backs up and restores the objects of replicated classes. */
 
 import type { Command } from "commander";
-import type { ObjectBackup, ObjectChoice, ObjectIdentity, ObjectState } from "../../client/index.ts";
+import type { ObjectBackup, ObjectChoice, ObjectState } from "../../client/index.ts";
 import { timeIn } from "../../support/typed-time.ts";
 import { type Context, contextOf, parseCount } from "../context.ts";
 import { CliError, exitCode } from "../exit.ts";
@@ -9,7 +9,7 @@ import { confirm } from "../input.ts";
 import { formatBytes, formatCount } from "../terminal/format.ts";
 import { showElapsed } from "../terminal/progress.ts";
 import { visible } from "../terminal/visible.ts";
-import { printClasses } from "./object-classes.ts";
+import { printClasses, titleOf } from "./object-classes.ts";
 
 interface ListFlags {
   readonly prefix?: string;
@@ -196,10 +196,6 @@ function chooseBackup(state: ObjectState, id?: string, time?: string): ObjectBac
   const which = id ?? (time === undefined ? "to restore" : `up to ${time}`);
   const hint = state.backups.length > 0 ? "`raftctl objects show` lists the ids for --backup." : "";
   throw new CliError(`${titleOf(state)} has no backup ${which}.`, exitCode.unmet, hint);
-}
-
-function titleOf({ class: className, name, group }: ObjectIdentity & { readonly class: string }): string {
-  return `${className} ${name === null ? `(group ${group})` : JSON.stringify(name)}`;
 }
 
 const originOf = (backup: ObjectBackup): string => (backup.other_deployment ? ", from another deployment" : "");

@@ -17,7 +17,16 @@ import { reportRestore } from "../restore/report.ts";
 import { showElapsed } from "../terminal/progress.ts";
 import { askOrWarn, importOptionsOf, keysOf, type RestoreFlags, scopeOfFile, storeOf } from "./backup-file.ts";
 import { forEachGroup, forEachPartition, labelled } from "./each-group.ts";
-import { addPartitionsFlag, isInUse, lookUp, otherCount, partitionsOf, refuseRevision } from "./named-groups.ts";
+import { inGroupsAndObjects, restoringObjects } from "./each-object.ts";
+import {
+  addPartitionsFlag,
+  isInUse,
+  lookUp,
+  otherCount,
+  partitionsOf,
+  refuseRevision,
+  selectGroups,
+} from "./named-groups.ts";
 import { partitionNames } from "./partitions.ts";
 
 /** ssh and CI give each command a pipe, which may stay open without data. */
@@ -63,7 +72,7 @@ export function addRestoreCommand(program: Command): void {
     .option("--continue <id>", "resume an interrupted restore")
     .option("--tenant <name>", "with --only: use this tenant's partition of the source and of the target", parseName)
     .option("--into-tenant <name>", "with --tenant: the tenant that the keys belong to in the target", parseName)
-    .option("--all-groups", "restore every group into itself, beginning with _system");
+    .option("--all-groups", "restore every group into itself, and then the objects of the planned classes");
   addPartitionsFlag(restore).action(async (path: string | undefined, flags: RestoreFlags) => {
     if ((flags.only !== undefined || flags.exact === true) && (flags.only === "" || flags.prefix === "")) {
       const empty = flags.only === "" ? "--only" : "--prefix";
@@ -87,13 +96,15 @@ function resumeHint(id: string, { dryRun }: RestoreFlags): string {
 async function restoreAllGroups(command: Command, id: string, flags: RestoreFlags): Promise<void> {
   const { url } = contextOf(command).connection.settings;
   if (flags.dryRun !== true) {
-    await confirm(`This replaces the keys of all groups at ${url}, and its tokens, by their backups.`, flags.yes);
+    const subject = `the keys of all groups at ${url}, its tokens, and the objects of its planned classes`;
+    await confirm(`This replaces ${subject} by their backups.`, flags.yes);
   }
   const restoreOne = async (context: Context): Promise<void> => {
     const result = await restoreFromBucket(id, { ...flags, into: context.connection.group }, context);
     await reportRestore(result, flags, labelled(context), true);
   };
-  await forEachGroup(command, restoreOne, resumeHint(id, flags));
+  const inGroups = (): Promise<void> => forEachGroup(command, restoreOne, resumeHint(id, flags));
+  await inGroupsAndObjects(command, inGroups, restoringObjects(flags));
 }
 
 async function restoreBucket(command: Command, id: string, flags: RestoreFlags): Promise<void> {
@@ -107,13 +118,13 @@ async function restoreBucket(command: Command, id: string, flags: RestoreFlags):
   }
   const [source, target, isNamed] = [contextOf(command), contextOf(command, into), namesSource(command)];
   await checkIgnoredInput(flags, isNamed, source);
+  if (tenant !== undefined) return await restoreTenant(command, id, { ...flags, into, tenant });
   const sources = await partitionsOf(command, { count: flags.partitions, mayBeDeleted: true });
-  const isMany = sources.length > 0 && tenant === undefined;
+  const isMany = sources.length > 0;
   if (isMany) refuseRevision(sources, flags.revision);
   const isInPlace = into === source.connection.group;
-  const candidates = isInPlace || tenant === undefined ? sources : await partitionsOf(command, { name: into });
-  if (candidates.length > 1) requireTenant(flags);
-  if (exact === true) await confirmExact(flags, source, target, isNamed, isMany ? sources.length : 0);
+  if (sources.length > 1) requireTenant(flags);
+  if (exact === true) await confirmExact(flags, source, target, isNamed, sources.length);
   if (!isNamed) checkUnnamedSource(source, target);
   if (isMany) {
     const targets = isInPlace ? sources : await targetPartitions(target, sources.length);
@@ -126,11 +137,53 @@ async function restoreBucket(command: Command, id: string, flags: RestoreFlags):
     }
     return await restorePartitions(command, id, flags, sources, targets);
   }
-  if (tenant === undefined && !isInPlace) await warnOfPartitions(target);
-  const from = sources[partitionIndex(tenant ?? "", sources.length)];
-  const to = candidates[partitionIndex(intoTenant ?? tenant ?? "", candidates.length)] ?? into;
-  const result = await restoreFromBucket(id, { ...flags, into: to }, contextOf(command, from));
-  await reportRestore(result, flags, contextOf(command, to));
+  if (!isInPlace) await warnOfPartitions(target);
+  await reportRestore(await restoreFromBucket(id, flags, source), flags, target);
+}
+
+/** An ordinary group that is in use can be the source, as when it has outgrown itself. A target with partitions always means them. */
+async function restoreTenant(
+  command: Command,
+  id: string,
+  flags: RestoreFlags & { readonly into: string; readonly tenant: string },
+): Promise<void> {
+  const { into, tenant, intoTenant = tenant, partitions: count } = flags;
+  const [source, isNamed] = [contextOf(command), namesSource(command)];
+  const { partitions, hasOwn } = await selectGroups(command, { count, mayBeDeleted: true });
+  const isInPlace = into === source.connection.group;
+  const targets = isInPlace && partitions.length > 0 ? partitions : await partitionsOfTarget(contextOf(command, into));
+  if (targets.length > 1) requireTenant(flags);
+  const from = hasOwn ? source : contextOf(command, partitions[partitionIndex(tenant, partitions.length)]);
+  const to = contextOf(command, targets[partitionIndex(intoTenant, targets.length)] ?? into);
+  const restore = (own: RestoreFlags): Promise<ImportResult> =>
+    restoreFromBucket(id, { ...own, into: to.connection.group }, from);
+  if (flags.exact === true) await confirmExact(flags, source, contextOf(command, into), isNamed, 0);
+  if (!isNamed) checkUnnamedSource(source, contextOf(command, into));
+  // The name stands for two stores. If the chosen one has no such keys, the user has probably meant the other.
+  if (partitions.length > 0 && (hasOwn || (count !== undefined && (await lookUp(source))?.hasOwn === true))) {
+    const hint = hasOwn
+      ? `To restore from its partitions, add --partitions ${partitions.length}.`
+      : "--partitions selects the source. To restore from the ordinary group, omit it.";
+    if (flags.allowEmpty !== true && !hasKeys(await restore({ ...flags, exact: false, dryRun: true }))) {
+      throw new CliError(`The backup of ${from.connection.group} has no such keys.`, exitCode.unmet, hint);
+    }
+    if (hasOwn) source.output.note(`The source is the ordinary group ${from.connection.group}. ${hint}`, "yellow");
+  }
+  await reportRestore(await restore(flags), flags, to);
+  to.output.note(`into ${targets.length > 0 ? "the partition" : "the group"} ${to.connection.group}`);
+}
+
+/** Without the list of groups, the keys could go into an ordinary group that the application never reads. */
+async function partitionsOfTarget(target: Context): Promise<readonly string[]> {
+  const named = await lookUp(target);
+  if (named !== null) return named.partitions;
+  // If the address or the token is wrong, this call reports it.
+  await target.connection.administer((admin) => admin.listGroups({ name: target.connection.group }));
+  throw new CliError(
+    `The partitions of ${target.connection.group} can't be listed.`,
+    exitCode.unavailable,
+    "Try again.",
+  );
 }
 
 /**

@@ -11,7 +11,7 @@ import { showElapsed } from "../terminal/progress.ts";
 import { visible } from "../terminal/visible.ts";
 import { forEachPartition } from "./each-group.ts";
 import { addPartitionsFlag, partitionsOf } from "./named-groups.ts";
-import { classesInstead, printClasses } from "./object-classes.ts";
+import { classesInstead, noteLeftBehind, printClasses } from "./object-classes.ts";
 
 interface StatusFlags {
   readonly partitions?: number;
@@ -139,7 +139,10 @@ async function printDeployment({ connection, output }: Context, timeoutMs = surv
     if (found?.has_store === false) {
       await printClasses(found, output);
       output.note(`Version: ${health.version}. \`raftctl objects show CLASS NAME\` prints the nodes of an object.`);
-    } else await output.table([["GROUP", "HEALTH", "STATE", "NODES UP", "VERSION", "BACKUP", "ASKED"], ...rows]);
+    } else {
+      await output.table([["GROUP", "HEALTH", "STATE", "NODES UP", "VERSION", "BACKUP", "ASKED"], ...rows]);
+      noteLeftBehind(found?.classes ?? [], output);
+    }
     for (const one of health.findings) output.note(`${one.group ?? "deployment"}: ${sentenceOf(one)}`, colourOf(one));
     const { written, allowed = written, newest, can_raise: canRaise } = health.format ?? {};
     if (written !== allowed) {

@@ -6,6 +6,7 @@ import { formatDuration, plural } from "../../support/format.ts";
 import { isPlanned, readBackupPlan } from "../backup-plan.ts";
 import { ApiError, returning } from "../errors.ts";
 import { boundClasses, hasObjects, type ObjectClass } from "../objects/classes.ts";
+import { leftBehind } from "../objects/predecessors.ts";
 import { maxBackupAgeMs } from "./backup-age.ts";
 import { type Finding, finding } from "./findings.ts";
 
@@ -48,13 +49,19 @@ function unmatched(text: string): Finding {
 
 async function findingsOf(one: ObjectClass): Promise<readonly Finding[]> {
   const { name, registry } = one;
-  const [isUsed, failures, [oldest]] = await Promise.all([
+  const [isUsed, left, failures, [oldest]] = await Promise.all([
     hasObjects(one),
+    leftBehind(one),
     registry.failures(maxCounted),
     registry.notices(1),
   ]);
-  if (!isUsed) return [unmatched(`No replicated object of ${name} has registered for backups yet.`)];
   const found: Finding[] = [];
+  const missing = left.filter(({ reason }) => reason === "missing").length;
+  if (missing > 0) {
+    const text = `${name} is missing the data of ${plural(missing, "object")} of an earlier deployment.`;
+    const advice = "`raftctl objects` names them. During a move, run `raftctl restore --all-groups`.";
+    found.push(finding("awaits_restore", [], text, advice));
+  } else if (!isUsed) return [unmatched(`No replicated object of ${name} has registered for backups yet.`)];
   const last = failures.at(-1);
   if (last !== undefined) {
     const objects = plural(new Set(failures.map(({ group }) => group)).size, "object");

@@ -6,7 +6,7 @@ import { isObject } from "../../protocol/json.ts";
 import { readFormat } from "../../settings/format.ts";
 import { settingError, type Warn } from "../../settings/mistakes.ts";
 import { defaultProfile, deployedProtocol, profiles, readTiming } from "../../settings/timing.ts";
-import { isInMaintenance } from "../access/maintenance.ts";
+import { maintenanceOf } from "../access/maintenance.ts";
 import { readBackupPlan } from "../backup-plan.ts";
 import { type Finding, finding } from "./findings.ts";
 
@@ -48,7 +48,7 @@ const checks: Readonly<Record<string, Check>> = {
   RAFT_ALERT_WEBHOOK: url,
   RAFT_COUNT_REQUESTS: must("true or false, without quotes", (value) => typeof value === "boolean"),
   RAFT_CHECK_METHODS: flag,
-  RAFT_MAINTENANCE: flag,
+  RAFT_MAINTENANCE: must('true, false or "all"', (value) => /^(?:true|false|all)$/.test(String(value))),
   RAFT_STRICT: flag,
   RAFT_OPEN: must('"loopback"', (value) => value === "loopback" || value === ""),
   RAFT_CONSOLE: anything,
@@ -85,8 +85,10 @@ export function settingFindings(env: Variables): Finding[] {
   const found = [unsafeProfile(env), ...settingWarnings(env, { RAFT_BACKUP_PLAN: anything }), outdatedProfile(env)];
   const advice = "Change it in the Worker's configuration, and deploy again.";
   const mistakes = found.flatMap((text) => (text === null ? [] : finding("misconfigured", [], text, advice)));
-  if (!isInMaintenance(env)) return mistakes;
-  const text = "RAFT_MAINTENANCE is set, so the store serves only API_TOKEN, and the trigger makes no backups.";
+  const closed = maintenanceOf(env);
+  if (closed === null) return mistakes;
+  const objects = closed === "all" ? " Replicated objects take no calls." : "";
+  const text = `RAFT_MAINTENANCE is set, so the store serves only API_TOKEN, and the trigger backs up no group.${objects}`;
   return [finding("maintenance", [], text, "Deploy without it when your work is done."), ...mistakes];
 }
 

@@ -52,6 +52,13 @@ export async function publishClass(found: ObjectClass): Promise<void> {
   if (!ids.includes(id)) await putShared(bucket, `${folderOf(found)}${new Date().toISOString()}/${id}`, "");
 }
 
+/** Undefined until this deployment has backed up an object of the class. */
+export async function timeOfFirstBackup(found: ObjectClass): Promise<number | undefined> {
+  const { bucket, id } = found.registry;
+  const keys = await listBucket(bucket, { prefix: folderOf(found) }, maxRelatives);
+  return keys.find(({ key }) => key.endsWith(`/${id}`))?.uploaded.getTime();
+}
+
 function folderOf({ name }: ObjectClass): string {
   return `${objectsFolder}classes/${name}/`;
 }

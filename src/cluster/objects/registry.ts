@@ -23,6 +23,8 @@ export interface ObjectEntry {
   /** A `moved` object has its data in the plain class. */
   readonly state: "present" | "deleted" | "moved";
   readonly lastBackup?: ObjectBackup;
+  /** The round of notices that the last backup has begun. 0.5.0 does not store it. */
+  readonly round?: number;
 }
 
 /** A key that says that an object needs a backup. It stays until a backup that began after it has succeeded. */
@@ -30,6 +32,10 @@ export interface Notice {
   readonly key: string;
   readonly group: string;
   readonly timeMs: number;
+}
+
+export interface ChangeNotice extends Notice {
+  readonly round: number;
 }
 
 export interface FailedBackup extends Notice {
@@ -48,7 +54,7 @@ export interface Run {
 const maxListedLength = 4000;
 const maxReasonLength = 300;
 const maxBackups = 20_000;
-const noticeForm = /\/(\d{13})-\w+\/([^/]+)$/;
+const noticeForm = /\/(\d{13})-(\w+)\/([^/]+)$/;
 const backupForm = new RegExp(`^(\\d{13})-(${backupReasons.join("|")})-\\w+$`);
 
 const stampOf = (timeMs: number): string => String(Math.floor(timeMs)).padStart(13, "0");
@@ -123,11 +129,11 @@ export class Registry {
   }
 
   /** The oldest first. */
-  async notices(limit: number, after?: Notice): Promise<readonly Notice[]> {
+  async notices(limit: number, after?: Notice): Promise<readonly ChangeNotice[]> {
     const options = { prefix: `${this.folder}changed/`, ...(after && { startAfter: after.key }) };
     return (await listBucket(this.bucket, options, limit)).flatMap(({ key }) => {
-      const [, stamp, group] = noticeForm.exec(key) ?? [];
-      return group === undefined ? [] : { key, group, timeMs: Number(stamp) };
+      const [, stamp, round, group] = noticeForm.exec(key) ?? [];
+      return group === undefined ? [] : { key, group, timeMs: Number(stamp), round: Number(round) };
     });
   }
 
@@ -173,8 +179,20 @@ export class Registry {
     return (await this.read(`inherited/${group}`)) !== undefined;
   }
 
-  putInherited(group: string, { id }: ObjectBackup): Promise<void> {
-    return putShared(this.bucket, `${this.folder}inherited/${group}`, JSON.stringify(id));
+  /** Returns the time of the last such backup for each group. 0.5.0 stored no time, so that of the restore stands in. */
+  async inherited(limit: number): Promise<ReadonlyMap<string, number>> {
+    const prefix = `${this.folder}inherited/`;
+    const found = await listBucket(this.bucket, { prefix, include: ["customMetadata"] }, limit);
+    return new Map(
+      found.map(({ key, uploaded, customMetadata }) => [
+        key.slice(prefix.length),
+        Number(customMetadata?.["time"] ?? uploaded.getTime()),
+      ]),
+    );
+  }
+
+  putInherited(group: string, { id, timeMs }: ObjectBackup): Promise<void> {
+    return putShared(this.bucket, `${this.folder}inherited/${group}`, JSON.stringify(id), { time: String(timeMs) });
   }
 
   /** Takes up to 1,000 keys. */

@@ -1,0 +1,181 @@
+/** Extends `backup --all-groups` and `restore --all-groups` to the objects of the planned classes. */
+
+import type { Command } from "commander";
+import { type ObjectClasses, type ObjectPage, RaftError } from "../../client/index.ts";
+import { type Context, contextOf, untilInterrupted } from "../context.ts";
+import { CliError, exitCode, exitCodeOf, sentenceOf } from "../exit.ts";
+import { plural } from "../terminal/format.ts";
+import type { RestoreFlags } from "./backup-file.ts";
+import { inLanes } from "./each-group.ts";
+import { noteLeftBehind, titleOf } from "./object-classes.ts";
+
+type ListedObject = ObjectPage["objects"][number];
+
+/** One object that a command works on. */
+interface Visit extends Context {
+  readonly className: string;
+  readonly object: ListedObject;
+  readonly options: { readonly timeoutMs: number | undefined; readonly signal: AbortSignal };
+  /** Prints a warning that begins with the object's name. */
+  readonly warn: (text: string) => void;
+}
+
+interface Operation {
+  /** Completes a line such as "3 objects saved". */
+  readonly done: string;
+  /** Returns false if it has skipped the object. */
+  readonly run: (visit: Visit) => Promise<boolean>;
+}
+
+const pageObjects = 1000;
+
+/** The notice of a change may still be on its way to the bucket, so this saves every object instead of those that wait. */
+export const savingObjects: Operation = {
+  done: "saved to the bucket",
+  async run({ connection, className, object: { group, state }, options, warn }) {
+    if (state === "absent") warn("is left out, because it was never restored from an earlier deployment.");
+    if (state !== "present") return false;
+    await connection.administer((admin) => admin.backUpObject(className, { group }, options));
+    return true;
+  },
+};
+
+export function restoringObjects({ time, keepExisting = false, dryRun = false }: RestoreFlags): Operation {
+  return {
+    done: dryRun ? "would be restored" : "restored",
+    async run(visit) {
+      const { state, last_backup: last } = visit.object;
+      if (state === "present" && keepExisting) return false;
+      return dryRun ? last !== null : await restore(visit, time);
+    },
+  };
+}
+
+async function restore({ connection, className, object, options, warn }: Visit, time?: string): Promise<boolean> {
+  let result;
+  try {
+    const { group } = object;
+    result = await connection.administer((admin) => admin.restoreObject(className, { group }, { ...options, time }));
+  } catch (error) {
+    // An object may be younger than its first backup, or than the chosen time.
+    const mayHaveNone = object.last_backup === null || time !== undefined;
+    if (!(error instanceof RaftError) || error.code !== "not_found" || !mayHaveNone) throw error;
+    warn(`is left as it is. ${sentenceOf(error)}`);
+    return false;
+  }
+  const { restored, saved, unrestored } = result;
+  if (unrestored !== null) {
+    const cause = "It was called before its restore, so it got a backup of this deployment.";
+    const advice = `For its earlier data, run \`raftctl objects restore\` with --backup ${unrestored.id}`;
+    throw new CliError(`${cause} ${advice}`, exitCode.ambiguous);
+  }
+  if (restored.other_deployment && saved !== null) {
+    warn(`already had data here, which is now in the backup ${saved.id}`);
+  }
+  return true;
+}
+
+/**
+ * Runs `inGroups`, and then the operation on each object. The groups come first, because the alarm of a restored object may use them.
+ * A failure does not stop the rest. Scripts expect one result for each group on standard output, so objects get only notes.
+ */
+export async function inGroupsAndObjects(
+  command: Command,
+  inGroups: () => Promise<void>,
+  operation: Operation,
+): Promise<void> {
+  const context = contextOf(command);
+  const found = await listClasses(context);
+  if (found === null) return await inGroups();
+  const failures: CliError[] = [];
+  const collect = (error: unknown): void => {
+    if (!(error instanceof CliError) || exitCodeOf(error) === exitCode.denied) throw error;
+    failures.push(error);
+  };
+  if (found instanceof CliError || found.has_store) await inGroups().catch(collect);
+  if (found instanceof CliError) collect(found);
+  else await inClasses(command, found, operation).catch(collect);
+  const [first] = failures;
+  if (first !== undefined) throw new CliError(failures.map(sentenceOf).join(" "), first.exitCode, first.hint);
+}
+
+/** Returns null for a server before 0.5.0, which has no backups of objects. The groups must not depend on this call. */
+async function listClasses({ connection }: Context): Promise<ObjectClasses | CliError | null> {
+  try {
+    return await connection.administer((admin) => admin.listClasses());
+  } catch (error) {
+    if (!(error instanceof RaftError || error instanceof CliError)) throw error;
+    if (error instanceof RaftError && error.code === "not_found") return null;
+    return new CliError(`The replicated classes can't be listed. ${sentenceOf(error)}`, exitCodeOf(error));
+  }
+}
+
+async function inClasses(command: Command, found: ObjectClasses, operation: Operation): Promise<void> {
+  const context = contextOf(command);
+  const planned = found.classes.filter((one) => one.planned).map((one) => one.class);
+  noteOmissions(found, context);
+  if (planned.length === 0) return;
+  const options = { timeoutMs: command.optsWithGlobals<{ timeout?: number }>().timeout, signal: untilInterrupted() };
+  const failed: string[] = [];
+  for (const className of planned) {
+    if (!(await inClass({ ...context, className, options }, operation))) failed.push(className);
+  }
+  const after = await listClasses(context);
+  if (after instanceof CliError) throw after;
+  if (command.opts<RestoreFlags>().dryRun !== true) noteLeftBehind(after?.classes ?? [], context.output);
+  if (failed.length > 0) {
+    const sentence = `The command has failed for objects of ${failed.join(", ")}.`;
+    throw new CliError(sentence, exitCode.ambiguous, "Repeat the command, or use `raftctl objects` for each of them.");
+  }
+}
+
+function noteOmissions(found: ObjectClasses, { output }: Context): void {
+  const { classes, other_bindings: others = [], maintenance } = found;
+  for (const one of classes.filter(({ planned }) => !planned)) {
+    output.note(`${one.class} is left out, because it is not among the classes of RAFT_BACKUP_PLAN.`, "yellow");
+  }
+  for (const name of others) {
+    const causes = "Its class is plain or unused, or RAFT_FORMAT is before 0.5.";
+    output.note(`${name} is left out, because it has no registered objects. ${causes}`, "yellow");
+  }
+  if (maintenance === "store" && classes.length > 0) {
+    const text = "Replicated objects still take calls, so a move can leave their writes behind.";
+    output.note(`${text} To close them too, set RAFT_MAINTENANCE to "all".`, "yellow");
+  }
+}
+
+/** Returns false if the list or an object has failed. */
+async function inClass(place: Omit<Visit, "object" | "warn">, operation: Operation): Promise<boolean> {
+  const { connection, output, className, options } = place;
+  let [done, failed] = [0, 0];
+  const fail = (subject: string, error: unknown): void => {
+    options.signal.throwIfAborted();
+    if (!(error instanceof RaftError || error instanceof CliError)) throw error;
+    failed += 1;
+    output.note(`${subject} has failed. ${sentenceOf(error)}`, "red");
+  };
+  const visit = async (object: ListedObject): Promise<void> => {
+    const title = titleOf({ ...object, class: className });
+    const warn = (text: string): void => output.note(`${title} ${text}`, "yellow");
+    if (object.state === "moved") warn("is left out, because its data is in its plain class.");
+    // A restore would create a deleted object again.
+    if (object.state === "moved" || object.state === "deleted") return;
+    try {
+      if (await operation.run({ ...place, object, warn })) done += 1;
+    } catch (error) {
+      fail(title, error);
+    }
+  };
+  try {
+    for (let after: string | null | undefined; after !== null;) {
+      const asked = { ...options, after, limit: pageObjects };
+      const page = await connection.administer((admin) => admin.listObjects(className, asked));
+      await inLanes(page.objects, visit, className);
+      after = page.next;
+    }
+  } catch (error) {
+    fail(`The list of ${className}`, error);
+  }
+  output.note(`${className}: ${plural(done, "object")} ${operation.done}`);
+  return failed === 0;
+}
