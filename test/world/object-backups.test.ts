@@ -434,9 +434,9 @@ test("an object that was called early in a new deployment names its earlier back
 describe("a move with backup and restore --all-groups", () => {
   test("takes every acknowledged write twice in a row, keeps callers out, and leaves a deleted object deleted", async () => {
     const bucket = new Bucket();
-    await play(new Deployment(Room, { bucket }), async (world) => {
+    await play(new Rooms(Room, { bucket }), async (world) => {
       await world.say("1", "a", "gone");
-      await world.trigger();
+      await world.backUp();
       await world.say("2", "a", "late one");
       await world.room("gone", (room) => room.$admin.delete());
       world.closeFor("all");
@@ -445,7 +445,7 @@ describe("a move with backup and restore --all-groups", () => {
       expect(await world.raftctl("backup --all-groups")).toMatch(/PLAIN is left out.*ROOM: 2 objects saved.*exit 0/s);
     });
     for (const [at, id] of ["second", "third"].entries()) {
-      await play(new Deployment(Room, { bucket, id }), async (world) => {
+      await play(new Rooms(Room, { bucket, id }), async (world) => {
         await world.sleep((at + 1) * dayMs);
         world.closeFor("all");
         await expect(world.lines("a")).rejects.toThrow("RAFT_MAINTENANCE");
@@ -461,24 +461,24 @@ describe("a move with backup and restore --all-groups", () => {
           ["2"],
         ]);
         await world.say(id, "a");
-        await world.trigger();
+        await world.backUp();
       });
     }
   });
 
   test("names the writes that open objects have taken on either side, and health misses an object for 30 days", async () => {
     const bucket = new Bucket();
-    await play(new Deployment(Room, { bucket }), async (world) => {
+    await play(new Rooms(Room, { bucket }), async (world) => {
       world.closeFor("true");
       await world.say("1", "a", "b");
-      expect(await world.trigger()).toEqual(["a", "b"]);
+      expect(await world.backUp()).toEqual(["a", "b"]);
       expect(await world.raftctl("backup --all-groups")).toContain('set RAFT_MAINTENANCE to "all"');
       await world.say("2", "a", "late");
     });
-    await play(new Deployment(Room, { bucket, id: "second" }), async (world) => {
+    await play(new Rooms(Room, { bucket, id: "second" }), async (world) => {
       await world.sleep(dayMs);
       await world.say("early", "b");
-      await world.trigger();
+      await world.backUp();
       const said = await world.raftctl("restore --all-groups --yes");
       expect(said).toMatch(/"b" has failed. It was called before its restore.*--backup \d+-manual.*exit 6/s);
       for (const text of [said, await world.raftctl("status --all")]) {
@@ -486,7 +486,7 @@ describe("a move with backup and restore --all-groups", () => {
         expect(text).toMatch(/"late" is not restored.* in no backup/);
       }
       expect([await world.lines("a"), await world.lines("b")]).toEqual([["1"], ["early"]]);
-      await world.trigger();
+      await world.backUp();
       expect(await world.findings()).toEqual(["awaits_restore"]);
       await world.sleep(31 * dayMs);
       expect(await world.findings()).toEqual([]);
@@ -494,14 +494,14 @@ describe("a move with backup and restore --all-groups", () => {
   });
 
   test("names an object whose backup fails, and saves the others", () =>
-    play(new Deployment(Room), async (world) => {
+    play(new Rooms(Room), async (world) => {
       await world.say("1", "a", "b");
-      world.bucket.fail(/^put .*\/backups\/a\//);
+      world.r2.fail(/^put .*\/backups\/a\//);
       expect(await world.raftctl("backup --all-groups")).toMatch(/"a" has failed.*1 object saved.*exit 6/s);
     }));
 
   test("names a class outside the plan", () =>
-    play(new Deployment(Room, { vars: { RAFT_BACKUP_PLAN: {} } }), async (world) => {
+    play(new Rooms(Room, { vars: { RAFT_BACKUP_PLAN: {} } }), async (world) => {
       await world.say("1", "a");
       expect(await world.raftctl("backup --all-groups")).toMatch(/ROOM is left out.*RAFT_BACKUP_PLAN.*exit 0/s);
     }));
