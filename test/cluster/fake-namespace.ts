@@ -3,6 +3,7 @@
 import { type Env, regions, systemGroup } from "../../src/env.ts";
 import { defaultGroup, groupTarget, type Target } from "../../src/cluster/target.ts";
 import { internalOrigin, internalPath } from "../../src/protocol/calls.ts";
+import { newProjectVariables } from "../support/new-project.ts";
 import { FakeGroup } from "./fake-group.ts";
 import type { Call } from "./faults.ts";
 
@@ -34,9 +35,10 @@ export class FakeNamespace {
     return group;
   }
 
-  /** Returns the environment of a Worker with these nodes, which accepts requests for `localhost`. */
+  /** Returns the environment of a new project's Worker with these nodes, which accepts requests for `localhost`. */
   env(more: Partial<Env> = {}): Env {
     return {
+      ...newProjectVariables,
       RAFT_NODE: this as unknown as DurableObjectNamespace,
       RAFT_MEMBERS: this.ids.map((id) => ({ id, role: "voter", locationHint: regionOf(id) })),
       RAFT_OPEN: "loopback",

@@ -3,7 +3,7 @@
 import { DefinedSnapshots } from "../../src/node/snapshot/defined-snapshots.ts";
 import { simpleConfiguration } from "../../src/raft/configuration.ts";
 import type { Sql } from "../../src/state-machine.ts";
-import { ClassNode, type TestClass } from "./class-node.ts";
+import { ClassNode, type ClassOptions, type TestClass } from "./class-node.ts";
 
 /** Returns a new node that has a snapshot of the other, and the entries after it. `meanwhile` runs after each page. */
 export function bySnapshot(
@@ -11,6 +11,7 @@ export function bySnapshot(
   instance: TestClass,
   meanwhile = (): void => undefined,
   to = new ClassNode(instance),
+  options: ClassOptions = {},
 ): ClassNode {
   const snapshot = { index: 7, term: 2, timeMs: 1000, configuration: simpleConfiguration(["n1", "n2"]) };
   const [sender, receiver] = [new DefinedSnapshots(from.sql), new DefinedSnapshots(to.sql)];
@@ -26,7 +27,7 @@ export function bySnapshot(
   }
   to.sql.transaction(() => receiver.installStaging());
   sender.closeCut();
-  const renewed = new ClassNode(instance, { sql: to.sql });
+  const renewed = new ClassNode(instance, { ...options, sql: to.sql });
   renewed.index = from.index;
   for (const committed of from.log.slice(length)) renewed.commit(committed);
   return renewed;

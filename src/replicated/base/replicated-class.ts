@@ -1,6 +1,7 @@
 /** The contract between a replicated object and the machine that runs its methods. */
 
 import type { Updates } from "../compat/setup-updates.ts";
+import { type FormatVariables, mayWrite } from "../../settings/format.ts";
 import type { Sink, Sql, Subscription } from "../../state-machine.ts";
 import type { Circumstances } from "../codec/call-codec.ts";
 import type { CallQueue, DeferredCall } from "../sandbox/deferred-calls.ts";
@@ -262,4 +263,15 @@ export function isStorageFailure(error: unknown): boolean {
 /** The version of the tables, which is the same on every node for the same command. */
 export function tableVersionIn({ sql }: Pick<Scope, "sql">): number {
   return sql.exec<{ version: number }>("SELECT version FROM replicated_state").toArray()[0]?.version ?? 0;
+}
+
+/** The members of a class that depend on `RAFT_FORMAT`. */
+export function formatFeatures(
+  env: FormatVariables,
+): Pick<ReplicatedClass, "hasFirstFormat" | "hasSearchTables" | "notesSeeds"> {
+  return {
+    hasFirstFormat: !mayWrite(env, "0.4"),
+    hasSearchTables: mayWrite(env, "0.5"),
+    notesSeeds: mayWrite(env, "0.5"),
+  };
 }

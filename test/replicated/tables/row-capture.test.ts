@@ -279,7 +279,6 @@ test("a class finds only its own tables in the schema", () => {
 });
 
 test.each([
-  ["CREATE VIRTUAL TABLE f USING fts5(a)", "content = 'table'"],
   ["CREATE TABLE raft_log (a)", "belongs to the node"],
   ["PRAGMA case_sensitive_like = ON", "would reach one node only"],
   ["CREATE TABLE t (a UNIQUE ON CONFLICT ROLLBACK)", "would undo other calls"],

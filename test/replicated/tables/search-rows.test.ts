@@ -42,7 +42,7 @@ class Searched extends TestClass {
   }
 }
 
-const newNode = (): ClassNode => new ClassNode(new Searched(), { hasSearchTables: true });
+const newNode = (): ClassNode => new ClassNode(new Searched());
 
 function newPlain(): NodeSql {
   const plain = new NodeSql();
@@ -72,7 +72,7 @@ test.each([1, 2, 3])(
         Array.from({ length: 1 + random.below(4) }, () => drawSearchWrite(random)),
       );
       // The new node has an earlier RAFT_FORMAT, as during a deploy.
-      if (call % 25 === 0) nodes[1] = bySnapshot(nodes[0]!, new Searched(), undefined, newNode());
+      if (call % 25 === 0) nodes[1] = bySnapshot(nodes[0]!, new Searched(), undefined, newNode(), { format: "0.4" });
       if (random.chance(0.3)) nodes.reverse();
     }
     expect(nodes[1]!.state).toEqual(nodes[0]!.state);
@@ -83,7 +83,7 @@ test("digests are equal after a snapshot, and differ if one node has another row
   const digestOf = ({ machine }: ClassNode): string => machine.digest("", 1_000_000).value;
   const leader = newNode();
   leader.apply(write("run", ["INSERT INTO docs (body) VALUES ('tea')", "DELETE FROM docs WHERE rowid = 1"]));
-  const follower = bySnapshot(leader, new Searched(), undefined, newNode());
+  const follower = bySnapshot(leader, new Searched(), undefined, newNode(), { format: "0.4" });
   expect(digestOf(follower)).toBe(digestOf(leader));
   follower.sql.exec("UPDATE docs_raft_rows SET body = 'fox'");
   expect(digestOf(follower)).not.toBe(digestOf(leader));
@@ -102,9 +102,7 @@ test("last_insert_rowid() and changes() are those of the FTS5 table", () => {
 
 test.each(Object.entries(searchMigrations))("a table and its triggers work after it was %s", (_, migration) => {
   const [random, plain] = [new Random(1), newPlain()];
-  const nodes = [newNode(), newNode()].map(
-    ({ sql }) => new ClassNode(new Searched(migration), { sql, version: 2, hasSearchTables: true }),
-  );
+  const nodes = [newNode(), newNode()].map(({ sql }) => new ClassNode(new Searched(migration), { sql, version: 2 }));
   perform(plain, migration);
   for (let call = 0; call < 40; call += 1) expectSame(plain, nodes, [drawSearchWrite(random)]);
   expect(nodes[1]!.machine.tables.filter((name) => name.endsWith("_raft_rows"))).toEqual(["docs_raft_rows"]);
@@ -116,7 +114,7 @@ test("a migration fills a table with more rows than the log could take", () => {
       INSERT INTO docs SELECT 'n' || i, '', zeroblob(700) FROM n`,
   ];
   const { sql } = newNode();
-  const node = new ClassNode(new Searched(migration), { sql, version: 2, hasSearchTables: true });
+  const node = new ClassNode(new Searched(migration), { sql, version: 2 });
   expect(node.apply(write("run", ["SELECT rowid FROM docs('n11999')"]))).toMatchObject({
     value: [[{ rowid: 12_000 }]],
   });
@@ -136,6 +134,9 @@ test("a move brings the rows of a plain table in pages, and then their changes",
 });
 
 test("while a rollback to 0.4.0 is possible, the table is refused with the name of the setting", () => {
-  const { error } = new ClassNode(new Searched()).apply(write("run", [])) as { readonly error?: unknown };
+  const { error } = new ClassNode(new Searched(), { format: "0.4" }).apply(write("run", [])) as {
+    readonly error?: unknown;
+  };
   expect(String(error)).toContain('RAFT_FORMAT = "0.5"');
+  expect(String(error)).toContain("content = 'table'");
 });
