@@ -2,6 +2,7 @@
 
 import { itemJson, keyJson, leaseJson, revisionsJson, shownBytes } from "../kv/item-json.ts";
 import type { CommandResult, Item, Operation, OperationResult, TxnOperation, TxnResult } from "../kv/model.ts";
+import { shownTxn } from "../kv/shown-results.ts";
 import { jsonList, jsonValue } from "./respond.ts";
 
 /** `succeeded` is true if all compares held, so the operations of `then` ran. The results have their order. */
@@ -12,7 +13,7 @@ export function txnJson({ succeeded, results }: TxnResult, { success, failure }:
 
 /** The result of a line of a batch or of a stream. */
 export function lineJson({ txn, revision }: CommandResult & { readonly status: "txn" }, line?: TxnOperation): object {
-  const [result] = txn.results;
+  const [result] = (line === undefined ? txn : shownTxn(txn, line)).results;
   return { ...(result && resultJson(result, line?.success[0])), revision };
 }
 

@@ -2,7 +2,8 @@
 
 import { WorkerEntrypoint } from "cloudflare:workers";
 import { decodeCursor, encodeCursor } from "../api/parameters.ts";
-import { equalBytes } from "../bytes/compare.ts";
+import { isPrivate, privateRoot } from "../kv/private-keys.ts";
+import { prefixEnd } from "../kv/store/mvcc/key-text.ts";
 import { type ApiError, statusOfCode } from "../cluster/errors.ts";
 import type { SentWrites } from "../cluster/sent-writes.ts";
 import type { StoreClient } from "../cluster/store/store.ts";
@@ -34,8 +35,7 @@ import { type BindingProps, openStore } from "./session.ts";
 const nothing = new Uint8Array(0);
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: false, ignoreBOM: true });
-/** The keys of `once`, limits, permits and transactions. */
-const reserved = { prefix: encoder.encode("_raft/"), end: encoder.encode("_raft0") };
+const afterPrivateKeys = encoder.encode(prefixEnd(privateRoot));
 
 /** The `props` of such a binding. */
 export interface KvNamespaceProps extends BindingProps {
@@ -189,7 +189,7 @@ function call<Value>(method: string, work: (writes: SentWrites) => Promise<Value
 }
 
 /**
- * Leaves out the reserved keys, unless the prefix asks for them. They can be many, and programs often read only the first page,
+ * Workers KV has only its own keys, so this leaves out all private ones, unless the prefix asks for them. They can be many, and programs often read only the first page,
  * so a second query fills the page from behind them.
  */
 async function listUserKeys(
@@ -197,19 +197,15 @@ async function listUserKeys(
   query: ListQuery,
 ): Promise<{ readonly items: readonly Item[]; readonly next: Uint8Array | null }> {
   const page = await store.query("list", query);
-  const items = isReserved(query.prefix) ? page.items : page.items.filter(({ key }) => !isReserved(key));
+  const items = isPrivate(query.prefix) ? page.items : page.items.filter(({ key }) => !isPrivate(key));
   if (page.next === null || items.length === page.items.length) return { items, next: page.next };
   const rest = await store.query("list", {
     ...query,
-    start: reserved.end,
+    start: afterPrivateKeys,
     after: page.next,
     limit: query.limit - items.length,
   });
   return { items: [...items, ...rest.items], next: rest.next };
-}
-
-function isReserved(key: Uint8Array): boolean {
-  return equalBytes(key.subarray(0, reserved.prefix.length), reserved.prefix);
 }
 
 function isMany(name: string | readonly string[]): name is readonly string[] {

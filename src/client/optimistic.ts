@@ -85,15 +85,19 @@ async function attempt(
     if (first === undefined) throw error;
     return first;
   }
-  const writes = [...run.writes.values()].map(({ operation }) => operation);
   const record = receipt?.record(result);
-  if (record !== undefined) writes.push(record.write);
-  return writes.length === 0 || (await commit(context, run, writes)) ? (record ?? { result }) : undefined;
+  const isDone = (run.writes.size === 0 && record === undefined) || (await commit(context, run, record?.value));
+  return isDone ? (record ?? { result }) : undefined;
 }
 
-/** Returns false after a conflict. */
-async function commit(context: Context, run: TransactionRun, writes: readonly Operation[]): Promise<boolean> {
+/**
+ * Returns false after a conflict.
+ *
+ * @param recorded the value of the receipt
+ */
+async function commit(context: Context, run: TransactionRun, recorded = ""): Promise<boolean> {
   const { api, call, turns, receipt } = context;
+  const writes = [...[...run.writes.values()].map(({ operation }) => operation), ...(receipt?.writes(recorded) ?? [])];
   if (run.compares.size > maxCompares) {
     throw new RaftError(
       "too_many_operations",
@@ -102,13 +106,14 @@ async function commit(context: Context, run: TransactionRun, writes: readonly Op
   }
   // The turn of a range has the name of its first key. It holds back the transactions that list the same range.
   const guards = turns.guards([...run.writes.keys(), ...run.listed.keys()].slice(0, maxGuards));
-  const compares = [...run.compares.values(), ...guards, ...(receipt === undefined ? [] : [receipt.isAbsent])];
+  const compares = [...run.compares.values(), ...guards, ...(receipt?.isAbsent ?? [])];
   const [outcome] = await turns.commit([txnOf(compares, writes)]).send(api, call);
   if (!(outcome instanceof RaftError)) return hasSucceeded(outcome);
   if (outcome.code === "future_revision") return false;
-  if (outcome.code !== "forbidden" || outcome.ambiguous || !turns.areAllowed) throw outcome;
-  turns.areAllowed = false;
-  return await commit(context, run, writes);
+  if (outcome.code !== "forbidden" || outcome.ambiguous) throw outcome;
+  if (turns.areAllowed) turns.areAllowed = false;
+  else if (receipt?.share() !== true) throw outcome;
+  return await commit(context, run, recorded);
 }
 
 function txnOf(compares: readonly Compare[], writes: readonly Operation[]): Txn {

@@ -17,6 +17,7 @@ import { RaftError } from "./errors.ts";
 import type { CallOptions } from "./http.ts";
 import { idOf, type KeyId, keyOf } from "./key-id.ts";
 import { list, readKeys, type Reads } from "./reading.ts";
+import { isTurn } from "./turns.ts";
 import type { Bytes, Compare, ClientEntry, IncrementLimits, Json, ListOptions } from "./types.ts";
 
 export type TransactionListOptions = Pick<ListOptions, "prefix" | "start" | "end" | "reverse"> & {
@@ -285,6 +286,7 @@ export class TransactionRun implements Transaction {
   /** A compare of the range detects new keys. Only a compare of each key detects its deletion. */
   async #scan(from: KeyId, to: KeyId, reverse: boolean, limit: number): Promise<ClientEntry[]> {
     const entries: ClientEntry[] = [];
+    const showsTurns = from >= idOf("_raft/") && to <= idOf("_raft0");
     for (let cursor: string | null = null; ;) {
       const wanted: ListOptions = {
         ...spanOf(from, to),
@@ -293,8 +295,9 @@ export class TransactionRun implements Transaction {
         limit: Math.min(pageEntries, limit - entries.length),
       };
       const page = await this.#read((at) => list(this.#api, { ...wanted, ...at, ...this.#options }));
-      for (const entry of page.entries) this.#see(toHex(entry.keyBytes), entry);
-      entries.push(...page.entries);
+      const shown = showsTurns ? page.entries : page.entries.filter((entry) => !isTurn(entry));
+      for (const entry of shown) this.#see(toHex(entry.keyBytes), entry);
+      entries.push(...shown);
       ({ cursor } = page);
       if (cursor !== null && entries.length < limit) continue;
       // Keys beyond the last one of a full list cannot change it. That key has its own compare.

@@ -55,7 +55,9 @@ export class Round<Caller> {
       before = entry;
       compares = [{ key, target: "version", to: version }, ...chain.map(({ isTaken }) => isTaken)];
       if (entry?.value) compares.push({ key, target: "value", to: entry.value });
-      return receipt === undefined ? line : { success, if: [...line.if, receipt.isAbsent], failure: [receipt.lookup] };
+      return receipt === undefined
+        ? line
+        : { success, if: [...line.if, ...receipt.isAbsent], failure: [receipt.lookup] };
     });
     this.commit = lines.length === 0 ? undefined : turns.commit(lines);
   }

@@ -52,8 +52,8 @@ export async function updateEntry(
   const step = async (entry: ClientEntry | null): Promise<Step> => {
     const made = stepTo(await change(entry), keyOf(id), entry, options);
     if (receipt === undefined) return made;
-    const { write, result } = receipt.record(made.result);
-    return { ...made, writes: [...made.writes, write], result };
+    const { value, result } = receipt.record(made.result);
+    return { ...made, writes: [...made.writes, ...receipt.writes(value)], result };
   };
   return await inCall({ signal, timeoutMs }, async (call) => {
     const first = await receipt?.find(api, call);

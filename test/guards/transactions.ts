@@ -8,8 +8,8 @@ const [queue, round] = ["update-queue", "update-round"];
 const [whole, hot] = ["world/transactions", "world/hot-key"];
 
 export const guards: Readonly<Record<string, Guard>> = {
-  "receipt of a transaction": ["optimistic", "[receipt.isAbsent]", "[]", whole, "deliveries"],
-  "receipt of an update": [round, ", receipt.isAbsent]", "]", whole, "deliveries"],
+  "receipt of a transaction": ["optimistic", "receipt?.isAbsent ?? []", "[]", whole, "deliveries"],
+  "receipt of an update": [round, ", ...receipt.isAbsent]", "]", whole, "deliveries"],
   "receipt of a tenant": ["receipt", '"name_prefix"', '""', whole, "tenants"],
   "joined increments": ["drafts", "first[name] + second.by", "first[name]", whole, "builds on"],
   "whole timeout": ["commit", "Math.max(minRequestMs, endMs - Date.now())", "10_000", whole, "outlast"],

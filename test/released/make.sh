@@ -1,6 +1,6 @@
 #!/bin/sh
-# Bundles the Worker of a released commit, for tests in which it runs beside the present one: make.sh <commit> [replicated]
-# With the second argument it bundles the base class of replicated objects instead.
+# Bundles the Worker of a released commit, for tests in which it runs beside the present one: make.sh <commit> [replicated|client]
+# With the second argument it bundles the base class of replicated objects, or the client, instead.
 set -eu
 cd "$(dirname "$0")/../.."
 folder=$(mktemp -d)
@@ -10,6 +10,8 @@ ln -s "$PWD/node_modules" "$folder/node_modules"
 if [ "${2:-}" = replicated ]; then
   names=$(grep -ow -E 'Replicated|replicas|replicate' "$folder/src/index.ts" | sort -u | tr '\n' ,)
   echo "export { $names } from './index.ts';" > "$folder/src/worker.ts"
+elif [ "${2:-}" = client ]; then
+  echo "export * from './client/index.ts';" > "$folder/src/worker.ts"
 fi
 node_modules/.bin/esbuild "$folder/src/worker.ts" --bundle --minify --format=esm --target=es2024 --log-level=error \
   --conditions=workerd,worker,browser '--external:cloudflare:*' --outfile="$folder/worker.js"

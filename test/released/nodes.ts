@@ -6,6 +6,7 @@ import { join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import { brotliDecompressSync } from "node:zlib";
 import type { createApp } from "../../src/app.ts";
+import type * as Client from "../../src/client/index.ts";
 import type { KeyValueNode } from "../../src/kv-node.ts";
 import type { replicas } from "../../src/replicated/caller/replicas.ts";
 import type { Replicated } from "../../src/replicated/replicated.ts";
@@ -33,6 +34,10 @@ export async function loadReplicated(commit: Exclude<Commit, "1d6e049"> = "75fb1
   readonly replicas: typeof replicas;
 }> {
   return (await load(`${commit}-replicated`)) as Awaited<ReturnType<typeof loadReplicated>>;
+}
+
+export async function loadClient(commit: "9f29c3bf"): Promise<typeof Client> {
+  return (await load(`${commit}-client`)) as typeof Client;
 }
 
 async function load(commit: string, isolate = ""): Promise<unknown> {

@@ -103,7 +103,19 @@ export const kvDescription: ResourceDescription = {
     }),
     Deletion: objectOf({ deleted: whole, revision: whole }),
     KeyName: either(text, objectOf(key)),
-    Found: objectOf({ items: listOf(nullable("Item")), revision: whole }),
+    Found: objectOf({
+      items: listOf(nullable("Item")),
+      revision: whole,
+      "receipt?": described(
+        objectOf({
+          key: textThat("Where to store it."),
+          "key_encoding?": encoding,
+          content_type: textThat("To store it with."),
+          item: nullable("Item"),
+        }),
+        "For the client's `transaction`: the caller's own receipt, if the only key is that of a transaction's result.",
+      ),
+    }),
   },
   operations: {
     "GET /kv/{key}": {

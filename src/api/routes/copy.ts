@@ -3,7 +3,7 @@
 import { equalBytes } from "../../bytes/compare.ts";
 import { nextPage } from "../../cluster/copy/copy.ts";
 import { type Copy, existingChoices } from "../../cluster/copy/plan.ts";
-import { companionPrefix } from "../../kv/companions.ts";
+import { companionPrefix, companionPrefixes } from "../../kv/companions.ts";
 import { maxPageValueBytes } from "../../kv/limits.ts";
 import type { GroupRequest } from "../group-request.ts";
 import { readJsonBody } from "../body/json-body.ts";
@@ -61,19 +61,19 @@ export function readCopy(body: unknown, moves: boolean, wording?: Wording): Copy
     existing,
     ...readCursor(
       fields,
-      isPrefix ? [from, equalBytes(from, to) ? null : companionPrefix(to) && companionPrefix(from)] : [],
+      isPrefix ? [from, ...(equalBytes(from, to) || companionPrefix(to) === null ? [] : companionPrefixes(from))] : [],
     ),
   };
 }
 
 function readCursor(
   fields: Fields,
-  prefixes: readonly (Uint8Array | null)[],
+  prefixes: readonly Uint8Array[],
 ): { after: Uint8Array | null; generation?: number } {
   if ((fields.text("cursor") ?? "") === "") return { after: null };
   const [, text = "", digits] = /^(.+)\.(\d{1,15})$/.exec(fields.text("cursor") ?? "") ?? [];
   const [after, generation] = [decodeCursor(text), Number(digits)];
-  if (after && prefixes.some((prefix) => prefix !== null && equalBytes(after.subarray(0, prefix.length), prefix))) {
+  if (after && prefixes.some((prefix) => equalBytes(after.subarray(0, prefix.length), prefix))) {
     return { after, generation };
   }
   return fields.refuse("cursor", "must come from an earlier page of this prefix");

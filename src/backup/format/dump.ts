@@ -11,7 +11,8 @@ import { isObject } from "../../protocol/json.ts";
 import { YieldPoints, pause } from "../../support/time.ts";
 import { bulkAdvice, consulAdvice, type Dialect, etcdAdvice, listsOfKeys, mayBeBulk, readDialect } from "./dialects.ts";
 import { ContentChecksum, type Entry, hexOf, readEntry } from "./entry.ts";
-import { companionPrefix } from "../../kv/companions.ts";
+import { companionPrefix, rootOf } from "../../kv/companions.ts";
+import { isPrivate } from "../../kv/private-keys.ts";
 import { archiveFormat, etcdSource, exportFormat } from "./export-writer.ts";
 import { KeyNames } from "./key-names.ts";
 import { Lines, maxPartLength, type TextDivider, type TextPart, Values } from "./text-parts.ts";
@@ -330,7 +331,8 @@ export class DumpReader {
       this.section = new Section(new Fields(frame, path, headerFields));
       this.content = new ContentChecksum(this.section.prefixBytes);
       // A prefix and its companions move together.
-      const prefix = (companionPrefix(this.section.prefix) ?? this.section.prefix).join();
+      const companions = companionPrefix(this.section.prefix) ?? this.section.prefix;
+      const prefix = companions.subarray(isPrivate(companions) ? rootOf(companions).length : 0).join();
       this.firstPrefix ??= prefix;
       this.hasMixedPrefixes ||= this.firstPrefix !== prefix;
       this.format = "export";

@@ -4,6 +4,7 @@ import { equalBytes } from "../../bytes/compare.ts";
 import { sha256 } from "../../bytes/digest.ts";
 import { ByteWriter } from "../../bytes/records.ts";
 import type { ClusterClient, NodeAnswer } from "../../cluster/cluster-client.ts";
+import { covers } from "../../cluster/access/access.ts";
 import { ApiError } from "../../cluster/errors.ts";
 import type { Position } from "../../cluster/routing/transport/node-call.ts";
 import { emptyTxn, type IdempotencyKey, nameOfWrite } from "../../cluster/store/idempotency.ts";
@@ -16,6 +17,7 @@ import { deleteOperation, hasWritten, oneKey, putOperation, single } from "../..
 import { decodeResult } from "../../kv/result-codec.ts";
 import { pause } from "../../support/time.ts";
 import { movedKey } from "../../kv/companions.ts";
+import { isCarried, rulesOf } from "../../kv/private-keys.ts";
 import type { DumpedEntry } from "../format/dump.ts";
 import { type Entry, hasEnded } from "../format/entry.ts";
 import { type Chunk, ChunkWindow, type ImportCounts, type ImportedEntry } from "./import-chunks.ts";
@@ -62,6 +64,8 @@ export class Importer {
   done = 0;
   /** The number of those that an earlier request has handled. */
   remembered = 0;
+  /** The number of private keys that are neither written nor compared, such as those of running calls. */
+  omitted = 0;
   position: Position | undefined;
   private readonly cluster: ClusterClient;
   private readonly target: Target;
@@ -83,6 +87,10 @@ export class Importer {
 
   async add(entries: readonly DumpedEntry[]): Promise<void> {
     for (const dumped of entries) {
+      if (!this.takes(dumped)) {
+        this.omitted += 1;
+        continue;
+      }
       const entry = this.entryToWrite(dumped);
       let added = this.window.add(entry);
       if (added === "full") {
@@ -125,6 +133,12 @@ export class Importer {
   /** Throws what `add` would throw for these entries before it writes them. */
   check(entries: readonly DumpedEntry[]): void {
     for (const entry of entries) this.entryToWrite(entry);
+  }
+
+  /** An admin's export of a prefix has receipts of other authors, which a token with that prefix must not plant. */
+  private takes(entry: DumpedEntry): boolean {
+    if (!isCarried(entry, entry.prefixBytes)) return false;
+    return rulesOf(entry).access === "name" || covers(this.target.access?.writes ?? null, oneKey(entry.key));
   }
 
   /** Puts the key behind the new prefix, and completes its lifetime. */

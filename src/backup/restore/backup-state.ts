@@ -5,7 +5,7 @@ import type { Archive } from "../archive/archive.ts";
 import type { Moment } from "../archive/backup.ts";
 import type { ReserveChanges } from "../archive-memory.ts";
 import { type Expected, expectedOf } from "../import/comparison.ts";
-import { isLasting } from "../../kv/companions.ts";
+import { isCarried } from "../../kv/private-keys.ts";
 import type { DumpedEntry } from "../format/dump.ts";
 import { MomentLeases } from "./restored-leases.ts";
 import type { SystemRestore } from "./system-restore.ts";
@@ -13,8 +13,8 @@ import type { SystemRestore } from "./system-restore.ts";
 export interface Selection {
   /** Only keys with this prefix. */
   readonly only: Uint8Array;
-  /** The `companionPrefix` of `only`, if those keys are selected too. */
-  readonly companions?: Uint8Array | null;
+  /** The `companionPrefixes` of `only`, if those keys are selected too. */
+  readonly companions?: readonly Uint8Array[];
   /** The lifetime of keys whose backup does not record it. Null: they are left out. */
   readonly leaseTtlMs: number | null;
   /** Null unless the target is the system group. */
@@ -39,7 +39,7 @@ export class BackupState {
   private readonly moment: Moment;
   private readonly selection: Selection;
   private readonly only: KeyText;
-  private readonly companions: KeyText | null;
+  private readonly companions: readonly KeyText[];
   private readonly leases: MomentLeases;
   private changedBytes = 0;
 
@@ -50,14 +50,14 @@ export class BackupState {
     this.selection = selection;
     this.leases = leases;
     this.only = latin1FromBytes(selection.only);
-    this.companions = selection.companions ? latin1FromBytes(selection.companions) : null;
+    this.companions = selection.companions?.map(latin1FromBytes) ?? [];
     this.objects = [...backup.parts, ...backup.changes.filter(({ since }) => since < revision).map(({ name }) => name)];
   }
 
   /** Throws an `ApiError` if the backup has lost an object, if one with changes is damaged, or if there is no memory for them. */
   static async open(archive: Archive, moment: Moment, selection: Selection): Promise<BackupState> {
     archive.requireParts(moment.backup);
-    const prefixes = [selection.only, selection.companions].flatMap((one) => (one ? latin1FromBytes(one) : []));
+    const prefixes = [selection.only, ...(selection.companions ?? [])].map(latin1FromBytes);
     const leases = await MomentLeases.read(archive, moment, prefixes);
     const state = new BackupState(archive, moment, selection, leases);
     for (const object of state.objects.slice(moment.backup.parts.length)) {
@@ -88,12 +88,14 @@ export class BackupState {
     }
   }
 
-  isCompanion(key: Uint8Array): boolean {
-    return this.companions !== null && latin1FromBytes(key).startsWith(this.companions);
+  /** The prefix by which a key is selected as a companion. Undefined for other keys. */
+  companionPrefixOf(key: Uint8Array): KeyText | undefined {
+    return this.companions.find((prefix) => latin1FromBytes(key).startsWith(prefix));
   }
 
   private selects(entry: DumpedEntry): boolean {
-    return this.isCompanion(entry.key) ? isLasting(entry) : latin1FromBytes(entry.key).startsWith(this.only);
+    const prefix = this.companionPrefixOf(entry.key) ?? this.only;
+    return latin1FromBytes(entry.key).startsWith(prefix) && isCarried(entry, prefix.length);
   }
 
   private addChange(entry: DumpedEntry): void {
@@ -118,7 +120,7 @@ export class BackupState {
   /** Gives an entry the lifetime that it had at the moment. */
   private dated(entry: DumpedEntry): DumpedEntry {
     const { lifetime } = entry;
-    const prefixBytes = (this.companions !== null && this.isCompanion(entry.key) ? this.companions : this.only).length;
+    const prefixBytes = (this.companionPrefixOf(entry.key) ?? this.only).length;
     if (lifetime === null) return { ...entry, prefixBytes };
     const { terms } = lifetime;
     // 0.2.0 has written 0 for each lease that had ended when it made the backup.

@@ -8,7 +8,7 @@ import type { Archive, Restored } from "../archive/archive.ts";
 import { noteAwaitedRestores, noteRestored } from "../archive/awaited-restores.ts";
 import { lastOf, type Moment } from "../archive/backup.ts";
 import { withArchiveMemory } from "../archive-memory.ts";
-import { companionPrefix } from "../../kv/companions.ts";
+import { companionPrefix, companionPrefixes } from "../../kv/companions.ts";
 import { BackupState } from "./backup-state.ts";
 import { isOfOtherDeployment, withoutLaterDeployments } from "../archive/deployment.ts";
 import { nameOfUnraised, type RestorePlan } from "./plan.ts";
@@ -29,7 +29,7 @@ export async function executeRestore(
   // With the keys of another restore, its commands would be refused after `exact` has deleted keys.
   const once = { key: `restore ${name ?? crypto.randomUUID()}`, session: plan.once?.session ?? "" };
   const system = SystemRestore.of(store, choices.prefix.join() !== choices.only.join());
-  const companions = system === null && companionPrefix(choices.prefix) !== null ? companionPrefix(choices.only) : null;
+  const companions = system === null && companionPrefix(choices.prefix) !== null ? companionPrefixes(choices.only) : [];
   const opened = Promise.withResolvers<Restore>();
   const report = withArchiveMemory("imports", store.target, async (reserve) => {
     const options = {

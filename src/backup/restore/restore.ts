@@ -12,7 +12,8 @@ import { emptyTxn, type IdempotencyKey } from "../../cluster/store/idempotency.t
 import type { Archive, Restored } from "../archive/archive.ts";
 import type { BackupState, Selection } from "./backup-state.ts";
 import { Comparison, type Expected } from "../import/comparison.ts";
-import { companionKind, companionPrefix, movedKey, movedPrefix } from "../../kv/companions.ts";
+import { companionPrefix, companionPrefixes, movedKey, movedPrefix, rootOf } from "../../kv/companions.ts";
+import { isPrivate, isRolledBack, rulesOf } from "../../kv/private-keys.ts";
 import type { Entry } from "../format/entry.ts";
 import { pagesOf } from "../export/export.ts";
 import { Importer, type ImportOptions, requireClient } from "../import/import.ts";
@@ -92,7 +93,7 @@ export class Restore {
       for await (const entries of this.state.entriesOf(object)) {
         this.importer.check(entries);
         const keys = entries.filter(({ value }) => value !== null);
-        hasKeys ||= keys.some(({ key }) => !this.state.isCompanion(key));
+        hasKeys ||= keys.some(({ key }) => this.state.companionPrefixOf(key) === undefined);
         if (this.nestsAllKeys && keys.some(isBelowPrefix)) throw selectingPrefix();
       }
     }
@@ -117,8 +118,7 @@ export class Restore {
     let extra = 0;
     for await (const pairs of options.dryRun ? [] : this.pairs()) {
       for (const [expected, item] of pairs) {
-        // Callers that write no key of the prefix still change its limits.
-        if (item !== null && this.isCompanion(item) && companionKind(item.key) === "limit") continue;
+        if (item !== null && !rulesOf(item).isCompared) continue;
         if (expected === null) extra += 1;
         else comparison.add(expected, item);
       }
@@ -213,10 +213,11 @@ export class Restore {
 
   /** The keys of the group that the restore covers, in the order of their names in the state. */
   private async *pages(): AsyncGenerator<readonly Item[], void> {
-    const { only, companions, prefix } = this.options;
-    const moved = companions || only.length === 0 ? companionPrefix(prefix) : null;
-    const own = pagesOf(this.store, movedPrefix(only, prefix));
-    yield* moved === null ? own : merged(own, pagesOf(this.store, moved), (item) => this.savedKey(item));
+    const { only, companions = [], prefix } = this.options;
+    const moved = companions.length > 0 || only.length === 0 ? companionPrefixes(prefix) : [];
+    const add = (pages: Pages, one: Uint8Array): Pages =>
+      merged(pages, pagesOf(this.store, one), (item) => this.savedKey(item));
+    yield* moved.reduce(add, pagesOf(this.store, movedPrefix(only, prefix)));
   }
 
   private isCompanion({ key }: Item): boolean {
@@ -226,10 +227,12 @@ export class Restore {
 
   /** The name that a key of the group has in the state. */
   private savedKey(item: Item): KeyText {
-    const { only, companions, prefix } = this.options;
+    const { only, prefix } = this.options;
     const key = latin1FromBytes(item.key);
     if (!this.isCompanion(item)) return latin1FromBytes(only) + key.slice(movedPrefix(only, prefix).length);
-    return (companions ? latin1FromBytes(companions) : "_raft/") + key.slice(companionPrefix(prefix)?.length);
+    const root = rootOf(item.key);
+    const saved = companionPrefix(only, root);
+    return (saved === null ? root : latin1FromBytes(saved)) + key.slice(companionPrefix(prefix, root)?.length);
   }
 
   /** If a whole group goes below `a/`, both `a/_raft/x` and `_raft/a%2Fx` have the saved name `_raft/x`. The restore writes only one. */
@@ -238,14 +241,12 @@ export class Restore {
     return only.length === 0 && prefix.length > 0 && !equalBytes(key, movedKey(bytesFromLatin1(saved), 0, prefix));
   }
 
-  /**
-   * Whether a key that the state does not have counts as a difference. A rollback of a prefix undoes its transactions, so their
-   * receipts must go. It can't undo the work of `once`, such as a payment, so those results stay.
-   */
+  /** Whether a key that the state does not have counts as a difference. Calls go on adding private keys during a restore. */
   private isExtra(item: Item): boolean {
-    if (!this.isCompanion(item)) return true;
-    const kind = companionKind(item.key);
-    return this.options.exact && (kind === "receipt" || kind === "limit");
+    const { exact, only, prefix } = this.options;
+    if (!isPrivate(item.key)) return true;
+    // If the caller has named keys below `_raft/` itself, they are all that it rolls back.
+    return exact && isRolledBack(item, this.isCompanion(item) ? (companionPrefix(prefix) ?? only).length : 0);
   }
 
   /** Deletes the keys that the state does not have. Returns their number. */

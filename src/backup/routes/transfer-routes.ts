@@ -148,7 +148,7 @@ async function importKeys({ cluster, request, headers, target, parameters }: Gro
     format,
     keys,
     ...counts,
-    skipped: counts.skipped + dump.skipped,
+    skipped: counts.skipped + dump.skipped + importer.omitted,
     ...(deleted > 0 && { deleted }),
     verified: dump.isVerified && differing + counts.expired === 0,
     ...(differing > 0 && { differing }),

@@ -1,6 +1,6 @@
 /** Writes a backup to a file. */
 
-import { companionPrefix } from "../../kv/companions.ts";
+import { companionPrefixes } from "../../kv/companions.ts";
 import { Checksum } from "../../bytes/checksum.ts";
 import { createReadStream } from "node:fs";
 import { pipeline } from "node:stream";
@@ -89,9 +89,11 @@ async function* checkedExport(
 }
 
 /** Selects the results of `once`, the limits and the receipts of a prefix. Null if it has none that the token may read. */
-async function companionsOf({ connection }: Context, { prefix = "", revision }: Selection): Promise<Selection | null> {
-  const companions = companionPrefix(Buffer.from(prefix));
-  if (companions === null) return null;
+async function companionsOf(
+  { connection }: Context,
+  companions: Uint8Array,
+  revision: number | undefined,
+): Promise<Selection | null> {
   const count = await connection
     .run((store) => store.count({ prefix: companions }, { revision }))
     .catch((error: unknown) => {
@@ -120,8 +122,10 @@ export async function save(
       const end = yield* checkedExport(source, flags);
       keys += end.keys;
       if (sources.length === 1) ({ content } = end);
-      const companions = await companionsOf(source, { ...flags, revision: end.revision });
-      if (companions !== null) companionKeys += (yield* checkedExport(source, companions)).keys;
+      for (const prefix of companionPrefixes(Buffer.from(flags.prefix ?? ""))) {
+        const companions = await companionsOf(source, prefix, end.revision);
+        if (companions !== null) companionKeys += (yield* checkedExport(source, companions)).keys;
+      }
     }
     if (keys === 0 && flags.allowEmpty !== true && mayHaveKeys(path, isEmptyBackup)) {
       const sentence = `${path} was not replaced, because ${connection.name} has no such keys.`;

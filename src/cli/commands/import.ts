@@ -2,6 +2,7 @@
 
 import { type Command, Option } from "commander";
 import { type Json, type Operation, RaftError } from "../../client/index.ts";
+import { isCarried } from "../../kv/private-keys.ts";
 import { jsonOf, maxKeyBytes, maxStoredValueBytes, maxValueBytes, textOf, toBytes } from "../bytes.ts";
 import { type Context, contextOf, endBy, reportChange, show, untilInterrupted, warnOfOldTokens } from "../context.ts";
 import { CliError, exitCode, exitCodeOf, PartlyDone, sentenceOf } from "../exit.ts";
@@ -86,7 +87,10 @@ export function addImportCommand(program: Command): void {
       for (const text of warnings) context.output.note(text, "yellow");
       warnOfLoss(read, context.output);
       warnOfOldTokens(context);
-      const records = read.filter(({ ttlMs }) => ttlMs !== 0).map((record) => checked(record, flags.prefix));
+      const alive = read.filter(({ ttlMs }) => ttlMs !== 0).map((record) => checked(record, flags.prefix));
+      const records = alive.filter(({ key, value, metadata }) =>
+        isCarried({ key, value, metadata: metadata === undefined ? "" : JSON.stringify(metadata) }, 0),
+      );
       await (flags.dryRun === true ? preview(records, context) : store(records, flags, context));
     });
 }

@@ -2,8 +2,11 @@
 
 import { encodeBase64Url } from "../../bytes/base64.ts";
 import { systemGroup } from "../../env.ts";
+import { companionPrefix } from "../../kv/companions.ts";
+import { maxQuotaPrefixes } from "../../kv/limits.ts";
 import type { KeySpan, Origin } from "../../kv/model.ts";
 import { keysWithPrefix } from "../../kv/operations.ts";
+import { authorRoot, escapedName, privateRoot } from "../../kv/private-keys.ts";
 import { bytesFromLatin1, keyRange, latin1FromBytes } from "../../kv/store/mvcc/key-text.ts";
 import { internalPath } from "../../protocol/calls.ts";
 import { callerHeader } from "../../protocol/stream.ts";
@@ -151,12 +154,12 @@ export function covers(ranges: Ranges | null, span: KeySpan): boolean {
 
 export function accessTo(grant: Grant): Access {
   const { name, quotas } = grant;
-  const all = spaceOf(grant);
+  const all = grant.prefixes.flatMap(withCoordination);
   const given = all.map((prefix) => keyRange(keysWithPrefix(prefix)));
   const ranges = all.length === 0 ? null : given;
   const memory = memoryOfRights(given, 2 * [name, grant.scope, ...grant.groups].join().length);
   const hasQuota = quotas.keys > 0 || quotas.bytes > 0;
-  const quota = hasQuota ? { prefixes: all, maxKeys: quotas.keys, maxBytes: quotas.bytes } : null;
+  const quota = hasQuota ? { prefixes: spaceOf(grant), maxKeys: quotas.keys, maxBytes: quotas.bytes } : null;
   return { ...grant, reads: ranges, writes: ranges, memory, origin: { author: name, quota } };
 }
 
@@ -165,15 +168,20 @@ export const noRights = { role: "reader", groups: [], prefixes: [], quotas: noQu
 /** For a caller that has not authenticated. */
 export const noAccess = accessTo({ ...noRights, name: "", expiresAtMs: null, scope: "" });
 
-/** The beginnings of all keys that a caller may use. Empty for all keys. */
+/** The beginnings of the keys that count towards a caller's quotas. Empty for all keys. */
 export function spaceOf({ prefixes }: Pick<Grant, "prefixes">): readonly Uint8Array[] {
-  return prefixes.flatMap(withCoordination);
+  const receipts = prefixes.length < 2 ? [] : prefixes.flatMap((prefix) => companionPrefix(prefix, authorRoot) ?? []);
+  // A command takes no more. Beyond them, a receipt counts only by its marker.
+  return [
+    ...prefixes.flatMap(withCoordination),
+    ...receipts.slice(0, Math.max(0, maxQuotaPrefixes - 4 * prefixes.length)),
+  ];
 }
 
-/** Adds the keys of all names with this prefix, as in `storedName`. `_raft` has rate limits, permits and results of `once`. */
+/** Adds the keys of all names with this prefix, as in `storedName`. That includes each private key whose `access` is `name`. */
 function withCoordination(prefix: Uint8Array): readonly Uint8Array[] {
-  const name = latin1FromBytes(prefix).replaceAll("%", "%25").replaceAll("/", "%2F");
-  return [prefix, ...["locks", "elections", "_raft"].map((kind) => bytesFromLatin1(`${kind}/${name}`))];
+  const name = escapedName(latin1FromBytes(prefix));
+  return [prefix, ...["locks/", "elections/", privateRoot].map((root) => bytesFromLatin1(root + name))];
 }
 
 const encoder = new TextEncoder();

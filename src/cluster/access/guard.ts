@@ -1,15 +1,16 @@
 /** Checks encoded commands, queries and watches against the rights of their caller. */
 
+import { equalBytes } from "../../bytes/compare.ts";
 import { encodeHex, sha256 } from "../../bytes/digest.ts";
 import { runKey } from "../../client/numbered-keys.ts";
 import { decodeCommand, encodeCommand } from "../../kv/command-codec.ts";
 import {
   type Command,
+  type Compare,
   type KeyBounds,
   type KeySpan,
   type LeaseId,
   type LimitWindow,
-  type ListQuery,
   noLease,
   type Operation,
   type TxnOperation,
@@ -18,14 +19,17 @@ import { keysWithPrefix, oneKey } from "../../kv/operations.ts";
 import { keysOfWindow } from "../../kv/rate-window.ts";
 import { isOwnedBy } from "../../kv/session-id.ts";
 import { decodeAnswer, decodeQuery, encodeQuery } from "../../kv/query-codec.ts";
-import { keyRange, type KeyRange, latin1FromBytes, prefixEnd } from "../../kv/store/mvcc/key-text.ts";
+import { isPrivate, rulesOf } from "../../kv/private-keys.ts";
+import { keyRange, latin1FromBytes } from "../../kv/store/mvcc/key-text.ts";
+import { rangeOfList } from "../../kv/store/read/list.ts";
 import { decodeWatchStart } from "../../kv/watch-codec.ts";
 import { mapInLanes } from "../../support/lanes.ts";
 import { isUnsupportedQuery } from "../compat.ts";
 import { ApiError, notUnderstood, returning, type Sentence, storeRefusal } from "../errors.ts";
 import { asFirstLine } from "../store/idempotency.ts";
-import { type Access, covers, forbidden, requireRole } from "./access.ts";
+import { type Access, covers, forbidden, requireRole, spaceOf } from "./access.ts";
 import { boundsOf, coversRange, keysOutside, type Ranges } from "./ranges.ts";
+import { isAuthorKey } from "./receipts.ts";
 import { sessionOwnerOf } from "./session-owner.ts";
 
 /** The leases that a command uses, each with the keys that it attaches. */
@@ -54,7 +58,8 @@ export async function permitCommand(access: Access, bytes: Uint8Array, lookup: L
   const command = decodeCommand(bytes);
   if (command === undefined) throw forbidden(access, beyond.known);
   const leases: UsedLeases = new Map();
-  permitBody(access, command, leases);
+  const hasReceipts = access.prefixes.length > 1 && command.body.kind === "txn";
+  permitBody(hasReceipts ? await withAuthorKeys(access, command.body) : access, command, leases);
   if (command.body.kind === "trimSessions") await permitClosing(access, command.body.ids);
   // A key that joins a lease later depends on every caller that may use the lease: its writer has agreed to that.
   if (access.writes !== null) {
@@ -138,8 +143,8 @@ export async function permitQuery(access: Access, bytes: Uint8Array, lookup: Lea
     case "rank":
       return permitRead(access, query);
     case "list":
-      if (reads !== null && !coversRange(reads, rangeOfList(query))) throw forbidden(access, beyond.read);
-      return;
+      if (reads === null || coversRange(reads, rangeOfList({ ...query, after: null }))) return;
+      throw forbidden(access, beyond.read);
     case "getMany":
       for (const key of query.keys) permitRead(access, oneKey(key));
       return;
@@ -152,7 +157,10 @@ export async function permitQuery(access: Access, bytes: Uint8Array, lookup: Lea
     case "history":
       return permitRead(access, oneKey(query.key));
     case "usage":
-      for (const prefix of query.prefixes) permitRead(access, keysWithPrefix(prefix));
+      for (const prefix of query.prefixes) {
+        // The receipts in the caller's quota include those of other authors. It learns only their sum.
+        if (!spaceOf(access).some((own) => equalBytes(own, prefix))) permitRead(access, keysWithPrefix(prefix));
+      }
       return query.prefixes.length === 0 ? permitWhole(access) : undefined;
     case "lease":
     case "leaseGrant": {
@@ -210,6 +218,17 @@ export function permitWhole(access: Access | undefined): void {
 export function sparedKeys(access: Access | undefined): KeyBounds[] | undefined {
   const writes = access?.writes ?? null;
   return writes === null ? undefined : boundsOf(keysOutside(writes));
+}
+
+/** Adds the keys of a transaction that only their author may use, if the caller has the prefixes of that author. */
+async function withAuthorKeys(access: Access, txn: TxnOperation): Promise<Access> {
+  const keysOf = (part: Operation | Compare): Uint8Array[] =>
+    "compares" in part ? [...part.compares, ...part.success, ...part.failure].flatMap(keysOf) : [part.key];
+  // A commit has one receipt, so one digest is enough for any request.
+  const key = keysOf(txn).find((one) => rulesOf({ key: one }).access === "author");
+  if (key === undefined || !(await isAuthorKey(access, latin1FromBytes(key)))) return access;
+  const widen = (ranges: Ranges | null): Ranges | null => ranges && [...ranges, keyRange(oneKey(key))];
+  return { ...access, reads: widen(access.reads), writes: widen(access.writes) };
 }
 
 /** Adds the leases to `leases` that the command uses. */
@@ -291,7 +310,7 @@ function permitOperation(access: Access, operation: Operation, leases: UsedLease
 function permitRead(access: Access, span: KeySpan): void {
   if (covers(access.reads, span)) return;
   // The client keeps the result of a transaction below `_raft/`, and learns here which names it may use for that.
-  const [prefix] = latin1FromBytes(span.key).startsWith("_raft/") ? access.prefixes : [];
+  const [prefix] = isPrivate(span.key) ? access.prefixes : [];
   throw forbidden(access, beyond.read, prefix && { name_prefix: new TextDecoder().decode(prefix) });
 }
 
@@ -342,13 +361,6 @@ async function permitLeaseRead(access: Access, ranges: Ranges, id: LeaseId, look
 }
 
 /** All keys that the pages of a list can have. */
-function rangeOfList({ prefix, start, end }: ListQuery): KeyRange {
-  const first = latin1FromBytes(prefix);
-  const [from = first] = start === null ? [] : [first, latin1FromBytes(start)].toSorted().slice(-1);
-  const [to = prefixEnd(first)] = end === null ? [] : [prefixEnd(first), latin1FromBytes(end)].toSorted();
-  return { from, to };
-}
-
 /** Replaces a name that a caller has chosen by one that callers of other scopes do not use. */
 export async function scopedName({ scope }: Access, name: string): Promise<string> {
   if (scope === "") return name;

@@ -1,12 +1,12 @@
 /** The pages of a copy or a move: first the keys, then the results of `once`, limits and receipts of their prefix. */
 
 import { equalBytes } from "../../bytes/compare.ts";
-import { companionPrefix, isCompanionPrefix } from "../../kv/companions.ts";
+import { companionPrefix, companionRoots, isCompanionPrefix } from "../../kv/companions.ts";
 import { listQuery } from "../../kv/operations.ts";
 import { Deadline } from "../../support/time.ts";
 import { ApiError, returning } from "../errors.ts";
 import type { IdempotencyKey } from "../store/idempotency.ts";
-import type { StoreClient, StoreOutcome } from "../store/store.ts";
+import { StoreClient, type StoreOutcome } from "../store/store.ts";
 import { copyPage, type Tally, tallyOf } from "./copy-page.ts";
 import { type Copy, maxCopiedKeys, planPage } from "./plan.ts";
 
@@ -26,43 +26,56 @@ const refusals = [
 export async function nextPage(store: StoreClient, copy: Copy, once: IdempotencyKey | null): Promise<Page> {
   const deadline = new Deadline(store.target.timeoutMs);
   const companions = companionsOf(copy);
-  if (companions !== null && copy.after !== null && !equalBytes(copy.after.subarray(0, copy.from.length), copy.from)) {
+  const begun = companions.findIndex(
+    ({ from }) => copy.after !== null && equalBytes(copy.after.subarray(0, from.length), from),
+  );
+  if (begun >= 0) {
     const { revision, position } = await store.query(
       "list",
       listQuery({ prefix: copy.from, limit: 1, keysOnly: true }),
     );
-    const carried = await carry(store.withTimeout(deadline.timeoutMs), { ...companions, after: copy.after });
+    const carried = await carry(store.withTimeout(deadline.timeoutMs), companions.slice(begun), copy.after);
     return { copied: 0, skipped: 0, expired: 0, next: null, revision, position, ...carried };
   }
   const existing = (await movesOntoCopies(store, copy)) ? "replace" : copy.existing;
   const { txn, revision, position } = await copyPage(store, { ...copy, existing }, once);
   const page = { ...tallyOf(txn), revision, position };
-  if (companions === null || page.next !== null) return page;
-  const carried = await carry(store.withTimeout(deadline.timeoutMs), companions).catch(returning());
+  if (companions[0] === undefined || page.next !== null) return page;
+  const carried = await carry(store.withTimeout(deadline.timeoutMs), companions, null).catch(returning());
   // This page has taken effect, so the next request tries again.
-  return { ...page, ...(carried instanceof ApiError ? { next: companions.from } : carried) };
+  return { ...page, ...(carried instanceof ApiError ? { next: companions[0].from } : carried) };
 }
 
 /**
  * A late call may still use the old name, and the new name may have results of its own. Neither may run its work twice, so even a
  * move deletes and replaces no companion. That also makes a page safe to repeat.
  */
-function companionsOf(copy: Copy): Copy | null {
-  const [from, to] = [companionPrefix(copy.from), companionPrefix(copy.to)];
-  if (!copy.isPrefix || from === null || to === null || equalBytes(from, to)) return null;
-  return { ...copy, from, to, after: null, moves: false, existing: "skip", isOfCompanions: true };
+function companionsOf(copy: Copy): Copy[] {
+  return companionRoots.flatMap((root) => {
+    const [from, to] = [companionPrefix(copy.from, root), companionPrefix(copy.to, root)];
+    if (!copy.isPrefix || from === null || to === null || equalBytes(from, to)) return [];
+    return { ...copy, from, to, after: null, moves: false, existing: "skip" };
+  });
 }
 
-async function carry(store: StoreClient, companions: Copy): Promise<Partial<Page>> {
-  const { from: prefix, after, revision } = companions;
-  const outcome = await store
+/** Copies the next page of the first of these prefixes, and continues with the others if that was its last one. */
+async function carry(
+  store: StoreClient,
+  [companions, ...later]: readonly Copy[],
+  after: Uint8Array | null,
+): Promise<Partial<Page>> {
+  if (companions === undefined) return {};
+  const { from: prefix, revision } = companions;
+  // A caller that may not copy them gets a warning only if there are any.
+  const outcome = await new StoreClient(store.cluster, { ...store.target, access: undefined })
     .query("list", listQuery({ prefix, after, revision, limit: 1, keysOnly: true }))
-    .then(({ items }) => (items.length === 0 ? null : copyPage(store, companions, null)))
+    .then(({ items }) => (items.length === 0 ? null : copyPage(store, { ...companions, after }, null)))
     .catch(returning(...refusals));
   if (outcome instanceof ApiError) {
     return { warning: `Results of once, limits and receipts may be missing under the new prefix. ${outcome.message}` };
   }
-  return outcome === null ? {} : { next: tallyOf(outcome.txn).next, position: outcome.position };
+  const page = outcome === null ? { next: null } : { next: tallyOf(outcome.txn).next, position: outcome.position };
+  return page.next === null ? { ...page, ...(await carry(store, later, null)) } : page;
 }
 
 /** A caller may move the companions itself after their keys. The copies that came along with those must not stop it. */

@@ -2,7 +2,7 @@
 
 import { equalBytes } from "../../bytes/compare.ts";
 import { concatenate } from "../../bytes/records.ts";
-import { isLasting } from "../../kv/companions.ts";
+import { isCarried } from "../../kv/private-keys.ts";
 import { keyJson } from "../../kv/item-json.ts";
 import { maxGetKeys, maxKeyBytes, maxPageItems } from "../../kv/limits.ts";
 import { type Item, type KeySpan, type LeaseId, noLease, type PutOperation } from "../../kv/model.ts";
@@ -30,8 +30,6 @@ export interface Copy {
   readonly existing: (typeof existingChoices)[number];
   /** The last source of the previous page. */
   readonly after: Uint8Array | null;
-  /** Whether the sources are below `_raft/`, where those of running calls are skipped. */
-  readonly isOfCompanions?: boolean;
 }
 
 export type Step = { readonly source: Item } & (
@@ -77,7 +75,7 @@ export async function planPage(store: TimedStore, copy: Copy, limit: number): Pr
   const steps = items.map((source, at): Step => {
     const lifetime = lifetimes[at] ?? null;
     if (lifetime === null) return { kind: "expired", source };
-    if (copy.isOfCompanions === true && !isLasting(source)) return { kind: "skipped", source };
+    if (copy.isPrefix && !isCarried(source, copy.from.length)) return { kind: "skipped", source };
     if ((holders[at] ?? null) !== null) return { kind: "skipped", source };
     const [{ value, contentType, metadata }, { expiresAtMs, ...terms }] = [source, lifetime];
     const put = putOperation({ key: names[at] ?? none, value: value ?? none, contentType, metadata, ...terms });

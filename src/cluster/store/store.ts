@@ -21,6 +21,7 @@ import type {
 } from "../../kv/model.ts";
 import { conditional, keyHas, onlyReads, returnsMany } from "../../kv/operations.ts";
 import { decodeResult } from "../../kv/result-codec.ts";
+import { shownTxn } from "../../kv/shown-results.ts";
 import type { Consistency, ReadBounds } from "../../protocol/calls.ts";
 import { Deadline } from "../../support/time.ts";
 import type { ClusterClient, NodeAnswer } from "../cluster-client.ts";
@@ -202,7 +203,9 @@ export class StoreClient {
     const read = body.kind === "txn" && onlyReads(body) ? await this.read(status, body, once) : undefined;
     if (read !== undefined) return read;
     const bytes = await encodeWrite(build, once, {}, nowMs);
-    return outcomeOf(status, await this.propose(bytes, once, repetition.harmless === true));
+    const outcome = outcomeOf(status, await this.propose(bytes, once, repetition.harmless === true));
+    const result: CommandResult = outcome;
+    return body.kind === "txn" && result.status === "txn" ? { ...outcome, txn: shownTxn(result.txn, body) } : outcome;
   }
 
   /** The same for a caller that has another way. Undefined if the store refuses the command. */

@@ -1,5 +1,6 @@
 /** Serves any number of watches of one client with a few streams from the nodes. */
 
+import { privateShareOf, privatePartOf } from "../../kv/private-keys.ts";
 import type { KeySpan } from "../../kv/model.ts";
 import { allKeys } from "../../kv/operations.ts";
 import { bytesFromLatin1, endOfKeys, keyRange, type KeyRange, wholeKeyRange } from "../../kv/store/mvcc/key-text.ts";
@@ -159,7 +160,11 @@ export class WatchPool {
   }
 
   private readableAround({ from, to }: KeyRange): KeyRange | undefined {
-    return (this.store.target.access?.reads ?? [wholeKeyRange]).find((range) => range.from <= from && to <= range.to);
+    const around = (this.store.target.access?.reads ?? [wholeKeyRange]).find(
+      (range) => range.from <= from && to <= range.to,
+    );
+    // A feed that has other keys too shows fewer private ones.
+    return around && privateShareOf({ from, to }) === "all" ? privatePartOf(around) : around;
   }
 
   /** The present revision. Callers share a read that begins after their calls. */

@@ -19,7 +19,8 @@ import { KeyHistory } from "./read/key-history.ts";
 import { bytesFromLatin1, keyRange, type KeyText, latin1FromBytes } from "./mvcc/key-text.ts";
 import { pageSteps } from "./read/list.ts";
 import { leaseSteps, timeSteps } from "./read/past-facts.ts";
-import { Held, listSteps, rangeSteps } from "./read/range.ts";
+import { Held, listSteps } from "./read/range.ts";
+import { shownRangeSteps } from "./read/shown-range.ts";
 import { readTxns } from "./txn/read-txn.ts";
 import { usageOf } from "./space/quota.ts";
 import { Reading } from "./read/reading.ts";
@@ -78,7 +79,7 @@ export class Queries {
         const refusal = reading.refuse(query.revision);
         if (refusal !== null) return refused(refusal);
         const source = held.countIn(reading.sourceAt(query.revision));
-        return { status: "range", range: yield* rangeSteps(source, query, budget) };
+        return { status: "range", range: yield* shownRangeSteps(source, query, budget) };
       }
       case "rank":
         return yield* this.rank(query, reading, budget);

@@ -4,7 +4,7 @@ import type { WatchRequest } from "../model.ts";
 import type { Change, History } from "../store/mvcc/history.ts";
 import { exists } from "../store/mvcc/key-state.ts";
 import type { KeyRange, KeyText } from "../store/mvcc/key-text.ts";
-import { eventMessages, isWanted } from "./events.ts";
+import { eventMessages, isShownChange, isWanted } from "./events.ts";
 import { encodeMessage } from "./messages.ts";
 import { type Extent, type HistoryPosition, positionAt } from "./history-position.ts";
 import { RangeTree } from "./range-tree.ts";
@@ -120,8 +120,9 @@ export function sendLive(
       for (const watcher of watchers) host.fallBehind(watcher, start, true);
     };
     for (const [group, matching] of changesByGroup(groups, changes, host.limits.liveEvents, defer)) {
+      const shown = matching.filter((change) => isShownChange(history, change, group.range));
       if (budget.isSpent) defer(group);
-      else sendToGroup(history, group, matching, { start, extent, budget }, host);
+      else sendToGroup(history, group, shown, { start, extent, budget }, host);
     }
     ({ position: lastPosition, modRevision: revision } = last.state);
   }
@@ -287,7 +288,7 @@ class BacklogReader {
       budget.spend(last - this.position, 0);
       this.position = last;
       for (const change of changes) {
-        if (!isWanted(change, watcher.request)) continue;
+        if (!isWanted(change, watcher.request) || !isShownChange(history, change, watcher.range)) continue;
         this.revision = change.state.modRevision;
         yield change;
       }

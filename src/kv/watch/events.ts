@@ -1,10 +1,11 @@
 /** Converts changes of keys to the events of a watch, in messages of limited size. */
 
 import { type Item, noLease, type WatchEvent, type WatchMessage, type WatchRequest } from "../model.ts";
+import { isPrivate, isShown } from "../private-keys.ts";
 import type { Change, History } from "../store/mvcc/history.ts";
 import { knownBytes, readItems } from "../store/mvcc/items.ts";
 import { exists, type KeyState } from "../store/mvcc/key-state.ts";
-import { bytesFromLatin1 } from "../store/mvcc/key-text.ts";
+import { bytesFromLatin1, type KeyRange } from "../store/mvcc/key-text.ts";
 import { AnswerBudget } from "../store/space/sizes.ts";
 import { countFitting } from "./messages.ts";
 import type { WatchLimits } from "./watch-limits.ts";
@@ -32,6 +33,13 @@ const unlimited = Number.POSITIVE_INFINITY;
 
 export function isWanted({ state }: Change, { noPut, noDelete }: EventOptions): boolean {
   return exists(state) ? !noPut : !noDelete;
+}
+
+/** Whether a watch of this range shows the change. The kind of a deleted key is the one that it had. */
+export function isShownChange(history: History, { state, previous }: Change, range: KeyRange): boolean {
+  if (!isPrivate(state.key)) return true;
+  const last = exists(state) ? state : history.states([previous]).get(previous);
+  return isShown(exists(last) ? last : { key: state.key }, range);
 }
 
 /** The number and size of events. */

@@ -2,6 +2,7 @@
 
 import { maxPageItems, maxPageValueBytes } from "../../limits.ts";
 import type { ListQuery } from "../../model.ts";
+import { isShown } from "../../private-keys.ts";
 import type { KeyState, KeyView } from "../mvcc/key-state.ts";
 import {
   bytesFromLatin1,
@@ -53,12 +54,14 @@ export function* pageSteps(source: Source, query: ListQuery): Steps<ListPage> {
 function* entries(view: KeyView, query: ListQuery): Generator<readonly (KeyState | KeyText)[], void> {
   const { reverse } = query;
   const [prefix, delimiter] = [latin1FromBytes(query.prefix), latin1FromBytes(query.delimiter)];
+  const whole = rangeOfList({ ...query, after: null });
   for (let rest: KeyRange | null = rangeOfList(query); rest !== null;) {
     const range: KeyRange = rest;
     rest = null;
     for (const slice of slicesWithin(view, range, reverse)) {
       const part: (KeyState | KeyText)[] = [];
       for (const state of slice) {
+        if (!isShown(state, whole)) continue;
         const common = commonPrefixOf(state.key, prefix, delimiter);
         part.push(common ?? state);
         if (common === null) continue;
@@ -71,7 +74,7 @@ function* entries(view: KeyView, query: ListQuery): Generator<readonly (KeyState
   }
 }
 
-function rangeOfList({ prefix, start, end, after, delimiter, reverse }: ListQuery): KeyRange {
+export function rangeOfList({ prefix, start, end, after, delimiter, reverse }: ListQuery): KeyRange {
   const prefixText = latin1FromBytes(prefix);
   const lower = [prefixText, start === null ? firstKey : latin1FromBytes(start)];
   const upper = [prefixEnd(prefixText), end === null ? endOfKeys : latin1FromBytes(end)];

@@ -1,13 +1,14 @@
 /** Evaluates transactions that only read. */
 
 import type { CommandResult, OperationResult, ReadsQuery, StoreRefusal, TxnOperation, TxnResult } from "../../model.ts";
-import { type Held, rangeSteps } from "../read/range.ts";
+import type { Held } from "../read/range.ts";
+import { shownRangeSteps } from "../read/shown-range.ts";
 import type { Reading } from "../read/reading.ts";
 import { AnswerBudget } from "../space/sizes.ts";
 import type { Steps } from "../read/steps.ts";
 import { type Path, pathSteps, refuseTxn } from "./txn-path.ts";
 
-/** Returns for each transaction what the command with it would return. */
+/** Returns for each transaction what a caller gets of the command with it. */
 export function* readTxns(
   reading: Reading,
   { reads, maxAnswerBytes }: ReadsQuery,
@@ -70,7 +71,7 @@ function* evaluate(
     if (step.kind === "path") results.push(yield* evaluate(reading, step, revision, budget, held));
     if (step.kind !== "range") continue;
     const source = reading.sourceAt(step.revision <= 0 ? revision : step.revision);
-    results.push(yield* rangeSteps(held.countIn(source), step, budget));
+    results.push(yield* shownRangeSteps(held.countIn(source), step, budget));
   }
   return { kind: "txn", succeeded, results };
 }

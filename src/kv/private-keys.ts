@@ -1,0 +1,137 @@
+/** The table of the store's own keys below `_raft/`, which rights, lists, watches, restores and copies ask. */
+
+import { type KeyRange, type KeyText, latin1FromBytes, prefixEnd } from "./store/mvcc/key-text.ts";
+
+/** A private key is this root, a name with `%` and `/` escaped, a slash, and an ending that gives its kind. */
+export const privateRoot = "_raft/";
+/** The root of the keys that only their author may use. No escaped name begins with `%&`, so no prefix of a token leads here. */
+export const authorRoot = "_raft/%&";
+
+const privateRange: KeyRange = { from: privateRoot, to: prefixEnd(privateRoot) };
+
+/** The operations that a rule applies to: those on a prefix or on a whole group, only the latter, or none. */
+type Reach = "prefix" | "group" | "never";
+
+export interface PrivateRules {
+  /** `name`: a caller may read and write it if one of its prefixes begins the name. `author`: only with the prefixes of its author. */
+  readonly access: "name" | "author";
+  /** Whether lists, counts, watches and so backups have it. `below`: only those that ask for keys below `_raft/`. */
+  readonly shown: "always" | "below" | "never";
+  /** The restores, imports, copies and moves that write it. */
+  readonly carried: Reach;
+  /** The restores with `exact` that delete it if the backup lacks it. */
+  readonly rolledBack: Reach;
+  /** Whether a restore compares it afterwards. */
+  readonly isCompared: boolean;
+}
+
+const usual = { access: "name", shown: "always", carried: "prefix", rolledBack: "prefix", isCompared: true } as const;
+/** It belongs to a running call, which only its own group knows. An old one would displace the outcome of that call. */
+const running = { ...usual, carried: "never", rolledBack: "never" } as const;
+
+export const privateKinds = {
+  /** Reserves a contested key for a transaction or update. A transaction would otherwise list its own turn. */
+  turn: { ...running, shown: "below" },
+  /** The key of `once` while its work runs. */
+  claim: running,
+  /** The outcome of `once`. A rollback of a prefix can't undo work such as a payment, so the result stays. */
+  result: { ...usual, rolledBack: "group" },
+  /** The result of a transaction or update with an idempotency key. A rollback undoes its writes. */
+  receipt: usual,
+  /** The receipt of a transaction whose token has several prefixes, and so may have read what no single one covers. */
+  authorReceipt: { ...usual, access: "author" },
+  /** An empty key where 0.5.0 looks for that receipt, so that 0.5.0 does not run the transaction again. */
+  marker: { ...running, shown: "never" },
+  /** A count of a rate limit. Callers that write no other key still change it. */
+  limit: { ...usual, isCompared: false },
+  /** A place among the holders of permits. Like a lock, it returns with its group and then expires. */
+  place: { ...usual, carried: "group", rolledBack: "group" },
+} as const satisfies Record<string, PrivateRules>;
+
+export type PrivateKind = keyof typeof privateKinds;
+
+/** Any writer can put a key below `_raft/`. One of no known kind is written like other keys, but no prefix deletes it. */
+const unknown: PrivateRules = { ...usual, rolledBack: "group" };
+
+const endings: readonly (readonly [ending: RegExp, kind: PrivateKind, kindIfEmpty?: PrivateKind])[] = [
+  [/^turn$/, "turn"],
+  [/^once$/, "result", "claim"],
+  [/^(?:result$|results\/)/, "receipt", "marker"],
+  [/^updates\//, "receipt"],
+  [/^limit\//, "limit"],
+  [/^permits\//, "place"],
+];
+
+/** A key with as much of its content as decides its kind. A deleted key has none, and has the kind of a key with content. */
+export interface Stored {
+  readonly key: Uint8Array | KeyText;
+  readonly value?: Uint8Array | null;
+  readonly valueBytes?: number;
+  readonly metadata?: string;
+}
+
+const rootCodes = Array.from(privateRoot, (character) => character.charCodeAt(0));
+
+export function isPrivate(key: Uint8Array | KeyText): boolean {
+  return typeof key === "string" ? key.startsWith(privateRoot) : rootCodes.every((code, at) => key[at] === code);
+}
+
+/** Undefined for the keys of applications. */
+export function privateKindOf({
+  key,
+  value,
+  valueBytes = value?.length,
+  metadata = "",
+}: Stored): PrivateKind | undefined {
+  if (!isPrivate(key)) return undefined;
+  const text = typeof key === "string" ? key : latin1FromBytes(key);
+  if (text.startsWith(authorRoot)) return "authorReceipt";
+  const rest = text.slice(text.indexOf("/", privateRoot.length) + 1);
+  const [, kind, kindIfEmpty = kind] = endings.find(([ending]) => ending.test(rest)) ?? [];
+  return valueBytes === 0 && metadata === "" ? kindIfEmpty : kind;
+}
+
+export function rulesOf(stored: Stored): PrivateRules {
+  const kind = privateKindOf(stored);
+  return kind !== undefined ? privateKinds[kind] : isPrivate(stored.key) ? unknown : usual;
+}
+
+/** Whether a range has private keys among others, only private keys, or none. */
+export function privateShareOf({ from, to }: KeyRange): "some" | "all" | "none" {
+  if (to <= privateRange.from || from >= privateRange.to) return "none";
+  return from >= privateRange.from && to <= privateRange.to ? "all" : "some";
+}
+
+export function privatePartOf({ from, to }: KeyRange): KeyRange {
+  return { from: from > privateRange.from ? from : privateRange.from, to: to < privateRange.to ? to : privateRange.to };
+}
+
+/** Whether a list, count or watch of a range has this key of it. */
+export function isShown(stored: Stored, range: KeyRange): boolean {
+  const { shown } = rulesOf(stored);
+  return shown === "always" || (shown === "below" && privateShareOf(range) === "all");
+}
+
+/**
+ * Whether a restore, import, copy or move writes this key.
+ *
+ * @param prefixBytes the length of the prefix that has selected it
+ */
+export function isCarried(stored: Stored, prefixBytes: number): boolean {
+  return reaches(rulesOf(stored).carried, prefixBytes);
+}
+
+/** Whether a restore with `exact` deletes this key if the backup lacks it. */
+export function isRolledBack(stored: Stored, prefixBytes: number): boolean {
+  return reaches(rulesOf(stored).rolledBack, prefixBytes);
+}
+
+/** A prefix up to the length of the root selects all private keys, as a whole group does. */
+function reaches(reach: Reach, prefixBytes: number): boolean {
+  return reach === "prefix" || (reach === "group" && prefixBytes <= privateRoot.length);
+}
+
+/** A name, or the beginning of names, as it stands in their keys. */
+export function escapedName(name: KeyText): KeyText {
+  return name.replaceAll(/[%/]/g, encodeURIComponent);
+}

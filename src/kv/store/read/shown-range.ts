@@ -1,0 +1,49 @@
+/** Evaluates the range of a query as if the private keys that it does not show were missing. */
+
+import type { RangeOperation, RangeResult } from "../../model.ts";
+import { isShown, privatePartOf, privateShareOf } from "../../private-keys.ts";
+import { shownRange } from "../../shown-results.ts";
+import { keyRange, type KeyRange } from "../mvcc/key-text.ts";
+import type { AnswerBudget } from "../space/sizes.ts";
+import { isFiltered, rangeSteps, type Source } from "./range.ts";
+import { slicesWithin } from "./slices.ts";
+import type { Steps } from "./steps.ts";
+
+/** etcd's clients send a range with a limit for each page. If each one read all private keys, a list would take quadratic time. */
+const maxKeysPerPage = 10_000;
+
+export function* shownRangeSteps(source: Source, operation: RangeOperation, budget: AnswerBudget): Steps<RangeResult> {
+  const { limit, countOnly, rangeEnd } = operation;
+  // Without a limit or a filter, the items themselves show what to subtract from the count.
+  const isPartial = rangeEnd !== null && (countOnly || limit > 0 || isFiltered(operation));
+  const hidden = isPartial ? yield* hiddenSteps(source, keyRange(operation), countOnly) : 0;
+  if (hidden === 0) return shownRange(yield* rangeSteps(source, operation, budget), operation);
+  const found = yield* rangeSteps(source, { ...operation, limit: limit > 0 ? limit + hidden : 0 }, budget);
+  const { items } = shownRange(found, operation);
+  const isCut = limit > 0 && items.length > limit;
+  return {
+    ...found,
+    items: isCut ? items.slice(0, limit) : items,
+    count: found.count - hidden,
+    more: found.more || isCut,
+  };
+}
+
+/** Counts the keys of a range that it does not show. */
+function* hiddenSteps({ view, pace }: Source, range: KeyRange, isComplete: boolean): Steps<number> {
+  // The waiters of one name, such as those for permits, have one kind. They are counted often, and are always shown.
+  if (privateShareOf(range) === "none" || isWithinOneKind(range)) return 0;
+  let [hidden, read] = [0, 0];
+  for (const slice of slicesWithin(view, privatePartOf(range), false)) {
+    for (const state of slice) if (!isShown(state, range)) hidden += 1;
+    read += slice.length;
+    if (read >= maxKeysPerPage && !isComplete) break;
+    if (pace.endsStep()) yield;
+  }
+  return hidden;
+}
+
+function isWithinOneKind({ from, to }: KeyRange): boolean {
+  const [start] = /^_raft\/[^/]*\/(?:permits|limit)/.exec(from) ?? [];
+  return start !== undefined && to.startsWith(start);
+}
