@@ -92,7 +92,7 @@ describe("the check fails", () => {
       ...broken.otherDefects.map(([, , create]) => create()),
     ]);
     const report = await deployment.check();
-    expect(idsWith(report, "failed")).toEqual(["clocks", "backup", "faults", "lock"]);
+    expect(idsWith(report, "failed")).toEqual(["clocks", "faults", "lock"]);
     expect(idsWith(report, "warning")).toEqual(["data_centers", "runtime", "disconnects"]);
   });
 
@@ -231,8 +231,8 @@ test("only members are probed or restarted, and only scratch groups lose their b
   ]);
 });
 
-test("on the Free plan, a missing bucket is no failure", async () => {
+test.each([false, true])("without a bucket the backup is skipped, with advice unless free (%s)", async (isFree) => {
   const deployment = new CheckedSystem({ RAFT_BACKUPS: undefined } as unknown as Env);
-  const report = await deployment.check({ ...until("backup"), isFree: true });
-  expect(verdictOf(report, "backup")?.status).toBe("skipped");
+  const { status, detail, advice } = verdictOf(await deployment.check({ ...until("backup"), isFree }), "backup") ?? {};
+  expect([status, detail, advice === undefined]).toEqual(["skipped", expect.stringContaining("no bucket"), isFree]);
 });

@@ -17,8 +17,8 @@ const addTrigger =
 const hasNoBucket = (error: unknown): boolean =>
   error instanceof RaftError && error.code === "misconfigured" && error.message.includes("RAFT_BACKUPS");
 
-/** Restores a copy and the changes after it into a second group. */
-export async function checkBackup(scratch: Scratch, needsBucket: boolean): Promise<Outcome> {
+/** Restores a copy and the changes after it into a second group. Health reports a backup plan that has no bucket. */
+export async function checkBackup(scratch: Scratch, expectsBucket: boolean): Promise<Outcome> {
   const [client, { admin, signal }] = [scratch.client(), scratch];
   // The cron trigger may be making a backup of this group.
   const backUp = (): Promise<unknown> => scratch.retry(() => admin.createBackup({ signal: scratch.deadline }));
@@ -31,9 +31,8 @@ export async function checkBackup(scratch: Scratch, needsBucket: boolean): Promi
     await backUp();
   } catch (error) {
     if (!hasNoBucket(error)) throw error;
-    return scratch.isLocal || !needsBucket
-      ? skipped("This cluster has no bucket.")
-      : failed("There are no backups.", addBucket);
+    const outcome = skipped("This deployment has no bucket, so it makes no backups.");
+    return scratch.isLocal || !expectsBucket ? outcome : { ...outcome, advice: addBucket };
   }
   const changes = [{ delete: { key: `${prefix}1/é` } }, { put: { key: `${prefix}2/é`, value: "changed" } }];
   await client.txn({ success: changes }, { signal });

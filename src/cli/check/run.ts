@@ -26,7 +26,7 @@ export interface CheckPlan {
   readonly group: string;
   /** Rounds of faults begin for this long. With 0 there is one. */
   readonly soakMs: number;
-  /** Whether the deployment is on the Free plan, where it needs no bucket. */
+  /** Whether the deployment is on the Free plan, where it gets no advice to add a bucket. */
   readonly isFree?: boolean;
   /** How long the clients work before each fault. */
   readonly calmMs: number;
