@@ -33,6 +33,7 @@ async function run(): Promise<Check[]> {
   const leaderships = new Leaderships();
   const cluster = await startLocalCluster({
     statePath,
+    isCalm: true,
     entry: "test/support/worker.ts",
     onLog: (line) => leaderships.see(line),
   });

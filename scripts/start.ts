@@ -1,18 +1,18 @@
 /** `npm start`: runs a local cluster until Ctrl-C. */
 
 import { emulate } from "../src/local/emulate.ts";
-import type { Project } from "../src/local/project.ts";
+import { type Project, readSecret } from "../src/local/project.ts";
 import { serve } from "../src/local/serve.ts";
 import { messageOf, print } from "../src/local/start-messages.ts";
 import { parseStartFlags, readStartOptions, startUsage, UsageError } from "../src/local/start-options.ts";
-import { projectPath, readDeployment } from "./lib/deployment.ts";
+import { deploymentPath, projectPath, readDeployment } from "./lib/deployment.ts";
 
 try {
   const flags = parseStartFlags(process.argv.slice(2));
   if (flags.help === true) console.log(startUsage);
   else {
     const options = readStartOptions(flags, projectPath);
-    const token = options.token ?? readDeployment().token;
+    const token = options.token ?? readSecret(deploymentPath, "API_TOKEN") ?? readDeployment().token;
     const url = await serve({ ...options, token }, async () => await emulate(await readProject(), options));
     if (flags.grpc === true) await serveGrpc(url, options.port === 0 ? 0 : 2379);
   }

@@ -66,11 +66,7 @@ export function createApp(): Hono<ApiEnvironment> {
   const ofGroup = routesOf(cluster, [storeRoutes, usageRoutes, ...ofAdministration, ...ofCheck].flat());
   app.route("/v1", ofGroup).route("/v1/groups/:group", ofGroup);
   app.notFound((c) => {
-    return respondTo(
-      new ApiError("not_found", "No such path. GET / lists the available ones. Encode a slash inside a name as %2F."),
-      c,
-      cluster,
-    );
+    return respondTo(new ApiError("not_found", noSuchPath), c, cluster);
   });
   return app;
 }
@@ -80,6 +76,7 @@ function isMisplaced(path: string): boolean {
   return path.indexOf("/v1/") > 0;
 }
 
+export const noSuchPath = "No such path. GET / lists the available ones. Encode a slash inside a name as %2F.";
 const needsNoStore = /^\/(?:openapi\.json|v1\/objects(?:\/.*)?|v1\/deployment\/\w+)?$/;
 const noStore =
   "This Worker has no key-value store, because it has no binding RAFT_NODE. GET /v1/objects lists its replicated classes.";

@@ -98,7 +98,7 @@ export class Stage {
   private async setFault(node: string, fault: "stopped" | null): Promise<void> {
     const { url, headers } = this.cluster;
     const init = { method: "POST", headers, body: JSON.stringify({ fault }) };
-    const response = await fetch(new URL(`/live/nodes/default/${node}`, url), init);
+    const response = await fetch(new URL(`/_durable-raft/nodes/default/${node}`, url), init);
     assert.ok(response.ok, await response.text());
   }
 }

@@ -4,12 +4,15 @@ import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { parse } from "smol-toml";
 import { readMembers } from "../../src/env.ts";
+import { firstVariables } from "../../src/local/first-variables.ts";
 import type { MemberSpecification } from "../../src/protocol/calls.ts";
+import { isObject } from "../../src/protocol/json.ts";
 
 export { generateMembers } from "../../src/local/stored-members.ts";
 
 /** The folder of package.json and wrangler.toml. */
 export const projectPath = resolve(import.meta.dirname, "../..");
+export const deploymentPath = resolve(projectPath, "wrangler.toml");
 
 export interface Deployment {
   readonly name: string;
@@ -17,6 +20,8 @@ export interface Deployment {
   readonly compatibilityFlags: readonly string[];
   readonly members: readonly MemberSpecification[];
   /** `[vars]`, as the Worker's environment contains them, but without `API_TOKEN`: tests and benchmarks send none. */
+  readonly configured: Readonly<Record<string, unknown>>;
+  /** The same after `npm run configure`, which are the variables of a new project. */
   readonly variables: Readonly<Record<string, unknown>>;
   /** `API_TOKEN`, if `[vars]` has it. */
   readonly token: string | undefined;
@@ -32,14 +37,40 @@ interface WranglerConfig {
 
 export function readDeployment(): Deployment {
   // Wrangler could read it too, but takes more than a second to load.
-  const config = parse(readFileSync(resolve(projectPath, "wrangler.toml"), "utf8")) as WranglerConfig;
+  const config = parse(readFileSync(deploymentPath, "utf8")) as WranglerConfig;
   const { name, compatibility_date: compatibilityDate, vars = {} } = config;
-  const { API_TOKEN: token, ...variables } = vars;
+  const { API_TOKEN: token, ...configured } = vars;
   if (token !== undefined && typeof token !== "string") throw new Error("API_TOKEN in wrangler.toml must be a string");
   const { compatibility_flags: compatibilityFlags = [] } = config;
   if (name === undefined || compatibilityDate === undefined) {
     throw new Error("wrangler.toml must have a name and a compatibility_date");
   }
-  const members = readMembers({ RAFT_MEMBERS: variables["RAFT_MEMBERS"] });
-  return { name, compatibilityDate, compatibilityFlags, variables, members, token };
+  const members = readMembers({ RAFT_MEMBERS: configured["RAFT_MEMBERS"] });
+  const variables = { ...configured, ...firstVariables(configured) };
+  return { name, compatibilityDate, compatibilityFlags, configured, variables, members, token };
+}
+
+/** Returns a wrangler.toml with the `firstVariables` that it lacks, and their lines. Each replaces its example in a comment. */
+export function addFirstVariables(given: string): { readonly text: string; readonly lines: readonly string[] } {
+  const { vars = {} } = parse(given) as WranglerConfig;
+  const missing = Object.entries(firstVariables(vars)).filter(([name]) => !(name in vars));
+  const lines: string[] = [];
+  let text = given;
+  for (const [name, value] of missing) {
+    const line = `${name} = ${inlineToml(value)}`;
+    const example = new RegExp(`^# ${name} = .*`, "m");
+    const added = example.test(text) ? text.replace(example, line) : text.replace(/^\[vars\].*/m, `$&\n${line}`);
+    const isInVars = name in ((parse(added) as WranglerConfig).vars ?? {});
+    if (!isInVars) throw new Error(`add this line to [vars] of wrangler.toml: ${line}`);
+    lines.push(line);
+    text = added;
+  }
+  return { text, lines };
+}
+
+function inlineToml(value: unknown): string {
+  if (Array.isArray(value)) return `[${value.map(inlineToml).join(", ")}]`;
+  if (!isObject(value)) return JSON.stringify(value);
+  const fields = Object.entries(value).map(([name, field]) => `${name} = ${inlineToml(field)}`);
+  return `{ ${fields.join(", ")} }`;
 }

@@ -5,7 +5,7 @@ import { readOwnProject } from "./local-cluster.ts";
 
 export async function startRooms(settings: ClusterSettings): Promise<LocalCluster> {
   const project = await readOwnProject({ entry: "scripts/live/rooms.ts", withConsole: true });
-  const variables = { RAFT_FORMAT: "0.5", RAFT_BACKUP_PLAN: { classes: ["ROOM"] }, ...settings.variables };
+  const variables = { RAFT_BACKUP_PLAN: { classes: ["ROOM"] }, ...settings.variables };
   const worker = { ...project.worker, objects: { ROOM: "Room" } };
   return await runCluster({ ...project, worker }, { ...settings, variables });
 }

@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { readDeployment } from "../lib/deployment.ts";
+import { withCalmTiming } from "../../src/local/calm-timing.ts";
 import { startWorkers } from "../../src/local/local-worker.ts";
 
 export interface SmallDisks {
@@ -32,7 +33,7 @@ export async function startSmallCluster({ maxBytes, pages = 0 }: SmallDisks): Pr
     compatibilityFlags: [...compatibilityFlags, "experimental"],
     objects: { RAFT_NODE: "KeyValueNode" },
     variables: {
-      ...variables,
+      ...withCalmTiming(variables),
       RAFT_PROFILE: "laptop",
       RAFT_OPEN: "loopback",
       DISK_PAGES: pages,

@@ -1,4 +1,6 @@
-/** Calls the routes that the emulator adds below `/live/`. */
+/** Calls the routes that the emulator adds to a Worker. */
+
+import { controlPath, earlierPath } from "../emulator/control-path.ts";
 
 export interface Address {
   readonly url: URL;
@@ -8,7 +10,7 @@ export interface Address {
 /** Returns the text of the response. Throws an `Error` with that text if the call has failed. */
 export async function control({ url, headers }: Address, method: string, path: string, json?: object): Promise<string> {
   const body = json === undefined ? null : JSON.stringify(json);
-  const response = await fetch(new URL(`/live/${path}`, url), { method, headers, body });
+  const response = await fetch(new URL(controlPath + path, url), { method, headers, body });
   const text = (await response.text()).trim();
   if (!response.ok) throw new Error(text);
   return text;
@@ -21,27 +23,22 @@ export async function servesStore({ url }: Address, classes: Readonly<Record<str
   return (await response.text()).includes("etcdserver") && response.ok;
 }
 
-const controlRoutes = [
-  "mount",
-  "leader/*",
-  "nodes/*",
-  "regions/*",
-  "faults",
-  "cron",
-  "test-clock",
-  "network",
-  "store/*",
-].map((path) => `/live/${path}`);
-
-/** With a list in `assets.run_worker_first`, no other path reaches the Worker. Miniflare refuses a rule that another covers. */
-export function admitControl(rules: string[]): void {
+/**
+ * With a list in `assets.run_worker_first`, no other path reaches the Worker. Miniflare refuses a rule that another covers.
+ *
+ * @returns whether the Worker now gets the earlier path of `cron`, which belongs to the assets
+ */
+export function admitControl(rules: string[]): boolean {
   const covers = (rule: string, route: string): boolean =>
     rule.endsWith("*") ? route.startsWith(rule.slice(0, -1)) : rule === route;
-  rules.push(...controlRoutes.filter((route) => !rules.some((rule) => covers(rule, route))));
+  const earlierCron = `${earlierPath}cron`;
+  const added = [`${controlPath}*`, earlierCron].filter((route) => !rules.some((rule) => covers(rule, route)));
+  rules.push(...added);
+  return added.includes(earlierCron);
 }
 
 /** The address of the store's API in a Worker that does not serve it at its root. */
 export async function storeAddress(host: Address): Promise<string> {
   const mount = await control(host, "GET", "mount");
-  return host.url.origin + (mount === "" ? "/live/store" : mount);
+  return host.url.origin + (mount === "" ? `${controlPath}store` : mount);
 }

@@ -3,7 +3,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { checkNodeSettings } from "../env.ts";
 import { type MemberSpecification, objectName } from "../protocol/calls.ts";
+import { withCalmTiming } from "./calm-timing.ts";
 import type { Address } from "./control.ts";
+import { variablesOfState } from "./first-variables.ts";
 import { type LocalWorker, startWorkers } from "./local-worker.ts";
 import { hostOf, type Project } from "./project.ts";
 import { lockState } from "./state-lock.ts";
@@ -19,6 +21,8 @@ export interface ClusterSettings {
   readonly members?: readonly MemberSpecification[];
   /** Variables that extend or override those of wrangler.toml. */
   readonly variables?: Readonly<Record<string, unknown>>;
+  /** Whether the nodes have the timing of tests, in place of the built-in `laptop`. */
+  readonly isCalm?: boolean;
   /** Opens V8's inspector, at the address that `inspectorUrl` returns. */
   readonly withInspector?: boolean;
   /** Whether its Workers and those of other dev servers can bind each other. */
@@ -54,14 +58,23 @@ export async function runCluster(project: Project, options: ClusterSettings): Pr
   const host = hostOf(project);
   const { statePath, port = 0, members = host.members, onLog = () => {}, onCrash = () => {} } = options;
   const { name } = project.worker;
+  const givenTo = (one: Project): Readonly<Record<string, unknown>> => {
+    const variables = {
+      ...one.worker.variables,
+      RAFT_PROFILE: "laptop",
+      RAFT_OPEN: "loopback",
+      ...options.variables,
+      RAFT_MEMBERS: one === host ? members : one.members,
+    };
+    return options.isCalm === true ? withCalmTiming(variables) : variables;
+  };
+  checkNodeSettings(givenTo(host));
+  const unlockState = lockState(statePath);
+  const first = host.hasShippedConfiguration === true ? variablesOfState(statePath, givenTo(host)) : {};
   const variablesOf = (one: Project): Readonly<Record<string, unknown>> => ({
-    ...one.worker.variables,
-    RAFT_PROFILE: "laptop",
-    RAFT_OPEN: "loopback",
-    ...options.variables,
-    RAFT_MEMBERS: one === host ? members : one.members,
+    ...(one === host && first),
+    ...givenTo(one),
   });
-  checkNodeSettings(variablesOf(host));
   const worker: LocalWorker = { ...project.worker, port, variables: variablesOf(project) };
   const others = (project.others ?? []).map((other) => ({
     ...other.worker,
@@ -69,7 +82,6 @@ export async function runCluster(project: Project, options: ClusterSettings): Pr
     routesAssets: false,
     variables: variablesOf(other),
   }));
-  const unlockState = lockState(statePath);
   const workers = [worker, ...others, ...project.companions];
   const withInspector = options.withInspector === true;
   let failedStart = "";

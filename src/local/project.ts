@@ -1,8 +1,9 @@
 /** Reads a project's Wrangler configuration, to run the same deployment on this machine. */
 
-import { existsSync, readFileSync, statSync } from "node:fs";
+import { existsSync, readFileSync, realpathSync, statSync } from "node:fs";
 import { dirname, extname, join, resolve } from "node:path";
 import type { WorkerOptions } from "miniflare";
+import { assetsBinding } from "../emulator/control-path.ts";
 import { readMembers } from "../env.ts";
 import type { MemberSpecification } from "../protocol/calls.ts";
 import { readCfProject } from "./cf-project.ts";
@@ -29,6 +30,8 @@ export interface Project {
   readonly files?: readonly string[];
   /** Whether its Worker is the one of this package. */
   readonly isShipped?: boolean;
+  /** Whether its configuration is the wrangler.toml of this package, to which new state adds the `firstVariables`. */
+  readonly hasShippedConfiguration?: boolean;
 }
 
 /** The part of a Wrangler configuration that is used here. */
@@ -45,6 +48,8 @@ interface Configuration {
     readonly bindings: readonly { readonly name: string; readonly class_name: string; readonly script_name?: string }[];
   };
 }
+
+const shippedConfiguration = join(packagePath, "wrangler.toml");
 
 /** A configuration has no `main`, which some frameworks set in their build. */
 export class NoEntryError extends Error {
@@ -64,7 +69,7 @@ export function shippedModule(name: string): string {
 
 /** The store as this package ships it, for a project that has no Worker of its own. */
 export function readShippedProject(path: string): Project {
-  const { worker, ...project } = readProject(join(packagePath, "wrangler.toml"), undefined, path);
+  const { worker, ...project } = readProject(shippedConfiguration, undefined, path);
   const entry = shippedModule("worker");
   return { ...project, worker: { ...worker, entry, buckets: ["RAFT_BACKUPS"] }, isShipped: true };
 }
@@ -148,7 +153,7 @@ export function readProject(file: string, environment?: string, path = dirname(f
   const given = wrangler.unstable_readConfig({ config: file, env: environment ?? "" }) as Configuration;
   // Vite's plugin sets the directory in its build.
   const config = given.assets?.directory === undefined ? { ...given, assets: undefined } : given;
-  if (Array.isArray(config.assets?.run_worker_first)) admitControl(config.assets.run_worker_first);
+  const getsAssetPath = Array.isArray(config.assets?.run_worker_first) && admitControl(config.assets.run_worker_first);
   const { workerOptions, main, define } = wrangler.unstable_getMiniflareWorkerOptions(config as never, environment);
   const { name, compatibility_date: compatibilityDate, compatibility_flags: compatibilityFlags, assets } = config;
   if (main === undefined) throw new NoEntryError(`${file} must have a main`);
@@ -169,6 +174,7 @@ export function readProject(file: string, environment?: string, path = dirname(f
     compatibilityFlags,
     variables,
     ...(configured !== undefined && { configured }),
+    ...(getsAssetPath && { assetsBinding }),
     // The Worker serves the console itself.
     routesAssets: assets !== undefined && assets.binding !== "RAFT_CONSOLE",
   };
@@ -176,7 +182,17 @@ export function readProject(file: string, environment?: string, path = dirname(f
   const classes = Object.fromEntries(own.map((binding) => [binding.name, binding.class_name]));
   const secrets = secretFiles(dirname(file), environment);
   for (const secret of secrets) warnOfUtf16(secret);
-  return { path, worker, companions: [], members, classes, define, files: [file, ...secrets] };
+  const hasShippedConfiguration = realpathSync(file) === shippedConfiguration;
+  return { path, worker, companions: [], members, classes, define, files: [file, ...secrets], hasShippedConfiguration };
+}
+
+/** Returns a secret as `wrangler dev` finds it beside a configuration. Wrangler is only loaded if there is a file of secrets. */
+export function readSecret(file: string, name: string): string | undefined {
+  const secrets = secretFiles(dirname(file), undefined).filter((secret) => existsSync(secret));
+  if (secrets.length === 0) return undefined;
+  for (const secret of secrets) warnOfUtf16(secret);
+  const found = loadTool("wrangler", dirname(file)).unstable_getVarsForDev(file, undefined, {}, undefined, true)[name];
+  return found?.type === "secret_text" ? found.value : undefined;
 }
 
 /** The files in which Wrangler looks for secrets. */

@@ -2,6 +2,7 @@
 
 import { mkdirSync, openSync, writeSync } from "node:fs";
 import { dirname, relative, resolve } from "node:path";
+import { controlPath } from "../emulator/control-path.ts";
 import { isSettingError } from "../settings/mistakes.ts";
 import { readClusterStatus } from "./cluster-status.ts";
 import { type Address, control, servesStore, storeAddress } from "./control.ts";
@@ -161,7 +162,7 @@ async function printWelcome(cluster: LocalCluster, statePath: string, demo: bool
 
   ${demo ? `A tour of two minutes: ${base}#/live?tour=1` : `In a browser: ${base}`}
 
-  Fire the cron trigger: curl -X POST ${base}live/cron${credentialOf(cluster)}
+  Fire the cron trigger: curl -X POST ${new URL(`${controlPath}cron`, base).href}${credentialOf(cluster)}
 
   ${describeState(statePath)}
 `);
@@ -186,11 +187,12 @@ function describeState(statePath: string): string {
 
 function printNetworkHelp(cluster: Address, examplePath: string): void {
   const { href: base } = cluster.url;
+  const { href: network } = new URL(`${controlPath}network`, base);
   print(`  The rules of Cloudflare's network are in force. Requests enter in weur, unless they name a region:
 
   curl ${base}${examplePath} -H 'X-Network-Region: apac'${credentialOf(cluster)}
-  curl ${base}live/network${credentialOf(cluster)}
-  curl -X PUT ${base}live/network -d '{"regions": {"weur": "sick"}}'${credentialOf(cluster)}
+  curl ${network}${credentialOf(cluster)}
+  curl -X PUT ${network} -d '{"regions": {"weur": "sick"}}'${credentialOf(cluster)}
 `);
 }
 

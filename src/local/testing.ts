@@ -99,7 +99,8 @@ interface Running extends LocalCluster {
   readonly storeUrl: string;
 }
 
-const readyMs = 30_000;
+/** A bound for what hangs, not for what is slow on a busy machine. */
+const readyMs = 120_000;
 
 /**
  * Starts the project's Worker with its nodes, and returns when it serves. Needs Wrangler or `cf` in the project.
@@ -133,7 +134,7 @@ async function build(options: TestClusterOptions): Promise<Release> {
   const variables = { ...variablesOf(project, { network, token }), ...options.vars };
   for (const warning of warnOfSettings({ ...host.worker.variables, ...options.vars })) print(warning);
   const members = readMembers({ RAFT_MEMBERS: variables["RAFT_MEMBERS"] ?? host.members });
-  return { options, project, settings: { members, variables, onLog } };
+  return { options, project, settings: { members, variables, onLog, isCalm: true } };
 }
 
 async function run(release: Release, place: ClusterSettings, project = release.project): Promise<Running> {

@@ -1,6 +1,7 @@
 /** The Worker of the tests, under the rules of Cloudflare's network. */
 
-import { controlNetwork, controlPath } from "../../src/emulator/network/control.ts";
+import { controlPath } from "../../src/emulator/control-path.ts";
+import { controlNetwork } from "../../src/emulator/network/control.ts";
 import { serveAtEdge } from "../../src/emulator/network/edge.ts";
 import { nodeOnNetwork } from "../../src/emulator/network/node.ts";
 import type { Env } from "../../src/env.ts";
@@ -10,6 +11,8 @@ export const KeyValueNode = nodeOnNetwork(TestNode);
 
 export default {
   fetch(request: Request, env: Env, context: ExecutionContext): Promise<Response> {
-    return new URL(request.url).pathname === controlPath ? controlNetwork(request) : serveAtEdge(request, env, context);
+    return new URL(request.url).pathname === `${controlPath}network`
+      ? controlNetwork(request)
+      : serveAtEdge(request, env, context);
   },
 };

@@ -30,7 +30,10 @@ export function addDevCommand(program: Command): void {
     .option("--env <name>", "environment of wrangler.toml, such as staging (CLOUDFLARE_ENV)")
     .option("--config <file>", "the Wrangler configuration; by default the nearest one, in this folder or above")
     .option("--worker <files...>", "the configurations of other Workers to run beside it")
-    .addHelpText("after", "\nWith --token the cluster requires that token. POST /live/cron fires the cron trigger.")
+    .addHelpText(
+      "after",
+      "\nWith --token the cluster requires that token. POST /_durable-raft/cron fires the cron trigger.",
+    )
     .action(async (command: string[]) => {
       const local = await loadFromProject();
       try {

@@ -39,21 +39,21 @@ export async function hasStage(session: Session): Promise<boolean> {
 }
 
 export async function readStage(session: Session, after: number): Promise<StageState> {
-  const response = await session.admin.request(`/live/messages/${session.group}`, { query: { after } });
+  const response = await session.admin.request(`/_durable-raft/messages/${session.group}`, { query: { after } });
   return (await response.json()) as StageState;
 }
 
 export async function setFault(session: Session, node: string, fault: Fault | null): Promise<void> {
-  await session.admin.request(`/live/nodes/${session.group}/${node}`, {
+  await session.admin.request(`/_durable-raft/nodes/${session.group}/${node}`, {
     method: "POST",
     body: JSON.stringify({ fault }),
   });
 }
 
 export async function togglePlainObject(session: Session): Promise<void> {
-  await session.admin.request("/live/plain", { method: "POST" });
+  await session.admin.request("/_durable-raft/plain", { method: "POST" });
 }
 
 export async function setNetworkFaults(session: Session, faults: NetworkFaults): Promise<void> {
-  await session.admin.request("/live/network", { method: "PUT", body: JSON.stringify(faults) });
+  await session.admin.request("/_durable-raft/network", { method: "PUT", body: JSON.stringify(faults) });
 }

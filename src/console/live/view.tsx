@@ -139,7 +139,9 @@ function useWriters(session: Session, isWriting: boolean): { readonly group: Wri
     const next = (): string => String((count += 1));
     return {
       group: new Writer((signal) => session.client.delete(absentKey, { signal })),
-      plain: new Writer((signal) => session.admin.request("/live/plain", { method: "PUT", body: next(), signal })),
+      plain: new Writer((signal) =>
+        session.admin.request("/_durable-raft/plain", { method: "PUT", body: next(), signal }),
+      ),
     };
   }, [session, isWriting]);
   useEffect(() => {

@@ -3,14 +3,14 @@
 import { enterMount } from "../../api/mount-point.ts";
 import { createApp, createdApps } from "../../app.ts";
 import { mountedPaths } from "../../mount.ts";
+import { controlPath, earlierPath } from "../control-path.ts";
 import { type Handlers, handlersOf, type Subject } from "../emulation.ts";
-import { livePath } from "./stage.ts";
+import { applicationFirst } from "./earlier-routes.ts";
 
 /** Call it after the project's modules have run. */
 export function withLocalStore(exported: Subject["worker"]): Handlers {
   const worker = handlersOf(exported);
   const mayServeRoot = createdApps.count > mountedPaths.size || mountedPaths.has("");
-  const point = { path: `${livePath}store`, console: undefined };
   const app = createApp();
   return {
     ...worker,
@@ -18,8 +18,13 @@ export function withLocalStore(exported: Subject["worker"]): Handlers {
     fetch(request, env, context) {
       // An application that handles every path would take the search for the API for a visitor.
       if (!mayServeRoot && request.headers.has("x-live-probe")) return new Response(null, { status: 404 });
-      const inner = enterMount(request, point);
-      return inner === undefined ? worker.fetch(request, env, context) : app.fetch(inner, env, context);
+      const application = (given: Request) => worker.fetch(given, env, context);
+      const { pathname } = new URL(request.url);
+      const base = [controlPath, earlierPath].find((path) => `${pathname}/`.startsWith(`${path}store/`));
+      if (base === undefined) return application(request);
+      const serve = async (given: Request): Promise<Response> =>
+        await app.fetch(enterMount(given, { path: `${base}store` }) ?? given, env, context);
+      return base === controlPath ? serve(request) : applicationFirst("store", request, application, serve);
     },
   };
 }

@@ -14,8 +14,6 @@ export interface SeenMessage {
 
 export type Fault = "stopped" | "cut" | "slow";
 
-export const livePath = "/live/";
-
 const keptMessages = 500;
 /** The page counts as closed when it has not asked for this long. */
 const watchMs = 3000;

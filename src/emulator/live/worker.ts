@@ -1,4 +1,4 @@
-/** Adds the routes below `/live/` to a Worker: those of the console's live page, and those of tests. */
+/** Adds the routes of a local cluster to a Worker: those of the console's live page, and those of tests. */
 
 import { isFromFirstAdmin } from "../../api/auth/auth.ts";
 import { unauthorized } from "../../api/auth/caller.ts";
@@ -12,10 +12,12 @@ import { parseJson } from "../../protocol/json.ts";
 import { monitorObject } from "../../protocol/monitor.ts";
 import { groupEnvironment } from "../../replicated/calls/deployment.ts";
 import { groupOf } from "../../replicated/calls/object-names.ts";
+import { controlPath, earlierPath } from "../control-path.ts";
 import { type Handlers, handlersOf, nodeBindings, type Subject } from "../emulation.ts";
+import { applicationFirst, fromAssets } from "./earlier-routes.ts";
 import { crashAddress } from "./node.ts";
 import { regionDelays } from "./regions.ts";
-import { type Fault, livePath, stage } from "./stage.ts";
+import { type Fault, stage } from "./stage.ts";
 
 export interface LiveEnv extends Env {
   readonly PLAIN_OBJECT: DurableObjectNamespace;
@@ -32,7 +34,7 @@ interface Call {
   readonly operands: readonly string[];
 }
 
-/** All other paths belong to the Worker, also below `/live/`. */
+/** By method and first segment. All other paths belong to the Worker. */
 export const routes = new Map<string, (call: Call) => Response | Promise<Response>>([
   ["GET messages", messages],
   ["POST nodes", setFault],
@@ -56,24 +58,33 @@ export function liveWorker(subject: Subject): Handlers<LiveEnv> {
     ...Object.fromEntries(events),
     async fetch(request, env, context) {
       if (env.LIVE_REGIONS === true) stage.delayMs = regionDelays(env.RAFT_MEMBERS);
-      const pathname = controlPathOf(request);
-      const [name, ...segments] = pathname.startsWith(livePath) ? pathname.slice(livePath.length).split("/") : [];
-      const route = name === undefined ? undefined : routes.get(`${request.method} ${name}`);
-      if (route === undefined) return await worker.fetch(request, env, context);
-      if (!(await isFromFirstAdmin(request, env))) return errorResponse(unauthorized(), undefined);
-      try {
-        return await route({ request, env, context, subject, operands: segments.map(decodeURIComponent) });
-      } catch (error) {
-        return new Response(`${error instanceof Error ? error.message : String(error)}\n`, { status: 500 });
-      }
+      const application = (given: Request) => fromAssets(given, env) ?? worker.fetch(given, env, context);
+      const [base, name = "", ...segments] = controlPathOf(request) ?? [];
+      const route = routes.get(`${request.method} ${name}`);
+      if (route === undefined) return await application(request);
+      const serve = async (given: Request): Promise<Response | undefined> => {
+        if (!(await isFromFirstAdmin(given, env))) return undefined;
+        try {
+          return await route({ request: given, env, context, subject, operands: segments.map(decodeURIComponent) });
+        } catch (error) {
+          return new Response(`${error instanceof Error ? error.message : String(error)}\n`, { status: 500 });
+        }
+      };
+      const mayBeTaken = base === earlierPath && subject.isShipped !== true;
+      if (mayBeTaken) return await applicationFirst(name, request, application, serve);
+      return (await serve(request)) ?? errorResponse(unauthorized(), undefined);
     },
   };
 }
 
-/** A mounted console calls these routes below its own path. */
-export function controlPathOf(request: Request): string {
+/** Returns the path of the routes and the segments below it. A mounted console calls them below its own path. */
+function controlPathOf(request: Request): readonly string[] | undefined {
   const { pathname } = new URL(request.url);
-  return pathname.slice([...mountedPaths].find((path) => pathname.startsWith(path + livePath))?.length);
+  for (const mount of [...mountedPaths, ""]) {
+    const base = [controlPath, earlierPath].find((path) => pathname.startsWith(mount + path));
+    if (base !== undefined) return [base, ...pathname.slice((mount + base).length).split("/")];
+  }
+  return undefined;
 }
 
 /** The environment of the class that `?binding=` names, by default that of the first one. */

@@ -4,8 +4,6 @@ import { isObject, parseJson } from "../../protocol/json.ts";
 import { isRegion, regions } from "./rules.ts";
 import { type Faults, refusals, regionFaults, world } from "./world.ts";
 
-export const controlPath = "/live/network";
-
 /** `GET` returns the state. `PUT` replaces the faults, and begins the counts anew. */
 export async function controlNetwork(request: Request): Promise<Response> {
   if (request.method === "PUT") {
@@ -13,8 +11,6 @@ export async function controlNetwork(request: Request): Promise<Response> {
     if (typeof faults === "string") return new Response(`${faults}\n`, { status: 400 });
     world.faults = faults;
     world.resetCounts();
-  } else if (request.method !== "GET") {
-    return new Response(null, { status: 405, headers: { allow: "GET, PUT" } });
   }
   const objects = Object.fromEntries([...world.objects].map(([name, { region }]) => [name, region]));
   return Response.json({ faults: world.faults, counts: world.counts, objects });

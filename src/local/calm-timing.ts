@@ -1,0 +1,20 @@
+/** The timing of a cluster in a test, on which a busy machine causes no election. */
+
+import { isObject } from "../protocol/json.ts";
+import { deployedProtocol, type Timing } from "../settings/timing.ts";
+
+/** A request replaces a failed leader without waiting for these timeouts. Short heartbeats keep TTLs punctual. */
+export const calmTiming = {
+  ...deployedProtocol,
+  heartbeatMs: 50,
+  electionMinMs: 3000,
+  electionMaxMs: 3500,
+  idleAfterMs: 3500,
+} as const satisfies Timing;
+
+/** Replaces the built-in profile `laptop`, but no table of that name. An invalid setting stays, so that it is reported. */
+export function withCalmTiming(variables: Readonly<Record<string, unknown>>): Readonly<Record<string, unknown>> {
+  const { RAFT_TIMINGS: tables = {} } = variables;
+  if (!isObject(tables)) return variables;
+  return { ...variables, RAFT_TIMINGS: { laptop: calmTiming, ...tables } };
+}
