@@ -52,7 +52,7 @@ export default defineConfig({
           // Modules are loaded once for all files, which halves the time. What a test patches it puts back.
           isolate: false,
           include: ["test/**/*.test.ts"],
-          exclude: ["test/workerd/**", "test/e2e/**", ...simulated, ...(isQuick ? slow : [])],
+          exclude: ["test/workerd/**", "test/e2e/**", "test/miniflare/**", ...simulated, ...(isQuick ? slow : [])],
           setupFiles: [
             "test/support/seed-properties.ts",
             "test/support/fresh-budget.ts",
@@ -133,12 +133,15 @@ export default defineConfig({
       {
         test: {
           name: "e2e",
+          // esbuild and the compiler run dozens of times, and spend a third of that on collecting garbage.
+          env: { GOGC: "500" },
           // Miniflare and Wrangler take seconds to load.
           isolate: false,
-          include: ["test/e2e/**/*.test.ts"],
+          include: ["test/e2e/**/*.test.ts", "test/miniflare/**/*.test.ts"],
           ...native,
-          testTimeout: 60_000,
-          hookTimeout: 60_000,
+          // A bound for what hangs, not for what is slow on a busy machine.
+          testTimeout: 300_000,
+          hookTimeout: 300_000,
         },
       },
     ],

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { build } from "esbuild";
 import { afterAll, beforeAll, describe, expect, test, type TestContext } from "vitest";
-import { type LocalCluster, startCalmCluster } from "../support/calm-cluster.ts";
+import { type LocalCluster, startTestCluster } from "../support/test-cluster.ts";
 import { CommandError, Project } from "../../scripts/package/project.ts";
 import { exampleHost, patternOf, readBlocks } from "../support/examples.ts";
 import { projectPath } from "../support/source-tree.ts";
@@ -39,8 +39,7 @@ beforeAll(async () => {
     bundle: true,
     format: "esm",
   });
-  cluster = await startCalmCluster({ statePath: join(folder, "state") });
-  await cluster.untilReady(30_000);
+  cluster = await startTestCluster();
 }, 300_000);
 
 afterAll(async () => {
@@ -51,7 +50,7 @@ afterAll(async () => {
 async function run({ skip }: TestContext, program: string): Promise<string> {
   if (!isInstalled) skip("no package registry can be reached");
   project.write("program.js", program.replaceAll(exampleHost, cluster.url.host));
-  return (await project.run(`'${process.execPath}' program.js`, 60_000)).trim();
+  return (await project.run(`'${process.execPath}' program.js`, 240_000)).trim();
 }
 
 describe("unstorage", () => {
@@ -61,8 +60,9 @@ describe("unstorage", () => {
     const expected = [...program.matchAll(/\/\/ (.+)$/gm)].map(([, line]) => line);
     expect(expected.length).toBe(2);
     // The change arrives a moment later, and then the program ends.
-    const ending = "await new Promise((resolve) => setTimeout(resolve, 500)); stop();";
-    expect(await run(context, `${program}${ending}`)).toMatch(patternOf(expected.join("\n")));
+    const counting = "let lines = 0; const { log } = console; console.log = (...words) => (lines += 1, log(...words));";
+    const ending = "while (lines < 2) await new Promise((resolve) => setTimeout(resolve, 10)); stop();";
+    expect(await run(context, `${counting}${program}${ending}`)).toMatch(patternOf(expected.join("\n")));
   });
 
   test("the driver passes what other drivers pass", async (context) => {
@@ -101,9 +101,9 @@ describe("unstorage", () => {
       await assert.rejects(storage.setItem("once", "second", { ifAbsent: true }), { code: "precondition_failed" });
       assert.equal(await storage.getItem("once"), "first");
       await storage.setItem("short", "x", { ttl: 1 });
-      assert.equal(await storage.getItem("short"), "x");
-      await new Promise((resolve) => setTimeout(resolve, 2500));
-      assert.equal(await storage.getItem("short"), null);
+      while ((await storage.getItem("short")) !== null) await new Promise((resolve) => setTimeout(resolve, 50));
+      await storage.setItem("long", "x", { ttl: 3600 });
+      assert.equal(await storage.getItem("long"), "x");
 
       await storage.removeItem("s1:a");
       assert.equal(await storage.hasItem("s1:a"), false);
@@ -134,7 +134,7 @@ test("Better Auth has its sessions, verifications and rate limits in the store",
       secret: "a secret of this test with enough characters",
       database: memoryAdapter(users),
       secondaryStorage: raftStorage(connect({ url })),
-      rateLimit: { enabled: true, storage: "secondary-storage", window: 60, max: 20 },
+      rateLimit: { enabled: true, storage: "secondary-storage", window: 3600, max: 20 },
       emailAndPassword: { enabled: true },
       advanced: { ipAddress: { ipAddressHeaders: ["x-client"] } },
     });
@@ -155,15 +155,14 @@ test("Better Auth has its sessions, verifications and rate limits in the store",
     assert.equal((await call(other, "/sign-out", {}, { cookie })).status, 200);
     assert.equal(await session(one), undefined);
 
-    await storage.set("code", "1234", 60);
+    await storage.set("code", "1234", 3600);
     const taken = await Promise.all(Array.from({ length: 8 }, () => storage.getAndDelete("code")));
     assert.deepEqual(taken.filter((value) => value !== null), ["1234"]);
-    const counts = await Promise.all(Array.from({ length: 8 }, () => storage.increment("counter", 2)));
+    const counts = await Promise.all(Array.from({ length: 8 }, () => storage.increment("counter", 3600)));
     assert.deepEqual(counts.sort(), [1, 2, 3, 4, 5, 6, 7, 8]);
-    await new Promise((resolve) => setTimeout(resolve, 1000));
-    assert.equal(await storage.increment("counter", 2), 9);
-    await new Promise((resolve) => setTimeout(resolve, 2500));
-    assert.equal(await storage.increment("counter", 2), 1);
+    // A counter expires although it is incremented all the time.
+    await storage.increment("brief", 1);
+    while ((await storage.increment("brief", 1)) !== 1) await new Promise((resolve) => setTimeout(resolve, 50));
 
     const statuses = await Promise.all(Array.from({ length: 30 }, async (_, at) =>
       (await call(at % 2 === 0 ? one : other, "/ok", undefined, { "x-client": "192.0.2.7" })).status));

@@ -33,27 +33,23 @@ const files = {
   "node_modules/durable-raft/client.js": `export * from "${join(projectPath, "src/client/index.ts")}";`,
 };
 
-test.each([false, true])(
-  "an application survives the crash of the leader (separate: %s)",
-  async (separate) => {
-    const folder = writeFiles(mkdtempSync(join(tmpdir(), "durable-raft-added-")), files);
-    onTestFinished(() => rmSync(folder, { recursive: true }));
-    await add(folder, { separate, regions: "asia", backups: true, console: true });
-    const workers = [join(folder, "greeter/wrangler.json")];
-    await using cluster = await startCluster({ config: join(folder, "wrangler.jsonc"), workers, token: "secret" });
-    expect(await (await cluster.fetch("/")).text()).toBe("Visit 1");
-    const stopped = await cluster.stopLeader();
-    expect(stopped.region).toMatch(/^apac|^oc/);
-    expect(await (await cluster.fetch("/")).text()).toBe("Visit 2");
-    expect((await cluster.leader()).id).not.toBe(stopped.id);
-    await cluster.runCron("*/5 * * * *");
-    // The store's trigger must not reach the application's handler.
-    if (!separate) await cluster.runCron("0 * * * *");
-    expect(await cluster.connect().getText("cron")).toBe("*/5 * * * *");
-    const page = await cluster.fetch("/store/", { headers: { accept: "text/html" } });
-    expect(await page.text()).toBe(separate ? "Visit 3" : "Console");
-    await cluster.reset();
-    expect(await cluster.connect().increment("visits")).toMatchObject({ value: 1n });
-  },
-  120_000,
-);
+test.each([false, true])("an application survives the crash of the leader (separate: %s)", async (separate) => {
+  const folder = writeFiles(mkdtempSync(join(tmpdir(), "durable-raft-added-")), files);
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  await add(folder, { separate, regions: "asia", backups: true, console: true });
+  const workers = [join(folder, "greeter/wrangler.json")];
+  await using cluster = await startCluster({ config: join(folder, "wrangler.jsonc"), workers, token: "secret" });
+  expect(await (await cluster.fetch("/")).text()).toBe("Visit 1");
+  const stopped = await cluster.stopLeader();
+  expect(stopped.region).toMatch(/^apac|^oc/);
+  expect(await (await cluster.fetch("/")).text()).toBe("Visit 2");
+  expect((await cluster.leader()).id).not.toBe(stopped.id);
+  await cluster.runCron("*/5 * * * *");
+  // The store's trigger must not reach the application's handler.
+  if (!separate) await cluster.runCron("0 * * * *");
+  expect(await cluster.connect().getText("cron")).toBe("*/5 * * * *");
+  const page = await cluster.fetch("/store/", { headers: { accept: "text/html" } });
+  expect(await page.text()).toBe(separate ? "Visit 3" : "Console");
+  await cluster.reset();
+  expect(await cluster.connect().increment("visits")).toMatchObject({ value: 1n });
+});

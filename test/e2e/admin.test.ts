@@ -1,24 +1,16 @@
 /** Tests `RaftAdmin` against a local cluster. */
 
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { type LocalCluster, startCalmCluster } from "../support/calm-cluster.ts";
+import { type LocalCluster, startTestCluster } from "../support/test-cluster.ts";
 import { connect, RaftAdmin, type RaftClient } from "../../src/client/index.ts";
 
-const statePath = mkdtempSync(join(tmpdir(), "durable-raft-admin-"));
 let cluster: LocalCluster;
 
 beforeAll(async () => {
-  cluster = await startCalmCluster({ statePath });
-  await cluster.untilReady(30_000);
+  cluster = await startTestCluster();
 });
 
-afterAll(async () => {
-  await cluster.stop();
-  rmSync(statePath, { recursive: true });
-});
+afterAll(() => cluster.stop());
 
 function open(group?: string, token?: string): { readonly raft: RaftClient; readonly admin: RaftAdmin } {
   const raft = connect({ url: cluster.url, group, token });
@@ -28,7 +20,7 @@ function open(group?: string, token?: string): { readonly raft: RaftClient; read
 test("a token is created, changed, rotated and revoked", async () => {
   const { raft, admin } = open();
   const { id, token } = await admin.createToken({ name: "till", role: "reader", prefixes: ["a b+/"] });
-  expect(await open(undefined, token).admin.whoAmI({ timeoutMs: 5000 })).toMatchObject({ id, role: "reader" });
+  expect(await open(undefined, token).admin.whoAmI({ timeoutMs: 50_000 })).toMatchObject({ id, role: "reader" });
   await expect(open(undefined, token).admin.listTokens()).rejects.toMatchObject({ code: "forbidden" });
 
   await admin.updateToken(id, { quotas: { keys: 5 } });

@@ -7,6 +7,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { bundleWorker } from "../../src/local/bundle.ts";
 import { startCluster, type TestCluster } from "../../src/local/testing.ts";
 import { projectPath } from "../support/source-tree.ts";
+import { patience } from "./patience.ts";
 
 const [minute, day] = [60_000, 86_400_000];
 const main = join(projectPath, "test/support/clock-worker.ts");
@@ -91,7 +92,7 @@ test("time that has passed counts after stopped leaders and a restart", async ()
 
 test("an alarm that a plain object sets after a jump fires in real time", async () => {
   await timesAt("/Plain/100");
-  await expect.poll(() => daysAt("/Plain", cluster.now()), { timeout: 20_000 }).toContain(0);
+  await expect.poll(() => daysAt("/Plain", cluster.now()), patience).toContain(0);
 });
 
 test.each([-1, Number.NaN, Infinity, "30d", undefined])("advance refuses %s", async (ms) => {

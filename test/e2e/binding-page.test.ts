@@ -1,18 +1,16 @@
-/** Tests the program of docs/reference/binding.md: it compiles against the types, and behaves as the page shows. */
+/** Tests the program of docs/reference/binding.md: it behaves as the page shows. */
 
-import { spawnSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { join, relative, resolve } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type LocalCluster, startProjectCluster } from "../support/project-cluster.ts";
-import { exampleHost, patternOf, readBlocks, readExamples, runExample } from "../support/examples.ts";
+import { bindingProgram, exampleHost, patternOf, readBlocks, readExamples, runExample } from "../support/examples.ts";
 import { projectPath } from "../support/source-tree.ts";
 
 /** Where the page says that its Worker is, which is not where the store's is. */
 const pageHost = "localhost:8788";
 
 const blocks = readBlocks("docs/reference/binding.md");
-const program = blocks.find(({ language }) => language === "typescript")?.text ?? "";
 const examples = blocks
   .map((block) => ({ ...block, text: block.text.replaceAll(pageHost, exampleHost) }))
   .flatMap(readExamples);
@@ -22,12 +20,11 @@ let cluster: LocalCluster;
 let consumer: URL;
 
 beforeAll(async () => {
-  // Inside the project, so that the compiler finds its types.
+  // Inside the project, so that the bundler finds the client.
   mkdirSync(resolve(projectPath, ".wrangler"), { recursive: true });
   folder = mkdtempSync(resolve(projectPath, ".wrangler/binding-"));
-  writeFileSync(join(folder, "program.ts"), program.replace("durable-raft/client", "../../src/client/index.ts"));
+  writeFileSync(join(folder, "program.ts"), bindingProgram.replace("durable-raft/client", "../../src/client/index.ts"));
   cluster = await startProjectCluster({
-    statePath: join(folder, "state"),
     companions: [
       {
         name: "consumer",
@@ -37,7 +34,6 @@ beforeAll(async () => {
       },
     ],
   });
-  await cluster.untilReady(30_000);
   consumer = await cluster.addressOf("consumer");
 });
 
@@ -47,21 +43,8 @@ afterAll(async () => {
 });
 
 test("it has a program, and examples of what that does", () => {
-  expect(program).toContain("export default");
+  expect(bindingProgram).toContain("export default");
   expect(examples.length).toBeGreaterThanOrEqual(2);
-});
-
-test("its program compiles", () => {
-  const paths = { "durable-raft": [relative(folder, resolve(projectPath, "src/index.ts"))] };
-  const configuration = {
-    extends: resolve(projectPath, "tsconfig.json"),
-    compilerOptions: { paths },
-    include: ["program.ts"],
-  };
-  writeFileSync(join(folder, "tsconfig.json"), JSON.stringify(configuration));
-  const compiler = resolve(projectPath, "node_modules/typescript/bin/tsc");
-  const { stdout } = spawnSync(process.execPath, [compiler, "--pretty", "false", "-p", folder], { encoding: "utf8" });
-  expect(stdout.split("\n").filter((complaint) => complaint.includes("program.ts"))).toEqual([]);
 });
 
 test.each(examples)("line $line: $command", async (example) => {

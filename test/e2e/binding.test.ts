@@ -1,22 +1,17 @@
 /** Tests the typed binding and the client from another Worker: calls, errors, and watches that outlive nodes. */
 
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
-import { type LocalCluster, startCalmCluster } from "../support/calm-cluster.ts";
+import { type LocalCluster, startTestCluster } from "../support/test-cluster.ts";
+import { patience } from "./patience.ts";
 
-let statePath: string;
 let cluster: LocalCluster;
 let consumer: URL;
 
 beforeAll(async () => {
-  statePath = mkdtempSync(join(tmpdir(), "durable-raft-binding-"));
   const service = { worker: "durable-raft", exportName: "Raft" };
-  const services = { RAFT: service, OTHER: { ...service, props: { group: "other", timeoutMs: 5000 } } };
+  const services = { RAFT: service, OTHER: { ...service, props: { group: "other", timeoutMs: 50_000 } } };
   const shared = { entry: "test/support/raft-consumer.ts", services };
-  cluster = await startCalmCluster({
-    statePath,
+  cluster = await startTestCluster({
     entry: "test/support/worker.ts",
     companions: [
       { ...shared, name: "consumer", compatibilityDate: "2026-10-01" },
@@ -35,13 +30,9 @@ beforeAll(async () => {
       },
     ],
   });
-  await cluster.untilReady(30_000);
 });
 
-afterAll(async () => {
-  await cluster.stop();
-  rmSync(statePath, { recursive: true });
-});
+afterAll(() => cluster.stop());
 
 type Answer = { readonly returned?: unknown; readonly threw?: Readonly<Record<string, unknown>> };
 
@@ -430,10 +421,10 @@ describe.each([
         expect(values.length).toBeGreaterThan(0);
         return values.reduce((sum, value) => sum + value, 0);
       };
-      await vi.waitFor(async () => expect(await streams()).toBe(0), { timeout: 5000 });
+      await vi.waitFor(async () => expect(await streams()).toBe(0), patience);
       const answers = await Promise.all([1, 2, 3].map(async () => (await post("/forget", {})).json()));
       expect(answers).toEqual([true, true, true]);
-      await vi.waitFor(async () => expect(await streams()).toBe(0), { timeout: 5000 });
+      await vi.waitFor(async () => expect(await streams()).toBe(0), patience);
     });
 
     test("tells every change once, while every node crashes in turn", async () => {

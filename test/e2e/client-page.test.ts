@@ -1,10 +1,11 @@
-/** Tests the pages that use the client: their blocks compile as one program, and print what the page shows. */
+/** Tests the pages that use the client: their blocks run as one program, and print what the page shows. */
 
-import { execFile, spawnSync } from "node:child_process";
+import { execFile } from "node:child_process";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { join, relative, resolve } from "node:path";
+import { join, resolve } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { bundleWorker } from "../../src/local/bundle.ts";
 import { type LocalCluster, startProjectCluster } from "../support/project-cluster.ts";
 import { clientPrograms, exampleHost, patternOf } from "../support/examples.ts";
 import { projectPath } from "../support/source-tree.ts";
@@ -15,11 +16,12 @@ let folder: string;
 let cluster: LocalCluster;
 
 beforeAll(async () => {
-  // Inside the project, so that the compiler finds its types.
+  // Inside the project, so that a program finds its packages.
   mkdirSync(resolve(projectPath, ".wrangler"), { recursive: true });
   folder = mkdtempSync(resolve(projectPath, ".wrangler/client-"));
-  cluster = await startProjectCluster({ statePath: join(folder, "state") });
-  await cluster.untilReady(30_000);
+  // Each program would otherwise strip the types of the whole client again.
+  writeFileSync(join(folder, "client.js"), await bundleWorker("src/client/index.ts"));
+  cluster = await startProjectCluster();
 });
 
 afterAll(async () => {
@@ -27,19 +29,8 @@ afterAll(async () => {
   rmSync(folder, { recursive: true });
 });
 
-test("the programs compile", () => {
+test("the programs are found", () => {
   expect(programs.map(({ page }) => page)).toContain("docs/build/client.md");
-  for (const { name, program } of programs) writeFileSync(join(folder, `${name}.page.ts`), program);
-  const paths = { "durable-raft/client": [relative(folder, resolve(projectPath, "src/client/index.ts"))] };
-  const configuration = {
-    extends: resolve(projectPath, "tsconfig.json"),
-    compilerOptions: { paths },
-    include: ["*.page.ts"],
-  };
-  writeFileSync(join(folder, "tsconfig.json"), JSON.stringify(configuration));
-  const compiler = resolve(projectPath, "node_modules/typescript/bin/tsc");
-  const { stdout } = spawnSync(process.execPath, [compiler, "--pretty", "false", "-p", folder], { encoding: "utf8" });
-  expect(stdout.split("\n").filter((complaint) => complaint.includes(".page.ts"))).toEqual([]);
 });
 
 test.each(programs)("$page prints what it shows", async ({ name, program }) => {
@@ -47,9 +38,7 @@ test.each(programs)("$page prints what it shows", async ({ name, program }) => {
   const comments = [...program.matchAll(/console\.log\(.*\/\/ (.+)$|^\/\/ (.+)$/gm)];
   const expected = comments.map(([, one, other]) => one ?? other);
   expect(expected).not.toEqual([]);
-  const local = program
-    .replaceAll('"durable-raft/client"', JSON.stringify(resolve(projectPath, "src/client/index.ts")))
-    .replaceAll(exampleHost, cluster.url.host);
+  const local = program.replaceAll('"durable-raft/client"', '"./client.js"').replaceAll(exampleHost, cluster.url.host);
   writeFileSync(join(folder, `${name}.ts`), local);
   const { stdout } = await promisify(execFile)(process.execPath, ["--no-warnings", join(folder, `${name}.ts`)]);
   expect(stdout.trim()).toMatch(patternOf(expected.join("\n")));

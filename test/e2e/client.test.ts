@@ -1,35 +1,25 @@
 /** Tests the client in each runtime that this machine has, and while nodes crash. */
 
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { build } from "esbuild";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { findBrowser, launchBrowser } from "../../scripts/lib/browser.ts";
-import { type LocalCluster, startCalmCluster } from "../support/calm-cluster.ts";
+import { type LocalCluster, startTestCluster } from "../support/test-cluster.ts";
 import { connect, type RaftClient } from "../../src/client/index.ts";
 import { transcript, useClient } from "../support/client-scenario.ts";
 import { projectPath } from "../support/source-tree.ts";
 
-let statePath: string;
 let cluster: LocalCluster;
 
 beforeAll(async () => {
-  statePath = mkdtempSync(join(tmpdir(), "durable-raft-client-"));
   const services = { STORE: { worker: "durable-raft" } };
   const entry = "test/support/client-consumer.ts";
-  cluster = await startCalmCluster({
-    statePath,
+  cluster = await startTestCluster({
     entry: "test/support/worker.ts",
     companions: [{ name: "client", entry, services, compatibilityDate: "2026-10-01" }],
   });
-  await cluster.untilReady(30_000);
 });
 
-afterAll(async () => {
-  await cluster.stop();
-  rmSync(statePath, { recursive: true });
-});
+afterAll(() => cluster.stop());
 
 /** With `fetch` of its own a client has no WebSocket, as in Node 20. */
 const plainFetch = (input: string, init: RequestInit): Promise<Response> => fetch(input, init);

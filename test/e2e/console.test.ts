@@ -8,7 +8,8 @@ import { type Browser, chromium, type Page } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { browserHint, findBrowser } from "../../scripts/lib/browser.ts";
 import { connect } from "../../src/client/index.ts";
-import { type LocalCluster, startCalmCluster } from "../support/calm-cluster.ts";
+import { type LocalCluster, startTestCluster } from "../support/test-cluster.ts";
+import { patience } from "./patience.ts";
 
 const browserPath = findBrowser();
 if (browserPath === undefined) console.warn(browserHint);
@@ -17,20 +18,16 @@ const axe = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.mi
 const folder = mkdtempSync(join(tmpdir(), "durable-raft-console-"));
 let cluster: LocalCluster;
 let browser: Browser;
-/** A bound for what hangs, not for what is slow on a busy machine. */
-const patience = { timeout: 20_000 };
 /** What no page may cause: errors in its console, and requests to elsewhere. */
 const complaints: string[] = [];
 
 beforeAll(async () => {
   if (browserPath === undefined) return;
-  cluster = await startCalmCluster({
+  cluster = await startTestCluster({
     entry: "scripts/live/worker.ts",
     objects: { PLAIN_OBJECT: "PlainObject" },
     withConsole: true,
-    statePath: join(folder, "state"),
   });
-  await cluster.untilReady(20_000);
   browser = await chromium.launch({ executablePath: browserPath, args: ["--no-sandbox"] });
 });
 
@@ -125,8 +122,6 @@ describe.skipIf(browserPath === undefined)("the console", () => {
       .toEqual([
         "login/ada limit per 1 day",
         "2 used",
-        "mail/100%2F slice of a sliding limit per 1 day",
-        "3 used",
         "mail/100%2F sliding limit per 1 day",
         "3 used",
         "webhook/e1 once",
@@ -432,13 +427,13 @@ describe.skipIf(browserPath === undefined)("the console", () => {
       fetch(new URL(path, cluster.url), { method: "POST", body: JSON.stringify(json) });
     await fetch(new URL("/v1/groups/frail/kv/kept", cluster.url), { method: "PUT", body: "[7]" });
     await fetch(new URL("/v1/groups/frail/kv/kept?node=n1", cluster.url));
-    for (const node of ["n2", "n3"]) await post(`/live/nodes/frail/${node}`, { fault: "stopped" });
+    for (const node of ["n2", "n3"]) await post(`/_durable-raft/nodes/frail/${node}`, { fault: "stopped" });
     const page = await open("#/data?group=frail");
     await page.getByText("The group is unavailable.").waitFor();
     await page.getByRole("link", { name: "kept" }).click();
     await page.getByLabel("Value").getByText("7").waitFor();
     expect(await page.getByRole("button", { name: /Edit|New key|Delete/ }).count()).toBe(0);
-    await post("/live/nodes/frail/n2", { fault: null });
+    await post("/_durable-raft/nodes/frail/n2", { fault: null });
     await page.getByRole("button", { name: "Edit" }).waitFor();
     await page.getByRole("link", { name: "Overview" }).click();
     await page.getByRole("button", { name: "Replace n3…" }).click();

@@ -3,11 +3,9 @@
 import { expect, onTestFinished, test } from "vitest";
 import { closeConnections } from "../chaos/http.ts";
 import { MixedCluster } from "./mixed-cluster.ts";
+import { patience } from "./patience.ts";
 
 const all = ["n1", "n2", "n3"];
-/** A bound for what hangs, not for what is slow on a busy machine. */
-const timeoutMs = 240_000;
-const patiently = { timeout: 60_000, interval: 100 };
 
 let cluster: MixedCluster;
 
@@ -31,7 +29,7 @@ function paid(): Promise<string[]> {
   return Promise.all(all.map((id) => send("GET", `kv/paid?node=${id}`)));
 }
 
-test("a write that one node has lost is back after the upgrade", { timeout: timeoutMs }, async () => {
+test("a write that one node has lost is back after the upgrade", async () => {
   cluster = await MixedCluster.make("75fb1e0");
   onTestFinished(async () => {
     await cluster.stop();
@@ -55,7 +53,7 @@ test("a write that one node has lost is back after the upgrade", { timeout: time
     await cluster.deploy("present", id);
     await cluster.untilReady(...all);
   }
-  await expect.poll(paid, patiently).toEqual(["yes", "yes", "yes"]);
+  await expect.poll(paid, patience).toEqual(["yes", "yes", "yes"]);
   const rebuilt = cluster.lines.filter((line) => line.includes('"state":"rebuilt"'));
   expect(rebuilt).toHaveLength(1);
   expect(rebuilt[0]).toContain('"node":"n3"');

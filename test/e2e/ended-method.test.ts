@@ -2,6 +2,7 @@
 
 import { expect, onTestFinished, test } from "vitest";
 import { readDeployment } from "../../scripts/lib/deployment.ts";
+import { withCalmTiming } from "../../src/local/calm-timing.ts";
 import { startWorkers } from "../../src/local/local-worker.ts";
 
 test.each([
@@ -10,7 +11,7 @@ test.each([
 ])("the Worker and all objects go on, %s Node.js compatibility", async (_, compatibilityFlags) => {
   const { compatibilityDate } = readDeployment();
   const worker = { name: "app", entry: "test/support/ended-method.ts", objects: { TALLY: "Tally", PLAIN: "Plain" } };
-  const variables = { RAFT_PROFILE: "laptop" };
+  const variables = withCalmTiming({ ...readDeployment().variables, RAFT_PROFILE: "laptop" });
   const miniflare = await startWorkers([{ ...worker, variables, compatibilityDate, compatibilityFlags }]);
   onTestFinished(() => miniflare.dispose());
   for (const method of ["add", "addLater"]) {

@@ -1,26 +1,19 @@
 /** Tests etcd's API of a whole cluster over real HTTP and WebSockets. */
 
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { type LocalCluster, startCalmCluster } from "../support/calm-cluster.ts";
+import { type LocalCluster, startTestCluster } from "../support/test-cluster.ts";
 import { ChunkedRequest } from "./chunks.ts";
+import { patience } from "./patience.ts";
 
 type Json = Record<string, unknown>;
 
 let cluster: LocalCluster;
-const statePath = mkdtempSync(join(tmpdir(), "durable-raft-etcd-"));
 
 beforeAll(async () => {
-  cluster = await startCalmCluster({ statePath });
-  await cluster.untilReady(30_000);
+  cluster = await startTestCluster();
 });
 
-afterAll(async () => {
-  await cluster.stop();
-  rmSync(statePath, { recursive: true });
-});
+afterAll(() => cluster.stop());
 
 async function call(method: string, body: unknown): Promise<Json> {
   const response = await fetch(new URL(`/v3/${method}`, cluster.url), { method: "POST", body: JSON.stringify(body) });
@@ -135,7 +128,7 @@ test("members are added, promoted, made leader and removed", async () => {
   expect(member).toMatchObject({ name: "n4", isLearner: true });
   // Until the learner has caught up, this is refused.
   const promoted = async (): Promise<unknown> => (await call("cluster/member/promote", { ID: member["ID"] }))["error"];
-  await expect.poll(promoted, { timeout: 30_000 }).toBeUndefined();
+  await expect.poll(promoted, patience).toBeUndefined();
   expect(await call("maintenance/transfer-leadership", { targetID: member["ID"] })).toEqual({});
   expect(await call("maintenance/status", {})).toMatchObject({ leader: member["ID"] });
   expect((await call("cluster/member/remove", { ID: member["ID"] }))["members"]).toHaveLength(3);

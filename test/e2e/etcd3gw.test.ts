@@ -1,12 +1,10 @@
 /** Runs the unchanged Python package etcd3gw against a whole cluster, if the package is installed. */
 
 import { execFile, spawnSync } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { expect, test } from "vitest";
-import { startCalmCluster } from "../support/calm-cluster.ts";
+import { startTestCluster } from "../support/test-cluster.ts";
 import { projectPath } from "../support/source-tree.ts";
 
 const script = join(projectPath, "test/e2e/etcd3gw-client.py");
@@ -16,15 +14,12 @@ const python = ["python3", "/usr/bin/python3"].find(
 );
 
 test.skipIf(python === undefined)("etcd3gw works as its users expect", async () => {
-  const statePath = mkdtempSync(join(tmpdir(), "durable-raft-etcd3gw-"));
-  const cluster = await startCalmCluster({ statePath });
+  const cluster = await startTestCluster();
   try {
-    await cluster.untilReady(30_000);
     const { hostname, port } = cluster.url;
-    const { stdout } = await promisify(execFile)(python ?? "python3", [script, hostname, port], { timeout: 50_000 });
+    const { stdout } = await promisify(execFile)(python ?? "python3", [script, hostname, port]);
     expect(stdout.trim().split("\n")).toHaveLength(16);
   } finally {
     await cluster.stop();
-    rmSync(statePath, { recursive: true });
   }
 });

@@ -1,8 +1,8 @@
 /** A cluster whose databases are full long before their configured limit, as on a smaller plan. */
 
-import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type SmallCluster, startSmallCluster } from "../../scripts/soak/small-disks.ts";
+import { patience } from "./patience.ts";
 
 let cluster: SmallCluster;
 
@@ -33,10 +33,6 @@ test("each node fails once, then the store is full like one with a limit, and ta
   const failures = cluster.aborts.length;
   for (const key of written) expect(await status("GET", key)).toBe(200);
   for (const key of written.slice(1)) expect(await status("DELETE", key)).toBe(200);
-  for (let left = 50; left > 0 && last !== 201; left -= 1) {
-    await sleep(100);
-    last = await status("PUT", "again", value);
-  }
-  expect(last).toBe(201);
+  await expect.poll(() => status("PUT", "again", value), { ...patience, interval: 100 }).toBe(201);
   expect(cluster.aborts.length).toBeLessThanOrEqual(failures + 1);
-}, 120_000);
+});

@@ -5,15 +5,16 @@ import { afterAll, describe, expect, test, vi } from "vitest";
 import { WebSocket } from "ws";
 import { control } from "../../src/local/control.ts";
 import { startCluster } from "../../src/local/testing.ts";
-import { steady } from "../support/calm-cluster.ts";
+import { steady } from "../support/steady-timing.ts";
+import { patience } from "./patience.ts";
 
 const cluster = await startCluster({
   config: join(import.meta.dirname, "held-sockets/wrangler.toml"),
-  vars: { RAFT_FORMAT: "0.5", RAFT_TIMINGS: { laptop: steady } },
+  vars: { RAFT_FORMAT: "0.5", ...steady },
 });
 afterAll(() => cluster.stop());
 
-const soon = (check: () => unknown): Promise<unknown> => vi.waitFor(check, { timeout: 40_000 });
+const soon = (check: () => unknown): Promise<unknown> => vi.waitFor(check, patience);
 const call = async (room: string, method: string): Promise<unknown> =>
   (await cluster.fetch(`/${room}/${method}`)).json();
 

@@ -3,18 +3,18 @@
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, afterEach, expect, onTestFinished, test } from "vitest";
+import { calmTiming } from "../../src/local/calm-timing.ts";
 import { startCluster } from "../../src/local/testing.ts";
-import { steady } from "../support/calm-cluster.ts";
+import { steady } from "../support/steady-timing.ts";
 import { projectPath } from "../support/source-tree.ts";
+import { patience } from "./patience.ts";
 
 const logged: string[] = [];
 const config = join(projectPath, "test/support/hibernation.toml");
-const vars = { RAFT_TIMINGS: { laptop: steady } };
-const cluster = await startCluster({ config, vars, onLog: (line) => void logged.push(line) });
+const cluster = await startCluster({ config, vars: steady, onLog: (line) => void logged.push(line) });
 afterEach(() => cluster.heal());
 afterAll(() => cluster.stop());
 
-const patience = { timeout: 20_000 };
 const probe = async (): Promise<{ withheld: number; idleStarts: number }> => (await cluster.fetch("/probe")).json();
 
 async function enter(room: string, name: string, node?: string) {
@@ -222,7 +222,7 @@ test("all nodes of an idle room leave the memory, and its sockets stay", async (
   const [one, two, three] = await enterAtEachNode("idle");
   let count = 0;
   // workerd evicts an object after 10 s without an event, and to look is one. A busy machine needs the longer pause.
-  for (const pauseMs of [steady.idleAfterMs + 14_000, 30_000]) {
+  for (const pauseMs of [calmTiming.idleAfterMs + 14_000, 30_000]) {
     await sleep(pauseMs);
     two.send("marco");
     await two.expectNext("polo");
@@ -232,4 +232,4 @@ test("all nodes of an idle room leave the memory, and its sockets stay", async (
     if ((await probe()).idleStarts >= 6) break;
   }
   expect((await probe()).idleStarts).toBeGreaterThanOrEqual(6);
-}, 90_000);
+});

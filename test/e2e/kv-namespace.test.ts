@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { connect } from "../../src/client/index.ts";
-import { type LocalCluster, startCalmCluster } from "../support/calm-cluster.ts";
+import { type LocalCluster, startTestCluster } from "../support/test-cluster.ts";
 import { CloudflareKv, inSeconds } from "../support/cloudflare-kv.ts";
 import { Raftctl } from "../support/raftctl.ts";
 
@@ -17,15 +17,13 @@ const older = [
   { name: "by-flags", compatibilityDate: "2023-08-10", compatibilityFlags: ["rpc", "fetcher_no_get_put_delete"] },
 ];
 
-let statePath: string;
+const folder = mkdtempSync(join(tmpdir(), "durable-raft-kv-"));
 let cluster: LocalCluster;
 let consumer: URL;
 
 beforeAll(async () => {
-  statePath = mkdtempSync(join(tmpdir(), "durable-raft-kv-"));
   const service = { worker: "durable-raft", exportName: "KvNamespace" };
-  cluster = await startCalmCluster({
-    statePath,
+  cluster = await startTestCluster({
     companions: [
       {
         name: "consumer",
@@ -41,13 +39,12 @@ beforeAll(async () => {
       ...older.map((worker) => ({ ...worker, entry: "test/support/kv-consumer.ts", services: { OTHER_KV: service } })),
     ],
   });
-  await cluster.untilReady(30_000);
   consumer = await cluster.addressOf("consumer");
 });
 
 afterAll(async () => {
   await cluster.stop();
-  rmSync(statePath, { recursive: true });
+  rmSync(folder, { recursive: true });
 });
 
 test("every step comes to the same", async () => {
@@ -113,7 +110,7 @@ test("keys that raftctl has copied read as they did in Workers KV", async () => 
   const details = { metadata: { title: "語".repeat(330) }, expiration: inSeconds(600) };
   kv.pairs.set("plain", { value: "1" }).set("ä/?", { value: Uint8Array.of(255, 0), ...details });
   const settings = Object.entries(variables).map(([name, value]) => `${name}=${value}`);
-  const raftctl = new Raftctl(statePath, String(cluster.url));
+  const raftctl = new Raftctl(folder, String(cluster.url));
   const result = await raftctl.run(`${settings.join(" ")} raftctl sync-kv namespace --prefix moved/`);
   expect(result).toEqual({ code: 0, output: "2 keys copied, 0 deleted, 2 equal on both sides\n", errors: "" });
   const response = await fetch(new URL("/moved", consumer));

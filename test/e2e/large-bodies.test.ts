@@ -1,25 +1,16 @@
 /** Tests that a client with a large body gets the response that refuses it, and not a broken connection. */
 
-import { mkdtempSync, rmSync } from "node:fs";
 import { connect } from "node:net";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { type LocalCluster, startCalmCluster } from "../support/calm-cluster.ts";
+import { type LocalCluster, startTestCluster } from "../support/test-cluster.ts";
 
-let statePath: string;
 let cluster: LocalCluster;
 
 beforeAll(async () => {
-  statePath = mkdtempSync(join(tmpdir(), "durable-raft-large-"));
-  cluster = await startCalmCluster({ statePath });
-  await cluster.untilReady(30_000);
+  cluster = await startTestCluster();
 });
 
-afterAll(async () => {
-  await cluster.stop();
-  rmSync(statePath, { recursive: true });
-});
+afterAll(() => cluster.stop());
 
 test.each([
   ["PUT", "/v1/kv/large", 413],

@@ -7,6 +7,7 @@ import { WebSocket } from "ws";
 import { startCluster } from "../../src/local/testing.ts";
 import { joinTinyBase, joinTldraw, joinYjs } from "./libraries/clients.ts";
 import { answer, halfAnswer, startModel } from "./libraries/model.ts";
+import { patience } from "./patience.ts";
 
 const model = await startModel();
 const cluster = await startCluster({
@@ -21,7 +22,6 @@ afterAll(async () => {
   model.stop();
 });
 
-const patience = { timeout: 45_000 };
 const read = async (path: string): Promise<string> => await (await cluster.fetch(path)).text();
 // A compressed response would not arrive piece by piece.
 const post = (path: string, body: string): Promise<Response> =>
@@ -69,7 +69,7 @@ describe.each([
       Promise.all(groups.map((group) => cluster.stopLeader({ binding, group }))),
   },
   { fault: "a deploy", name: "deployed", cause: () => cluster.restart() },
-])("after $fault", { timeout: 145_000 }, ({ name, cause }) => {
+])("after $fault", ({ name, cause }) => {
   test("an agent has its state, runs interrupted and pending schedules, and ends an interrupted response", async () => {
     const [writer, listener] = [await joinAgent("clerk", name), await joinAgent("clerk", name)];
     writer.setState(["first"]);
@@ -144,24 +144,17 @@ describe.each([
   );
 });
 
-test(
-  "an agent moves in and back with its state and schedules, and its clients reconnect",
-  { timeout: 145_000 },
-  async () => {
-    const [writer, old] = [
-      await joinAgent("old", "mover"),
-      await joinAgent("old", "mover", { WebSocket: PromptSocket }),
-    ];
-    writer.setState(["first"]);
-    await expect.poll(() => old.state, patience).toEqual(["first"]);
-    expect(await read("/later-on-both/mover")).toBe("replicated");
-    const moved = await joinAgent("moving", "mover");
-    for (const client of [old, moved]) {
-      await expect.poll(() => client.state, patience).toEqual(["first", answer, answer]);
-    }
+test("an agent moves in and back with its state and schedules, and its clients reconnect", async () => {
+  const [writer, old] = [await joinAgent("old", "mover"), await joinAgent("old", "mover", { WebSocket: PromptSocket })];
+  writer.setState(["first"]);
+  await expect.poll(() => old.state, patience).toEqual(["first"]);
+  expect(await read("/later-on-both/mover")).toBe("replicated");
+  const moved = await joinAgent("moving", "mover");
+  for (const client of [old, moved]) {
+    await expect.poll(() => client.state, patience).toEqual(["first", answer, answer]);
+  }
 
-    await cluster.restart({ vars: { MODEL_URL: model.url, RAFT_PROFILE: "world", RAFT_MOVE_BACK: ["MOVED_CLERK"] } });
-    expect(await read("/later-on-both/mover")).toBe("plain");
-    await expect.poll(() => moved.state, patience).toEqual(["first", answer, answer, answer, answer]);
-  },
-);
+  await cluster.restart({ vars: { MODEL_URL: model.url, RAFT_PROFILE: "world", RAFT_MOVE_BACK: ["MOVED_CLERK"] } });
+  expect(await read("/later-on-both/mover")).toBe("plain");
+  await expect.poll(() => moved.state, patience).toEqual(["first", answer, answer, answer, answer]);
+});

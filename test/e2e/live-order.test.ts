@@ -3,11 +3,16 @@
 import { expect, onTestFinished, test } from "vitest";
 import { readDeployment } from "../../scripts/lib/deployment.ts";
 import { live } from "../../src/live/index.ts";
+import { withCalmTiming } from "../../src/local/calm-timing.ts";
 import { startWorkers } from "../../src/local/local-worker.ts";
 
 test("a short message does not pass a long one for which the object has no space", async () => {
   const { compatibilityDate, compatibilityFlags } = readDeployment();
-  const variables = { RAFT_PROFILE: "laptop", RAFT_STORE: { maxBytes: 3_000_000 } };
+  const variables = withCalmTiming({
+    ...readDeployment().variables,
+    RAFT_PROFILE: "laptop",
+    RAFT_STORE: { maxBytes: 3_000_000 },
+  });
   const worker = { name: "board", entry: "test/support/full-board.ts", objects: { BOARDS: "Board" }, variables };
   const miniflare = await startWorkers([{ ...worker, compatibilityDate, compatibilityFlags }]);
   onTestFinished(() => miniflare.dispose());

@@ -1,12 +1,13 @@
 /** Tests the browser side of replicated objects while the nodes that serve it crash. */
 
 import type { Miniflare } from "miniflare";
-import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { WebSocket } from "undici";
 import { readDeployment } from "../../scripts/lib/deployment.ts";
+import { withCalmTiming } from "../../src/local/calm-timing.ts";
 import { startWorkers } from "../../src/local/local-worker.ts";
 import { live, type LiveConnection, LiveError } from "../../src/live/index.ts";
+import { patience } from "./patience.ts";
 
 let miniflare: Miniflare;
 let url: URL;
@@ -21,7 +22,7 @@ beforeAll(async () => {
     compatibilityDate,
     compatibilityFlags,
     objects: { COUNTERS: "CrashingCounter" },
-    variables: { RAFT_PROFILE: "laptop" },
+    variables: withCalmTiming({ ...readDeployment().variables, RAFT_PROFILE: "laptop" }),
   };
   miniflare = await startWorkers([worker]);
   url = new URL("/api/counter", await miniflare.unsafeGetDirectURL("examples"));
@@ -39,12 +40,22 @@ function watch(seen: unknown[]): Promise<LiveConnection> {
   });
 }
 
-/** Crashes the nodes one after the other. */
-async function crashNodes(): Promise<void> {
-  for (let count = 0; count < 6; count += 1) {
-    await sleep(700);
-    await fetch(new URL(`/crash?node=n${(count % 3) + 1}`, url));
+/** Sends the messages without waiting for their answers. Crashes the nodes in turn, each time a further seventh has arrived. */
+async function sendWhileNodesCrash(
+  sender: LiveConnection,
+  messages: readonly unknown[],
+  seen: unknown[],
+): Promise<void> {
+  const share = Math.ceil(messages.length / 7);
+  const answers: Promise<unknown>[] = [];
+  for (let crashes = 0; answers.length < messages.length; crashes += 1) {
+    const sent = answers.length;
+    answers.push(...messages.slice(sent, sent + share).map((message) => sender.send(message)));
+    await expect.poll(() => seen.length, { ...patience, interval: 1 }).toBeGreaterThan(sent);
+    if (crashes < 6) await fetch(new URL(`/crash?node=n${(crashes % 3) + 1}`, url));
   }
+  await Promise.all(answers);
+  await expect.poll(() => seen.length, patience).toBe(messages.length);
 }
 
 test("calls take effect once, and messages arrive once and in order, while nodes crash", async () => {
@@ -52,15 +63,7 @@ test("calls take effect once, and messages arrive once and in order, while nodes
   const losses: boolean[] = [];
   const watcher = await watch(seen);
   const sender = live(url, { onStatus: (isConnected) => void losses.push(!isConnected) });
-  const crashes = crashNodes();
-  const answers = [];
-  for (let count = 0; count < 200; count += 1) {
-    answers.push(sender.send(1));
-    await sleep(20);
-  }
-  await Promise.all(answers);
-  await crashes;
-  await expect.poll(() => seen.length, { timeout: 20_000 }).toBe(200);
+  await sendWhileNodesCrash(sender, Array.from({ length: 200 }).fill(1), seen);
   expect(seen).toEqual(Array.from({ length: 200 }, (_, place) => place + 1));
   expect(losses).toContain(true);
   watcher.close();
@@ -71,16 +74,8 @@ test("a client's messages keep their order while nodes crash", async () => {
   const seen: string[] = [];
   const watcher = await watch(seen);
   const sender = live(url);
-  const crashes = crashNodes();
   const texts = Array.from({ length: 400 }, (_, place) => `message ${place}`);
-  const answers = [];
-  for (const text of texts) {
-    answers.push(sender.send(text));
-    await sleep(10);
-  }
-  await Promise.all(answers);
-  await crashes;
-  await expect.poll(() => seen.length, { timeout: 20_000 }).toBe(texts.length);
+  await sendWhileNodesCrash(sender, texts, seen);
   expect(seen).toEqual(texts);
   watcher.close();
   sender.close();

@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { bundleWorker, stopBundler } from "../../src/local/bundle.ts";
+import type { Format } from "../../src/settings/format.ts";
 import { Network } from "../chaos/network.ts";
 import { type NodeServer, type NodeSettings, serveNode } from "../chaos/node-server.ts";
 import { settingsOf } from "../chaos/node-settings.ts";
@@ -14,10 +15,12 @@ import { bundleReleased } from "../released/bundle.ts";
 import { Random } from "../sim/random.ts";
 import { Leaderships } from "../smoke/leaderships.ts";
 import { indexStatement } from "../support/store-content.ts";
+import { patience } from "./patience.ts";
 
 export type Release = "released" | "present";
 
-const readyWithinMs = 60_000;
+/** What a new project of a release has. Earlier releases have no such setting, which means "0.3". */
+const formatOf: Readonly<Record<string, Format>> = { d354855a: "0.4", "9f29c3bf": "0.5" };
 
 export class MixedNode {
   /** Where the Worker in front of this node takes requests, or took them last. */
@@ -105,7 +108,7 @@ export class MixedCluster {
     const network: Network = new Network(new Random(0), urlOf);
     const word = randomUUID();
     const place = { folder, network: await network.listen(), word, scriptPath: "" };
-    const nodes = settingsOf(3, place, { CHAOS_MUTANT: "" }).map(
+    const nodes = settingsOf(3, place, { CHAOS_MUTANT: "", RAFT_FORMAT: formatOf[commit] ?? "0.3" }).map(
       (settings) => new MixedNode(settings, word, (line) => cluster.heard(line)),
     );
     const cluster = new MixedCluster(folder, network, nodes);
@@ -121,7 +124,7 @@ export class MixedCluster {
   /** Waits until these nodes see a leader that serves. */
   async untilReady(...ids: readonly string[]): Promise<void> {
     const nodes = this.nodes.filter(({ id }) => ids.includes(id));
-    await untilReady(nodes, readyWithinMs);
+    await untilReady(nodes, patience.timeout);
   }
 
   urls(): readonly string[] {

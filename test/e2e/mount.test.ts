@@ -11,6 +11,7 @@ import { startCluster, type TestCluster } from "../../src/local/testing.ts";
 import { readBlocks } from "../support/examples.ts";
 import { Raftctl } from "../support/raftctl.ts";
 import { projectPath } from "../support/source-tree.ts";
+import { patience } from "./patience.ts";
 
 const blocks = readBlocks("docs/start/mount.md");
 const blockIn = (wanted: string): string => blocks.find(({ language }) => language === wanted)?.text ?? "";
@@ -68,6 +69,11 @@ test("the application keeps its routes and assets", async () => {
   expect([await textAt("/api/hello"), await textAt("/stores")]).toEqual(["Hello", "The shop"]);
 });
 
+test("the assets keep the paths below /live/, and a POST there still fires the cron trigger", async () => {
+  for (const name of ["cron", "network", "leader/x", "store/x"]) expect(await textAt(`/live/${name}`)).toBe("The shop");
+  expect(await textAt("/live/cron", { method: "POST" })).toMatch(/has run|no handler scheduled/);
+});
+
 test("the client of a test finds the store, and watches it", async () => {
   const raft = cluster.connect();
   const { revision } = await raft.put("a//b%", "1");
@@ -107,7 +113,7 @@ test.skipIf(executablePath === "")("the console works below the path", async () 
     Number((await cluster.fetch("/store/v1/kv/coffee")).headers.get("x-raft-index"));
   const before = await index();
   await page.goto(`${cluster.url}/store/#/live?tour=1`);
-  await expect.poll(index, { timeout: 20_000 }).toBeGreaterThan(before + 10);
+  await expect.poll(index, patience).toBeGreaterThan(before + 10);
   expect(await raft.list({ prefix: "live/" })).toMatchObject({ revision, entries: [] });
 
   await page.goto(`${cluster.url}/store/#/backups`);
@@ -126,16 +132,15 @@ test("a transaction over the binding survives the loss of the leader", async () 
   expect(await cluster.connect().getText("sold")).toBe("2");
 });
 
-test("on the emulated network, each isolate has its own location, and so have its bindings", async () => {
+test("on the emulated network, each isolate has its own location, and its bindings have the faults", async () => {
   await using far = await startCluster({ config, network: true });
   await far.connect().put("near", "value");
   const from = (region: string): RequestInit => ({ headers: { "x-network-region": region } });
   const stale = await far.fetch("/store/v1/kv/near?consistency=stale", from("enam"));
   expect(stale.headers.get("x-raft-served-by")).toBe("n2");
-  for (const path of ["/api/read", "/api/connect"]) {
-    const startMs = performance.now();
-    expect(await (await far.fetch(path, from("oc"))).text()).toBe("value");
-    // A lower bound, which a busy machine can't break: the nearest node is an ocean away.
-    expect(performance.now() - startMs).toBeGreaterThan(150);
-  }
+  const read = (): Promise<boolean[]> =>
+    Promise.all(["/api/read", "/api/connect"].map(async (path) => (await far.fetch(path, from("oc"))).ok));
+  expect(await read()).toEqual([true, true]);
+  await far.fetch("/_durable-raft/network", { method: "PUT", body: '{"refusal":"spendingLimit"}' });
+  expect(await read()).toEqual([false, false]);
 });

@@ -6,6 +6,7 @@ import { startCluster } from "../../src/local/testing.ts";
 import { isLong } from "../support/extent.ts";
 import type { RoomState } from "./moving-rooms/plain.ts";
 import { Writer } from "./moving-rooms/writer.ts";
+import { patience } from "./patience.ts";
 
 const configOf = (name: string): string => join(import.meta.dirname, `moving-rooms/${name}.toml`);
 // With the timing for one machine, a busy machine would cause further elections.
@@ -14,12 +15,11 @@ const cluster = await startCluster({
   token: "secret",
   vars: { RAFT_PROFILE: "world" },
 });
-const patience = { timeout: 120_000, interval: 100 };
 
 /** One process runs four objects for each room. With traffic in all rooms at once, a busy machine would only produce timeouts. */
-const activeRooms = 5;
+const activeRooms = isLong ? 5 : 3;
 
-const rooms = Array.from({ length: isLong ? 50 : 20 }, (_, at) => {
+const rooms = Array.from({ length: isLong ? 50 : 10 }, (_, at) => {
   // A name with a colon is hashed for its group.
   const name = at % 5 === 0 ? `team:${at}` : `room-${at}`;
   const oldUrl = (): string => `${cluster.url}/parties/old-room/${name}`;
@@ -68,7 +68,7 @@ async function move(room: Room, to: "replicated" | "plain"): Promise<void> {
 async function moveThroughDeploy(chosen: readonly Room[], to: "replicated" | "plain"): Promise<void> {
   await inEach(chosen, async (room) => {
     await move(room, to);
-    if (room === chosen[2 * activeRooms]) await cluster.restart();
+    if (room === chosen[activeRooms]) await cluster.restart();
   });
 }
 

@@ -18,6 +18,7 @@ import {
 import { readDataSet } from "../smoke/data-set.ts";
 import { Leaderships } from "../smoke/leaderships.ts";
 import { runLoad } from "../smoke/load.ts";
+import { patience } from "./patience.ts";
 
 interface Network {
   readonly cluster: LocalCluster;
@@ -50,10 +51,10 @@ async function startNetwork({ onTestFinished }: TestContext): Promise<Network> {
     await cluster.stop();
     rmSync(statePath, { recursive: true });
   });
-  await cluster.untilReady(30_000);
+  await cluster.untilReady(patience.timeout);
   const { origin } = cluster.url;
   const counts = async (): Promise<Counts> =>
-    (await (await fetch(`${origin}/live/network`)).json<{ counts: Counts }>()).counts;
+    (await (await fetch(`${origin}/_durable-raft/network`)).json<{ counts: Counts }>()).counts;
   return { cluster, origin, leaderships, log, counts };
 }
 
@@ -76,7 +77,7 @@ const unbroken = { too_deep: 0, past_alarms: 0, r2_refusals: 0, queued_calls: 0 
 const maxTimerChain = 10;
 
 // The runs mostly wait for the network.
-describe.concurrent("on the network", { timeout: 240_000 }, () => {
+describe.concurrent("on the network", () => {
   test("each write takes effect once while the leader crashes three times", async (context) => {
     const { expect } = context;
     const { cluster, leaderships, counts } = await startNetwork(context);

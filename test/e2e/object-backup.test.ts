@@ -18,7 +18,7 @@ test("the Worker of this test has the lines of the manual", () => {
 test.each([1, 11])("an object of %i MB goes to R2 and back", async (megabytes) => {
   const statePath = mkdtempSync(join(tmpdir(), "raft-object-backup-"));
   onTestFinished(() => rmSync(statePath, { recursive: true, force: true }));
-  const cluster = await startLocalCluster({ ...backupWorker, statePath });
+  const cluster = await startLocalCluster({ ...backupWorker, statePath, isCalm: true });
   onTestFinished(() => cluster.stop());
   expect(await (await fetch(new URL("restore", cluster.url))).text()).toContain("The bucket has no export");
   expect((await backUpAndRestore(cluster.url, megabytes)).bytes).toBeGreaterThan(megabytes * 1e6);

@@ -13,18 +13,18 @@ import { Output } from "../../src/cli/terminal/output.ts";
 import { prepareWords } from "../../src/cli/words.ts";
 import { type ObjectState, RaftAdmin } from "../../src/client/index.ts";
 import { finding } from "../../src/cluster/health/findings.ts";
-import { laptop, type LocalCluster } from "../support/calm-cluster.ts";
+import type { LocalCluster } from "../support/test-cluster.ts";
+import { patience } from "./patience.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "durable-raft-objects-"));
 const token = "token-of-the-deployment-0123456789";
 const markup = `<b>a/b?c&d#é ${"x".repeat(60)}`;
 const names = ["room-1", "room-2", "..", markup];
-const patience = { timeout: 20_000 };
 let cluster: LocalCluster;
 
 beforeAll(async () => {
-  const variables = { API_TOKEN: token, RAFT_TIMINGS: { laptop } };
-  cluster = await startRooms({ statePath: join(folder, "state"), variables });
+  const variables = { API_TOKEN: token };
+  cluster = await startRooms({ statePath: join(folder, "state"), isCalm: true, variables });
   for (const name of names) await visitRoom(cluster, name, "first");
 });
 

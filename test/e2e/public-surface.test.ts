@@ -1,26 +1,17 @@
 /** Tests that internal paths of nodes and test routes are unreachable from outside. */
 
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { type LocalCluster, startCalmCluster } from "../support/calm-cluster.ts";
+import { type LocalCluster, startTestCluster } from "../support/test-cluster.ts";
 import { internalHeader, internalPath } from "../../src/protocol/calls.ts";
 
-let statePath: string;
 let cluster: LocalCluster;
 const logged: string[] = [];
 
 beforeAll(async () => {
-  statePath = mkdtempSync(join(tmpdir(), "durable-raft-surface-"));
-  cluster = await startCalmCluster({ statePath, entry: "test/support/worker.ts", onLog: (line) => logged.push(line) });
-  await cluster.untilReady(30_000);
+  cluster = await startTestCluster({ entry: "test/support/worker.ts", onLog: (line) => logged.push(line) });
 });
 
-afterAll(async () => {
-  await cluster.stop();
-  rmSync(statePath, { recursive: true });
-});
+afterAll(() => cluster.stop());
 
 const hidden = [
   ...Object.values(internalPath).filter((path) => path !== internalPath.metrics),

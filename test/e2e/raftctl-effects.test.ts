@@ -14,10 +14,11 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
-import { type LocalCluster, startCalmCluster } from "../support/calm-cluster.ts";
+import { type LocalCluster, startTestCluster } from "../support/test-cluster.ts";
 import { connect, RaftAdmin, type RaftClient } from "../../src/client/index.ts";
 import { maxKeyBytes } from "../../src/kv/limits.ts";
 import { Raftctl } from "../support/raftctl.ts";
+import { patience } from "./patience.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "durable-raft-effects-"));
 let cluster: LocalCluster;
@@ -25,10 +26,9 @@ let raftctl: Raftctl;
 let raft: RaftClient;
 
 beforeAll(async () => {
-  cluster = await startCalmCluster({ statePath: join(folder, "state") });
+  cluster = await startTestCluster();
   raftctl = new Raftctl(folder, cluster.url.origin);
   raft = connect({ url: cluster.url.origin });
-  await cluster.untilReady(30_000);
 });
 
 afterAll(async () => {
@@ -427,7 +427,6 @@ describe.skipIf(process.platform !== "linux")("paths", () => {
 
 describe.skipIf(process.platform !== "linux").concurrent("work under a lock", () => {
   const hasTerminals = spawnSync("script", ["-qec", "true", "/dev/null"]).status === 0;
-  const soon = { timeout: 30_000, interval: 20 };
 
   beforeAll(() => {
     // It ignores SIGTERM, and ends by itself only when the test is over.
@@ -437,7 +436,7 @@ describe.skipIf(process.platform !== "linux").concurrent("work under a lock", ()
 
   /** Returns whether the worker of a lock still runs, once it has started. */
   async function workerOf(name: string): Promise<() => boolean> {
-    const pid = await vi.waitFor(() => textIn(`${name}.pid`).trim(), soon);
+    const pid = await vi.waitFor(() => textIn(`${name}.pid`).trim(), patience);
     return () => /^State:\s+[^Z]/m.test(spawnSync("cat", [`/proc/${pid}/status`], { encoding: "utf8" }).stdout);
   }
 
@@ -498,7 +497,7 @@ describe.skipIf(process.platform !== "linux").concurrent("work under a lock", ()
     };
     const [first] = guards();
     process.kill(Number(first), "SIGKILL");
-    await vi.waitFor(() => expect(guards().filter((pid) => pid !== first)).toHaveLength(1), soon);
+    await vi.waitFor(() => expect(guards().filter((pid) => pid !== first)).toHaveLength(1), patience);
     child.kill("SIGKILL");
     expect(await raft.withLock("f", async () => runs())).toBe(false);
   });

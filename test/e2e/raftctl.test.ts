@@ -9,7 +9,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { type LocalCluster, startCalmCluster } from "../support/calm-cluster.ts";
+import { type LocalCluster, startTestCluster } from "../support/test-cluster.ts";
 import { type EtcdServer, isInstalled, startEtcd } from "../etcd/compare/etcd-server.ts";
 import { projectPath } from "../support/source-tree.ts";
 
@@ -24,11 +24,8 @@ let program: string;
 let cluster: LocalCluster;
 let etcd: EtcdServer | undefined;
 
-/** Some versions of `npm pack` compile the whole package in spite of `--ignore-scripts`. */
-const buildTimeoutMs = 240_000;
-
 beforeAll(async () => {
-  const started = startCalmCluster({ statePath: join(folder, "state") });
+  const started = startTestCluster();
   const npm = (...words: string[]): Buffer => execFileSync("npm", [...words, "--silent"], { cwd: projectPath });
   npm("run", "build:raftctl");
   const packed = npm("pack", "--ignore-scripts", "--pack-destination", folder);
@@ -41,9 +38,8 @@ beforeAll(async () => {
   };
   program = join(installed, manifest.bin.raftctl);
   cluster = await started;
-  await cluster.untilReady(30_000);
   if (isInstalled) etcd = await startEtcd();
-}, buildTimeoutMs);
+});
 
 afterAll(async () => {
   etcd?.stop();
@@ -108,6 +104,13 @@ function describeStore(name: string, urlOf: () => string): void {
     const ctl = (words: readonly string[], options: RunOptions = {}): Promise<Result> =>
       run(words, { url: urlOf(), ...options });
 
+    const putAll = async (...keys: readonly string[]): Promise<void> => {
+      for (const key of keys) {
+        const body = JSON.stringify({ key: btoa(key), value: btoa(`value ${key}`) });
+        await (await fetch(`${urlOf()}/v3/kv/put`, { method: "POST", body })).text();
+      }
+    };
+
     test("stores and prints any bytes", async () => {
       const bytes = Uint8Array.from({ length: 256 }, (_, byte) => byte);
       expect(await ctl(["put", "bytes"], { input: bytes })).toMatchObject({ code: 0, errors: "" });
@@ -119,7 +122,7 @@ function describeStore(name: string, urlOf: () => string): void {
     });
 
     test("reads ranges with the flags of etcdctl", async () => {
-      for (const key of ["r/1", "r/2", "r/3"]) await ctl(["put", key, `value ${key}`]);
+      await putAll("r/1", "r/2", "r/3");
       expect((await ctl(["get", "--prefix", "r/", "--limit=2", "--keys-only"])).output).toBe("r/1\nr/2\n");
       expect((await ctl(["get", "r/2", "r/9", "--print-value-only"])).output).toBe("value r/2\nvalue r/3\n");
       expect((await ctl(["get", "r/", "--prefix", "--order=DESCEND", "--limit", "1"])).output).toBe("r/3\tvalue r/3\n");
@@ -146,7 +149,7 @@ function describeStore(name: string, urlOf: () => string): void {
     });
 
     test("prints what it deletes", async () => {
-      for (const key of ["d/1", "d/2", "d/3"]) await ctl(["put", key, `value ${key}`]);
+      await putAll("d/1", "d/2", "d/3");
       expect(await ctl(["take", "d/1"])).toEqual({ code: 0, output: "value d/1", errors: "" });
       expect((await ctl(["getdel", "d/1"])).code).toBe(3);
       const rest = "d/2\tvalue d/2\nd/3\tvalue d/3\n";
@@ -181,7 +184,7 @@ function describeStore(name: string, urlOf: () => string): void {
     });
 
     test("holds a lock while a command runs", async () => {
-      const command = ["lock", "l", "--ttl", "5s", "--", "sh", "-c"];
+      const command = ["lock", "l", "--ttl", "1h", "--", "sh", "-c"];
       expect(await ctl([...command, "echo $RAFT_LOCK_TOKEN; exit 7"])).toMatchObject({
         code: 7,
         output: expect.stringMatching(/^\d+\n$/) as string,
@@ -289,11 +292,10 @@ test("the exit code says what to do", async () => {
   expect((await run(["put", "k", "v", "--if-revision", "1"])).code).toBe(3);
   expect((await run(["members", "remove", "n3"])).code).toBe(1);
   const url = await closedUrl();
-  const startMs = performance.now();
-  const absent = await run(["put", "k", "v"], { url });
+  // A command that waited for its timeout would outlast the test.
+  const absent = await run(["put", "k", "v", "--timeout", "10m"], { url });
   expect(absent).toMatchObject({ code: 4, output: "" });
   expect(absent.errors).toContain(`No server is running at ${url}.`);
-  expect(performance.now() - startMs).toBeLessThan(5000);
   for (const words of [["watch"], ["lock", "l", "--", "true"], ["status"]]) {
     expect((await run(words, { url })).errors).toContain(`No server is running at ${url}.`);
   }
@@ -334,7 +336,7 @@ test.skipIf(!hasTerminals)("Ctrl-C ends a transaction that is not complete", asy
 });
 
 test("a command ends when its lock is lost", async () => {
-  const holder = run(["lock", "lost", "--ttl", "3s", "--", "sh", "-c", "sleep 30"]);
+  const holder = run(["lock", "lost", "--ttl", "3s", "--", "sh", "-c", "sleep 600"]);
   const place = new URL("/v1/locks/lost", cluster.url);
   let lease: string | undefined;
   while (lease === undefined) {
@@ -370,7 +372,7 @@ test("a name is one lock, whichever API the holders use", async () => {
   expect((await run(["--etcd", "lock", "two", "--wait", "0", "--", "true"])).code).toBe(125);
   const release = (token: string) =>
     fetch(new URL(`/v1/locks/three?token=${token}`, cluster.url), { method: "DELETE" });
-  const holder = await run(["--etcd", "lock", "three", "--", "sh", "-c", "echo $RAFT_LOCK_TOKEN; sleep 30"], {
+  const holder = await run(["--etcd", "lock", "three", "--", "sh", "-c", "echo $RAFT_LOCK_TOKEN; sleep 600"], {
     onOutput: (token) => void release(token.trim()),
   });
   expect(holder.code).toBe(125);

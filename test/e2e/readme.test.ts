@@ -2,12 +2,14 @@
 
 import { execFile, spawnSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { join, relative, resolve } from "node:path";
+import { join, resolve } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { type LocalCluster, startProjectCluster } from "../support/project-cluster.ts";
 import {
+  bindingProgram,
   type Block,
+  clientPrograms,
   type Example,
   exampleHost,
   pages,
@@ -16,6 +18,7 @@ import {
   readExamples,
 } from "../support/examples.ts";
 import { isLong } from "../support/extent.ts";
+import { compileFolder } from "../support/page-programs.ts";
 import { buildRaftctl } from "../support/raftctl.ts";
 import { projectPath } from "../support/source-tree.ts";
 
@@ -25,29 +28,21 @@ let store: LocalCluster | undefined;
 /** The programs of all pages, each with the name of its folder. */
 const programNames = new Map<Block, string>();
 /** What the compiler has printed for them. */
-let compilerLines: readonly string[];
-/** A bound for what hangs: the compiler checks the whole library. */
-const compileTimeoutMs = 240_000;
+let complaints: readonly string[];
 
-beforeAll(() => {
+beforeAll(async () => {
   // Inside the project, so that the compiler finds its types.
   mkdirSync(resolve(projectPath, ".wrangler"), { recursive: true });
   folder = mkdtempSync(resolve(projectPath, ".wrangler/readme-"));
   buildRaftctl(folder);
-  compilerLines = compilePrograms();
-}, compileTimeoutMs);
+  writePrograms(join(folder, "programs"));
+  complaints = await compileFolder(join(folder, "programs"));
+});
 
 afterAll(async () => {
   await store?.stop();
   rmSync(folder, { recursive: true });
 });
-
-async function startCluster(entry?: string, objects: Readonly<Record<string, string>> = {}): Promise<LocalCluster> {
-  const statePath = mkdtempSync(join(folder, "state-"));
-  const cluster = await startProjectCluster({ statePath, objects, ...(entry !== undefined && { entry }) });
-  await cluster.untilReady(30_000);
-  return cluster;
-}
 
 /** Without zsh its sessions are reported as skipped, which fails in CI. */
 const hasZsh = spawnSync("zsh", ["-c", "true"]).status === 0;
@@ -95,8 +90,9 @@ function describeSessions(name: string, sessions: readonly Session[], program?: 
     let cluster: LocalCluster;
 
     beforeAll(async () => {
-      const start = async (block: Block) => await startCluster(entryOf(block), bindingsOf(block));
-      cluster = program === undefined ? (store ??= await startCluster()) : await start(program);
+      const start = async (block: Block) =>
+        await startProjectCluster({ entry: entryOf(block), objects: bindingsOf(block) });
+      cluster = program === undefined ? (store ??= await startProjectCluster()) : await start(program);
     });
 
     afterAll(async () => {
@@ -148,18 +144,11 @@ function bindingsOf({ text }: Block): Record<string, string> {
   );
 }
 
-/** Returns the path of a program's entry. Throws if the program does not compile. */
 function entryOf(program: Block): string {
-  const name = programNames.get(program)!;
-  // A user's compiler sees this project's types alone, not how it comes to them.
-  const complaints = compilerLines.filter((line) => line.includes(`${name}/program.ts`)).join("\n");
-  if (complaints !== "") throw new Error(`the program at line ${program.line} does not compile: ${complaints}`);
-  return join(folder, "programs", name, "entry.ts");
+  return join(folder, "programs", programNames.get(program)!, "entry.ts");
 }
 
-/** The compiler takes seconds for the library, so all programs share one project. */
-function compilePrograms(): string[] {
-  const path = join(folder, "programs");
+function writePrograms(path: string): void {
   for (const [{ text }, name] of programNames) {
     mkdirSync(join(path, name), { recursive: true });
     writeFileSync(join(path, name, "program.ts"), text);
@@ -167,13 +156,21 @@ function compilePrograms(): string[] {
     const entry = `export * from "./program.ts";\nexport { default, ${nodeClassOf(text)} as KeyValueNode } from "./program.ts";\n`;
     writeFileSync(join(path, name, "entry.ts"), entry);
   }
-  const compilerOptions = { paths: { "durable-raft": [relative(path, resolve(projectPath, "src/index.ts"))] } };
-  const configuration = { extends: resolve(projectPath, "tsconfig.json"), compilerOptions, include: ["."] };
-  writeFileSync(join(path, "tsconfig.json"), JSON.stringify(configuration));
-  const compiler = resolve(projectPath, "node_modules/typescript/bin/tsc");
-  const { stdout } = spawnSync(process.execPath, [compiler, "--pretty", "false", "-p", path], { encoding: "utf8" });
-  return stdout.split("\n");
+  // client-page.test.ts and binding-page.test.ts run these.
+  for (const { name, program } of clientPrograms()) writeFileSync(join(path, `${name}.ts`), program);
+  writeFileSync(join(path, "binding.ts"), bindingProgram);
 }
+
+test("the programs of all pages compile", () => {
+  expect(complaints.filter((line) => !line.includes("entry.ts"))).toEqual([]);
+});
+
+// The README's test runs as one of this file.
+const ownTest = readBlocks("README.md").find(({ text }) => text.includes("startCluster"))?.text ?? "";
+const runnable = ownTest
+  .replace("node:test", import.meta.resolve("vitest"))
+  .replace("durable-raft/testing", import.meta.resolve("../../src/local/testing.ts"));
+await import(`data:text/javascript,${encodeURIComponent(runnable)}`);
 
 test("the examples are found", () => {
   const count = (page: string) => readSessions(readBlocks(page)).flatMap(({ examples }) => examples).length;
@@ -184,6 +181,7 @@ test("the examples are found", () => {
     ...references.map((name) => `docs/reference/${name}.md`),
     ...transcripts,
   ];
+  expect(ownTest).toContain("stopLeader");
   expect(expected.filter((page) => count(page) === 0)).toEqual([]);
   expect(expected.reduce((sum, page) => sum + count(page), 0)).toBeGreaterThan(150);
 });

@@ -1,24 +1,15 @@
 /** Tests that a program written for the first release compiles and runs unchanged. */
 
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { type LocalCluster, startCalmCluster } from "../support/calm-cluster.ts";
+import { type LocalCluster, startTestCluster } from "../support/test-cluster.ts";
 
-let statePath: string;
 let cluster: LocalCluster;
 
 beforeAll(async () => {
-  statePath = mkdtempSync(join(tmpdir(), "durable-raft-released-"));
-  cluster = await startCalmCluster({ statePath, entry: "test/support/released-program.ts" });
-  await cluster.untilReady(30_000);
+  cluster = await startTestCluster({ entry: "test/support/released-program.ts" });
 });
 
-afterAll(async () => {
-  await cluster.stop();
-  rmSync(statePath, { recursive: true });
-});
+afterAll(() => cluster.stop());
 
 async function send(path: string, body?: string): Promise<string> {
   const response = await fetch(new URL(path, cluster.url), body === undefined ? {} : { method: "POST", body });

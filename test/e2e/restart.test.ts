@@ -7,6 +7,7 @@ import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { profiles } from "../../src/settings/timing.ts";
 import { type LocalCluster, startLocalCluster } from "../../scripts/lib/local-cluster.ts";
 import { Leaderships } from "../smoke/leaderships.ts";
+import { patience } from "./patience.ts";
 
 let statePath: string;
 let cluster: LocalCluster;
@@ -21,7 +22,7 @@ beforeAll(async () => {
     variables: { RAFT_TIMINGS: { laptop: { ...profiles.laptop, keepLeader: false, idleAfterMs: 600_000 } } },
     onLog: (line) => leaderships.see(line),
   });
-  await cluster.untilReady(30_000);
+  await cluster.untilReady(patience.timeout);
 });
 
 afterAll(async () => {
@@ -39,7 +40,7 @@ test("its alarms alone elect a leader, without any request", async () => {
   const before = leaderships.newest()?.term ?? 0;
   await crashAll();
   // Without an alarm there would never be another leader, so the time does not matter.
-  await vi.waitFor(() => expect(leaderships.newest()?.term).toBeGreaterThan(before), { timeout: 30_000, interval: 10 });
+  await vi.waitFor(() => expect(leaderships.newest()?.term).toBeGreaterThan(before), patience);
 });
 
 test("writes are accepted again, and those from before are there", async () => {

@@ -8,7 +8,8 @@ import { afterAll, expect, test } from "vitest";
 import { WebSocket } from "ws";
 import { connect } from "../../src/client/index.ts";
 import { writeApplication } from "../released/bundle.ts";
-import { type LocalCluster, startCalmCluster } from "../support/calm-cluster.ts";
+import { type LocalCluster, startTestCluster } from "../support/test-cluster.ts";
+import { patience } from "./patience.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "durable-raft-rollback-"));
 const variables = {
@@ -75,7 +76,7 @@ async function writeEverywhere(name: string): Promise<void> {
   const socket = new WebSocket(`ws://${cluster.url.host}/v1/stream`, { headers: cluster.headers });
   await once(socket, "open");
   socket.send(JSON.stringify(put("stream")));
-  await expect.poll(() => client().getText(`stream/${name}`), { timeout: 30_000 }).toBe(name);
+  await expect.poll(() => client().getText(`stream/${name}`), patience).toBe(name);
   socket.terminate();
   await json("POST /v1/cluster/members", { id: `learner-${name}`, role: "learner" });
   await send(`GET /v1/kv/http/${name}?node=learner-${name}`);
@@ -95,23 +96,22 @@ async function watchFromTheStart(): Promise<string[]> {
 }
 
 test.each([
-  ["1-release", "05641c9", {}],
-  ["2-upgrade", undefined, {}],
-  ["3-rollback", "05641c9", {}],
+  ["1-release", "05641c9", { RAFT_FORMAT: "0.3" }],
+  ["2-upgrade", undefined, { RAFT_FORMAT: "0.3" }],
+  ["3-rollback", "05641c9", { RAFT_FORMAT: "0.3" }],
   ["4-upgrade", undefined, { RAFT_FORMAT: "0.4" }],
   ["5-rollback", "d354855a", { RAFT_FORMAT: "0.4" }],
   ["6-upgrade", undefined, { RAFT_FORMAT: "0.5" }],
   ["7-rollback", "9f29c3bf", { RAFT_FORMAT: "0.5" }],
-])("the deploy %s has all that earlier ones wrote", { timeout: 240_000 }, async (name, commit, format) => {
+])("the deploy %s has all that earlier ones wrote", async (name, commit, format) => {
   const [statePath, entry] = [join(folder, "state"), writeApplication(commit, folder)];
-  cluster = await startCalmCluster({
+  cluster = await startTestCluster({
     statePath,
     entry,
     variables: { ...variables, ...format },
     objects: { LEDGERS: "Ledger" },
   });
   try {
-    await cluster.untilReady(60_000);
     if (names.length > 0) await readWhatWasLeft(name);
     names.push(name);
     await writeEverywhere(name);

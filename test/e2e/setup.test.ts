@@ -1,21 +1,20 @@
 /** Tests how often the setup of a class writes, through deploys of this release and earlier ones. */
 
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { readDeployment } from "../../scripts/lib/deployment.ts";
+import { bundle } from "../../src/local/bundle.ts";
 import { startWorkers } from "../../src/local/local-worker.ts";
-import { deployedProtocol } from "../../src/settings/timing.ts";
+import { calmTiming } from "../../src/local/calm-timing.ts";
 import { unpack } from "../released/bundle.ts";
 
 /** A single voter keeps its instance on a busy machine, so the tests can count the starts. */
 const settings = {
   RAFT_MEMBERS: [{ id: "n1" }],
   RAFT_PROFILE: "laptop",
-  RAFT_TIMINGS: {
-    laptop: { ...deployedProtocol, heartbeatMs: 50, electionMinMs: 300, electionMaxMs: 600, idleAfterMs: 60_000 },
-  },
+  RAFT_TIMINGS: { laptop: calmTiming },
 };
 
 let folder: string;
@@ -28,21 +27,27 @@ afterEach(async () => {
   rmSync(folder, { recursive: true });
 });
 
-async function deploy(release: "05641c9" | "d354855a" | "present", format: string, statics = {}): Promise<void> {
-  await runtime?.dispose();
+type Release = "05641c9" | "d354855a" | "present";
+const scripts = new Map<Release, string>();
+
+/** The script takes the static fields of its classes from a global, so that each release is bundled once. */
+async function bundleRelease(release: Release): Promise<string> {
   const library = release === "present" ? resolve("src/index.ts") : unpack(`${release}-replicated`, folder);
-  const entry = join(folder, `${crypto.randomUUID()}.js`);
-  writeFileSync(
-    entry,
-    `import { Replicated, replicas } from ${JSON.stringify(library)};
-    import { setupsOn } from ${JSON.stringify(resolve("test/released/setups.ts"))};
-    const { Account, Created, worker } = setupsOn({ Replicated, replicas }, ${JSON.stringify(statics)});
-    export { Account, Created, worker as default };`,
-  );
+  const contents = `import { Replicated, replicas } from ${JSON.stringify(library)};
+    import { setupsOn } from "./test/released/setups.ts";
+    const { Account, Created, worker } = setupsOn({ Replicated, replicas }, globalThis.statics);
+    export { Account, Created, worker as default };`;
+  return (await bundle({ stdin: { contents, resolveDir: resolve() } })).script;
+}
+
+async function deploy(release: Release, format: string, statics = {}): Promise<void> {
+  await runtime?.dispose();
+  if (!scripts.has(release)) scripts.set(release, await bundleRelease(release));
+  const script = `globalThis.statics = ${JSON.stringify(statics)};${scripts.get(release)}`;
   const { compatibilityDate, compatibilityFlags } = readDeployment();
   const objects = { Account: "Account", Created: "Created" };
   const variables = { ...settings, RAFT_FORMAT: format };
-  const worker = { name: "setups", entry, compatibilityDate, compatibilityFlags, objects, variables };
+  const worker = { name: "setups", entry: "", script, compatibilityDate, compatibilityFlags, objects, variables };
   runtime = await startWorkers([worker], { statePath: join(folder, "state") });
 }
 

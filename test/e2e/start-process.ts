@@ -1,7 +1,8 @@
 /** Runs `npm start` as a terminal does: in its own process group, with its output. */
 
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
-import { setTimeout as sleep } from "node:timers/promises";
+import { vi } from "vitest";
+import { patience } from "./patience.ts";
 import { projectPath } from "../support/source-tree.ts";
 
 export class StartProcess {
@@ -29,10 +30,7 @@ export class StartProcess {
   /** Waits until the cluster serves, and gives its address. */
   async ready(): Promise<string> {
     const address = /on (http:\/\/\S+), (\S+) leads in term \d+/;
-    for (let waitedMs = 0; !this.output.includes("Ctrl-C stops."); waitedMs += 50) {
-      if (waitedMs > 30_000 || this.child.exitCode !== null) throw new Error(`npm start said: ${this.output}`);
-      await sleep(50);
-    }
+    await vi.waitUntil(() => this.output.includes("Ctrl-C stops.") || this.child.exitCode !== null, patience);
     const match = address.exec(this.output);
     if (match?.[1] === undefined) throw new Error(`npm start named no address or no leader: ${this.output}`);
     return match[1];
@@ -50,15 +48,12 @@ export class StartProcess {
 
   /** The processes of its group that still run: itself, workerd, and whatever else it started. */
   async survivors(): Promise<string[]> {
-    let living: string[] = [];
-    // The kernel takes a moment to end what was killed.
-    for (let attempt = 0; attempt < 20; attempt += 1) {
-      living = execFileSync("ps", ["-eo", "pgid=,stat=,args="], { encoding: "utf8" })
+    const living = (): string[] =>
+      execFileSync("ps", ["-eo", "pgid=,stat=,args="], { encoding: "utf8" })
         .split("\n")
         .filter((line) => new RegExp(`^\\s*${this.child.pid} +[^Z]`).test(line));
-      if (living.length === 0) break;
-      await sleep(50);
-    }
-    return living;
+    // The kernel takes a moment to end what was killed.
+    await vi.waitUntil(() => living().length === 0, patience).catch(() => {});
+    return living();
   }
 }

@@ -5,9 +5,12 @@ import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, wr
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { readDeployment } from "../../scripts/lib/deployment.ts";
 import { recoveryConfirmation } from "../../src/protocol/membership.ts";
+import { newestFormat } from "../../src/settings/format.ts";
 import { projectPath } from "../support/source-tree.ts";
 import { StartProcess } from "./start-process.ts";
+import { patience } from "./patience.ts";
 
 let folder: string;
 const started: StartProcess[] = [];
@@ -42,7 +45,7 @@ describe("--network", () => {
     await (await fetch(address + path, { method, body: JSON.stringify(json) })).text();
 
   test("places the nodes in regions, and prints commands that work", async () => {
-    await expect.poll(() => process.output).toContain("sick");
+    await expect.poll(() => process.output, patience).toContain("sick");
     const commands = process.output.split("\n").filter((line) => line.trim().startsWith("curl "));
     const answers = commands.map((command) => execFileSync("sh", ["-c", `${command} -sS`], { encoding: "utf8" }));
     expect(answers[3]).toBe("hello");
@@ -60,7 +63,7 @@ describe("--network", () => {
     await send("PUT", "/live/network");
     await send("POST", "/v1/cluster/members", { id: "added", role: "learner", location_hint: "eeur" });
     await expect
-      .poll(async () => await (await fetch(`${address}/live/network`)).json(), { timeout: 10_000 })
+      .poll(async () => await (await fetch(`${address}/live/network`)).json(), patience)
       .toMatchObject({ objects: { "other/n2": "enam", "default/added": "eeur" } });
   });
 
@@ -70,14 +73,15 @@ describe("--network", () => {
   });
 });
 
-test("requires the API_TOKEN of wrangler.toml, and prints commands that send it", async () => {
+test("requires the API_TOKEN of .dev.vars before that of wrangler.toml, and prints commands that send it", async () => {
   const clone = join(folder, "clone");
   for (const name of ["scripts", "src", "package.json"]) {
     cpSync(join(projectPath, name), join(clone, name), { recursive: true });
   }
   symlinkSync(join(projectPath, "node_modules"), join(clone, "node_modules"));
   const settings = readFileSync(join(projectPath, "wrangler.toml"), "utf8");
-  writeFileSync(join(clone, "wrangler.toml"), settings.replace(/^\[vars\]$/m, '$&\nAPI_TOKEN = "of-this-test"'));
+  writeFileSync(join(clone, ".dev.vars"), '# The token.\nAPI_TOKEN="of-this-test"\n');
+  writeFileSync(join(clone, "wrangler.toml"), settings.replace(/^\[vars\]$/m, '$&\nAPI_TOKEN = "replaced"'));
   const process = new StartProcess(["--port", "0"], clone);
   started.push(process);
   expect((await fetch(`${await process.ready()}/v1/cluster`)).status).toBe(401);
@@ -87,6 +91,10 @@ test("requires the API_TOKEN of wrangler.toml, and prints commands that send it"
   expect(commands.map(run)[1]).toBe("hello");
   expect(process.output).not.toContain("of-this-test");
   await process.kill("SIGINT");
+});
+
+test("wrangler.toml ships no format, because a deployed clone would lose its rollback with a pull", () => {
+  expect(readDeployment().configured).not.toHaveProperty("RAFT_FORMAT");
 });
 
 /** Each test continues where the one before has stopped. */
@@ -146,6 +154,8 @@ describe("a cluster", () => {
     await run();
     expect(process.output).toContain("3 nodes on");
     expect(await (await fetch(`${address}/v1/kv/greeting`)).text()).toBe("hello");
+    const health = await (await fetch(`${address}/v1/deployment/health`)).json();
+    expect(health).toMatchObject({ format: { written: newestFormat, allowed: newestFormat } });
     expect(await end("SIGTERM")).toBe(0);
   });
 
@@ -158,7 +168,7 @@ describe("a cluster", () => {
       if (!name.startsWith(survivor) && !name.startsWith("metadata")) rmSync(join(objects, name));
     }
     process = start(statePath);
-    await expect.poll(() => process.output, { timeout: 50_000 }).toContain("Lose a majority");
+    await expect.poll(() => process.output, patience).toContain("Lose a majority");
     expect(process.output.match(/n\d is fenced: /g)).toHaveLength(2);
     const [, node] = /(n\d) responds, but finds no majority/.exec(process.output) ?? [];
     const [url = ""] = /http:\S+\d/.exec(process.output) ?? [];
@@ -176,7 +186,7 @@ describe("a cluster", () => {
     expect(process.output).toContain("2 nodes on");
     // The warning follows the line that `run` waits for.
     await expect
-      .poll(() => process.output, { timeout: 30_000 })
+      .poll(() => process.output, patience)
       .toContain("Warning: 2 voters tolerate no failure, the same as 1.");
     expect((await fetch(`${address}/v1/kv/greeting`)).status).toBe(404);
     expect(await end("SIGKILL")).toBe(null);

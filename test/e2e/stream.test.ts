@@ -7,14 +7,13 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { startCalmCluster } from "../support/calm-cluster.ts";
+import { startTestCluster } from "../support/test-cluster.ts";
 import { readBlocks } from "../support/examples.ts";
 
 test("the program of docs/reference/streams.md makes each write once while leaders change", async () => {
   const folder = mkdtempSync(join(tmpdir(), "durable-raft-stream-"));
-  const cluster = await startCalmCluster({ statePath: join(folder, "state") });
+  const cluster = await startTestCluster();
   try {
-    await cluster.untilReady(30_000);
     const program = readBlocks("docs/reference/streams.md").find(({ language }) => language === "js");
     writeFileSync(join(folder, "program.mjs"), program?.text ?? "");
     const running = spawn(process.execPath, [join(folder, "program.mjs"), cluster.url.host]);

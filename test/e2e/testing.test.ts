@@ -48,6 +48,10 @@ test("runs the cron trigger to its end", async () => {
   expect(await (await cluster.fetch("/v1/backups")).json()).toMatchObject({ backups: [{}] });
 });
 
+test("a Worker with the store at its root still has all routes of the cluster below /live/", async () => {
+  expect(await (await cluster.fetch("/live/leader/default")).json()).toEqual(await cluster.leader());
+});
+
 test("stops the leader of the store, and another node leads", async () => {
   const stopped = await cluster.stopLeader();
   expect(await cluster.connect().getText("key")).toBe("value");
@@ -132,6 +136,31 @@ test("a client outlasts a restart when the store is in another Worker", async ()
   await client.put("key", "value");
   await pair.restart();
   expect(await client.getText("key")).toBe("value");
+});
+
+test("an application keeps its paths below /live/, and the cluster's routes answer where it has none", async () => {
+  const [config, main] = [join(folder, "live.toml"), join(folder, "live.js")];
+  const earlier = join(projectPath, "test/support/project-worker.ts");
+  writeFileSync(config, settings.replace(earlier, main));
+  writeFileSync(
+    main,
+    `export * from ${JSON.stringify(earlier)};
+    export default {
+      fetch: async (request) => new Response("own " + (await request.text()), { status: request.url.endsWith("?own") ? 200 : 404 }),
+      scheduled() {},
+    };`,
+  );
+  await using own = await startCluster({ config });
+  const textOf = async (method: string, path: string) =>
+    await (await own.fetch(`/live/${path}`, { method, ...(method !== "GET" && { body: "body" }) })).text();
+  for (const path of ["leader", "messages/a", "mount", "store/v1/kv/a", "test-clock"]) {
+    expect(await textOf("GET", `${path}?own`)).toBe("own ");
+  }
+  for (const path of ["cron?own", "nodes/a/b?own", "regions/weur"]) expect(await textOf("POST", path)).toBe("own body");
+  expect(await textOf("POST", "cron")).toBe("The cron trigger has run.\n");
+  await textOf("PUT", "store/v1/kv/key");
+  await own.stopLeader();
+  expect(await own.connect().getText("key")).toBe("body");
 });
 
 test("the rules of the network leave the random values of a method alone", async ({ onTestFinished }) => {

@@ -8,6 +8,7 @@ import { startCluster } from "../../src/local/testing.ts";
 import { EventReader } from "../support/event-reader.ts";
 import { projectPath } from "../support/source-tree.ts";
 import { visit } from "../support/visitor.ts";
+import { patience } from "./patience.ts";
 
 // With the timing for one machine, a rush on a busy machine would cause further elections.
 const cluster = await startCluster({
@@ -17,7 +18,6 @@ const cluster = await startCluster({
 afterEach(() => cluster.heal());
 afterAll(() => cluster.stop());
 
-const patience = { timeout: 40_000 };
 const seats = ["A", "B", "C", "D"].flatMap((row) => [1, 2, 3, 4, 5, 6].map((number) => `${row}${number}`));
 
 const put = (path: string): Promise<Response> => cluster.fetch(`/buyers/${path}`, { method: "PUT" });
@@ -43,7 +43,6 @@ async function owners(): Promise<{ seat: unknown; buyer: unknown }[]> {
 
 test.skipIf(findBrowser() === undefined)(
   "the page stays current through a stopped leader, and resumes after a deploy",
-  { timeout: 120_000 },
   async () => {
     const browser = await launchBrowser();
     onTestFinished(() => browser.close());

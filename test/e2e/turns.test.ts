@@ -7,11 +7,10 @@ import { startWorkers } from "../../src/local/local-worker.ts";
 import type { Step } from "../support/wrapped-classes.ts";
 import type { Order } from "../support/wrapped-worker.ts";
 import type { ObjectStatus } from "../../src/replicated/caller/admin.ts";
+import { unhurried } from "../support/steady-timing.ts";
+import { patience } from "./patience.ts";
 
 type Remote = (action: string, ...steps: Step[]) => Promise<unknown>;
-
-/** Followers replace a leader that callers doubt if it leaves their probes unanswered for a heartbeat. So that is long too. */
-const steady = { extends: "world", heartbeatMs: 4000, electionMinMs: 8000, electionMaxMs: 9000 };
 
 let miniflare: Awaited<ReturnType<typeof startWorkers>>;
 let objects = 0;
@@ -24,7 +23,7 @@ beforeAll(async () => {
       objects: { PLAIN: "Plain", BASED: "Based" },
       services: { MAIL: { worker: "app", exportName: "Mail" } },
       // An election would interrupt the open calls, so a busy machine must not cause one.
-      variables: { RAFT_FORMAT: "0.5", RAFT_PROFILE: "steady", RAFT_TIMINGS: { steady } },
+      variables: { ...readDeployment().variables, ...unhurried },
       compatibilityDate: readDeployment().compatibilityDate,
     },
   ]);
@@ -39,7 +38,6 @@ function objectOf(name: string, on: Order["on"] = "BASED"): Remote {
   };
 }
 
-const patience = { timeout: 30_000 };
 const sql = (text: string): Step => ["sql", text];
 const table = sql("CREATE TABLE IF NOT EXISTS notes (id INTEGER PRIMARY KEY, text)");
 const note = (text: string): Step => sql(`INSERT INTO notes (text) VALUES ('${text}')`);

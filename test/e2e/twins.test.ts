@@ -3,7 +3,8 @@
 import { afterAll, expect, onTestFinished, test } from "vitest";
 import { readDeployment } from "../../scripts/lib/deployment.ts";
 import { startWorkers } from "../../src/local/local-worker.ts";
-import { deployedProtocol } from "../../src/settings/timing.ts";
+import { patience } from "./patience.ts";
+import { steady } from "../support/steady-timing.ts";
 import type { stories } from "./twins/stories.ts";
 
 const classes = [
@@ -23,12 +24,6 @@ const classes = [
 const objects = Object.fromEntries(
   ["Recorder", ...classes.flatMap((name) => [name, `Plain${name}`])].map((name) => [name, name]),
 );
-/** Fields without rows end with a leader, so a busy machine must not depose one. */
-const steady = {
-  RAFT_TIMINGS: {
-    laptop: { ...deployedProtocol, heartbeatMs: 100, electionMinMs: 3000, electionMaxMs: 3500, idleAfterMs: 5000 },
-  },
-};
 
 async function start(more: object) {
   const { compatibilityDate, compatibilityFlags } = readDeployment();
@@ -103,7 +98,9 @@ test("an error undoes the writes before it, and the log says so", async () => {
     ["Error: busy", ["failure"]],
     ["Error: busy", []],
   ]);
-  await expect.poll(() => lines).toContainEqual(expect.stringMatching(/"writes_undone","group":"thrown".*"tag"/));
+  await expect
+    .poll(() => lines, patience)
+    .toContainEqual(expect.stringMatching(/"writes_undone","group":"thrown".*"tag"/));
 });
 
 test("the sockets of onRequest close with their instance", async () => {
@@ -111,7 +108,7 @@ test("the sockets of onRequest close with their instance", async () => {
 });
 
 test("in a deployment such refusals are only in the status", async () => {
-  const deployed = await start({ RAFT_STRICT: false });
+  const deployed = await start({ ...steady, RAFT_STRICT: false });
   onTestFinished(deployed.stop);
   expect(await deployed.tell("caught")).toMatchObject([false, { method: "rate", reason: noFetch }]);
   expect(await deployed.tell("background")).toMatchObject([null, { method: "sendInBackground", reason: noFetch }]);

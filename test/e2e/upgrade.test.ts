@@ -1,6 +1,5 @@
 /** Upgrades a group from a release node by node, with a rollback in between, while clients use it. */
 
-import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { clusterTimeoutMs } from "../chaos/client-api.ts";
 import { etcdApi } from "../chaos/etcd-api.ts";
@@ -15,15 +14,13 @@ import { checkRun, checkLocks, checkWatchers } from "../chaos/verdict.ts";
 import { Watcher } from "../chaos/watchers.ts";
 import { releases } from "../released/nodes.ts";
 import { Random } from "../sim/random.ts";
+import { isLong } from "../support/extent.ts";
 import { CountingClient } from "./counting-client.ts";
 import { MixedCluster, type Release } from "./mixed-cluster.ts";
+import { patience } from "./patience.ts";
 
 const seed = 7;
-/** How long the clients use each mixture of releases at least. */
-const phaseMs = 400;
 const all = ["n1", "n2", "n3"];
-/** A bound for what hangs, not for what is slow on a busy machine. */
-const timeoutMs = 240_000;
 
 let cluster: MixedCluster;
 
@@ -39,7 +36,7 @@ async function expectEqualTables(asMerged = true): Promise<void> {
     const view = (await cluster.call("GET", "/v1/cluster")) as GroupView | null;
     return view?.nodes.map((node) => node.quiescent);
   };
-  await expect.poll(quiescent, { timeout: 60_000, interval: 100 }).toEqual([true, true, true]);
+  await expect.poll(quiescent, patience).toEqual([true, true, true]);
   const [first = [], ...others] = cluster.nodes.map((node) => node.rows(asMerged));
   expect(first.length).toBeGreaterThan(50);
   for (const rows of others) expect(rows).toEqual(first);
@@ -60,20 +57,23 @@ async function ask(
   return typeof outcome === "object" ? outcome : { status: 0, text: outcome };
 }
 
-describe.each(releases)("from %s", (commit) => {
+// test/released upgrades from every release in virtual time, and rollback.test.ts and divergence.test.ts run those between in workerd.
+const commits = releases.filter((_, at) => isLong || at === 0 || at === releases.length - 1);
+
+describe.each(commits)("from %s", (commit) => {
   const canRollBack = releases.indexOf(commit) >= releases.indexOf("05641c9");
 
   beforeAll(async () => {
     cluster = await MixedCluster.make(commit);
     await cluster.deploy("released", ...all);
     await cluster.untilReady(...all);
-  }, timeoutMs);
+  });
 
   afterAll(async () => {
     await cluster.stop();
   });
 
-  test("clients see one consistent store throughout the upgrade", { timeout: timeoutMs }, async () => {
+  test("clients see one consistent store throughout the upgrade", async () => {
     const record = new Record();
     const urls = (): readonly string[] => cluster.urls();
     const load = new Load({ record, apis: [restApi, etcdApi], nodeIds: all, urls }, seed);
@@ -82,12 +82,17 @@ describe.each(releases)("from %s", (commit) => {
     const counting = [1, 5, 25].map((lines) => new CountingClient(`counter-${lines}`, lines, urls));
     const writers = [load, ...locks, ...counting];
     const clients = Promise.all([load.run(3), ...[...locks, ...watchers, ...counting].map((client) => client.run())]);
+    /** Waits until each counting client has had another batch acknowledged by the present mixture of releases. */
+    const untilUsed = async (): Promise<void> => {
+      const before = counting.map(({ count }) => count);
+      await expect.poll(() => counting.every(({ count }, at) => count > before[at]!), patience).toBe(true);
+    };
     const deploy = async (release: Release, ...ids: readonly string[]): Promise<void> => {
       await cluster.deploy(release, ...ids);
       await cluster.untilReady(...all);
-      await sleep(phaseMs);
+      await untilUsed();
     };
-    await sleep(phaseMs);
+    await untilUsed();
     await deploy("present", "n1");
     await deploy("present", "n2");
     for (const client of writers) client.hush(true);
@@ -112,9 +117,9 @@ describe.each(releases)("from %s", (commit) => {
     await expectEqualTables();
   });
 
-  test("after the upgrade a repeated batch takes effect once", { timeout: timeoutMs }, async () => {
+  test("after the upgrade a repeated batch takes effect once", async () => {
     const opened = async (): Promise<string> => (await ask("n2", "POST", "sessions", "{}")).text;
-    await expect.poll(opened, { timeout: 60_000 }).toContain('"id"');
+    await expect.poll(opened, patience).toContain('"id"');
     const { id } = JSON.parse(await opened()) as { readonly id: string };
     const add = async (lines: number, key: string): Promise<void> => {
       const headers = { "idempotency-key": key, "idempotency-session": id };
@@ -124,21 +129,21 @@ describe.each(releases)("from %s", (commit) => {
         return [status, ...new Set(text.match(/"code":"(?!result_forgotten)\w+"/g))];
       };
       // A busy machine may need several attempts for all lines.
-      await expect.poll(codes, { timeout: 60_000 }).toEqual([200]);
+      await expect.poll(codes, patience).toEqual([200]);
     };
     // These are more lines than a session remembers with their results. The first release applies the forgotten ones again.
     await add(1000, "lost");
     await add(200, "later");
     await add(1000, "lost");
     const count = async (): Promise<string> => (await ask("n2", "GET", "kv/mended")).text;
-    await expect.poll(count, { timeout: 60_000 }).toBe("1200");
+    await expect.poll(count, patience).toBe("1200");
   });
 
-  test("nodes that go back afterwards lose nothing", { timeout: timeoutMs }, async () => {
+  test("nodes that go back afterwards lose nothing", async () => {
     const write = async (node: string, value: string): Promise<number> =>
       (await ask(node, "PUT", "kv/value", value)).status;
     const untilWritten = async (node: string, value: string): Promise<void> => {
-      await expect.poll(() => write(node, value), { timeout: 60_000 }).toBeOneOf([200, 201]);
+      await expect.poll(() => write(node, value), patience).toBeOneOf([200, 201]);
     };
     const expectRefused = async (node: string): Promise<void> => expect(await write(node, "3")).toBeOneOf([0, 503]);
     await untilWritten("n3", "1");
@@ -151,7 +156,7 @@ describe.each(releases)("from %s", (commit) => {
     await expectRead("n1", "2");
     await cluster.deploy("released", "n2");
     for (const node of all) {
-      // Without `RAFT_FORMAT`, the releases from 0.3.0 on read all that today's code writes.
+      // The releases from 0.3.0 on read all that today's code writes under their `RAFT_FORMAT`.
       await (canRollBack ? untilWritten(node, "2") : expectRefused(node));
       // A leader may still answer for the rest of its lease.
       await expectRead(node, "2");
@@ -160,7 +165,7 @@ describe.each(releases)("from %s", (commit) => {
     await cluster.untilReady(...all);
     await untilWritten("n1", "4");
     const count = async (): Promise<string> => (await ask("n1", "GET", "kv/mended")).text;
-    await expect.poll(count, { timeout: 60_000 }).toBe("1200");
+    await expect.poll(count, patience).toBe("1200");
     await expectEqualTables();
   });
 });

@@ -8,8 +8,9 @@ import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { readDeployment } from "../../scripts/lib/deployment.ts";
 import { bundleWorker } from "../../src/local/bundle.ts";
 import { startWorkers } from "../../src/local/local-worker.ts";
-import { steady } from "../support/calm-cluster.ts";
+import { steady } from "../support/steady-timing.ts";
 import type { Order, Turn } from "../support/ways-out-worker.ts";
+import { patience } from "./patience.ts";
 
 const heard: string[] = [];
 const waiting = new Map<string, ServerResponse>();
@@ -41,7 +42,7 @@ beforeAll(async () => {
       buckets: ["BUCKET"],
       configured: { config: { env: { DB: { type: "d1", id: "db" } } } } as never,
       namespaces: ["KV"],
-      variables: { API, RAFT_FORMAT, RAFT_STRICT: false, RAFT_PROFILE: "laptop", RAFT_TIMINGS: { laptop: steady } },
+      variables: { API, RAFT_FORMAT, RAFT_STRICT: false, ...steady },
       compatibilityDate: readDeployment().compatibilityDate,
     })),
   );
@@ -57,7 +58,6 @@ async function order(given: Order, worker = "present"): Promise<unknown> {
   return await (await fetch(await miniflare.unsafeGetDirectURL(worker), { method: "POST", body })).json();
 }
 
-const patience = { timeout: 15_000 };
 const heardBelow = (name: string): string[] => heard.flatMap((path) => path.split(`/${name}/`).slice(1)).toSorted();
 let objects = 0;
 

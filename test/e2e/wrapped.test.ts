@@ -5,9 +5,10 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { readDeployment } from "../../scripts/lib/deployment.ts";
 import { startWorkers } from "../../src/local/local-worker.ts";
 import { Random } from "../sim/random.ts";
-import { steady } from "../support/calm-cluster.ts";
+import { steady } from "../support/steady-timing.ts";
 import type { Step } from "../support/wrapped-classes.ts";
 import type { Order } from "../support/wrapped-worker.ts";
+import { patience } from "./patience.ts";
 
 let miniflare: Awaited<ReturnType<typeof startWorkers>>;
 
@@ -27,8 +28,9 @@ beforeAll(async () => {
       services: { MAIL: { worker: "app", exportName: "Mail" } },
       // A node that was cut off needs a snapshot.
       variables: {
-        RAFT_PROFILE: "laptop",
-        RAFT_TIMINGS: { laptop: steady },
+        ...steady,
+        // turns.test.ts has the format in which a class can wait.
+        RAFT_FORMAT: "0.3",
         RAFT_STRICT: false,
         RAFT_LOG: { keepEntries: 3, maxEntries: 6 },
       },
@@ -46,7 +48,6 @@ function objectOf(on: Order["on"], name: string): (action: string, ...steps: Ste
   };
 }
 
-const patience = { timeout: 30_000 };
 const farMs = 4_000_000_000_000;
 const tables = ["a", "b", "c"];
 const everything: Step[] = [

@@ -22,7 +22,7 @@ export async function startCappedCluster(): Promise<CappedCluster> {
   const statePath = mkdtempSync(join(tmpdir(), "raft-capped-"));
   const before = process.env[flags];
   process.env[flags] = "--max-old-space-size=128";
-  const cluster = await startLocalCluster({ statePath }).finally(() => {
+  const cluster = await startLocalCluster({ statePath, isCalm: true }).finally(() => {
     if (before === undefined) Reflect.deleteProperty(process.env, flags);
     else process.env[flags] = before;
   });

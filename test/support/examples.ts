@@ -98,3 +98,7 @@ export function clientPrograms(): { page: string; program: string; name: string 
     return [{ page, program, name: page.replaceAll(/\W/g, "-") }];
   });
 }
+
+/** The Worker of the page on bindings. */
+export const bindingProgram =
+  readBlocks("docs/reference/binding.md").find(({ language }) => language === "typescript")?.text ?? "";

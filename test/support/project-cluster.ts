@@ -4,11 +4,11 @@ import { parse } from "smol-toml";
 import type { LocalClusterOptions } from "../../scripts/lib/local-cluster.ts";
 import { presets } from "../../src/config/defaults.ts";
 import { wranglerToml } from "../../src/cli/init/wrangler-toml.ts";
-import { type LocalCluster, startCalmCluster } from "./calm-cluster.ts";
+import { type LocalCluster, startTestCluster } from "./test-cluster.ts";
 
 export type { LocalCluster };
 
-export function startProjectCluster(options: LocalClusterOptions): Promise<LocalCluster> {
+export function startProjectCluster(options: Partial<LocalClusterOptions> = {}): Promise<LocalCluster> {
   const { vars } = parse(wranglerToml("project", { template: "store", layout: presets.europe }));
-  return startCalmCluster({ ...options, variables: { ...structuredClone(vars as object), ...options.variables } });
+  return startTestCluster({ ...options, variables: { ...structuredClone(vars as object), ...options.variables } });
 }

@@ -1,8 +1,10 @@
 /** Builds `raftctl` from its source, and runs it as a process. */
 
 import { type ChildProcess, spawn } from "node:child_process";
-import { writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { transformSync } from "esbuild";
 import { bundleRaftctl } from "../../scripts/lib/raftctl.ts";
 
 export interface Result {
@@ -16,12 +18,22 @@ export interface Running {
   readonly result: Promise<Result>;
 }
 
-/** Puts the command into a folder for the PATH. It is started hundreds of times, so Node keeps what it has compiled. */
+let program: string | undefined;
+
+/** Puts the command into a folder for the PATH. */
 export function buildRaftctl(folder: string): void {
-  const outfile = join(folder, "raftctl.cjs");
-  writeFileSync(outfile, bundleRaftctl().text);
-  const command = `NODE_COMPILE_CACHE='${join(folder, ".compiled")}' exec '${process.execPath}' '${outfile}' "$@"`;
+  program ??= writeProgram();
+  const command = `NODE_COMPILE_CACHE='${dirname(program)}' exec '${process.execPath}' '${program}' "$@"`;
   writeFileSync(join(folder, "raftctl"), `#!/bin/sh\n${command}\n`, { mode: 0o755 });
+}
+
+/** Tests start it hundreds of times, so its comments and indentation go, and Node keeps what it has compiled beside it. */
+function writeProgram(): string {
+  const folder = mkdtempSync(join(tmpdir(), "durable-raft-program-"));
+  process.once("exit", () => rmSync(folder, { recursive: true, force: true }));
+  const path = join(folder, "raftctl.cjs");
+  writeFileSync(path, transformSync(bundleRaftctl().text, { minifyWhitespace: true, legalComments: "none" }).code);
+  return path;
 }
 
 export class Raftctl {

@@ -6,7 +6,7 @@ import { control } from "../../../src/local/control.ts";
 import { startCluster, type TestCluster } from "../../../src/local/testing.ts";
 import type { Format } from "../../../src/settings/format.ts";
 import { Random } from "../../sim/random.ts";
-import { steady } from "../../support/calm-cluster.ts";
+import { steady } from "../../support/steady-timing.ts";
 import { drawChapter, nodes, type Step, vanishedCode } from "./story.ts";
 import { Twin } from "./twin.ts";
 
@@ -23,7 +23,7 @@ const storiesAtOnce = 3;
 export async function tellStories(setting: Setting, seeds: readonly number[], chapters: number): Promise<string[]> {
   await using cluster = await startCluster({
     config: join(import.meta.dirname, "wrangler.toml"),
-    vars: { RAFT_FORMAT: setting.format, RAFT_TIMINGS: { laptop: steady } },
+    vars: { RAFT_FORMAT: setting.format, ...steady },
   });
   const stories = seeds.map((seed) => new Story(cluster, setting, seed));
   for (let chapter = 0; chapter < chapters; chapter += 1) {

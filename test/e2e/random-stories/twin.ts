@@ -15,7 +15,7 @@ export interface Client {
 }
 
 /** A bound for what never happens. */
-const patienceMs = 25_000;
+const patienceMs = 50_000;
 /** The platform cuts the connections of an object that restarts, and a node that still runs sends "service restart". */
 const restartCodes = new Set([1006, 1012]);
 
