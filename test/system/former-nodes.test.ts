@@ -101,7 +101,7 @@ test.each(["n1 n4 n5", "n4 n5 n6"])("a new RAFT_MEMBERS of %s founds no second g
   await system.pass(20_000);
   const { deployment } = system;
   const members = listed.split(" ").map((id) => ({ id, role: "voter" }) as const);
-  Object.assign(deployment, { settings: { ...system.settings, members } });
+  deployment.variables["RAFT_MEMBERS"] = members;
   system.newIsolate();
   expect(await ask(2, "GET", "/kv/old")).toBe(200);
   await system.pass(8000);
@@ -125,7 +125,7 @@ test.each([
   await system.pass(20_000);
   setDown(true, ...down.split(" "));
   const members = after.split(" ").map((id) => ({ id, role: "voter" }) as const);
-  Object.assign(system.deployment, { settings: { ...system.settings, members } });
+  system.deployment.variables["RAFT_MEMBERS"] = members;
   system.newIsolate();
   expect([200, 503]).toContain(await ask(2, "GET", "/kv/old?timeout=20s"));
   setDown(false, ...down.split(" "));
@@ -530,7 +530,7 @@ test.each(["n1 n4 n5", "n4 n5 n6"])("a deleted name stays closed after an edit t
   expect(await remove()).toBe(200);
   await system.pass(20_000);
   const members = after.split(" ").map((id) => ({ id, role: "voter" }) as const);
-  Object.assign(system.deployment, { settings: { ...system.settings, members } });
+  system.deployment.variables["RAFT_MEMBERS"] = members;
   system.newIsolate();
   expect(await ask(2, "PUT", "/kv/new")).toBe(410);
   expect(await ask(2, "PUT", "?recreate=true")).toBe(200);
