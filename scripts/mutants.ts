@@ -1,45 +1,53 @@
-/** `npm run mutants`: puts each deliberate bug into the code under test, and prints how many seeds the simulator takes to find it. */
+/** `npm run mutants`: puts each deliberate bug into the code under test, and prints how many seeds it takes to find it. */
 
 import { parseArgs } from "node:util";
-import { allMutants } from "../test/sim/all-mutants.ts";
-import { findInSimulator } from "../test/sim/find-mutant.ts";
-import { knownSeeds } from "../test/sim/known-seeds.ts";
-import { loadGuards, tryWithout } from "../test/support/guard-mutants.ts";
-import { findMutant, reportMutants } from "../test/support/mutant-runner.ts";
+import { reportMutants } from "../test/support/mutant-runner.ts";
+import { recordSeed, suites } from "../test/support/mutant-suites.ts";
 
-const usage = `npm run mutants -- [--guards] [--only TEXT] [--seed N | --known] [--seeds N] [--seconds N]
-  --guards   those of test/guards instead, each with one test. Their names begin with that of their file
+const usage = `npm run mutants -- [--of NAME] [--only TEXT] [--sample] [--seed N | --known | --record] [--seeds N] [--seconds N]
+  --of       whose mutants: ${Object.keys(suites).join(", ")}; default core. The model's have npm run model -- --mutants
+  --guards   short for --of guards. Each has one test, and its name begins with that of its file
   --only     only those with this text in their names
-  --seed     the first seed of each: 1 unless said
-  --known    begin each search at the seed of test/sim/known-seeds.ts, which has found that mutant before
-  --seeds    each must be found within so many seeds: 1500 unless said
-  --seconds  and within so many seconds: 300 unless said`;
+  --sample   only those that the test files run
+  --seed     the first seed of each; default 1
+  --known    begin each search at the seed that has found that mutant before
+  --record   the same, and rewrite the known seeds that no longer find their mutant
+  --seeds    each must be found within this many seeds; default 1500
+  --seconds  and within this many seconds; default 300
+  --free     with --of system: let the seeds draw the steps`;
 
 const { values } = parseArgs({
   options: {
+    of: { type: "string", default: "core" },
+    guards: { type: "boolean", default: false },
     only: { type: "string", default: "" },
+    sample: { type: "boolean", default: false },
     seed: { type: "string", default: "1" },
     seeds: { type: "string", default: "1500" },
     seconds: { type: "string", default: "300" },
-    guards: { type: "boolean", default: false },
     known: { type: "boolean", default: false },
+    record: { type: "boolean", default: false },
+    free: { type: "boolean", default: false },
     help: { type: "boolean", default: false },
   },
 });
 const limits = { firstSeed: Number(values.seed), maxSeeds: Number(values.seeds), maxSeconds: Number(values.seconds) };
+const load = suites[values.guards ? "guards" : values.of];
 if (values.help) console.log(usage);
-else if (!Object.values(limits).every((value) => value > 0)) {
+else if (load === undefined || !Object.values(limits).every((value) => value > 0) || (values.free && values.record)) {
   console.error(usage);
   process.exitCode = 2;
-} else if (values.guards) {
-  const chosen = (await loadGuards()).filter(({ name }) => name.includes(values.only));
-  const caught = await reportMutants(chosen, (one) => findMutant(one, () => tryWithout(one), { maxSeeds: 1 }));
-  process.exitCode = caught === chosen.length && caught > 0 ? 0 : 1;
 } else {
-  const chosen = allMutants.filter(({ name }) => name.includes(values.only));
-  const caught = await reportMutants(chosen, (mutant) => {
-    const known = values.known ? knownSeeds[mutant.name] : undefined;
-    return findInSimulator(mutant, { ...limits, firstSeed: known ?? limits.firstSeed });
+  const { searches, known } = await load(values.free);
+  const chosen = searches.filter(({ name, isSampled }) => name.includes(values.only) && (isSampled || !values.sample));
+  const caught = await reportMutants(chosen, async ({ name, find }) => {
+    const firstSeed = (values.known || values.record ? known?.seeds[name] : undefined) ?? limits.firstSeed;
+    const finding = await find({ ...limits, firstSeed });
+    // At once, so that an interrupted run keeps what it has found.
+    if (values.record && known !== undefined && finding.by !== null) {
+      recordSeed(known, name, firstSeed + finding.seeds - 1);
+    }
+    return finding;
   });
   process.exitCode = caught === chosen.length && caught > 0 ? 0 : 1;
 }

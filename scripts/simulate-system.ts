@@ -2,7 +2,6 @@
 
 import { parseArgs } from "node:util";
 import { provideWorkerdModules } from "../test/fuzz/workerd-modules.ts";
-import { reportMutants } from "../test/support/mutant-runner.ts";
 
 const usage = `npm run simulate:system -- [--seed N] [--seeds N] [--minutes N] [--plot "STEP …"] [--trace]
   --seed     the first seed; default 1
@@ -12,8 +11,6 @@ const usage = `npm run simulate:system -- [--seed N] [--seeds N] [--minutes N] [
   --network  run every seed under the rules of Cloudflare's network; default: about one in three
   --trace    print each event
   --known    repeat the runs that have broken a promise before
-  --mutants  install the deliberate bugs with this text in their names, and count the seeds until each is found
-  --free     with --mutants: let the seeds draw the steps
   --mechanisms  count what each mechanism for load with this text in its name saves; "" for all`;
 
 const { values } = parseArgs({
@@ -25,17 +22,14 @@ const { values } = parseArgs({
     trace: { type: "boolean", default: false },
     network: { type: "boolean", default: false },
     known: { type: "boolean", default: false },
-    mutants: { type: "string" },
     mechanisms: { type: "string" },
-    free: { type: "boolean", default: false },
     help: { type: "boolean", default: false },
   },
 });
 
 // Not before, because these modules import what only workerd has.
 provideWorkerdModules();
-const { findInSystem, playKnown, search } = await import("../test/system/search.ts");
-const { allMutants } = await import("../test/system/all-mutants.ts");
+const { playKnown, search } = await import("../test/system/search.ts");
 
 const print = (line: string): void => void process.stdout.write(`${line}\n`);
 if (values.help) print(usage);
@@ -46,12 +40,6 @@ else if (values.mechanisms !== undefined) {
     const [present, removed] = await countBothWays(mechanism);
     print(`${mechanism.name}: ${present}, and ${removed} without (${mechanism.counted})`);
   }
-} else if (values.mutants !== undefined) {
-  const only = values.mutants;
-  const chosen = allMutants.filter(({ name }) => name.includes(only));
-  const limits = { maxSeconds: Number(values.minutes ?? 2) * 60 };
-  const caught = await reportMutants(chosen, (mutant) => findInSystem(mutant, limits, values.free));
-  process.exit(caught === chosen.length ? 0 : 1);
 } else if (values.known) process.exit((await playKnown(print)) ? 1 : 0);
 else {
   const isOne = values.plot !== undefined || values.trace;

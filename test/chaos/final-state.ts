@@ -71,26 +71,33 @@ export async function compareStates(
   cluster: Cluster,
   rounds: readonly Round[],
 ): Promise<{ readonly states: number; readonly keys: number }> {
-  const position = await send("GET", `${cluster.urls()[0]}/v1/kv/${lastingKeys[0]}?format=json`);
-  const index = typeof position === "object" ? String(position.headers["x-raft-index"]) : "0";
   const keys = [...lastingKeys, ...rounds.flatMap(keysOf)];
-  const states = await Promise.all(cluster.nodes.map(({ id, url }) => contentOf(url ?? "", id, index)));
-  return { states: new Set(states).size, keys: keys.length };
+  // Keys with a TTL still expire, so the states count only if all pages show the same revision.
+  for (const untilMs = performance.now() + withinMs; performance.now() < untilMs;) {
+    const position = await send("GET", `${cluster.urls()[0]}/v1/kv/${lastingKeys[0]}?format=json`);
+    const index = typeof position === "object" ? String(position.headers["x-raft-index"]) : "0";
+    const states = await Promise.all(cluster.nodes.map(({ id, url }) => pagesOf(url ?? "", id, index)));
+    if (new Set(states.flat().map(({ revision }) => revision)).size > 1) continue;
+    const contents = states.map((pages) => JSON.stringify(pages.flatMap(({ items }) => items)));
+    return { states: new Set(contents).size, keys: keys.length };
+  }
+  throw new Error("the nodes never showed the same revision");
 }
 
 /** Reads all keys of a node's own state, with values and revisions. */
-async function contentOf(url: string, node: string, index: string): Promise<string> {
-  let content = "";
+async function pagesOf(url: string, node: string, index: string): Promise<Page[]> {
+  const pages: Page[] = [];
   const query = `consistency=stale&node=${node}&min_index=${index}&limit=1000&timeout=${clientTimeoutMs}ms`;
   for (let cursor: string | null = ""; cursor !== null;) {
     const page = JSON.parse(await untilAnswered(`${url}/v1/kv?${query}&cursor=${cursor}`, node)) as Page;
-    content += JSON.stringify(page.items);
+    pages.push(page);
     cursor = page.cursor;
   }
-  return content;
+  return pages;
 }
 
 interface Page {
+  readonly revision: number;
   readonly items: readonly unknown[];
   readonly cursor: string | null;
 }

@@ -37,7 +37,7 @@ export async function send(
   }
 }
 
-function note(status: number, asked: string, text: string): void {
+export function note(status: number, asked: string, text: string): void {
   statuses.set(status, (statuses.get(status) ?? 0) + 1);
   if (status === 500) breakdowns.push(`${asked}: ${text}`);
 }

@@ -1,4 +1,4 @@
-/** Deliberate mistakes that only show when processes die or pause, to prove that chaos runs find them. */
+/** Deliberate mistakes that chaos runs must find, most of which show only when processes die or pause. */
 
 import type { Sql } from "../../src/state-machine.ts";
 import { SqlNodeStorage } from "../../src/node/storage/sql-storage.ts";
@@ -6,6 +6,7 @@ import type { HardState } from "../../src/raft/entry.ts";
 import { Leader } from "../../src/raft/leader.ts";
 import type { Raft } from "../../src/raft/raft.ts";
 import { patchMethod, type Undo } from "../sim/patch.ts";
+import { admitFirstWaiter, shiftMax } from "../system/call-mutants.ts";
 
 export interface Mutant {
   /** A description of the mistake. */
@@ -52,6 +53,16 @@ export const mutants: Readonly<Record<string, Mutant>> = {
         raft.confirmRead({ context: context as number, index: raft.log.commitIndex });
         return true;
       }),
+  },
+  "second-holder": {
+    text: "the place route admits the first waiter beside the holders",
+    nemesis: ["transfer"],
+    install: admitFirstWaiter,
+  },
+  "loose-limit": {
+    text: "the limit command admits a call beyond the maximum",
+    nemesis: ["transfer"],
+    install: () => shiftMax(1),
   },
 };
 

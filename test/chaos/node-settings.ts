@@ -2,6 +2,7 @@
 
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
+import { presets, variablesFor } from "../../src/config/defaults.ts";
 import { profiles } from "../../src/settings/timing.ts";
 import { generateMembers, readDeployment } from "../../scripts/lib/deployment.ts";
 import type { NodeSettings } from "./node-server.ts";
@@ -22,15 +23,15 @@ export interface Place {
   readonly scriptPath: string;
 }
 
-/** @param more variables of the Worker, besides those of wrangler.toml */
+/** @param more variables of the Worker, besides those of a new project. `undefined` removes one */
 export function settingsOf(count: number, place: Place, more: Readonly<Record<string, unknown>> = {}): NodeSettings[] {
   const { folder, network, word, scriptPath } = place;
   const members = generateMembers(count);
   const deployment = readDeployment();
   return members.map(({ id: node }) => {
     const route: Route = { own: node, network };
-    const variables = {
-      ...deployment.variables,
+    const all = {
+      ...variablesFor({ layout: presets.europe }),
       RAFT_PROFILE: "chaos",
       RAFT_TIMINGS: { chaos: { ...profiles.laptop, idleAfterMs } },
       RAFT_OPEN: "loopback",
@@ -40,6 +41,7 @@ export function settingsOf(count: number, place: Place, more: Readonly<Record<st
       CHAOS_WORD: word,
       ...more,
     };
+    const variables = Object.fromEntries(Object.entries<unknown>(all).filter(([, value]) => value !== undefined));
     const statePath = join(folder, node);
     mkdirSync(statePath);
     return { node, statePath, deployment, scriptPath, variables };

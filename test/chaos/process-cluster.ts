@@ -10,6 +10,7 @@ import { Leaderships } from "../smoke/leaderships.ts";
 import { Network } from "./network.ts";
 import { NodeHandle } from "./node-handle.ts";
 import { logLimits, settingsOf } from "./node-settings.ts";
+import type { ChaosOptions } from "./options.ts";
 import { Reaper } from "./reaper.ts";
 import { callAny, untilReady } from "./serving-nodes.ts";
 
@@ -30,7 +31,7 @@ export class ProcessCluster {
     this.network = network;
   }
 
-  static async make(count: number, seed: number, mutant: string): Promise<ProcessCluster> {
+  static async make({ nodes: count, seed, mutant, format }: ChaosOptions): Promise<ProcessCluster> {
     const script = await bundleWorker("test/chaos/worker.ts");
     await stopBundler();
     const folder = mkdtempSync(join(tmpdir(), "durable-raft-chaos-"));
@@ -42,7 +43,7 @@ export class ProcessCluster {
     // Other processes may reuse these addresses, so the nodes only serve requests with this word.
     const word = randomUUID();
     const place = { folder, network: address, word, scriptPath };
-    const nodes = settingsOf(count, place, { CHAOS_MUTANT: mutant }).map(
+    const nodes = settingsOf(count, place, { CHAOS_MUTANT: mutant, ...(format && { RAFT_FORMAT: format }) }).map(
       (settings) => new NodeHandle(settings, word, reaper, (line) => cluster.heard(settings.node, line)),
     );
     const urlOf = (id: string): string | null =>

@@ -2,6 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { Random } from "../sim/random.ts";
+import { CallLoad } from "./call-load.ts";
 import { etcdApi } from "./etcd-api.ts";
 import type { Arena } from "./fault.ts";
 import { etcdWatch } from "./etcd-watch.ts";
@@ -48,13 +49,14 @@ export class ChaosRun {
   private readonly load: Load;
   private readonly watchers: readonly Watcher[];
   private readonly lockClients: readonly LockClient[];
+  private readonly callLoad: CallLoad;
   private readonly startedAtMs = performance.now();
   private untilMs = Number.POSITIVE_INFINITY;
   private checkedRounds = 0;
   private explainedAtMs = 0;
 
   static async make(options: ChaosOptions): Promise<ChaosRun> {
-    return new ChaosRun(options, await ProcessCluster.make(options.nodes, options.seed, options.mutant));
+    return new ChaosRun(options, await ProcessCluster.make(options));
   }
 
   private constructor(options: ChaosOptions, cluster: ProcessCluster) {
@@ -74,6 +76,7 @@ export class ChaosRun {
       [1, 2].map((number) => `${api.name} watcher ${number}`).map((id) => new Watcher(id, api, random(id), urls)),
     );
     this.lockClients = ["l1", "l2", "l3"].map((id) => new LockClient(id, random(id), urls));
+    this.callLoad = new CallLoad(options.seed, urls);
   }
 
   /** Returns the verdict on each rule; after a violation only that rule's. */
@@ -84,7 +87,8 @@ export class ChaosRun {
     this.hasBegun = true;
     this.tell("all processes are running");
     this.untilMs = performance.now() + options.durationMs;
-    const writers = Promise.all([load.run(options.clients), ...this.lockClients.map((client) => client.run())]);
+    const others = [this.callLoad, ...this.lockClients];
+    const writers = Promise.all([load.run(options.clients), ...others.map((client) => client.run())]);
     const clients = Promise.all([writers, ...this.watchers.map((watcher) => watcher.run())]);
     const faults = this.nemesis.run();
     const failure = new Promise<never>((_done, reject) => {
@@ -93,8 +97,7 @@ export class ChaosRun {
     const broken = await Promise.race([this.watch(), failure]);
     this.untilMs = 0;
     await faults;
-    load.stop();
-    for (const client of this.lockClients) client.stop();
+    for (const client of [load, ...others]) client.stop();
     const verdicts = broken.length > 0 ? broken : await this.checkEnd(writers);
     for (const watcher of this.watchers) watcher.stop();
     await clients;
@@ -113,6 +116,7 @@ export class ChaosRun {
     // A write is recorded when it ends, and others may have read its value before.
     await writers;
     await readEverything(cluster, load.rounds, record);
+    const calls = await this.callLoad.check();
     const held = await heldLocks(cluster);
     const behind = await watchersBehind(cluster, watchers);
     const { states, keys } = await compareStates(cluster, load.rounds);
@@ -125,6 +129,7 @@ export class ChaosRun {
       ...checkRun(record, cluster.leaderships),
       checkWatchers(watchers, record, behind),
       checkLocks(this.lockClients, held),
+      ...calls,
       equal,
       checkProcesses(cluster.nodes),
     ];
@@ -200,7 +205,7 @@ export class ChaosRun {
       leader: () => cluster.leader(),
       snapshots: ({ id }) => cluster.snapshots.get(id) ?? 0,
       hush: (isQuiet) => {
-        for (const clients of [this.load, ...this.lockClients]) clients.hush(isQuiet);
+        for (const clients of [this.load, this.callLoad, ...this.lockClients]) clients.hush(isQuiet);
       },
       acknowledged: () => record.acknowledgedMs.length,
       call: (method, path, body) => cluster.call(method, path, body),

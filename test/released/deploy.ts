@@ -3,7 +3,7 @@
 import { onTestFinished } from "vitest";
 import type { KeyValueNode } from "../../src/kv-node.ts";
 import type { Reply } from "../system/record.ts";
-import { drawSettings } from "../system/settings.ts";
+import { drawSettings, ofEarlierProject } from "../system/settings.ts";
 import { SimulatedSystem } from "../system/simulated-system.ts";
 import { begin } from "../system/steps/step-kind.ts";
 import { TraceHash } from "../system/trace-hash.ts";
@@ -20,7 +20,7 @@ interface Deploy {
 /** It ends with the test. */
 export function startDeploy(group: string): Deploy {
   const members = ids.map((id) => ({ id, role: "voter" }) as const);
-  const system = new SimulatedSystem({ ...drawSettings(1), members }, new TraceHash());
+  const system = new SimulatedSystem({ ...drawSettings(1), ...ofEarlierProject, members }, new TraceHash());
   onTestFinished(() => system.close());
   const client = system.clientOf(0);
   return {

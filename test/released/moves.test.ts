@@ -2,7 +2,7 @@
 
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { KeyValueNode } from "../../src/kv-node.ts";
-import { drawSettings } from "../system/settings.ts";
+import { drawSettings, ofEarlierProject } from "../system/settings.ts";
 import { SimulatedSystem } from "../system/simulated-system.ts";
 import { begin } from "../system/steps/step-kind.ts";
 import { TraceHash } from "../system/trace-hash.ts";
@@ -13,7 +13,7 @@ let system: SimulatedSystem;
 
 beforeEach(() => {
   const members = ids.map((id) => ({ id, role: "voter" }) as const);
-  system = new SimulatedSystem({ ...drawSettings(1), members }, new TraceHash());
+  system = new SimulatedSystem({ ...drawSettings(1), ...ofEarlierProject, members }, new TraceHash());
   const fail = system.timeline.fail.bind(system.timeline);
   system.timeline.fail = (error) => (String(error).includes('"divergence"') ? undefined : fail(error));
 });

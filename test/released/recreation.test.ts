@@ -3,7 +3,7 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { KeyValueNode } from "../../src/kv-node.ts";
 import { internalPath } from "../../src/protocol/calls.ts";
-import { drawSettings } from "../system/settings.ts";
+import { drawSettings, ofEarlierProject } from "../system/settings.ts";
 import { SimulatedSystem } from "../system/simulated-system.ts";
 import { begin } from "../system/steps/step-kind.ts";
 import { TraceHash } from "../system/trace-hash.ts";
@@ -21,7 +21,7 @@ beforeEach(async ({ task }) => {
   // The former Worker remembers groups, which must not be those of another test.
   release = await loadRelease("75fb1e0", task.id);
   const members = ids.map((id) => ({ id, role: "voter" }) as const);
-  system = new SimulatedSystem({ ...drawSettings(1), members }, new TraceHash());
+  system = new SimulatedSystem({ ...drawSettings(1), ...ofEarlierProject, members }, new TraceHash());
   Object.assign(system.deployment.isolates[former]!, { app: release.default });
   deploy(release.KeyValueNode, ...ids);
   const statuses = [await ask(present, "PUT", "/kv/old"), await ask(present, "DELETE", "?confirm=tenant")];

@@ -5,7 +5,7 @@ import { KeyValueNode } from "../../src/kv-node.ts";
 import { Random } from "../sim/random.ts";
 import { checkPromises } from "../system/checks/check-promises.ts";
 import { type Plot, play, type Step } from "../system/plot.ts";
-import { drawSettings, type Settings } from "../system/settings.ts";
+import { drawSettings, ofEarlierProject, type Settings } from "../system/settings.ts";
 import { SimulatedSystem } from "../system/simulated-system.ts";
 import { type Listener, TraceHash } from "../system/trace-hash.ts";
 import { faultSteps } from "../system/steps/faults.ts";
@@ -64,7 +64,13 @@ export interface UpgradeOptions {
 export function drawUpgradeSettings(seed: number): Settings {
   const drawn = drawSettings(seed);
   const timing = seed % 5 === 2 ? drawn.timing : { idleAfterMs: 400, ...drawn.timing, ...deployedProtocol };
-  return { ...drawn, timing, members: ids.map((id) => ({ id, role: "voter" }) as const), grown: [] };
+  return {
+    ...drawn,
+    ...ofEarlierProject,
+    timing,
+    members: ids.map((id) => ({ id, role: "voter" }) as const),
+    grown: [],
+  };
 }
 
 /** Deploys today's code node by node, then the release on some nodes, and then today's code on all. */

@@ -1,4 +1,4 @@
-/** A seed that finds each mutant, if the first one does not. `npm run mutants` prints them. */
+/** A seed that finds each mutant, if the first one does not. `npm run mutants -- --record` writes them. */
 
 export const knownSeeds: Readonly<Record<string, number>> = {
   "an append without a conflict truncates the log": 2,

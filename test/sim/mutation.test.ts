@@ -1,8 +1,8 @@
 /** Tests that the simulator finds every mutant. */
 
 import { expect, test } from "vitest";
-import { sampleMutants } from "../support/mutant-runner.ts";
-import { allMutants } from "./all-mutants.ts";
+import { seedsAfterShift } from "../support/mutant-runner.ts";
+import { allMutants, sampledMutants } from "./all-mutants.ts";
 import { findInSimulator } from "./find-mutant.ts";
 import { knownSeeds } from "./known-seeds.ts";
 
@@ -12,7 +12,7 @@ test("mutants have unique names", () => {
   expect(Object.keys(knownSeeds).filter((name) => !allMutants.some((mutant) => mutant.name === name))).toEqual([]);
 });
 
-const chosen = sampleMutants(allMutants, 10).map((mutant) => ({
+const chosen = sampledMutants.map((mutant) => ({
   mutant,
   title: mutant.hazard === null ? mutant.name : `hazard-${mutant.hazard} ${mutant.name}`,
 }));
@@ -20,7 +20,7 @@ const chosen = sampleMutants(allMutants, 10).map((mutant) => ({
 test.each(chosen)("$title: found in time", { timeout: 180_000 }, async ({ mutant }) => {
   const { by } = await findInSimulator(mutant, {
     firstSeed: knownSeeds[mutant.name] ?? 1,
-    maxSeeds: mutant.withinSeeds,
+    maxSeeds: seedsAfterShift(mutant),
   });
   expect(by).not.toBeNull();
 });

@@ -76,3 +76,11 @@ export function sampleMutants<Each>(mutants: readonly Each[], step: number): Eac
   const every = extent({ share: step, all: 1 });
   return mutants.filter((_, position) => position % every === 0);
 }
+
+/**
+ * The bound of a test's search. Each change of the product shifts what a seed does, so the known seed may miss its mutant. The
+ * search then continues with the next seeds, and this bound is so far above the usual need that a shift only costs time.
+ */
+export function seedsAfterShift({ withinSeeds }: { readonly withinSeeds: number }): number {
+  return Math.max(20, 10 * withinSeeds);
+}

@@ -1,6 +1,7 @@
 /** A client of the public API, which sends requests through an isolate of the Worker and records each one. */
 
 import { decodeBookmark } from "../../src/api/headers.ts";
+import type { Connection } from "../calls/caller.ts";
 import { exchange, type Runtime } from "./exchange.ts";
 import type { VirtualResponse } from "./http.ts";
 import type { Isolate } from "./isolate.ts";
@@ -13,7 +14,8 @@ export interface Sent {
   readonly headers?: Readonly<Record<string, string>>;
 }
 
-const api = "http://localhost/v1/";
+const origin = "http://localhost";
+const api = `${origin}/v1/`;
 
 export class Client {
   readonly name: string;
@@ -69,11 +71,40 @@ export class Client {
 
   /** Returns the response as a stream, without a record. */
   fetch(method: string, path: string, { body: text = "", headers = {} }: Sent = {}): Promise<VirtualResponse> {
-    const body = new TextEncoder().encode(text);
-    const length = { "content-length": String(body.length) };
+    return this.send(method, api + path, new TextEncoder().encode(text), headers);
+  }
+
+  /** Lets the shipped client send its requests the same way. They get no record. */
+  connection(): Connection {
+    const fetch = async (url: string, { method = "GET", headers, body, signal }: RequestInit): Promise<Response> => {
+      // The shipped client can't use the simulated WebSocket, so its watches are streams.
+      if ("upgrade" in Object(headers)) return new Response(null, { status: 426 });
+      const bytes = body instanceof Uint8Array ? body : new TextEncoder().encode((body ?? "") as string);
+      this.runtime.note(this.name, `sends ${method} ${url.slice(api.length)}`);
+      const response = await this.send(method, url, bytes, headers as Record<string, string>, signal);
+      if (response.bytes !== null) {
+        this.runtime.note(this.name, `is told ${response.status} ${(await response.text()).slice(0, 200)}`);
+        return response as unknown as Response;
+      }
+      // As with a real `fetch`, the signal also ends the body.
+      return new Response(
+        response.body?.pipeThrough(new TransformStream(), signal ? { signal } : {}),
+        response as never,
+      );
+    };
+    return { url: origin, fetch };
+  }
+
+  private send(
+    method: string,
+    url: string,
+    body: Uint8Array,
+    headers: Sent["headers"],
+    signal: AbortSignal | null = null,
+  ): Promise<VirtualResponse> {
     this.runtime.timeline.current = this.actor;
-    const init = { method, body, headers: { ...length, ...headers } };
-    return exchange(this.runtime, { from: this.name, callee: this.isolate, what: method, url: api + path, init });
+    const init = { method, body, headers: { "content-length": String(body.length), ...headers }, signal };
+    return exchange(this.runtime, { from: this.name, callee: this.isolate, what: method, url, init });
   }
 }
 

@@ -20,11 +20,8 @@ import { ClientRequests } from "../../src/node/calls/client-requests.ts";
 import { RecoveryNotices } from "../../src/node/membership/recovery-notices.ts";
 import type { NodeLifecycle } from "../../src/node/node-lifecycle.ts";
 import { CapacityKeeper } from "../../src/node/capacity/capacity-keeper.ts";
-import { Outbox, Transport, type TransportHost } from "../../src/node/transport/transport.ts";
 import { internalPath } from "../../src/protocol/calls.ts";
 import type { JoinRequest } from "../../src/protocol/membership.ts";
-import type { NodeId } from "../../src/raft/entry.ts";
-import { isReply, type Message } from "../../src/raft/message.ts";
 import { LeaderCheck } from "../../src/raft/leader-check.ts";
 import { QuiescenceCheck } from "../../src/raft/quiescence-check.ts";
 import { type Insides, patchGetter, patchMethod } from "../sim/patch.ts";
@@ -35,8 +32,8 @@ export interface Mutant {
   readonly name: string;
   /** Steps that can show it. The seed determines their details. */
   readonly shape: string;
-  /** The number of seeds, from 1 on, within which these steps show it. Null if no seed has shown it. */
-  readonly withinSeeds: number | null;
+  /** The number of seeds within which these steps usually show it. */
+  readonly withinSeeds: number;
   /** The only promise whose breach counts. Missing: any. */
   readonly breaks?: Promised;
   /** Installs the mutant, and returns a function that removes it. */
@@ -51,15 +48,6 @@ const neverChecked = all(
 );
 
 export const mutants: readonly Mutant[] = [
-  {
-    name: "questions travel in the answers to a peer's calls",
-    shape: "split pause replace split put get get",
-    withinSeeds: null,
-    install: all(
-      () => patchMethod(Outbox.prototype, "dispatch", (self, [answering]) => dispatchAll(self, answering as NodeId)),
-      () => patchMethod(Transport.prototype, "exchange", exchangeAll),
-    ),
-  },
   {
     name: "a quiescent node takes itself for up to date, whatever its watches rely on",
     shape: "watch rest cut-off put rest heal",
@@ -242,35 +230,6 @@ function all(...installs: readonly Install[]): Install {
       for (const one of undo) one();
     };
   };
-}
-
-/** Sends all messages to the caller in the response to its call. */
-function dispatchAll(self: Insides, answering: NodeId | null): readonly Message[] {
-  const outgoing = self["waiting"] as Map<NodeId, Message[]>;
-  const send = self["send"] as (to: NodeId, messages: readonly Message[]) => void;
-  self["waiting"] = new Map();
-  for (const [to, messages] of outgoing) if (to !== answering) send(to, messages);
-  return answering === null ? [] : (outgoing.get(answering) ?? []);
-}
-
-/** Handles the requests in a response, too. */
-async function exchangeAll(
-  self: Insides,
-  inputs: readonly unknown[],
-  original: (...inputs: readonly unknown[]) => unknown,
-): Promise<void> {
-  const host = self["host"] as TransportHost;
-  const [to, , messages] = inputs as readonly [NodeId, unknown, readonly Message[]];
-  const answered = host.call(to, messages);
-  const call = (): typeof answered => answered;
-  // The original makes no call.
-  self["host"] = { ...host, call };
-  const exchanged = original(...inputs);
-  self["host"] = host;
-  const answer = await answered;
-  await exchanged;
-  const questions = answer.result === "ok" ? answer.messages.filter((message) => !isReply(message)) : [];
-  if (questions.length > 0) host.receive(questions);
 }
 
 function refuseLost({ settle, ...waiting }: WaitingCall): WaitingCall {

@@ -1,8 +1,10 @@
 /** The plot of a run: a few steps, each with a number that determines its details. */
 
+import { formats } from "../../src/settings/format.ts";
 import { Random } from "../sim/random.ts";
 import type { Settings } from "./settings.ts";
 import type { SimulatedSystem } from "./simulated-system.ts";
+import { callSteps } from "./steps/calls.ts";
 import { compactionSteps } from "./steps/compaction.ts";
 import { diskSteps } from "./steps/disks.ts";
 import { faultSteps } from "./steps/faults.ts";
@@ -16,7 +18,7 @@ import { recreationSteps } from "./steps/recreation.ts";
 import { repairSteps } from "./steps/repair.ts";
 import { streamSteps } from "./steps/streams.ts";
 import { timeSteps } from "./steps/time.ts";
-import type { Phase, StepKind } from "./steps/step-kind.ts";
+import { atOnce, type Phase, type StepKind } from "./steps/step-kind.ts";
 
 export interface Step {
   readonly kind: StepKind;
@@ -24,6 +26,23 @@ export interface Step {
 }
 
 export type Plot = readonly Step[];
+
+/** In a plot, a dot separates a step from its number. So `format-03` asks for 0.3. */
+const formatSteps: readonly StepKind[] = formats.slice(0, -1).map((format) => ({
+  name: `format-${format.replace(".", "")}`,
+  phase: "time",
+  weight: 0,
+  adjust: (settings) => ({ ...settings, format }),
+  act: () => atOnce,
+}));
+
+const slowCommits: StepKind = {
+  name: "slow-commits",
+  phase: "time",
+  weight: 0,
+  adjust: (settings, random) => ({ ...settings, commitMs: random.pick([1, 5, 10]) }),
+  act: () => atOnce,
+};
 
 const stepKinds: readonly StepKind[] = [
   ...keySteps,
@@ -39,6 +58,9 @@ const stepKinds: readonly StepKind[] = [
   ...compactionSteps,
   ...platformSteps,
   ...repairSteps,
+  ...callSteps,
+  ...formatSteps,
+  slowCommits,
 ];
 const choices = 10_000;
 
@@ -139,6 +161,16 @@ export function withQuotas(plot: Plot, random: Random): Plot {
 /** Lets the same steps happen to a group whose numbers have 16 digits. */
 export function withLargeNumbers(plot: Plot): Plot {
   return [...plot, stepOf("large-numbers", 0)];
+}
+
+/** Lets the same steps happen while writes take time to become durable, so that a restart can lose some. */
+export function withSlowCommits(plot: Plot, random: Random): Plot {
+  return [...plot, { kind: slowCommits, choice: random.below(choices) }];
+}
+
+/** Lets the same steps happen with a `RAFT_FORMAT` below that of a new project. */
+export function withEarlierFormat(plot: Plot, random: Random): Plot {
+  return [...plot, { kind: random.pick(formatSteps), choice: 0 }];
 }
 
 /** Lets the same steps happen with the setting `keepLeader`. It comes last, because other steps set the timing. */

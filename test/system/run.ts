@@ -1,8 +1,8 @@
 /** One run: the steps of a seed, a quiet time, and the checks of all responses. */
 
-import { formats } from "../../src/settings/format.ts";
 import { Random } from "../sim/random.ts";
 import { begin } from "./steps/step-kind.ts";
+import { drawCallPlot } from "./call-plot.ts";
 import { checkPromises } from "./checks/check-promises.ts";
 import {
   adjust,
@@ -16,8 +16,10 @@ import {
   type Plot,
   play,
   prepare,
+  withEarlierFormat,
   withKeptLeader,
   withLargeNumbers,
+  withSlowCommits,
   withWorldRouting,
 } from "./plot.ts";
 import { drawRefillPlot } from "./refill-plot.ts";
@@ -53,8 +55,7 @@ const mostQuietMs = 75_000;
 
 export async function run(seed: number, { plot = drawPlotOf(seed), listener }: RunOptions = {}): Promise<RunResult> {
   const trace = new TraceHash(listener);
-  const format = new Random(seed, "format").pick(formats);
-  const system = new SimulatedSystem({ ...adjust(plot, drawSettings(seed)), format }, trace);
+  const system = new SimulatedSystem(adjust(plot, drawSettings(seed)), trace);
   const failure = await runSteps(system, plot);
   system.close();
   const { timeline, record } = system;
@@ -62,7 +63,7 @@ export async function run(seed: number, { plot = drawPlotOf(seed), listener }: R
   return { seed, plot, failure, events, simulatedMs, requests: record.length, hash: trace.value };
 }
 
-/** Each of these has about one seed in ten. */
+/** Each of these has about one in ten of the seeds without calls of the shipped client. */
 const specialPlots = {
   disks: drawDiskPlot,
   groups: drawGroupPlot,
@@ -79,12 +80,18 @@ export function drawPlotOf(seed: number, networkShare = 0.25): Plot {
     const random = new Random(seed, name);
     return random.chance(0.1) ? [draw(random)] : [];
   });
-  const drawn = special[0] ?? drawPlot(new Random(seed, "plot"));
+  // Every fourth seed, so that even a short campaign has some.
+  const drawn =
+    seed % 4 === 0 ? drawCallPlot(new Random(seed, "calls")) : (special[0] ?? drawPlot(new Random(seed, "plot")));
   const rules = new Random(seed, "rules");
   const ruled = rules.chance(networkShare) ? onNetwork(drawn, rules) : drawn;
   const routing = new Random(seed, "routing");
   const routed = routing.chance(0.9) ? withWorldRouting(ruled, routing) : ruled;
-  const plot = new Random(seed, "leader").chance(0.9) ? withKeptLeader(routed) : routed;
+  const kept = new Random(seed, "leader").chance(0.9) ? withKeptLeader(routed) : routed;
+  const format = new Random(seed, "format");
+  const stored = format.chance(0.25) ? withEarlierFormat(kept, format) : kept;
+  const commits = new Random(seed, "commits");
+  const plot = commits.chance(0.5) ? withSlowCommits(stored, commits) : stored;
   return new Random(seed, "numbers").chance(0.2) ? withLargeNumbers(plot) : plot;
 }
 
@@ -106,6 +113,7 @@ async function runSteps(system: SimulatedSystem, plot: Plot): Promise<Error | nu
 /** Clients send no more requests. Pending responses and watched changes must still arrive. */
 async function waitUntilQuiet(system: SimulatedSystem): Promise<void> {
   const waits = system.watchers.length > 0 || system.configuration?.promoting.length !== 0;
+  await system.until(() => system.workloads.every(({ hasEnded }) => hasEnded()), 2 * mostQuietMs);
   await system.pass(waits ? quietForWatchesMs : leastQuietMs);
   await system.until(() => [...system.record, ...system.streams].every(({ open }) => !open), mostQuietMs);
   // Watches also receive the changes that late responses cause, such as a place in a lock that is given up.

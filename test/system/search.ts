@@ -1,6 +1,5 @@
 /** Runs one seed after another until a promise is broken, and prints the failure. */
 
-import { type Finding, findMutant, type SearchLimits } from "../support/mutant-runner.ts";
 import { Breach } from "./breach.ts";
 import { knownSeeds } from "./known-seeds.ts";
 import type { Mutant } from "./mutants.ts";
@@ -51,14 +50,16 @@ export async function search({ first, seeds, minutes, plot, network, trace, prin
   return failed !== null;
 }
 
-/** @param isFree whether the seeds draw the steps, instead of the mutant's `shape` */
-export async function findInSystem(mutant: Mutant, limits: SearchLimits, isFree = false): Promise<Finding> {
-  const { breaks, shape } = mutant;
-  const trial = async (seed: number): Promise<string | null> => {
+/**
+ * Returns a function that runs one seed, and returns the promise that it has broken if that counts for the mutant.
+ *
+ * @param isFree whether the seeds draw the steps, instead of the mutant's `shape`
+ */
+export function trialOf({ breaks, shape }: Mutant, isFree = false): (seed: number) => Promise<string | null> {
+  return async (seed) => {
     const { failure } = await run(seed, isFree ? {} : { plot: parsePlot(shape, seed) });
     return failure instanceof Breach && (breaks ?? failure.promised) === failure.promised ? failure.promised : null;
   };
-  return await findMutant(mutant, trial, limits);
 }
 
 /** Repeats the runs that have broken a promise before. Returns whether one still does. */

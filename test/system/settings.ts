@@ -14,8 +14,12 @@ export interface Settings {
   /** The nodes that are added before the first step. */
   readonly grown: readonly string[];
   readonly timing: Timing;
+  /** Missing: that of a new project. */
   readonly format?: Format;
-  readonly repair?: Repair;
+  /** Missing: that of a new project, which waits for longer than most runs last. Null for none. */
+  readonly repair?: Repair | null;
+  /** How long the platform takes to confirm a write. A restart within that time loses it. Missing: no time. */
+  readonly commitMs?: number;
   readonly network: NetworkSettings;
   /** Few keys, so that clients write to the same ones. */
   readonly keys: readonly string[];
@@ -33,6 +37,9 @@ export const calls: readonly (readonly string[])[] = [
   [internalPath.raft],
   [internalPath.members, internalPath.join],
 ];
+
+/** The settings of a project that the first releases can still run. */
+export const ofEarlierProject = { format: "0.3", repair: null } as const;
 
 const brisk = { heartbeatMs: 50, electionMinMs: 150, electionMaxMs: 300 };
 

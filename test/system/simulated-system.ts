@@ -2,6 +2,8 @@
 
 import type { Node } from "../../src/node/node.ts";
 import type { Configuration } from "../../src/raft/configuration.ts";
+import type { Connection } from "../calls/caller.ts";
+import type { Workload } from "../calls/workload.ts";
 import { Random } from "../sim/random.ts";
 import { Client } from "./client.ts";
 import { Deployment } from "./deployment.ts";
@@ -26,8 +28,9 @@ export class SimulatedSystem {
   readonly clients: Client[] = [];
   readonly watchers: Watcher[] = [];
   readonly streams: StreamedPuts[] = [];
+  readonly workloads: { readonly workload: Workload; readonly hasEnded: () => boolean }[] = [];
   readonly recoveredHistories = new RecoveredHistories();
-  /** Null unless groups repair themselves. */
+  /** Null unless the run has settings of its own for repairs. */
   readonly repairs: RepairAudit | null;
   private readonly undo: (() => void)[];
   private markers = 0;
@@ -36,17 +39,16 @@ export class SimulatedSystem {
   constructor(settings: Settings, trace: TraceHash) {
     this.settings = settings;
     const { timeline } = this;
-    const { seed, members, timing, format, repair } = settings;
+    const { seed, members, timing, format, repair, commitMs } = settings;
     const network = new Network(new Random(seed, "network"), settings.network);
     const vars = {
       RAFT_MEMBERS: members,
       RAFT_PROFILE: "simulated",
       RAFT_TIMINGS: { simulated: timing },
-      RAFT_FORMAT: format,
-      RAFT_REPAIR: repair,
-      RAFT_HISTORY: undefined,
+      ...(format && { RAFT_FORMAT: format }),
+      ...(repair !== undefined && { RAFT_REPAIR: repair ?? undefined }),
     };
-    this.deployment = new Deployment({ seed, timeline, network, vars });
+    this.deployment = new Deployment({ seed, timeline, network, vars, commitMs });
     this.deployment.onNote = (actor, what) => trace.note(timeline.nowMs, actor, what);
     this.network = network;
     this.runtime = this.deployment.runtime;
@@ -75,6 +77,19 @@ export class SimulatedSystem {
   /** A client of one of the two newest isolates. */
   newClient(random: Random): Client {
     return this.clientOf(this.sharedIsolate ?? this.pickIsolate(random));
+  }
+
+  /** A connection for the shipped client. When its isolate has ended, another one gets its requests. */
+  connect(random: Random): Connection {
+    const client = this.newClient(random);
+    const { url, fetch } = client.connection();
+    return {
+      url,
+      fetch: (address, init) => {
+        if (!client.isolate.actor.alive) client.isolate = this.deployment.isolates.at(-1) ?? client.isolate;
+        return fetch(address, init);
+      },
+    };
   }
 
   /** Gives all clients that `come` creates the same isolate. */

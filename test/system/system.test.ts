@@ -1,24 +1,19 @@
-/** Tests the whole product in virtual time: runs are reproducible, no promise is broken, and mutants are found. */
+/** Tests the system simulator: runs are reproducible, and mutants are found. `npm run simulate:system` runs its seeds. */
 
 import { expect, test } from "vitest";
-import { extent } from "../support/extent.ts";
-import { sampleMutants } from "../support/mutant-runner.ts";
-import { allMutants } from "./all-mutants.ts";
+import { findMutant, seedsAfterShift } from "../support/mutant-runner.ts";
+import { allMutants, sampledMutants } from "./all-mutants.ts";
+import { mutantSeeds } from "./mutant-seeds.ts";
 import { parsePlot } from "./plot.ts";
 import { run } from "./run.ts";
-import { findInSystem } from "./search.ts";
+import { trialOf } from "./search.ts";
 
-/** The last seed of the runs without a mutant. */
-const lastSeed = extent({ share: 3, all: 6 });
-
-test("a seed leads to the same run each time", async () => {
-  const [one, other] = [await run(1), await run(1)];
+test("a seed leads to the same run each time, also with the shipped client", async () => {
+  const plot = parsePlot("watch first-acquire update transaction limit withLock crash withPermit once put", 1);
+  const [one, other] = [await run(1, { plot }), await run(1, { plot })];
+  expect(one.failure).toBeNull();
   expect(one.hash).toBe(other.hash);
   expect(one.events).toBeGreaterThan(100);
-});
-
-test("what clients are told stays true", async () => {
-  for (let seed = 2; seed <= lastSeed; seed += 1) expect((await run(seed)).failure).toBeNull();
 });
 
 test("an attempt to recover a deleted group leaves no tables in the objects that it asks", async () => {
@@ -26,9 +21,12 @@ test("an attempt to recover a deleted group leaves no tables in the objects that
   expect((await run(82_026, { plot })).failure).toBeNull();
 });
 
-/** The mutants that few seeds find. */
-const plain = allMutants.filter(({ withinSeeds }) => withinSeeds !== null && withinSeeds <= 10);
+test("each mutant still fits the code, and each known seed has its mutant", () => {
+  for (const { install, shape } of allMutants) expect(() => [parsePlot(shape, 1), install()()]).not.toThrow();
+  expect(allMutants.map(({ name }) => name)).toEqual(expect.arrayContaining(Object.keys(mutantSeeds)));
+});
 
-test.each(sampleMutants(plain, 3))("it is found that $name", async (mutant) => {
-  expect((await findInSystem(mutant, { maxSeeds: mutant.withinSeeds ?? 0 })).by).not.toBeNull();
+test.each(sampledMutants)("it is found that $name", async (mutant) => {
+  const limits = { firstSeed: mutantSeeds[mutant.name] ?? 1, maxSeeds: seedsAfterShift(mutant) };
+  expect((await findMutant(mutant, trialOf(mutant), limits)).by).not.toBeNull();
 });

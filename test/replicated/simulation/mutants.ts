@@ -15,7 +15,7 @@ import { patchGetter, patchMethod } from "../../sim/patch.ts";
 export interface Mutant {
   /** What the mutant does wrong. */
   readonly name: string;
-  /** The number of seeds, from 1 on, within which a run fails. */
+  /** The number of seeds within which a run usually fails. */
   readonly withinSeeds: number;
   /** Installs the mutant, and returns a function that removes it. */
   readonly install: () => () => void;

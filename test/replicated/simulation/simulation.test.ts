@@ -2,8 +2,9 @@
 
 import { expect, test } from "vitest";
 import { extent } from "../../support/extent.ts";
-import { findMutant, sampleMutants } from "../../support/mutant-runner.ts";
-import { mutants } from "./mutants.ts";
+import { findMutant, seedsAfterShift } from "../../support/mutant-runner.ts";
+import { sampledMutants } from "./all-mutants.ts";
+import { mutantSeeds } from "./mutant-seeds.ts";
 import { run } from "./run.ts";
 
 const seeds = extent({ share: 2, all: 9 });
@@ -25,7 +26,7 @@ test("a seed leads to the same run each time", async () => {
   expect(one.calls).toBeGreaterThan(5);
 });
 
-test.each(sampleMutants(mutants, 3))("it is found that $name", async (mutant) => {
-  const trial = async (seed: number) => (await run(seed)).failure?.message ?? null;
-  expect((await findMutant(mutant, trial, { maxSeeds: mutant.withinSeeds })).by).not.toBeNull();
+test.each(sampledMutants)("it is found that $name", async (mutant) => {
+  const limits = { firstSeed: mutantSeeds[mutant.name] ?? 1, maxSeeds: seedsAfterShift(mutant) };
+  expect((await findMutant(mutant, mutant.trial, limits)).by).not.toBeNull();
 });

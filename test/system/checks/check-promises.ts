@@ -7,6 +7,7 @@ import { describe } from "../record.ts";
 import type { SimulatedSystem } from "../simulated-system.ts";
 import { begin } from "../steps/step-kind.ts";
 import { checkAnswers } from "./answers.ts";
+import { checkCalls } from "./calls.ts";
 import { isLevel, isViable, checkEqual, checkOneGroup, checkPromotions } from "./group.ts";
 import { checkGroups } from "./groups.ts";
 import { historyOf } from "./store-changes.ts";
@@ -54,6 +55,8 @@ export async function checkPromises(system: SimulatedSystem): Promise<void> {
   for (const stream of system.streams) checkStream(stream, committed);
   await checkOneGroup(system);
   checkEqual(system);
+  // It comes last, because it writes, and the watches have had no time for that.
+  await checkCalls(system);
 }
 
 /** Wakes the group through a new isolate, which knows no leader, and returns the ids of all leases. */

@@ -2,8 +2,6 @@
 
 import { expect, test } from "vitest";
 import { extent } from "../../../support/extent.ts";
-import { findMutant } from "../../../support/mutant-runner.ts";
-import { mutants } from "./mutants.ts";
 import { run } from "./run.ts";
 
 /** Any four in a row have all endings. */
@@ -18,8 +16,4 @@ test("a seed of waiting programs leads to the same run each time", async () => {
   const [one, other] = [await run(1), await run(1)];
   expect(one.failure).toBeNull();
   expect(one.hash).toBe(other.hash);
-});
-
-test.each(mutants)("it is found that $name", async (mutant) => {
-  expect((await findMutant(mutant, trial, { maxSeeds: mutant.withinSeeds })).by).toContain(mutant.breaks);
 });
