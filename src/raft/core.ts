@@ -70,6 +70,7 @@ export interface Core {
   drawElectionTimeoutMs(): number;
   drawGraceMs(): number;
   campaign(nowMs: number, transfer?: boolean): void;
+  leaderFailed(nowMs: number): void;
   becomeFollower(term: number, leader: NodeId | null, nowMs: number): Role;
   becomeLeader(nowMs: number): void;
   endQuiescence(nowMs: number): void;

@@ -131,3 +131,41 @@ describe("followers that have found their leader unreachable", () => {
     expect(cluster.leader).toMatchObject({ id: "n1", raft: { term: 1 } });
   });
 });
+
+describe("after a restart of the leader alone", () => {
+  test("followers that have an entry which it has lost elect one of them without waiting for a timeout", () => {
+    const cluster = led();
+    cluster.act("n1", (node) => {
+      node.losesPower = () => "before the write";
+      node.propose("lost");
+    });
+    cluster.deliver();
+    const { nowMs } = cluster;
+    cluster.evict("n1");
+    wake(cluster, "n1");
+    cluster.deliver();
+    expect(cluster).toMatchObject({ leader: { id: "n2", raft: { term: 2 } }, nowMs });
+    cluster.recovers();
+  });
+
+  test("followers that have only just elected it elect one of them without waiting for a timeout", () => {
+    const cluster = new Cluster();
+    cluster.elect("n1");
+    const { nowMs } = cluster;
+    cluster.evict("n1");
+    wake(cluster, "n1");
+    cluster.deliver();
+    expect(cluster).toMatchObject({ leader: { id: "n2", raft: { term: 2 } }, nowMs });
+    cluster.recovers();
+  });
+
+  test("its followers keep the promise behind its lease", () => {
+    const cluster = new Cluster({ options: { leaseReads: true } });
+    cluster.elect("n1");
+    cluster.run(100);
+    cluster.evict("n1");
+    wake(cluster, "n1");
+    cluster.deliver();
+    expect(() => cluster.leader).toThrow("no node leads");
+  });
+});
