@@ -6,7 +6,7 @@ import { KeyValueNode } from "../../src/kv-node.ts";
 import { KeyValueMachine } from "../../src/kv/machine.ts";
 import { recoveryConfirmation } from "../../src/protocol/membership.ts";
 import type { SqlCursor, SqlRow, SqlValue } from "../../src/state-machine.ts";
-import { NodeSql } from "../support/node-sql.ts";
+import { JournaledSql } from "../system/journaled-sql.ts";
 import type { Reply } from "../system/record.ts";
 import { ids, SmallGroup } from "../system/small-group.ts";
 import { loadRelease, type Release } from "./nodes.ts";
@@ -19,7 +19,7 @@ let isolates = 0;
 afterEach(() => group.system.close());
 
 /** As on the platform, the writes up to the next `await` are one transaction, which an abort undoes. */
-class EventSql extends NodeSql {
+class EventSql extends JournaledSql {
   override exec<Row extends SqlRow>(text: string, ...bindings: (SqlValue | Uint8Array)[]): SqlCursor<Row> {
     if (!this["database"].isTransaction && !text.startsWith("SELECT")) {
       this["database"].exec("BEGIN");

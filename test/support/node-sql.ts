@@ -107,6 +107,25 @@ export class NodeSql implements Sql {
     this.image = null;
   }
 
+  get isInTransaction(): boolean {
+    return this.image === null && this.connection.isTransaction;
+  }
+
+  /** Returns a copy of the pages. */
+  serialize(): Uint8Array {
+    return this.database.serialize();
+  }
+
+  /** Replaces the pages by such a copy. */
+  deserialize(pages: Uint8Array): void {
+    const maxPages = Number(this.prepare("PRAGMA max_page_count").get()?.["max_page_count"]);
+    this.statements.clear();
+    this.connection.close();
+    this.connection.open();
+    this.connection.deserialize(pages);
+    this.maxBytes = maxPages * pageBytes;
+  }
+
   /** Closes the connection until its next use, so that many thousands of databases fit in memory. This resets `maxBytes`. */
   park(): void {
     this.image = new Uint8Array(zstdCompressSync(this.database.serialize()));

@@ -98,7 +98,8 @@ function send(
       response.bytes === null
         ? sendStream(runtime, { from: to, to: from, caller, server, response, onCancel })
         : response;
-    timeline.after(delivery.afterMs, caller, () => resolve(arriving));
+    const isLost = network.hold(to);
+    timeline.after(delivery.afterMs, caller, () => (isLost() ? reject(connectionLost()) : resolve(arriving)));
   };
   const arrive = (): void => {
     const server = received(callee);
@@ -125,7 +126,8 @@ function send(
   const bytes = init.body instanceof Uint8Array ? init.body.length : 0;
   const delivery = network.deliveryOf({ from, to, what, way: "request", bytes });
   if (delivery.kind === "arrives") {
-    timeline.after(delivery.afterMs, timeline.self, arrive);
+    const isLost = network.hold(from);
+    timeline.after(delivery.afterMs, timeline.self, () => isLost() || arrive());
     const { givenUpAfterMs = null } = delivery;
     if (givenUpAfterMs !== null) fail(connectionLost(), givenUpAfterMs);
   } else {

@@ -97,6 +97,11 @@ export class Network {
     return this.gateMs(from) + usual + this.random.next() * jitterMs;
   }
 
+  /** Call it when a message is sent. At its arrival, the result says whether its sender has ended while the output gate held it. */
+  hold(from: string): () => boolean {
+    return this.gateOf(from)?.hold() ?? never;
+  }
+
   /** How long a message waits for the writes of its sender. */
   protected gateMs(from: string): number {
     return this.gateOf(from)?.waitMs() ?? 0;
@@ -105,3 +110,5 @@ export class Network {
 
 /** Longer than a heartbeat, and shorter than an election timeout. */
 const slowMs = 90;
+
+const never = (): boolean => false;

@@ -5,10 +5,10 @@ import type { Env } from "../../src/env.ts";
 import { KeyValueNode } from "../../src/kv-node.ts";
 import type { Node } from "../../src/node/node.ts";
 import type { SqlCursor, SqlRow, SqlValue } from "../../src/state-machine.ts";
-import { NodeSql } from "../support/node-sql.ts";
 import { type Callee, type Runtime, PlatformError, type Server } from "./exchange.ts";
 import type { VirtualRequest, VirtualResponse } from "./http.ts";
 import { Invocation } from "./invocation.ts";
+import { type Commit, isRead, JournaledSql } from "./journaled-sql.ts";
 import { NetworkClock, type Stand } from "./network-clock.ts";
 import { OutputGate } from "./output-gate.ts";
 import type { ObjectSocket, SocketServer } from "./socket.ts";
@@ -91,7 +91,7 @@ export class StoredObject implements Callee {
   readonly stands: Stand[] = [];
   /** The number of calls and alarms so far. */
   requests = 0;
-  sql = new NodeSql();
+  sql = new JournaledSql();
   /** How long the platform takes to confirm a write. In favour of the product, commits overlap, and neither undone writes nor alarms hold a message. */
   commitMs = 0;
   gate: OutputGate;
@@ -157,11 +157,13 @@ export class StoredObject implements Callee {
     this.sql.maxBytes = maxBytes ?? hugeBytes;
   }
 
-  /** Ends the instance in the middle of its work. */
+  /** Ends the instance in the middle of its work. Its unconfirmed writes are lost, with the messages that wait for them. */
   crash(): void {
-    this.instance?.end();
-    this.instance = null;
-    this.sql.openCursors.clear();
+    const { timeline } = this.runtime;
+    this.endInstance();
+    // A node may abort within a transaction, which ends in the same event.
+    if (this.sql.isInTransaction) timeline.afterEvent(() => this.loseWrites());
+    else this.loseWrites();
   }
 
   /** Until `resume`, all calls fail and the alarm waits. */
@@ -176,26 +178,42 @@ export class StoredObject implements Callee {
     if (this.alarmAtMs !== null) this.setAlarm(this.alarmAtMs);
   }
 
-  /** Starts another instance. The current one continues until it uses the storage. */
+  /** Starts another instance. The current one continues until it uses the storage, unless it loses a write. */
   replace(): void {
+    if (this.gate.waitMs() > 0) return this.crash();
     if (this.instance !== null) this.instance.hold = "lost";
     this.instance = null;
   }
 
   /** Deletes the storage and the alarm. */
   wipe(): void {
-    this.crash();
+    this.endInstance();
     this.forget();
   }
 
   close(): void {
-    this.crash();
+    this.endInstance();
     this.sql.close();
+  }
+
+  private endInstance(): void {
+    const { gate } = this;
+    gate.endedAtMs = Math.min(gate.endedAtMs, this.runtime.timeline.nowMs);
+    this.instance?.end();
+    this.instance = null;
+    this.sql.openCursors.clear();
+  }
+
+  private loseWrites(): void {
+    const lost = this.sql.loseUnconfirmed(this.runtime.timeline.nowMs);
+    if (lost === undefined || lost.alarmAtMs === this.alarmAtMs) return;
+    if (lost.alarmAtMs === null) this.alarmAtMs = null;
+    else this.setAlarm(lost.alarmAtMs);
   }
 
   private forget(): void {
     this.sql.close();
-    this.sql = new NodeSql();
+    this.sql = new JournaledSql();
     this.alarmAtMs = null;
   }
 
@@ -203,7 +221,7 @@ export class StoredObject implements Callee {
   evict(): boolean {
     const { nowMs } = this.runtime.timeline;
     const { instance } = this;
-    const isIdle = instance?.actor.timers === 0 && instance.onEnd.size === 0;
+    const isIdle = instance?.actor.timers === 0 && instance.onEnd.size === 0 && this.gate.waitMs() === 0;
     if (isIdle && nowMs - instance.usedAtMs >= limits.evictionMs.value) this.leaveMemory(instance);
     return this.instance === null;
   }
@@ -222,6 +240,7 @@ export class StoredObject implements Callee {
   }
 
   private begin(): Instance {
+    this.gate = new OutputGate(this.runtime.timeline);
     this.onStart();
     this.instances += 1;
     const actor = new Actor(`${this.name}#${this.instances}`);
@@ -260,6 +279,7 @@ export class StoredObject implements Callee {
         }),
         setAlarm: (atMs: number) => {
           this.onAlarmSet();
+          this.commit();
           return Promise.resolve(held(() => this.setAlarm(atMs - epochMs - instance.actor.skewMs)));
         },
         transactionSync: <Result>(body: () => Result) => held(() => this.transaction(body)),
@@ -294,11 +314,24 @@ export class StoredObject implements Callee {
 
   private exec<Row extends SqlRow>(text: string, values: readonly (SqlValue | Uint8Array)[]): SqlCursor<Row> {
     if (this.isOverQuota) throw platformError("quota");
-    const { gate, commitMs } = this;
-    const cursor = this.sql.exec<Row>(text, ...values);
-    if (cursor.rowsWritten > 0) gate.opensAtMs = Math.max(gate.opensAtMs, this.runtime.timeline.nowMs + commitMs);
+    const { gate, sql } = this;
+    const commit = isRead(text) ? null : this.commit();
+    const cursor = commit === null ? sql.exec<Row>(text, ...values) : sql.execIn<Row>(commit, text, values);
+    if (commit !== null && cursor.rowsWritten > 0) {
+      gate.opensAtMs = Math.max(gate.opensAtMs, this.runtime.timeline.nowMs + this.commitMs);
+      commit.confirmedAtMs = gate.opensAtMs;
+    }
     this.onStatement(text, cursor);
     return cursor;
+  }
+
+  /** The commit of the current event. Null if writes are confirmed at once. */
+  private commit(): Commit | null {
+    if (this.commitMs === 0) return null;
+    const { events, nowMs } = this.runtime.timeline;
+    const commit = this.sql.commitOf(events, nowMs, this.alarmAtMs);
+    commit.confirmedAtMs = Math.max(commit.confirmedAtMs, this.gate.opensAtMs);
+    return commit;
   }
 
   private transaction<Result>(body: () => Result): Result {
@@ -321,9 +354,14 @@ export class StoredObject implements Callee {
 
   /** The result forgets the writes since this call. */
   private mark(): () => void {
-    const { gate } = this;
-    const { opensAtMs } = gate;
-    return () => void (gate.opensAtMs = opensAtMs);
+    const [{ gate }, commit] = [this, this.commit()];
+    if (commit === null) return () => undefined;
+    const [{ opensAtMs }, { confirmedAtMs }, { length }] = [gate, commit, commit.statements];
+    return () => {
+      gate.opensAtMs = opensAtMs;
+      commit.confirmedAtMs = confirmedAtMs;
+      commit.statements.length = length;
+    };
   }
 
   private sync(): Promise<void> {
@@ -358,8 +396,10 @@ export class StoredObject implements Callee {
     const soonestMs = timeline.rules === null ? 0 : timeline.nowMs + timeline.rules.stepMs;
     timeline.at(Math.max(atMs + this.alarmLagMs, soonestMs), timeline.self, () => {
       if (this.alarmAtMs !== atMs || this.isSuspended) return;
-      this.alarmAtMs = null;
       this.requests += 1;
+      // If the writes of the handler are lost, the platform runs it again.
+      this.commit();
+      this.alarmAtMs = null;
       const instance = this.use();
       timeline.current = instance.actor;
       instance.alarm(epochMs + atMs + instance.actor.skewMs).catch(() => undefined);

@@ -40,7 +40,8 @@ class Direction {
     this.stalled ||= network.isCut(this.from, this.to);
     if (this.stalled) return;
     this.arrivesAtMs = Math.max(this.arrivesAtMs, timeline.nowMs + network.latencyOf(this.from, this.to));
-    timeline.at(this.arrivesAtMs, actor, arrive);
+    const isLost = network.hold(this.from);
+    timeline.at(this.arrivesAtMs, actor, () => isLost() || arrive());
   }
 }
 

@@ -1,0 +1,60 @@
+/** Tests that a restart loses the writes that are not confirmed yet, and what that costs a caller. */
+
+import { expect, test } from "vitest";
+import { begin, served, warm } from "./scenes.ts";
+import { inWorld, usualSettings, type World } from "./world.ts";
+
+const { commitMs } = usualSettings;
+const lastIndexes = (world: World): number[] => ["n1", "n2", "n3"].map((node) => world.object(node).lastIndex);
+
+/** Resolves within a millisecond after the node has written another entry. */
+async function nextEntryOf(world: World, node: string): Promise<void> {
+  const object = world.object(node);
+  for (const before = object.lastIndex; object.lastIndex === before;) await world.sleep(1);
+}
+
+test.each([
+  ["loses an entry and its acknowledgment before the write is confirmed", commitMs - 2, false],
+  ["keeps an entry and its acknowledgment once the write is confirmed", commitMs, true],
+])("a restart %s", (_, afterMs, isKept) =>
+  inWorld(usualSettings, async (world) => {
+    const user = await begin(world);
+    const follower = world.object("n3");
+    const rows = () => follower.sql.exec("SELECT * FROM raft_log").toArray();
+    const [before, index] = [rows(), follower.lastIndex];
+    const put = user.put();
+    await nextEntryOf(world, "n3");
+    const written = rows();
+    await world.sleep(afterMs);
+    follower.suspend();
+    expect(follower.lastIndex).toBe(isKept ? index + 1 : index);
+    expect(rows()).toEqual(isKept ? written : before);
+    // Without that acknowledgment, the leader needs the one of the far node.
+    expect(served(await put).ms > world.routeMs("default/n1", "default/n2")).toBe(!isKept);
+  }),
+);
+
+test("a leader that restarts without the entry that its followers have is replaced within 600 ms", () =>
+  inWorld(usualSettings, async (world) => {
+    await begin(world);
+    const user = await warm(world, "eu");
+    for (const _ of [1, 2, 3]) await user.put().then(() => world.sleep(300));
+    const index = world.object("n1").lastIndex;
+    const put = user.put("k", { "idempotency-key": "once" });
+    await nextEntryOf(world, "n1");
+    world.object("n1").crash();
+    await world.sleep(45);
+    expect(lastIndexes(world)).toEqual([index, index + 1, index + 1]);
+    expect(served(await put).ms).toBeLessThan(600);
+  }));
+
+test("a leader that restarts twice within three seconds is replaced within 600 ms", () =>
+  inWorld(usualSettings, async (world) => {
+    const user = await begin(world);
+    for (const _ of [1, 2]) {
+      served(await user.put());
+      await world.sleep(2000);
+      world.object(world.leader()!).crash();
+      expect(served(await user.put()).ms).toBeLessThan(600);
+    }
+  }));
