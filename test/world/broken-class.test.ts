@@ -14,7 +14,9 @@ test("a call that has reported the error of the constructor takes no effect afte
       const env = envOf(from);
       const getByName = env.RAFT_NODE.getByName.bind(env.RAFT_NODE);
       const broken = { fetch: () => Promise.reject(Object.assign(new Error("typo"), { remote: true })) };
-      Object.assign(env.RAFT_NODE, { getByName: (name: string) => (isBroken ? broken : getByName(name)) });
+      Object.assign(env.RAFT_NODE, {
+        getByName: (...inputs: Parameters<typeof getByName>) => (isBroken ? broken : getByName(...inputs)),
+      });
       return env;
     };
     expect((await new User(world, "eu").add(1)).text).toContain("No node of this object starts");

@@ -1,9 +1,13 @@
 /** The invariants of `update`, `transaction`, `limit`, `withPermit` and `once` under faults. */
 
 import { describe, expect, test } from "vitest";
+import { extent } from "../support/extent.ts";
 import { inScene } from "./calls-scene.ts";
 
-const seeds = Array.from({ length: Number(process.env["CALLS_SEEDS"] ?? 2) }, (_, at) => at + 1);
+const seeds = Array.from(
+  { length: Number(process.env["CALLS_SEEDS"] ?? extent({ share: 1, all: 2 })) },
+  (_, at) => at + 1,
+);
 const patient = { timeoutMs: Infinity };
 
 describe.each(seeds)("seed %i", (seed) => {

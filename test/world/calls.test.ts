@@ -2,6 +2,7 @@
 
 import { expect, test } from "vitest";
 import type { Transaction, TransactionListOptions } from "../../src/client/index.ts";
+import { extent } from "../support/extent.ts";
 import { inScene } from "./calls-scene.ts";
 
 const fail = (): never => {
@@ -21,12 +22,13 @@ test("an update costs a read and a write, and keeps the TTL and the metadata", (
     expect(await raft.update("null", (value) => value === null)).toBe(true);
   }));
 
-test("100 callers update one key within the default timeout", () =>
+test.each([extent({ share: 40, all: 100 })])("%i callers update one key within the default timeout", (callers) =>
   inScene(async (scene, reader) => {
-    await scene.together(100, (raft) => raft.update<number>("count", (count = 0) => count + 1));
-    expect(await reader.getJson("count")).toBe(100);
-    expect(scene.requests).toBeLessThan(2000);
-  }));
+    await scene.together(callers, (raft) => raft.update<number>("count", (count = 0) => count + 1));
+    expect(await reader.getJson("count")).toBe(callers);
+    expect(scene.requests).toBeLessThan(20 * callers);
+  }),
+);
 
 test("a transaction reads its own writes, and drops them if it throws", () =>
   inScene(async (_, raft) => {

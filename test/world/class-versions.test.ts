@@ -2,6 +2,7 @@
 
 import { expect, test } from "vitest";
 import { Replicated } from "../../src/replicated/replicated.ts";
+import { isLong, seeds } from "../support/extent.ts";
 import { served } from "./scenes.ts";
 import { type cartClass, User } from "./user.ts";
 import { inWorld, type World } from "./world.ts";
@@ -18,12 +19,12 @@ class Noting extends Replicated {
 }
 
 const nodeClass = Noting as unknown as typeof cartClass;
-const seeds = [1, 2, 3];
+const someSeeds = seeds({ share: 1, all: 3 });
 
 function deploy(world: World, version: number, ...nodes: readonly string[]): void {
   for (const node of nodes) {
     const object = world.object(`cart/${node}`);
-    Object.assign(object.nodeClass, { version });
+    object.nodeClass = Object.assign(class extends nodeClass {}, { version });
     object.crash();
   }
 }
@@ -44,7 +45,7 @@ function versionsAfter(
   });
 }
 
-test.each(seeds)("a leader with old code runs no call on new tables (seed %i)", async (seed) => {
+test.each(someSeeds)("a leader with old code runs no call on new tables (seed %i)", async (seed) => {
   const versions = await versionsAfter(seed, async (world, call) => {
     await call();
     world.network.faults.set("eeur", "down");
@@ -62,15 +63,18 @@ test.each(seeds)("a leader with old code runs no call on new tables (seed %i)", 
   expect(versions.join(" ")).toBe("1,1 2,2 2,2 2,2");
 });
 
-test.each(seeds)("a minority with new code creates no tables that the others lack code for (seed %i)", async (seed) => {
-  const versions = await versionsAfter(seed, async (world, call) => {
-    deploy(world, 2, "n1");
-    await call();
-  });
-  expect(versions).toEqual([[1, 1]]);
-});
+test.each(someSeeds)(
+  "a minority with new code creates no tables that the others lack code for (seed %i)",
+  async (seed) => {
+    const versions = await versionsAfter(seed, async (world, call) => {
+      deploy(world, 2, "n1");
+      await call();
+    });
+    expect(versions).toEqual([[1, 1]]);
+  },
+);
 
-test.each(seeds)("a majority that has gone back serves while a node is away (seed %i)", async (seed) => {
+test.each(someSeeds)("a majority that has gone back serves while a node is away (seed %i)", async (seed) => {
   const versions = await versionsAfter(seed, async (world, call) => {
     deploy(world, 2, "n1", "n2", "n3");
     await call();
@@ -173,7 +177,10 @@ test("a majority that has gone back serves while the nearest node has the next d
   expect(versions.join(" ")).toBe("2,2 1,2");
 });
 
-const mixes = [1, 2, 3, 4].flatMap((one, _, all) => all.flatMap((two) => all.map((three) => [one, two, three])));
+/** A quarter of them have each pair of versions on each pair of nodes. */
+const mixes = [1, 2, 3, 4]
+  .flatMap((one, _, all) => all.flatMap((two) => all.map((three) => [one, two, three] as const)))
+  .filter(([one, two, three]) => isLong || (one + two + three) % 4 === 3);
 
 test.each(mixes)("tables of version 2 get a leader among the versions %i, %i and %i", async (...mix) => {
   const versions = await versionsAfter(1, async (world, call) => {

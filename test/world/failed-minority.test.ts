@@ -2,6 +2,7 @@
 
 import { expect, test } from "vitest";
 import { Random } from "../sim/random.ts";
+import { seeds } from "../support/extent.ts";
 import { begin, restMs, served } from "./scenes.ts";
 import { User } from "./user.ts";
 import { inWorld, type World } from "./world.ts";
@@ -24,39 +25,36 @@ function fail(world: World, failed: ReadonlyMap<string, (typeof faults)[number]>
 const settings = { seed: 1, map: "A", commitMs: 21, keepLeader: true } as const;
 const recent = "?consistency=stale&max_staleness=500ms";
 
-test.each(Array.from({ length: 24 }, (_, at) => at + 1))(
-  "a recent read or a watch is served within 7 s, seed %i",
-  async (seed) => {
-    const random = new Random(seed, "minority");
-    await inWorld({ ...settings, seed }, async (world) => {
-      world.timeline.isTracing = false;
-      const admin = await begin(world);
-      const [voters, learners] = [random.pick([3, 5, 7]), random.pick([0, 1, 2])];
-      const ids = Array.from({ length: voters + learners }, (_, at) => `n${at + 1}`);
-      for (const id of ids.slice(3)) {
-        const region = random.pick(["weur", "enam", "eeur", "apac"] as const);
-        world.regions.set(id, region);
-        const body = JSON.stringify({
-          id,
-          location_hint: region,
-          role: ids.indexOf(id) < voters ? "voter" : "learner",
-        });
-        served(await admin.ask("POST", "cluster/members", { body }));
-        await world.sleep(3000);
-      }
-      const user = new User(world, random.pick(["eu", "us", "as"] as const));
-      if (random.pick([true, false])) served(await user.ask("GET", "cluster"));
-      await world.sleep(restMs);
-      const failed = new Map([[world.leader()!, random.pick(faults)]]);
-      while (2 * failed.size < voters - 1) failed.set(random.pick(ids.slice(0, voters)), random.pick(faults));
-      fail(world, failed);
-      const startMs = world.nowMs;
-      const read = () => (seed % 4 === 0 ? user.get(recent) : user.listRecent("500ms"));
-      served(await (seed % 2 === 0 ? read() : user.watch()));
-      expect(world.nowMs - startMs).toBeLessThan(7000);
-    });
-  },
-);
+test.each(seeds({ share: 6, all: 24 }))("a recent read or a watch is served within 7 s, seed %i", async (seed) => {
+  const random = new Random(seed, "minority");
+  await inWorld({ ...settings, seed }, async (world) => {
+    world.timeline.isTracing = false;
+    const admin = await begin(world);
+    const [voters, learners] = [random.pick([3, 5, 7]), random.pick([0, 1, 2])];
+    const ids = Array.from({ length: voters + learners }, (_, at) => `n${at + 1}`);
+    for (const id of ids.slice(3)) {
+      const region = random.pick(["weur", "enam", "eeur", "apac"] as const);
+      world.regions.set(id, region);
+      const body = JSON.stringify({
+        id,
+        location_hint: region,
+        role: ids.indexOf(id) < voters ? "voter" : "learner",
+      });
+      served(await admin.ask("POST", "cluster/members", { body }));
+      await world.sleep(3000);
+    }
+    const user = new User(world, random.pick(["eu", "us", "as"] as const));
+    if (random.pick([true, false])) served(await user.ask("GET", "cluster"));
+    await world.sleep(restMs);
+    const failed = new Map([[world.leader()!, random.pick(faults)]]);
+    while (2 * failed.size < voters - 1) failed.set(random.pick(ids.slice(0, voters)), random.pick(faults));
+    fail(world, failed);
+    const startMs = world.nowMs;
+    const read = () => (seed % 4 === 0 ? user.get(recent) : user.listRecent("500ms"));
+    served(await (seed % 2 === 0 ? read() : user.watch()));
+    expect(world.nowMs - startMs).toBeLessThan(7000);
+  });
+});
 
 test("reads leave a near node that is cut off, and return to it", async () => {
   await inWorld(settings, async (world) => {
@@ -132,23 +130,28 @@ test.each([
   },
 );
 
-test.each([1, 2])("a group of seven is deleted and created again while three hang, seed %i", async (seed) => {
-  const hints = ["weur", "enam", "eeur", "weur", "enam", "enam", "apac"] as const;
-  const members = hints.map((locationHint, at) => ({ id: `n${at + 1}`, locationHint }));
-  await inWorld({ ...settings, seed, vars: { RAFT_MEMBERS: members } }, async (world) => {
-    world.timeline.isTracing = false;
-    for (const { id, locationHint } of members) world.regions.set(id, locationHint);
-    const admin = new User(world, "eu");
-    served(await admin.ask("PUT", "groups/g/kv/k", { body: "1" }));
-    await world.sleep(3000);
-    for (const group of ["g", "_system"]) fail(world, new Map(["n1", "n5", "n6"].map((id) => [id, "hangs"])), group);
-    served(await admin.ask("PUT", "groups/g/kv/k?timeout=60s", { body: "2" }));
-    await admin.ask("DELETE", "groups/g?confirm=g&timeout=30s");
-    expect(await admin.ask("PUT", "groups/g?recreate=true&timeout=30s", { body: "{}" })).toMatchObject({ status: 200 });
-  });
-});
+test.each(seeds({ share: 1, all: 2 }))(
+  "a group of seven is deleted and created again while three hang, seed %i",
+  async (seed) => {
+    const hints = ["weur", "enam", "eeur", "weur", "enam", "enam", "apac"] as const;
+    const members = hints.map((locationHint, at) => ({ id: `n${at + 1}`, locationHint }));
+    await inWorld({ ...settings, seed, vars: { RAFT_MEMBERS: members } }, async (world) => {
+      world.timeline.isTracing = false;
+      for (const { id, locationHint } of members) world.regions.set(id, locationHint);
+      const admin = new User(world, "eu");
+      served(await admin.ask("PUT", "groups/g/kv/k", { body: "1" }));
+      await world.sleep(3000);
+      for (const group of ["g", "_system"]) fail(world, new Map(["n1", "n5", "n6"].map((id) => [id, "hangs"])), group);
+      served(await admin.ask("PUT", "groups/g/kv/k?timeout=60s", { body: "2" }));
+      await admin.ask("DELETE", "groups/g?confirm=g&timeout=30s");
+      expect(await admin.ask("PUT", "groups/g?recreate=true&timeout=30s", { body: "{}" })).toMatchObject({
+        status: 200,
+      });
+    });
+  },
+);
 
-test.each([1, 2, 3])(
+test.each(seeds({ share: 1, all: 3 }))(
   "four voters of seven serve although two have missed the growth and their leader's end, seed %i",
   async (seed) => {
     const hints = ["weur", "enam", "eeur", "apac", "enam"] as const;

@@ -18,9 +18,9 @@ function pass(
     await begin(world);
     before?.(world);
     const env = world.envOf(world.nameIsolate("eu"));
-    const getByName = (name: string) => ({
+    const getByName = (name: string, options: never) => ({
       fetch: (url: unknown, init: never) =>
-        typeof url === "string" ? env.RAFT_NODE.getByName(name).fetch(url, init) : answer(world, name, init),
+        typeof url === "string" ? env.RAFT_NODE.getByName(name, options).fetch(url, init) : answer(world, name, init),
     });
     const target = groupTarget({ ...env, RAFT_NODE: { getByName } as never }, "default");
     const startMs = world.nowMs;

@@ -3,6 +3,7 @@
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { replicas, replicate } from "../../src/index.ts";
 import type { KeyValueNode } from "../../src/kv-node.ts";
+import { extent, isLong } from "../support/extent.ts";
 import { Invocation } from "../system/invocation.ts";
 import { type ClientSocket, ObjectSocket } from "../system/socket.ts";
 import { Actor } from "../system/timeline.ts";
@@ -59,10 +60,7 @@ class WrappedRoom extends replicate(Room) {
 function inRoom(scene: (world: World) => Promise<void>, settings: Partial<WorldSettings> = {}): Promise<void> {
   [constructions, hangs] = [0, false];
   const nodeClass = WrappedRoom as unknown as typeof KeyValueNode;
-  return inWorld(
-    { seed: 1, map: "A", commitMs: 15, keepLeader: true, nodeClass, vars: { RAFT_FORMAT: "0.5" }, ...settings },
-    scene,
-  );
+  return inWorld({ seed: 1, map: "A", commitMs: 15, keepLeader: true, nodeClass, ...settings }, scene);
 }
 
 /** Returns a function that serves requests in a new isolate. */
@@ -137,7 +135,7 @@ describe.each([
         async (world) => {
           const client = await enter(world);
           if (losesFollower) world.object(leaderOf(world) === "room/n3" ? "room/n1" : "room/n3").suspend();
-          for (const idleMs of [75_000, 140_000, 333_000]) {
+          for (const idleMs of isLong || (keepLeader && !losesFollower) ? [75_000, 140_000, 333_000] : [140_000]) {
             await workerAt(world, "eu")((room) => (event === "alarm" ? room.ringIn(idleMs) : room.store("before")));
             const before = constructions;
             await world.sleep(idleMs);
@@ -163,8 +161,10 @@ test("an idle room keeps 20 clients for less than $0.70 a month, and probes do n
     expect([constructions, ...clients.flatMap(({ seen }) => seen)]).toEqual([before]);
   }));
 
-async function sendThousand(world: World, client: ClientSocket & { seen: unknown[] }, verb: string, perSecond: number) {
-  const texts = Array.from({ length: 1000 }, (_, at) => `${verb} ${at}`);
+const messages = extent({ share: 300, all: 1000 });
+
+async function sendMany(world: World, client: ClientSocket & { seen: unknown[] }, verb: string, perSecond: number) {
+  const texts = Array.from({ length: messages }, (_, at) => `${verb} ${at}`);
   for (const text of texts) {
     client.send(text);
     await world.sleep(1000 / perSecond);
@@ -173,14 +173,14 @@ async function sendThousand(world: World, client: ClientSocket & { seen: unknown
   expect(client.seen).toEqual(texts);
 }
 
-test("1,000 messages that store nothing add no entry", () =>
+test("messages that store nothing add no entry", () =>
   inRoom(async (world) => {
     const client = await enter(world);
     const lastIndexes = () =>
       workerAt(world, "eu")(async (room) => JSON.stringify(await room.$admin.status()).match(/"\w+Index":\d+/g));
     await world.sleep(3000);
     const before = await lastIndexes();
-    await sendThousand(world, client, "echo", 200);
+    await sendMany(world, client, "echo", 200);
     expect(await lastIndexes()).toEqual(before ?? "no index");
   }));
 
@@ -188,8 +188,8 @@ test.each([200, 1000])("at %i a second, a stored message writes fewer than 8 row
   inRoom(async (world) => {
     const client = await enter(world);
     const { rows } = world.bill();
-    await sendThousand(world, client, "store", perSecond);
-    expect((world.bill().rows - rows) / 1000).toBeLessThan(8);
+    await sendMany(world, client, "store", perSecond);
+    expect((world.bill().rows - rows) / messages).toBeLessThan(8);
   }),
 );
 

@@ -3,6 +3,7 @@
 import { describe, expect, test } from "vitest";
 import { type RaftBinding, type RaftClient, remove, skip, type Transaction } from "../../src/client/index.ts";
 import { bindingUrl } from "../../src/client/http.ts";
+import { extent } from "../support/extent.ts";
 import type { AppWorker } from "./app-worker.ts";
 import { inScene } from "./calls-scene.ts";
 import { adders, rush } from "./hot-key.ts";
@@ -41,11 +42,12 @@ describe.each(["0.3", "0.5"] as const)("in an aged group of format %s", (format)
       expect((await stage.other.request((raft) => raft.list({ prefix: "_raft/" }))).entries).toEqual([]);
     }));
 
-  test("all visitors that stay are served during a minute of overload, while others leave", () =>
+  test("all visitors that stay are served during an overload, while others leave", () =>
     onStage({ format, isAged: true, isolates: 6 }, async (stage) => {
       for (const worker of stage.workers.slice(3)) withoutGrace(worker);
+      const visits = extent({ share: format === "0.5" ? 160 : 40, all: 480 });
       const served: number[] = [];
-      const timesMs = await every(stage, atRandom(stage, 8), 480, async (at) => {
+      const timesMs = await every(stage, atRandom(stage, 8), visits, async (at) => {
         const visit = stage.worker(at).visit((raft) => append(raft, at));
         if (stage.random.chance(0.8)) return await stage.timed(() => visit.response.then(() => served.push(at)));
         await stage.sleep(stage.random.below(600));
@@ -228,28 +230,25 @@ test("clients with different bindings or tokens share no commit", () =>
     }),
   ));
 
-test.each(Array.from({ length: Number(process.env["CALLS_SEEDS"] ?? 2) }, (_, at) => at + 1))(
-  "shared commits lose and double nothing under the faults of seed %i",
-  (seed) =>
-    inScene(async (scene, reader) => {
-      const { project } = scene;
-      const outcomes = await scene.together(4, (raft, isolate) =>
-        every(project, atRandom(project, 3), 40, (at) => {
-          const [item, options] = [
-            100 * isolate + at,
-            at % 3 === 0 ? { timeoutMs: 1 + project.random.below(1500) } : {},
-          ];
-          return append(raft, item, options).then(
-            (seen) => ({ item, seen, ambiguous: false }),
-            (error: unknown) => ({ item, seen: [], ambiguous: (error as { ambiguous: boolean }).ambiguous }),
-          );
-        }),
-      );
-      const list = await append(reader, -1);
-      expect(new Set(list).size).toBe(list.length);
-      expect(list.length).toBeGreaterThan(104);
-      for (const { item, seen } of outcomes.flat().filter(({ ambiguous }) => !ambiguous)) {
-        expect(seen).toEqual(list.slice(0, list.indexOf(item) + 1));
-      }
-    }, seed),
+test.each(
+  Array.from({ length: Number(process.env["CALLS_SEEDS"] ?? extent({ share: 1, all: 2 })) }, (_, at) => at + 1),
+)("shared commits lose and double nothing under the faults of seed %i", (seed) =>
+  inScene(async (scene, reader) => {
+    const { project } = scene;
+    const outcomes = await scene.together(4, (raft, isolate) =>
+      every(project, atRandom(project, 3), 40, (at) => {
+        const [item, options] = [100 * isolate + at, at % 3 === 0 ? { timeoutMs: 1 + project.random.below(1500) } : {}];
+        return append(raft, item, options).then(
+          (seen) => ({ item, seen, ambiguous: false }),
+          (error: unknown) => ({ item, seen: [], ambiguous: (error as { ambiguous: boolean }).ambiguous }),
+        );
+      }),
+    );
+    const list = await append(reader, -1);
+    expect(new Set(list).size).toBe(list.length);
+    expect(list.length).toBeGreaterThan(104);
+    for (const { item, seen } of outcomes.flat().filter(({ ambiguous }) => !ambiguous)) {
+      expect(seen).toEqual(list.slice(0, list.indexOf(item) + 1));
+    }
+  }, seed),
 );

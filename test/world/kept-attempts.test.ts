@@ -10,8 +10,11 @@ const former = await loadRelease("05641c9");
 const write = await nameOfWrite({ key: "once", session: "" });
 
 /** Returns what the leader does with two attempts that were sent before a write: one of that write, and one of another. */
-function admitAfter(around: (world: World, writeAndRest: () => Promise<void>) => Promise<void>): Promise<string[]> {
-  return inWorld({ seed: 1, map: "A", commitMs: 15, keepLeader: true }, async (world) => {
+function admitAfter(
+  around: (world: World, writeAndRest: () => Promise<void>) => Promise<void>,
+  vars = {},
+): Promise<string[]> {
+  return inWorld({ seed: 1, map: "A", commitMs: 15, keepLeader: true, vars }, async (world) => {
     const [user, leader] = [await begin(world), world.object("default/n1")];
     served(await user.put());
     const { term, log } = leader.node!.driver.raft;
@@ -37,13 +40,16 @@ test("only the late attempt is refused", async () => {
 });
 
 test("both are refused if 0.3.0 has taken the write", async () => {
-  const kinds = await admitAfter(async (world, writeAndRest) => {
-    const leader = world.object("default/n1");
-    const { nodeClass } = leader;
-    leader.nodeClass = former.KeyValueNode;
-    await writeAndRest();
-    leader.nodeClass = nodeClass;
-  });
+  const kinds = await admitAfter(
+    async (world, writeAndRest) => {
+      const leader = world.object("default/n1");
+      const { nodeClass } = leader;
+      leader.nodeClass = former.KeyValueNode;
+      await writeAndRest();
+      leader.nodeClass = nodeClass;
+    },
+    { RAFT_FORMAT: "0.3" },
+  );
   expect(kinds).toEqual(["respond", "respond"]);
 });
 

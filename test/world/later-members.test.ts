@@ -1,6 +1,7 @@
 /** Tests new isolates, which know only the founders, at a resting group whose members have changed. */
 
 import { expect, test } from "vitest";
+import { extent } from "../support/extent.ts";
 import { begin, restMs, served } from "./scenes.ts";
 import { User } from "./user.ts";
 import { inWorld } from "./world.ts";
@@ -143,7 +144,7 @@ test.each([
 });
 
 test("a second new member is not refused while the leader promotes the first", async () => {
-  for (let gapMs = 0; gapMs <= 700; gapMs += 35) {
+  for (let gapMs = 0; gapMs <= 700; gapMs += 700 / extent({ share: 7, all: 20 })) {
     await inWorld({ seed: 1, map: "A", commitMs: 21, keepLeader: true }, async (world) => {
       world.timeline.isTracing = false;
       const admin = await begin(world);

@@ -5,6 +5,7 @@ import { CallBudget } from "../../src/node/transport/call-budget.ts";
 import { replicas } from "../../src/replicated/caller/replicas.ts";
 import { Replicated } from "../../src/replicated/replicated.ts";
 import { stubOf } from "../../src/replicated/caller/stub.ts";
+import { extent } from "../support/extent.ts";
 import { begin, restMs } from "./scenes.ts";
 import { cartClass, User } from "./user.ts";
 import { inWorld } from "./world.ts";
@@ -73,7 +74,7 @@ test.each(["healthy", "hanging"] as const)(
           add(id: number): Promise<void>;
         };
         const calls: Promise<unknown>[] = [];
-        for (let at = 0; at < 300; at += 1) {
+        for (let at = 0; at < extent({ share: 200, all: 300 }); at += 1) {
           if (at === 50 && state === "hanging") {
             world.network.faults.set(world.regions.get(world.leader("cart")!)!, state);
           }

@@ -117,7 +117,7 @@ class Rooms extends World {
   private env: Env;
 
   constructor(nodeClass: unknown, { bucket = new Bucket(), id = "first", vars = {} } = {}) {
-    const own = { RAFT_FORMAT: "0.5", RAFT_BACKUPS: bucket.binding, RAFT_BACKUP_PLAN: { classes: ["ROOM"] }, ...vars };
+    const own = { RAFT_BACKUPS: bucket.binding, RAFT_BACKUP_PLAN: { classes: ["ROOM"] }, ...vars };
     super({ seed: 1, map: "A", commitMs: 15, keepLeader: true, nodeClass: nodeClass as never, vars: own });
     this.timeline.isTracing = false;
     [this.r2, this.id] = [bucket, id];

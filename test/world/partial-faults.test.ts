@@ -1,6 +1,7 @@
 /** Tests resting groups whose nodes or callers can reach only some of the others. */
 
 import { describe, expect, test } from "vitest";
+import { extent, isLong } from "../support/extent.ts";
 import type { Passage } from "../system/network.ts";
 import { begin, every, restMs, served } from "./scenes.ts";
 import { User } from "./user.ts";
@@ -152,28 +153,31 @@ test.each([
   expect(seen).toEqual([status, "new"]);
 });
 
-test.each([600, 1200, 2000])("a leader whose own calls alone take %i ms longer hands over", async (addedMs) => {
-  const { answers, leaders } = await afterRest(async (world, admin) => {
-    const deliveryOf = world.network.deliveryOf.bind(world.network);
-    world.network.deliveryOf = (passage) => {
-      const delivery = deliveryOf(passage);
-      const isSlow = passage.from === leader && passage.way === "request" && delivery.kind === "arrives";
-      return isSlow ? { ...delivery, afterMs: delivery.afterMs + addedMs } : delivery;
-    };
-    return {
-      answers: await every(
-        world,
-        () => 500,
-        120,
-        () => admin.put(),
-      ),
-      leaders: world.leaders.get("default"),
-    };
-  });
-  expect(answers.filter(({ status }) => status !== 200)).toEqual([]);
-  expect(Math.max(...answers.slice(30).map(({ ms }) => ms))).toBeLessThan(200);
-  expect(leaders).toHaveLength(2);
-});
+test.each(isLong ? [600, 1200, 2000] : [600, 2000])(
+  "a leader whose own calls alone take %i ms longer hands over",
+  async (addedMs) => {
+    const { answers, leaders } = await afterRest(async (world, admin) => {
+      const deliveryOf = world.network.deliveryOf.bind(world.network);
+      world.network.deliveryOf = (passage) => {
+        const delivery = deliveryOf(passage);
+        const isSlow = passage.from === leader && passage.way === "request" && delivery.kind === "arrives";
+        return isSlow ? { ...delivery, afterMs: delivery.afterMs + addedMs } : delivery;
+      };
+      return {
+        answers: await every(
+          world,
+          () => 500,
+          extent({ share: 50, all: 120 }),
+          () => admin.put(),
+        ),
+        leaders: world.leaders.get("default"),
+      };
+    });
+    expect(answers.filter(({ status }) => status !== 200)).toEqual([]);
+    expect(Math.max(...answers.slice(30).map(({ ms }) => ms))).toBeLessThan(200);
+    expect(leaders).toHaveLength(2);
+  },
+);
 
 test("a leader whose commits alone are slow hands over, although writes are rare", async () => {
   const answers = await afterRest((world, admin) => {
@@ -285,7 +289,7 @@ test("slowness that follows the leadership moves it only once", async () => {
     await every(
       world,
       () => 200,
-      300,
+      extent({ share: 180, all: 300 }),
       () => admin.put(),
     );
     return world.leaders.get("default");

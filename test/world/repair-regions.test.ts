@@ -8,6 +8,7 @@ import { askStatus } from "../../src/node/membership/member-record.ts";
 import { callObject } from "../../src/node/transport/peer-calls.ts";
 import { profiles } from "../../src/settings/timing.ts";
 import { loadRelease } from "../released/nodes.ts";
+import { seeds } from "../support/extent.ts";
 import { cartClass, User } from "./user.ts";
 import { day, hour, inProject, minute, type World } from "./world.ts";
 
@@ -49,7 +50,7 @@ async function expectOnly(project: World, ids: readonly string[]): Promise<void>
   expect((await project.ask("weur", "GET", "kv/k")).text).toBe("v");
 }
 
-test.each([1, 2, 3])(
+test.each(seeds({ share: 1, all: 3 }))(
   "after an outage of 45 minutes, an idle group returns to its nodes and its speed (seed %i)",
   async (seed) => {
     await inProject({ seed }, async (project) => {
@@ -101,25 +102,28 @@ test("outages of all regions in one day use the vacant homes, and end at the fir
   });
 });
 
-test.each([1, 2, 3])("a deploy at each step of the way home fails no request (seed %i)", async (seed) => {
-  await inProject({ seed }, async (project) => {
-    const client = project.caller("weur");
-    await outage(project, "weur");
-    const bursts: Promise<void>[] = [];
-    const burst = async (key: string): Promise<void> => {
-      void project.deploy(300);
-      for (const body of ["1", "2", "3", "4", "5"]) {
-        expect((await project.ask(client, "PUT", key, { body })).json).toMatchObject({ version: Number(body) });
-        expect((await project.ask("enam", "GET", key)).text).toBe(body);
-      }
-    };
-    project.onLog = ({ repair }) =>
-      repair !== undefined && bursts.push(project.sleep(0).then(() => burst(`kv/${project.nowMs}`)));
-    await project.sleep(5 * day);
-    expect((await Promise.all(bursts)).length).toBeGreaterThan(2);
-    await expectOnly(project, founders);
-  });
-});
+test.each(seeds({ share: 1, all: 3 }))(
+  "a deploy at each step of the way home fails no request (seed %i)",
+  async (seed) => {
+    await inProject({ seed }, async (project) => {
+      const client = project.caller("weur");
+      await outage(project, "weur");
+      const bursts: Promise<void>[] = [];
+      const burst = async (key: string): Promise<void> => {
+        void project.deploy(300);
+        for (const body of ["1", "2", "3", "4", "5"]) {
+          expect((await project.ask(client, "PUT", key, { body })).json).toMatchObject({ version: Number(body) });
+          expect((await project.ask("enam", "GET", key)).text).toBe(body);
+        }
+      };
+      project.onLog = ({ repair }) =>
+        repair !== undefined && bursts.push(project.sleep(0).then(() => burst(`kv/${project.nowMs}`)));
+      await project.sleep(5 * day);
+      expect((await Promise.all(bursts)).length).toBeGreaterThan(2);
+      await expectOnly(project, founders);
+    });
+  },
+);
 
 test("a replicated object returns too", async () => {
   await inProject({ nodeClass: cartClass }, async (project) => {

@@ -155,8 +155,10 @@ describe("a write without a key whose response is lost", () => {
 
 test("a write without a key is not repeated while a member would accept its late attempt", async () => {
   const { KeyValueNode: released } = await loadRelease("1d6e049");
-  const seen = await inWorld({ map: "A", commitMs: 15, keepLeader: false, seed: 1 }, async (world) => {
+  const vars = { RAFT_FORMAT: "0.3" };
+  const seen = await inWorld({ map: "A", commitMs: 15, keepLeader: false, seed: 1, vars }, async (world) => {
     const { network } = world;
+    world.placement = null;
     world.object("default/n1").nodeClass = released;
     const [user, admin] = [await begin(world), new User(world, "eu")];
     served(await user.put());

@@ -1,6 +1,7 @@
 /** Tests a bare majority of seven voters beside a leader that is heard now and then. */
 
 import { expect, test } from "vitest";
+import { extent, seeds } from "../support/extent.ts";
 import type { Region } from "./map.ts";
 import { begin, every } from "./scenes.ts";
 import { User } from "./user.ts";
@@ -10,7 +11,7 @@ const regions = ["enam", "apac", "apac", "weur", "weur", "eeur", "eeur"] as cons
 const members = regions.map((locationHint, at) => ({ id: `n${at + 1}`, locationHint, role: "voter" }));
 const settings = { map: "B", commitMs: 15, keepLeader: true, vars: { RAFT_MEMBERS: members } } as const;
 
-test.each([1, 2, 3, 4, 5, 6, 7, 8])("a slow leader is replaced while two voters hang (seed %i)", async (seed) => {
+test.each(seeds({ share: 2, all: 8 }))("a slow leader is replaced while two voters hang (seed %i)", async (seed) => {
   await inWorld({ ...settings, seed }, async (world) => {
     world.timeline.isTracing = false;
     for (const { id, locationHint } of members) world.regions.set(id, locationHint);
@@ -108,7 +109,7 @@ test("large writes reach a distant majority while three voters hang", async () =
     world.network.faults.set("weur", "hanging");
     const user = new User(world, "us");
     const put = () => user.ask("PUT", "kv/large", { body: "v".repeat(1_000_000) });
-    for (let burst = 0; burst < 4; burst += 1) {
+    for (let burst = 0; burst < extent({ share: 2, all: 4 }); burst += 1) {
       const answers = await Promise.all(Array.from({ length: 6 }, put));
       expect(answers.filter(({ status }) => status >= 300)).toEqual([]);
     }

@@ -2,6 +2,7 @@
 
 import { describe, expect, test } from "vitest";
 import { minRequests } from "../../src/node/turn/admission.ts";
+import { isLong } from "../support/extent.ts";
 import { begin, restMs } from "./scenes.ts";
 import { cartClass, User } from "./user.ts";
 import { inWorld, type World } from "./world.ts";
@@ -47,7 +48,7 @@ const crowds: Record<string, (user: User) => Promise<unknown[]>> = {
   "ten calls of a Durable Object, which travel alone,": (user) => user.callOften("write", 10),
 };
 
-describe.each([1, 2, 5])("the leader and two others of seven voters hang, seed %i", (seed) => {
+describe.each(isLong ? [1, 2, 5] : [5])("the leader and two others of seven voters hang, seed %i", (seed) => {
   test.each(Object.keys(crowds))("%s reach a resting object from a new isolate", async (name) => {
     const errors = await withSeven({ seed, nodeClass: cartClass }, async (world) => {
       await new User(world, "us").addToEach(1);

@@ -62,7 +62,7 @@ class AgentWorld extends World {
   constructor(map: "A" | "B") {
     const nodeClass = replicate(Agent) as unknown as typeof cartClass;
     const SERVICE = new SlowService();
-    const vars = { RAFT_FORMAT: "0.5", SERVICE };
+    const vars = { SERVICE };
     super({ seed: 1, map, commitMs: 21, keepLeader: true, nodeClass, vars });
     SlowService.world = this;
     // All requests come from Europe. The world puts the real class back when it closes.

@@ -28,7 +28,7 @@ const shortMemory = { RAFT_HISTORY: { keepRevisions: 200 }, RAFT_LOG: { keepEntr
 export async function onStage<Value>(given: StageSettings, scene: (stage: World) => Promise<Value>): Promise<Value> {
   const { isolates = 3, map = "A", at = placesOf(map), isCold = false, isAged = false, format } = given;
   const bindings = await Promise.all(Array.from({ length: isolates + 1 }, loadBinding));
-  const vars = { RAFT_FORMAT: format ?? "0.5", ...(isAged && shortMemory), ...given.vars };
+  const vars = { ...(format && { RAFT_FORMAT: format }), ...(isAged && shortMemory), ...given.vars };
   return await play(new World({ ...usualSettings, ...given, vars }), async (stage) => {
     stage.timeline.isTracing = false;
     for (const [number, binding] of bindings.entries()) {

@@ -2,6 +2,7 @@
 
 import { expect, test, vi } from "vitest";
 import { ClassMachine } from "../../src/replicated/machine/class-machine.ts";
+import { extent, seeds } from "../support/extent.ts";
 import { Invocation } from "../system/invocation.ts";
 import { begin } from "./scenes.ts";
 import { cartClass, User } from "./user.ts";
@@ -20,7 +21,7 @@ test.each(["Durable Object", "Worker"])(
       for (let cart = 0; cart < 10; cart += 1) await user.callFrom(object, cart, "write");
       world.network.faults.set(world.regions.get(world.leader("cart0")!)!, "hanging");
       const open = new Set<number>();
-      for (let call = 0; call < 400; call += 1) {
+      for (let call = 0; call < extent({ share: 250, all: 400 }); call += 1) {
         if (call === 70) world.network.faults.clear();
         open.add(call);
         void user.callFrom(object, call % 10, "write").then(() => open.delete(call));
@@ -31,25 +32,28 @@ test.each(["Durable Object", "Worker"])(
   },
 );
 
-test.each([1, 2])("stale reads do not restart the successor of a leader, seed %i", async (seed) => {
-  const applied = vi.spyOn(ClassMachine.prototype, "apply");
-  await inWorld({ ...settings, seed }, async (world) => {
-    await begin(world);
-    const users = (["eu", "us", "as"] as const).map((place) => new User(world, place));
-    await users[0]!.callFrom(new Invocation(), 0, "write");
-    for (let round = 0; round < 200; round += 1) {
-      if (round === 40) world.network.faults.set(world.regions.get(world.leader("cart0")!)!, "hanging");
-      for (const user of users) void user.callFrom(new Invocation(), 0, "stale read");
-      if (round < 45) void users[0]!.callFrom(new Invocation(), 0, "write");
-      await world.sleep(25);
-    }
-    expect(await users[0]!.callFrom(new Invocation(), 0, "write")).toBe(true);
-  });
-  const machines = new Set(applied.mock.contexts);
-  applied.mockRestore();
-  // `begin` has created another object.
-  expect(machines.size).toBe(2 * 3);
-});
+test.each(seeds({ share: 1, all: 2 }))(
+  "stale reads do not restart the successor of a leader, seed %i",
+  async (seed) => {
+    const applied = vi.spyOn(ClassMachine.prototype, "apply");
+    await inWorld({ ...settings, seed }, async (world) => {
+      await begin(world);
+      const users = (["eu", "us", "as"] as const).map((place) => new User(world, place));
+      await users[0]!.callFrom(new Invocation(), 0, "write");
+      for (let round = 0; round < 200; round += 1) {
+        if (round === 40) world.network.faults.set(world.regions.get(world.leader("cart0")!)!, "hanging");
+        for (const user of users) void user.callFrom(new Invocation(), 0, "stale read");
+        if (round < 45) void users[0]!.callFrom(new Invocation(), 0, "write");
+        await world.sleep(25);
+      }
+      expect(await users[0]!.callFrom(new Invocation(), 0, "write")).toBe(true);
+    });
+    const machines = new Set(applied.mock.contexts);
+    applied.mockRestore();
+    // `begin` has created another object.
+    expect(machines.size).toBe(2 * 3);
+  },
+);
 
 test.each([true, false])(
   "a caller whose six calls are taken holds up no other request; an object: %s",

@@ -8,6 +8,8 @@ import { monitored, type Operator } from "./monitored.ts";
 import { served } from "./scenes.ts";
 
 const former = await loadRelease("05641c9");
+/** A deployment that began before there was such a setting. */
+const unraised = { RAFT_FORMAT: undefined };
 const objectsOf = ({ world }: Operator) => ["n1", "n2", "n3"].map((id) => world.object(`default/${id}`));
 
 async function expectLaterFormat(operator: Operator): Promise<void> {
@@ -54,7 +56,7 @@ test("nodes name entries with later rules", () =>
   }));
 
 test("the format can be raised once no node runs the former release, and that is no warning", () =>
-  monitored({}, async (operator) => {
+  monitored(unraised, async (operator) => {
     const healthWith = async (nodeClass: typeof KeyValueNode) => {
       Object.assign(objectsOf(operator)[2]!, { nodeClass }).crash();
       await operator.world.sleep(3000);
@@ -69,7 +71,7 @@ test.each([
   ["0.4", (await loadRelease("d354855a")).KeyValueNode],
   ["0.5", KeyValueNode],
 ])("health reports the format %s that a group has stored, after the setting is removed", (stored, Node) =>
-  monitored({}, async (operator) => {
+  monitored(unraised, async (operator) => {
     class RaisedNode extends Node {
       constructor(...[ctx, env]: ConstructorParameters<typeof KeyValueNode>) {
         super(ctx, { ...env, RAFT_FORMAT: stored });
@@ -87,7 +89,7 @@ test.each([
 );
 
 test("idempotency keys share rows only once all nodes allow it, and hold through each change of the format", () =>
-  monitored({}, async (operator) => {
+  monitored(unraised, async (operator) => {
     class RaisedNode extends KeyValueNode {
       constructor(...[ctx, env]: ConstructorParameters<typeof KeyValueNode>) {
         super(ctx, { ...env, RAFT_FORMAT: "0.4" });
@@ -137,7 +139,7 @@ test.each([
 );
 
 test("nodes of 0.3.0 apply concurrent writes with and without a key once each", () =>
-  monitored({}, async (operator) => {
+  monitored(unraised, async (operator) => {
     for (const object of objectsOf(operator)) Object.assign(object, { nodeClass: former.KeyValueNode }).crash();
     const put = async (at: number): Promise<number> => {
       const { text } = await operator.user.put("k", at % 2 === 0 ? { "idempotency-key": `key-${at}` } : {});

@@ -2,6 +2,7 @@
 
 import { describe, expect, test } from "vitest";
 import { loadRelease } from "../released/nodes.ts";
+import { extent } from "../support/extent.ts";
 import { PlatformError } from "../system/exchange.ts";
 import type { Delivery, Passage } from "../system/network.ts";
 import { costs } from "./costs.ts";
@@ -84,7 +85,10 @@ describe("a leader whose calls fail", () => {
   });
 
   test.each([0.1, 0.3])("does not hand over if %d of all calls fail", async (share) => {
-    const [, transfers] = await afterWrites(90, (world) => (world.network.failedShare = share));
+    const [, transfers] = await afterWrites(
+      extent({ share: 40, all: 90 }),
+      (world) => (world.network.failedShare = share),
+    );
     expect(transfers).toBe(0);
   });
 });

@@ -91,17 +91,12 @@ export class World extends Deployment<MapNetwork, TracedTimeline> {
     const timeline = new TracedTimeline();
     const geography = new Geography(layout === undefined ? map : null);
     const network = new MapNetwork(timeline, geography, new Random(seed, "map"));
-    const vars = {
-      ...timingOf(settings),
-      ...(layout === undefined && { RAFT_FORMAT: undefined, RAFT_REPAIR: undefined }),
-      ...settings.vars,
-    };
+    const vars = { ...timingOf(settings), ...settings.vars };
     super({ ...settings, timeline, network, layout: layout ?? { regions: maps[map] }, vars });
     this.settings = settings;
     this.geography = geography;
     this.random = new Random(seed, "scene");
     this.onNote = (_, line) => this.note(line);
-    if (layout === undefined) this.placement = null;
     timeline.rules = { stepMs: 0.1 };
     timeline.beforeEvent = () => this.billDuration();
   }

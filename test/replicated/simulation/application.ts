@@ -32,7 +32,6 @@ export interface Isolate {
 interface ApplicationSettings {
   readonly nodeClass?: unknown;
   readonly vars?: object;
-  readonly commitMs?: number;
   readonly mayDiffer?: boolean;
 }
 
@@ -51,9 +50,6 @@ export class Application extends Deployment {
       binding: "GENERATED",
       nodeClass: nodeClass as typeof KeyValueNode,
       vars: {
-        RAFT_FORMAT: undefined,
-        RAFT_REPAIR: undefined,
-        RAFT_MEMBERS: nodes.map((id) => ({ id, role: "voter" })),
         RAFT_PROFILE: "simulated",
         RAFT_TIMINGS: { simulated: timingOf(seed) },
         // A node that is away for a moment needs a snapshot.

@@ -56,7 +56,7 @@ class Notes {
 class Wrapped extends replicate(Notes) {}
 
 beforeEach(() => {
-  deployment = new Application(1, new TraceHash(), { nodeClass: Wrapped, vars: { RAFT_FORMAT: "0.5" } });
+  deployment = new Application(1, new TraceHash(), { nodeClass: Wrapped });
   hasQuota = true;
 });
 

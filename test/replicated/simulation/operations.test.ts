@@ -7,6 +7,7 @@ import { Replicated } from "../../../src/replicated/replicated.ts";
 import type { ExportSource } from "../../../src/replicated/transfer/restore.ts";
 import { loadReplicated } from "../../released/nodes.ts";
 import { Random } from "../../sim/random.ts";
+import { isLong } from "../../support/extent.ts";
 import { Actor, Timeline } from "../../system/timeline.ts";
 import { TraceHash } from "../../system/trace-hash.ts";
 import { exactRows } from "../copies.ts";
@@ -55,16 +56,20 @@ type Stub = Replica<InstanceType<typeof Ledger>>;
 let deployment: Application;
 
 beforeEach(() => {
-  deployment = new Application(1, new TraceHash());
-  deployment.firstClass = Ledger;
+  deployment = new Application(1, new TraceHash(), { nodeClass: Ledger });
 });
 
 afterEach(() => deployment.close());
 
-/** For a test that gives its nodes different definitions, which their comparison reports. */
-function allowDivergence(): void {
+/**
+ * For a test with nodes of 0.3.0 or earlier, which know no later format.
+ *
+ * @param mayDiffer whether the test gives its nodes different definitions, which their comparison reports
+ */
+function useFormerFormat(mayDiffer = false): void {
   deployment.close();
-  deployment = new Application(1, new TraceHash(), { mayDiffer: true });
+  deployment = new Application(1, new TraceHash(), { nodeClass: Ledger, mayDiffer, vars: { RAFT_FORMAT: "0.3" } });
+  deployment.placement = null;
 }
 
 /** Calls the object from a Worker. */
@@ -85,9 +90,12 @@ const change = (id: string, fields: object): void => Object.assign(deployment.ob
 const rowsOf = (object: string): readonly string[] => exactRows(deployment.object(object).sql);
 
 const released = { "75fb1e0": former, "05641c9": await loadReplicated("05641c9") };
-const mixtures = (["75fb1e0", "05641c9"] as const).flatMap((commit) => [0, 1, 2].map((at) => [commit, at] as const));
+/** A run that begins with one new node passes through all mixtures. The others differ in which nodes have created the object. */
+const firsts = isLong ? [0, 1, 2] : [1];
+const mixtures = (["75fb1e0", "05641c9"] as const).flatMap((commit) => firsts.map((at) => [commit, at] as const));
 
 test.each(mixtures)("nodes of %s and from %i new ones on lead, follow and send snapshots", async (commit, first) => {
+  useFormerFormat();
   deployment.firstClass = ledgerOn(released[commit].Replicated);
   const last = { cents: 0 };
   const add = (step: number, using = replicas): Promise<number> =>
@@ -139,6 +147,7 @@ function cartOn(base: typeof Replicated) {
 test.each(nodes)(
   "the tables of an earlier release's constructor get common rowids after a snapshot to %s",
   async (away) => {
+    useFormerFormat();
     deployment.firstClass = cartOn(former.Replicated);
     await use((stub) => stub.add(99));
     change(away, { isDown: true });
@@ -159,6 +168,7 @@ test.each(nodes)(
 );
 
 test("a node follows a leader of an earlier release whose constructor has created the tables", async () => {
+  useFormerFormat();
   deployment.firstClass = cartOn(former.Replicated);
   change("n3", { nodeClass: cartOn(Replicated) });
   await use((stub) => stub.add(2), "a", former.replicas);
@@ -197,6 +207,7 @@ const run = (statement: string): Promise<unknown> =>
   use((stub) => (stub as unknown as Replica<InstanceType<ReturnType<typeof extendedOn>>>).run(statement));
 
 test("a trigger of an earlier release's constructor runs once for each row", async () => {
+  useFormerFormat();
   await extendAndUpgrade([
     "CREATE TABLE IF NOT EXISTS log (cents)",
     "CREATE TRIGGER IF NOT EXISTS logs AFTER INSERT ON lines BEGIN INSERT INTO log VALUES (NEW.cents); END",
@@ -206,12 +217,13 @@ test("a trigger of an earlier release's constructor runs once for each row", asy
 });
 
 test("a virtual table of an earlier release's constructor refuses the writes that it would lose", async () => {
+  useFormerFormat();
   await extendAndUpgrade(["CREATE VIRTUAL TABLE IF NOT EXISTS texts USING fts5(body)"]);
   await expect(run("INSERT INTO texts VALUES ('a')")).rejects.toThrow("The virtual table texts can't be copied");
 });
 
 test("a node gets the table that an earlier release's constructor has created on the others", async () => {
-  allowDivergence();
+  useFormerFormat(true);
   await extendAndUpgrade(["CREATE TABLE IF NOT EXISTS log (cents)"], ["n1", "n2"]);
   await run("INSERT INTO log VALUES (1)");
   await pass(3000);
@@ -219,7 +231,7 @@ test("a node gets the table that an earlier release's constructor has created on
 });
 
 test.each(nodes)("%s gets the column that an earlier release's constructor has added on the others", async (away) => {
-  allowDivergence();
+  useFormerFormat(true);
   const definitions = ["ALTER TABLE lines ADD COLUMN note TEXT"];
   deployment.firstClass = ledgerOn(former.Replicated);
   await use((stub) => stub.add(1));
@@ -244,6 +256,7 @@ test("a call without an answer gets no advice that its stub can't follow", async
 });
 
 test("an object that has slept through a deploy migrates with its first call, although a node is away", async () => {
+  useFormerFormat();
   deployment.firstClass = ledgerOn(former.Replicated);
   await use((stub) => stub.add(1));
   await pass(5000);
@@ -479,6 +492,7 @@ test("a small stream stores nothing, and has the values and schedules", async ()
 });
 
 test("05641c9 takes over in the middle of an export, and both releases restore each other's export()", async () => {
+  useFormerFormat();
   await fillFolders();
   const rows = rowsOf("a/n1");
   const ours = await use((stub) => stub.$admin.export());
@@ -561,6 +575,7 @@ test("the result of an effect waits for the end of a restore", async () => {
 });
 
 test("beside a node of the former release, which would serve its parts, a large restore changes nothing", async () => {
+  useFormerFormat();
   for (const cents of [0, 2]) await use((stub) => stub.add(cents, 900_000), "b");
   const exported = await use((stub) => stub.$admin.export(), "b");
   await use((stub) => stub.add(9));
@@ -575,6 +590,7 @@ test("beside a node of the former release, which would serve its parts, a large 
 });
 
 test("an export restores an object whose tables the former release has created without rowids", async () => {
+  useFormerFormat();
   for (const cents of [0, 2, 4]) await use((stub) => stub.add(cents, 150_000), "b");
   const exported = await use((stub) => stub.$admin.export(), "b");
   deployment.firstClass = ledgerOn(former.Replicated);
@@ -612,14 +628,14 @@ test("an object replaces its missing nodes by itself, and a deletion reaches the
   deployment.object("a/n1").wipe();
   await use((stub) => stub.count());
   await pass(3000);
-  expect([rowsOf("a/r1"), rowsOf("a/r2")]).toEqual([rows, rows]);
+  expect([rowsOf("a/r1-enam"), rowsOf("a/r2-weur")]).toEqual([rows, rows]);
   change("n3", { isDown: true });
   expect(await use((stub) => stub.count())).toBe(8);
   deployment.heal();
   await use((stub) => stub.$admin.delete());
-  expect(deployment.object("a/r1").sql.exec("SELECT name FROM sqlite_schema WHERE type = 'table'").toArray()).toEqual(
-    [],
-  );
+  expect(
+    deployment.object("a/r1-enam").sql.exec("SELECT name FROM sqlite_schema WHERE type = 'table'").toArray(),
+  ).toEqual([]);
 });
 
 test("a recovered object is deleted only with its former nodes, and an isolate that knew it finds the next one", async () => {
@@ -760,6 +776,7 @@ test("a method's name that is not a string is refused before a part of its effec
 });
 
 test("nodes of 05641c9 apply deleteAll, and what they write after it is kept", async () => {
+  useFormerFormat();
   const [Earlier, Erasing] = [
     ledgerOn(released["05641c9"].Replicated),
     class extends Ledger {
@@ -810,6 +827,7 @@ test("onCreate runs again after deleteAll, and replaces no value that was put in
 });
 
 test("a migration gets a new instance, although a method has tried to make it during the deploy", async () => {
+  useFormerFormat();
   class Lazy extends ledgerOn(Replicated, 2) {
     private isDone = false;
 

@@ -40,7 +40,7 @@ export class RoomsWorld extends World {
   private evictedMs = 0;
 
   constructor(seed: number) {
-    const vars = { RAFT_FORMAT: "0.5", RAFT_BACKUP_PLAN: { classes: ["ROOM"] } };
+    const vars = { RAFT_BACKUP_PLAN: { classes: ["ROOM"] } };
     super({ seed, map: "A", commitMs: 15, keepLeader: true, nodeClass: SafeRoom as never, vars });
     this.variables["RAFT_BACKUPS"] = fakeBucket((method) => {
       const { timeline } = this;

@@ -35,7 +35,7 @@ export class Scene implements Outside {
   inNextTurn: (() => void) | null = null;
 
   constructor(seed: number, trace: TraceHash) {
-    const deployment = new Application(seed, trace, { nodeClass: Wrapped, vars: { RAFT_FORMAT: "0.5" } });
+    const deployment = new Application(seed, trace, { nodeClass: Wrapped });
     deployment.service.onSent = (path) => this.onSent(path);
     this.deployment = deployment;
     this.timeline = deployment.timeline;
