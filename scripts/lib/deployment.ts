@@ -20,7 +20,7 @@ export interface Deployment {
   readonly compatibilityFlags: readonly string[];
   readonly members: readonly MemberSpecification[];
   /** `[vars]`, as the Worker's environment contains them, but without `API_TOKEN`: tests and benchmarks send none. */
-  readonly configured: Readonly<Record<string, unknown>>;
+  readonly listedVariables: Readonly<Record<string, unknown>>;
   /** The same after `npm run configure`, which are the variables of a new project. */
   readonly variables: Readonly<Record<string, unknown>>;
   /** `API_TOKEN`, if `[vars]` has it. */
@@ -39,15 +39,15 @@ export function readDeployment(): Deployment {
   // Wrangler could read it too, but takes more than a second to load.
   const config = parse(readFileSync(deploymentPath, "utf8")) as WranglerConfig;
   const { name, compatibility_date: compatibilityDate, vars = {} } = config;
-  const { API_TOKEN: token, ...configured } = vars;
+  const { API_TOKEN: token, ...listedVariables } = vars;
   if (token !== undefined && typeof token !== "string") throw new Error("API_TOKEN in wrangler.toml must be a string");
   const { compatibility_flags: compatibilityFlags = [] } = config;
   if (name === undefined || compatibilityDate === undefined) {
     throw new Error("wrangler.toml must have a name and a compatibility_date");
   }
-  const members = readMembers({ RAFT_MEMBERS: configured["RAFT_MEMBERS"] });
-  const variables = { ...configured, ...firstVariables(configured) };
-  return { name, compatibilityDate, compatibilityFlags, configured, variables, members, token };
+  const members = readMembers({ RAFT_MEMBERS: listedVariables["RAFT_MEMBERS"] });
+  const variables = { ...listedVariables, ...firstVariables(listedVariables) };
+  return { name, compatibilityDate, compatibilityFlags, listedVariables, variables, members, token };
 }
 
 /** Returns a wrangler.toml with the `firstVariables` that it lacks, and their lines. Each replaces its example in a comment. */

@@ -27,7 +27,7 @@ export async function startLocalCluster(options: LocalClusterOptions): Promise<L
 /** This repository as a project. It is read without Wrangler, and its console is built from the source. */
 export async function readOwnProject(options: Omit<LocalClusterOptions, keyof ClusterSettings>): Promise<Project> {
   const { entry = "src/worker.ts", companions = [], withConsole = false } = options;
-  const { name, compatibilityDate, compatibilityFlags, members, configured } = readDeployment();
+  const { name, compatibilityDate, compatibilityFlags, members, listedVariables } = readDeployment();
   const worker: LocalWorker = {
     name,
     entry,
@@ -36,7 +36,7 @@ export async function readOwnProject(options: Omit<LocalClusterOptions, keyof Cl
     objects: { RAFT_NODE: "KeyValueNode", ...options.objects },
     buckets: ["RAFT_BACKUPS"],
     ...(withConsole && { services: { RAFT_CONSOLE: { worker: consoleName } } }),
-    variables: configured,
+    variables: listedVariables,
   };
   const served = withConsole ? [await consoleWorker(compatibilityDate)] : [];
   return { worker, companions: [...companions, ...served], members, isShipped: true, hasShippedConfiguration: true };

@@ -94,7 +94,7 @@ test("requires the API_TOKEN of .dev.vars before that of wrangler.toml, and prin
 });
 
 test("wrangler.toml ships no format, because a deployed clone would lose its rollback with a pull", () => {
-  expect(readDeployment().configured).not.toHaveProperty("RAFT_FORMAT");
+  expect(readDeployment().listedVariables).not.toHaveProperty("RAFT_FORMAT");
 });
 
 /** Each test continues where the one before has stopped. */
