@@ -45,7 +45,7 @@ export interface Env extends TimingVariables, FormatVariables {
   /** The address of `/cdn-cgi/trace`, where nodes ask for their data center. Missing: they do not. */
   readonly RAFT_TRACE_URL?: string;
   /** Cloudflare's version metadata. Missing: nodes report the version of the package alone. */
-  readonly RAFT_VERSION?: { readonly id: string };
+  readonly RAFT_VERSION?: { readonly id: string; readonly timestamp?: string };
   /** `true` counts the requests of the API by group, status and token. Missing: they are not counted. */
   readonly RAFT_COUNT_REQUESTS?: unknown;
   /** The URL to which the cron trigger posts changes of health; a secret. Missing: it posts none. */

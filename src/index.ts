@@ -78,8 +78,7 @@ export { announceHealth, createApp, finishDeletions } from "./app.ts";
 export type { ConsoleFiles } from "./api/mount-point.ts";
 export { type MountedStore, type MountOptions, mountStore } from "./mount.ts";
 export { withCron, withMount } from "./handlers.ts";
-export { scheduled } from "./scheduled.ts";
-export { runBackups } from "./backup/archive/schedule.ts";
+export { runBackups, scheduled } from "./scheduled.ts";
 export { ApiError } from "./cluster/errors.ts";
 export {
   type BatchAnswer,

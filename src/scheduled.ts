@@ -1,7 +1,7 @@
 /** Handles the cron triggers of a Worker that has the store or replicated classes. */
 
 import { announceHealth, finishDeletions, registerUnlisted } from "./app.ts";
-import { runBackups } from "./backup/archive/schedule.ts";
+import { runBackups as runGroupBackups } from "./backup/archive/schedule.ts";
 import { type Env, hasStore } from "./env.ts";
 import { runObjectBackups } from "./objects/schedule.ts";
 
@@ -16,14 +16,31 @@ export const scheduled: ExportedHandlerScheduledHandler<Env> = async (_, env) =>
     await finishDeletions(env).catch(() => undefined);
     await registerUnlisted(env).catch(() => undefined);
   }
-  const ofGroups = hasStore(env) ? runBackups(env) : Promise.resolve();
+  const backups = backUpPlan(env, firedMs);
+  // In an outage each backup waits for its timeout, and the platform may end the trigger before the last one.
+  await settledOrLate(backups, maxBackupWaitMs);
+  await finishAll([backups, announceHealth(env)]);
+};
+
+/**
+ * Backs up what has changed in the system group, and in the groups and classes of `RAFT_BACKUP_PLAN`. Throws an `Error` that names the
+ * backups that have failed, so that the platform shows the trigger as failed.
+ */
+export function runBackups(env: Env): Promise<void> {
+  return backUpPlan(env, Date.now());
+}
+
+async function backUpPlan(env: Env, firedMs: number): Promise<void> {
+  const ofGroups = hasStore(env) ? runGroupBackups(env) : Promise.resolve();
   // Both need all connections of the trigger, but slow groups must not take all of its time.
   const ofObjects = settledOrLate(ofGroups, maxHeadStartMs).then(() => runObjectBackups(env, firedMs));
-  // In an outage each backup waits for its timeout, and the platform may end the trigger before the last one.
-  await settledOrLate(ofObjects, maxBackupWaitMs);
-  const results = await Promise.allSettled([ofGroups, ofObjects, announceHealth(env)]);
-  for (const result of results) if (result.status === "rejected") throw result.reason;
-};
+  await finishAll([ofGroups, ofObjects]);
+}
+
+/** Throws the first error only after all work has ended, because the end of the trigger would cancel the rest. */
+async function finishAll(work: readonly Promise<unknown>[]): Promise<void> {
+  for (const result of await Promise.allSettled(work)) if (result.status === "rejected") throw result.reason;
+}
 
 /** How long the post waits for the outcome of the backups. */
 const maxBackupWaitMs = 60_000;

@@ -320,6 +320,8 @@ export interface DeploymentHealth extends Pick<Health, "level" | "summary"> {
     readonly allowed?: string;
     readonly newest: string;
     readonly can_raise: boolean;
+    /** The bindings of Durable Objects beside the store, which were not asked for their release. Missing before 0.6.0. */
+    readonly unasked?: readonly string[];
   };
   /** `group` is null for the deployment itself. */
   readonly findings: readonly (Finding & { readonly group: string | null })[];

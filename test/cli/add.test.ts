@@ -209,6 +209,14 @@ test("a project that binds itself keeps env.RAFT outside of previews, and each r
   expect(read(folder).previews?.services).toBeUndefined();
 });
 
+test("the advice to delete a binding with props has a replacement with the same props", async () => {
+  const props = { group: "shop", role: "writer", prefixes: ["a/"] };
+  const services = [{ binding: "RAFT", service: "app", entrypoint: "Raft", props }];
+  const printed = await add(project({ "wrangler.json": json({ ...store, services }) }));
+  expect(printed).toContain(`ctx.exports.Raft({ props: ${JSON.stringify(props)} })`);
+  expect(printed).not.toContain("call connect() without");
+});
+
 test("a date that includes the request's signal gets no flag", async () => {
   const folder = project({ "wrangler.json": json({ compatibility_date: "2026-11-17" }) });
   await add(folder);

@@ -8,6 +8,7 @@ import { RaftAdmin } from "../../src/client/index.ts";
 test.each([
   [{ written: "0.3" }, "a rollback to 0.3"],
   [{ written: "0.4", allowed: "0.4" }, "a rollback to 0.4"],
+  [{ written: "0.4", unasked: ["ROOM"] }, "The objects of ROOM can't be asked"],
   [{ written: "0.4", allowed: "0.3" }, "Releases before 0.4 can't read it"],
 ])("with the formats %j, status says %j", async (formats, sentence) => {
   onTestFinished(() => void vi.restoreAllMocks());

@@ -8,7 +8,7 @@ import { createProgram } from "../../src/cli/program.ts";
 import { Output } from "../../src/cli/terminal/output.ts";
 import { Registry } from "../../src/cluster/objects/registry.ts";
 import type { Env } from "../../src/env.ts";
-import { type Replica, type ReplicaNamespace, replicas, replicate, Replicated } from "../../src/index.ts";
+import { type Replica, type ReplicaNamespace, replicas, replicate, Replicated, runBackups } from "../../src/index.ts";
 import { scheduled } from "../../src/scheduled.ts";
 import { fakeBucket } from "../backup/fake-bucket.ts";
 import { Invocation } from "../system/invocation.ts";
@@ -169,8 +169,8 @@ class Rooms extends World {
     return this.room(name, (room) => room.lines());
   }
 
-  async backUp(): Promise<string[]> {
-    await this.request(async () => await scheduled({} as never, this.env, {} as never));
+  async backUp(run = async (env: Env) => await scheduled({} as never, env, {} as never)): Promise<string[]> {
+    await this.request(() => run(this.env));
     await this.sleep(2000);
     return this.r2.exported();
   }
@@ -664,6 +664,24 @@ test.each([
     await expect(world.backUp()).rejects.toThrow(text);
   }),
 );
+
+test("runBackups saves the planned classes of a Worker without a store", () =>
+  play(new Rooms(Room), async (world) => {
+    await world.say("1", "a");
+    expect(await world.backUp(runBackups)).toEqual(["a"]);
+  }));
+
+test("a Worker with only classes can raise its format once its objects have had time to restart", () => {
+  const version = { id: "new", timestamp: "" };
+  return play(new Rooms(Room, { vars: { RAFT_FORMAT: "0.4", RAFT_VERSION: version } }), async (world) => {
+    version.timestamp = new Date(Date.now()).toISOString();
+    const format = { can_raise: false, unasked: ["ROOM", "PLAIN"] };
+    expect(await world.http("deployment/health")).toMatchObject({ format });
+    await world.sleep(11 * 60_000);
+    expect(await world.http("deployment/health")).toMatchObject({ format: { can_raise: true } });
+    expect(await world.raftctl("status --all")).toMatch(/The Worker reads the format 0.5.*at 100%/);
+  });
+});
 
 test("a Worker without a store requires its token, and has no routes for keys", () =>
   play(new Rooms(Room, { vars: { API_TOKEN: "secret" } }), async (world) => {

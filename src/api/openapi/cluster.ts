@@ -332,7 +332,14 @@ export const deploymentDescription: ResourceDescription = {
       summary: text,
       version: text,
       format: described(
-        objectOf({ written: text, stored: nullable(text), allowed: text, newest: text, can_raise: truth }),
+        objectOf({
+          written: text,
+          stored: nullable(text),
+          allowed: text,
+          newest: text,
+          can_raise: truth,
+          unasked: described(listOf(text), "The bindings of classes, whose objects were not asked for their release."),
+        }),
         "`stored` is the latest format in any group, `allowed` that of `RAFT_FORMAT`, and `written` the later of both.",
       ),
       findings: listOf(objectOf({ group: nullable(text), ...finding })),

@@ -144,16 +144,17 @@ async function printDeployment({ connection, output }: Context, timeoutMs = surv
       noteLeftBehind(found?.classes ?? [], output);
     }
     for (const one of health.findings) output.note(`${one.group ?? "deployment"}: ${sentenceOf(one)}`, colourOf(one));
-    const { written, allowed = written, newest, can_raise: canRaise } = health.format ?? {};
+    const { written, allowed = written, newest, can_raise: canRaise, unasked = [] } = health.format ?? {};
     if (written !== allowed) {
       output.note(
         `Data is stored in format ${written}, although RAFT_FORMAT allows only ${allowed}. Releases before ${written} can't read it. Set RAFT_FORMAT = "${written}" again.`,
         "yellow",
       );
     } else if (canRaise === true) {
-      output.note(
-        `All nodes run ${newest}. When you no longer need a rollback to ${written}, set RAFT_FORMAT = "${newest}".`,
-      );
+      const ready = found?.has_store === false ? "The Worker reads" : "All nodes of the store read";
+      const objects = `The objects of ${unasked.join(", ")} can't be asked. If they are replicated, first check that the deploy has been at 100% for ten minutes.`;
+      const advice = `When you no longer need a rollback to ${written}, set RAFT_FORMAT = "${newest}".`;
+      output.note([`${ready} the format ${newest}.`, advice, ...(unasked.length > 0 ? [objects] : [])].join(" "));
     }
   }
   const down = health.groups.filter(({ available }) => !available).map(({ group }) => group);

@@ -12,7 +12,12 @@ export interface WranglerConfig {
   readonly compatibility_date?: string;
   readonly compatibility_flags?: readonly string[];
   readonly durable_objects?: { readonly bindings?: readonly { readonly name: string; readonly class_name: string }[] };
-  readonly services?: readonly { readonly binding: string; readonly service: string; readonly entrypoint?: string }[];
+  readonly services?: readonly {
+    readonly binding: string;
+    readonly service: string;
+    readonly entrypoint?: string;
+    readonly props?: object;
+  }[];
   readonly migrations?: readonly { readonly tag: string; readonly new_sqlite_classes?: readonly string[] }[];
   readonly exports?: Readonly<Record<string, { readonly type: string }>>;
   readonly limits?: Readonly<Record<string, number>>;

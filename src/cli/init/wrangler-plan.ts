@@ -163,15 +163,23 @@ function connectInside(config: Config, { binding: named }: AddFlags): void {
   }
 }
 
+/** The props are deleted with the binding, and a plain `connect()` is an admin of the group `default`. */
+function replacementOf(binding: string, props: object): string {
+  if (Object.keys(props).length === 0) return `call connect() without env.${binding}`;
+  const entrypoint = `ctx.exports.Raft({ props: ${JSON.stringify(props)} })`;
+  return `replace env.${binding} with ${entrypoint}, which keeps its group and rights.
+Pass that to each connect() that has used the binding, including those without an argument`;
+}
+
 /** Warns of each service binding through which a copy or a preview of the Worker reaches the original's data. */
 function sharedDataNotes(config: Config): string[] {
   const scopes = scopesOf(config.current);
   const notes = scopes.flatMap(({ own: { services = [] }, workerName, isPreview }) =>
-    services.flatMap(({ binding, service, entrypoint }) => {
+    services.flatMap(({ binding, service, entrypoint, props = {} }) => {
       if (entrypoint !== "Raft") return [];
       if (service === workerName) {
         return `Warning: env.${binding} names this Worker, so a preview or a copy under another name would use production's data.
-To give each its own store, call connect() without env.${binding}, and delete that binding from \`services\`.`;
+To give each its own store, ${replacementOf(binding, props)}, and delete that binding from \`services\`.`;
       }
       const original = scopes.find((scope) => scope.workerName === workerName);
       if (!isPreview || original === undefined || boundWorker(original, binding) !== service) return [];

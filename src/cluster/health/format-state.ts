@@ -1,8 +1,10 @@
 /** Compares the format that the groups have stored with the one that `RAFT_FORMAT` allows. */
 
+import { type Env, hasStore } from "../../env.ts";
 import { decisionRules, firstRules, runRules } from "../../kv/rules.ts";
 import { packageVersion } from "../../protocol/version.ts";
-import { type Format, formats, type FormatVariables, mayWrite, newestFormat } from "../../settings/format.ts";
+import { type Format, formats, mayWrite, newestFormat } from "../../settings/format.ts";
+import { classBindings } from "../objects/classes.ts";
 import type { Survey } from "./survey.ts";
 
 export interface FormatState {
@@ -15,14 +17,19 @@ export interface FormatState {
   readonly stored: Format | null;
   readonly allowed: Format;
   readonly newest: Format;
-  /** Whether there is a newer format, and each node has responded with a release that reads it. */
+  /** Whether there is a newer format, each node of the store has responded with a release that reads it, and objects have had time to restart. */
   readonly can_raise: boolean;
+  /** The bindings of other classes. Their objects can't be listed under an earlier format, so none was asked for its release. */
+  readonly unasked: readonly string[];
 }
 
 const firstRulesOf: Readonly<Record<Format, number>> = { "0.3": firstRules, "0.4": runRules, "0.5": decisionRules };
 
+/** An active object keeps the former code for up to five minutes (`code_update_strategy`), after the minutes in which a deploy spreads. */
+const maxDeployMs = 10 * 60_000;
+
 /** This is no finding, because a deployment may keep its way back for as long as it likes. */
-export function formatStateOf(env: FormatVariables, { groups, findings }: Survey): FormatState {
+export function formatStateOf(env: Env, { groups, findings }: Survey): FormatState {
   const allowed = formats.findLast((format) => mayWrite(env, format)) ?? formats[0];
   const rules = groups.flatMap(({ storedRules = [] }) => storedRules);
   const stored = formats.findLast((format) => rules.some((one) => one >= firstRulesOf[format])) ?? null;
@@ -30,12 +37,21 @@ export function formatStateOf(env: FormatVariables, { groups, findings }: Survey
   const isDeployed = groups.every(({ nodes }) =>
     nodes.every(({ version }) => version?.split("+")[0] === packageVersion),
   );
-  const isWhole = groups.length > 0 && findings.every(({ code }) => code !== "groups_unchecked");
+  const isWhole = (groups.length > 0 || !hasStore(env)) && findings.every(({ code }) => code !== "groups_unchecked");
+  const unasked = classBindings(env).map(([name]) => name);
+  const mayRunFormerCode = unasked.length > 0 && isJustDeployed(env);
   return {
     written,
     stored,
     allowed,
     newest: newestFormat,
-    can_raise: allowed !== newestFormat && isDeployed && isWhole,
+    can_raise: allowed !== newestFormat && isDeployed && isWhole && !mayRunFormerCode,
+    unasked,
   };
+}
+
+/** Returns false without the version metadata, and under the profiles for one machine, where all objects restart at once. */
+function isJustDeployed({ RAFT_VERSION: version, RAFT_PROFILE: profile }: Env): boolean {
+  if (profile === "laptop" || profile === "test") return false;
+  return Date.now() - Date.parse(version?.timestamp ?? "") < maxDeployMs;
 }

@@ -21,15 +21,22 @@ export interface Relative {
 
 const maxRelatives = 50;
 
-/** A binding does not show whether its class is replicated, so these include plain ones. Empty without a bucket. */
+/** A binding does not show whether its class is replicated, so these include plain ones. */
+export function classBindings(env: Env): readonly (readonly [name: string, binding: DurableObjectNamespace])[] {
+  return Object.entries(env).flatMap(([name, binding]: [string, unknown]) =>
+    isNamespace(binding) && name !== "RAFT_NODE" ? [[name, binding] as const] : [],
+  );
+}
+
+/** These include plain classes too. Empty without a bucket. */
 export function boundClasses(env: Env): readonly ObjectClass[] {
   const bucket = env.RAFT_BACKUPS;
   if (bucket === undefined) return [];
-  return Object.entries(env).flatMap(([name, binding]: [string, unknown]) =>
-    isNamespace(binding) && name !== "RAFT_NODE"
-      ? { name, env: { ...env, RAFT_NODE: binding }, registry: Registry.of(bucket, binding) }
-      : [],
-  );
+  return classBindings(env).map(([name, binding]) => ({
+    name,
+    env: { ...env, RAFT_NODE: binding },
+    registry: Registry.of(bucket, binding),
+  }));
 }
 
 /** Only replicated objects register, so this also proves that the binding takes the calls of nodes. */
