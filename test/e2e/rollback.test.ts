@@ -3,11 +3,12 @@
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { join, relative } from "node:path";
 import { afterAll, expect, test } from "vitest";
 import { WebSocket } from "ws";
 import { connect } from "../../src/client/index.ts";
 import { writeApplication } from "../released/bundle.ts";
+import { projectPath } from "../support/source-tree.ts";
 import { type LocalCluster, startTestCluster } from "../support/test-cluster.ts";
 import { patience } from "./patience.ts";
 
@@ -104,7 +105,8 @@ test.each([
   ["6-upgrade", undefined, { RAFT_FORMAT: "0.5" }],
   ["7-rollback", "9f29c3bf", { RAFT_FORMAT: "0.5" }],
 ])("the deploy %s has all that earlier ones wrote", async (name, commit, format) => {
-  const [statePath, entry] = [join(folder, "state"), writeApplication(commit, folder)];
+  // A relative entry is bundled only once, however often it is deployed.
+  const [statePath, entry] = [join(folder, "state"), relative(projectPath, writeApplication(commit, folder))];
   cluster = await startTestCluster({
     statePath,
     entry,

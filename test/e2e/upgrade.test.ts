@@ -36,7 +36,7 @@ async function expectEqualTables(asMerged = true): Promise<void> {
     const view = (await cluster.call("GET", "/v1/cluster")) as GroupView | null;
     return view?.nodes.map((node) => node.quiescent);
   };
-  await expect.poll(quiescent, patience).toEqual([true, true, true]);
+  await expect.poll(quiescent, { ...patience, interval: 100 }).toEqual([true, true, true]);
   const [first = [], ...others] = cluster.nodes.map((node) => node.rows(asMerged));
   expect(first.length).toBeGreaterThan(50);
   for (const rows of others) expect(rows).toEqual(first);

@@ -41,7 +41,7 @@ export function addCheckCommand(program: Command): void {
     .command("check")
     .description("test a deployment in a scratch group, and write a report")
     .option("--yes", "do not ask")
-    .option("--free", "accept a deployment without backups, as `init --free` creates it")
+    .option("--free", "do not advise backups, which a project of `init --free` lacks")
     .option("--minutes <count>", "repeat the transfers and restarts for this long", parseMinutes)
     .option("--out <folder>", "where to write the page and the JSON (this folder)")
     .action((flags: CheckFlags) => checkDeployment(flags, contextOf(check)));
