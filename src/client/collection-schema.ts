@@ -76,9 +76,12 @@ export class KeySchema {
     return this.outputOf(await this.checkConverting(json, asDate), true);
   }
 
-  /** Returns the JSON to store for an input. */
+  /** Returns the JSON to store for an input, or throws if that would read as another value. */
   async encode(given: unknown): Promise<unknown> {
-    return await this.jsonFor(await this.parse(given));
+    const output = await this.parse(given);
+    const json = await this.jsonOf(output);
+    this.refuseMisread(await this.misread(json, output));
+    return json;
   }
 
   /** Returns the output for a new value, which may have fields of an earlier output. */
@@ -88,12 +91,13 @@ export class KeySchema {
     return this.outputOf(await this.checkParsed(copyOf(given)));
   }
 
-  /** Returns the JSON of an output, or throws if it would read as another value. */
-  async jsonFor(output: unknown): Promise<unknown> {
-    const json: unknown = JSON.parse(lossyText((await this.checkParsed(output)).input));
-    const paths = await this.misread(json, output);
-    if (paths.length > 0) throw this.error({ issues: paths.map((path) => ({ path, message: unreadable })) });
-    return json;
+  /** Returns the JSON of an output. It may read as another value. */
+  async jsonOf(output: unknown): Promise<unknown> {
+    return JSON.parse(lossyText((await this.checkParsed(output)).input));
+  }
+
+  refuseMisread(paths: readonly Path[]): void {
+    this.outputOf({ issues: paths.map((path) => ({ path, message: unreadable })) });
   }
 
   /** The fields of the JSON that are invalid, or do not read as those of `output`. */

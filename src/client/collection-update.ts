@@ -1,6 +1,7 @@
-/** Applies the function of an update to the stored JSON, and keeps the fields that the schema does not know. */
+/** Applies the function of an update to the stored JSON, and changes only what the function has changed. */
 
-import { copyOf, differences, fieldAt, isEqual, isRecord, lossyText, withFields } from "./collection-paths.ts";
+import { Origins, type Untouched } from "./collection-origins.ts";
+import { copyOf, differences, fieldAt, isEqual, lossyText, type Path, withFields } from "./collection-paths.ts";
 import type { KeySchema } from "./collection-schema.ts";
 import type { ClientEntry } from "./types.ts";
 import { remove, skip } from "./update.ts";
@@ -16,14 +17,15 @@ export async function updatedJson(
   modify: (value: never) => unknown,
 ): Promise<unknown> {
   const stored = entry === null ? undefined : schema.jsonIn(entry);
-  const current = stored === undefined ? undefined : await schema.decode(stored);
+  const before = stored === undefined ? undefined : await schema.decode(stored);
   // The function may change its argument, and a second read would generate other defaults.
-  const before = copyOf(current);
+  const [current, origins] = [copyOf(before), new Origins()];
+  origins.note(current, before, stored);
   const next = await modify(current as never);
   if (next === skip || next === remove || next === undefined) return next;
   if (stored === undefined) return await schema.encode(next);
   const after = await schema.parse(next);
-  const json = await schema.jsonFor(after);
+  const json = await schema.jsonOf(after);
 
   // The schema may trim a changed field, or parse its text. It must not overwrite the change.
   for (const path of differences(next, after)) {
@@ -36,38 +38,39 @@ export async function updatedJson(
       throw schema.error({ issues: [{ path, message }] });
     }
   }
-  // A field of an earlier format may override the change, if the schema migrates it. Such a value is stored in the new format.
-  const whole = withUnknown(json, after, before, stored);
-  return isEqual(whole, json) || (await schema.misread(whole, after)).length > 0 ? json : whole;
-}
-
-/** Puts back the stored fields that the schema has stripped, which a newer version of the program may have written. */
-function withUnknown(value: unknown, after: unknown, before: unknown, stored: unknown): unknown {
-  const mapped = (name: PropertyKey, origin: PropertyKey): unknown =>
-    withUnknown(fieldAt(value, [name]), fieldAt(after, [name]), fieldAt(before, [origin]), fieldAt(stored, [origin]));
-  if (isRecord(value) && isRecord(before) && isRecord(stored)) {
-    const hidden = Object.entries(stored).filter(([name]) => !Object.hasOwn(before, name));
-    const fields = Object.keys(value).map((name) => [name, mapped(name, name)] as const);
-    return Object.fromEntries([...hidden, ...fields].filter(([, field]) => field !== undefined));
-  }
-  if (!Array.isArray(value) || !Array.isArray(after) || !Array.isArray(before) || !Array.isArray(stored)) return value;
-  if (value.length !== after.length || before.length !== stored.length) return value;
-  return originsOf(after, before).map((origin, at) => mapped(at, origin));
+  return await withStored(schema, json, after, origins.untouched(after, next, [before, stored]));
 }
 
 /**
- * The earlier index of each element, or -1 for a new one. An element is recognized by its `id`, or else by its content. If no
- * element was added, removed or moved, a changed one without an `id` is recognized by its position.
+ * A reading can lose data: a schema strips fields, and replaces others by a fallback. So each untouched part gets its stored JSON
+ * back, provided that the value then reads as intended. That excludes a random default, a field that is computed from a changed
+ * one, and a field of an earlier format that would override the change.
  */
-function originsOf(after: readonly unknown[], before: readonly unknown[]): number[] {
-  const idOf = (element: unknown): unknown => fieldAt(element, ["id"]);
-  const markOf = (element: unknown): string => lossyText(idOf(element) ?? element);
-  const [marks, oldMarks] = [after.map(markOf), before.map(markOf)];
-  const moved = new Map<string, number[]>();
-  for (const [at, mark] of oldMarks.entries()) {
-    if (mark !== marks[at] && moved.get(mark)?.push(at) === undefined) moved.set(mark, [at]);
-  }
-  const origins = marks.map((mark, at) => (mark === oldMarks[at] ? at : (moved.get(mark)?.shift() ?? -1)));
-  const isInPlace = after.length === before.length && origins.every((origin, at) => origin === at || origin < 0);
-  return origins.map((origin, at) => (isInPlace && idOf(after[at]) === undefined ? at : origin));
+async function withStored(schema: KeySchema, json: unknown, output: unknown, untouched: Untouched[]): Promise<unknown> {
+  let wrong = await schema.misread(json, output);
+  const keep = async (parts: Untouched[]): Promise<void> => {
+    if (parts.length === 0) return;
+    const byPath = new Map(parts.map((part) => [lossyText(part.path), part]));
+    const paths = parts.map(({ path }) => path);
+    const merged = withFields(json, paths, (path) => byPath.get(lossyText(path))?.stored);
+    const intended = withFields(output, paths, (path) => byPath.get(lossyText(path))?.read);
+    const [misread, known] = [await schema.misread(merged, intended), new Set(wrong.map(lossyText))];
+    const blamed = new Set(misread.filter((path) => !known.has(lossyText(path))).flatMap(ownersOf));
+    const isBlamed = ({ path }: Untouched): boolean => parts.length === 1 || blamed.has(lossyText(path));
+    if (blamed.size === 0) [json, output, wrong] = [merged, intended, misread];
+    else if (parts.some(isBlamed)) await keep(parts.flatMap((part) => (isBlamed(part) ? part.parts() : part)));
+    else {
+      // One of the parts affects another field, and halving finds it.
+      await keep(parts.splice(0, parts.length >> 1));
+      await keep(parts);
+    }
+  };
+  await keep(untouched);
+  schema.refuseMisread(wrong);
+  return json;
+}
+
+/** The texts of a path, and of all paths that lead to it. */
+function ownersOf(path: Path): string[] {
+  return [...path, ""].map((_, length) => lossyText(path.slice(0, length)));
 }

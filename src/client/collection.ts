@@ -78,7 +78,7 @@ export class Collection<Output, Input = Output> {
     return await this.client.putJson(this.keyOf(key), await this.schemaOf(key).encode(value), given);
   }
 
-  /** Like the client's `update`. The value keeps the stored fields that the schema does not know. */
+  /** Like the client's `update`. A field that the function leaves untouched keeps its stored JSON. */
   update<Result extends Updated<Output | Input>>(
     key: own.CollectionKey,
     modify: own.CollectionModify<Output, Result>,
