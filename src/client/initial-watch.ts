@@ -177,7 +177,7 @@ export class InitialWatch implements AsyncIterable<InitialMessage> {
   }
 
   /**
-   * An id may come from a browser, which can put any revision into it. A plain replay would show it values that were
+   * An id may come from a reader that can put any revision into it. A plain replay would show it values that were
    * replaced or deleted before it had access. So a missed change counts only if it still held when the watch started.
    */
   private async latestOf(missed: readonly Change<ClientEntry>[]): Promise<Change<ClientEntry>[]> {

@@ -1,6 +1,6 @@
 /** Sends a watch to a browser's `EventSource`, as server-sent events (HTML Standard, section 9.2). */
 
-import { invalid } from "./arguments.ts";
+import { invalid, warn } from "./arguments.ts";
 import { fieldsOf, toBase64, utf8 } from "./bytes.ts";
 import type { RaftClient } from "./client.ts";
 import type { Collection } from "./collection.ts";
@@ -16,7 +16,7 @@ type Message<Value> = InitialMessage<Change<ClientEntry> | CollectionChange<Valu
 
 type BrowserRequest = Pick<Request, "method" | "headers" | "signal">;
 
-/** The options of a watch, except those of its start, which the request decides. */
+/** The options of a watch, except those of its start, which is always the current entries. */
 export type WatchResponseOptions<Value, Watched = InitialWatchOptions> = Omit<
   Watched,
   "initial" | "from" | "after" | "previous"
@@ -31,6 +31,9 @@ const keepAliveMs = 15_000;
 const retryMs = 1000;
 const retryAfterFailureMs = 5000;
 
+const emptyPrefix =
+  "watchResponse got an empty prefix, and sends the whole collection to the browser. If you mean that, leave `prefix` out.";
+
 const headers = {
   "content-type": "text/event-stream",
   "cache-control": "no-store, no-transform",
@@ -39,7 +42,7 @@ const headers = {
 
 /**
  * Responds to an `EventSource` with the current entries and their changes, as the events `reset`, `put`, `delete` and
- * `current`. The data of a change is `{key, value}`. A browser that reconnects continues after its last event.
+ * `current`. The data of a change is `{key, value}`. Each connection begins with `reset`.
  *
  * Throws a `RaftError` if the store refuses the watch. An outage or a later error ends the response with the event `failure`.
  */
@@ -68,8 +71,10 @@ export async function watchResponse<Value>(
   const end = new Limit(signal);
   request.signal.addEventListener("abort", end.abort);
   try {
-    const after = request.headers.get("last-event-id") ?? undefined;
-    const watch = await source.watch({ ...watched, initial: true, after, signal: end.signal });
+    // A visitor can send any `Last-Event-ID`, and a replay from it would name keys that were deleted before the visit.
+    const watch = await source.watch({ ...watched, initial: true, after: undefined, signal: end.signal });
+    // The client has refused it by now, but a collection accepts it.
+    if ("prefix" in watched && watched.prefix === "") warn(emptyPrefix);
     const next = async (): Promise<string | null> => {
       const message = (await watch.next()) as Message<Value> | null;
       return message === null ? null : await eventsOf(message, map);
@@ -111,14 +116,12 @@ function streamOf(next: () => Promise<string | null>, end: Limit): ReadableStrea
 }
 
 async function eventsOf<Value>(message: Message<Value>, map: (value: Value, key: string) => unknown): Promise<string> {
-  // An empty id clears the browser's last one, which describes the entries that the page now drops.
-  if (message.type === "reset") return eventOf("reset", "", {});
-  if (message.type !== "changes") return eventOf(message.type, message.id, {});
+  if (message.type !== "changes") return eventOf(message.type, {});
   const events = message.changes.map(async (change) => {
     const { key } = "key" in change ? change : change.entry;
-    if (change.type === "delete") return eventOf("delete", change.id, { key });
+    if (change.type === "delete") return eventOf("delete", { key });
     const shown = "key" in change ? { value: change.value } : shownValue(change.entry);
-    return eventOf("put", change.id, { key, ...shown, value: await map(shown.value as Value, key) });
+    return eventOf("put", { key, ...shown, value: await map(shown.value as Value, key) });
   });
   return (await Promise.all(events)).join("");
 }
@@ -136,8 +139,8 @@ function shownValue(entry: ClientEntry): { readonly value: unknown; readonly enc
 }
 
 /** JSON has no line ends, so a key or a value can't begin another field. */
-function eventOf(event: string, id: string, data: object): string {
-  return `event: ${event}\nid: ${id}\ndata: ${jsonText(data, checkOpaque)}\n\n`;
+function eventOf(event: string, data: object): string {
+  return `event: ${event}\ndata: ${jsonText(data, checkOpaque)}\n\n`;
 }
 
 /** Logs the error, and returns its event. A message may name addresses and values, so the browser gets only the code. */

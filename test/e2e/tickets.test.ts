@@ -42,15 +42,14 @@ async function owners(): Promise<{ seat: unknown; buyer: unknown }[]> {
 }
 
 test.skipIf(findBrowser() === undefined)(
-  "the page stays current through a stopped leader, and resumes after a deploy",
+  "the page stays current through a stopped leader, and reconnects after a deploy",
   async () => {
     const browser = await launchBrowser();
     onTestFinished(() => browser.close());
     const page = await browser.newPage();
-    const resumes: Promise<boolean>[] = [];
+    let connections = 0;
     page.on("response", (response) => {
-      if (!response.url().endsWith("/seats")) return;
-      resumes.push(response.request().headerValue("last-event-id").then(Boolean));
+      if (response.url().endsWith("/seats")) connections += 1;
     });
     const shown = (kind: string) => page.locator(`#seats ${kind}`).allTextContents();
     await buy("early", "D1");
@@ -63,12 +62,12 @@ test.skipIf(findBrowser() === undefined)(
     await page.getByRole("button", { name: "D3" }).click();
     await expect.poll(() => shown(".mine"), patience).toEqual(["D3"]);
     await page.getByText("D3 is yours.").waitFor();
-    expect(await Promise.all(resumes)).toEqual([false]);
+    expect(connections).toBe(1);
 
     await cluster.restart();
     await cluster.connect().delete("seats/D1");
     await expect.poll(() => shown(":disabled"), patience).toEqual(["D2"]);
-    expect(await resumes.at(-1)).toBe(true);
+    expect(connections).toBeGreaterThan(1);
   },
 );
 

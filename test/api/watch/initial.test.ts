@@ -3,6 +3,7 @@
 import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { z } from "zod";
 import { connect, type InitialWatch, watchResponse, type WatchResponseOptions } from "../../../src/client/index.ts";
+import type { Span } from "../../../src/client/types.ts";
 import { EventReader, type ServerSentEvent } from "../../support/event-reader.ts";
 import { patience } from "../../support/patience.ts";
 import { StoreApp } from "../store-client.ts";
@@ -44,10 +45,25 @@ class Site {
     return events;
   }
 
-  /** The id of the last of the first `count` events. */
-  async idAfter(count: number, options?: WatchResponseOptions<unknown>): Promise<string> {
-    return (await (await this.visit("", options)).take(count)).at(-1)?.id ?? "";
+  async watch(after?: string, span: Span = { prefix: "a/" }, raft = this.raft): Promise<InitialWatch> {
+    const watch = await raft.watch({ ...span, initial: true, after });
+    onTestFinished(() => watch.close());
+    return watch;
   }
+
+  /** The part of an id that stands for the group and the keys. */
+  async scope(span?: Span): Promise<string> {
+    for await (const message of await this.watch(undefined, span)) {
+      if (message.type === "current") return message.id.replace(/:.*/, "");
+    }
+    throw new Error("The watch has ended.");
+  }
+}
+
+/** The id of one change in the next message that has changes. */
+async function idOf(watch: InitialWatch, at: number): Promise<string | undefined> {
+  const message = await watch.next();
+  return message === null || message.type === "changes" ? message?.changes[at]?.id : await idOf(watch, at);
 }
 
 const summary = ({ event, data }: ServerSentEvent): string => [event, ...Object.values(data)].join(" ");
@@ -113,6 +129,67 @@ describe("a watch with initial", () => {
     expect(await take(watch, found.length + 2)).toEqual(["reset", ...found.map((key) => `put ${key}`), "current"]);
   });
 
+  test("resumes within the entries, and reports changes of those that the reader has", async () => {
+    const site = new Site();
+    await site.put(["a/1", "a/2", "a/3", "b"]);
+    const id = await idOf(await site.watch(), 1);
+    await site.raft.delete("a/1");
+    expect(await take(await site.watch(id), 3)).toEqual(["put a/3", "current", "delete a/1"]);
+  });
+
+  test("resumes within a revision", async () => {
+    const site = new Site();
+    const first = await site.watch();
+    await site.put(["a/1", "a/2", "a/3"]);
+    expect(await take(await site.watch(await idOf(first, 0)), 2)).toEqual(["put a/2", "put a/3"]);
+  });
+
+  test("starts over with an id from before a compaction", async () => {
+    const site = new Site();
+    await site.put(["a/1", "a/2"]);
+    const id = await idOf(await site.watch(), 1);
+    await site.raft.delete("a/1");
+    await site.compact();
+    expect(await take(await site.watch(id), 3)).toEqual(["reset", "put a/2", "current"]);
+  });
+
+  test.each([
+    "2",
+    "x&prefix=",
+    "other:2",
+    "@:0",
+    "@:99",
+    "@:9007199254740990",
+    "@:9999999999999999",
+    "@:2:61",
+    "@:2:7a",
+  ])("starts over with the id %s, within its own keys", async (id) => {
+    const [site, span] = [new Site(), { start: "m", end: "n" }];
+    await site.put(["a", "b", "m", "z"]);
+    const watch = await site.watch(id.replace("@", await site.scope(span)), span);
+    expect(await take(watch, 3)).toEqual(["reset", "put m", "current"]);
+  });
+
+  test("starts over with an id of other keys or another group", async () => {
+    const site = new Site();
+    const other = connect({ ...site.options, group: "other" });
+    await site.app.call("PUT", "groups/other", "{}");
+    await Promise.all([site.put(["a/1", "b/1"]), other.put("a/2", "v")]);
+    const id = await idOf(await site.watch(), 0);
+    expect(await take(await site.watch(id, { prefix: "b/" }), 3)).toEqual(["reset", "put b/1", "current"]);
+    expect(await take(await site.watch(id, { prefix: "a/" }, other), 3)).toEqual(["reset", "put a/2", "current"]);
+  });
+
+  test("reports only the latest of the missed changes of each key", async () => {
+    const site = new Site();
+    await site.put(["a/1", "a/2"], "secret");
+    await site.raft.delete("a/1");
+    await site.put(["a/2"]);
+    const scope = await site.scope();
+    expect(await take(await site.watch(`${scope}:1`), 2)).toEqual(["delete a/1", "put a/2"]);
+    expect(await take(await site.watch(`${scope}:2:612f`), 2)).toEqual(["put a/2", "current"]);
+  });
+
   test("refuses a first revision", async () => {
     const options = { key: "a", initial: true, from: 3 } as const;
     await expect(new Site().raft.watch(options)).rejects.toThrow("Use `initial` or `from`, not both.");
@@ -146,67 +223,31 @@ describe("a response for an EventSource", () => {
     await events.cancel();
   });
 
-  test("resumes within the entries, and reports changes of those that the page has", async () => {
-    const site = new Site();
-    await site.put(["a/1", "a/2", "a/3", "b"]);
-    const id = await site.idAfter(3);
-    await site.raft.delete("a/1");
-    expect(await read(await site.visit(id), 3)).toEqual(["put a/3 v", "current", "delete a/1"]);
-  });
+  test.each(["@:1", "@:2:612f", "x&prefix="])(
+    "shows only the present keys to a browser that sends the id %s",
+    async (id) => {
+      const site = new Site();
+      await site.put(["a/1", "a/2"], "secret");
+      await site.raft.delete("a/1");
+      await site.put(["a/2"]);
+      const events = await site.visit(id.replace("@", await site.scope()));
+      await site.put(["a/3"]);
+      expect(await events.next()).toEqual({ event: "reset", id: undefined, data: {} });
+      expect(await read(events, 3)).toEqual(["put a/2 v", "current", "put a/3 v"]);
+    },
+  );
 
-  test("resumes within a revision", async () => {
-    const site = new Site();
-    const first = await site.visit();
-    await site.put(["a/1", "a/2", "a/3"]);
-    expect(await read(await site.visit((await first.take(3))[2]?.id), 2)).toEqual(["put a/2 v", "put a/3 v"]);
-  });
-
-  test("starts over after a compaction, and clears the browser's id", async () => {
-    const site = new Site();
-    await site.put(["a/1", "a/2"]);
-    const id = await site.idAfter(4);
-    await site.raft.delete("a/1");
-    await site.compact();
-    const events = await site.visit(id);
-    expect(await events.next()).toEqual({ event: "reset", id: "", data: {} });
-    expect(await read(events, 2)).toEqual(["put a/2 v", "current"]);
-  });
-
-  test.each([
-    "2",
-    "x&prefix=",
-    "other:2",
-    "@:0",
-    "@:99",
-    "@:9007199254740990",
-    "@:9999999999999999",
-    "@:2:61",
-    "@:2:7a",
-  ])("starts over with the id %s, within the keys of the route", async (id) => {
-    const [site, span] = [new Site(), { start: "m", end: "n" }];
-    await site.put(["a", "b", "m", "z"]);
-    const [scope = ""] = (await site.idAfter(3, span)).split(":");
-    expect(await read(await site.visit(id.replace("@", scope), span), 3)).toEqual(["reset", "put m v", "current"]);
-  });
-
-  test("starts over when the route chooses other keys or another group", async () => {
-    const site = new Site();
-    const other = connect({ ...site.options, group: "other" });
-    await site.app.call("PUT", "groups/other", "{}");
-    await Promise.all([site.put(["a/1", "b/1"]), other.put("a/2", "v")]);
-    const id = await site.idAfter(3);
-    expect(await read(await site.visit(id, { prefix: "b/" }), 3)).toEqual(["reset", "put b/1 v", "current"]);
-    expect(await read(await site.visit(id, { prefix: "a/" }, other), 3)).toEqual(["reset", "put a/2 v", "current"]);
-  });
-
-  test("shows no replaced or deleted value to a browser that puts an earlier revision into its id", async () => {
-    const site = new Site();
-    await site.put(["a/1", "a/2"], "secret");
-    await site.raft.delete("a/1");
-    await site.put(["a/2"]);
-    const [scope] = (await site.idAfter(3)).split(":");
-    expect(await read(await site.visit(`${scope}:1`), 2)).toEqual(["delete a/1", "put a/2 v"]);
-    expect(await read(await site.visit(`${scope}:2:612f`), 2)).toEqual(["put a/2 v", "current"]);
+  test("warns if an empty prefix selects a whole collection, but not if the prefix is left out", async () => {
+    const [warn, { raft }] = [vi.spyOn(console, "warn").mockReturnValue(), new Site()];
+    const notes = raft.collection("notes/", z.string());
+    await notes.put("ada/1", "text");
+    for (const [warnings, options] of [{}, { prefix: "" }].entries()) {
+      const events = new EventReader(await watchResponse(new Request("http://localhost/live"), notes, options));
+      expect(await read(events, 2)).toEqual(["reset", "put ada/1 text"]);
+      expect(warn).toHaveBeenCalledTimes(warnings);
+      await events.cancel();
+    }
+    expect(warn).toHaveBeenCalledWith(expect.stringContaining("empty prefix"));
   });
 
   test.each(["cancels the body", "aborts the request"])("closes its watch when the runtime %s", async (how) => {
