@@ -104,7 +104,8 @@ export function toApi(given: object): JsonObject {
   }
   const json = new Map<string, unknown>();
   for (const [name, value] of Object.entries(fields)) {
-    if (value === undefined) continue;
+    // `getTtl` returns `Infinity` for a key without a TTL.
+    if (value === undefined || (name === "ttlMs" && value === Infinity)) continue;
     const apiName = names[name] ?? snakeCase(name);
     if (json.has(apiName)) throw invalid(`\`${name}\` is also given under another name.`);
     json.set(apiName, apiValue(name, value));
@@ -120,7 +121,7 @@ function apiValue(name: string, value: unknown): unknown {
   if (name === "metadata") return metadataOf(value);
   // The API would read digits without a unit as seconds.
   if (name === "ttlMs" && Number(String(value)) > 0) {
-    if (typeof value !== "number") warn("`ttlMs` is in ms.");
+    if (typeof value !== "number" || value < 1000) warn("`ttlMs` is in ms, and counts as at least 1000.");
     return `${value as number}ms`;
   }
   // JSON would have null in their place, which the API takes for a missing field.

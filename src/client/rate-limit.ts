@@ -52,9 +52,11 @@ export async function limit(api: Api, name: string, given: LimitOptions): Promis
 }
 
 export async function refundLimit(api: Api, name: string, given: RefundOptions): Promise<void> {
-  const options = checked(given, limitOptions);
+  const options = { ...checked(given, limitOptions) };
   const [query, path] = [queryOf(options), `${await pathOfLimit(name)}/refund`];
   if (Number(options.max) >= unlimited) return;
+  // The call itself may have used this key. The name of a limit and a key have the same maximum length.
+  options.idempotencyKey &&= await fittedName(`~refund~${options.idempotencyKey}`);
   await api.writeNow({ method: "POST", path, query }, options, (text) => jsonWith(text, "refunded"));
 }
 

@@ -43,7 +43,7 @@ export async function setTtl(api: Api, key: Bytes, ttlMs: number, given: WriteOp
   if (ttlMs !== Infinity) checkCounts({ ttlMs });
   const options = { ...checked(given, writeOptions, true), ifPresent: true };
   try {
-    await change(api, "put", key, { keepValue: true, ...(ttlMs !== Infinity && { ttlMs }) }, options);
+    await change(api, "put", key, { keepValue: true, ttlMs }, options);
     return true;
   } catch (error) {
     if (error instanceof RaftError && error.code === "precondition_failed") return false;

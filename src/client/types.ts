@@ -73,6 +73,7 @@ export interface Conditions {
 
 /** When a key expires: use at most one of these. */
 export interface Lifetime {
+  /** Less than a second counts as one second, and `Infinity` as no TTL. */
   readonly ttlMs?: number;
   readonly expiresAt?: Date;
   readonly lease?: string;

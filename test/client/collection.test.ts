@@ -232,8 +232,26 @@ test("a TTL is also read from a server that does not know the parameters for pas
   expect(await counts.getTtl("a")).toBeLessThanOrEqual(60_000);
 });
 
+test("a put or update with the TTL Infinity leaves its key without a TTL", async () => {
+  const counts = newClient().collection("n/", v.number());
+  for (const key of ["a", "b"]) await counts.put(key, 1, { ttlMs: 60_000 });
+  await counts.put("a", 2, { ttlMs: Infinity });
+  await counts.update("b", () => 2, { ttlMs: Infinity });
+  expect([await counts.getTtl("a"), await counts.getTtl("b")]).toEqual([Infinity, Infinity]);
+});
+
 describe("in a transaction", () => {
   const slow = z.number().min(0).refine(pause);
+
+  test("two updates keep the stored JSON of a field that reads as a fallback", async () => {
+    const raft = newClient();
+    const users = raft.collection("users/", z.object({ n: z.number(), plan: z.enum(["free"]).catch("free") }));
+    await raft.putJson("users/1", { n: 0, plan: "team" });
+    await raft.transaction(async (tx) => {
+      for (const _ of "12") await users.in(tx).update(1, (user) => user && { ...user, n: user.n + 1 });
+    });
+    expect(await raft.getJson("users/1")).toEqual({ n: 2, plan: "team" });
+  });
 
   test("writes of one key keep their order, and an update keeps the TTL of the put before it", async () => {
     const raft = newClient();

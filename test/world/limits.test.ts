@@ -72,6 +72,14 @@ describe.each([false, true])("with sliding: %s", (sliding) => {
         expect(await limit(stage, 2, options)).toMatchObject({ allowed: true, remaining: 2 });
       }));
 
+    test("a repeated refund with the options of its call refunds once, also with the longest idempotency key", () =>
+      onStage({ format, isolates: 1 }, async (stage) => {
+        const keyed = { ...options, idempotencyKey: "k".repeat(256) };
+        for (const given of [options, keyed]) await limit(stage, 0, given);
+        for (const _ of "12") await stage.worker(0).request((raft) => raft.refundLimit("ada", keyed));
+        expect(await limit(stage, 0, { ...options, cost: 0 })).toMatchObject({ remaining: 2 });
+      }));
+
     test("a restore into a new group keeps the count and its end", () =>
       inProject({ vars: { RAFT_FORMAT: format } }, async (project) => {
         await post(project, "weur", `${path}&max=1`);

@@ -1,7 +1,9 @@
 /** Tests reads with a maximum age, which an isolate may answer from its cache. */
 
+import { runInNewContext } from "node:vm";
 import { expect, test } from "vitest";
 import type { RaftClient } from "../../src/client/index.ts";
+import { readBlocks } from "../support/examples.ts";
 import type { Client } from "../system/client.ts";
 import { readFlag, recent, watchDelaysMs } from "./figures/flags.ts";
 import { every, restMs } from "./scenes.ts";
@@ -55,6 +57,31 @@ test("steady reads never wait after the first, and fail once an outage has outla
     await expect(readFlag(worker)).rejects.toBeInstanceOf(worker.modules.RaftError);
     await outage;
   }));
+
+test.each(["n1", "n2", "n3"])(
+  "the manual's recipe returns the last flags within 1.5 s if only %s can be reached",
+  (left) =>
+    onStage({ isolates: 1 }, async (stage) => {
+      const recipe = readBlocks("docs/build/recipes.md").find(({ heading }) => heading === "Serve feature flags");
+      const [code = ""] = /(?<=readFlags = \(\) =>)[^;]+/.exec(recipe?.text.replaceAll("<Flags>", "") ?? "") ?? [];
+      await stage.other.request((raft) => raft.putJson("features", { on: true }));
+      await stage.sleep(1000);
+      const { network } = stage;
+      const deliver = network.deliveryOf.bind(network);
+      network.deliveryOf = (passage) =>
+        passage.to.includes("/n") && !passage.to.endsWith(left)
+          ? { kind: "lost", noticedAfterMs: null }
+          : deliver(passage);
+      await stage.sleep(6000);
+      for (const _ of "123") {
+        const startMs = stage.nowMs;
+        expect(
+          await stage.worker(0).request((raft) => runInNewContext(`(${code})`, { raft }) as Promise<unknown>),
+        ).toEqual({ on: true });
+        expect(stage.nowMs - startMs).toBeLessThan(1500);
+      }
+    }),
+);
 
 test("a request that reads three flags, one of them 20 times, does not wake an idle group", () =>
   onStage({}, async (stage) => {
