@@ -1,5 +1,6 @@
 /** Remembers records of the system group for a few seconds, so that a request need not read them. */
 
+import { mayRememberData } from "../../support/known-data.ts";
 import { isolate } from "../../support/memory.ts";
 import type { ClusterClient } from "../cluster-client.ts";
 import { SharedLookups } from "../routing/shared-lookups.ts";
@@ -105,6 +106,7 @@ export abstract class RecordCache<Value> {
         : entryBytes + (value === undefined ? 0 : this.bytesOf(value));
     const known: Known<Value> = { readAtMs, value, bytes, isRefreshed: false };
     if (last !== undefined && last.readAtMs > readAtMs) return last;
+    if (!mayRememberData()) return known;
     this.forget(id);
     (value === undefined ? this.unknown : this.known).set(id, known);
     this.bytes += bytes;

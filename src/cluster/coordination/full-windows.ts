@@ -4,6 +4,7 @@ import type { LimitCommand, LimitUse, LimitWindow } from "../../kv/model.ts";
 import { costOf } from "../../kv/rate-window.ts";
 import { latin1FromBytes } from "../../kv/store/mvcc/key-text.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
+import { KnownData } from "../../support/known-data.ts";
 import type { Position } from "../routing/transport/node-call.ts";
 
 export interface SeenWindow {
@@ -29,7 +30,7 @@ const renewedAfterMs = 1500;
 const maxWindows = 512;
 
 export class FullWindows {
-  private readonly windows = new BoundedMap<string, FullWindow>(maxWindows);
+  private readonly windows = new KnownData<string, FullWindow>(maxWindows);
   /** By name, the time of this isolate's last reset or refund. It also outdates refusals that were still in flight. */
   private readonly freedMs = new BoundedMap<string, number>(maxWindows);
 

@@ -5,7 +5,7 @@ import { listQuery } from "../../kv/operations.ts";
 import { decodeAnswer, encodeQuery } from "../../kv/query-codec.ts";
 import type { MemberSpecification } from "../../protocol/calls.ts";
 import { parseJson } from "../../protocol/json.ts";
-import { BoundedMap } from "../../support/bounded-map.ts";
+import { KnownData } from "../../support/known-data.ts";
 import { ApiError, notUnderstood } from "../errors.ts";
 import { firstDiscoveryMs, maxDiscoveryMs } from "../routing/retry-policy.ts";
 import { SharedLookups } from "../routing/shared-lookups.ts";
@@ -63,7 +63,7 @@ async function isListed(
 
 export class KnownGroups {
   /** A name never leaves the directory. The nodes of a deleted group refuse its requests themselves. */
-  private readonly known = new BoundedMap<string, true>(maxGroups);
+  private readonly known = new KnownData<string, true>(maxGroups);
   private readonly lookups = new SharedLookups();
 
   /** Whether this isolate has seen the group in the directory. */

@@ -8,6 +8,7 @@
 
 import { encodeBase64Url } from "../../bytes/base64.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
+import { mayRememberData } from "../../support/known-data.ts";
 import { Deadline } from "../../support/time.ts";
 import { countdown, type Target, within } from "../target.ts";
 import type { NodeClient } from "./node-client.ts";
@@ -82,9 +83,8 @@ export class RecentReads {
 
   /** All callers share the cache, so check the caller's rights first. */
   async read(target: Target, read: RecentRead): Promise<NodeAnswer> {
-    // Only nodes count the requests of a caller with a limited rate. In Cloudflare's vitest plugin, `reset()` empties the nodes
-    // without notifying the isolate, so a test would read the values of the previous one.
-    if (!read.isCacheable || target.rate !== undefined || isInVitestPlugin()) {
+    // Only nodes count the requests of a caller with a limited rate.
+    if (!read.isCacheable || target.rate !== undefined || !mayRememberData()) {
       return await read.askNearest(target, read.maxStalenessMs);
     }
     const name = this.nameOf(target, read);
@@ -156,15 +156,6 @@ export class RecentReads {
   private missesOf({ group }: Target): Misses {
     return this.misses.ensure(group, () => new Misses());
   }
-}
-
-/** Vitest documents this variable. The plugin sets neither `VITEST` nor `NODE_ENV` (2027-01). */
-function isInVitestPlugin(): boolean {
-  const { process, navigator } = globalThis as {
-    process?: { env?: Record<string, unknown> };
-    navigator?: { userAgent: string };
-  };
-  return process?.env?.["VITEST_POOL_ID"] !== undefined && navigator?.userAgent === "Cloudflare-Workers";
 }
 
 function reachesBookmark({ position }: NodeAnswer, { minIndex = 0, minGeneration = 0 }: RecentQuery): boolean {

@@ -3,7 +3,7 @@
 import { waitUntil } from "cloudflare:workers";
 import { groupTarget } from "../../cluster/target.ts";
 import { mayWrite } from "../../settings/format.ts";
-import { BoundedMap } from "../../support/bounded-map.ts";
+import { KnownData } from "../../support/known-data.ts";
 import { groupEnvironment } from "../calls/deployment.ts";
 import { leaveName } from "../calls/id-index.ts";
 import { idOf, idWith } from "../calls/ids.ts";
@@ -14,7 +14,7 @@ const timeoutMs = 25_000;
 /** What an open call takes. */
 const callBytes = 8 * 1024;
 /** From when an id is entered again. An attempt can end with its request, and then never settles. */
-const nextAttemptsMs = new BoundedMap<string, number>(4096);
+const nextAttemptsMs = new KnownData<string, number>(4096);
 
 export function indexedId(namespace: DurableObjectNamespace, env: object, name: string): DurableObjectId {
   const id = idOf(namespace, name);

@@ -7,7 +7,7 @@
 
 import { countdown, type Target } from "../../cluster/target.ts";
 import type { Sql } from "../../state-machine.ts";
-import { BoundedMap } from "../../support/bounded-map.ts";
+import { KnownData } from "../../support/known-data.ts";
 import { Backoff, Deadline } from "../../support/time.ts";
 import { marksAfter, writeMark } from "../base/marks.ts";
 import { callIdBytes } from "../codec/call-codec.ts";
@@ -32,7 +32,7 @@ const maxKnownIds = 4096;
 const maxKnownLength = 1024;
 /** An entry is stored in the background, so its id can come back first. */
 const arrivalMs = 5000;
-const knownNames = new WeakMap<object, BoundedMap<string, string>>();
+const knownNames = new WeakMap<object, KnownData<string, string>>();
 
 export function isIndexGroup(group: string): boolean {
   return group.startsWith(groupPrefix);
@@ -41,7 +41,7 @@ export function isIndexGroup(group: string): boolean {
 /** Returns null if no object is known by this id. @param target its `group` is the text of the id */
 export async function nameById(target: Target): Promise<string | null> {
   const [id, left] = [target.group, countdown(target)];
-  const known = knownNames.get(namespaceOf(target)) ?? new BoundedMap<string, string>(maxKnownIds);
+  const known = knownNames.get(namespaceOf(target)) ?? new KnownData<string, string>(maxKnownIds);
   knownNames.set(namespaceOf(target), known);
   // An object that has moved in with a unique id has that for its name, and needs no entry.
   const name = known.get(id) ?? (await ask(indexOf(left()), id)).name ?? (await ask(left(), id)).name;
