@@ -15,6 +15,7 @@ interface NodeNamespace extends DurableObjectNamespace {
 
 /** The environment of the Worker and of the nodes. */
 export interface Env extends TimingVariables, FormatVariables {
+  /** In the Worker's own `env` it may be the name of an export: read it with `nodesOf` or `inJurisdiction`. */
   readonly RAFT_NODE: NodeNamespace;
   /** The nodes of a new group. Missing: voters in `weur`, `enam` and `eeur`. */
   readonly RAFT_MEMBERS?: unknown;
@@ -170,8 +171,30 @@ export function hintById(
   return listed === undefined ? parseSuccessor(id)?.region : listed.locationHint;
 }
 
+/**
+ * The global under which `KeyValueNode` leaves the `exports` of its Worker. This module also loads in Node, so it can't import
+ * them. The symbol is registered, because the build of a framework has its own copy of this module.
+ */
+export const workerExports = Symbol.for("durable-raft.workerExports");
+
+/**
+ * The namespace of the nodes. In a `cloudflare.config.ts`, a binding must name a Worker, and a copy or preview would keep the name
+ * of production. So `withStore` makes `RAFT_NODE` a variable, which names an export of the running Worker.
+ */
+export function nodesOf(env: Env): NodeNamespace {
+  const given = env.RAFT_NODE as NodeNamespace | string;
+  if (typeof given !== "string") return given;
+  const nodes = (
+    Reflect.get(globalThis, workerExports) as Partial<Record<string, Partial<NodeNamespace>>> | undefined
+  )?.[given];
+  if (nodes?.idFromName !== undefined) return nodes as NodeNamespace;
+  throw settingError(`RAFT_NODE names ${given}, which this Worker does not export as a Durable Object`);
+}
+
 /** The environment with a namespace that is restricted to `RAFT_JURISDICTION`. The platform refuses an unknown name. */
-export function inJurisdiction(env: Env): Env {
+export function inJurisdiction(given: Env): Env {
+  const nodes = nodesOf(given);
+  const env = nodes === given.RAFT_NODE ? given : { ...given, RAFT_NODE: nodes };
   const name = env.RAFT_JURISDICTION as DurableObjectJurisdiction | undefined;
   if (name === undefined) return env;
   try {

@@ -1,9 +1,10 @@
 /** The node of the key-value store: a Durable Object that replicates a `KeyValueMachine`. */
 
+import * as runtime from "cloudflare:workers";
 import { StreamReader } from "./api/streamed-commands.ts";
 import { isPlanned } from "./cluster/backup-plan.ts";
 import { clockMarginMsOf, readTiming } from "./settings/timing.ts";
-import { readHistoryLimit, retentionOf } from "./env.ts";
+import { readHistoryLimit, retentionOf, workerExports } from "./env.ts";
 import { KeyValueMachine } from "./kv/machine.ts";
 import { decisionRules, runRules } from "./kv/rules.ts";
 import { mayWrite } from "./settings/format.ts";
@@ -14,6 +15,11 @@ import type { SnapshotStore } from "./node/snapshot/snapshot-store.ts";
 import { SqlSnapshots } from "./node/snapshot/sql-snapshots.ts";
 
 export class KeyValueNode extends ReplicatedObject {
+  static {
+    // Older runtimes have no `exports`, so a named import would fail there.
+    Reflect.set(globalThis, workerExports, Reflect.get(runtime, "exports"));
+  }
+
   protected override createStateMachine(sql: Sql): StateMachine {
     const ofDeployment = readHistoryLimit(this.env);
     const [group = ""] = this.ctx.id.name?.split("/") ?? [];

@@ -59,6 +59,9 @@ export function variablesFor({ layout, isFree }: Plan): Readonly<Record<string, 
 /** A leader calls its peers for as long as it leads, and a large backup needs more CPU time than the default of 30 s. */
 export const storeLimits = { subrequests: 10_000_000, cpu_ms: 300_000 };
 
+/** Workers Cache also stands before `ctx.exports`. Each read of `connect()` would pass its tiers, and be billed as a request. */
+export const uncachedEntrypoint = { type: "worker", cache: { enabled: false } };
+
 /** From this date on, a request may resolve the promise of another one, which shared calls need. */
 export const minCompatibilityDate = "2024-10-14";
 

@@ -1,5 +1,6 @@
 /** `durable-raft/config`: adds the store to a Worker in `cloudflare.config.ts`. */
 
+import { warn } from "../client/arguments.ts";
 import { type Region, regions as allRegions } from "../emulator/network/rules.ts";
 import { type Format, formats, newestFormat } from "../settings/format.ts";
 import {
@@ -9,6 +10,7 @@ import {
   minCompatibilityDate,
   missingFlags,
   presets,
+  uncachedEntrypoint,
   variablesFor,
 } from "./defaults.ts";
 
@@ -31,6 +33,7 @@ interface Worker {
   limits?: { cpuMs?: number; subrequests?: number };
   env?: Record<string, { type: string } | false | null | undefined>;
   exports?: object;
+  cache?: { enabled: boolean; [other: string]: unknown };
   // Without these, the compiler would infer readonly lists, which `defineConfig` refuses.
   assets?: { runWorkerFirst?: string[] | boolean; [other: string]: unknown };
   domains?: unknown[];
@@ -50,12 +53,13 @@ interface Context {
 }
 
 export interface StorePart {
+  /** This type lets the Worker pass its `env` to the store's handlers. For the namespace itself, use `exports.KeyValueNode`. */
   env: { RAFT_NODE: { type: "durable-object"; worker: string; exportName: "KeyValueNode" } };
   exports: { KeyValueNode: { type: "durable-object"; storage: "sqlite" } };
 }
 
 /**
- * Returns the `worker` of `defineConfig`, with the store's class, binding, variables, flags and limits. The Worker's own
+ * Returns the `worker` of `defineConfig`, with the store's class, variables, flags and limits. The Worker's own
  * variables take precedence. Throws a `TypeError` that names an invalid option.
  */
 export function withStore<const Own extends Worker>(
@@ -82,20 +86,26 @@ export function withStore<const Own extends Worker>(
       ...(options.free !== true && {
         limits: { ...own.limits, cpuMs, subrequests: Math.max(subrequests, storeLimits.subrequests) },
       }),
-      exports: { ...own.exports, KeyValueNode: { type: "durable-object", storage: "sqlite" } },
+      exports: { ...own.exports, ...uncachedRaft(own), KeyValueNode: { type: "durable-object", storage: "sqlite" } },
       env: { ...Object.fromEntries(bindings), ...own.env, RAFT_NODE: nodeBinding(own, context) },
     } as Own & StorePart;
   };
 }
 
-/**
- * The typed binding must name a Worker, and in a preview that name means production (cf 1.0.0-beta.28). So a preview gets the
- * binding as Cloudflare's API takes it, without a name. Dev servers can't run that form.
- */
-function nodeBinding({ name }: Worker, { isPreview }: Context): object {
-  return isPreview
-    ? { type: "unsafe:durable_object_namespace", class_name: "KeyValueNode" }
-    : { type: "durable-object", worker: name, exportName: "KeyValueNode" };
+/** The Worker's own setting for this entrypoint takes precedence. */
+function uncachedRaft({ cache, exports }: Worker): object {
+  const { Raft: own } = { ...exports } as { Raft?: { cache?: object } };
+  return cache?.enabled === true && own?.cache === undefined ? { Raft: uncachedEntrypoint } : {};
+}
+
+/** A binding must name a Worker, and a copy or preview would keep the name of production. So the variable names the export. */
+function nodeBinding({ name, compatibilityFlags = [] }: Worker, { isPreview }: Context): object {
+  const flag = compatibilityFlags.find((one) => ["disable_ctx_exports", "disallow_importable_env"].includes(one));
+  if (flag === undefined) return { type: "text", value: "KeyValueNode" };
+  // These flags hide the exports. Cloudflare's API takes a binding without a name, but dev servers can't run that form.
+  if (isPreview) return { type: "unsafe:durable_object_namespace", class_name: "KeyValueNode" };
+  warn(`With the flag ${flag}, a copy under another name uses the data of ${name}.`, "withStore");
+  return { type: "durable-object", worker: name, exportName: "KeyValueNode" };
 }
 
 /** `cf` runs a configuration without checking its types. */

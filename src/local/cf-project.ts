@@ -52,7 +52,11 @@ export async function readCfProject(file: string, mode = "development"): Promise
   const env: Record<string, unknown> = {};
   const variables: Record<string, unknown> = {};
   const classes: Record<string, string> = {};
-  for (const [key, binding] of Object.entries(loadTool("miniflare", path).resolveLocalBindings(declared, options))) {
+  const bindings = loadTool("miniflare", path).resolveLocalBindings(declared, options);
+  // `withStore` only names the class, but faults reach the nodes through a binding.
+  const nodes = bindings["RAFT_NODE"];
+  if (nodes?.type === "text") bindings["RAFT_NODE"] = { type: "durable-object", worker: name, exportName: nodes.value };
+  for (const [key, binding] of Object.entries(bindings)) {
     if (binding.type === "text" || binding.type === "json") variables[key] = binding.value;
     else if (binding.type !== "assets") env[key] = binding;
     if (binding.type === "durable-object" && binding.worker === name) classes[key] = binding.exportName;

@@ -1,6 +1,7 @@
 /** Tests what `withStore` adds to a Worker. `npm run package` runs the result in `cf`. */
 
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
+import { settingFindings } from "../../src/cluster/health/setting-warnings.ts";
 import { withStore } from "../../src/config/index.ts";
 
 const shop = { name: "shop", compatibilityDate: "2026-10-01" };
@@ -19,15 +20,32 @@ test("the Worker keeps its own settings, but gets enough subrequests", async () 
   expect(worker.env).toMatchObject({ RAFT_FORMAT: { type: "text", value: format } });
 });
 
-test("a Worker that is named after its mode binds its own nodes", async () => {
-  const worker = withStore(({ mode }) => ({ ...shop, name: `shop-${mode}` }), { format });
+test.each([false, true])(
+  "no binding names the Worker, so that a copy has its own nodes: preview %s",
+  async (isPreview) => {
+    const { env } = await withStore(shop, { format })({ ...production, isPreview });
+    expect(env.RAFT_NODE).toEqual({ type: "text", value: "KeyValueNode" });
+    expect(JSON.stringify(env)).not.toContain("shop");
+    expect(settingFindings({ RAFT_NODE: "KeyValueNode" } as object)).toEqual([]);
+  },
+);
+
+test("a Worker that hides its exports gets a binding, and a warning about copies", async () => {
+  using warn = vi.spyOn(console, "warn").mockReturnValue();
+  const compatibilityFlags = ["disable_ctx_exports"];
+  const worker = withStore(({ mode }) => ({ ...shop, name: `shop-${mode}`, compatibilityFlags }), { format });
   expect((await worker({ mode: "staging", isPreview: false })).env.RAFT_NODE.worker).toBe("shop-staging");
+  expect(warn).toHaveBeenCalledExactlyOnceWith(expect.stringContaining("uses the data of shop-staging"));
+  expect(JSON.stringify((await worker({ ...production, isPreview: true })).env)).not.toContain("shop");
 });
 
-test("no binding of a preview names the production Worker", async () => {
-  const { env } = await withStore(shop, { format })({ ...production, isPreview: true });
-  expect(env.RAFT_NODE).toMatchObject({ class_name: "KeyValueNode" });
-  expect(JSON.stringify(env)).not.toContain("shop");
+test("the entrypoint Raft bypasses Workers Cache, unless the Worker has its own setting", async () => {
+  const raftOf = async (own: object): Promise<unknown> =>
+    Reflect.get((await withStore({ ...shop, ...own }, { format })(production)).exports, "Raft");
+  const cache = { enabled: true };
+  expect(await raftOf({})).toBeUndefined();
+  expect(await raftOf({ cache })).toEqual({ type: "worker", cache: { enabled: false } });
+  expect(await raftOf({ cache, exports: { Raft: { type: "worker", cache } } })).toEqual({ type: "worker", cache });
 });
 
 test("a store on the Free plan sets no limits, and bounds its size", async () => {

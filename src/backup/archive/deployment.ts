@@ -1,11 +1,11 @@
 /** Tells the backups of this deployment from those of another one with the same bucket. */
 
-import type { Env } from "../../env.ts";
+import { type Env, nodesOf } from "../../env.ts";
 import { type Backup, lastOf } from "./backup.ts";
 
 /** Each Worker has a namespace of its own, whose ids differ from all others. Null for an emulated namespace. */
-export function deploymentOf({ RAFT_NODE: nodes }: Env): string | null {
-  return (nodes as Partial<DurableObjectNamespace>).idFromName?.("deployment").toString() ?? null;
+export function deploymentOf(env: Env): string | null {
+  return (nodesOf(env) as Partial<DurableObjectNamespace>).idFromName?.("deployment").toString() ?? null;
 }
 
 /** False if that is unknown. */

@@ -19,7 +19,8 @@ export interface WranglerConfig {
     readonly props?: object;
   }[];
   readonly migrations?: readonly { readonly tag: string; readonly new_sqlite_classes?: readonly string[] }[];
-  readonly exports?: Readonly<Record<string, { readonly type: string }>>;
+  readonly exports?: Readonly<Record<string, { readonly type: string; readonly cache?: object }>>;
+  readonly cache?: { readonly enabled?: boolean };
   readonly limits?: Readonly<Record<string, number>>;
   readonly assets?: { readonly not_found_handling?: string; readonly run_worker_first?: boolean | readonly string[] };
   readonly triggers?: { readonly crons?: readonly string[] };

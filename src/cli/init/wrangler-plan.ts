@@ -23,6 +23,7 @@ import {
   scopesOf,
   type WranglerConfig,
 } from "./store-settings.ts";
+import { bypassCache } from "./workers-cache.ts";
 import { requireWrangler } from "./wrangler-version.ts";
 
 type Config = Document<WranglerConfig>;
@@ -124,7 +125,7 @@ async function planInside(config: Config, sources: Entry[], flags: AddFlags, out
   const scopes = scopesOf(config.original);
   const isNew = !scopes.some(hasNodes);
   connectInside(config, flags);
-  const notes = await planNodes(config, flags, output);
+  const notes = [...(await planNodes(config, flags, output)), ...bypassCache(config)];
   if (!scopes.some(hasOwnClasses)) notes.push(`${firstClassNote} --separate avoids both.`);
   if (isNew && testsInNode(dirname(config.file))) notes.push(nodeTestsNote);
   const canOffer = isNew && sources.every(({ defaultRange }) => defaultRange !== undefined);
@@ -219,7 +220,7 @@ async function planSeparate(config: Config, flags: AddFlags, output: Output, rea
   }
   const store = new Document<WranglerConfig>(file, frame.text);
   store.changes.push(...frame.changes);
-  const notes = await planNodes(store, flags, output);
+  const notes = [...(await planNodes(store, flags, output)), ...bypassCache(store)];
   const hasBackups = flags.backups ?? (isNew && flags.free !== true && (await offer(backupQuestion, flags)));
   if (hasBackups) addBackups(store, []);
   const text = readFileSync(join(findPackage(), "docs/template/separate.ts"), "utf8");

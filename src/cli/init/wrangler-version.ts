@@ -26,6 +26,11 @@ export function requireWrangler(project: string): void {
   );
 }
 
+/** Whether the project's Wrangler has this version or a later one. */
+export function hasWrangler(project: string, oldest: string): boolean {
+  return (wranglerVersionOf(project) ?? oldest).localeCompare(oldest, "en", { numeric: true }) >= 0;
+}
+
 /** Returns the version that the project has after its next installation, or undefined if that is the newest. */
 function wranglerVersionOf(project: string): string | undefined {
   const [, operator, lowest = "0"] = /^([~^]?)(\d+(?:\.\d+)*)/.exec(dependenciesOf(project)["wrangler"] ?? "") ?? [];

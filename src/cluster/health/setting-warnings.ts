@@ -51,6 +51,7 @@ const checks: Readonly<Record<string, Check>> = {
   RAFT_MAINTENANCE: must('true, false or "all"', (value) => /^(?:true|false|all)$/.test(String(value))),
   RAFT_STRICT: flag,
   RAFT_OPEN: must('"loopback"', (value) => value === "loopback" || value === ""),
+  RAFT_NODE: must('a binding, or "KeyValueNode"', (value) => !isVariable(value) || value === "KeyValueNode"),
   RAFT_CONSOLE: anything,
   RAFT_VERSION: anything,
   // An application passes these to the client.
