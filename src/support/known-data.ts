@@ -5,6 +5,7 @@ import { BoundedMap } from "./bounded-map.ts";
 /**
  * In Cloudflare's vitest plugin, `reset()` empties all objects without notifying the isolate, so a test would see the data of the
  * previous one. Each cache of stored data asks this function. Leaders and members are only hints, which the nodes correct.
+ * Registrations of groups and names stay remembered: they run in the background, so a repeated one could write after the reset.
  *
  * Vitest documents the variable. The plugin sets neither `VITEST` nor `NODE_ENV` (2027-01).
  */

@@ -5,7 +5,8 @@ import { listQuery } from "../../kv/operations.ts";
 import { decodeAnswer, encodeQuery } from "../../kv/query-codec.ts";
 import type { MemberSpecification } from "../../protocol/calls.ts";
 import { parseJson } from "../../protocol/json.ts";
-import { KnownData } from "../../support/known-data.ts";
+import { BoundedMap } from "../../support/bounded-map.ts";
+import { mayRememberData } from "../../support/known-data.ts";
 import { ApiError, notUnderstood } from "../errors.ts";
 import { firstDiscoveryMs, maxDiscoveryMs } from "../routing/retry-policy.ts";
 import { SharedLookups } from "../routing/shared-lookups.ts";
@@ -63,7 +64,7 @@ async function isListed(
 
 export class KnownGroups {
   /** A name never leaves the directory. The nodes of a deleted group refuse its requests themselves. */
-  private readonly known = new KnownData<string, true>(maxGroups);
+  private readonly known = new BoundedMap<string, true>(maxGroups);
   private readonly lookups = new SharedLookups();
 
   /** Whether this isolate has seen the group in the directory. */
@@ -74,14 +75,14 @@ export class KnownGroups {
   /** Throws `group_not_found` without a call to a node of the group, because that call would create it. */
   async require(target: Target, cluster: Reader): Promise<void> {
     const { group } = target;
-    if (this.known.has(group)) return;
+    if (this.known.has(group) && mayRememberData()) return;
     const partition = parsePartition(group);
     const [key = group] = partition === null ? [] : neighborsOf(partition);
     await this.lookups.run(key, target.timeoutMs, (timeoutMs) => this.lookUp({ ...target, timeoutMs }, cluster));
   }
 
   private async lookUp({ group, env, timeoutMs, keepAlive }: Target, cluster: Reader): Promise<void> {
-    if (this.known.has(group)) return;
+    if (this.known.has(group) && mayRememberData()) return;
     const partition = parsePartition(group);
     const names = [group, ...(partition === null ? [] : neighborsOf(partition))];
     const keys = [...names.map((name) => directoryKey("present", name)), directoryKey("deleted", group)];

@@ -1,6 +1,6 @@
 /** Adds groups to the directory after their first use by this isolate. */
 
-import { KnownData } from "../../support/known-data.ts";
+import { BoundedMap } from "../../support/bounded-map.ts";
 import { logAccess } from "../access/log.ts";
 import { ClusterClient } from "../cluster-client.ts";
 import { type Env, systemGroup } from "../../env.ts";
@@ -24,7 +24,7 @@ const unlisted = "_unlisted/";
  */
 export class GroupRegistrar {
   private readonly cluster: ClusterClient;
-  private readonly seen = new KnownData<string, true>(maxGroups);
+  private readonly seen = new BoundedMap<string, true>(maxGroups);
   /** The groups that are not registered yet, with the time of their next attempt, the earliest first. */
   private readonly dueMs = new Map<string, number>();
 

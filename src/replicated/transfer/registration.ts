@@ -7,7 +7,7 @@ import type { Target } from "../../cluster/target.ts";
 import type { Env } from "../../env.ts";
 import type { CallBudget } from "../../node/transport/call-budget.ts";
 import { mayWrite } from "../../settings/format.ts";
-import { KnownData } from "../../support/known-data.ts";
+import { BoundedMap } from "../../support/bounded-map.ts";
 import { withTimeout } from "../../support/time.ts";
 import type { BackupStanding, ReplicatedClass } from "../base/replicated-class.ts";
 import { namespaceOf } from "../calls/fan-out.ts";
@@ -21,7 +21,7 @@ import { isIndexGroup } from "../calls/id-index.ts";
 const bucketTimeoutMs = 15_000;
 const maxNamed = 2000;
 /** The groups of each class that have their name. Null for a wrapped class, whose objects ask for it. */
-const named = new WeakMap<object, KnownData<string, true> | null>();
+const named = new WeakMap<object, BoundedMap<string, true> | null>();
 
 /** Earlier releases write without clearing the mark of a backup, so objects register only once a rollback is ruled out. */
 function bucketOf(env: Env): R2Bucket | undefined {
@@ -73,7 +73,7 @@ export async function readStanding(
 export function offerName(target: Target, name: string): void {
   if (bucketOf(target.env) === undefined || callerOf(target).isNode) return;
   const namespace = namespaceOf(target);
-  if (!named.has(namespace)) named.set(namespace, new KnownData(maxNamed));
+  if (!named.has(namespace)) named.set(namespace, new BoundedMap(maxNamed));
   const groups = named.get(namespace);
   if (!groups || groups.has(target.group)) return;
   groups.set(target.group, true);
