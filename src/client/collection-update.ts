@@ -46,8 +46,8 @@ export async function updatedJson(
  * back, provided that the value then reads as intended. That excludes a random default, a field that is computed from a changed
  * one, and a field of an earlier format that would override the change.
  */
-async function withStored(schema: KeySchema, json: unknown, output: unknown, untouched: Untouched[]): Promise<unknown> {
-  let wrong = await schema.misread(json, output);
+async function withStored(schema: KeySchema, plain: unknown, after: unknown, untouched: Untouched[]): Promise<unknown> {
+  let [json, output, wrong] = [plain, after, await schema.misread(plain, after)];
   const keep = async (parts: Untouched[]): Promise<void> => {
     if (parts.length === 0) return;
     const byPath = new Map(parts.map((part) => [lossyText(part.path), part]));

@@ -1,7 +1,7 @@
 /** Tests that the update of a collection changes only what its function has changed. */
 
 import { type } from "arktype";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as v from "valibot";
 import { expect, test } from "vitest";
 import { z } from "zod";
@@ -9,7 +9,7 @@ import { KeySchema, type StandardSchema } from "../../src/client/collection-sche
 import { updatedJson } from "../../src/client/collection-update.ts";
 import { draftOf } from "../../src/client/drafts.ts";
 
-/* oxlint-disable typescript/no-explicit-any, typescript/no-unsafe-argument, typescript/no-unsafe-assignment, typescript/no-unsafe-call, typescript/no-unsafe-member-access, typescript/no-unsafe-return -- The cases edit values of many schemas, and their stored JSON. */
+/* oxlint-disable typescript/no-explicit-any, typescript/no-unsafe-assignment, typescript/no-unsafe-call, typescript/no-unsafe-member-access, typescript/no-unsafe-return -- The cases edit values of many schemas, and their stored JSON. */
 type Any = any;
 
 async function updated(schema: StandardSchema, stored: unknown, modify: (value: Any) => unknown): Promise<Any> {
@@ -112,7 +112,7 @@ const [a, b] = [
   { name: "b", x: 2 },
 ];
 const done = (one: object): object => ({ ...one, done: true });
-const firstDone = (list: object[]): object[] => (Object.assign(list[0] ?? {}, { done: true }), list);
+const firstDone = ([first = {}, ...rest]: object[]): object[] => [Object.assign(first, { done: true }), ...rest];
 const list = z.array(named);
 
 test.each<[string, StandardSchema, unknown, (value: Any) => unknown, unknown]>([
@@ -173,7 +173,10 @@ test.each<[string, StandardSchema, unknown, (value: Any) => unknown, unknown]>([
     "a date that is changed in place is written",
     z.object({ in: z.object({ at: z.date() }) }),
     { in: { at: time, x: 1 } },
-    (old) => (old.in.at.setTime(0), old),
+    (old) => {
+      old.in.at.setTime(0);
+      return old;
+    },
     { in: { at: new Date(0).toJSON(), x: 1 } },
   ],
   ["a missing field gets its default", z.object({ n: z.number().default(1) }), { x: 1 }, (old) => old, { n: 1, x: 1 }],
