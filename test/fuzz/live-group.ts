@@ -9,8 +9,9 @@ import { unlessMalformed } from "../../src/bytes/records.ts";
 import type { Env } from "../../src/env.ts";
 import { internalOrigin, internalPath } from "../../src/protocol/calls.ts";
 import { readBody } from "../../src/protocol/short-body.ts";
-import type { CommittedCommand } from "../../src/state-machine.ts";
+import { commandIdBytes, type CommittedCommand } from "../../src/state-machine.ts";
 import { Deadline, pause } from "../../src/support/time.ts";
+import { newProjectVariables } from "../support/new-project.ts";
 import { storeHash } from "../support/store-hash.ts";
 import { drawSettings } from "../system/settings.ts";
 import { SimulatedSystem } from "../system/simulated-system.ts";
@@ -44,6 +45,7 @@ export class LiveGroup {
   constructor() {
     Object.assign(globalThis, strictHttp);
     const { deployment } = this.system;
+    Object.assign(deployment.variables, newProjectVariables, { RAFT_MEMBERS: members });
     deployment.nodeClass = watchedNode((command) => this.noteEffect(command));
     const env = deployment.envOf("worker");
     const getByName = (name: string) => ({
@@ -115,7 +117,9 @@ export class LiveGroup {
   private noteEffect({ index, command }: CommittedCommand): void {
     if (index <= this.lookedAtIndex) return;
     this.lookedAtIndex = index;
-    this.effective.add(this.proposers.get(keyOf(command)) ?? 0);
+    // A leader may have added an id to the command.
+    const forms = [command, command.subarray(0, -commandIdBytes)].map((bytes) => this.proposers.get(keyOf(bytes)));
+    this.effective.add(forms.find((number) => number !== undefined) ?? 0);
   }
 
   private async noteProposal(url: string, init: RequestInit): Promise<void> {

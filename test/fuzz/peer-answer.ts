@@ -10,7 +10,7 @@ const codes = new Set(["bad_request", "joining", "fenced", "other_group", "stran
 /** After these refusals a node stores that it is no longer a member. */
 const lessons = new Set(["other_group", "replaced"]);
 
-/** More than any input may take, even on a busy machine. */
+/** The most CPU time that an input may take. */
 const maxBusyMs = 5000;
 
 /**
@@ -27,13 +27,14 @@ export async function checkedAnswer(
 ): Promise<Outcome> {
   const { object } = node;
   const [before, writes] = [node.portrait(), object.writes];
-  const beginMs = performance.now();
+  const cpu = process.cpuUsage();
   const response = await object.call(path, bytes).catch((error: unknown) => {
     if (object.aborted !== null && error instanceof Error && error.name === "InvariantError") return null;
     throw error;
   });
-  const busyMs = performance.now() - beginMs;
-  if (busyMs > maxBusyMs) throw new Error(`it took ${Math.round(busyMs)} ms`);
+  const { user, system } = process.cpuUsage(cpu);
+  const busyMs = (user + system) / 1000;
+  if (busyMs > maxBusyMs) throw new Error(`it took ${Math.round(busyMs)} ms of CPU time`);
   if (response === null) return "undone";
   if (object.aborted !== null) throw new Error(`the instance ended, but responded: ${object.aborted}`);
   if (response.status === 200) {

@@ -7,6 +7,7 @@ import { encodeFrame } from "../../src/node/transport/frame.ts";
 import type { RoleName } from "../../src/raft/role.ts";
 import type { Entry } from "../../src/raft/entry.ts";
 import type { Message } from "../../src/raft/message.ts";
+import { newProjectVariables } from "../support/new-project.ts";
 import { frameOf, plainCommand, type Truth } from "./frame-sketch.ts";
 import { ObjectHost } from "./object-host.ts";
 
@@ -21,6 +22,7 @@ const timing = {
   idleAfterMs: 400_000,
 };
 const env = {
+  ...newProjectVariables,
   RAFT_NODE: { getByName: () => silent } as unknown as DurableObjectNamespace,
   RAFT_MEMBERS: ids.map((id) => ({ id, role: "voter" })),
   RAFT_PROFILE: "fuzz",
