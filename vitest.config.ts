@@ -15,28 +15,22 @@ const simulated = [
   "test/world/**/*.test.ts",
 ];
 
-/** The unit tests that `npm test` without arguments leaves out. vitest's `--exclude` does not reach a project. */
-const slow = [
-  "test/cli/workers-kv/sync.test.ts",
-  "test/sim/{mutation,lease,overload}.test.ts",
-  "test/sim/scenarios/restarts.test.ts",
-  "test/replicated/{tables/row-capture,sockets/live,transfer/table-copy}.test.ts",
-  "test/model/**",
-  "test/linearizability/definition.test.ts",
-  "test/api/{walk,lost-answers,copy,auth/jwt,coordination/many-waiters}.test.ts",
-  "test/backup/**/{restore,histories,archive-memory,new-deployment,in-place}.test.ts",
-  "test/kv/**/{long-keys,late-results,bounded-commands,large-deletions,watch-model,steps,growth}.test.ts",
-  "test/cli/grpc/proxy.test.ts",
-  "test/etcd/{large-range,compare/*}.test.ts",
-  "test/node/capacity/hard-cap.test.ts",
-];
+/** The folders of unit tests that `npm test` without arguments leaves out. vitest's `--exclude` does not reach a project. */
+const slow = ["test/*/slow/**", "test/{backup,chaos,cli,etcd,fuzz,linearizability,local,model,replicated,sim}/**"];
 const isQuick = process.env["DURABLE_RAFT_TESTS"] === "quick";
 
 /** Node.js loads the modules itself. Vite's runner calls a getter for each use of an import, which slows simulators down. */
 const native = {
   environment: "node",
   experimental: { viteModuleRunner: false, nodeLoader: false },
-  execArgv: ["--import", pathToFileURL(join(import.meta.dirname, "test/support/workerd-modules.ts")).href],
+  execArgv: [
+    "--import",
+    pathToFileURL(join(import.meta.dirname, "test/support/workerd-modules.ts")).href,
+    // All cores are busy, so the collector's threads only add work. Fewer collections in one thread save an eighth of the time.
+    "--min-semi-space-size=64",
+    "--max-semi-space-size=64",
+    "--single-threaded-gc",
+  ],
 };
 
 export default defineConfig({
@@ -61,7 +55,8 @@ export default defineConfig({
           ],
           ...native,
           // A bound for what hangs, not for what is slow on a busy machine.
-          testTimeout: 30_000,
+          testTimeout: 300_000,
+          hookTimeout: 300_000,
         },
       },
       {

@@ -1,7 +1,7 @@
 /**
- * `npm test`: runs the quick tests and the smoke run, and prints one total.
+ * `npm test`: runs the quick unit tests and a cluster in Miniflare, and prints one total.
  *
- * `npm test -- words` runs the matching test files, `--all` runs all files, and `--long` each of them at full length.
+ * `npm test -- words` runs the matching test files, `--all` runs all files and the smoke run, and `--long` each at full length.
  * With `--no-skips` a test fails if it lacks a program.
  */
 
@@ -18,15 +18,6 @@ import { countTests } from "./lib/vitest-report.ts";
 const noise =
   /^(?:(?:uncaught exception; )?exception = workerd\/|stack: .*\bworkerd@|broken\.\w+; .*aborted by the test|NOSENTRY |module registry restored|JSON report written to )/;
 
-/** What a short run takes from each project: the files with these words in their paths. vitest.config.ts chooses the unit tests. */
-const quick = {
-  simulated: ["system/system.test", "released/deletion", "released/copy"],
-  workerd: ["cluster", "output-gate", "frames", "new-group", "replicated", "examples", "watch", "locks"].map(
-    (name) => `workerd/${name}.test`,
-  ),
-  e2e: ["e2e/restart.test", "e2e/public-surface.test"],
-};
-
 /** What failed, repeated at the end because the output is long. */
 const failures: string[] = [];
 
@@ -38,36 +29,35 @@ process.env["NODE_COMPILE_CACHE"] ??= resolve(projectPath, "node_modules/.cache/
 // The smoke run uses the real disk in any case.
 const temporaryPath = process.env["TMPDIR"] ?? createMemoryFolder() ?? tmpdir();
 for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => process.exit(1));
-const total = words.length > 0 ? await runTests(words) : await runAll();
+const cores = availableParallelism();
+const isWhole = given.includes("--all") || process.env["DURABLE_RAFT_TESTS"] === "long";
+const total = await (words.length > 0 ? runTests(words) : isWhole ? runAll() : runQuick());
 for (const failure of failures) console.log(`✗ ${failure}`);
 console.log(formatTally(total));
 process.exitCode = total.failed === 0 ? 0 : 1;
 
-async function runAll(): Promise<Tally> {
-  const isWhole = given.includes("--all") || process.env["DURABLE_RAFT_TESTS"] === "long";
-  if (!isWhole) process.env["DURABLE_RAFT_TESTS"] = "quick";
-  const cores = availableParallelism();
-  // Tests in real time fail if they wait too long for the processor. So only one project of them runs at a time, and the
-  // tests in virtual time use their pauses.
-  const lanes: readonly Lane[] = isWhole
-    ? [{ simulated: Math.ceil(cores / 2) }, { workerd: cores + 1, e2e: cores, unit: cores }]
-    : [
-        { workerd: 1, e2e: 1 },
-        { unit: cores, simulated: cores },
-      ];
-  const tallies = await Promise.all(lanes.map((lane) => runLane(lane, isWhole ? {} : quick)));
-  const all = addTallies(...tallies, await runSmoke());
-  if (!isWhole) console.log("The slow files were left out. npm test -- --all runs all of them, as CI does.");
-  return all;
+/** vitest.config.ts names the folders of unit tests that this leaves out. */
+async function runQuick(): Promise<Tally> {
+  process.env["DURABLE_RAFT_TESTS"] = "quick";
+  const tallies = await Promise.all([runLane({ unit: cores }), runTests(["--project=e2e", "test/miniflare/"])]);
+  console.log("The slow folders were left out. npm test -- --all runs all of them, as CI does.");
+  return addTallies(...tallies);
 }
 
-/** Projects that run one after another, each with its number of workers. */
-type Lane = Readonly<Record<string, number>>;
+/** The tests in virtual time use the pauses of those in real time. The many small unit tests come last, and keep all cores busy. */
+async function runAll(): Promise<Tally> {
+  const tallies = await Promise.all([
+    runLane({ simulated: Math.ceil(cores / 2) }).then(async (tally) => addTallies(tally, await runSmoke())),
+    runLane({ workerd: cores + 1, e2e: cores, unit: cores }),
+  ]);
+  return addTallies(...tallies);
+}
 
-async function runLane(lane: Lane, files: Readonly<Record<string, readonly string[]>>): Promise<Tally> {
+/** Runs projects one after another, each with its number of workers. */
+async function runLane(lane: Readonly<Record<string, number>>): Promise<Tally> {
   const tallies: Tally[] = [];
   for (const [project, workers] of Object.entries(lane)) {
-    tallies.push(await runTests([`--project=${project}`, `--maxWorkers=${workers}`, ...(files[project] ?? [])]));
+    tallies.push(await runTests([`--project=${project}`, `--maxWorkers=${workers}`]));
   }
   return addTallies(...tallies);
 }

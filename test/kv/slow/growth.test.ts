@@ -1,15 +1,15 @@
 /** What a full store still accepts, and which history it gives up first. */
 
 import { expect, test } from "vitest";
-import { encodeCommand } from "../../../../src/kv/command-codec.ts";
-import { KeyValueMachine } from "../../../../src/kv/machine.ts";
+import { encodeCommand } from "../../../src/kv/command-codec.ts";
+import { KeyValueMachine } from "../../../src/kv/machine.ts";
 import {
   type Command,
   type CommandBody,
   fingerprintBytes,
   type Idempotency,
   type Operation,
-} from "../../../../src/kv/model.ts";
+} from "../../../src/kv/model.ts";
 import {
   allKeys,
   deleteOperation,
@@ -17,9 +17,9 @@ import {
   oneKey,
   putOperation,
   rangeOperation,
-} from "../../../../src/kv/operations.ts";
-import { newestRules, trimRules } from "../../../../src/kv/rules.ts";
-import { NodeSql } from "../../../support/node-sql.ts";
+} from "../../../src/kv/operations.ts";
+import { newestRules, trimRules } from "../../../src/kv/rules.ts";
+import { NodeSql } from "../../support/node-sql.ts";
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 const span = (key: string) => oneKey(bytes(key));

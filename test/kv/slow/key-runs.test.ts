@@ -1,12 +1,12 @@
 /** Numbered idempotency keys share rows, and last at least as long as with a row each. */
 
 import { expect, test } from "vitest";
-import { idempotencyWindowMs, repetitionWindowMs } from "../../../../src/kv/limits.ts";
-import { type Command, type CommandResult, fingerprintBytes } from "../../../../src/kv/model.ts";
-import { exactRules, runRules } from "../../../../src/kv/rules.ts";
-import { Random } from "../../../sim/random.ts";
-import { TestStore } from "../harness.ts";
-import { increment, txn } from "../requests.ts";
+import { idempotencyWindowMs, repetitionWindowMs } from "../../../src/kv/limits.ts";
+import { type Command, type CommandResult, fingerprintBytes } from "../../../src/kv/model.ts";
+import { exactRules, runRules } from "../../../src/kv/rules.ts";
+import { Random } from "../../sim/random.ts";
+import { TestStore } from "../store/harness.ts";
+import { increment, txn } from "../store/requests.ts";
 
 const slots = 200;
 

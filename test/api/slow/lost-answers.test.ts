@@ -1,19 +1,19 @@
 /** Lost responses: each call of each writing route fails in turn, and the state must be what the client is told. */
 
-import { numbersPerMs } from "../../src/protocol/membership.ts";
+import { numbersPerMs } from "../../../src/protocol/membership.ts";
 import { expect, test } from "vitest";
-import { systemGroup } from "../../src/env.ts";
-import { internalPath, type SkipRequest } from "../../src/protocol/calls.ts";
-import { parseJson } from "../../src/protocol/json.ts";
-import { fakeBucket } from "../backup/fake-bucket.ts";
-import type { FakeGroup } from "../cluster/fake-group.ts";
-import { FakeNamespace } from "../cluster/fake-namespace.ts";
-import { type Call, faults } from "../cluster/faults.ts";
-import { TestWorker } from "../cluster/test-worker.ts";
-import { elapse, useVirtualTime } from "../cluster/virtual-time.ts";
-import { isLong } from "../support/extent.ts";
-import { useBudget } from "../support/use-budget.ts";
-import { commonState, type Operation, operations, unsampled } from "./writing-routes.ts";
+import { systemGroup } from "../../../src/env.ts";
+import { internalPath, type SkipRequest } from "../../../src/protocol/calls.ts";
+import { parseJson } from "../../../src/protocol/json.ts";
+import { fakeBucket } from "../../backup/fake-bucket.ts";
+import type { FakeGroup } from "../../cluster/fake-group.ts";
+import { FakeNamespace } from "../../cluster/fake-namespace.ts";
+import { type Call, faults } from "../../cluster/faults.ts";
+import { TestWorker } from "../../cluster/test-worker.ts";
+import { elapse, useVirtualTime } from "../../cluster/virtual-time.ts";
+import { isLong } from "../../support/extent.ts";
+import { useBudget } from "../../support/use-budget.ts";
+import { commonState, type Operation, operations, unsampled } from "../writing-routes.ts";
 
 useVirtualTime();
 

@@ -10,10 +10,10 @@ import { defaultIndexLimits } from "../../../src/kv/store/mvcc/key-index.ts";
 import { maxDeletionsAtRevocation, maxPendingDeletions } from "../../../src/kv/store/mvcc/writer.ts";
 import type { SqlCursor, SqlRow, SqlValue } from "../../../src/state-machine.ts";
 import { NodeSql } from "../../support/node-sql.ts";
-import { countedStore } from "./counted-rows.ts";
-import { TestStore } from "./harness.ts";
-import type { StoreOver } from "./store-over.ts";
-import { bytes, put, range, remove, txn } from "./requests.ts";
+import { countedStore } from "../store/counted-rows.ts";
+import { TestStore } from "../store/harness.ts";
+import type { StoreOver } from "../store/store-over.ts";
+import { bytes, put, range, remove, txn } from "../store/requests.ts";
 
 const times = <Item>(count: number, make: (at: number) => Item): Item[] =>
   Array.from({ length: count }, (_, at) => make(at));

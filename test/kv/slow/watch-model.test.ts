@@ -9,7 +9,7 @@ import { log, span } from "../store/arbitraries.ts";
 import { Expectations } from "../store/expectations.ts";
 import { TestStore, tinyIndex } from "../store/harness.ts";
 import { watchOf } from "../store/requests.ts";
-import { Reader } from "./watching.ts";
+import { Reader } from "../watch/watching.ts";
 
 const maxPendingBytes = 300;
 const watchLimits = {

@@ -2,13 +2,13 @@
 
 import { setImmediate as nextTurn, setTimeout as pause } from "node:timers/promises";
 import { beforeEach, describe, expect, test, vi } from "vitest";
-import { operations } from "../../src/api/openapi/document.ts";
-import { type Env, systemGroup } from "../../src/env.ts";
-import { methods } from "../../src/etcd/methods.ts";
-import { internalPath } from "../../src/protocol/calls.ts";
-import { recoveryConfirmation } from "../../src/protocol/membership.ts";
-import { fakeBucket } from "../backup/fake-bucket.ts";
-import { TestClient } from "./client.ts";
+import { operations } from "../../../src/api/openapi/document.ts";
+import { type Env, systemGroup } from "../../../src/env.ts";
+import { methods } from "../../../src/etcd/methods.ts";
+import { internalPath } from "../../../src/protocol/calls.ts";
+import { recoveryConfirmation } from "../../../src/protocol/membership.ts";
+import { fakeBucket } from "../../backup/fake-bucket.ts";
+import { TestClient } from "../client.ts";
 
 /** What a route needs. A test that fails for a route without a line here asks: who may use it? */
 type Need =

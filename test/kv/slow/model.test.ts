@@ -3,10 +3,10 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { CommandResult, Query } from "../../../src/kv/model.ts";
-import { indexLimits, log, type LogStep, query } from "./arbitraries.ts";
-import { type Applied, Expectations } from "./expectations.ts";
-import { TestStore } from "./harness.ts";
-import { range } from "./requests.ts";
+import { indexLimits, log, type LogStep, query } from "../store/arbitraries.ts";
+import { type Applied, Expectations } from "../store/expectations.ts";
+import { TestStore } from "../store/harness.ts";
+import { range } from "../store/requests.ts";
 
 function check(applied: readonly Applied[], results: readonly CommandResult[]): void {
   for (const [position, { expected, reasons }] of applied.entries()) {

@@ -2,16 +2,16 @@
 
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { encodeCommand } from "../../../../src/kv/command-codec.ts";
-import type { CommandResult, Operation } from "../../../../src/kv/model.ts";
-import { decodeResult } from "../../../../src/kv/result-codec.ts";
-import type { LateSteps } from "../../../../src/state-machine.ts";
-import { log } from "../arbitraries.ts";
-import { countedStore } from "../counted-rows.ts";
-import { Expectations } from "../expectations.ts";
-import { TestStore, tinyIndex } from "../harness.ts";
-import { put, range, remove, txn } from "../requests.ts";
-import { extent } from "../../../support/extent.ts";
+import { encodeCommand } from "../../../src/kv/command-codec.ts";
+import type { CommandResult, Operation } from "../../../src/kv/model.ts";
+import { decodeResult } from "../../../src/kv/result-codec.ts";
+import type { LateSteps } from "../../../src/state-machine.ts";
+import { log } from "../store/arbitraries.ts";
+import { countedStore } from "../store/counted-rows.ts";
+import { Expectations } from "../store/expectations.ts";
+import { TestStore, tinyIndex } from "../store/harness.ts";
+import { put, range, remove, txn } from "../store/requests.ts";
+import { extent } from "../../support/extent.ts";
 
 type Steps = Iterator<unknown, Uint8Array, void>;
 

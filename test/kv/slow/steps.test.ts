@@ -2,12 +2,12 @@
 
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import type { Query, QueryAnswer } from "../../../../src/kv/model.ts";
-import { decodeAnswer, encodeQuery } from "../../../../src/kv/query-codec.ts";
-import { log, query } from "../arbitraries.ts";
-import { Expectations } from "../expectations.ts";
-import { TestStore, tinyIndex } from "../harness.ts";
-import { put, range, txn } from "../requests.ts";
+import type { Query, QueryAnswer } from "../../../src/kv/model.ts";
+import { decodeAnswer, encodeQuery } from "../../../src/kv/query-codec.ts";
+import { log, query } from "../store/arbitraries.ts";
+import { Expectations } from "../store/expectations.ts";
+import { TestStore, tinyIndex } from "../store/harness.ts";
+import { put, range, txn } from "../store/requests.ts";
 
 /** A read that pauses as often as it can. */
 class SteppedRead {

@@ -2,14 +2,14 @@
 
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import type { CommandBody } from "../../../../src/kv/model.ts";
-import { log, type LogStep } from "../arbitraries.ts";
-import { Expectations } from "../expectations.ts";
-import { TestStore, tinyIndex } from "../harness.ts";
-import { NodeSql } from "../../../support/node-sql.ts";
-import { put, range, remove, txn, watchOf } from "../requests.ts";
-import { StoreOver } from "../store-over.ts";
-import { Reader } from "../../watch/watching.ts";
+import type { CommandBody } from "../../../src/kv/model.ts";
+import { log, type LogStep } from "../store/arbitraries.ts";
+import { Expectations } from "../store/expectations.ts";
+import { TestStore, tinyIndex } from "../store/harness.ts";
+import { NodeSql } from "../../support/node-sql.ts";
+import { put, range, remove, txn, watchOf } from "../store/requests.ts";
+import { StoreOver } from "../store/store-over.ts";
+import { Reader } from "../watch/watching.ts";
 
 const index = { ...tinyIndex, maxRecentKeys: 20, mergedKeys: 10, maxRecentRows: 100, deletedRows: 10 };
 

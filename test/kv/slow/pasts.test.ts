@@ -6,10 +6,10 @@ import { type CommandResult, fingerprintBytes } from "../../../src/kv/model.ts";
 import { insertRows } from "../../../src/sql/insert-rows.ts";
 import { Random } from "../../sim/random.ts";
 import { extent } from "../../support/extent.ts";
-import { TestStore } from "./harness.ts";
-import { RandomLog } from "./random-log.ts";
-import { put, range, remove, txn } from "./requests.ts";
-import type { Timed } from "./store-over.ts";
+import { TestStore } from "../store/harness.ts";
+import { RandomLog } from "../store/random-log.ts";
+import { put, range, remove, txn } from "../store/requests.ts";
+import type { Timed } from "../store/store-over.ts";
 
 /** A node with its own merges, batches, restarts and snapshots. */
 class Replica {

@@ -5,8 +5,8 @@ import { encodeQuery } from "../../../src/kv/query-codec.ts";
 import { maxKeyBytes } from "../../../src/kv/limits.ts";
 import type { Query } from "../../../src/kv/model.ts";
 import { NodeSql } from "../../support/node-sql.ts";
-import { TestStore } from "./harness.ts";
-import { list, put, range, remove, txn } from "./requests.ts";
+import { TestStore } from "../store/harness.ts";
+import { list, put, range, remove, txn } from "../store/requests.ts";
 
 const keys = 3000;
 

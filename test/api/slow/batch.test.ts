@@ -1,10 +1,10 @@
 /** `POST /v1/batch`: one result per line, and no effect if a line is invalid. */
 
 import { describe, expect, test } from "vitest";
-import { failure, TestClient } from "./client.ts";
-import { type Fault, faults, on } from "../cluster/faults.ts";
-import { maxBatchOperations } from "../../src/api/routes/batch.ts";
-import { internalPath } from "../../src/protocol/calls.ts";
+import { failure, TestClient } from "../client.ts";
+import { type Fault, faults, on } from "../../cluster/faults.ts";
+import { maxBatchOperations } from "../../../src/api/routes/batch.ts";
+import { internalPath } from "../../../src/protocol/calls.ts";
 
 type Line = Record<string, Record<string, unknown>> & { readonly revision?: number };
 
