@@ -22,7 +22,8 @@ export function encodeBase64(bytes: Uint8Array): string {
   if (text !== undefined) return text;
   let binary = "";
   for (let at = 0; at < bytes.length; at += chunkBytes) {
-    binary += String.fromCharCode(...bytes.subarray(at, at + chunkBytes));
+    // A spread would go through the array's iterator, which takes six times as long.
+    binary += Reflect.apply(String.fromCharCode, null, bytes.subarray(at, at + chunkBytes)) as string;
   }
   return btoa(binary);
 }
@@ -35,10 +36,11 @@ export function encodeBase64Url(bytes: Uint8Array): string {
 /** Undefined for an invalid text. */
 export function decodeBase64Url(text: string): Uint8Array | undefined {
   if (!base64Url.test(text) || !endsWithByte(text)) return undefined;
-  const bytes = nativeBytes.fromBase64?.(text, { alphabet: "base64url" });
-  if (bytes !== undefined) return bytes;
+  if (nativeBytes.fromBase64 !== undefined) return nativeBytes.fromBase64(text, { alphabet: "base64url" });
   const binary = atob(text.replaceAll("-", "+").replaceAll("_", "/"));
-  return new Uint8Array(binary.length).map((_, at) => binary.charCodeAt(at));
+  const bytes = new Uint8Array(binary.length);
+  for (let at = 0; at < bytes.length; at += 1) bytes[at] = binary.charCodeAt(at);
+  return bytes;
 }
 
 /**

@@ -10,6 +10,7 @@ import { Output } from "../../../src/cli/terminal/output.ts";
 import { connect, type RaftClient } from "../../../src/client/index.ts";
 import { TestWorker } from "../../cluster/test-worker.ts";
 import { CloudflareKv, inSeconds, refusal } from "../../support/cloudflare-kv.ts";
+import { extent } from "../../support/extent.ts";
 import { Buffer } from "../grpc/node-buffer.ts";
 
 const url = "http://localhost";
@@ -56,20 +57,19 @@ async function stored(): Promise<Record<string, string>> {
 
 const numbered = (length: number, prefix = "key/"): string[] => Array.from({ length }, (_, at) => `${prefix}${at}`);
 
-test(
-  "copies 20,000 keys with TTLs, and resumes without reading the copied ones twice",
-  { timeout: 120_000 },
-  async () => {
-    fill(numbered(1000, "expired/"), "gone", 1);
-    fill(numbered(20_000));
-    fill(numbered(1000), "session", inSeconds(3600));
-    kv.intercept = () => (kv.requests.length === 21 + 151 ? refusal(403, "token revoked") : undefined);
-    expect(await sync()).toMatchObject({ exit: 5, error: "CliError: Cloudflare's API returned 403: token revoked" });
-    expect(await sync()).toMatchObject({ exit: 0, copied: 5000, equal: 20_000 });
-    expect(kv.requests.filter((path) => path !== "GET keys")).toHaveLength(401);
-    expect((await raft.get("app/key/999"))?.lease).toMatch(/^-?\d+$/);
-  },
-);
+test("copies thousands of keys with TTLs, and resumes without reading the copied ones twice", async () => {
+  const count = extent({ share: 2000, all: 20_000 });
+  // A page of the list has 1,000 keys, and a bulk read 100.
+  const [pages, reads] = [count / 1000 + 1, count / 100];
+  fill(numbered(1000, "expired/"), "gone", 1);
+  fill(numbered(count));
+  fill(numbered(1000), "session", inSeconds(3600));
+  kv.intercept = () => (kv.requests.length === pages + reads / 2 + 1 ? refusal(403, "token revoked") : undefined);
+  expect(await sync()).toMatchObject({ exit: 5, error: "CliError: Cloudflare's API returned 403: token revoked" });
+  expect(await sync()).toMatchObject({ exit: 0, copied: count / 2, equal: count });
+  expect(kv.requests.filter((path) => path !== "GET keys")).toHaveLength(2 * reads + 1);
+  expect((await raft.get("app/key/999"))?.lease).toMatch(/^-?\d+$/);
+});
 
 test.each(["replaced", "null", "refused"] as const)(
   "keeps names, bytes and metadata if binary values are %s in bulk reads",
