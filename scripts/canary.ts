@@ -10,9 +10,10 @@ import { projectPath } from "./lib/deployment.ts";
 import { runNode } from "./lib/run-command.ts";
 import { addTallies, formatTally, parseTally, type Tally } from "./lib/tally.ts";
 
-const usage = `npm run canary -- [--workerd VERSION] [WORDS…]
-  --workerd  another version than the newest
-  WORDS      only the test files with these words in their paths
+const usage = `npm run canary -- [--workerd VERSION] [WORDS…] | --autogates
+  --workerd    another version than the newest
+  --autogates  only the tests of the gates, on the project's own workerd
+  WORDS        only the test files with these words in their paths
 
 The tests of the gates then run again with all autogates on, because Cloudflare enables those without a compatibility date.`;
 
@@ -22,14 +23,19 @@ const waysOut = "e2e/ways-out.test";
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
-  options: { workerd: { type: "string", default: "latest" }, help: { type: "boolean", default: false } },
+  options: {
+    workerd: { type: "string", default: "latest" },
+    autogates: { type: "boolean", default: false },
+    help: { type: "boolean", default: false },
+  },
 });
 
 if (values.help) console.log(usage);
 else {
-  const runtime = { MINIFLARE_WORKERD_PATH: install(values.workerd) };
+  const runtime = values.autogates ? {} : { MINIFLARE_WORKERD_PATH: install(values.workerd) };
+  const chosen = positionals.length > 0 ? positionals : ["test/workerd/", waysOut];
   const total = addTallies(
-    await runTests(positionals.length > 0 ? positionals : ["test/workerd/", waysOut], runtime),
+    ...(values.autogates ? [] : [await runTests(chosen, runtime)]),
     await runTests([...gateTests, waysOut], { ...runtime, WORKERD_ALL_AUTOGATES: "1" }),
   );
   console.log(formatTally(total));

@@ -18,7 +18,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [tests, campaigns]
+        part: [tests, source simulators, package processes]
     # .ci/run installs Debian's packages. The tests of processes need an init that reaps them.
     container:
       image: node:20-bookworm
