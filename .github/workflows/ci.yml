@@ -42,15 +42,24 @@ jobs:
       - run: npm ci
       - run: npm run canary
 
-  # Each guard is switched off in turn, and its test must then fail. That takes too long for every push.
-  guards:
+  # Each push runs the mutants of the core, and a sample of the others. All of them would take too long for that.
+  mutants:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
     runs-on: ubuntu-latest
-    timeout-minutes: 120
+    strategy:
+      fail-fast: false
+      matrix:
+        command:
+          - mutants -- --of guards
+          - mutants -- --of system --known --seconds 1800
+          - mutants -- --of replicated --known --seconds 1800
+          - mutants -- --of chaos --seconds 900
+          - model -- --seed 1 --mutants
+    timeout-minutes: 180
     steps:
       - uses: actions/checkout@v5
       - uses: actions/setup-node@v5
         with:
           node-version: 24
       - run: npm ci
-      - run: npm run mutants -- --guards
+      - run: npm run ${{ matrix.command }}
