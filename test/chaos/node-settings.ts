@@ -23,14 +23,14 @@ export interface Place {
   readonly scriptPath: string;
 }
 
-/** @param more variables of the Worker, besides those of a new project. `undefined` removes one */
+/** @param more variables of the Worker, besides those of a new project */
 export function settingsOf(count: number, place: Place, more: Readonly<Record<string, unknown>> = {}): NodeSettings[] {
   const { folder, network, word, scriptPath } = place;
   const members = generateMembers(count);
   const deployment = readDeployment();
   return members.map(({ id: node }) => {
     const route: Route = { own: node, network };
-    const all = {
+    const variables = {
       ...variablesFor({ layout: presets.europe }),
       RAFT_PROFILE: "chaos",
       RAFT_TIMINGS: { chaos: { ...profiles.laptop, idleAfterMs } },
@@ -41,7 +41,6 @@ export function settingsOf(count: number, place: Place, more: Readonly<Record<st
       CHAOS_WORD: word,
       ...more,
     };
-    const variables = Object.fromEntries(Object.entries<unknown>(all).filter(([, value]) => value !== undefined));
     const statePath = join(folder, node);
     mkdirSync(statePath);
     return { node, statePath, deployment, scriptPath, variables };

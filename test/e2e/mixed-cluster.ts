@@ -108,11 +108,9 @@ export class MixedCluster {
     const network: Network = new Network(new Random(0), urlOf);
     const word = randomUUID();
     const place = { folder, network: await network.listen(), word, scriptPath: "" };
-    const nodes = settingsOf(3, place, {
-      CHAOS_MUTANT: "",
-      RAFT_FORMAT: formatOf[commit] ?? "0.3",
-      RAFT_REPAIR: undefined,
-    }).map((settings) => new MixedNode(settings, word, (line) => cluster.heard(line)));
+    const nodes = settingsOf(3, place, { CHAOS_MUTANT: "", RAFT_FORMAT: formatOf[commit] ?? "0.3" }).map(
+      (settings) => new MixedNode(settings, word, (line) => cluster.heard(line)),
+    );
     const cluster = new MixedCluster(folder, network, nodes);
     return cluster;
   }

@@ -1,3 +1,7 @@
 /** A seed that finds each mutant, if the first one does not. `npm run mutants -- --of system --record` writes them. */
 
-export const mutantSeeds: Readonly<Record<string, number>> = {};
+export const mutantSeeds: Readonly<Record<string, number>> = {
+  "the one voter of a new group founds it without a look at other nodes": 3,
+  "two callers of a bundle get each other's answers": 4,
+  "a repair puts a second voter into a region": 3,
+};

@@ -1,3 +1,8 @@
 /** A seed that finds each mutant, if the first one does not. `npm run mutants -- --of replicated --record` writes them. */
 
-export const mutantSeeds: Readonly<Record<string, number>> = {};
+export const mutantSeeds: Readonly<Record<string, number>> = {
+  "an instance outlives a snapshot": 2,
+  "a read meets the fields of a call that is not applied yet": 3,
+  "a dropped instance writes as if it were the next one": 2,
+  "only the leader's memory has the result of a call that has waited": 4,
+};
