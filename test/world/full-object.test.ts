@@ -3,6 +3,7 @@
 import { describe, expect, test } from "vitest";
 import { replicas } from "../../src/replicated/caller/replicas.ts";
 import { Replicated } from "../../src/replicated/replicated.ts";
+import { isLong } from "../support/extent.ts";
 import type { cartClass } from "./user.ts";
 import { inWorld, type World } from "./world.ts";
 
@@ -75,9 +76,9 @@ function stubIn(world: World, name = "jobs") {
 }
 
 describe.each([
-  ["synchronous", Jobs],
-  ["async", AsyncJobs],
-])("with %s code", (_, jobsClass) => {
+  ["synchronous", Jobs, ["schedules", "effects"]],
+  ["async", AsyncJobs, ["the alarm"]],
+])("with %s code", (_, jobsClass, someWays) => {
   const onSmallDisks = (scene: (jobs: ReturnType<typeof stubIn>, world: World) => Promise<void>) => {
     const nodeClass = jobsClass as unknown as typeof cartClass;
     return inWorld({ seed: 1, map: "A", commitMs: 15, keepLeader: true, nodeClass }, (world) => {
@@ -86,7 +87,7 @@ describe.each([
     });
   };
 
-  test.each(["schedules", "the alarm", "effects"])(
+  test.each(isLong ? ["schedules", "the alarm", "effects"] : someWays)(
     "the methods of %s wait for space, and run once and in order",
     (way) =>
       onSmallDisks(async (jobs, world) => {

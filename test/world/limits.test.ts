@@ -4,7 +4,6 @@ import { describe, expect, expectTypeOf, test } from "vitest";
 import type { LimitOptions } from "../../src/client/index.ts";
 import type { ClusterMs, Update } from "../../src/kv/model.ts";
 import { loadRelease } from "../released/nodes.ts";
-import { extent } from "../support/extent.ts";
 import { Client } from "../system/client.ts";
 import { Isolate } from "../system/isolate.ts";
 import { type Rule, visit } from "./figures/limits.ts";
@@ -93,16 +92,15 @@ describe.each([false, true])("with sliding: %s", (sliding) => {
       }));
   });
 
-  test("an overload with departing visitors admits max in each window, and spares the leader", () =>
+  test("a minute of overload with departing visitors admits max in each window, and spares the leader", () =>
     onStage({ isAged: true }, async (stage) => {
       const [leader, rule] = [stage.object("default/n1"), { max: 10, windowMs: 22_000, sliding }];
       const before = leader.requests;
-      const calls = extent({ share: 1300, all: 3000 });
-      const { result, rows } = await stage.metered(calls, () =>
+      const { result, rows } = await stage.metered(3000, () =>
         every(
           stage,
           () => 20,
-          calls,
+          3000,
           async (at) => {
             const visitor = stage.worker(at).visit((raft) => raft.limit("ada", rule));
             // These leave while the window is full, so they take nothing, but one may be renewing the isolate's memory.
@@ -113,8 +111,8 @@ describe.each([false, true])("with sliding: %s", (sliding) => {
           },
         ),
       );
-      expect(result.filter(Boolean)).toHaveLength(rule.max * Math.ceil((20 * calls) / rule.windowMs));
-      expect((leader.requests - before) / calls).toBeLessThan(0.15);
+      expect(result.filter(Boolean)).toHaveLength(30);
+      expect((leader.requests - before) / 3000).toBeLessThan(0.15);
       expect(rows).toBeLessThan(0.4);
     }));
 
