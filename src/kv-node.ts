@@ -4,10 +4,8 @@ import * as runtime from "cloudflare:workers";
 import { StreamReader } from "./api/streamed-commands.ts";
 import { isPlanned } from "./cluster/backup-plan.ts";
 import { clockMarginMsOf, readTiming } from "./settings/timing.ts";
-import { readHistoryLimit, retentionOf, workerExports } from "./env.ts";
+import { allowedRules, readHistoryLimit, retentionOf, workerExports } from "./env.ts";
 import { KeyValueMachine } from "./kv/machine.ts";
-import { decisionRules, runRules } from "./kv/rules.ts";
-import { mayWrite } from "./settings/format.ts";
 import type { MessageReader } from "./protocol/stream.ts";
 import type { Sql, StateMachine } from "./state-machine.ts";
 import { ReplicatedObject } from "./node/replicated-object.ts";
@@ -27,8 +25,7 @@ export class KeyValueNode extends ReplicatedObject {
     return new KeyValueMachine(sql, {
       retentionNow: () => retentionOf(this.groupSettings) ?? ofDeployment,
       savedRevision: () => (isBackedUp ? this.groupSettings.marks?.savedRevision : undefined),
-      ...(mayWrite(this.env, "0.4") && { rules: runRules }),
-      ...(mayWrite(this.env, "0.5") && { rules: decisionRules }),
+      rules: allowedRules(this.env),
       graceMs: clockMarginMsOf(readTiming(this.env)),
     });
   }
