@@ -1,8 +1,9 @@
 /** Requests of the client that get lost, late or strange answers. */
 
-import { expect, test, vi } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { connect, type ConnectOptions, type Fetch, type RaftClient, RaftError } from "../../src/client/index.ts";
 import { TestWorker } from "../cluster/test-worker.ts";
+import { elapse, useVirtualTime } from "../cluster/virtual-time.ts";
 
 type Middle = (proceed: () => Promise<Response>, address: URL, init: RequestInit) => Promise<Response>;
 
@@ -162,15 +163,16 @@ test.each([
   expect(await errorOf(raft.get("a", { signal: signal() }))).toMatchObject({ code, ambiguous: false });
 });
 
-test("a call ends after its time, with all its attempts", async () => {
-  const raft = clientOf(Array.from({ length: 99 }, () => unsent));
-  const startMs = performance.now();
-  expect(await errorOf(raft.put("a", "1", { timeoutMs: 1000 }))).toMatchObject({
-    code: "unreachable",
-    ambiguous: true,
+describe("in virtual time", () => {
+  useVirtualTime();
+
+  test("a call ends after its time, with all its attempts", async () => {
+    const raft = clientOf(Array.from({ length: 99 }, () => unsent));
+    const { value, elapsedMs } = await elapse(errorOf(raft.put("a", "1", { timeoutMs: 1000 })));
+    expect(value).toMatchObject({ code: "unreachable", ambiguous: true });
+    expect(elapsedMs).toBeLessThanOrEqual(1000);
+    expect(raft.sent.length).toBeGreaterThan(1);
   });
-  expect(performance.now() - startMs).toBeLessThan(2000);
-  expect(raft.sent.length).toBeGreaterThan(1);
 });
 
 test("a stale read shows at least what this client has written", async () => {

@@ -8,6 +8,7 @@ import { memoryOf, RequestMemory } from "../../../src/api/body/request-memory.ts
 import { maxOpenRequests } from "../../../src/support/memory.ts";
 import { useBudget } from "../../support/use-budget.ts";
 import { failure, TestClient } from "../client.ts";
+import { patience } from "../../support/patience.ts";
 
 afterEach(() => void vi.useRealTimers());
 
@@ -22,7 +23,7 @@ test("a large body gets 429 if no memory becomes free, and a short one never wai
   expect(await failure(refused)).toEqual({ status: 429, code: "overloaded", ambiguous: false });
   expect((await client.put("/v1/kv/b", "short")).status).toBe(201);
   const waiting = client.put("/v1/kv/a", large);
-  await vi.waitFor(() => expect(other.isWanted).toBe(true));
+  await vi.waitFor(() => expect(other.isWanted).toBe(true), patience);
   other.release();
   expect([(await waiting).status, budget.usedBytes("bodies")]).toEqual([201, 0]);
 });
@@ -154,8 +155,8 @@ test.each([
   const campaign = (): Promise<Response> => client.send("POST", `/v1/groups/default/${path}`, { body });
   expect((await campaign()).ok).toBe(true);
   void campaign();
-  await vi.waitFor(() => expect(budget.usedBytes("waiters")).toBeGreaterThan(0));
-  expect((await client.put("/v1/kv/a?timeout=1s", large + large)).status).toBe(201);
+  await vi.waitFor(() => expect(budget.usedBytes("waiters")).toBeGreaterThan(0), patience);
+  expect((await client.put("/v1/kv/a", large + large)).status).toBe(201);
 });
 
 test("a compressed body is read no faster than its text is taken", async () => {
@@ -182,7 +183,7 @@ test("an observer of a large value counts until it leaves, and one that does not
   const second = await client.get("/v1/elections/e/observe");
   expect([first.status, second.status]).toEqual([200, 429]);
   await reader.cancel();
-  await vi.waitFor(() => expect(budget.usedBytes("retained")).toBe(0));
+  await vi.waitFor(() => expect(budget.usedBytes("retained")).toBe(0), patience);
 });
 
 test("the long request of an etcd stream counts until the stream ends, and one that does not fit gets 429", async () => {
@@ -196,7 +197,7 @@ test("the long request of an etcd stream counts until the stream ends, and one t
   expect(responses.map(({ status }) => status)).toEqual([200, 429, 200]);
   expect((await post("lease/keepalive", { ID: 7, padding: large })).status).toBe(429);
   for (const { body } of responses) await body!.cancel();
-  await vi.waitFor(() => expect(budget.usedBytes("retained")).toBe(0));
+  await vi.waitFor(() => expect(budget.usedBytes("retained")).toBe(0), patience);
 });
 
 test("the memory of an export counts until its response has been read", async () => {

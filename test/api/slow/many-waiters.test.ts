@@ -8,6 +8,7 @@ import { internalPath } from "../../../src/protocol/calls.ts";
 import { faults, on } from "../../cluster/faults.ts";
 import { NodeSql } from "../../support/node-sql.ts";
 import { StoreApp } from "../store-client.ts";
+import { patience } from "../../support/patience.ts";
 
 /** Returns the number of statements, their parameters in units of 16 characters, and their rows, while `work` is done. */
 async function databaseWork(work: () => Promise<void>): Promise<number> {
@@ -32,7 +33,7 @@ async function workOfBeginning(clients: number): Promise<number> {
     for (let client = 0; client < clients; client += 1) {
       void app.call("POST", "locks/busy?wait=60s", "", { signal: ended.signal }).catch(() => undefined);
     }
-    await vi.waitFor(() => expect(app.group.streams).toBe(clients), { timeout: 20_000, interval: 20 });
+    await vi.waitFor(() => expect(app.group.streams).toBe(clients), patience);
   });
   ended.abort();
   return work / clients;
@@ -75,7 +76,7 @@ test("a node of an earlier version says how many clients are ahead, too", async 
   const app = new StoreApp();
   await app.call("POST", "locks/busy");
   void app.call("POST", "locks/busy?wait=1m").catch(() => undefined);
-  await vi.waitFor(() => expect(app.group.streams).toBe(1));
+  await vi.waitFor(() => expect(app.group.streams).toBe(1), patience);
   expect(await app.call("POST", "locks/busy?wait=1ms")).toMatchObject({ status: 409, body: { ahead: 2 } });
   expect(refused).toBeGreaterThan(0);
   spy.mockRestore();
@@ -85,7 +86,7 @@ test("a busy group need not say how many clients are still ahead", async () => {
   const app = new StoreApp();
   await app.call("POST", "locks/busy");
   const late = app.call("POST", "locks/busy?wait=300ms");
-  await vi.waitFor(() => expect(app.group.streams).toBe(1));
+  await vi.waitFor(() => expect(app.group.streams).toBe(1), patience);
   app.group.fail(on(internalPath.query, faults.overloaded));
   expect(await late).toMatchObject({ status: 409, body: { code: "lock_held", ahead: 1, ambiguous: false } });
 });

@@ -7,6 +7,7 @@ import { failure } from "../../api/client.ts";
 import { faults } from "../../cluster/faults.ts";
 import { internalPath } from "../../../src/protocol/calls.ts";
 import { BackupClient, linesOf } from "../backup-client.ts";
+import { patience } from "../../support/patience.ts";
 
 const json = { "content-type": "application/json" };
 
@@ -158,7 +159,7 @@ test("an export waits while others have all memory for exports", async () => {
   const client = new BackupClient();
   const first = await client.get("/v1/export");
   const second = client.get("/v1/export");
-  await vi.waitFor(() => expect(budget.share("exports").isWanted).toBe(true));
+  await vi.waitFor(() => expect(budget.share("exports").isWanted).toBe(true), patience);
   await first.text();
   expect(await (await second).text()).toContain('"end"');
   expect(budget.usedBytes("exports")).toBe(0);

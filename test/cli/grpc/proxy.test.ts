@@ -29,6 +29,7 @@ import { decodeMessage, encodeMessage, type JsonMessage } from "../../../src/cli
 import { createKeyPair, hasOpenssl, type KeyPair } from "./certificates.ts";
 import { apiToken, type FakeSocket, FakeStore } from "./fake-store.ts";
 import { Buffer } from "./node-buffer.ts";
+import { patience } from "../../support/patience.ts";
 
 type Entries = Readonly<Record<string, string>>;
 
@@ -36,7 +37,6 @@ const folder = mkdtempSync(join(tmpdir(), "durable-raft-grpc-"));
 const [key, value] = [btoa("key"), btoa("value")];
 const lost = "14 etcdserver: request timed out, possibly due to connection lost";
 const succeeded = "0 ";
-const patience = { timeout: 10_000, interval: 5 };
 const requireLeader = { hasleader: "true" };
 
 let store: FakeStore;

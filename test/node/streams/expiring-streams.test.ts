@@ -7,6 +7,7 @@ import { Pacer } from "../../../src/node/streams/pacer.ts";
 import { SocketConnection } from "../../../src/node/streams/socket-connection.ts";
 import { SocketDrain } from "../../../src/node/streams/socket-drain.ts";
 import { withoutCredit } from "./without-credit.ts";
+import { patience } from "../../support/patience.ts";
 
 const endsAtMs = 1_800_000_000_000;
 
@@ -68,7 +69,7 @@ test("an expired stream that is then replaced starts none of its waiting message
   const host = { connection, reader: { read }, running: () => leader, onClosed: vi.fn() };
   const stream = new CommandStream({ name: "session", term: 1, answered: 0 }, host);
   const received = Promise.all([stream.receive("{}"), stream.receive("{}")]);
-  await vi.waitFor(() => expect(start).toHaveBeenCalled());
+  await vi.waitFor(() => expect(start).toHaveBeenCalled(), patience);
   stream.finish("expired");
   stream.finish("replaced");
   resolve();

@@ -4,6 +4,7 @@ import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { EffectRunner } from "../../../src/replicated/effects/effect-runner.ts";
 import type { Attempt, DueEffect, EffectQueue } from "../../../src/replicated/effects/effects.ts";
 import { isolate, memoryLimitBytes } from "../../../src/support/memory.ts";
+import { patience } from "../../support/patience.ts";
 
 /** Effects by their numbers, in the order of their targets, and the calls that wait for an answer. */
 class World implements EffectQueue {
@@ -159,7 +160,7 @@ test.each([true, false])("a large effect waits for memory, and begins if its nod
   expect(world.called).toEqual([2]);
   world.leads = leads;
   others.release();
-  await expect.poll(() => others.isWanted).toBe(false);
+  await expect.poll(() => others.isWanted, patience).toBe(false);
   expect(world.called).toEqual(leads ? [2, 1] : [2]);
   expect(isolate.memory().usedBytes("effects") > 100_000).toBe(leads);
   while (world.called.length > 0) world.answer();

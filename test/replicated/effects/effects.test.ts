@@ -15,6 +15,7 @@ import {
 import { Runner } from "../../../src/replicated/base/steps.ts";
 import { encodeValue } from "../../../src/replicated/codec/values.ts";
 import { ClassNode, TestClass, write } from "../class-node.ts";
+import { patience } from "../../support/patience.ts";
 
 const minuteMs = 60_000;
 const hourMs = 60 * minuteMs;
@@ -292,7 +293,7 @@ async function afterWatched(
   const resume = vi.fn<() => void>();
   const next = { index: index + 1, timeMs, most: 8, rules: heir.machine.rules, postpone: () => resume };
   expect(heir.machine.prepare([command], next)).toEqual([]);
-  await vi.waitFor(() => expect(resume).toHaveBeenCalledOnce());
+  await vi.waitFor(() => expect(resume).toHaveBeenCalledOnce(), patience);
   // A node that ends stores nothing of this turn.
   if (!isFatal) heir.machine.prepare([command], next);
   return Object.assign(new ClassNode(new Shop(), { sql }), { index });

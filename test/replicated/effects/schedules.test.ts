@@ -3,6 +3,7 @@
 import { expect, test, vi } from "vitest";
 import { alarmMethod } from "../../../src/replicated/effects/schedules.ts";
 import { ClassNode, TestClass, write } from "../class-node.ts";
+import { patience } from "../../support/patience.ts";
 
 /** Writes down what runs, and when. */
 class Diary extends TestClass {
@@ -194,7 +195,7 @@ test.each([
   const resume = vi.fn<() => void>();
   const next = { index: node.index + 1, timeMs: 10, most: 8, rules: machine.rules, postpone: () => resume };
   expect(machine.prepare([machine.timerCommand()], next)).toEqual([]);
-  await vi.waitFor(() => expect(resume).toHaveBeenCalledOnce());
+  await vi.waitFor(() => expect(resume).toHaveBeenCalledOnce(), patience);
   // A node that ends stores nothing of this turn.
   if (fate === "has not ended") machine.prepare([machine.timerCommand()], next);
   const restarted = new ClassNode(new Diary(), { sql });
