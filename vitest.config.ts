@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { cloudflareTest } from "@cloudflare/vitest-plugin";
 import { defineConfig } from "vitest/config";
+import { newProjectVariables } from "./test/support/new-project.ts";
 
 /** Tests of whole deployments, for which all globals of Node.js are replaced. */
 const simulated = [
@@ -83,7 +84,7 @@ export default defineConfig({
             miniflare: {
               d1Databases: ["D1"],
               r2Buckets: ["RAFT_BACKUPS"],
-              bindings: { RAFT_EFFECT_HOSTS: ["pay.example.com"], RAFT_CHECK_METHODS: true },
+              bindings: { ...newProjectVariables, RAFT_EFFECT_HOSTS: ["pay.example.com"], RAFT_CHECK_METHODS: true },
               durableObjects: {
                 GATE: { className: "Gate", useSQLite: true },
                 SINK: { className: "Sink", useSQLite: true },
@@ -122,7 +123,12 @@ export default defineConfig({
           setupFiles: ["test/workerd/held-logs.ts", "test/workerd/load-worker.ts"],
           // workerd does not see this process's environment.
           env: { DEBUG: "durable-raft", DURABLE_RAFT_TESTS: process.env["DURABLE_RAFT_TESTS"] ?? "" },
-          testTimeout: 30_000,
+          // Bounds for what hangs, not for what is slow on a busy machine.
+          testTimeout: 120_000,
+          hookTimeout: 120_000,
+          expect: { poll: { timeout: 60_000 } },
+          // The tests of real timeouts wait side by side.
+          maxConcurrency: 20,
         },
       },
       {

@@ -4,7 +4,7 @@ import { reset, runDurableObjectAlarm, runInDurableObject } from "cloudflare:tes
 import { afterEach, describe, expect, test } from "vitest";
 import { faults } from "./faults.ts";
 import type { KeyValueNode } from "./faulty-node.ts";
-import { eventually, TestGroup } from "./test-group.ts";
+import { awake, eventually, TestGroup } from "./test-group.ts";
 
 afterEach(async () => {
   faults.clear();
@@ -12,7 +12,7 @@ afterEach(async () => {
 });
 
 test("a follower's alarm is not moved by heartbeats, so they cost no rows", async () => {
-  const group = new TestGroup({ heartbeatMs: 20, electionMinMs: 400, electionMaxMs: 600 });
+  const group = new TestGroup(awake);
   const leader = await group.leader();
   const [follower = ""] = group.followers(leader);
   const count = async (): Promise<{ heartbeats: number; rows: number }> => ({
@@ -20,19 +20,17 @@ test("a follower's alarm is not moved by heartbeats, so they cost no rows", asyn
     rows: await group.metric(follower, "durable_raft_rows_written_total"),
   });
   const before = await count();
-  // Fifty for each of two peers, in about two election timeouts.
-  const after = await eventually("a hundred heartbeats", async () => {
-    const now = await count();
-    return now.heartbeats >= before.heartbeats + 100 ? now : null;
-  });
-  const rows = after.rows - before.rows;
-  expect(rows).toBeGreaterThan(0);
-  expect(rows).toBeLessThanOrEqual((after.heartbeats - before.heartbeats) / 2 / 4);
+  // Each read is a round of heartbeats.
+  const rounds = 50;
+  for (let round = 0; round < rounds; round += 1) await group.get(leader.id, "key");
+  const after = await count();
+  expect(after.heartbeats - before.heartbeats).toBeGreaterThanOrEqual(rounds);
+  expect(after.rows - before.rows).toBeLessThan(rounds / 2);
 });
 
 describe("hazard-52 an alarm", () => {
   test("that fires too early changes nothing", async () => {
-    const group = new TestGroup();
+    const group = new TestGroup(awake);
     const leader = await group.leader();
     const before = await group.status(leader.id);
     for (const id of group.ids) {
@@ -45,7 +43,7 @@ describe("hazard-52 an alarm", () => {
   });
 
   test("that was lost with its object is set again by the next request", async () => {
-    const group = new TestGroup();
+    const group = new TestGroup(awake);
     await group.leader();
     for (const id of group.ids) {
       await runInDurableObject(group.stub(id), async (_, { storage }) => await storage.deleteAlarm());
@@ -77,10 +75,11 @@ describe("hazard-52 an alarm", () => {
     });
     await group.abort("n2");
     for (let time = 0; time < 2; time += 1) {
+      const beforeMs = Date.now();
       await runInDurableObject(group.stub("n2"), async (object) => await (object as unknown as KeyValueNode).alarm());
-      const aheadMs = ((await group.alarm("n2")) ?? 0) - Date.now();
-      expect(aheadMs).toBeGreaterThan(30_000);
-      expect(aheadMs).toBeLessThanOrEqual(60_000);
+      const alarmMs = await group.alarm("n2");
+      expect(alarmMs).toBeGreaterThan(beforeMs + 30_000);
+      expect(alarmMs).toBeLessThanOrEqual(Date.now() + 60_000);
     }
   });
 

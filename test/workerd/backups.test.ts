@@ -65,8 +65,7 @@ class BackupWorker {
 }
 
 describe("a backup", () => {
-  // It writes 10 MB to six nodes and reads them several times, in a process that other files share.
-  test("continues after each interruption up to the present, and is restored once", { timeout: 120_000 }, async () => {
+  test("continues after each interruption up to the present, and is restored once", async () => {
     const worker = new BackupWorker("interrupted");
     await worker.fill(10);
     for (const writes of [0, 1, 1]) {

@@ -50,7 +50,7 @@ test("SQL that the platform refuses is an error of its call, also in a scheduled
   }
   await object.later(({ sql }) => sql.exec("SELECT * FROM pragma_page_count").toArray());
   await object.later(({ sql }) => void sql.exec("INSERT INTO t VALUES (1)"));
-  await expect.poll(() => object.exec("SELECT * FROM t"), { timeout: 10_000 }).toEqual([[1]]);
+  await expect.poll(() => object.exec("SELECT * FROM t")).toEqual([[1]]);
 });
 
 test("a class can't change the tables of its node, however it spells them", async () => {
@@ -80,7 +80,7 @@ test("what a constructor keeps of its context is replicated or refused", async (
     const onNode = (statement: string): Promise<unknown> =>
       runInDurableObject(LAB.getByName(`kept/${node}`), (_, { storage }) => [...storage.sql.exec(statement).raw()]);
     await expect(onNode("DELETE FROM t")).rejects.toThrow("through replicas()");
-    await expect.poll(() => onNode("SELECT id FROM t"), { timeout: 10_000 }).toEqual([[1], [2]]);
+    await expect.poll(() => onNode("SELECT id FROM t")).toEqual([[1], [2]]);
   }
 });
 
@@ -133,7 +133,7 @@ test("code that goes on after its call has failed reaches neither the outside no
     throw new Error("no");
   };
   await expect(object.wait(fail)).rejects.toThrow("no");
-  await expect.poll(() => outcomes.length, { timeout: 10_000 }).toBe(2 * ways.length);
+  await expect.poll(() => outcomes.length).toBe(2 * ways.length);
   expect(outcomes.filter((outcome) => !outcome.includes("has failed"))).toEqual([]);
   let wake = (): void => undefined;
   const asleep = async ({ sql }: Kept): Promise<void> => {
@@ -235,7 +235,7 @@ test("a query that begins when it is awaited can't reach the outside after its c
       .then((outcome) => outcomes.push(String(outcome)));
   // oxlint-disable-next-line unicorn/no-thenable
   await expect(lab("lazy", "").run(() => ({ then: begin }))).rejects.toThrow("can only await");
-  await expect.poll(() => outcomes.length, { timeout: 10_000 }).toBeGreaterThan(0);
+  await expect.poll(() => outcomes.length).toBeGreaterThan(0);
   expect(outcomes.filter((outcome) => !outcome.includes("has failed"))).toEqual([]);
 });
 
@@ -265,7 +265,7 @@ test("writes that a method starts and does not await belong to its call", async 
 test("the code that creates the tables can set the alarm", async () => {
   const object = lab("first-alarm", ({ storage }) => storage.setAlarm(Date.now() + 50));
   const rings = (): Promise<unknown> => object.read(({ storage }) => storage.kv.get("rings"));
-  await expect.poll(rings, { timeout: 10_000 }).toEqual([0]);
+  await expect.poll(rings).toEqual([0]);
 });
 
 test("a call of a binding happens once, and only if its method has taken effect", async () => {
@@ -350,7 +350,7 @@ test("there is one alarm, which moves, and is tried again if it throws", async (
   await object.wait(({ storage }) => Promise.all([storage.put("fails", 0), storage.setAlarm(0)]));
   const look = (): Promise<unknown> =>
     object.wait(({ storage }) => Promise.all([storage.get("rings"), storage.getAlarm()]));
-  await expect.poll(look, { timeout: 15_000, interval: 300 }).toEqual([[1], null]);
+  await expect.poll(look, { interval: 300 }).toEqual([[1], null]);
   expect(await object.exec("SELECT count(*) FROM replicated_schedules")).toEqual([[0]]);
 });
 
@@ -412,7 +412,7 @@ test("an effect reaches an object whose name was cut inside an emoji", async () 
   const call = (object: Lab): unknown => object["after"]({ object: "LAB", name: "cut\uD83D", call: "run", args: [-1] });
   await lab("effect-name", "").run(({ object }) => call(object));
   const waiting = ({ sql }: Kept): unknown => sql.exec("SELECT 1 FROM replicated_effects").toArray();
-  await expect.poll(() => lab("effect-name", "").read(waiting), { timeout: 10_000 }).toEqual([]);
+  await expect.poll(() => lab("effect-name", "").read(waiting)).toEqual([]);
 });
 
 test("a field that would take the alarm of the node is refused, and one that wraps its handler is not", async () => {
@@ -524,7 +524,7 @@ test("a call that work makes after it has computed for long is dropped with its 
       .catch(String);
   await expect(object.wait(() => [start(1), start])).rejects.toThrow("function");
   await object.wait(() => start(2));
-  await expect.poll(() => other.exec("SELECT a FROM t"), { timeout: 10_000 }).toEqual([[2]]);
+  await expect.poll(() => other.exec("SELECT a FROM t")).toEqual([[2]]);
 });
 
 test("nested transactions end with their call if nothing awaits them, also beside an error", async () => {
@@ -589,7 +589,7 @@ test("only a migration that takes effect makes its calls", async () => {
     }).exec("SELECT 1");
   await expect(create("refused", "CREATE VIRTUAL TABLE f USING fts5(a, content = '')")).rejects.toThrow("onCreate");
   await create("created", "CREATE TABLE t (a)");
-  await expect.poll(() => index.exec("SELECT a FROM t"), { timeout: 10_000 }).toEqual([["created"]]);
+  await expect.poll(() => index.exec("SELECT a FROM t")).toEqual([["created"]]);
 });
 
 test("a setup that a read has begun, and that writes, fails no later write", async () => {
@@ -702,7 +702,7 @@ test("a statement of D1 from the constructor or a failed call is held back", asy
   await expect(failing).rejects.toThrow("no");
   await object.run(({ env, insert }) => void (env["D1"] as D1Database).batch([insert.bind("done"), kept[0]!]));
   const sent = (): Promise<unknown> => D1.prepare("SELECT text FROM sent ORDER BY text").raw();
-  await expect.poll(sent, { timeout: 10_000 }).toEqual([["created"], ["done"], ["kept"]]);
+  await expect.poll(sent).toEqual([["created"], ["done"], ["kept"]]);
 });
 
 test("an object that a class has put into env does not become a binding when other nodes start", async () => {
@@ -732,10 +732,10 @@ test("a scheduled method that has waited for the outside runs again", async () =
     sql.exec("INSERT INTO t VALUES (1)");
   };
   await object.later(work);
-  await expect.poll(() => state.runs, { timeout: 10_000 }).toBeGreaterThan(0);
+  await expect.poll(() => state.runs).toBeGreaterThan(0);
   expect(await object.exec("SELECT a FROM t")).toEqual([]);
   state.isLoaded = true;
-  await expect.poll(() => object.exec("SELECT a FROM t"), { timeout: 20_000 }).toEqual([[1]]);
+  await expect.poll(() => object.exec("SELECT a FROM t")).toEqual([[1]]);
 });
 
 test("a caller learns that the stub has taken the name connect", async () => {

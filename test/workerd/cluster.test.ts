@@ -143,17 +143,13 @@ describe("a read", () => {
     }
   });
 
-  test("that may be stale is answered at once by any node from its own state", async () => {
+  test("that may be stale is answered by any node from its own state, without a call to another", async () => {
     const group = await steadyGroup();
     const leader = await group.leader();
     await group.put(leader.id, "key", "value");
-    for (const id of group.followers(leader)) {
-      const found = await eventually("the value", async () => {
-        const stale = await group.get(id, "key", "stale");
-        return "done" in stale ? stale.done : null;
-      });
-      expect(found).toBe("value");
-    }
+    await group.converged();
+    for (const id of group.ids) group.isolate(id);
+    for (const id of group.ids) expect(await group.get(id, "key", "stale")).toMatchObject({ done: "value" });
   });
 });
 

@@ -44,16 +44,12 @@ async function contents(group: TestGroup, id: string): Promise<unknown> {
 
 const nothing = { tables: [{ type: "view", name: "raft_state" }], bytes: 4096, alarm: null };
 
-function isolate(group: TestGroup, id: string, ids = group.ids): void {
-  for (const peer of ids) if (peer !== id) faults.cut(group.object(id), group.object(peer));
-}
-
 describe("a deleted node", () => {
   test("keeps 4 kB and no alarm, also after a restart", async () => {
     const group = new TestGroup();
     const { id } = await group.leader();
     await group.put(id, "key", "value");
-    isolate(group, id);
+    group.isolate(id);
     expect((await remove(group, id)).status).toBe(200);
     expect(await contents(group, id)).toEqual(nothing);
     await group.abort(id);
@@ -75,7 +71,7 @@ describe("a deleted node", () => {
     for (const steps of [0, 1, 2, 3, 5, 8]) {
       const group = new TestGroup();
       const { id } = await group.leader();
-      isolate(group, id);
+      group.isolate(id);
       const headers = { [internalHeader.group]: group.name, [internalHeader.node]: id };
       const body = JSON.stringify({ epoch: 0 });
       const crash = runInDurableObject(group.stub(id), async (instance, state) => {
@@ -111,7 +107,7 @@ describe("a deleted group does not come back", () => {
     const group = new TestGroup();
     const leader = await group.leader();
     const [away, other] = group.followers(leader) as [string, string];
-    isolate(group, away);
+    group.isolate(away);
     const changes = [{ action: "remove", id: away }];
     const change = bytes(JSON.stringify({ changes, force: true }));
     expect((await group.call(leader.id, internalPath.members, change)).status).toBe(200);
@@ -125,7 +121,7 @@ describe("a deleted group does not come back", () => {
     const leader = await group.leader();
     await group.put(leader.id, "key", "value");
     const [survivor] = group.followers(leader) as [string];
-    isolate(group, survivor);
+    group.isolate(survivor);
     for (const id of group.ids) if (id !== survivor) await remove(group, id);
     const confirmed = bytes(JSON.stringify({ node: survivor, confirm: recoveryConfirmation }));
     expect((await group.call(survivor, internalPath.recover, confirmed)).status).toBe(200);
@@ -155,7 +151,7 @@ describe("a group that is created after a deletion", () => {
     const leader = await group.leader();
     const before = await group.put(leader.id, "key", "value");
     const [away, other] = group.followers(leader) as [string, string];
-    isolate(group, away);
+    group.isolate(away);
     for (const id of [leader.id, other]) await remove(group, id);
     const created = await createAnew(group, other, epoch);
     expect(created.generation).toBeGreaterThan(0);

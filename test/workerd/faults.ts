@@ -30,6 +30,10 @@ class Faults {
   readonly repeatingGroups = new Set<string>();
   /** Pages of snapshots do not reach these objects. */
   readonly refusesSnapshots = new Set<string>();
+  /** How many more pages of snapshots these objects take. Further ones wait. */
+  readonly pagesLeft = new Map<string, number>();
+  /** Calls to these objects fail at once. */
+  readonly down = new Set<string>();
   /** Another Worker responds for these objects. */
   readonly missing = new Set<string>();
 
@@ -48,8 +52,9 @@ class Faults {
     this.cuts.add(`${one}>${other}`).add(`${other}>${one}`);
   }
 
-  heal(): void {
-    this.cuts.clear();
+  /** Ends the cuts of a group, or of all groups. */
+  heal(group?: string): void {
+    for (const cut of this.cuts) if (group === undefined || cut.startsWith(`${group}/`)) this.cuts.delete(cut);
   }
 
   isCut(from: string, to: string): boolean {
@@ -107,6 +112,8 @@ class Faults {
     this.broken.clear();
     this.overQuota.clear();
     this.refusesSnapshots.clear();
+    this.pagesLeft.clear();
+    this.down.clear();
     this.poison = null;
     this.members = {};
     this.refusedCalls = 0;

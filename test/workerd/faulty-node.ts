@@ -2,7 +2,7 @@
 
 import { AsyncLocalStorage } from "node:async_hooks";
 import { platformError } from "../../src/emulator/network/rules.ts";
-import { lostCall, networkOver } from "../../src/emulator/node-network.ts";
+import { networkOver, type PeerCall } from "../../src/emulator/node-network.ts";
 import type { Env } from "../../src/env.ts";
 import { KeyValueNode as ShippedNode } from "../../src/kv-node.ts";
 import { internalPath } from "../../src/protocol/calls.ts";
@@ -11,6 +11,10 @@ import { faults } from "./faults.ts";
 
 /** The calls of the current event, including those from its promises and timers. */
 const invocation = new AsyncLocalStorage<{ calls: number }>();
+
+/** A call that a fault holds looks at it again and again, because workerd cancels a call whose promise cannot settle. */
+const lookEveryMs = 25;
+const lostMessage = "Network connection lost.";
 
 export class KeyValueNode extends ShippedNode {
   constructor(ctx: DurableObjectState, env: Env) {
@@ -22,13 +26,19 @@ export class KeyValueNode extends ShippedNode {
   }
 
   override async fetch(request: Request): Promise<Response> {
-    faults.activityOf(this.ctx.id.name ?? "").calls += 1;
-    if (faults.refusesSnapshots.has(this.ctx.id.name ?? "") && request.url.endsWith(internalPath.snapshot)) {
-      await request.arrayBuffer();
-      return new Response(null, { status: 503 });
+    const name = this.ctx.id.name ?? "";
+    faults.activityOf(name).calls += 1;
+    if (faults.down.has(name)) throw new Error(lostMessage);
+    if (request.url.endsWith(internalPath.snapshot)) {
+      if (faults.refusesSnapshots.has(name)) {
+        await request.arrayBuffer();
+        return new Response(null, { status: 503 });
+      }
+      while (faults.pagesLeft.get(name) === 0) await scheduler.wait(lookEveryMs);
+      const left = faults.pagesLeft.get(name);
+      if (left !== undefined) faults.pagesLeft.set(name, left - 1);
     }
-    // workerd detects a promise that cannot settle, and cancels the call.
-    while (faults.silent.has(this.ctx.id.name ?? "")) await scheduler.wait(100);
+    while (faults.silent.has(name)) await scheduler.wait(lookEveryMs);
     return await invocation.run({ calls: 0 }, () => super.fetch(request));
   }
 
@@ -57,13 +67,20 @@ export function faultyNetwork(namespace: Env["RAFT_NODE"], from: string): Env["R
     const { to, send } = call;
     spend(from);
     if (faults.missing.has(to)) return new Response(`Worker "${to}" not found`, { status: 503 });
-    if (faults.isCut(from, to)) return await lostCall(call);
+    if (faults.isCut(from, to)) return await lose(call, () => faults.isCut(from, to));
     const response = await send();
     if (faults.repeatingGroups.has(from.slice(0, from.indexOf("/")))) await (await send()).arrayBuffer();
     if (!faults.isCut(to, from)) return response;
     await response.arrayBuffer();
-    return await lostCall(call);
+    return await lose(call, () => faults.isCut(to, from));
   });
+}
+
+/** A lost call hangs until its caller gives up, or fails when its cut heals. So no test waits for its timeout afterwards. */
+async function lose({ init }: PeerCall, isCut: () => boolean): Promise<never> {
+  while (init.signal?.aborted !== true && isCut()) await scheduler.wait(lookEveryMs);
+  init.signal?.throwIfAborted();
+  throw new Error(lostMessage);
 }
 
 function refuseStatements({ sql }: DurableObjectStorage, object: string): void {

@@ -159,7 +159,7 @@ describe("entries", () => {
     expect(await node.group.get("n1", "key", "stale")).toMatchObject({ done: "a" });
     await node.ask(append(1, words, { commitIndex: 66 }));
     // A new instance applies them in short turns.
-    await expect.poll(() => node.group.get("n1", "key", "stale"), { timeout: 20_000 }).toMatchObject({ done: "c" });
+    await expect.poll(() => node.group.get("n1", "key", "stale")).toMatchObject({ done: "c" });
     expect((await node.stored()).incarnation).toBeGreaterThan(incarnation);
   });
 

@@ -14,12 +14,12 @@ afterEach(async () => {
 const value = "x".repeat(20_000);
 
 /** Writes new keys until the store is full. Returns their number. */
-async function fill(client: ApiClient): Promise<number> {
+async function fill(group: TestGroup, client: ApiClient): Promise<number> {
   const write = async (at: number) => await client.call("PUT", `kv/k/${at}`, value);
   for (let at = 0; at < 1000; at += 1) {
     if ((await write(at)).status === 201) continue;
     // Entries on their way to a node count, too. The store is full when they have arrived.
-    await scheduler.wait(50);
+    await group.converged();
     const { status, body } = await write(at);
     if (status === 201) continue;
     expect([status, body]).toMatchObject([507, { code: "store_full", ambiguous: false }]);
@@ -47,6 +47,6 @@ test("a store with a limit refuses growth, and takes writes again after deletion
   for (const id of group.ids) faults.configure(group.object(id), { RAFT_STORE: { maxBytes: 2_000_000 } });
   const client = new ApiClient(group);
   await group.leader();
-  await useFullStore(client, await fill(client));
+  await useFullStore(client, await fill(group, client));
   expect(group.ids.map((id) => faults.starts.get(group.object(id)))).toEqual([1, 1, 1]);
-}, 60_000);
+});

@@ -26,16 +26,10 @@ async function ask(group: TestGroup, method: string, query = "", body?: object):
   return { status: response.status, body: answer.error ?? answer };
 }
 
-const remove = (group: TestGroup, more = ""): Promise<ApiAnswer> =>
-  ask(group, "DELETE", `?confirm=${group.name}${more}`);
-
-/** A short timeout leaves no time for the first election of the system group. */
-async function startDirectory(): Promise<void> {
-  expect((await ask(new TestGroup(), "PUT", "?timeout=20s", {})).status).toBe(200);
-}
+const remove = (group: TestGroup): Promise<ApiAnswer> => ask(group, "DELETE", `?confirm=${group.name}`);
 
 async function codeOf(group: TestGroup): Promise<unknown> {
-  return (await new ApiClient(group).call("PUT", "kv/key?timeout=5s", "value")).body["code"];
+  return (await new ApiClient(group).call("PUT", "kv/key", "value")).body["code"];
 }
 
 describe("a region", () => {
@@ -144,11 +138,10 @@ describe("a deletion", () => {
     for (const missing of [["n3"], ["n1", "n2"], ["n1", "n2", "n3"]]) {
       const group = new TestGroup();
       await new ApiClient(group).put("key", "value");
-      await startDirectory();
-      for (const id of missing) faults.silent.add(group.object(id));
-      const begun = await remove(group, "&timeout=1s");
+      for (const id of missing) faults.down.add(group.object(id));
+      const begun = await remove(group);
       expect(begun).toMatchObject({ status: 202, body: { state: "deleting", remaining: missing } });
-      faults.silent.clear();
+      faults.down.clear();
       expect(await remove(group)).toMatchObject({ status: 200, body: { remaining: [] } });
       expect(await codeOf(group)).toBe("group_deleted");
     }
@@ -157,10 +150,9 @@ describe("a deletion", () => {
   test("is completed by a cron trigger", async () => {
     const group = new TestGroup();
     await new ApiClient(group).put("key", "value");
-    await startDirectory();
-    faults.silent.add(group.object("n3"));
-    expect((await remove(group, "&timeout=1s")).status).toBe(202);
-    faults.silent.clear();
+    faults.down.add(group.object("n3"));
+    expect((await remove(group)).status).toBe(202);
+    faults.down.clear();
     await finishDeletions(env as unknown as Env);
     expect(refusalOf(await group.call("n3", internalPath.status, null))).toMatchObject({ code: "deleted" });
     // Nothing is left to do.

@@ -25,21 +25,21 @@ test.each(Object.keys(habits))("methods %s", async (habit) => {
     const result = habits[habit]?.({ sql, transactionSync: (work) => storage.transactionSync(work) });
     return [result, rowsOf(storage)] as const;
   });
-  const replicated = replicas(HABITS, { ...env, RAFT_PROFILE: "laptop" }).get("h1");
+  const replicated = replicas(HABITS).get("h1");
   expect(await replicated.run(habit)).toEqual(plain);
   for (const node of ["n1", "n2", "n3"]) {
     const rows = (): Promise<unknown> =>
       runInDurableObject(HABITS.getByName(`h1/${node}`), (_, { storage }) => rowsOf(storage));
-    await expect.poll(rows, { timeout: 10_000 }).toEqual(expected);
+    await expect.poll(rows).toEqual(expected);
   }
 });
 
 test("a class can put a wrapper in the place of sql", async () => {
-  const replicated = replicas(HABITS, { ...env, RAFT_PROFILE: "laptop" }).get("h4");
+  const replicated = replicas(HABITS).get("h4");
   expect(await replicated.wrapSql()).toEqual(["SELECT 1"]);
 });
 
 test("no method ends its node", async () => {
-  const replicated = replicas(HABITS, { ...env, RAFT_PROFILE: "laptop" }).get("h3");
+  const replicated = replicas(HABITS).get("h3");
   await expect(replicated.abort()).rejects.toThrow("ctx.abort() can't be used in a replicated call");
 });

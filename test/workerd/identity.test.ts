@@ -5,7 +5,7 @@ import { afterEach, describe, expect, test } from "vitest";
 import { recoveryConfirmation, memberRecord } from "../../src/protocol/membership.ts";
 import { ApiClient } from "./api-client.ts";
 import { faults } from "./faults.ts";
-import { calm, eventually, TestGroup, brisk } from "./test-group.ts";
+import { eventually, TestGroup } from "./test-group.ts";
 import { env } from "cloudflare:workers";
 import { createApp } from "../../src/app.ts";
 import type { Env } from "../../src/env.ts";
@@ -42,9 +42,26 @@ async function allStoragesKnown(group: TestGroup): Promise<void> {
   });
 }
 
+/** A group that leaves a lost node to its operator. */
+function withoutRepair(): TestGroup {
+  const group = new TestGroup();
+  for (const id of group.ids) faults.configure(group.object(id), { RAFT_REPAIR: undefined });
+  return group;
+}
+
+/** Lets a node start pre-votes until three of its calls to a peer have ended. */
+async function campaignAt(group: TestGroup, id: string, peer: string): Promise<void> {
+  const calls = (): Promise<number> => group.metric(id, "durable_raft_peer_calls_total", `peer="${peer}"`);
+  const before = await calls();
+  await eventually(`calls of ${id} to ${peer}`, async () => {
+    await group.timeOut(id);
+    return (await calls()) >= before + 3 ? true : null;
+  });
+}
+
 describe("hazard-36 a node that lost its storage", () => {
   test("elects no leader, not even with a new peer that has received no log yet", async () => {
-    const group = new TestGroup();
+    const group = withoutRepair();
     const leader = await group.leader();
     const [holder, behind] = group.followers(leader) as [string, string];
     await allStoragesKnown(group);
@@ -53,9 +70,13 @@ describe("hazard-36 a node that lost its storage", () => {
     faults.cut(group.object(leader.id), group.object(holder));
     await wipe(group, holder);
     // By their names, the two are a majority.
-    await scheduler.wait(4 * calm.electionMaxMs);
-    const roles = (await group.statuses([holder, behind])).map(({ role }) => role);
-    expect(roles).not.toContain("leader");
+    await campaignAt(group, behind, holder);
+    await group.timeOut(holder);
+    const statuses = await group.statuses([holder, behind]);
+    expect(
+      statuses.map(({ term }) => term),
+      "no election has begun",
+    ).toEqual([0, leader.term]);
     expect((await group.status(holder)).standing).toBe("fenced");
     faults.heal();
     const next = await group.leader([leader.id, behind]);
@@ -63,7 +84,7 @@ describe("hazard-36 a node that lost its storage", () => {
   });
 
   test("is refused under its old name, neither votes nor acknowledges, and logs the reason", async () => {
-    const group = new TestGroup();
+    const group = withoutRepair();
     const leader = await group.leader();
     await group.put(leader.id, "key", "value");
     const [id, other] = group.followers(leader) as [string, string];
@@ -79,11 +100,10 @@ describe("hazard-36 a node that lost its storage", () => {
     faults.cut(group.object(leader.id), group.object(other));
     faults.cut(group.object(id), group.object(other));
     expect(await group.put(leader.id, "key", "unsafe", 600)).toMatchObject({ refused: { ambiguous: true } });
-    await eventually("the end of its leadership", async () =>
-      (await group.statuses()).every(({ role }) => role !== "leader") ? true : null,
-    );
-    await scheduler.wait(2 * calm.electionMaxMs);
-    expect((await group.statuses()).filter(({ role }) => role === "leader")).toEqual([]);
+    // After a restart, an election would only need this vote.
+    await group.abort(leader.id);
+    await campaignAt(group, leader.id, id);
+    expect(await group.status(leader.id)).toMatchObject({ leader: null, term: leader.term });
     expect(await group.stored(id)).toMatchObject({ term: 0, vote: null, last_index: 0 });
     faults.heal();
     expect(await group.put((await group.leader([leader.id, other])).id, "key", "safe")).toHaveProperty("done");
@@ -92,7 +112,7 @@ describe("hazard-36 a node that lost its storage", () => {
   });
 
   test("does not bootstrap with another one while a third node may have the log", async () => {
-    const group = new TestGroup();
+    const group = withoutRepair();
     await group.put((await group.leader()).id, "key", "value");
     await allStoragesKnown(group);
     await eventually("the value at n3", async () => {
@@ -101,12 +121,9 @@ describe("hazard-36 a node that lost its storage", () => {
     });
     faults.silent.add(group.object("n3"));
     await Promise.all(["n1", "n2"].map((id) => wipe(group, id)));
-    const giveUpMs = Date.now() + 1.5 * calm.electionMaxMs;
-    while (Date.now() < giveUpMs) {
-      const roles = (await group.statuses(["n1", "n2"])).map(({ role }) => role);
-      expect(roles).toEqual(["follower", "follower"]);
-      await scheduler.wait(50);
-    }
+    for (const id of ["n1", "n2", "n1"]) await group.timeOut(id);
+    const waiting = { role: "follower", term: 0 };
+    expect(await group.statuses(["n1", "n2"])).toMatchObject([waiting, waiting]);
     faults.silent.clear();
     await eventually("the nodes to learn that they lost their storage", async () =>
       (await group.statuses(["n1", "n2"])).every(({ standing }) => standing === "fenced") ? true : null,
@@ -115,7 +132,7 @@ describe("hazard-36 a node that lost its storage", () => {
   });
 
   test("is removed and added again by its operator, with a new storage", async () => {
-    const group = new TestGroup();
+    const group = withoutRepair();
     const client = new ApiClient(group);
     const leader = await group.leader();
     await client.put("key", "value");
@@ -196,11 +213,10 @@ describe("hazard-37 a group that lost its majority", () => {
 });
 
 const alone = [{ id: "n1", role: "voter" }];
-const resting = { ...brisk, idleAfterMs: 300 };
 
 /** A group whose deployment lists these members. */
 function groupOf(RAFT_MEMBERS: unknown): TestGroup {
-  const group = new TestGroup(resting);
+  const group = withoutRepair();
   for (const id of group.ids) faults.configure(group.object(id), { RAFT_MEMBERS });
   return group;
 }
@@ -223,7 +239,7 @@ async function grow(group: TestGroup, call: ReturnType<typeof isolate>): Promise
     const { members } = await group.status("n1");
     return members.filter(({ role }) => role === "voter").length === 3 ? true : null;
   });
-  await eventually("rest", async () => ((await group.statuses()).every(({ quiescent }) => quiescent) ? true : null));
+  await group.idle();
 }
 
 describe("the only initial voter of a group", () => {
@@ -252,8 +268,7 @@ describe("the only initial voter of a group", () => {
     for (const id of ["n2", "n3"]) faults.missing.add(group.object(id));
     const fresh = isolate(group);
     expect(await fresh("PUT", "kv/b?timeout=500ms", "lost")).toBe(503);
-    faults.clear();
-    for (const id of group.ids) faults.configure(group.object(id), { RAFT_MEMBERS: alone });
+    faults.missing.clear();
     expect(await fresh("GET", "kv/a")).toBe(200);
   });
 

@@ -32,7 +32,7 @@ export class Lab extends Replicated {
   constructor(ctx: DurableObjectState, env: Kept["env"]) {
     const early = { storage: ctx.storage, sql: ctx.storage.sql, kv: ctx.storage.kv };
     const bound = { exec: early.sql.exec.bind(early.sql), put: early.kv.put.bind(early.kv) };
-    super(ctx, ctx.id.name?.startsWith("format-0.5") === true ? { ...env, RAFT_FORMAT: "0.5" } : env);
+    super(ctx, env);
     const stub = (env["LAB"] as DurableObjectNamespace).getByName("other/n1");
     const insert = (env["D1"] as D1Database).withSession().prepare("INSERT INTO sent VALUES (?)");
     this.#kept = { object: this, ctx, storage: ctx.storage, sql: ctx.storage.sql, env, stub, insert, early, bound };
@@ -85,7 +85,7 @@ export interface LabObject {
 export function lab(name: string, create: string | Work): LabObject {
   creations.set(name, typeof create === "string" ? ({ sql }) => void (create !== "" && sql.exec(create)) : create);
   // Some statements take seconds to compile, and all three nodes share one thread. So only the test's own limit ends a call.
-  const stub = replicas(LAB, { ...bindings, RAFT_PROFILE: "laptop" }).get(name, { timeoutMs: 30_000 });
+  const stub = replicas(LAB).get(name, { timeoutMs: 30_000 });
   const run = (work: Work): Promise<unknown> => stub.run(works.push(work) - 1);
   return {
     stub,

@@ -49,7 +49,7 @@ describe.each(["recreated", "recovered"])("in a %s group", (past) => {
       await call("DELETE", `?confirm=${group.name}`);
       await call("PUT", "?recreate=true&timeout=20s");
     }
-  }, 30_000);
+  });
 
   afterAll(reset);
 

@@ -11,8 +11,7 @@ import { eventually } from "./test-group.ts";
 import { TestSocket } from "./test-socket.ts";
 
 const { ROOM } = env as unknown as { readonly ROOM: DurableObjectNamespace<Room> };
-const brisk = { ...env, RAFT_PROFILE: "laptop" };
-const rooms = replicas(ROOM, brisk);
+const rooms = replicas(ROOM);
 
 afterEach(() => reset());
 
@@ -160,12 +159,12 @@ test("others see who is connected", async () => {
   expect(ada.socket.closed).toBeNull();
 });
 
-test("the connections of a lost node are gone within seconds", { timeout: 60_000 }, async () => {
+test("the connections of a lost node are gone within seconds", async () => {
   const ada = await connect("r9", { ...lines, data: { name: "Ada" }, present: true });
   await ada.read("joined", 1);
   for (const node of await served("r9")) await abort(`r9/${node}`);
   await ada.socket.end();
-  await expect.poll(() => rooms.get("r9").names(), { timeout: 40_000 }).toEqual([]);
+  await expect.poll(() => rooms.get("r9").names()).toEqual([]);
 });
 
 test("methods can have any name", async () => {

@@ -16,6 +16,6 @@ test("the statements by which Miniflare names an object pass outside of any call
     sql.exec("INSERT OR REPLACE INTO __miniflare_do_name (id, name) VALUES (1, ?)", "wrapped/n1");
     expect(() => sql.exec("CREATE TABLE IF NOT EXISTS other (__miniflare_do_name)")).toThrow("through replicas()");
   });
-  const cart = replicas(CART, { ...env, RAFT_PROFILE: "laptop" }).get("wrapped");
+  const cart = replicas(CART).get("wrapped");
   expect(await cart.add("book", 2)).toMatchObject({ total: 2 });
 });

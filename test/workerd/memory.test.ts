@@ -5,7 +5,7 @@ import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { decompress } from "../../src/api/body/decompress.ts";
 import { useBudget } from "../support/use-budget.ts";
 import { ApiClient } from "./api-client.ts";
-import { brisk, TestGroup } from "./test-group.ts";
+import { TestGroup } from "./test-group.ts";
 import { TestSocket } from "./test-socket.ts";
 
 afterEach(() => reset());
@@ -18,7 +18,7 @@ test.each([
   ["responses", "GET"],
 ] as const)("without memory for %s a large %s gets 429, and short requests go on", async (use, method) => {
   const budget = useBudget();
-  const group = new TestGroup(brisk);
+  const group = new TestGroup();
   await group.leader();
   const client = new ApiClient(group);
   expect(await client.put("large", large)).toBe(201);
@@ -41,7 +41,7 @@ test.each([
 
 test("a stream is closed before a long message that finds no memory, and after the answers to earlier ones", async () => {
   const budget = useBudget();
-  const group = new TestGroup(brisk);
+  const group = new TestGroup();
   await group.leader();
   const { webSocket } = await new ApiClient(group).fetch("GET", "stream", { headers: { upgrade: "websocket" } });
   const socket = new TestSocket(webSocket!);
@@ -53,7 +53,7 @@ test("a stream is closed before a long message that finds no memory, and after t
 
 test("a short message of a stream needs memory if it has many lines", async () => {
   const budget = useBudget();
-  const group = new TestGroup(brisk);
+  const group = new TestGroup();
   await group.leader();
   const { webSocket } = await new ApiClient(group).fetch("GET", "stream", { headers: { upgrade: "websocket" } });
   const socket = new TestSocket(webSocket!);

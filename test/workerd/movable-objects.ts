@@ -13,7 +13,6 @@ interface Conditions {
 
 /** By the id of the plain object. */
 export const conditions = new Map<string, Conditions>();
-export const format = { RAFT_FORMAT: "0.5" };
 
 export class Notes extends DurableObject<object> {
   constructor(ctx: DurableObjectState, env: object) {
@@ -89,18 +88,10 @@ export function textsIn({ storage }: DurableObjectState): string[] {
   return Array.from(storage.sql.exec<{ text: string }>("SELECT text FROM notes"), ({ text }) => text);
 }
 
-export class WrappedNotes extends replicate(Notes) {
-  constructor(ctx: DurableObjectState, env: object) {
-    super(ctx, { ...env, ...format });
-  }
-}
+export class WrappedNotes extends replicate(Notes) {}
 
 export class PortedNotes extends Replicated {
   static override readonly reads = ["list"];
-
-  constructor(ctx: DurableObjectState, env: object) {
-    super(ctx, { ...env, ...format });
-  }
 
   override onCreate(): void {
     this.ctx.storage.sql.exec("CREATE TABLE notes (text TEXT)");
@@ -151,6 +142,6 @@ export class OldNotes extends movable(Notes, { to: "NOTES" }) {
     const faulty = intercept && {
       NOTES: new Proxy(env.NOTES, { get: (_, key): unknown => Reflect.get(members, key) }),
     };
-    super(ctx, { ...env, ...format, ...faulty, ...vars });
+    super(ctx, { ...env, ...faulty, ...vars });
   }
 }

@@ -11,15 +11,8 @@ import { groupOf } from "../../src/replicated/calls/object-names.ts";
 import { decodeExport, encodeWhole } from "../../src/replicated/transfer/export-format.ts";
 import { nextCopy, sendPages } from "../../src/replicated/transfer/page-calls.ts";
 import { pageOf } from "../../src/replicated/transfer/table-pages.ts";
-import {
-  conditions,
-  format,
-  Notes,
-  type OldNotes,
-  type PortedNotes,
-  textsIn,
-  WrappedNotes,
-} from "./movable-objects.ts";
+import { patience } from "../support/patience.ts";
+import { conditions, Notes, type OldNotes, type PortedNotes, textsIn, WrappedNotes } from "./movable-objects.ts";
 
 const { NOTES, OLD_NOTES, PORTED_NOTES, UNMOVABLE_NOTES } = env as unknown as {
   readonly NOTES: DurableObjectNamespace<WrappedNotes>;
@@ -28,12 +21,11 @@ const { NOTES, OLD_NOTES, PORTED_NOTES, UNMOVABLE_NOTES } = env as unknown as {
   readonly UNMOVABLE_NOTES: DurableObjectNamespace<Notes>;
 };
 const back = { RAFT_MOVE_BACK: ["NOTES"] };
-const current = { ...env, ...format };
-const moving = replicas(NOTES, current).movingFrom(OLD_NOTES);
-const returning = replicas(NOTES, { ...current, ...back }).movingFrom(OLD_NOTES);
-/** A Worker that knows nothing of the move. */
-const unaware = replicas(NOTES);
-const soon = (check: () => unknown): Promise<unknown> => vi.waitFor(check, { timeout: 15_000 });
+const moving = replicas(NOTES).movingFrom(OLD_NOTES);
+const returning = replicas(NOTES, { ...env, ...back }).movingFrom(OLD_NOTES);
+/** A Worker that knows nothing of the move, and has the format from before it. */
+const unaware = replicas(NOTES, { ...env, RAFT_FORMAT: "0.3" });
+const soon = (check: () => unknown): Promise<unknown> => vi.waitFor(check, patience);
 
 afterEach(() => reset());
 
@@ -67,10 +59,12 @@ describe("a move on first use", () => {
     );
     await Promise.all([old().put("one"), old().ringIn(3_600_000)]);
     const before = { ...(await old().describe()) };
+    expect(await moving.get(id).list()).toEqual(["a"]);
+    // If a move takes long, the plain object serves the call that has started it.
+    await soon(async () => expect(await inside(({ storage }) => storage.getAlarm())).toBeNull());
     await moving.get(id).add("b");
     expect(await inside(textsIn)).toEqual(["a"]);
     expect(before).toMatchObject(await moving.get(id).describe());
-    expect(await inside(({ storage }) => storage.getAlarm())).toBeNull();
     expect(await moving.get(id).put("two")).toEqual(["one", "two"]);
     await restart({ vars: back });
     await returning.get(id).add("c");
@@ -138,7 +132,8 @@ describe("a move on first use", () => {
     while (socket.readyState === WebSocket.OPEN) {
       socket.send(String(sent.length));
       sent.push(String(sent.length));
-      await scheduler.wait(2);
+      // A move waits only a second for a socket to close, so no backlog may build up.
+      while (socket.readyState === WebSocket.OPEN && seen.length < sent.length - 1) await scheduler.wait(1);
     }
     await moved;
     expect(seen.at(-1)).toBe(1012);
@@ -177,7 +172,7 @@ describe("a move on first use", () => {
     const getByName = (node: string): object => ({
       fetch: (url: string, init: RequestInit) => paths.push(url) > 0 && NOTES.getByName(node).fetch(url, init),
     });
-    const cold = () => replicas(new Proxy(NOTES, { get: () => getByName }), current);
+    const cold = () => replicas(new Proxy(NOTES, { get: () => getByName }));
     const sent = (): string[] => paths.splice(0).filter((path) => !path.includes("status"));
     await cold().get(name).list();
     const usual = sent();
@@ -207,15 +202,15 @@ describe("a move on first use", () => {
 
   test("an object that moveTables has moved keeps its later writes", async () => {
     const { name, old, inside } = await plainWith(["a"]);
-    await inside((ctx) => moveTables(ctx, NOTES, name, current));
-    await replicas(NOTES, current).get(name).add("b");
+    await inside((ctx) => moveTables(ctx, NOTES, name, env));
+    await replicas(NOTES).get(name).add("b");
     await moving.get(name).add("c");
     expect(await old().list()).toEqual(["a", "b", "c"]);
   });
 
   test("an object without movable() serves new callers, and the log and a sweep name the cause", async () => {
     using log = vi.spyOn(console, "log");
-    const notes = replicas(NOTES, current).movingFrom(UNMOVABLE_NOTES);
+    const notes = replicas(NOTES).movingFrom(UNMOVABLE_NOTES);
     for (const text of ["a", "b"]) await notes.get("earlier").add(text);
     expect(await UNMOVABLE_NOTES.getByName("earlier").list()).toEqual(["a", "b"]);
     expect(log.mock.calls.filter(([line]) => String(line).includes("is not movable"))).toHaveLength(1);
@@ -223,7 +218,7 @@ describe("a move on first use", () => {
   });
 
   test("swapped bindings are named by a call and by a sweep", async () => {
-    const swapped = replicas(OLD_NOTES as unknown as typeof NOTES, current).movingFrom(NOTES);
+    const swapped = replicas(OLD_NOTES as unknown as typeof NOTES).movingFrom(NOTES);
     const advice = "replicas(newBinding).movingFrom(oldBinding)";
     await expect(swapped.move("swapped")).rejects.toThrow(advice);
     await expect(swapped.get("swapped", { timeoutMs: 5000 }).add("a")).rejects.toThrow(advice);
@@ -253,7 +248,7 @@ describe("a move on first use", () => {
 describe("writes on both sides", () => {
   test("a caller that forgets movingFrom is refused until the object has moved", async () => {
     const { name } = await plainWith(["a"]);
-    const forgetful = replicas(NOTES, current).get(name);
+    const forgetful = replicas(NOTES).get(name);
     await expect(forgetful.add("b")).rejects.toThrow("movingFrom");
     await moving.move(name);
     await forgetful.add("c");
@@ -332,7 +327,7 @@ describe("writes on both sides", () => {
 });
 
 describe("bindings that change after a move", () => {
-  const ported = replicas(PORTED_NOTES, current).movingFrom(OLD_NOTES);
+  const ported = replicas(PORTED_NOTES).movingFrom(OLD_NOTES);
   const changed = { NOTES: PORTED_NOTES, FORMER: NOTES };
 
   test("with another target, the object serves where it is until the advised setting moves it on", async () => {
@@ -350,7 +345,7 @@ describe("bindings that change after a move", () => {
 
   test.each([{}, back])("with %o, an object of moveTables fails while another class is the target", async (vars) => {
     const { name, old, inside, restart } = await plainWith(["a"]);
-    await inside((ctx) => moveTables(ctx, NOTES, name, current));
+    await inside((ctx) => moveTables(ctx, NOTES, name, env));
     await restart({ vars: { ...vars, ...changed } });
     await expect(ported.get(name).list()).rejects.toThrow("NOTES does not have it");
     await restart({ vars });
@@ -359,7 +354,7 @@ describe("bindings that change after a move", () => {
 
   test("an object of moveTables that was deleted and created again serves once its class is confirmed", async () => {
     const { name, old, inside } = await plainWith(["a"]);
-    await inside((ctx) => moveTables(ctx, NOTES, name, current));
+    await inside((ctx) => moveTables(ctx, NOTES, name, env));
     await unaware.get(name).$admin.delete();
     await unaware.get(name).$admin.create();
     await expect(moving.move(name)).rejects.toThrow('keep: "replicated"');
@@ -406,7 +401,7 @@ describe("the way back", () => {
     expect(await moving.move(name)).toBe("replicated");
     const vars = { RAFT_MOVE_BACK: ["OLD_NOTES"] };
     await restart({ vars });
-    await replicas(NOTES, { ...current, ...vars })
+    await replicas(NOTES, { ...env, ...vars })
       .movingFrom(OLD_NOTES)
       .get(name)
       .add("b");
@@ -418,7 +413,7 @@ describe("the way back", () => {
     await moving.move(name);
     await moving.get(name).add("b");
     const exported = await unaware.get(name).$admin.export();
-    const target = groupTarget(groupEnvironment(NOTES, current), await groupOf(name), 10_000);
+    const target = groupTarget(groupEnvironment(NOTES, env), await groupOf(name), 10_000);
     const page = pageOf({ name: "replicated_values", key: ["key"], columns: ["key"] }, null, null, []);
     await sendPages(target, [{ ...page, copy: nextCopy(), version: 1, step: 0, isLast: false }]);
     await expect(unaware.get(name).list()).rejects.toThrow("A restore of this object");
@@ -519,7 +514,7 @@ test.each([back, {}])("without a caller, the alarm ends an interrupted move back
 });
 
 describe("a class that extends Replicated", () => {
-  const ported = replicas(PORTED_NOTES, current).movingFrom(OLD_NOTES);
+  const ported = replicas(PORTED_NOTES).movingFrom(OLD_NOTES);
   const vars = { NOTES: PORTED_NOTES };
 
   test.each(["read", "request"])("a %s moves the object over the rows of onCreate, with its alarm", async (first) => {

@@ -18,4 +18,4 @@ test("a new group with one node away takes a counter with a lifetime", async () 
   expect(await client.put("plain", "1")).toBe(201);
   const { status, body } = await client.call("POST", "kv/hits/increment?ttl=1m&max=100&timeout=8s");
   expect({ status, body }).toMatchObject({ status: 201, body: { value: "1" } });
-}, 60_000);
+});

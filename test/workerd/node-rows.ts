@@ -20,7 +20,7 @@ export async function rowsOf(namespace: unknown, name: string): Promise<readonly
   const lastIndex = Math.max(...(await indexes("SELECT ifnull(max(last_index), 0) AS at FROM raft_log")));
   const applied = async (): Promise<number> =>
     Math.min(...(await indexes("SELECT applied_index AS at FROM raft_state")));
-  await expect.poll(applied, { timeout: 10_000 }).toBeGreaterThanOrEqual(lastIndex);
+  await expect.poll(applied).toBeGreaterThanOrEqual(lastIndex);
   const [first = [], ...others] = await onAll(exactRows);
   expect(others).toEqual([first, first]);
   return first;

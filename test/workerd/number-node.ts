@@ -51,11 +51,6 @@ export class NumberGroup extends TestGroup {
     return await this.metric(id, "durable_raft_subscribers");
   }
 
-  /** Isolates a node from the others. */
-  isolate(id: string): void {
-    for (const peer of this.ids) if (peer !== id) faults.cut(this.object(id), this.object(peer));
-  }
-
   /** Adds a number to the list, and returns its position. */
   async add(id: string, number: number | string): Promise<number> {
     const outcome = await this.propose(id, bytes(String(number)));

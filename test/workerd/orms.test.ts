@@ -17,12 +17,11 @@ const { DRIZZLE, KYSELY, FETCHING, GATE } = env as unknown as {
   readonly FETCHING: DurableObjectNamespace<WithFetch>;
   readonly GATE: DurableObjectNamespace;
 };
-const brisk = { ...env, RAFT_PROFILE: "laptop" };
 
 afterEach(() => reset());
 
 test("Drizzle runs with its migrator", async () => {
-  const object = replicas(DRIZZLE, brisk).get("d");
+  const object = replicas(DRIZZLE).get("d");
   expect(await object.insertAndList({ name: "Ann", age: 30 })).toEqual([{ id: 1, name: "Ann", age: 30 }]);
   await expect(object.insertAndList({ name: "ANN", age: 1 })).rejects.toThrow("UNIQUE");
   expect(await object.rename(1, "Bo")).toEqual({ id: 1, name: "Bo", age: 30 });
@@ -31,7 +30,7 @@ test("Drizzle runs with its migrator", async () => {
 });
 
 test("Kysely runs with its migrator, and calls that await neither interleave nor half happen", async () => {
-  const object = replicas(KYSELY, brisk).get("k");
+  const object = replicas(KYSELY).get("k");
   expect(await object.names()).toEqual([]);
   const counts = await Promise.all(Array.from({ length: 12 }, (_, at) => object.add(`a${at}`, `b${at}`)));
   expect(counts.toSorted((one, other) => one - other)).toEqual(Array.from({ length: 12 }, (_, at) => 2 * at + 2));
@@ -42,7 +41,7 @@ test("Kysely runs with its migrator, and calls that await neither interleave nor
 
 test.each(["QUEUEING", "UNAWAITING"])("a write that only a library starts is kept: %s", async (binding) => {
   const namespace = Reflect.get(env, binding) as DurableObjectNamespace<Unawaiting>;
-  const object = replicas(namespace, brisk).get("u");
+  const object = replicas(namespace).get("u");
   await Promise.all(["a", "b"].map((name) => object.add(name)));
   await object.add("c");
   expect(await rowsOf(namespace, "u")).toHaveLength(3);
@@ -74,11 +73,11 @@ test("all nodes have what a plain object has after the same random SQL", async (
 });
 
 test("a method that is in the way of the node is named by the first call", async () => {
-  await expect(replicas(FETCHING, brisk).get("f").hello()).rejects.toThrow("Leave out fetch() in WithFetch");
+  await expect(replicas(FETCHING).get("f").hello()).rejects.toThrow("Leave out fetch() in WithFetch");
 });
 
 test("a constructor can add columns, read and write", async () => {
-  const objects = replicas(Reflect.get(env, "PORTED") as DurableObjectNamespace<Ported>, brisk);
+  const objects = replicas(Reflect.get(env, "PORTED") as DurableObjectNamespace<Ported>);
   const names = ["alters", "seeds", "loads", "fills", "starts", "asks", "backfills"];
   const outcomes = [];
   for (const name of names) outcomes.push(await objects.get(name).add().catch(String));

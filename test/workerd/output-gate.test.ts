@@ -134,7 +134,7 @@ test("a call of a replicated object stays behind its caller's gate, also while o
   others.goOn = false;
   await busy;
   await run([write("x"), add("kept"), turns(5)]);
-  await expect.poll(async () => [...(await cart.items()).keys()], { timeout: 20_000 }).toEqual(["kept", "other"]);
+  await expect.poll(async () => [...(await cart.items()).keys()]).toEqual(["kept", "other"]);
 });
 
 test("the answers of a replicated object pass their caller's input gate one by one", async () => {

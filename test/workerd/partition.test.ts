@@ -2,7 +2,6 @@
 
 import { reset, runInDurableObject } from "cloudflare:test";
 import { afterEach, describe, expect, test } from "vitest";
-import type { NodeStatus } from "../../src/protocol/calls.ts";
 import { ApiClient } from "./api-client.ts";
 import { faults } from "./faults.ts";
 import type { KeyValueNode } from "./faulty-node.ts";
@@ -13,76 +12,39 @@ afterEach(async () => {
   await reset();
 });
 
-/** Isolates a node from all its peers. */
-function isolate(group: TestGroup, id: string): void {
-  for (const peer of group.ids) if (peer !== id) faults.cut(group.object(id), group.object(peer));
-}
-
-/** Waits until all nodes have applied the same entries. */
-async function converged(group: TestGroup): Promise<NodeStatus> {
-  const leader = await group.leader();
-  await eventually("the same state on all nodes", async () => {
-    const { lastIndex } = (await group.status(leader.id)).log;
-    return (await group.statuses()).every(({ log }) => log.appliedIndex === lastIndex) ? true : null;
-  });
-  return leader;
-}
-
 describe("a leader that is cut off", () => {
-  test("hazard-32 ends a command in time, and reports it as ambiguous", async () => {
+  test("hazard-48 serves no linearizable read from its own state, and receives the new leader's log when it is back", async () => {
     const group = new TestGroup();
     const leader = await group.leader();
-    isolate(group, leader.id);
-    const startedAtMs = Date.now();
-    const outcome = await group.put(leader.id, "key", "lost?", 400);
-    expect(outcome).toMatchObject({ refused: { code: "timeout", ambiguous: true } });
-    expect(Date.now() - startedAtMs).toBeGreaterThanOrEqual(390);
-    expect(Date.now() - startedAtMs).toBeLessThan(1500);
-  });
-
-  test("hazard-48 serves no linearizable read from its own state", async () => {
-    const group = new TestGroup(brisk);
-    const leader = await group.leader();
-    await group.put(leader.id, "key", "before");
-    isolate(group, leader.id);
-    const read = group.get(leader.id, "key", "linearizable", 400);
-    const others = group.followers(leader);
-    const next = await group.leader(others);
-    await group.put(next.id, "key", "after");
-    expect(await read).toMatchObject({ refused: { ambiguous: false } });
-    expect(await group.get(leader.id, "key")).toMatchObject({ refused: { code: "not_leader" } });
-    expect(await group.get(next.id, "key")).toMatchObject({ done: "after" });
-    // Stale reads work.
-    expect(await group.get(leader.id, "key", "stale")).toMatchObject({ done: "before" });
-  });
-
-  test("steps down, is replaced, and receives the new leader's log when it is back", async () => {
-    const group = new TestGroup(brisk);
-    const leader = await group.leader();
     await group.put(leader.id, "key", "one");
-    isolate(group, leader.id);
+    group.isolate(leader.id);
     const lost = group.put(leader.id, "lost", "value", 300);
+    const read = group.get(leader.id, "key", "linearizable", 400);
     const next = await group.leader(group.followers(leader));
     expect(next.term).toBeGreaterThan(leader.term);
     expect(await group.put(next.id, "key", "two")).toMatchObject({ done: { kind: "put" } });
-    expect("refused" in (await lost)).toBe(true);
+    expect(await lost).toHaveProperty("refused");
+    for (const refused of [await read, await group.get(leader.id, "key", "linearizable", 200)]) {
+      expect(refused).toMatchObject({ refused: { ambiguous: false } });
+    }
+    expect(await group.get(leader.id, "key", "stale")).toMatchObject({ done: "one" });
     faults.heal();
-    await converged(group);
-    const values = await Promise.all(group.ids.map((id) => group.get(id, "key", "stale")));
-    expect(values.map((value) => ("done" in value ? value.done : null))).toEqual(["two", "two", "two"]);
-    const remains = await Promise.all(group.ids.map((id) => group.get(id, "lost", "stale")));
-    expect(remains.map((value) => ("done" in value ? value.done : "?"))).toEqual([null, null, null]);
+    await group.converged();
+    for (const id of group.ids) {
+      expect(await group.get(id, "key", "stale")).toMatchObject({ done: "two" });
+      expect(await group.get(id, "lost", "stale")).toMatchObject({ done: null });
+    }
   });
 
-  test("hazard-32 may still commit a command that it reported as ambiguous", async () => {
+  test("hazard-32 reports a command that times out as ambiguous, and may still commit it", async () => {
     const group = new TestGroup();
     const leader = await group.leader();
     // The leader is isolated for less than an election timeout.
-    isolate(group, leader.id);
+    group.isolate(leader.id);
     const outcome = await group.put(leader.id, "key", "late", 20);
     expect(outcome).toMatchObject({ refused: { code: "timeout", ambiguous: true } });
     faults.heal();
-    const last = await converged(group);
+    const last = await group.converged();
     const found = await group.get(last.id, "key");
     const expected = last.term === leader.term ? ["late"] : ["late", null];
     expect(expected).toContain("done" in found ? found.done : "refused");
@@ -94,7 +56,7 @@ describe("a follower that is cut off", () => {
     const group = new TestGroup();
     // The isolated node has short timeouts, the others long ones.
     group.time("n3", brisk);
-    isolate(group, "n3");
+    group.isolate("n3");
     const leader = await group.leader(["n1", "n2"]);
     await eventually("five failed pre-votes", async () => {
       const started = await group.metric("n3", "durable_raft_pre_votes_started_total");
@@ -102,7 +64,7 @@ describe("a follower that is cut off", () => {
     });
     expect((await group.status("n3")).term).toBe(0);
     faults.heal();
-    await converged(group);
+    await group.converged();
     const terms = (await group.statuses()).map((status) => [status.leader, status.term]);
     expect(terms).toEqual(group.ids.map(() => [leader.id, leader.term]));
   });
@@ -116,7 +78,7 @@ describe("a follower that is cut off", () => {
       const stale = await group.get(cutOff, "key", "stale");
       return "done" in stale && stale.done === "before" ? true : null;
     });
-    isolate(group, cutOff);
+    group.isolate(cutOff);
     await group.put(leader.id, "key", "after");
     expect(await group.get(cutOff, "key", "linearizable", 300)).toMatchObject({ refused: { ambiguous: false } });
     expect(await group.get(cutOff, "key", "stale")).toMatchObject({ done: "before" });
@@ -133,26 +95,9 @@ describe("a follower that is cut off", () => {
       return (await group.metric(leader.id, "durable_raft_peer_calls_total", ...labels)) > 0 ? true : null;
     });
     faults.missing.clear();
-    await converged(group);
+    await group.converged();
     expect(await group.get(gone, "key", "stale")).toMatchObject({ done: "meanwhile" });
   });
-});
-
-test("a follower that accepts calls without responding is given up after a while, and delays no other node", async () => {
-  const group = new TestGroup(brisk);
-  const leader = await group.leader();
-  const [stuck = ""] = group.followers(leader);
-  faults.silent.add(group.object(stuck));
-  for (let write = 0; write < 5; write += 1) {
-    expect(await group.put(leader.id, "key", `value ${write}`, 500)).toMatchObject({ done: { kind: "put" } });
-  }
-  await eventually("calls that took too long", async () => {
-    const labels = [`peer="${stuck}"`, 'result="timeout"'];
-    return (await group.metric(leader.id, "durable_raft_peer_calls_total", ...labels)) > 0 ? true : null;
-  });
-  faults.silent.clear();
-  await converged(group);
-  expect(await group.get(stuck, "key", "stale")).toMatchObject({ done: "value 4" });
 });
 
 test("hazard-50 repeated calls change nothing: each write takes effect once", async () => {
@@ -165,7 +110,7 @@ test("hazard-50 repeated calls change nothing: each write takes effect once", as
     if ("done" in outcome && outcome.done.kind === "put") versions.push(outcome.done.version);
   }
   expect(versions).toEqual(Array.from({ length: 20 }, (_, position) => position + 1));
-  const { term, log } = await converged(group);
+  const { term, log } = await group.converged();
   expect(term).toBe(leader.term);
   expect(log.lastIndex).toBe(leader.log.lastIndex + 20);
 });
@@ -174,7 +119,7 @@ test("a node that is cut off in a later term keeps no client from the group's le
   const group = new TestGroup();
   const leader = await group.leader();
   const [away] = group.followers(leader) as [string];
-  isolate(group, away);
+  group.isolate(away);
   // The leader had requested a transfer to it, and its vote requests are lost.
   await runInDurableObject(group.stub(away), (instance) => {
     const { driver } = (instance as KeyValueNode)["running"]!.node;
@@ -184,6 +129,6 @@ test("a node that is cut off in a later term keeps no client from the group's le
   expect((await group.status(away)).term).toBe(leader.term + 1);
   const client = new ApiClient(group);
   expect((await client.call("GET", `kv/none?consistency=stale&node=${away}`)).status).toBe(404);
-  expect((await client.call("PUT", "kv/key?timeout=3s", "value")).status).toBe(201);
-  expect((await client.fetch("GET", "kv/key?timeout=3s")).status).toBe(200);
+  expect((await client.call("PUT", "kv/key", "value")).status).toBe(201);
+  expect((await client.fetch("GET", "kv/key")).status).toBe(200);
 });

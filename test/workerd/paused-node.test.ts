@@ -48,4 +48,4 @@ test("a node whose state machine always throws pauses longer each time, names th
     const read = await group.get(broken, "a", "stale").catch(() => null);
     return read !== null && "done" in read && read.done === "19" ? true : null;
   });
-}, 60_000);
+});

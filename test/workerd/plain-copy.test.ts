@@ -64,7 +64,7 @@ async function writeAndDescribe(storage: DurableObjectStorage): Promise<unknown>
 }
 
 test("a copy replaces outdated data, and then behaves like an object that was always plain", async () => {
-  await lab("format-0.5", createTwice).wait(({ storage }) => fill(storage));
+  await lab("created-twice", createTwice).wait(({ storage }) => fill(storage));
   const expected = await inPlain("reference", async (storage) => {
     storage.sql.exec(tables);
     storage.kv.put("durable-raft:moved", "stays");
@@ -75,7 +75,7 @@ test("a copy replaces outdated data, and then behaves like an object that was al
     storage.sql.exec(`${tables}; ${rows}; CREATE TABLE dropped (a); INSERT INTO notes VALUES ('old dogs', 'a')`);
     storage.kv.put("durable-raft:moved", "stays");
     for (let key = 0; key < 1500; key += 1) storage.kv.put(`old ${key}`, key);
-    await copyToPlain(storage, targetOf("format-0.5"), 1, () => undefined);
+    await copyToPlain(storage, targetOf("created-twice"), 1, () => undefined);
     expect(await writeAndDescribe(storage)).toEqual(expected);
   });
 });

@@ -42,14 +42,14 @@ describe("two recoveries of one group, of which the first got no response,", () 
     const first = leader.id;
     await settled(group);
     separate(group);
-    for (const id of [second, rest]) faults.silent.add(group.object(id));
+    for (const id of [second, rest]) faults.down.add(group.object(id));
     const unheard = await new ApiClient(group).call("POST", "cluster/recover?timeout=2s", confirmed(first));
     expect(unheard.status).toBe(200);
-    faults.silent.clear();
-    for (const id of [first, rest]) faults.silent.add(group.object(id));
+    faults.down.clear();
+    for (const id of [first, rest]) faults.down.add(group.object(id));
     const heard = await new ApiClient(group).call("POST", "cluster/recover?timeout=2s", confirmed(second));
     expect(heard.status).toBe(200);
-    faults.silent.clear();
+    faults.down.clear();
     faults.heal();
     return { group, first, second, rest };
   }
@@ -73,9 +73,9 @@ describe("two recoveries of one group, of which the first got no response,", () 
     const { group, first, second } = await twoGroups();
     const client = new ApiClient(group);
     // The Worker only finds the first one.
-    for (const id of group.ids) if (id !== first) faults.silent.add(group.object(id));
+    for (const id of group.ids) if (id !== first) faults.down.add(group.object(id));
     expect(await client.put("key", "lost")).toBe(201);
-    faults.silent.clear();
+    faults.down.clear();
     await superseded(group, first);
     expect(await client.put("key", "kept")).toBe(201);
     expect(await group.get(second, "key")).toMatchObject({ done: "kept" });
@@ -88,12 +88,12 @@ describe("a recovery", () => {
     const client = new ApiClient(group);
     const { id, groupId } = await group.leader();
     separate(group);
-    for (const lost of group.ids) if (lost !== id) faults.silent.add(group.object(lost));
+    for (const lost of group.ids) if (lost !== id) faults.down.add(group.object(lost));
     const recovered = await client.call("POST", "cluster/recover?timeout=2s", confirmed(id));
     expect(recovered.status).toBe(200);
     const again = await client.call("POST", "cluster/recover?timeout=2s", confirmed(id));
     expect(again).toEqual(recovered);
-    faults.silent.clear();
+    faults.down.clear();
     faults.heal();
     for (const lost of group.ids) if (lost !== id) await superseded(group, lost);
     expect((await client.call("POST", "cluster/members?force=true", { id: "n4" })).status).toBe(200);
@@ -112,7 +112,7 @@ describe("a recovery", () => {
     await written.arrayBuffer();
     const { id } = await group.leader();
     separate(group);
-    for (const lost of group.ids) if (lost !== id) faults.silent.add(group.object(lost));
+    for (const lost of group.ids) if (lost !== id) faults.down.add(group.object(lost));
     expect((await client.call("POST", "cluster/recover?timeout=2s", confirmed(id))).status).toBe(200);
     const bookmark = { "x-raft-bookmark": written.headers.get("x-raft-bookmark")! };
     for (const headers of [bookmark, { ...bookmark, upgrade: "websocket" }]) {
@@ -131,12 +131,12 @@ describe("a recovery", () => {
     const rest = group.followers(leader);
     separate(group, [leader.id, rest[0]!]);
     separate(group, [leader.id, rest[1]!]);
-    for (const id of rest) faults.silent.add(group.object(id));
+    for (const id of rest) faults.down.add(group.object(id));
     expect((await client.call("POST", "cluster/recover?timeout=2s", confirmed(leader.id))).status).toBe(200);
     for (const id of rest) faults.cut(group.object(id), group.object("n4"));
     expect((await client.call("POST", "cluster/members?force=true", { id: "n4" })).status).toBe(200);
     await eventually("n4", async () => ((await group.status("n4")).standing === "member" ? true : null));
-    faults.silent.clear();
+    faults.down.clear();
     expect((await group.leader(rest)).generation).toBe(0);
     // The recovered node is gone, and only n4 reaches the others.
     faults.missing.add(group.object(leader.id));
@@ -162,9 +162,9 @@ describe("after a recovery that lost the last writes", () => {
     const before = await client.call("POST", "locks/deploy?ttl=600s");
     const read = await client.fetch("PUT", "kv/page", { body: "what Ann has read" });
     const etag = read.headers.get("etag")!;
-    for (const id of [leader.id, gone]) faults.silent.add(group.object(id));
+    for (const id of [leader.id, gone]) faults.down.add(group.object(id));
     const fresh = new ApiClient(group);
-    const recovered = await fresh.call("POST", "cluster/recover?timeout=3s", confirmed(survivor));
+    const recovered = await fresh.call("POST", "cluster/recover?timeout=2s", confirmed(survivor));
     expect(recovered.status).toBe(200);
     const after = await fresh.call("POST", "locks/deploy?ttl=600s");
     await fresh.put("page", "Bob's text");
@@ -185,16 +185,16 @@ describe("after a recovery that lost the last writes", () => {
     await settled(group);
     const majority = group.followers(leader);
     for (const id of majority) faults.cut(group.object(leader.id), group.object(id));
-    for (const id of majority) faults.silent.add(group.object(id));
+    for (const id of majority) faults.down.add(group.object(id));
     const doubtful = await new ApiClient(group).call("POST", "locks/deploy?ttl=600s&timeout=400ms");
     expect(doubtful).toMatchObject({ status: 503, body: { ambiguous: true } });
-    faults.silent.clear();
-    faults.silent.add(group.object(leader.id));
+    faults.down.clear();
+    faults.down.add(group.object(leader.id));
     await group.leader(majority);
     const held = await new ApiClient(group).call("POST", "locks/deploy?ttl=600s");
     expect(held.status).toBe(201);
-    faults.silent.clear();
-    for (const id of majority) faults.silent.add(group.object(id));
+    faults.down.clear();
+    for (const id of majority) faults.down.add(group.object(id));
     const client = new ApiClient(group);
     const recovered = await client.call("POST", "cluster/recover?timeout=2s", confirmed(leader.id));
     expect(recovered.status).toBe(200);

@@ -12,12 +12,11 @@ import type { Cart } from "./cart.ts";
 import { rowsOf } from "./node-rows.ts";
 
 const { CART } = env as unknown as { readonly CART: DurableObjectNamespace<Cart> };
-const brisk = { ...env, RAFT_PROFILE: "laptop" };
 
 afterEach(() => reset());
 
 test("methods are called by the names of objects, with values, results and errors as they are", async () => {
-  const cart = replicas(CART, brisk).get("u1");
+  const cart = replicas(CART).get("u1");
   const { total, at } = await cart.add("book", 2);
   expect([total, at instanceof Date]).toEqual([2, true]);
   expect(await cart.total()).toBe(2);
@@ -25,11 +24,11 @@ test("methods are called by the names of objects, with values, results and error
   expect(thrown).toBeInstanceOf(RangeError);
   expect(thrown).toMatchObject({ message: "The cart is full.", most: 100 });
   expect(await cart.items()).toEqual(new Map([["book", 2]]));
-  expect(await replicas(CART, brisk).get("u2").total()).toBe(0);
+  expect(await replicas(CART).get("u2").total()).toBe(0);
 });
 
 test("a statement can return rows that its method does not read", async () => {
-  const cart = replicas(CART, brisk).get("u6");
+  const cart = replicas(CART).get("u6");
   for (const sku of ["a", "b", "c"]) await cart.add(sku);
   expect(await cart.clear()).toBe("a");
   expect(await cart.items()).toEqual(new Map([["after", 1]]));
@@ -38,7 +37,7 @@ test("a statement can return rows that its method does not read", async () => {
 });
 
 test("a statement that is too long for the platform is its caller's error", async () => {
-  const cart = replicas(CART, brisk).get("u7");
+  const cart = replicas(CART).get("u7");
   // It compiles to 600,000 steps. The platform's limit is undocumented, and has grown before.
   const wide = `v0 AS NOT MATERIALIZED (SELECT 1 FROM items WHERE count IN (${Array(8000).fill(1).join()}))`;
   const views = Array.from(
@@ -52,7 +51,7 @@ test("a statement that is too long for the platform is its caller's error", asyn
 });
 
 test("a statement ends with its call, however many rows are unread, because it would keep the node from dropping tables", async () => {
-  const cart = replicas(CART, brisk).get("u8");
+  const cart = replicas(CART).get("u8");
   await cart.add("book");
   const endless = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT i FROM n CROSS JOIN items";
   expect(await cart.first(endless)).toEqual({ i: 1 });
@@ -60,7 +59,7 @@ test("a statement ends with its call, however many rows are unread, because it w
 });
 
 test("all nodes have the same rows, and an object without its leader goes on", async () => {
-  const cart = replicas(CART, brisk).get("u3");
+  const cart = replicas(CART).get("u3");
   await Promise.all(Array.from({ length: 20 }, (_, at) => cart.add(`sku-${at % 3}`)));
   await runInDurableObject(CART.getByName("u3/n1"), (_, state) => state.abort("lost")).catch(() => undefined);
   await cart.add("sku-0");
@@ -70,17 +69,17 @@ test("all nodes have the same rows, and an object without its leader goes on", a
 
 test("the result of a call is kept for as long as its caller may repeat it", async () => {
   const hourMs = 3_600_000;
-  await replicas(CART, brisk).get("u5", { timeoutMs: hourMs }).add("book");
+  await replicas(CART).get("u5", { timeoutMs: hourMs }).add("book");
   const keptMs = (): Promise<number> =>
     runInDurableObject(CART.getByName("u5/n1"), (_, { storage }) => {
       const kept = "SELECT ifnull(max(kept_until_ms) - max(time_ms), 0) AS ms FROM replicated_calls, replicated_state";
       return storage.sql.exec<{ ms: number }>(kept).one().ms;
     });
-  await expect.poll(keptMs, { timeout: 10_000 }).toBeGreaterThan(hourMs);
+  await expect.poll(keptMs).toBeGreaterThan(hourMs);
 });
 
 test("a method that is called on the object itself reaches no table", async () => {
-  await replicas(CART, brisk).get("u4").total();
+  await replicas(CART).get("u4").total();
   await runInDurableObject(CART.getByName("u4/n1"), (object: Cart) => {
     expect(() => object.total()).toThrow("through replicas()");
   });
@@ -93,7 +92,7 @@ test.each([
   // Other files share this isolate. A call of an object that they have aborted holds its memory until its timeout.
   const own = vi.spyOn(isolate, "memory").mockReturnValue(new MemoryBudget());
   onTestFinished(() => own.mockRestore());
-  const cart = replicas(CART, brisk).get(use);
+  const cart = replicas(CART).get(use);
   const others = isolate.memory().share(use);
   others.hold(32 * 1024 * 1024, 60_000);
   await expect(cart.add("x".repeat(length))).rejects.toMatchObject({ code: "overloaded", ambiguous: false });
@@ -113,7 +112,7 @@ test("the calls that a method has left go through its node a few at a time, alth
   const endMethod = deferCalls(calls, {}, {});
   // Only the namespace of the node reaches an object.
   const added = Array.from({ length: 10 }, () =>
-    replicas({} as typeof CART, brisk)
+    replicas({} as typeof CART)
       .get("behind")
       .add("tea"),
   );
@@ -124,12 +123,12 @@ test("the calls that a method has left go through its node a few at a time, alth
   await Promise.resolve();
   expect.soft(limit).toHaveBeenCalledTimes(4);
   await Promise.all(added).finally(() => others.release());
-  expect(await replicas(CART, brisk).get("behind").total()).toBe(10);
+  expect(await replicas(CART).get("behind").total()).toBe(10);
   expect(isolate.memory().usedBytes("leftCalls")).toBe(0);
 });
 
 test("a method can't leave calls without end, and those that exceed the memory throw at their node", () => {
-  const cart = replicas(CART, brisk).get("many");
+  const cart = replicas(CART).get("many");
   const calls: DeferredCall[] = [];
   const endMethod = deferCalls(calls, {}, {});
   expect.soft(() => Array.from({ length: 5000 }, () => cart.add("tea"))).toThrow("about 4,000 times");

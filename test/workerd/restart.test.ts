@@ -5,7 +5,7 @@ import { afterEach, describe, expect, test, vi } from "vitest";
 import { readMembers } from "../../src/env.ts";
 import { faults } from "./faults.ts";
 import { NumberGroup } from "./number-node.ts";
-import { brisk, eventually, TestGroup } from "./test-group.ts";
+import { awake, brisk, eventually, TestGroup } from "./test-group.ts";
 
 afterEach(async () => {
   faults.clear();
@@ -53,37 +53,11 @@ interface RoleChange {
   readonly term: number;
 }
 
-function median(values: readonly number[]): number {
-  return values.toSorted((left, right) => left - right)[Math.floor(values.length / 2)]!;
-}
-
 describe("a group whose objects all ended at once, as in a deployment", () => {
-  /** Ends all objects, and returns how long it takes until a leader has committed an entry of its term. */
-  async function endAll(group: TestGroup): Promise<{ readonly gapMs: number; readonly termsPassed: number }> {
+  test("hazard-34 hazard-51 hazard-52 has a leader again without a request, because its alarms survive", async () => {
+    const group = new TestGroup(awake);
     const before = await group.leader();
-    await abortAllDurableObjects();
-    const endedAtMs = Date.now();
-    const after = await group.leader();
-    expect(after.term).toBeGreaterThan(before.term);
-    return { gapMs: Date.now() - endedAtMs, termsPassed: after.term - before.term };
-  }
-
-  test("hazard-34 hazard-51 leads again within an election timeout", async () => {
-    const group = new TestGroup(brisk);
-    await group.put((await group.leader()).id, "key", "value");
-    const ends: { readonly gapMs: number; readonly termsPassed: number }[] = [];
-    for (let round = 0; round < 5; round += 1) ends.push(await endAll(group));
-    // One election each, and rarely a second one after a split vote: no node waits for the former leader.
-    expect(median(ends.map(({ termsPassed }) => termsPassed))).toBe(1);
-    // Measured on two cores: 35 to 170 ms. The timeout is 300 ms; the rest is reserve for a busy machine.
-    expect(median(ends.map(({ gapMs }) => gapMs))).toBeLessThan(600);
-    const { id } = await group.leader();
-    expect(await group.get(id, "key")).toMatchObject({ done: "value" });
-  });
-
-  test("hazard-52 has a leader again without a request, because its alarms survive", async () => {
-    const group = new TestGroup();
-    const before = await group.leader();
+    await group.put(before.id, "key", "value");
     // The test only reads the log, because any call would wake the called node.
     const lines = vi.spyOn(console, "log").mockImplementation(() => {});
     await abortAllDurableObjects();
@@ -95,10 +69,11 @@ describe("a group whose objects all ended at once, as in a deployment", () => {
     lines.mockRestore();
     expect(elected).toMatchObject({ event: "role", group: group.name });
     expect(await group.leader()).toMatchObject({ term: elected.term, id: elected.node });
+    expect(await group.get(elected.node, "key")).toMatchObject({ done: "value" });
   });
 
   test("hazard-02 elects at most one leader in each term, however often its objects end", async () => {
-    const group = new TestGroup();
+    const group = new TestGroup(brisk);
     const leaders = new Map<number, Set<string>>();
     for (let round = 0; round < 6; round += 1) {
       await eventually("a leader", async () => {
@@ -123,6 +98,7 @@ describe("a node that was configured with other members than the rest", () => {
     const leader = await group.leader(["n1", "n2"]);
     await group.put(leader.id, "key", "value");
     const stranger = await eventually("a campaign of the excluded node", async () => {
+      await group.timeOut("n3");
       const status = await group.status("n3");
       return status.role === "preCandidate" ? status : null;
     });

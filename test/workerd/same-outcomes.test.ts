@@ -62,7 +62,7 @@ test("a write with reads at a past revision has one outcome on all nodes, also a
     later: group.ids.map(() => `1 "${Number(written.body["revision"]) + 1}"`),
     atNewLeader: "yes",
   });
-}, 120_000);
+});
 
 test("a forced recovery keeps the acknowledged writes in the survivor's log, also after its restart", async () => {
   const group = new TestGroup({ heartbeatMs: 100, electionMinMs: 2000, electionMaxMs: 3000 });
@@ -89,11 +89,11 @@ test("a forced recovery keeps the acknowledged writes in the survivor's log, als
   faults.cut(group.object(leader.id), group.object(survivor));
   faults.cut(group.object(other), group.object(survivor));
   await group.abort(survivor);
-  for (const id of [leader.id, other]) faults.silent.add(group.object(id));
-  const recovered = await client.call("POST", "cluster/recover?timeout=4s", {
+  for (const id of [leader.id, other]) faults.down.add(group.object(id));
+  const recovered = await client.call("POST", "cluster/recover?timeout=2s", {
     node: survivor,
     confirm: recoveryConfirmation,
   });
   expect(recovered.status).toBe(200);
   expect(await (await client.fetch("GET", "kv/balance")).text()).toBe(String(acknowledged));
-}, 90_000);
+});

@@ -38,10 +38,6 @@ async function skipped(client: ApiClient, entry: number, query = ""): Promise<Re
   });
 }
 
-function isolate(group: TestGroup, id: string): void {
-  for (const peer of group.ids) if (peer !== id) faults.cut(group.object(id), group.object(peer));
-}
-
 const puts = [putCommand("before", "1"), putCommand("bad", "poison"), putCommand("after", "2")];
 
 test("the store skips exactly that entry, also on a node that is away", async () => {
@@ -50,7 +46,7 @@ test("the store skips exactly that entry, also on a node that is away", async ()
   expect(await client.put("first", "0")).toBe(201);
   const leader = await group.leader();
   const [away = ""] = group.followers(leader);
-  isolate(group, away);
+  group.isolate(away);
   faults.silent.add(group.object(away));
   await proposeTogether(group, leader.id, puts);
   const entry = await failedEntry(client);
@@ -70,7 +66,7 @@ test("the store skips exactly that entry, also on a node that is away", async ()
     expect(reads).toMatchObject([{ done: "1" }, { done: null }, { done: "2" }]);
   }
   expect(await skipped(client, entry)).toMatchObject({ nodes: group.ids });
-}, 60_000);
+});
 
 test("an entry that another node has applied is not skipped", async () => {
   const group = new TestGroup();
@@ -81,14 +77,14 @@ test("an entry that another node has applied is not skipped", async () => {
   const refusal = await client.call("POST", "cluster/skip", { entry: await failedEntry(client) });
   expect(refusal).toMatchObject({ status: 409, body: { code: "not_skippable", ambiguous: false } });
   expect((await client.call("POST", "cluster/skip", {})).status).toBe(400);
-}, 60_000);
+});
 
 test("a forced recovery names the entry at which it fails, and passes it once it is skipped", async () => {
   const group = new TestGroup();
   const client = new ApiClient(group);
   const leader = await group.leader();
   // The entries stay in the leader's log alone.
-  isolate(group, leader.id);
+  group.isolate(leader.id);
   for (const id of group.followers(leader)) faults.silent.add(group.object(id));
   const stored = proposeTogether(group, leader.id, puts);
   await eventually("the entries", async () => {
@@ -106,7 +102,7 @@ test("a forced recovery names the entry at which it fails, and passes it once it
   expect((await group.call(leader.id, internalPath.recover, request)).status).toBe(200);
   const reads = await Promise.all(["before", "bad", "after"].map((key) => group.get(leader.id, key, "stale")));
   expect(reads).toMatchObject([{ done: "1" }, { done: null }, { done: "2" }]);
-}, 60_000);
+});
 
 test("another state machine skips it through the library, although its nodes have paused", async () => {
   const group = new NumberGroup();
@@ -122,4 +118,4 @@ test("another state machine skips it through the library, although its nodes hav
   expect(reason).toBe("Error: poisoned");
   await eventually("the skip", () => skipEntry(cluster, target, entry).catch(() => null));
   expect(text((await cluster.query(target, bytes(""))).body)).toBe("2");
-}, 60_000);
+});

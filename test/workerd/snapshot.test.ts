@@ -22,14 +22,12 @@ function newGroup(): TestGroup {
   return group;
 }
 
-function isolate(group: TestGroup, id: string): void {
-  for (const peer of group.ids) if (peer !== id) faults.cut(group.object(id), group.object(peer));
-}
-
+/** Writes five keys at a time. */
 async function write(group: TestGroup, leader: string, prefix: string, count: number): Promise<void> {
-  for (let number = 0; number < count; number += 1) {
-    const outcome = await group.put(leader, `${prefix}${number % 50}`, `value ${number}`);
-    if (!("done" in outcome)) throw new Error(JSON.stringify(outcome));
+  for (let first = 0; first < count; first += 5) {
+    const numbers = Array.from({ length: 5 }, (_, at) => first + at);
+    const puts = numbers.map((number) => group.put(leader, `${prefix}${number % 50}`, `value ${number}`));
+    expect((await Promise.all(puts)).filter((outcome) => "refused" in outcome)).toEqual([]);
   }
 }
 
@@ -41,11 +39,7 @@ async function contentOf(group: TestGroup, id: string): Promise<string[]> {
 
 /** Waits until all nodes have applied the same entries, and compares their states. */
 async function expectEqual(group: TestGroup): Promise<NodeStatus> {
-  const leader = await group.leader();
-  await eventually("the same state on all nodes", async () => {
-    const { lastIndex } = (await group.status(leader.id)).log;
-    return (await group.statuses()).every(({ log: { appliedIndex } }) => appliedIndex === lastIndex) ? true : null;
-  });
+  const leader = await group.converged();
   const [first, ...others] = await Promise.all(group.ids.map((id) => contentOf(group, id)));
   for (const other of others) expect(other).toEqual(first);
   return leader;
@@ -110,7 +104,7 @@ describe("a node that was away longer than the log reaches back", () => {
     const leader = await group.leader();
     const [away = ""] = group.followers(leader);
     await write(group, leader.id, "before", 20);
-    isolate(group, away);
+    group.isolate(away);
     await write(group, leader.id, "key", 120);
     const lastIndex = (await group.status(away)).log.lastIndex;
     expect((await group.status(leader.id)).log.firstIndex).toBeGreaterThan(lastIndex + 1);
@@ -130,7 +124,7 @@ describe("a node that was away longer than the log reaches back", () => {
     const [away = ""] = group.followers(leader);
     const idempotent = putCommand("once", "value", "a key of the client");
     const first = await group.propose(leader.id, idempotent);
-    isolate(group, away);
+    group.isolate(away);
     await write(group, leader.id, "key", 100);
     faults.heal();
     await expectEqual(group);
@@ -150,14 +144,16 @@ describe("a node that was away longer than the log reaches back", () => {
     const group = newGroup();
     const leader = await group.leader();
     const [away = ""] = group.followers(leader);
-    isolate(group, away);
+    group.isolate(away);
     await write(group, leader.id, "key", 120);
-    for (let round = 0; round < 3; round += 1) {
+    faults.pagesLeft.set(group.object(away), 0);
+    for (let round = 1; round <= 3; round += 1) {
       faults.heal();
-      await scheduler.wait(30 + 20 * round);
-      isolate(group, away);
+      await pages(group, 2 * round, away);
+      group.isolate(away);
       await group.abort(away);
     }
+    faults.pagesLeft.clear();
     faults.heal();
     await expectEqual(group);
     expect(await group.get(away, "key9", "stale")).toMatchObject({ done: "value 109" });
@@ -167,11 +163,13 @@ describe("a node that was away longer than the log reaches back", () => {
     const group = newGroup();
     const leader = await group.leader();
     const [away = ""] = group.followers(leader);
-    isolate(group, away);
+    group.isolate(away);
     await write(group, leader.id, "key", 120);
+    faults.pagesLeft.set(group.object(away), 0);
     faults.heal();
-    await scheduler.wait(30);
+    await pages(group, 2, away);
     await group.abort(leader.id);
+    faults.pagesLeft.clear();
     const next = await group.leader();
     await write(group, next.id, "after", 5);
     await expectEqual(group);
@@ -200,7 +198,7 @@ describe("hazard-53 when an event has used up its calls", () => {
     const leader = await group.leader();
     const [away = ""] = group.followers(leader);
     for (const id of group.ids) if (id !== away) faults.cut(group.object(id), group.object(away));
-    for (let key = 0; key < 120; key += 1) await group.put(leader.id, `key-${key % 50}`, `value ${key}`);
+    await write(group, leader.id, "key-", 120);
     faults.budgets.set(group.object(leader.id), 4);
     faults.heal();
     await eventually("the state", async () => {
@@ -214,8 +212,8 @@ describe("hazard-53 when an event has used up its calls", () => {
 });
 
 const smallPages = { ...log, maxPageBytes: 300 };
-/** Enough pages, with pauses between them, to crash a node in time. */
-const keys = 250;
+/** More than the log keeps. */
+const keys = 80;
 const joiner = "n4";
 
 interface Staged {
@@ -234,6 +232,7 @@ async function joining(quickest?: string): Promise<{ group: TestGroup; leader: N
   for (const id of group.ids) if (quickest !== undefined && id !== quickest) group.time(id, slow);
   for (const id of [...group.ids, joiner]) faults.configure(group.object(id), { RAFT_LOG: smallPages });
   group.time(joiner, calm);
+  faults.pagesLeft.set(group.object(joiner), 0);
   const leader = await group.leader();
   for (let first = 0; first < keys; first += 10) {
     const writes = Array.from({ length: 10 }, (_, key) => group.put(leader.id, `key-${first + key}`, "value"));
@@ -245,16 +244,18 @@ async function joining(quickest?: string): Promise<{ group: TestGroup; leader: N
   return { group, leader, staged: await pages(group, 5) };
 }
 
-/** Waits until some, but not all, pages have arrived at the new node. */
-async function pages(group: TestGroup, count: number): Promise<Staged> {
+/** Lets pages reach a node two at a time, until it has so many. Further ones wait. */
+async function pages(group: TestGroup, count: number, id = joiner): Promise<Staged> {
   return await eventually(`${count} pages`, async () => {
-    const staged = await stagedAt(group);
-    return staged !== null && staged.sequence >= count ? staged : null;
+    const staged = await stagedAt(group, id);
+    if (staged !== null && staged.sequence >= count) return staged;
+    faults.pagesLeft.set(group.object(id), 2);
+    return null;
   });
 }
 
-async function stagedAt(group: TestGroup): Promise<Staged | null> {
-  return await runInDurableObject(group.stub(joiner), (_, { storage }) => {
+async function stagedAt(group: TestGroup, id = joiner): Promise<Staged | null> {
+  return await runInDurableObject(group.stub(id), (_, { storage }) => {
     const [row] = storage.sql.exec<Record<string, string | number>>("SELECT * FROM raft_staging").toArray();
     return row === undefined ? null : { id: String(row["cut_id"]), sequence: Number(row["sequence"]) };
   });
@@ -262,6 +263,7 @@ async function stagedAt(group: TestGroup): Promise<Staged | null> {
 
 /** Waits until the new node has everything, and compares it with an older one. */
 async function expectWhole(group: TestGroup, ids = group.ids): Promise<void> {
+  faults.pagesLeft.clear();
   const leader = await group.leader(ids);
   const written = await group.put(leader.id, "after", "value");
   expect(written).toHaveProperty("done");

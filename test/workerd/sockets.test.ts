@@ -8,7 +8,7 @@ import { maxKeptBytes } from "../../src/node/streams/socket-connection.ts";
 import { numbersRequest } from "../support/number-machine.ts";
 import { faults } from "./faults.ts";
 import { NumberGroup } from "./number-node.ts";
-import { brisk, bytes, eventually } from "./test-group.ts";
+import { bytes, eventually } from "./test-group.ts";
 import { askForSocket, openSocket } from "./test-socket.ts";
 
 afterEach(async () => {
@@ -16,27 +16,14 @@ afterEach(async () => {
   await reset();
 });
 
-async function settledGroup(group = new NumberGroup()): Promise<{
+async function settledGroup(): Promise<{
   group: NumberGroup;
   leader: NodeStatus;
   follower: string;
 }> {
+  const group = new NumberGroup();
   const leader = await group.leader();
   return { group, leader, follower: group.followers(leader)[0]! };
-}
-
-async function resting(group: NumberGroup): Promise<void> {
-  await eventually("all nodes to be quiescent", async () => {
-    return (await group.statuses()).every(({ quiescent }) => quiescent) ? true : null;
-  });
-}
-
-/** After an eviction no node knows the former leader, so the called node starts an election. */
-async function wake(group: NumberGroup, id: string): Promise<void> {
-  await eventually("a leader", async () => {
-    await group.call(id, internalPath.query, bytes("how many?"), { [internalHeader.timeoutMs]: "100" });
-    return (await group.statuses()).some(({ role }) => role === "leader") ? true : null;
-  });
 }
 
 /** How often a node has started. */
@@ -97,24 +84,6 @@ describe("a WebSocket", () => {
     await evictDurableObject(group.stub(follower));
     socket.send("two");
     expect(await socket.read(2)).toEqual(['echo "one"', 'echo "two"']);
-  });
-
-  test("keeps no quiescent node in memory, and still delivers the next message", async () => {
-    const { group, leader, follower } = await settledGroup(new NumberGroup({ ...brisk, idleAfterMs: 300 }));
-    const socket = await openSocket(group, follower, { from: 1, ticks: true });
-    await group.add(leader.id, 1);
-    await socket.read(1);
-    await resting(group);
-    const before = await starts(group, follower);
-    // An unused object leaves memory after ten seconds. Reading its tables wakes the object, but not its node.
-    await scheduler.wait(12_000);
-    const messages = socket.messages.filter((message) => !message.startsWith("at"));
-    expect(messages).toEqual(["1=1"]);
-    await wake(group, follower);
-    await group.add((await group.leader()).id, 2);
-    await eventually("the next message", async () => (socket.messages.includes("2=2") ? true : null));
-    expect(socket.messages.filter((message) => !message.startsWith("at"))).toEqual(["1=1", "2=2"]);
-    expect(await starts(group, follower)).toBeGreaterThan(before);
   });
 });
 

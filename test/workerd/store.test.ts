@@ -147,7 +147,7 @@ test("a batch in a session takes effect once, however large its responses are", 
   expect(losses).toBe(0);
   expect(JSON.parse(told.slice(0, told.indexOf("\n")))).toMatchObject({ error: { code: "result_forgotten" } });
   expect(await (await front.send("GET", "kv/counter")).text()).toBe("1");
-}, 60_000);
+});
 
 test("a transaction that was reported as not executed stays so when its first attempt arrives", async () => {
   const front = await newFront();
@@ -164,4 +164,4 @@ test("a transaction that was reported as not executed stays so when its first at
   await front.send("DELETE", "kv/owner");
   expect(await (await late!()).json()).toMatchObject({ code: "superseded", ambiguous: false });
   expect((await front.send("GET", "kv/owner")).status).toBe(404);
-}, 60_000);
+});

@@ -1,20 +1,18 @@
 /** Tests streams to real nodes: commands that a client sends again, and the revisions that reads see. */
 
-import { evictDurableObject, reset, runInDurableObject } from "cloudflare:test";
+import { evictDurableObject, reset } from "cloudflare:test";
 import { afterEach, describe, expect, test } from "vitest";
 import { encodeCommand } from "../../src/kv/command-codec.ts";
 import type { Node } from "../../src/node/node.ts";
 import { ApiClient } from "./api-client.ts";
 import { faults } from "./faults.ts";
-import { calm, eventually, TestGroup } from "./test-group.ts";
+import { eventually, TestGroup } from "./test-group.ts";
 import { TestSocket } from "./test-socket.ts";
 
 afterEach(async () => {
   faults.clear();
   await reset();
 });
-
-const patient = { heartbeatMs: 100, electionMinMs: 2000, electionMaxMs: 3000 };
 
 const put = (key: string, value: string): object => ({ put: { key, value } });
 const get = (key: string): object => ({ get: { key } });
@@ -50,9 +48,7 @@ async function valueOf(client: ApiClient, key: string): Promise<string> {
 }
 
 async function leaderOf(group: TestGroup, act: (node: Node) => void): Promise<void> {
-  await runInDurableObject(group.stub((await group.leader()).id), (object) => {
-    act((object as unknown as { running: { node: Node } }).running.node);
-  });
+  await group.inNode((await group.leader()).id, act);
 }
 
 describe("commands of a session that are sent again", () => {
@@ -69,15 +65,20 @@ describe("commands of a session that are sent again", () => {
 
   test("get their first answers after expires_at has passed", async () => {
     const client = new ApiClient(new TestGroup());
-    const session = await openSession(client);
-    const socket = await openStream(client, session);
-    const atMs = Date.now() + 1000;
-    const line = { put: { key: "hold", value: "1", expires_at: atMs } };
-    const first = await ask(socket, withIds([line]));
-    await scheduler.wait(atMs + 1 - Date.now());
-    const again = await ask(await openStream(client, session), withIds([line, line]));
-    expect(again).toMatchObject([first[0], { error: { code: "invalid_body", ambiguous: false } }]);
-    expect(first).toMatchObject([{ put: { created: true } }]);
+    // The first attempt has to arrive before that time, however long it takes.
+    for (let aheadMs = 200; ; aheadMs *= 2) {
+      const session = await openSession(client);
+      const socket = await openStream(client, session);
+      const atMs = Date.now() + aheadMs;
+      const line = { put: { key: `hold-${aheadMs}`, value: "1", expires_at: atMs } };
+      const first = await ask(socket, withIds([line]));
+      if (Date.now() >= atMs) continue;
+      await eventually("the time to pass", async () => Date.now() > atMs || null);
+      const again = await ask(await openStream(client, session), withIds([line, line]));
+      expect(again).toMatchObject([first[0], { error: { code: "invalid_body", ambiguous: false } }]);
+      expect(first).toMatchObject([{ put: { created: true } }]);
+      return;
+    }
   });
 
   test("do not overtake a deletion that followed their refusal by a full store", async () => {
@@ -100,7 +101,7 @@ describe("commands of a session that are sent again", () => {
   });
 
   test("come first, over a new connection, if the node cannot record their refusal", async () => {
-    const group = new TestGroup(patient);
+    const group = new TestGroup();
     const client = new ApiClient(group);
     const socket = await openStream(client, await openSession(client));
     await leaderOf(group, ({ driver }) => {
@@ -124,16 +125,14 @@ test("a batch with an Idempotency-Key stops at a line that the node refuses", as
 
 describe("a read of a stream", () => {
   test("that uses an id again is a new one, also after its node has left memory", async () => {
-    const group = new TestGroup({ ...calm, idleAfterMs: calm.electionMaxMs });
+    const group = new TestGroup();
     const client = new ApiClient(group);
     const socket = await openStream(client, await openSession(client));
     for (const value of ["1", "2", "3"]) {
       await client.put("x", value);
       if (value === "3") {
         const { id } = await group.leader();
-        await eventually("quiescence", async () =>
-          (await group.statuses()).every(({ quiescent }) => quiescent) ? true : null,
-        );
+        await group.idle();
         await evictDurableObject(group.stub(id));
       }
       expect(await ask(socket, [{ id: "poll", ...get("x") }])).toMatchObject([holds(value)]);
@@ -141,7 +140,7 @@ describe("a read of a stream", () => {
   });
 
   test("sees what another client has read at a follower, although the leader has not applied it", async () => {
-    const group = new TestGroup(patient);
+    const group = new TestGroup();
     const client = new ApiClient(group);
     await client.put("x", "old");
     const [follower] = group.followers(await group.leader()) as [string];
@@ -164,7 +163,7 @@ describe("a read of a stream", () => {
   });
 
   test("fails rather than see a later write, if its revision is compacted", async () => {
-    const group = new TestGroup(patient);
+    const group = new TestGroup();
     const client = new ApiClient(group);
     const socket = await openStream(client);
     // A compaction comes between the writes of the message and its reads.

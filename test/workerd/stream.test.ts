@@ -7,7 +7,7 @@ import { type ClientSocket, writeAll } from "../support/stream-writer.ts";
 import { ApiClient } from "./api-client.ts";
 import { faults } from "./faults.ts";
 import type { KeyValueNode } from "./faulty-node.ts";
-import { brisk, calm, eventually, TestGroup } from "./test-group.ts";
+import { eventually, TestGroup } from "./test-group.ts";
 import { TestSocket } from "./test-socket.ts";
 
 afterEach(async () => {
@@ -43,10 +43,8 @@ async function openSession(client: ApiClient): Promise<string> {
 const linesOf = (message: string | undefined): unknown[] =>
   (message ?? "").split("\n").map((line) => JSON.parse(line) as unknown);
 
-async function group(
-  timing?: ConstructorParameters<typeof TestGroup>[0],
-): Promise<{ group: TestGroup; client: ApiClient }> {
-  const made = new TestGroup(timing);
+async function group(): Promise<{ group: TestGroup; client: ApiClient }> {
+  const made = new TestGroup();
   await made.leader();
   return { group: made, client: new ApiClient(made) };
 }
@@ -103,15 +101,13 @@ describe("a stream of commands", () => {
   });
 
   test("continues in a quiescent group whose leader has left memory", async () => {
-    const { group: nodes, client } = await group({ ...calm, idleAfterMs: calm.electionMaxMs });
+    const { group: nodes, client } = await group();
     const socket = await openStream(client);
     for (let round = 1; round <= 3; round += 1) {
       socket.send('{"increment":{"key":"n"}}');
       expect(linesOf((await socket.read(round)).at(-1))).toMatchObject([{ increment: { value: String(round) } }]);
       const { id } = await nodes.leader();
-      await eventually("all nodes to be quiescent", async () => {
-        return (await nodes.statuses()).every(({ quiescent }) => quiescent) ? true : null;
-      });
+      await nodes.idle();
       await evictDurableObject(nodes.stub(id));
     }
     expect(socket.closed).toBeNull();
@@ -132,7 +128,7 @@ describe("a stream ends", () => {
   });
 
   test("with 1008 when it has too many unanswered commands, after it has answered the others", async () => {
-    const { group: nodes, client } = await group(calm);
+    const { group: nodes, client } = await group();
     const leader = await nodes.leader();
     const socket = await openStream(client);
     const lines = (count: number): string =>
@@ -164,12 +160,10 @@ describe("a stream ends", () => {
   });
 
   test.each(["settings", "quota"])("with 1012 when its node cannot start for a message: %s", async (cause) => {
-    const { group: nodes, client } = await group({ ...calm, idleAfterMs: calm.electionMaxMs });
+    const { group: nodes, client } = await group();
     const socket = await openStream(client);
     const { id } = await nodes.leader();
-    await eventually("all nodes to be quiescent", async () => {
-      return (await nodes.statuses()).every(({ quiescent }) => quiescent) ? true : null;
-    });
+    await nodes.idle();
     if (cause === "quota") faults.overQuota.set(`${nodes.name}/${id}`, /./);
     else faults.configure(`${nodes.name}/${id}`, { RAFT_MEMBERS: [] });
     await evictDurableObject(nodes.stub(id));
@@ -227,7 +221,7 @@ describe("each command takes effect once, in order", () => {
   });
 
   test("in a session, while leaders crash", async () => {
-    const { group: nodes, client } = await group(brisk);
+    const { group: nodes, client } = await group();
     const ends = await writeThrough(client, await openSession(client), async () => {
       const leader = await eventually("a leader", async () => {
         const leaders = (await nodes.statuses()).filter(({ role }) => role === "leader");

@@ -1,9 +1,11 @@
 /** A group of real nodes in workerd, with the calls of the Worker and of other nodes. */
 
 import { env } from "cloudflare:workers";
-import { runInDurableObject } from "cloudflare:test";
+import { runDurableObjectAlarm, runInDurableObject } from "cloudflare:test";
 import type { Env } from "../../src/env.ts";
 import { deployedProtocol, profiles, type Timing } from "../../src/settings/timing.ts";
+import type { Node } from "../../src/node/node.ts";
+import type { ReplicatedObject } from "../../src/node/replicated-object.ts";
 import {
   type Consistency,
   internalHeader,
@@ -36,8 +38,19 @@ export type Ended<Result> = { readonly done: Result; readonly index: number } | 
 export const calm: Timing = { heartbeatMs: 50, electionMinMs: 3000, electionMaxMs: 3500 };
 /** Keeps a leader even if the process stands still for seconds. */
 export const steady: Timing = { heartbeatMs: 50, electionMinMs: 10_000, electionMaxMs: 12_000 };
-/** For tests of what nodes do by their own timers, without a request. Their leaders are not kept, and can change at any time. */
-export const brisk: Timing = { heartbeatMs: 50, electionMinMs: 150, electionMaxMs: 300, keepLeader: false };
+/** A group that stays active until `TestGroup.idle`, and elects a leader after each restart. */
+export const awake: Timing = { ...calm, idleAfterMs: 600_000, keepLeader: false };
+/** A busy machine deposes leaders with these timeouts. So they suit only a node that never leads, or a test that holds whichever node leads. */
+export const brisk: Timing = {
+  heartbeatMs: 50,
+  electionMinMs: 150,
+  electionMaxMs: 300,
+  electionLimitMs: 3000,
+  keepLeader: false,
+};
+
+/** The limit for what hangs, not for what is slow on a busy machine. */
+const patienceMs = 60_000;
 
 /** One node after another is asked for an election, with time in between, so that their votes do not split. */
 const looksPerRequest = 8;
@@ -47,10 +60,8 @@ let groups = 0;
 export class TestGroup {
   readonly name: string;
   readonly ids: readonly string[] = ["n1", "n2", "n3"];
-  private readonly keepsLeader: boolean;
 
   constructor(timing = calm) {
-    this.keepsLeader = timing.keepLeader !== false;
     groups += 1;
     this.name = `group-${groups}`;
     for (const id of this.ids) this.time(id, timing);
@@ -97,12 +108,12 @@ export class TestGroup {
       .reduce((sum, line) => sum + Number(line.slice(line.lastIndexOf(" ") + 1)), 0);
   }
 
-  async propose(id: string, command: Uint8Array, timeoutMs = 5000): Promise<Ended<Uint8Array>> {
+  async propose(id: string, command: Uint8Array, timeoutMs = patienceMs): Promise<Ended<Uint8Array>> {
     const headers = { [internalHeader.timeoutMs]: String(timeoutMs) };
     return ended(await this.call(id, internalPath.propose, command, headers));
   }
 
-  async put(id: string, key: string, value: string, timeoutMs = 5000): Promise<Ended<OperationResult>> {
+  async put(id: string, key: string, value: string, timeoutMs = patienceMs): Promise<Ended<OperationResult>> {
     const outcome = await this.propose(id, putCommand(key, value), timeoutMs);
     if ("refused" in outcome) return outcome;
     const result = decodeResult(outcome.done);
@@ -115,7 +126,7 @@ export class TestGroup {
     id: string,
     key: string,
     consistency: Consistency = "linearizable",
-    timeoutMs = 5000,
+    timeoutMs = patienceMs,
   ): Promise<Ended<string | null>> {
     const headers = {
       [internalHeader.consistency]: consistency,
@@ -136,7 +147,7 @@ export class TestGroup {
       const statuses = await this.statuses(ids);
       const leader = statuses.find(({ role }) => role === "leader");
       const agreed = statuses.every(({ leader: named, term }) => named === leader?.id && term === leader?.term);
-      if (!agreed && this.keepsLeader && looks % looksPerRequest === 0) {
+      if (!agreed && looks % looksPerRequest === 0) {
         await this.requestElection(statuses[(looks / looksPerRequest) % ids.length]!, leader);
       }
       looks += 1;
@@ -148,6 +159,71 @@ export class TestGroup {
   private async requestElection({ id, leader: named }: NodeStatus, found: NodeStatus | undefined): Promise<void> {
     const suspect = named === null || named === found?.id ? "" : named;
     await this.call(id, internalPath.status, null, { [internalHeader.suspect]: suspect });
+  }
+
+  /** Runs code in the object of a node that has started. */
+  async inNode<Result>(id: string, act: (node: Node) => Result): Promise<Result> {
+    return await runInDurableObject(this.stub(id), (object) => act((object as ReplicatedObject)["running"]!.node));
+  }
+
+  /** Whether a node is in memory. The question starts its object, but not the node. */
+  async isRunning(id: string): Promise<boolean> {
+    return await runInDurableObject(this.stub(id), (object) => (object as ReplicatedObject)["running"] !== null);
+  }
+
+  /** Lets a node start a pre-vote, as the end of its election timeout does. */
+  async timeOut(id: string): Promise<void> {
+    await this.status(id);
+    await this.inNode(id, (node) => {
+      const [{ raft }, nowMs] = [node.driver, node.nowMs()];
+      node.driver.turn(nowMs, () => (raft.role === "follower" ? raft.leaderFailed(nowMs) : raft.campaign(nowMs)));
+    });
+  }
+
+  /**
+   * Lets the idle time of the group end, and waits until these nodes are quiescent.
+   *
+   * @param away whether the time also ends for which the leader waits for a silent member
+   */
+  async idle(ids = this.ids, { away = false } = {}): Promise<void> {
+    await eventually("quiescence", async () => {
+      const statuses = await this.statuses(ids);
+      if (statuses.every(({ quiescent }) => quiescent)) return true;
+      for (const { id } of statuses.filter(({ role }) => role === "leader")) {
+        await this.inNode(id, ({ driver: { raft } }) => {
+          const quiescence = raft.leadership?.["quiescence"] ?? {};
+          Object.assign(
+            quiescence,
+            { activeAtMs: Number.NEGATIVE_INFINITY },
+            away && { silentAfterMs: raft.timing.heartbeatMs * 2 },
+          );
+        });
+      }
+      return null;
+    });
+  }
+
+  /** Waits until no node has an alarm. One that was set before the quiescence fires without effect, so it need not be due. */
+  async withoutAlarms(): Promise<void> {
+    await eventually("all alarms to be gone", async () => {
+      const fired = await Promise.all(this.ids.map((id) => runDurableObjectAlarm(this.stub(id))));
+      return fired.includes(true) ? null : true;
+    });
+  }
+
+  /** Waits until all nodes have applied the leader's whole log, and returns the leader. */
+  async converged(): Promise<NodeStatus> {
+    const leader = await this.leader();
+    await eventually("the same state on all nodes", async () => {
+      const { lastIndex } = (await this.status(leader.id)).log;
+      return (await this.statuses()).every(({ log }) => log.appliedIndex === lastIndex) ? true : null;
+    });
+    return leader;
+  }
+
+  /** Cuts a node off from the others. */
+  isolate(id: string): void {
+    for (const peer of this.ids) if (peer !== id) faults.cut(this.object(id), this.object(peer));
   }
 
   /** The nodes other than the leader. */
@@ -204,9 +280,9 @@ export function putCommand(key: string, value: string, idempotencyKey: string | 
   return encodeCommand({ body, idempotency });
 }
 
-/** Polls until there is a result. The limit is for what hangs, not for what is slow on a busy machine. */
+/** Polls until there is a result. */
 export async function eventually<Found>(what: string, look: () => Promise<Found | null>): Promise<Found> {
-  const giveUpMs = Date.now() + 20_000;
+  const giveUpMs = Date.now() + patienceMs;
   while (Date.now() < giveUpMs) {
     const found = await look();
     if (found !== null) return found;

@@ -7,7 +7,7 @@ import type { CommittedCommand, Sql, StateMachine } from "../../src/state-machin
 import { ReplicatedObject } from "../../src/node/replicated-object.ts";
 import { faultyNetwork } from "./faulty-node.ts";
 import { faults } from "./faults.ts";
-import { bytes, eventually, json, TestGroup, text } from "./test-group.ts";
+import { bytes, json, TestGroup, text } from "./test-group.ts";
 
 interface TimerEnv extends Env {
   readonly TIMERS: Env["RAFT_NODE"];
@@ -88,12 +88,5 @@ export class TimerGroup extends TestGroup {
   async rings(id: string): Promise<readonly Ring[]> {
     const stale = { [internalHeader.consistency]: "stale" };
     return json(await this.call(id, internalPath.query, bytes(""), stale)) as readonly Ring[];
-  }
-
-  /** Waits until all nodes are quiescent. */
-  async rests(): Promise<void> {
-    await eventually("all nodes to be quiescent", async () => {
-      return (await this.statuses()).every(({ quiescent }) => quiescent) ? true : null;
-    });
   }
 }

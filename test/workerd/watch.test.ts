@@ -5,7 +5,7 @@ import { afterEach, describe, expect, test } from "vitest";
 import { EventReader, type ServerSentEvent } from "../support/event-reader.ts";
 import { ApiClient } from "./api-client.ts";
 import { faults } from "./faults.ts";
-import { brisk, eventually, TestGroup } from "./test-group.ts";
+import { eventually, TestGroup } from "./test-group.ts";
 import { TestSocket } from "./test-socket.ts";
 
 afterEach(async () => {
@@ -111,7 +111,7 @@ describe("a WebSocket", () => {
   });
 
   test("continues with its reader in a quiescent group", async () => {
-    const group = new TestGroup({ ...brisk, idleAfterMs: 300 });
+    const group = new TestGroup();
     await group.leader();
     const client = new ApiClient(group);
     const value = "x".repeat(400_000);
@@ -119,9 +119,7 @@ describe("a WebSocket", () => {
       const { status } = await client.call("PUT", `kv/${key}`, value);
       expect(status).toBe(201);
     }
-    await eventually("rest everywhere", async () => {
-      return (await group.statuses()).every(({ quiescent }) => quiescent) ? true : null;
-    });
+    await group.idle();
     const socket = await openSocket(client, "watch?from=2&consistency=stale&node=n3");
     const keys = (): string =>
       socket.messages
