@@ -73,7 +73,7 @@ export class KeySchema {
   }
 
   async decode(json: unknown): Promise<unknown> {
-    return this.outputOf(await this.checkConverting(json, asDate), true);
+    return this.#outputOf(await this.#checkConverting(json, asDate), true);
   }
 
   /** Returns the JSON to store for an input, or throws if that would read as another value. */
@@ -88,32 +88,32 @@ export class KeySchema {
   async parse(given: unknown): Promise<unknown> {
     // This refuses a cycle, which the copy would follow. The caller may change its object while the schema works.
     lossyText(given);
-    return this.outputOf(await this.checkParsed(copyOf(given)));
+    return this.#outputOf(await this.#checkParsed(copyOf(given)));
   }
 
   /** Returns the JSON of an output. It may read as another value. */
   async jsonOf(output: unknown): Promise<unknown> {
-    return JSON.parse(lossyText((await this.checkParsed(output)).input));
+    return JSON.parse(lossyText((await this.#checkParsed(output)).input));
   }
 
   refuseMisread(paths: readonly Path[]): void {
-    this.outputOf({ issues: paths.map((path) => ({ path, message: unreadable })) });
+    this.#outputOf({ issues: paths.map((path) => ({ path, message: unreadable })) });
   }
 
   /** The fields of the JSON that are invalid, or do not read as those of `output`. */
   async misread(json: unknown, output: unknown): Promise<Path[]> {
-    const { value, issues } = await this.checkConverting(json, asDate);
+    const { value, issues } = await this.#checkConverting(json, asDate);
     return issues.length > 0 ? issues.map(({ path }) => path) : differences(value, output);
   }
 
   /** A schema that parses text refuses its own output. It gets the text of such a field, if it parses that to the same value. */
-  async checkParsed(given: unknown): Promise<Offered> {
-    const plain = { ...(await this.check(given)), input: given };
+  async #checkParsed(given: unknown): Promise<Offered> {
+    const plain = { ...(await this.#check(given)), input: given };
     if (plain.issues.length === 0) return plain;
     let { issues } = plain;
     // A union reports a whole object, whose numbers may have to stay numbers.
     for (const convert of [asJson, asText]) {
-      const result = await this.checkConverting(given, convert);
+      const result = await this.#checkConverting(given, convert);
       const isRestored = (path: Path): boolean => isEqual(fieldAt(result.value, path), fieldAt(given, path));
       const wrong =
         result.issues.length > 0
@@ -129,10 +129,10 @@ export class KeySchema {
   }
 
   /** Offers the schema another form of each field that it refuses. */
-  async checkConverting(given: unknown, convert: (leaf: unknown) => unknown): Promise<Offered> {
+  async #checkConverting(given: unknown, convert: (leaf: unknown) => unknown): Promise<Offered> {
     const tried = new Set<string>();
     for (let input = given; ;) {
-      const result = { ...(await this.check(input)), input };
+      const result = { ...(await this.#check(input)), input };
       if (result.issues.length === 0) return result;
       const fresh = result.issues.filter(({ path }) => !tried.has(pathText(path)));
       const refused = input;
@@ -143,7 +143,7 @@ export class KeySchema {
     }
   }
 
-  async check(input: unknown): Promise<Checked> {
+  async #check(input: unknown): Promise<Checked> {
     try {
       // A schema may change its input, or return it.
       const result = await this.#schema["~standard"].validate(copyOf(input));
@@ -160,7 +160,7 @@ export class KeySchema {
     }
   }
 
-  outputOf(result: Checked, stored = false): unknown {
+  #outputOf(result: Checked, stored = false): unknown {
     if (result.issues.length > 0) throw this.error(result, stored);
     return result.value;
   }

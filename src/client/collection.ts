@@ -8,6 +8,7 @@ import { updatedJson } from "./collection-update.ts";
 import { RaftError } from "./errors.ts";
 import type { CallOptions } from "./http.ts";
 import type { InitialMessage } from "./initial-watch.ts";
+import { idOf } from "./key-id.ts";
 import { type Opening, opening } from "./opening.ts";
 import { type Transaction, TransactionRun } from "./transaction.ts";
 import type * as types from "./types.ts";
@@ -27,6 +28,16 @@ type EntryUpdate = (
 function checkedWatch<Options extends { readonly key?: unknown }>(options: Options): Options {
   const key = (options as Options | null)?.key;
   return checked(Number.isFinite(key) ? { ...fieldsOf(options), key: String(key) } : options);
+}
+
+/** If a transaction has already put the key that it updates, the lifetime to keep is that of its put. */
+function revised(earlier: types.Operation | undefined, operation: types.Operation): types.Operation {
+  if (earlier === undefined || !("put" in earlier) || !("put" in operation) || operation.put.keepLease !== true) {
+    return operation;
+  }
+  const { keepLease: _, ...content } = operation.put;
+  const { metadata: __, ...kept } = earlier.put;
+  return { put: { ...kept, ...content } };
 }
 
 /** The methods of the client that a collection calls. */
@@ -147,7 +158,10 @@ export class Collection<Output, Input = Output> {
         writes: [operation],
         ...step
       } = stepTo(await modify(entry), utf8(key), entry, options);
-      if (operation !== undefined) await tx.revise(key, { operation, entry: step.entry });
+      if (operation !== undefined) {
+        const earlier = tx.writes.get(idOf(key))?.operation;
+        await tx.write(key, () => ({ operation: revised(earlier, operation), entry: step.entry }));
+      }
       return step.result;
     };
     return {

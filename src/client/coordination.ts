@@ -2,11 +2,12 @@
 
 import type { Api } from "./api.ts";
 import { callOptions, checkArguments, checked, invalid } from "./arguments.ts";
-import { bytesOf, percent } from "./bytes.ts";
+import { bytesOf, percent, textOf } from "./bytes.ts";
 import { RaftError } from "./errors.ts";
 import { parseEvents } from "./events.ts";
 import { type CallOptions, jsonWith, lineError, type Query, unexpected } from "./http.ts";
 import { entryOf, type JsonObject, valueOf } from "./json.ts";
+import { companionOf, idOf } from "./key-id.ts";
 import type { Bytes, Held, Holder, HoldOptions, PlaceName } from "./types.ts";
 
 export type QueueKind = "locks" | "elections";
@@ -192,7 +193,7 @@ export function holderOf(waiter: WaiterJson): Holder {
 
 /** The prefix of the keys of a name. A token has those of the names within its own prefixes. */
 export function prefixOf(name: string | number): string {
-  return `_raft/${String(name).replaceAll(/[%/]/g, encodeURIComponent)}/`;
+  return textOf(companionOf(idOf(String(name)), ""));
 }
 
 export function pathOf(kind: QueueKind | "limits", name: string | number): string {

@@ -16,9 +16,11 @@ export function keyOf(id: KeyId): Uint8Array {
   return Uint8Array.from(id.match(/../g) ?? [], (digits) => Number.parseInt(digits, 16));
 }
 
-const escapes: Readonly<Record<string, string>> = { "25": "253235", "2f": "253246" };
-
-/** The key `prefixOf(name) + rest`, for a name of any bytes. A token that may write the key `name` may write this one too. */
+/** A private key of a name, in which `%` and `/` are escaped. A token that may write the key `name` may write this one too. */
 export function companionOf(name: KeyId, rest: string): Uint8Array {
-  return keyOf(idOf("_raft/") + name.replaceAll(/../g, (byte) => escapes[byte] ?? byte) + idOf(`/${rest}`));
+  return keyOf(
+    idOf("_raft/") +
+      name.replaceAll(/../g, (byte) => (byte === "25" || byte === "2f" ? idOf(`%${byte.toUpperCase()}`) : byte)) +
+      idOf(`/${rest}`),
+  );
 }

@@ -52,10 +52,24 @@ export class Limit {
   }
 }
 
-/** Ends early when the signal is aborted. */
-export async function pause(ms: number, signal: AbortSignal | undefined): Promise<void> {
+/**
+ * Waits in the present request, and returns undefined after `ms` or at the signal.
+ *
+ * @param start may end the wait earlier with a value, also from another request
+ */
+export async function pause<Value = undefined>(
+  ms: number,
+  signal: AbortSignal | undefined,
+  start?: (resolve: (value: Value) => void) => unknown,
+): Promise<Value | undefined> {
   const limit = new Limit(signal, ms);
-  if (!limit.isOver) await new Promise((resolve) => limit.signal.addEventListener("abort", resolve));
+  const value = await new Promise<Value | undefined>((resolve) => {
+    limit.signal.addEventListener("abort", () => resolve(undefined));
+    if (limit.isOver) resolve(undefined);
+    start?.(resolve);
+  });
+  limit.release();
+  return value;
 }
 
 /** The pause before the next attempt, which doubles with each retry. Jitter keeps clients from returning together. */

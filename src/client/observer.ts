@@ -5,9 +5,10 @@ import { holderOf, pathOf, type WaiterJson } from "./coordination.ts";
 import { errorOf } from "./errors.ts";
 import { type CallOptions, type Server, unexpected } from "./http.ts";
 import type { JsonObject } from "./json.ts";
-import { Limit } from "./limit.ts";
+import { Limit, timeoutOf } from "./limit.ts";
 import { firstTimeout, openEvents, resume } from "./resume.ts";
 import type { Holder } from "./types.ts";
+import { messagesOf } from "./watch.ts";
 
 /** The leader at a revision of the store, null if there was none. */
 export interface Leadership {
@@ -21,13 +22,13 @@ export class RaftObserver implements AsyncIterable<Leadership> {
   private readonly changes: AsyncGenerator<Leadership, void>;
 
   constructor(server: Server, name: string, options: CallOptions) {
-    const { signal, timeoutMs } = checked(options, callOptions);
-    this.end = new Limit(signal);
+    const given = checked(options, callOptions);
+    const [end, timeoutMs] = [new Limit(given.signal), timeoutOf(given, server.timeoutMs)];
+    this.end = end;
     let lastId: string | undefined;
     let wasVacant = false;
-    const { end } = this;
     const open = async function* (): AsyncGenerator<Leadership, void> {
-      const query = lastId === undefined ? firstTimeout(timeoutMs ?? server.timeoutMs) : {};
+      const query = lastId === undefined ? firstTimeout(timeoutMs) : {};
       for await (const events of openEvents(
         server,
         `${pathOf("elections", name)}/observe`,
@@ -47,7 +48,7 @@ export class RaftObserver implements AsyncIterable<Leadership> {
         }
       }
     };
-    this.changes = resume(open, end, timeoutMs ?? server.timeoutMs);
+    this.changes = resume(open, end, timeoutMs);
   }
 
   /**
@@ -62,12 +63,8 @@ export class RaftObserver implements AsyncIterable<Leadership> {
     this.end.abort();
   }
 
-  async *[Symbol.asyncIterator](): AsyncGenerator<Leadership, void> {
-    try {
-      for (let change = await this.next(); change !== null; change = await this.next()) yield change;
-    } finally {
-      this.close();
-    }
+  [Symbol.asyncIterator](): AsyncGenerator<Leadership, void> {
+    return messagesOf(this);
   }
 
   [Symbol.dispose](): void {

@@ -1,7 +1,7 @@
 /** Maps tenants to partitions, by a rule that can never change because stored data depends on it. */
 
 import { checkCounts, invalid } from "./arguments.ts";
-import { bytesOf } from "./bytes.ts";
+import { bytesOf, utf8 } from "./bytes.ts";
 import type { Bytes } from "./types.ts";
 
 /** A number counts as its decimal text. */
@@ -20,7 +20,7 @@ export function partitionCount(partitions: unknown): number {
 /** The tenant's CRC-32, as in zlib, modulo the count. */
 export function partitionIndex(tenant: Tenant, count: number): number {
   const isText = typeof tenant === "string" || typeof tenant === "bigint" || Number.isSafeInteger(tenant);
-  const bytes = isText ? new TextEncoder().encode(tenant as string) : bytesOf(tenant);
+  const bytes = isText ? utf8(tenant as string) : bytesOf(tenant);
   if (bytes === undefined) throw invalid("A tenant must be text, bytes or a whole number.");
   return crc32(bytes) % count;
 }

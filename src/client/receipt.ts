@@ -8,7 +8,6 @@ import { RaftError } from "./errors.ts";
 import { type CallOptions, jsonWith } from "./http.ts";
 import { entryOf, strictJsonText, toApi } from "./json.ts";
 import { companionOf, idOf, type KeyId } from "./key-id.ts";
-import { readKeys } from "./reading.ts";
 import type { ClientEntry, Compare, Operation } from "./types.ts";
 
 export interface ReceiptOptions {
@@ -36,7 +35,6 @@ const maxResultBytes = 1024 * 1024;
 export class Receipt {
   readonly #ttlMs: number;
   readonly #name: string;
-  readonly #isOfUpdate: boolean;
   /** The shared key, which follows from the names alone. */
   #key: Uint8Array;
   /** Its entry at the last lookup. */
@@ -62,7 +60,6 @@ export class Receipt {
     if (ttlMs !== Infinity) checkCounts({ idempotencyTtlMs: ttlMs });
     this.#name = name;
     this.#ttlMs = ttlMs;
-    this.#isOfUpdate = updated !== undefined;
     this.#key = updated === undefined ? companionOf(idOf(name), "result") : companionOf(updated, `updates/${name}`);
   }
 
@@ -87,7 +84,6 @@ export class Receipt {
 
   /** Undefined if no call with this key has committed. */
   async find(api: Api, call: Call): Promise<{ readonly result?: unknown } | undefined> {
-    if (this.#isOfUpdate) return (await readKeys(api, [idOf(this.#key)], call)).entries.get(idOf(this.#key))?.json();
     const entry = await this.#ask(api, call).catch((error: unknown) => {
       // A token with prefixes may use only the names within them. The refusal has the first prefix.
       const prefix = error instanceof RaftError ? error.facts["name_prefix"] : undefined;
@@ -96,9 +92,10 @@ export class Receipt {
       return this.#ask(api, call);
     });
     if (entry?.valueBytes !== 0) return entry?.json();
-    const sentence =
-      "A transaction with this idempotencyKey has committed, but a server before 0.6.0 can't read its result.";
-    throw new RaftError("result_forgotten", sentence);
+    throw new RaftError(
+      "result_forgotten",
+      "The transaction has committed, but a server before 0.6.0 can't read its result.",
+    );
   }
 
   /**

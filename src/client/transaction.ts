@@ -17,7 +17,6 @@ import { RaftError } from "./errors.ts";
 import type { CallOptions } from "./http.ts";
 import { idOf, type KeyId, keyOf } from "./key-id.ts";
 import { list, readKeys, type Reads } from "./reading.ts";
-import { isTurn } from "./turns.ts";
 import type { Bytes, Compare, ClientEntry, IncrementLimits, Json, ListOptions } from "./types.ts";
 
 export type TransactionListOptions = Pick<ListOptions, "prefix" | "start" | "end" | "reverse"> & {
@@ -163,32 +162,21 @@ export class TransactionRun implements Transaction {
   }
 
   put(name: Bytes, content: Bytes, options: TransactionPutOptions = {}): Promise<void> {
-    return this.#write(name, (key) => draftOf(key, content, checked(options, putOptions, true)));
+    return this.write(name, (key) => draftOf(key, content, checked(options, putOptions, true)));
   }
 
   putJson(name: Bytes, value: unknown, options: TransactionPutOptions = {}): Promise<void> {
-    return this.#write(name, (key) =>
+    return this.write(name, (key) =>
       draftOf(key, valueText(key, value), { contentType: "application/json", ...checked(options, putOptions, true) }),
     );
   }
 
   delete(name: Bytes): Promise<void> {
-    return this.#write(name, (key) => ({ operation: { delete: { key } }, entry: null }));
+    return this.write(name, (key) => ({ operation: { delete: { key } }, entry: null }));
   }
 
   increment(name: Bytes, by: number | bigint = 1, options: IncrementLimits = {}): Promise<void> {
-    return this.#write(name, (key) => joined(this.writes.get(idOf(key)), additionOf(key, by, options)));
-  }
-
-  /** Writes the result of an update. If this run has already put the key, the lifetime to keep is that of its put. */
-  revise(name: Bytes, { operation, entry }: Draft): Promise<void> {
-    const earlier = this.writes.get(idOf(name))?.operation;
-    if (earlier === undefined || !("put" in earlier) || !("put" in operation) || operation.put.keepLease !== true) {
-      return this.#write(name, () => ({ operation, entry }));
-    }
-    const { keepLease: _, ...content } = operation.put;
-    const { metadata: __, ...kept } = earlier.put;
-    return this.#write(name, () => ({ operation: { put: { ...kept, ...content } }, entry }));
+    return this.write(name, (key) => joined(this.writes.get(idOf(key)), additionOf(key, by, options)));
   }
 
   /**
@@ -209,7 +197,7 @@ export class TransactionRun implements Transaction {
   }
 
   /** Throws at once, so that an invalid write fails the transaction even if it is not awaited. */
-  #write(name: Bytes, make: (key: Uint8Array) => Draft | Addition): Promise<void> {
+  write(name: Bytes, make: (key: Uint8Array) => Draft | Addition): Promise<void> {
     if (this.#phase === "accepted") {
       // A Worker may not report the rejection of a promise that nothing awaits.
       warn(notAwaited);
@@ -286,7 +274,6 @@ export class TransactionRun implements Transaction {
   /** A compare of the range detects new keys. Only a compare of each key detects its deletion. */
   async #scan(from: KeyId, to: KeyId, reverse: boolean, limit: number): Promise<ClientEntry[]> {
     const entries: ClientEntry[] = [];
-    const showsTurns = from >= idOf("_raft/") && to <= idOf("_raft0");
     for (let cursor: string | null = null; ;) {
       const wanted: ListOptions = {
         ...spanOf(from, to),
@@ -295,9 +282,8 @@ export class TransactionRun implements Transaction {
         limit: Math.min(pageEntries, limit - entries.length),
       };
       const page = await this.#read((at) => list(this.#api, { ...wanted, ...at, ...this.#options }));
-      const shown = showsTurns ? page.entries : page.entries.filter((entry) => !isTurn(entry));
-      for (const entry of shown) this.#see(toHex(entry.keyBytes), entry);
-      entries.push(...shown);
+      for (const entry of page.entries) this.#see(toHex(entry.keyBytes), entry);
+      entries.push(...page.entries);
       ({ cursor } = page);
       if (cursor !== null && entries.length < limit) continue;
       // Keys beyond the last one of a full list cannot change it. That key has its own compare.

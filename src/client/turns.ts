@@ -145,11 +145,6 @@ export function conflictTimeout(): RaftError {
   );
 }
 
-/** Whether a key is a turn. Nodes of 0.5.0 list turns like other keys. */
-export function isTurn({ key }: { readonly key: string }): boolean {
-  return /^_raft\/[^/]*\/turn$/.test(key);
-}
-
 function nameOf(id: KeyId): KeyId {
   return id.slice(0, 2 * maxNameBytes);
 }

@@ -12,7 +12,7 @@ import type { Call } from "./commit.ts";
 import { endedError, isAccessLost, isTransient, RaftError, withEarlier } from "./errors.ts";
 import { withAmbiguity } from "./http.ts";
 import type { KeyId } from "./key-id.ts";
-import { Limit } from "./limit.ts";
+import { pause } from "./limit.ts";
 import { readKeys } from "./reading.ts";
 import type { Receipt } from "./receipt.ts";
 import { conflictTimeout, Turns } from "./turns.ts";
@@ -117,7 +117,7 @@ class Caller {
   async wait(): Promise<Outcome> {
     const { signal } = this.update.call;
     while (this.outcome === undefined && !signal.aborted) {
-      const woken = within<void>(beatMs, signal, (wake) => (this.wake = wake));
+      const woken = pause<void>(beatMs, signal, (wake) => (this.wake = wake));
       this.beats += 1;
       this.queue.callers.add(this);
       if (this.#running === undefined) this.#act();
@@ -255,7 +255,7 @@ class Sender {
     const replied = new Promise<Step>((reply) => (caller.offer = { entry, reply }));
     caller.wake();
     for (;;) {
-      const step = await within<Step>(
+      const step = await pause<Step>(
         patienceMs,
         this.owner.update.call.signal,
         (resolve) => void replied.then(resolve),
@@ -313,20 +313,4 @@ class Sender {
 
 function isConflict(result: BatchResult | undefined): boolean {
   return result !== undefined && "succeeded" in result && !result.succeeded;
-}
-
-/** Waits in the present request for a value that another request may provide. Undefined after `ms`, or at the signal. */
-async function within<Value>(
-  ms: number,
-  signal: AbortSignal,
-  start: (resolve: (value: Value) => void) => unknown,
-): Promise<Value | undefined> {
-  const limit = new Limit(signal, ms);
-  const value = await new Promise<Value | undefined>((resolve) => {
-    limit.signal.addEventListener("abort", () => resolve(undefined));
-    if (limit.isOver) resolve(undefined);
-    start(resolve);
-  });
-  limit.release();
-  return value;
 }
