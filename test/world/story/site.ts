@@ -1,0 +1,285 @@
+/** One deployment of the story: a store and a replicated class, whose parts run 0.5.0 or today's code. */
+
+import { hash } from "node:crypto";
+import type { Command } from "commander";
+import { vi } from "vitest";
+import { createApp } from "../../../src/app.ts";
+import { exitCodeOf } from "../../../src/cli/exit.ts";
+import { createProgram } from "../../../src/cli/program.ts";
+import { Output } from "../../../src/cli/terminal/output.ts";
+import { connect, type ConnectOptions, type RaftClient } from "../../../src/client/index.ts";
+import { presets } from "../../../src/config/defaults.ts";
+import type { Env } from "../../../src/env.ts";
+import { type Replica, replicas, Replicated } from "../../../src/index.ts";
+import { KeyValueNode } from "../../../src/kv-node.ts";
+import { type PrivateKind, privateKindOf, privateRoot } from "../../../src/kv/private-keys.ts";
+import { latin1FromBytes } from "../../../src/kv/store/mvcc/key-text.ts";
+import { loadClient, loadRelease, loadReplicated } from "../../released/nodes.ts";
+import { exchange } from "../../system/exchange.ts";
+import { Invocation } from "../../system/invocation.ts";
+import { Isolate } from "../../system/isolate.ts";
+import type { StoredObject } from "../../system/object.ts";
+import { Actor } from "../../system/timeline.ts";
+import { usualSettings, World } from "../world.ts";
+
+function roomOn(Base: typeof Replicated) {
+  return class extends Base {
+    override onCreate(): void {
+      this.sql.exec("CREATE TABLE lines (text)");
+    }
+
+    say(text: string): void {
+      this.sql.exec("INSERT INTO lines VALUES (?)", text);
+    }
+
+    lines(): unknown[] {
+      const rows = this.sql.exec("SELECT text FROM lines").toArray();
+      return rows.map(({ text }) => text);
+    }
+  };
+}
+
+type Room = InstanceType<ReturnType<typeof roomOn>>;
+
+/** The objects of all bindings share their names here, so a room must not have that of a group. */
+export const roomOf = (tenant: string): string => `room-${tenant}`;
+
+export interface Code {
+  readonly connect: typeof connect;
+  readonly replicas: typeof replicas;
+  readonly app: () => ReturnType<typeof createApp>;
+  readonly nodeClass: typeof KeyValueNode;
+  readonly roomClass: unknown;
+}
+
+export const presentCode: Code = {
+  connect,
+  replicas,
+  app: createApp,
+  nodeClass: KeyValueNode,
+  roomClass: roomOn(Replicated),
+};
+
+/** @param name gives a Worker with memory of its own */
+export async function loadFormerCode(name: string): Promise<Code> {
+  const commit = "9f29c3bf";
+  const [worker, client, library] = await Promise.all([
+    loadRelease(commit, name),
+    loadClient(commit),
+    loadReplicated(commit),
+  ]);
+  const roomClass = roomOn(library.Replicated);
+  return {
+    connect: client.connect,
+    replicas: library.replicas,
+    app: () => worker.default,
+    nodeClass: worker.KeyValueNode,
+    roomClass,
+  };
+}
+
+/** A deploy reaches them at different times. */
+export const parts = ["clients", "worker", "nodes"] as const;
+type Part = (typeof parts)[number];
+
+/** What the story has used of the product, in all its deployments. */
+export class Usage {
+  readonly methods = new Set<string>();
+  /** Each command of raftctl, and the options of those that back up and restore. */
+  readonly commands = new Set<string>();
+  readonly kinds = new Set<PrivateKind>();
+  /** The keys below `_raft/` that have no kind. */
+  readonly strayKeys: string[] = [];
+}
+
+interface SiteSettings {
+  readonly seed: number;
+  readonly name: string;
+  readonly code: Code;
+  readonly bucket: R2Bucket;
+  readonly usage: Usage;
+  readonly isClosed: boolean;
+}
+
+const url = "http://localhost";
+const rootToken = "root";
+
+export class Site extends World {
+  readonly name: string;
+  readonly code: Record<Part, Code>;
+  private readonly usage: Usage;
+  /** The objects that belong to the class. */
+  private readonly roomNodes = new Set<string>();
+  /** Tenants and the operator call from here. */
+  private readonly office = new Actor("@weur.office");
+  private serving: { readonly isolate: Isolate; readonly env: Env };
+
+  constructor({ seed, name, code, bucket, usage, isClosed }: SiteSettings) {
+    const plan = { groups: ["*"], classes: ["ROOM"] };
+    const vars = {
+      API_TOKEN: rootToken,
+      RAFT_BACKUPS: bucket,
+      RAFT_BACKUP_PLAN: plan,
+      ...(isClosed && { RAFT_MAINTENANCE: "all" }),
+    };
+    super({ ...usualSettings, seed, layout: presets.europe, vars });
+    this.timeline.isTracing = false;
+    [this.name, this.usage] = [name, usage];
+    this.code = { clients: code, worker: code, nodes: code };
+    this.serving = this.startWorker();
+  }
+
+  get isUpgraded(): boolean {
+    return parts.every((part) => this.code[part] === presentCode);
+  }
+
+  override envOf(from: string): Env {
+    const [env, ROOM] = [super.envOf(from), super.envOf(from).RAFT_NODE];
+    const getByName = ROOM.getByName.bind(ROOM);
+    ROOM.getByName = (name, options) => {
+      this.roomNodes.add(name);
+      return getByName(name, options);
+    };
+    // The ids of a namespace tell one deployment from another, and an object finds its binding by them.
+    for (const [binding, namespace] of Object.entries({ ROOM, RAFT_NODE: env.RAFT_NODE })) {
+      const idFromName = namespace.idFromName.bind(namespace);
+      const textOf = (name: string): string => hash("sha256", `${this.name} ${binding} ${name}`);
+      const isOwn = (name: string): boolean => this.roomNodes.has(name) === (binding === "ROOM");
+      namespace.idFromName = (name) =>
+        Object.assign(
+          idFromName(name),
+          !isOwn(name) && { equals: () => false },
+          !/\/\w+$/.test(name) && { toString: () => textOf(name) },
+        );
+    }
+    return { ...env, ROOM } as Env;
+  }
+
+  /** Deploys today's code to one part. */
+  async upgrade(part: Part): Promise<void> {
+    this.code[part] = presentCode;
+    if (part === "worker") this.serving = this.startWorker();
+    if (part !== "nodes") return;
+    for (const object of this.objects.values()) object.nodeClass = this.classOf(object.name);
+    await this.deploy(3000);
+  }
+
+  /** Deploys the Worker with or without `RAFT_MAINTENANCE`. */
+  setClosed(isClosed: boolean): void {
+    this.variables["RAFT_MAINTENANCE"] = isClosed ? "all" : "false";
+    this.serving = this.startWorker();
+  }
+
+  connect(options: ConnectOptions): RaftClient {
+    return this.recording(this.code.clients.connect({ ...options, url, fetch: (to, init) => this.fetch(to, init) }));
+  }
+
+  /** Calls a tenant's room from a request to the Worker. */
+  room<Result>(tenant: string, call: (room: Replica<Room>) => Promise<Result>): Promise<Result> {
+    const { isolate, env } = this.serving;
+    const namespace = Reflect.get(env, "ROOM") as DurableObjectNamespace<Room>;
+    this.timeline.current = isolate.actor;
+    return this.timeline.request.run(new Invocation(), () =>
+      call(this.code.worker.replicas<Room>(namespace, env).get(roomOf(tenant))),
+    );
+  }
+
+  /** Runs a command with `API_TOKEN`, and returns what it has printed. Throws unless it exits with 0. */
+  async raftctl(line: string): Promise<string> {
+    using _ = vi.spyOn(globalThis, "fetch").mockImplementation((to, init) => this.fetch(to as string, init ?? {}));
+    using write = vi.spyOn(Output.prototype, "write").mockResolvedValue();
+    using note = vi.spyOn(Output.prototype, "note").mockReturnValue();
+    using __ = this.waitingForFiles();
+    const program = createProgram().hook("preAction", (___, command) => this.record(command));
+    const said = (): string => [...write.mock.calls, ...note.mock.calls].map(([text]) => String(text)).join("\n");
+    await program
+      .parseAsync(`${line} --url ${url} --token ${rootToken}`.split(" "), { from: "user" })
+      .catch((error: unknown) => {
+        throw new Error(`raftctl ${line} exits with ${exitCodeOf(error)}: ${String(error)}\n${said()}`);
+      });
+    return said();
+  }
+
+  override close(): void {
+    const statement = "SELECT key, length(value) AS bytes FROM kv_revisions WHERE version > 0";
+    for (const { name, sql } of this.objects.values()) {
+      const hasKeys =
+        !this.roomNodes.has(name) &&
+        sql.exec("SELECT 1 FROM sqlite_schema WHERE name = 'kv_revisions'").toArray().length > 0;
+      for (const row of hasKeys ? sql.exec<{ key: ArrayBuffer; bytes: number }>(statement).toArray() : []) {
+        const key = latin1FromBytes(row.key);
+        const kind = privateKindOf({ key, valueBytes: row.bytes });
+        if (kind !== undefined) this.usage.kinds.add(kind);
+        else if (key.startsWith(privateRoot)) this.usage.strayKeys.push(key);
+      }
+    }
+    super.close();
+  }
+
+  protected override create(name: string): StoredObject {
+    return Object.assign(super.create(name), { nodeClass: this.classOf(name) });
+  }
+
+  private classOf(name: string): typeof KeyValueNode {
+    const { roomClass, nodeClass } = this.code.nodes;
+    return this.roomNodes.has(name) ? (roomClass as typeof KeyValueNode) : nodeClass;
+  }
+
+  private startWorker(): Site["serving"] {
+    const name = this.nameIsolate("@weur");
+    const env = this.envOf(name);
+    return { isolate: new Isolate(name, env, this.timeline, this.code.worker.app()), env };
+  }
+
+  private async fetch(
+    to: string,
+    { method = "GET", headers = {}, body = null, signal = null }: RequestInit,
+  ): Promise<Response> {
+    // The client then watches over a stream of events. A virtual socket has another interface than a real one.
+    if (new Headers(headers).has("upgrade")) throw new Error("no WebSocket");
+    const bytes = new Uint8Array(await new Response(body).arrayBuffer());
+    const sent = { ...Object.fromEntries(new Headers(headers)), "content-length": String(bytes.length) };
+    const call = { from: this.office.name, callee: this.serving.isolate, what: method, url: to };
+    this.timeline.current = this.office;
+    const response = (await exchange(this.runtime, {
+      ...call,
+      init: { method, headers: sent, body: bytes, signal },
+    })) as unknown as Response;
+    if (!to.includes("/watch?") || !response.ok) return response;
+    const stream = response.body?.pipeThrough(new TransformStream(), signal ? { signal } : {});
+    return new Response(stream, { headers: Object.fromEntries(response.headers) });
+  }
+
+  /** raftctl reads and writes real files. Virtual time stands meanwhile, or a timeout would pass in an instant. */
+  private waitingForFiles(): Disposable {
+    const { timeline } = this;
+    const { beforeEvent } = timeline;
+    const wait = (): void => {
+      const isBusy = process
+        .getActiveResourcesInfo()
+        .some((name) => /^(?:FSReq|CloseReq|FileHandleCloseReq)/.test(name));
+      if (isBusy) timeline.after(0, timeline.self, () => {});
+    };
+    timeline.beforeEvent = () => timeline.afterEvent(wait);
+    timeline.afterEvent(wait);
+    timeline.after(0, timeline.self, () => {});
+    return { [Symbol.dispose]: () => void (timeline.beforeEvent = beforeEvent) };
+  }
+
+  private record(command: Command): void {
+    const name = (command.parent?.parent === null ? command : command.parent)?.name() ?? "";
+    this.usage.commands.add(name);
+    const given = command.options.filter((option) => command.getOptionValueSource(option.attributeName()) === "cli");
+    if (command.name() === name) for (const { long } of given) this.usage.commands.add(`${name} ${long}`);
+  }
+
+  private recording(client: RaftClient): RaftClient {
+    const get = (_: unknown, name: string): unknown => {
+      const member: unknown = Reflect.get(client, name);
+      if (typeof member !== "function") return member;
+      this.usage.methods.add(name);
+      return name === "partition" ? (tenant: string) => this.recording(client.partition(tenant)) : member.bind(client);
+    };
+    return new Proxy<RaftClient>(client, { get });
+  }
+}

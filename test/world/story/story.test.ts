@@ -1,0 +1,79 @@
+/** Tests that no feature undoes another's promise, and that the story knows each feature and operation. */
+
+import { expect, test } from "vitest";
+import { createProgram } from "../../../src/cli/program.ts";
+import { RaftClient } from "../../../src/client/client.ts";
+import { privateKinds } from "../../../src/kv/private-keys.ts";
+import { isLong } from "../../support/extent.ts";
+import { tellStory } from "./operator.ts";
+
+/** A new method belongs into `features.ts`, unless one of these reasons holds for it. */
+const otherMethods = {
+  "keeps no state": "constructor bookmark close allPartitions partitionAt sharing",
+  "only reads": "get getMany history getTtl timeToLive lockHolder leader observe",
+  "writes plain keys, as put does": "delete take deleteMany increment setTtl revert txn batch",
+  "is a part of move": "copy",
+  "deletes the keys of limit": "resetLimit",
+  "has state that ends with its holder, and which the manual says no restore keeps":
+    "openSession grantLease keepAlive revokeLease withLease",
+  "uses the keys of withLock": "lock renewLock unlock campaign proclaim renewCandidacy resign withLeadership",
+};
+
+/** A new command, or a new option of `backup` or `restore`, belongs into `operator.ts`, unless one of these reasons holds for it. */
+const otherCommands = {
+  "only reads": [
+    "get",
+    "list",
+    "ttl",
+    "log",
+    "watch",
+    "export",
+    "top",
+    "cost",
+    "endpoint",
+    "report",
+    "version",
+    "backup --list",
+    "restore --dry-run",
+  ],
+  "is a call of the client": ["incr", "take", "txn", "revert", "cp", "mv", "lease", "lock", "guard-work", "elect"],
+  "brings keys from outside": [
+    "import",
+    "sync-kv",
+    "restore --format",
+    "restore --lease-ttl",
+    "restore --accept-loss",
+    "restore --skip-large",
+  ],
+  "changes nodes or history, but no key": ["members", "transfer", "recover", "compaction"],
+  "uses keys of its own": ["bench", "check"],
+  "acts on this machine": ["init", "add", "dev", "grpc-proxy", "login", "logout", "completion", "complete"],
+  "selects another source for the same path": [
+    "backup --revision",
+    "backup --former",
+    "backup --partitions",
+    "restore --revision",
+    "restore --former",
+    "restore --partitions",
+  ],
+  "renames as move does": ["restore --prefix", "restore --into-tenant"],
+  "confirms or resumes the same path": ["backup --allow-empty", "restore --allow-empty", "restore --continue"],
+};
+
+const commands = createProgram().commands.flatMap((command) => {
+  const name = command.name();
+  return [name, ...(["backup", "restore"].includes(name) ? command.options.map(({ long }) => `${name} ${long}`) : [])];
+});
+
+test.each(isLong ? [1, 2, 3, 4, 5, 6, 7, 8] : [1])(
+  "tenants keep their writes, payments and secrets through restores, moves and an upgrade, with seed %i",
+  async (seed) => {
+    const usage = await tellStory(seed);
+    expect(usage.strayKeys).toEqual([]);
+    expect([...usage.kinds].toSorted()).toEqual(Object.keys(privateKinds).toSorted());
+    const methods = [...usage.methods, ...Object.values(otherMethods).flatMap((names) => names.split(" "))];
+    expect(methods.toSorted()).toEqual(Object.getOwnPropertyNames(RaftClient.prototype).toSorted());
+    const known = [...commands.filter((name) => usage.commands.has(name)), ...Object.values(otherCommands).flat()];
+    expect(known.toSorted()).toEqual(commands.toSorted());
+  },
+);
