@@ -5,4 +5,5 @@ export const mutantSeeds: Readonly<Record<string, number>> = {
   "a read meets the fields of a call that is not applied yet": 3,
   "a dropped instance writes as if it were the next one": 2,
   "only the leader's memory has the result of a call that has waited": 4,
+  "an effect is made when a method asks for it, before its call has taken effect": 8,
 };
