@@ -147,14 +147,14 @@ export const features: Readonly<Record<string, Feature>> = {
     const callers = 3;
     const isTurn = ({ key }: { key: string }): boolean => key.startsWith("_raft/") && key.endsWith("/turn");
     const span = user.prefix === "" ? { all: true as const } : { prefix: user.prefix };
-    const { site } = user;
+    // Nodes of 0.5.0 list turns, whichever client asks.
+    const nodesHide = user.site.code.nodes === presentCode;
     using watch = await user.raft.watch(span);
     let disturbances = 0;
     const take = (caller: number) =>
       user.raft.transaction(async (tx) => {
         const entries = await tx.list({ prefix: user.prefix });
-        const isMended = site.code.clients === presentCode || site.code.nodes === presentCode;
-        assert.ok(!isMended || !entries.some(isTurn), "a transaction has listed a turn");
+        assert.ok(!nodesHide || !entries.some(isTurn), "a transaction has listed a turn");
         // The first caller loses twice in any case, so its third run has a turn.
         if (caller === 0 && (disturbances += 1) <= 2) await user.raft.put(`${at}visitor`, "");
         const seat = entries.filter(({ key }) => key.startsWith(`${at}seats/`)).length + 1;
@@ -165,10 +165,7 @@ export const features: Readonly<Record<string, Feature>> = {
     for (let seen = 0; seen < callers;) {
       const message = await watch.next();
       const changes = message?.type === "changes" ? message.changes : assert.fail("the watch has ended");
-      assert.ok(
-        site.code.nodes !== presentCode || !changes.some(({ entry }) => isTurn(entry)),
-        "a watch has shown a turn",
-      );
+      assert.ok(!nodesHide || !changes.some(({ entry }) => isTurn(entry)), "a watch has shown a turn");
       seen += changes.filter(({ entry }) => entry.key.startsWith(`${at}seats/`)).length;
     }
     return keys(async () => assert.equal((await user.raft.list({ prefix: `${at}seats/` })).entries.length, callers));

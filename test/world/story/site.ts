@@ -106,7 +106,9 @@ const rootToken = "root";
 
 export class Site extends World {
   readonly name: string;
+  /** The code of each part, once its deploy is complete. */
   readonly code: Record<Part, Code>;
+  private startingNodes: Code;
   private readonly usage: Usage;
   /** The objects that belong to the class. */
   private readonly roomNodes = new Set<string>();
@@ -126,6 +128,7 @@ export class Site extends World {
     this.timeline.isTracing = false;
     [this.name, this.usage] = [name, usage];
     this.code = { clients: code, worker: code, nodes: code };
+    this.startingNodes = code;
     this.serving = this.startWorker();
   }
 
@@ -157,11 +160,13 @@ export class Site extends World {
 
   /** Deploys today's code to one part. */
   async upgrade(part: Part): Promise<void> {
+    if (part === "nodes") {
+      this.startingNodes = presentCode;
+      for (const object of this.objects.values()) object.nodeClass = this.classOf(object.name);
+      await this.deploy(3000);
+    }
     this.code[part] = presentCode;
     if (part === "worker") this.serving = this.startWorker();
-    if (part !== "nodes") return;
-    for (const object of this.objects.values()) object.nodeClass = this.classOf(object.name);
-    await this.deploy(3000);
   }
 
   /** Deploys the Worker with or without `RAFT_MAINTENANCE`. */
@@ -221,7 +226,7 @@ export class Site extends World {
   }
 
   private classOf(name: string): typeof KeyValueNode {
-    const { roomClass, nodeClass } = this.code.nodes;
+    const { roomClass, nodeClass } = this.startingNodes;
     return this.roomNodes.has(name) ? (roomClass as typeof KeyValueNode) : nodeClass;
   }
 
