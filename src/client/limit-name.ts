@@ -11,5 +11,5 @@ export async function fittedName(name: string): Promise<string> {
   // A character that was cut, or half of a surrogate pair, becomes U+FFFD.
   const validUpTo = (end: number): string => textOf(bytes.subarray(0, end)).replace(/\uFFFD.*/s, "");
   if (validUpTo(256) === name && !/^\.\.?$/.test(name)) return name;
-  return `${validUpTo(223)}~${toHex(new Uint8Array(await crypto.subtle.digest("SHA-256", bytes), 0, 16))}`;
+  return `${validUpTo(223)}~${toHex(new Uint8Array(await crypto.subtle.digest("SHA-256", bytes.slice()), 0, 16))}`;
 }
