@@ -1,16 +1,24 @@
 /** `npm run configure`: writes the variables of a new project into wrangler.toml, before the first deploy of a clone. */
 
 import { readFileSync, writeFileSync } from "node:fs";
-import { addFirstVariables, deploymentPath } from "./lib/deployment.ts";
+import { warnOfSettings } from "../src/local/start-messages.ts";
+import { addFirstVariables, deploymentPath, readDeployment } from "./lib/deployment.ts";
 
-const { text, lines } = addFirstVariables(readFileSync(deploymentPath, "utf8"));
-if (lines.length === 0) console.log("wrangler.toml has the variables of a new project. Nothing was changed.");
-else {
+// Wrangler deploys a mistyped region without a word, and nodes never move.
+const warnings = warnOfSettings(readDeployment().listedVariables);
+const { text, lines, others } = addFirstVariables(readFileSync(deploymentPath, "utf8"));
+if (warnings.length > 0) {
+  console.error(`${warnings.join("\n")}\nCorrect wrangler.toml, and run this command again. Nothing was changed.`);
+  process.exitCode = 1;
+} else if (lines.length === 0) {
+  console.log("wrangler.toml already sets the variables of a new project. Nothing was changed.");
+  if (others.length > 0) console.log(`A new project with your regions has other values:\n\n  ${others.join("\n  ")}`);
+} else {
   writeFileSync(deploymentPath, text);
   console.log(`wrangler.toml now has the variables of a new project:
 
   ${lines.join("\n  ")}
 
-Keep them for all later deploys. If this Worker has been deployed before, delete them again: a later format ends
-its rollback, and needs a deploy of its own (docs/operate/upgrading.md).`);
+Keep them for all later deploys. They also hold for the state of npm start. If this Worker has been deployed before,
+delete them again: a later format ends its rollback, and needs a deploy of its own (docs/operate/upgrading.md).`);
 }

@@ -13,6 +13,7 @@ try {
   else {
     const options = readStartOptions(flags, projectPath);
     const token = options.token ?? readSecret(deploymentPath, "API_TOKEN") ?? readDeployment().token;
+    if (token === "") print("Warning: API_TOKEN is empty, so this cluster serves every caller on this machine.");
     const url = await serve({ ...options, token }, async () => await emulate(await readProject(), options));
     if (flags.grpc === true) await serveGrpc(url, options.port === 0 ? 0 : 2379);
   }

@@ -50,8 +50,16 @@ export function readDeployment(): Deployment {
   return { name, compatibilityDate, compatibilityFlags, listedVariables, variables, members, token };
 }
 
-/** Returns a wrangler.toml with the `firstVariables` that it lacks, and their lines. Each replaces its example in a comment. */
-export function addFirstVariables(given: string): { readonly text: string; readonly lines: readonly string[] } {
+interface Configured {
+  readonly text: string;
+  /** The lines that were added. */
+  readonly lines: readonly string[];
+  /** The lines of a new project for which the file has other values, as after a change of the regions. */
+  readonly others: readonly string[];
+}
+
+/** Adds the `firstVariables` that a wrangler.toml lacks. Each replaces its example in a comment. */
+export function addFirstVariables(given: string): Configured {
   const { vars = {} } = parse(given) as WranglerConfig;
   const missing = Object.entries(firstVariables(vars)).filter(([name]) => !(name in vars));
   const lines: string[] = [];
@@ -65,7 +73,11 @@ export function addFirstVariables(given: string): { readonly text: string; reado
     lines.push(line);
     text = added;
   }
-  return { text, lines };
+  const layout = { RAFT_MEMBERS: vars["RAFT_MEMBERS"], RAFT_JURISDICTION: vars["RAFT_JURISDICTION"] };
+  const others = Object.entries(firstVariables(layout))
+    .filter(([name, value]) => name in vars && inlineToml(vars[name]) !== inlineToml(value))
+    .map(([name, value]) => `${name} = ${inlineToml(value)}`);
+  return { text, lines, others };
 }
 
 function inlineToml(value: unknown): string {

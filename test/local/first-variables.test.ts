@@ -31,7 +31,14 @@ test("after `npm run configure`, wrangler.toml has the variables of a new projec
 test("`npm run configure` keeps a format that is set, and changes nothing the second time", () => {
   const { text } = addFirstVariables('[vars]\nRAFT_FORMAT = "0.4"\n\n[limits]\ncpu_ms = 1\n');
   expect(variablesIn(text)).toEqual({ RAFT_FORMAT: "0.4", RAFT_REPAIR: ofNewProject["RAFT_REPAIR"] });
-  expect(addFirstVariables(text)).toEqual({ text, lines: [] });
+  expect(addFirstVariables(text)).toEqual({ text, lines: [], others: [`RAFT_FORMAT = "${newestFormat}"`] });
+});
+
+test("`npm run configure` names other spare regions after a node has taken one of them", () => {
+  const { text } = addFirstVariables(shipped);
+  expect(addFirstVariables(text).others).toEqual([]);
+  const { others } = addFirstVariables(text.replace('locationHint = "eeur"', 'locationHint = "wnam"'));
+  expect(others).toEqual(['RAFT_REPAIR = { spareRegions = ["eeur", "apac-ne"] }']);
 });
 
 test("`npm run configure` chooses spare regions that suit the members and their jurisdiction", () => {
