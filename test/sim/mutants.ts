@@ -178,6 +178,7 @@ export const mutants: readonly Mutant[] = [
     name: "a granted pre-vote counts as a vote",
     hazard: 21,
     withinSeeds: 300,
+    adjust: (settings) => withSlowPreVotes(withFewRequests(withManyLeaders(settings))),
     install: () =>
       patchMethod(Candidate.prototype, "recordVote", (self, [given, nowMs], original) => {
         const { name } = self as unknown as Candidate;
@@ -324,6 +325,18 @@ function commitCounted(self: Insides, counted: readonly NodeId[], tooFew: number
   if (index <= log.commitIndex || (ownTermOnly && log.term(index) !== term)) return;
   log.commitTo(index);
   (self["uncommitted"] as Uncommitted).committed(index);
+}
+
+/** On a slow network that repeats messages, elections overlap, and pre-votes arrive after their round. */
+function withSlowPreVotes(settings: Settings): Settings {
+  const delayMs = settings.options.electionMaxMs / 10;
+  return {
+    ...settings,
+    storage: "memory",
+    store: null,
+    options: { ...settings.options, preVote: true },
+    network: { ...settings.network, latencyMs: delayMs, jitterMs: delayMs, duplicateRate: 0.5, lossRate: 0 },
+  };
 }
 
 /** Few requests: each of them also does the work of a lost alarm. */
