@@ -8,7 +8,7 @@ const usage = `npm run mutants -- [--of NAME] [--only TEXT] [--sample] [--seed N
   --of       whose mutants: ${Object.keys(suites).join(", ")}; default core. The model's have npm run model -- --mutants
   --guards   short for --of guards. Each has one test, and its name begins with that of its file
   --only     only those with this text in their names
-  --sample   only those that the test files run
+  --sample   only those that .ci/run runs
   --seed     the first seed of each; default 1
   --known    begin each search at the seed that has found that mutant before
   --record   the same, and rewrite the known seeds that no longer find their mutant

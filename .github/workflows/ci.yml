@@ -43,7 +43,7 @@ jobs:
       - run: npm run canary
 
   # Each push runs the mutants of the core, and a sample of the others. All of them would take too long for that.
-  mutants:
+  long:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
     runs-on: ubuntu-latest
     strategy:
@@ -55,6 +55,7 @@ jobs:
           - mutants -- --of replicated --known --seconds 1800
           - mutants -- --of chaos --seconds 900
           - model -- --seed 1 --mutants
+          - test -- --long --project=unit --project=simulated
     timeout-minutes: 180
     steps:
       - uses: actions/checkout@v5

@@ -13,8 +13,8 @@ const install = "npm install --no-audit --no-fund";
 /** @param open returns a project in a folder of this name */
 export async function tryTemplates(source: string, open: (name: string) => Project, check: Check): Promise<void> {
   const [store, notes] = [open("store"), open("notes")];
-  const init = (project: Project, flags: string): Promise<string> =>
-    project.run(`npx --yes --package '${source}' raftctl init . --yes ${flags} && ${install}`);
+  const init = (project: Project, flags: string, before = "true"): Promise<string> =>
+    project.run(`npx --yes --package '${source}' raftctl init . --yes ${flags} && ${before} && ${install}`);
   console.log(`templates from ${source}`);
   if (await check("the store is created and installed", () => init(store, "--jurisdiction eu"))) {
     await check("has what its README links to", async () =>
@@ -24,7 +24,9 @@ export async function tryTemplates(source: string, open: (name: string) => Proje
     await check("starts with a token, its console and its cron trigger", () => tryStore(store));
     await store.stop();
   }
-  if (await check("the class is created and installed", () => init(notes, "--replicated"))) {
+  // Both templates have the same tools, so npm only has to compare them.
+  const takeTools = `mv '${store.folder}/node_modules' .`;
+  if (await check("the class is created and installed", () => init(notes, "--replicated", takeTools))) {
     await tryCommands(notes, check);
     await check("starts on the network with its page, and restarts after a change", () => tryNotes(notes));
     await notes.stop();

@@ -1,6 +1,5 @@
 /** All mutants of the simulator in one table. */
 
-import { sampleMutants } from "../support/mutant-runner.ts";
 import { keptLeaderMutants } from "./kept-leaders.ts";
 import { leaseMutants } from "./lease-mutants.ts";
 import { memberMutants } from "./member-mutants.ts";
@@ -22,6 +21,3 @@ export const allMutants: readonly Mutant[] = [
   ...searchMutants,
   ...keptLeaderMutants,
 ];
-
-/** Those that the test files run. */
-export const sampledMutants = sampleMutants(allMutants, 10);

@@ -1,8 +1,9 @@
 /** Tests that the simulator finds every mutant. */
 
 import { expect, test } from "vitest";
+import { isLong } from "../support/extent.ts";
 import { seedsAfterShift } from "../support/mutant-runner.ts";
-import { allMutants, sampledMutants } from "./all-mutants.ts";
+import { allMutants } from "./all-mutants.ts";
 import { findInSimulator } from "./find-mutant.ts";
 import { knownSeeds } from "./known-seeds.ts";
 
@@ -12,7 +13,8 @@ test("mutants have unique names", () => {
   expect(Object.keys(knownSeeds).filter((name) => !allMutants.some((mutant) => mutant.name === name))).toEqual([]);
 });
 
-const chosen = sampledMutants.map((mutant) => ({
+// `.ci/run` tries all of them with `npm run mutants`. A long run also holds each to its own number of seeds.
+const chosen = (isLong ? allMutants : []).map((mutant) => ({
   mutant,
   title: mutant.hazard === null ? mutant.name : `hazard-${mutant.hazard} ${mutant.name}`,
 }));

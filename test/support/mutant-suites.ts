@@ -6,7 +6,7 @@ import { provideWorkerdModules } from "../fuzz/workerd-modules.ts";
 import { type Finding, findMutant, type Mutant, type SearchLimits } from "./mutant-runner.ts";
 
 export interface Search extends Pick<Mutant, "name" | "hazard"> {
-  /** Whether a test file runs it for each change. */
+  /** Whether `.ci/run` runs it for each change. */
   readonly isSampled: boolean;
   readonly find: (limits: SearchLimits) => Promise<Finding>;
 }
@@ -26,11 +26,11 @@ interface Suite {
 /** The simulated deployments import what only workerd has, so each suite loads its modules when it is chosen. */
 export const suites: Readonly<Record<string, (isFree: boolean) => Promise<Suite>>> = {
   async core() {
-    const { allMutants, sampledMutants } = await import("../sim/all-mutants.ts");
+    const { allMutants } = await import("../sim/all-mutants.ts");
     const { findInSimulator } = await import("../sim/find-mutant.ts");
     const { knownSeeds: seeds } = await import("../sim/known-seeds.ts");
     return {
-      searches: searchesOf(allMutants, sampledMutants, findInSimulator),
+      searches: searchesOf(allMutants, allMutants, findInSimulator),
       known: at("sim/known-seeds.ts", seeds),
     };
   },

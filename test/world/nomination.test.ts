@@ -1,6 +1,7 @@
 /** Tests faults between callers and one node, of which its peers notice nothing. */
 
 import { expect, test } from "vitest";
+import { isLong } from "../support/extent.ts";
 import type { Place } from "./map.ts";
 import { begin, every } from "./scenes.ts";
 import { User } from "./user.ts";
@@ -72,21 +73,24 @@ test.each([
   expect(seen).toEqual([leader]);
 });
 
-test.each([1, 0.2])("the leadership does not move to a voter of whose responses one region loses %d", async (share) => {
-  const places = ["eu", "eu", "eu", "us"] as const;
-  const [during, after] = await play(async (world) => {
-    const healAll = loseResponses(world, /n1$/, 1);
-    await writeFor(world, 20, 1000);
-    healAll();
-    const heal = loseResponses(world, /n1$/, share, "us.worker");
-    await world.sleep(570_000);
-    const sick = await writeFor(world, 80, 500, places);
-    heal();
-    return [sick, await writeFor(world, 30, 500, places)];
-  });
-  expect(during).toEqual([expect.stringMatching(/^n[23]$/)]);
-  expect(after.at(-1)).toBe("n1");
-});
+test.each(isLong ? [1, 0.2] : [0.2])(
+  "the leadership does not move to a voter of whose responses one region loses %d",
+  async (share) => {
+    const places = ["eu", "eu", "eu", "us"] as const;
+    const [during, after] = await play(async (world) => {
+      const healAll = loseResponses(world, /n1$/, 1);
+      await writeFor(world, 20, 1000);
+      healAll();
+      const heal = loseResponses(world, /n1$/, share, "us.worker");
+      await world.sleep(570_000);
+      const sick = await writeFor(world, 80, 500, places);
+      heal();
+      return [sick, await writeFor(world, 30, 500, places)];
+    });
+    expect(during).toEqual([expect.stringMatching(/^n[23]$/)]);
+    expect(after.at(-1)).toBe("n1");
+  },
+);
 
 test("a region that hears all nodes badly does not hold the leadership back", async () => {
   const seen = await play(async (world) => {

@@ -192,7 +192,7 @@ test("a leader whose commits alone are slow hands over, although writes are rare
   expect(answers.at(-1)?.ms).toBeLessThan(200);
 });
 
-test.each([800, 825, 850, 875, 900, 950])(
+test.each(isLong ? [800, 825, 850, 875, 900, 950] : [800, 875, 950])(
   "a leader that stalls for %i ms costs no election timeout",
   async (stallMs) => {
     const answers = await afterRest(async (world, admin) => {
