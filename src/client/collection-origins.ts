@@ -49,7 +49,9 @@ export class Origins {
     };
     // The whole value is written in any case, so its missing fields get their defaults.
     const isWhole = path.length === 0 && isRecord(stored) && isRecord(output);
-    return stored !== undefined && !isWhole && isEqual(next, read) ? [{ path, read: next, stored, parts }] : parts();
+    if (stored === undefined || isWhole || !isEqual(next, read)) return parts();
+    // The fallback of an enclosing object may have hidden this part. If the change repairs that object, it reads as it is stored.
+    return [{ path, read: next, stored, parts: () => [{ path, read: stored, stored, parts }] }];
   }
 
   /** An element is recognized as the same object, or else by its content, or else by its `id`. No two have the same origin. */

@@ -116,6 +116,13 @@ const firstDone = ([first = {}, ...rest]: object[]): object[] => [Object.assign(
 const list = z.array(named);
 
 test.each<[string, StandardSchema, unknown, (value: Any) => unknown, unknown]>([
+  [
+    "a field that the fallback of its object has hidden stays when the change repairs that object",
+    z.object({ at: z.object({ x: z.number(), y: z.number() }).catch({ x: 0, y: 0 }) }),
+    { at: { x: 5, y: "7", hidden: 1 } },
+    (value) => ({ at: { ...value.at, y: 2 } }),
+    { at: { x: 5, y: 2, hidden: 1 } },
+  ],
   ["a replaced element inherits nothing", list, [a], () => [{ name: "c" }], [{ name: "c" }]],
   ["an element that is added twice is new the second time", list, [a], ([one]) => [one, one], [a, { name: "a" }]],
   ["equal copies keep their fields", list, [a, b], (all) => structuredClone(all).toReversed(), [b, a]],
