@@ -415,6 +415,10 @@ module raft {
     from: node.id, to: sender, term: node.term, round: 0, quiesced: false,
   }))
 
+  // A leader that asks for a pre-vote leads no more. A follower that won't grant it does not wait for its timer.
+  pure def loseLeader(node: NodeState): Turn =
+    if (isVoter(node)) campaign(node) else silent({ ...node, leader: noNode, sticky: false, resting: false })
+
   pure def takeRequestVote(node: NodeState, m: { from: Node, to: Node, term: int, preVote: bool, lastIndex: int, lastTerm: int, commit: int, commitTerm: int }): Turn = {
     def reply(by: NodeState, granted: bool, term: int): Turn = saying(by, VoteReply({
       from: by.id, to: m.from, term: term, preVote: m.preVote, granted: granted,
@@ -422,7 +426,9 @@ module raft {
     }))
     val isSupported = not(m.preVote) and m.term == node.supported
     val mayHaveLeader = not(isSupported) and m.lastTerm <= node.term
-    if (m.term > node.term and mayHaveLeader and refusesVote(node, m.from)) silent(missedBy(node, m.from))
+    val isOfLeader = m.preVote and m.term > node.term and m.from == node.leader
+    if (isOfLeader and (refusesVote(node, m.from) or not(isUpToDate(node.log, m.lastIndex, m.lastTerm)))) loseLeader(node)
+    else if (m.term > node.term and mayHaveLeader and refusesVote(node, m.from)) silent(missedBy(node, m.from))
     else if (m.term < node.term) { if (m.preVote) reply(node, false, node.term) else silent(node) }
     else {
       val deposed = m.term > node.term and not(m.preVote)

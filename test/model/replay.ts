@@ -65,9 +65,13 @@ class Replay {
       case "SendAppend":
         // The core decides when a leader sends. The replay creates an append when it is delivered.
         return;
-      case "Deliver":
-        this.node(event.value.value.to).receive(this.find(event.value));
+      case "Deliver": {
+        const node = this.node(event.value.value.to);
+        // The core may return to a pre-vote that it has ignored. The model covers that by delivering it again.
+        node.raft.voteHandler["ignored"].clear();
+        node.receive(this.find(event.value));
         return;
+      }
       case "Campaign":
         return this.turn(event.value, ({ raft, nowMs }) => raft.campaign(nowMs));
       case "Propose":
