@@ -5,13 +5,14 @@ import { afterAll, test } from "vitest";
 import { startCluster } from "../../src/local/testing.ts";
 import { projectPath } from "../support/source-tree.ts";
 import { visit } from "../support/visitor.ts";
+import { patience as usualPatience } from "./patience.ts";
 
 const cluster = await startCluster({ config: join(projectPath, "test/support/departure.toml"), onLog() {} });
 afterAll(() => cluster.stop());
 const raft = cluster.connect({ timeoutMs: 60_000 });
 
-/** Less than the TTL of a place. */
-const patience = { timeout: 25_000, interval: 200 };
+/** Five tests poll at once, and must leave the cluster time for its work. */
+const patience = { ...usualPatience, interval: 500 };
 const count = async (prefix: string): Promise<number> => (await raft.list({ prefix })).entries.length;
 
 test.concurrent.for(["lock", "permit", "once"])(

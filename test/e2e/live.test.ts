@@ -52,7 +52,8 @@ async function sendWhileNodesCrash(
     const sent = answers.length;
     answers.push(...messages.slice(sent, sent + share).map((message) => sender.send(message)));
     await expect.poll(() => seen.length, { ...patience, interval: 1 }).toBeGreaterThan(sent);
-    if (crashes < 6) await fetch(new URL(`/crash?node=n${(crashes % 3) + 1}`, url));
+    // workerd sometimes closes the connection of the request that causes the crash. Its response has no content.
+    if (crashes < 6) await fetch(new URL(`/crash?node=n${(crashes % 3) + 1}`, url)).catch(() => undefined);
   }
   await Promise.all(answers);
   await expect.poll(() => seen.length, patience).toBe(messages.length);
