@@ -251,7 +251,13 @@ function isJson(response: Response): boolean {
 
 /** Replaces the API's routes and parameters in a message with the commands and options of raftctl. */
 export function withOptions(error: RaftError): RaftError {
-  const sentence = sentenceOf(error)
+  const sentence = inOwnWords(sentenceOf(error));
+  return sentence === sentenceOf(error) ? error : new RaftError(error.code, sentence, error);
+}
+
+/** Like `withOptions`, for a warning of the server. */
+export function inOwnWords(message: string): string {
+  return message
     .replace("accept_loss=true", "--accept-loss")
     .replaceAll(/\bformat=(?=lines|workers-kv|consul|etcd)/g, "--format ")
     .replace(/PUT \/v1\/groups\/(\S+) creates/, "`raftctl group put $1` creates")
@@ -259,9 +265,9 @@ export function withOptions(error: RaftError): RaftError {
     .replace(" GET /v1/token shows what you may do.", "")
     .replace("GET /cluster", "`raftctl status`")
     .replace("former=true", "--former")
+    .replace("into itself with time=", "into itself with --time ")
     .replace("allow_empty=true", "--allow-empty")
     .replace("use another Idempotency-Key", "leave out --continue")
     .replace("with its epoch,", "with --epoch")
     .replace(" Send the request again with the same Idempotency-Key to continue.", "");
-  return sentence === sentenceOf(error) ? error : new RaftError(error.code, sentence, error);
 }

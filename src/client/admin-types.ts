@@ -369,6 +369,8 @@ export interface Backup {
   readonly content: string;
   readonly bytes: number;
   readonly complete: boolean;
+  /** Present in a new backup of a group whose restore has not finished. */
+  readonly warning?: string;
 }
 
 export interface ExportOptions extends CallOptions {
@@ -450,6 +452,12 @@ export interface ImportResult {
   readonly revision_raised?: boolean;
   /** Whether another deployment has made the backup. */
   readonly other_deployment?: boolean;
+  /** The replaced keys that had another content. Not counted with `exact`, or in a rollback to a time or revision. */
+  readonly overwritten?: number;
+  /** The revision at which the target's own backup has the overwritten values. */
+  readonly undo_revision?: number;
+  /** Whether the selected keys have changed in the source since its newest backup. */
+  readonly source_changed?: boolean;
   /** Present if a restore has selected no key, or has used the backup of another group. */
   readonly warning?: string;
   /** Signs that the dump is incomplete or damaged. Only those that replace keys need `accept_loss`. */

@@ -2,12 +2,15 @@
 
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
+import { Interface } from "node:readline/promises";
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { runBackups } from "../../src/backup/archive/schedule.ts";
-import { exitCodeOf } from "../../src/cli/exit.ts";
+import { Restore } from "../../src/backup/restore/restore.ts";
+import { exitCode, exitCodeOf } from "../../src/cli/exit.ts";
 import { createProgram } from "../../src/cli/program.ts";
 import { Output } from "../../src/cli/terminal/output.ts";
 import { connect, RaftAdmin, type RaftClient, RaftError } from "../../src/client/index.ts";
+import { ApiError } from "../../src/cluster/errors.ts";
 import { BackupClient } from "../backup/backup-client.ts";
 import { fakeBucket } from "../backup/fake-bucket.ts";
 import { FakeNamespace } from "../cluster/fake-namespace.ts";
@@ -241,6 +244,98 @@ test("one command saves all groups, and one restores them in a new deployment", 
   server = new BackupClient(new FakeNamespace(["n1"]), { RAFT_BACKUPS: bucket, RAFT_MAINTENANCE: true });
   await raftctl("restore --all-groups --yes");
   expect([await server.pairs(), await pairsOf("orders")]).toEqual([["a=1"], saved]);
+});
+
+describe("after an interrupted restore in a new deployment", () => {
+  const restore = "--group default restore --into default";
+
+  beforeEach(async () => {
+    await raftctl("put a 1");
+    await raftctl("backup");
+    server = new BackupClient(new FakeNamespace(["n1"]), { RAFT_BACKUPS: bucket });
+    server.runClock("default");
+    vi.spyOn(Restore.prototype, "run").mockRejectedValueOnce(new ApiError("store_full", "Full."));
+    await server.post("/v1/restore?into=default");
+  });
+
+  test("a backup warns, and only the next plain restore takes the earlier state", async () => {
+    expect(await raftctl("backup")).toMatch(/has not finished.*--time 20/);
+    expect(await server.post("/v1/restore?into=copy")).toHaveProperty("warning", expect.stringContaining("time=20"));
+    expect(await raftctl(restore)).toMatch(/1 key created.*takes the same state/s);
+    await raftctl("put b 2");
+    expect(await raftctl("backup")).not.toContain("finished");
+    expect(await raftctl(restore)).toContain("2 replaced");
+  });
+
+  test("the backup of the trigger does not change what a plain restore takes", async () => {
+    await runBackups(server.nodes.env({ RAFT_BACKUPS: bucket }));
+    await raftctl(restore);
+    expect(await server.pairs()).toEqual(["a=1"]);
+  });
+});
+
+test("backup --all-groups leaves out a group that awaits its restore", async () => {
+  // Fake nodes have no monitor, which keeps this finding.
+  const served = fetch;
+  vi.stubGlobal("fetch", async (address: string, init: RequestInit) => {
+    const response = await served(address, init);
+    if (!address.includes("/orders._p2.0/cluster")) return response;
+    return Response.json({ ...(await response.json<object>()), health: { findings: [{ code: "awaits_restore" }] } });
+  });
+  expect(await raftctl("backup --all-groups")).toMatch(/left out, because its restore has not finished.*orders._p2.0/);
+  expect((await bucket.list({ prefix: "orders._p2.0/" })).objects).toEqual([]);
+  expect((await bucket.list({ prefix: "orders._p2.1/" })).objects).not.toEqual([]);
+});
+
+describe("the move of a tenant", () => {
+  const move = "--group orders restore --into v2 --tenant acme --only acme/";
+
+  beforeEach(async () => {
+    await raftctl("--group orders backup");
+  });
+
+  test.each([
+    ["put acme/order milk", true],
+    ["del acme/order", true],
+    ["put other/order milk", false],
+  ])("after %s in the source warns that the backup is behind: %s", async (change, warns) => {
+    await raftctl(`--group orders._p2.0 ${change}`);
+    expect((await raftctl(move)).includes("`raftctl --group orders._p2.0 backup`")).toBe(warns);
+  });
+
+  test("warns if a repetition overwrites other content, and names the way back", async () => {
+    await raftctl(move);
+    expect(await raftctl(move)).not.toContain("overwritten");
+    await raftctl("--group v2 backup");
+    await raftctl("--group v2 put acme/order newer");
+    expect(await raftctl(`${move} --keep-existing`)).not.toContain("overwritten");
+    const [, undo] = /overwritten 1 key .*`raftctl (.*) PREFIX`.*--keep-existing/.exec(await raftctl(move)) ?? [];
+    await raftctl(`${undo} acme/`);
+    expect(await server.pairs("v2")).toEqual(["acme/order=newer"]);
+  });
+
+  test("asks at a terminal before it overwrites other content", async () => {
+    await raftctl("--group v2 put acme/order newer");
+    for (const stream of [process.stdin, process.stderr]) {
+      const { isTTY } = stream;
+      stream.isTTY = true;
+      onTestFinished(() => void (stream.isTTY = isTTY));
+    }
+    vi.spyOn(process.stderr, "write").mockReturnValue(true);
+    const question = vi.spyOn(Interface.prototype, "question").mockResolvedValue("n");
+    await raftctl(move, exitCode.refused);
+    expect(question).toHaveBeenCalledWith(expect.stringContaining("would overwrite 1 key"));
+    expect(await server.pairs("v2")).toEqual(["acme/order=newer"]);
+  });
+});
+
+test("the file of a prefix comes with a warning if its token can't list its own receipts", async () => {
+  const line = "token create app --role writer --groups orders.* --prefix acme/ --prefix shared/ --json";
+  const { token } = JSON.parse(await raftctl(line)) as { token: string };
+  const backup = `--group orders._p2.0 backup ${folder}/acme.ndjson --prefix acme/`;
+  expect(await raftctl(backup)).not.toContain("receipts");
+  server = new BackupClient(server.nodes, { RAFT_BACKUPS: bucket, API_TOKEN: "first" });
+  expect(await raftctl(`${backup} --token ${token}`)).toContain("lacks the receipts");
 });
 
 test("during maintenance, a stored admin token reaches no route, and API_TOKEN reaches all", async () => {

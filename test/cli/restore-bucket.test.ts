@@ -4,17 +4,17 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { createProgram } from "../../src/cli/program.ts";
 import { Output } from "../../src/cli/terminal/output.ts";
 
-test("the warning of the server is printed", async () => {
+test("the warning of the server is printed in the words of raftctl", async () => {
   onTestFinished(() => {
     vi.unstubAllGlobals();
     vi.restoreAllMocks();
   });
-  const warning = "This is a backup of the group other.";
+  const warning = "former=true selects it without this warning.";
   const result = { from: "shop", created: 1, replaced: 0, skipped: 0, expired: 0, warning };
   vi.stubGlobal("fetch", async () => Response.json(result));
   vi.spyOn(Output.prototype, "line").mockResolvedValue();
   const note = vi.spyOn(Output.prototype, "note").mockReturnValue();
   const words = "restore --group shop --into shop --url http://localhost --token t".split(" ");
   await createProgram().parseAsync(words, { from: "user" });
-  expect(note).toHaveBeenCalledWith(warning, "yellow");
+  expect(note).toHaveBeenCalledWith("--former selects it without this warning.", "yellow");
 });

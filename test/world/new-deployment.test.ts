@@ -48,6 +48,8 @@ test("health names what awaits its restore, and the application pays only once",
     expect(await findingsOf(project)).toContain("_system awaits_restore");
     await restore("_system");
     expect(await findingsOf(project)).toEqual(["orders._p2.0 awaits_restore", "deployment maintenance"]);
+    // `backup --all-groups` reads the finding here.
+    expect((await project.ask("weur", "GET", "groups/orders._p2.0/cluster")).text).toContain('"code":"awaits_restore"');
 
     const app = new AppWorker(project, "@weur", during);
     await expect(pay(app)).rejects.toThrow("RAFT_MAINTENANCE");

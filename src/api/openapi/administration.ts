@@ -157,7 +157,7 @@ export const backupDescription: ResourceDescription = {
   name: "backups",
   description: "Exports, imports, and backups in the bucket of the deployment.",
   schemas: {
-    Backup: objectOf(backup),
+    Backup: objectOf({ ...backup, "warning?": text }),
     Restored: objectOf({
       backup: text,
       revision: whole,
@@ -176,6 +176,7 @@ export const backupDescription: ResourceDescription = {
         remembered: truth,
       }),
       ...optional({ revision_raised: truth, other_deployment: truth, dry_run: truth, warning: text }),
+      ...optional({ overwritten: whole, undo_revision: whole, source_changed: truth }),
     }),
     Import: objectOf({
       format: nullable(oneOf("export", "lines", "workers-kv", "consul", "etcd")),

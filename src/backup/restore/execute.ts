@@ -18,7 +18,9 @@ import { backUpPendingChanges, betweenBackups, openOwnArchive } from "./pending-
 import { askLeader, readStampMs } from "../archive/present.ts";
 import { Restore, type RestoreOptions, type RestoreResult } from "./restore.ts";
 import { adoptSetup, isUnused, raisedRevision, raiseRevision, regionWarnings } from "./succession.ts";
+import { hasSourceChanged } from "./source-changes.ts";
 import { SystemRestore } from "./system-restore.ts";
+import { markBegun, markFinished } from "./unfinished.ts";
 
 /** Resolves when the state is open, so that a damaged backup is refused before a response begins. `report` settles at the end. */
 export async function executeRestore(
@@ -50,10 +52,35 @@ export async function executeRestore(
   return { restore: await opened.promise, report };
 }
 
+/** The fields of a report about writes that the target does not have afterwards. */
+interface Losses {
+  readonly overwritten?: number;
+  readonly undo_revision?: number;
+  readonly source_changed?: boolean;
+}
+
+/** Whether a restore may replace later values by mistake. A rollback to a chosen state of the same keys is meant to. */
+function mayLoseWrites({ before, earlier, choices, isInPlace, wanted, moment, from }: RestorePlan): boolean {
+  if (before === null || before.keys === 0 || earlier !== null || choices.ifAbsent || choices.exact) return false;
+  const isRollback = isInPlace && choices.prefix.join() === choices.only.join();
+  return (
+    !isRollback || (wanted.timeMs ?? wanted.revision) === undefined || isOfOtherDeployment(moment.backup, from.env)
+  );
+}
+
 async function run(plan: RestorePlan, restore: Restore, system: SystemRestore | null): Promise<object> {
   const { store, archive, before, wanted } = plan;
   const begun = await begin(plan, restore);
-  const write = (): Promise<RestoreResult> => restore.run(begun);
+  const write = async (hasBackup = false): Promise<RestoreResult & Losses> => {
+    const isCounted = system === null && mayLoseWrites(plan);
+    // The restore itself reports a damaged backup.
+    const overwritten = isCounted ? ((await unlessLost(restore.countOverwritten())) ?? 0) : 0;
+    return {
+      ...(await restore.run(begun)),
+      ...(overwritten > 0 && { overwritten, ...(hasBackup && { undo_revision: begun.targetRevision }) }),
+      ...((await hasSourceChanged(plan)) && { source_changed: true }),
+    };
+  };
   if (before === null || plan.choices.dryRun) return reportOf(plan, begun, await write(), system);
   const warnings = [...plan.warnings];
   const setup = before.keys === 0 || plan.earlier !== null ? await archive.setup(plan.moment.backup.id) : null;
@@ -62,6 +89,7 @@ async function run(plan: RestorePlan, restore: Restore, system: SystemRestore | 
   const takesNewest = plan.isInPlace && wanted.timeMs === undefined && wanted.revision === undefined;
   const result = await (takesNewest || isUnused(before) ? write() : betweenBackups(store, warnings, write));
   if (plan.choices.only.length === 0) {
+    if (plan.isInPlace) await markFinished(archive, store.target.env);
     await noteRestored(store.target);
     if (system !== null) await noteAwaitedRestores(store.cluster, store.target.env, system.groups);
   }
@@ -125,6 +153,7 @@ async function begin(plan: RestorePlan, restore: Restore): Promise<Restored> {
   // This record only delays the expiry of the backup, so the restore can do without it.
   if (name === null) await archive.putRestored(backup.id, begun).catch(ignoring("unavailable"));
   if (!succeeds) return { ...begun, isRaised: true };
+  if (plan.isInPlace && only.length + prefix.length === 0) await markBegun(archive, env, begun);
   const setup = isEmpty ? await archive.setup(backup.id) : null;
   if (setup !== null) await adoptSetup(store.cluster, store.target, setup);
   const isRaised = await raiseRevision(store.cluster, store.target, raisedTo, isEmpty);

@@ -32,7 +32,7 @@ export async function backUpPendingChanges(store: StoreClient): Promise<boolean>
 export async function betweenBackups<Result>(
   store: StoreClient,
   warnings: string[],
-  write: () => Promise<Result>,
+  write: (hasBackup: boolean) => Promise<Result>,
 ): Promise<Result> {
   const attempt = (when: string): Promise<boolean> =>
     backUpPendingChanges(store).catch((error: unknown) => {
@@ -41,7 +41,7 @@ export async function betweenBackups<Result>(
       return false;
     });
   const hasBackup = await attempt("before");
-  const result = await write();
+  const result = await write(hasBackup);
   if (hasBackup) await attempt("after");
   return result;
 }

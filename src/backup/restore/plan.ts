@@ -18,6 +18,7 @@ import { adoptEpoch, permittedArchive, readEpoch } from "../archive/open-archive
 import { askLeader, readStampMs } from "../archive/present.ts";
 import type { RestoreOptions } from "./restore.ts";
 import { isUnused } from "./succession.ts";
+import { readUnfinished, unfinishedWarning } from "./unfinished.ts";
 
 export interface RestoreRequest {
   readonly from: Target;
@@ -60,7 +61,11 @@ const rightsEnded =
 
 const newerOfOther = "Another deployment has a newer backup of this group in the bucket, which was not used.";
 
-const ofFormerGroup = "This backup is of a deleted group that had this name. Confirm that with former=true.";
+const ofUnfinishedRestore =
+  "An earlier restore of this group had not finished. This one takes the same state, because the later backups may lack keys.";
+
+const ofFormerGroup =
+  "The group has no such backup of its own, so this one is of a deleted group that had its name. former=true selects it without this warning.";
 
 /**
  * Throws an `ApiError` if the restore is refused. Writes nothing to the target. It may back up the latest changes of the source,
@@ -97,9 +102,12 @@ export async function planRestore(cluster: ClusterClient, request: RestoreReques
   // The archive was opened before the first answer of the group.
   if (isInPlace && (await readEpoch(cluster, written)) !== archive.epoch) throw groupDeleted();
   const attempt = await findAttempt(store, archive, request, firstAttempts);
-  const moment = attempt.earlier?.moment ?? forNewGroup ?? (await momentIn(archive));
+  const found = attempt.earlier?.moment ?? forNewGroup ?? (await momentIn(archive));
   const warnings = hasAdopted ? [rightsEnded] : [];
-  const [newest] = (wanted.timeMs ?? wanted.revision) === undefined ? await archive.list() : [];
+  const takesNewest = (wanted.timeMs ?? wanted.revision) === undefined;
+  const moment =
+    takesNewest && attempt.earlier === null ? await unlessPartial(found, archive, request, isInPlace, warnings) : found;
+  const [newest] = takesNewest ? await archive.list() : [];
   if (newest && newest.deployment !== moment.backup.deployment && isOfOtherDeployment(newest, from.env)) {
     warnings.push(newerOfOther);
   }
@@ -107,7 +115,27 @@ export async function planRestore(cluster: ClusterClient, request: RestoreReques
   return { ...request, ...attempt, source, store, archive, moment, before, isInPlace, mayCreate, warnings };
 }
 
-/** The backups of a deleted group, if its successor has none for the request and the caller may read them. */
+/**
+ * A backup that is made during an unfinished restore has only some keys. A repetition of that restore therefore takes the state of
+ * the first attempt. Any other restore may mean the newest state, and gets a warning.
+ */
+async function unlessPartial(
+  newest: Moment,
+  archive: Archive,
+  { from, choices }: RestoreRequest,
+  isInPlace: boolean,
+  warnings: string[],
+): Promise<Moment> {
+  const begun = archive.isFormer ? null : await readUnfinished(archive, from.env);
+  if (begun === null || begun.id === newest.backup.id || isOfOtherDeployment(newest.backup, from.env)) return newest;
+  const backup = (await archive.list()).find(({ id }) => id === begun.id);
+  if (backup === undefined) return newest;
+  const isRepetition = isInPlace && !choices.exact && choices.only.length + choices.prefix.length === 0;
+  warnings.push(isRepetition ? ofUnfinishedRestore : unfinishedWarning(begun));
+  return isRepetition ? { backup, revision: begun.revision, timeMs: begun.timeMs } : newest;
+}
+
+/** The backups of a deleted group, if its successor has none for the request and the caller may read them. Programs for 0.2.0 rely on that. */
 async function impliedFormer(cluster: ClusterClient, own: Archive, request: RestoreRequest): Promise<Archive | null> {
   const { from, into, wanted, choices, once } = request;
   if (own.epoch === 0 || request.former !== undefined || choices.exact) return null;

@@ -11,10 +11,10 @@ import { bytesFromLatin1, type KeyText, latin1FromBytes } from "../../kv/store/m
 import { emptyTxn, type IdempotencyKey } from "../../cluster/store/idempotency.ts";
 import type { Archive, Restored } from "../archive/archive.ts";
 import type { BackupState, Selection } from "./backup-state.ts";
-import { Comparison, type Expected } from "../import/comparison.ts";
+import { Comparison, contentOf, type Expected } from "../import/comparison.ts";
 import { companionPrefix, companionPrefixes, movedKey, movedPrefix, rootOf } from "../../kv/companions.ts";
 import { isPrivate, isRolledBack, rulesOf } from "../../kv/private-keys.ts";
-import type { Entry } from "../format/entry.ts";
+import { type Entry, entryOf } from "../format/entry.ts";
 import { pagesOf } from "../export/export.ts";
 import { Importer, type ImportOptions, requireClient } from "../import/import.ts";
 import type { ImportCounts } from "../import/import-chunks.ts";
@@ -127,6 +127,18 @@ export class Restore {
     const remembered = begun.parts > 0 || importer.remembered > 0;
     if (remembered && importer.done === importer.remembered) comparison.refuseIfUndone(importer.counts.deleted > 0);
     return { ...importer.counts, differing: comparison.differing, extra, remembered };
+  }
+
+  /** Counts the keys that the group has with another content than the state. Private keys change with those of their users. */
+  async countOverwritten(): Promise<number> {
+    let count = 0;
+    for await (const pairs of this.pairs()) {
+      for (const [expected, item] of pairs) {
+        if (expected === null || item === null || isPrivate(item.key)) continue;
+        if (expected.content !== contentOf(entryOf(item, null))) count += 1;
+      }
+    }
+    return count;
   }
 
   /** Begins with the first object that is not known to be written. */

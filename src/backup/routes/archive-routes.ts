@@ -10,6 +10,7 @@ import { type Backup, lastOf } from "../archive/backup.ts";
 import { withArchiveMemory } from "../archive-memory.ts";
 import { permittedArchive } from "../archive/open-archive.ts";
 import { readBackupPlan } from "../../cluster/backup-plan.ts";
+import { readUnfinished, unfinishedWarning } from "../restore/unfinished.ts";
 import { restoreGroup } from "./restore-route.ts";
 import { backUp, backupTimeoutMs } from "../archive/schedule.ts";
 
@@ -32,7 +33,9 @@ async function makeBackup({ cluster, target }: GroupRequest): Promise<Response> 
   return await withArchiveMemory("imports", patient, async () => {
     const backup = await backUp(cluster, patient, archive, readBackupPlan(target.env));
     await noteBackups(target.env, [backupMade(target.group, archive.epoch)]);
-    return jsonResponse(201, backupJson(backup), undefined);
+    const unfinished = await readUnfinished(archive, target.env);
+    const json = { ...backupJson(backup), ...(unfinished && { warning: unfinishedWarning(unfinished) }) };
+    return jsonResponse(201, json, undefined);
   });
 }
 

@@ -1,6 +1,8 @@
 /** `backup`: saves a group, its partitions or all groups to a file or to the bucket of the server. */
 
 import type { Command } from "commander";
+import { RaftError } from "../../client/index.ts";
+import { inOwnWords } from "../connection.ts";
 import { type Context, contextOf, parseCount } from "../context.ts";
 import { CliError, exitCode } from "../exit.ts";
 import { isStandard, statOf } from "../files/paths.ts";
@@ -33,8 +35,25 @@ export function addBackupCommands(program: Command): void {
 }
 
 function saveAllGroups(command: Command): Promise<void> {
-  const inGroups = (): Promise<void> => forEachGroup(command, (context) => saveToBucket(labelled(context), true));
+  const inGroups = (): Promise<void> => forEachGroup(command, (context) => saveUnlessAwaited(labelled(context)));
   return inGroupsAndObjects(command, inGroups, savingObjects);
+}
+
+/** The backup of a group that awaits its restore would become the newest one, and health would no longer name the group. */
+async function saveUnlessAwaited(context: Context): Promise<void> {
+  const { connection, output } = context;
+  const status = await connection
+    .administer((admin) => admin.status())
+    .catch((error: unknown) => {
+      // The backup reports what is wrong.
+      if (error instanceof RaftError) return null;
+      throw error;
+    });
+  if (status?.health?.findings.some(({ code }) => code === "awaits_restore") !== true) {
+    return await saveToBucket(context, true);
+  }
+  const advice = `Run \`raftctl restore --all-groups\`. To keep it as it is, run \`raftctl --group ${connection.group} backup\`.`;
+  output.note(`The group is left out, because its restore has not finished. ${advice}`, "red");
 }
 
 async function listName(command: Command, flags: BackupFlags): Promise<void> {
@@ -118,6 +137,7 @@ async function saveToBucket({ connection, output }: Context, mayBeEmpty: boolean
   if ((stored.until_keys ?? stored.keys) === 0 && !mayBeEmpty) {
     output.note(`${connection.name} has no keys. Check the name of the group.`, "yellow");
   }
+  if (stored.warning !== undefined) output.note(inOwnWords(stored.warning), "yellow");
   const line = `${keys} saved to the bucket, ${formatBytes(stored.bytes)}`;
   if (asNote) output.note(line);
   else await (output.isJson ? output.json(stored) : output.line(line));
@@ -145,6 +165,21 @@ async function checkFileName(
   }
 }
 
+/** A token with several prefixes can't list the receipts of its own transactions. */
+async function warnOfReceipts({ connection, output }: Context): Promise<void> {
+  const caller = await connection
+    .administer((admin) => admin.whoAmI())
+    .catch((error: unknown) => {
+      // The file is complete without this answer.
+      if (error instanceof RaftError) return null;
+      throw error;
+    });
+  if ((caller?.prefixes.length ?? 0) < 2) return;
+  const cause =
+    "The backup lacks the receipts of this token's transactions, so a repeated one would run again after a restore.";
+  output.note(`${cause} To include them, back up with a token that has no prefixes.`, "yellow");
+}
+
 async function saveToFile(
   path: string,
   flags: BackupFlags,
@@ -153,6 +188,7 @@ async function saveToFile(
 ): Promise<void> {
   const { keys, content, bytes } = await save(path, flags, context, sources);
   if (keys === 0) context.output.note(`The backup is empty: ${context.connection.name} has no such keys.`, "yellow");
+  if ((flags.prefix ?? "") !== "") await warnOfReceipts(context);
   if (isStandard(path, "output")) context.output.note(`${plural(keys, "key")} saved`);
   else if (context.output.isJson) await context.output.json({ file: path, keys, content });
   else await context.output.line(`${plural(keys, "key")} saved to ${path}, ${formatBytes(bytes)}`);

@@ -6,6 +6,7 @@ import { type Command, Option } from "commander";
 import { type ImportResult, RaftError } from "../../client/index.ts";
 import { parsePartition } from "../../client/partition-name.ts";
 import { partitionIndex } from "../../client/partitions.ts";
+import { inOwnWords } from "../connection.ts";
 import { type Context, contextOf, parseCount, parseLifetime, parseName } from "../context.ts";
 import { CliError, exitCode, sentenceOf } from "../exit.ts";
 import { withFile } from "../files/paths.ts";
@@ -13,7 +14,7 @@ import { canAsk, confirm, receivesInput } from "../input.ts";
 import { Attempts } from "../restore/attempts.ts";
 import { restoreFromFile } from "../restore/file-restore.ts";
 import { type WithPart, withParts } from "../restore/partition-file.ts";
-import { reportRestore } from "../restore/report.ts";
+import { lossesOf, reportRestore } from "../restore/report.ts";
 import { showElapsed } from "../terminal/progress.ts";
 import { askOrWarn, importOptionsOf, keysOf, type RestoreFlags, scopeOfFile, storeOf } from "./backup-file.ts";
 import { forEachGroup, forEachPartition, labelled } from "./each-group.ts";
@@ -33,6 +34,8 @@ import { partitionNames } from "./partitions.ts";
 const inputWaitMs = 1000;
 
 const tenantHint = "To move a tenant, restore it from the bucket with --tenant and --only.";
+const moveHint =
+  "Writes of the other deployment after these revisions are missing. If it still runs, close it, run `raftctl backup --all-groups --json` there, and restore again if an until_revision is higher.";
 const renameHint =
   "To rename a tenant, restore it from the bucket with --tenant OLD --into-tenant NEW --only OLD/ --prefix NEW/.";
 
@@ -99,11 +102,16 @@ async function restoreAllGroups(command: Command, id: string, flags: RestoreFlag
     const subject = `the keys of all groups at ${url}, its tokens, and the objects of its planned classes`;
     await confirm(`This replaces ${subject} by their backups.`, flags.yes);
   }
+  let isMove = false;
   const restoreOne = async (context: Context): Promise<void> => {
     const result = await restoreFromBucket(id, { ...flags, into: context.connection.group }, context);
+    isMove ||= result.other_deployment === true;
     await reportRestore(result, flags, labelled(context), true);
   };
-  const inGroups = (): Promise<void> => forEachGroup(command, restoreOne, resumeHint(id, flags));
+  const inGroups = async (): Promise<void> => {
+    await forEachGroup(command, restoreOne, resumeHint(id, flags));
+    if (isMove && flags.time === undefined) contextOf(command).output.note(moveHint, "yellow");
+  };
   await inGroupsAndObjects(command, inGroups, restoringObjects(flags));
 }
 
@@ -138,6 +146,7 @@ async function restoreBucket(command: Command, id: string, flags: RestoreFlags):
     return await restorePartitions(command, id, flags, sources, targets);
   }
   if (!isInPlace) await warnOfPartitions(target);
+  await confirmPreview(flags, target, (own) => restoreFromBucket(id, own, source));
   await reportRestore(await restoreFromBucket(id, flags, source), flags, target);
 }
 
@@ -169,6 +178,7 @@ async function restoreTenant(
     }
     if (hasOwn) source.output.note(`The source is the ordinary group ${from.connection.group}. ${hint}`, "yellow");
   }
+  await confirmPreview(flags, to, restore);
   await reportRestore(await restore(flags), flags, to);
   to.output.note(`into ${targets.length > 0 ? "the partition" : "the group"} ${to.connection.group}`);
 }
@@ -416,6 +426,24 @@ async function confirmExact(
     ? `This replaces ${keys} of ${name} by ${backup}.`
     : `This deletes ${keys} of ${name}, unless the backup of ${from} has them.`;
   await confirm(sentence, yes);
+}
+
+/** At a terminal, asks before a restore whose dry run has warnings. A script gets them with the result. */
+async function confirmPreview(
+  flags: RestoreFlags,
+  target: Context,
+  restore: (flags: RestoreFlags) => Promise<ImportResult>,
+): Promise<void> {
+  if (!canAsk() || flags.exact === true || flags.dryRun === true || flags.continue !== undefined) return;
+  const preview = await restore({ ...flags, dryRun: true }).catch((error: unknown) => {
+    // The restore itself reports it.
+    if (error instanceof RaftError) return null;
+    throw error;
+  });
+  if (preview === null) return;
+  const warnings = lossesOf(preview, true, target);
+  if (preview.warning !== undefined && hasKeys(preview)) warnings.unshift(inOwnWords(preview.warning));
+  if (warnings.length > 0) await confirm(`${warnings.join("\n")}\nRestore anyway?`);
 }
 
 function restoreFromBucket(id: string, flags: RestoreFlags, { connection, output }: Context): Promise<ImportResult> {

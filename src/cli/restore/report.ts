@@ -2,9 +2,28 @@
 
 import type { ImportResult } from "../../client/index.ts";
 import type { RestoreFlags } from "../commands/backup-file.ts";
+import { inOwnWords } from "../connection.ts";
 import { type Context, reportChange } from "../context.ts";
 import { CliError, exitCode } from "../exit.ts";
 import { plural } from "../terminal/format.ts";
+
+/** Names the writes that the target of a restore from the bucket does not have afterwards, with their remedies. */
+export function lossesOf(result: ImportResult, isPreview: boolean, { connection: { group } }: Context): string[] {
+  const { from, overwritten = 0, undo_revision: revision } = result;
+  const losses: string[] = [];
+  if (result.source_changed === true) {
+    const advice = `To take the changes along, stop its writers, run \`raftctl --group ${from} backup\`, and restore again.`;
+    losses.push(`The source ${from} has changed since this backup. ${advice}`);
+  }
+  if (overwritten === 0) return losses;
+  const keys = `${plural(overwritten, "key")} with other content in ${group}, which may be newer`;
+  const undo =
+    revision === undefined
+      ? "`raftctl log KEY` shows the earlier values while the history has them."
+      : `\`raftctl --group ${group} restore --into ${group} --revision ${revision} --only PREFIX\` brings the earlier values back.`;
+  const cause = isPreview ? `The restore would overwrite ${keys}.` : `The restore has overwritten ${keys}. ${undo}`;
+  return [...losses, `${cause} --keep-existing restores only missing keys.`];
+}
 
 /**
  * Throws if the target differs from the backup.
@@ -38,7 +57,8 @@ export async function reportRestore(
     const isEmpty = created + replaced + skipped + expired === 0;
     if (isEmpty && !mayBeEmpty) output.note(`The backup of ${result.from} has no such keys at that time.`, "yellow");
     else if (!output.isJson && !mayBeEmpty) output.note(`from the backup of ${result.from}`);
-    if (!isEmpty && result.warning !== undefined) output.note(result.warning, "yellow");
+    if (!isEmpty && result.warning !== undefined) output.note(inOwnWords(result.warning), "yellow");
+    for (const loss of lossesOf(result, flags.dryRun === true, target)) output.note(loss, "yellow");
   } else if (created + replaced + skipped + expired + deleted === 0 && !mayBeEmpty) {
     const advice =
       result.format === "export" || result.format === "etcd"
