@@ -76,8 +76,7 @@ test("health and backups cover partitions, and a new deployment restores their n
     return { bucket: project.bucket, token: secret };
   });
   for (const groups of [["_system", ...names], names]) {
-    await inProject({ ...byUse, seed: 2 }, async (project) => {
-      Object.assign(project, { bucket });
+    await inProject({ ...byUse, seed: 2, vars: { ...byUse.vars, RAFT_BACKUPS: bucket } }, async (project) => {
       await project.sleep(600_000);
       const restore = async (from: string, into: string): Promise<string> =>
         (await project.ask("weur", "POST", `groups/${from}/restore?into=${into}`)).text;
