@@ -2,7 +2,7 @@
 
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { failure, TestClient } from "./client.ts";
+import { failure, TestClient } from "../client.ts";
 
 interface TxnBody {
   readonly succeeded: boolean;

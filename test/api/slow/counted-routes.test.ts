@@ -2,11 +2,11 @@
 
 import { hash } from "node:crypto";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { operations } from "../../src/api/openapi/document.ts";
-import { systemGroup } from "../../src/env.ts";
-import { faults } from "../cluster/faults.ts";
-import { TestWorker } from "../cluster/test-worker.ts";
-import { useBudget } from "../support/use-budget.ts";
+import { operations } from "../../../src/api/openapi/document.ts";
+import { systemGroup } from "../../../src/env.ts";
+import { faults } from "../../cluster/faults.ts";
+import { TestWorker } from "../../cluster/test-worker.ts";
+import { useBudget } from "../../support/use-budget.ts";
 
 const stalled = () => ({ body: new ReadableStream(), headers: { "content-length": "10" }, duplex: "half" });
 

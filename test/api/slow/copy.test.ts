@@ -1,12 +1,12 @@
 /** Copies and moves: a key travels whole, and none is lost or overwritten unasked. */
 
 import { beforeEach, describe, expect, test } from "vitest";
-import { maxCopiedKeys } from "../../src/cluster/copy/plan.ts";
-import { maxKeyBytes, maxMetadataBytes, maxValueBytes } from "../../src/kv/limits.ts";
-import { trimRules } from "../../src/kv/rules.ts";
-import { maxCommandBytes } from "../../src/node/calls/client-requests.ts";
-import { internalPath } from "../../src/protocol/calls.ts";
-import { failure, TestClient } from "./client.ts";
+import { maxCopiedKeys } from "../../../src/cluster/copy/plan.ts";
+import { maxKeyBytes, maxMetadataBytes, maxValueBytes } from "../../../src/kv/limits.ts";
+import { trimRules } from "../../../src/kv/rules.ts";
+import { maxCommandBytes } from "../../../src/node/calls/client-requests.ts";
+import { internalPath } from "../../../src/protocol/calls.ts";
+import { failure, TestClient } from "../client.ts";
 
 let client: TestClient;
 beforeEach(() => void (client = new TestClient()));

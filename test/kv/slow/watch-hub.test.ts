@@ -8,7 +8,7 @@ import { defaultWatchLimits } from "../../../src/kv/watch/watch-limits.ts";
 import { TestStore } from "../store/harness.ts";
 import { put, remove, txn, watchOf } from "../store/requests.ts";
 import { StoreOver } from "../store/store-over.ts";
-import { Reader } from "./watching.ts";
+import { Reader } from "../watch/watching.ts";
 import { NodeSql } from "../../support/node-sql.ts";
 
 /** A reader whose connection says when it has room. */

@@ -1,12 +1,12 @@
 /** Tests how a request finds the leader, what it retries, and which errors it returns. */
 
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { regions, systemGroup } from "../../src/env.ts";
-import { internalHeader, internalPath } from "../../src/protocol/calls.ts";
-import { type ErrorBody, failure, TestClient } from "../api/client.ts";
-import { FakeNamespace, nodesWithout, regionOf } from "./fake-namespace.ts";
-import { type Fault, faults, on, refuse } from "./faults.ts";
-import { elapse, useVirtualTime } from "./virtual-time.ts";
+import { regions, systemGroup } from "../../../src/env.ts";
+import { internalHeader, internalPath } from "../../../src/protocol/calls.ts";
+import { type ErrorBody, failure, TestClient } from "../../api/client.ts";
+import { FakeNamespace, nodesWithout, regionOf } from "../fake-namespace.ts";
+import { type Fault, faults, on, refuse } from "../faults.ts";
+import { elapse, useVirtualTime } from "../virtual-time.ts";
 
 useVirtualTime();
 
