@@ -47,8 +47,8 @@ async function runQuick(): Promise<Tally> {
 /** The tests in virtual time use the pauses of those in real time. The many small unit tests come last, and keep all cores busy. */
 async function runAll(): Promise<Tally> {
   const tallies = await Promise.all([
-    runLane({ simulated: Math.ceil(cores / 2) }).then(async (tally) => addTallies(tally, await runSmoke())),
-    runLane({ workerd: cores + 1, e2e: cores, unit: cores }),
+    runLane({ simulated: Math.ceil(cores / 2) }),
+    runLane({ workerd: cores + 1, e2e: cores, unit: cores }).then(async (tally) => addTallies(tally, await runSmoke())),
   ]);
   return addTallies(...tallies);
 }

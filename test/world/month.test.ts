@@ -1,12 +1,13 @@
 /** A month in production: daily deploys and a regional fault every other day leave no trace. */
 
 import { assert, expect, test } from "vitest";
+import { extent } from "../support/extent.ts";
 import { epochMs } from "../system/timeline.ts";
 import { dollarsOf } from "./meter.ts";
 import { day, hour, inProject, minute, type Reply, type World } from "./world.ts";
 
 const regions = ["weur", "enam", "eeur"];
-/** Each region meets each of them once. Those from 45 minutes on outlast the patience of the repair. */
+/** In a long run each region meets each of them once. Those from 45 minutes on outlast the patience of the repair. */
 const faults = [
   { kind: "dark", forMs: 45 * minute },
   { kind: "slow", forMs: 20 * minute },
@@ -14,6 +15,8 @@ const faults = [
   { kind: "hanging", forMs: 4 * minute },
   { kind: "failing", forMs: 20 * minute },
 ] as const;
+/** A short run has twelve days, with each fault once. */
+const rounds = extent({ share: 1, all: regions.length });
 
 class Production {
   private readonly project: World;
@@ -96,7 +99,7 @@ class Production {
   }
 }
 
-test("after a month, the clock, the regions, the latency and the daily bill are those of the first day", async () => {
+test("after weeks of faults, the clock, the regions, the latency and the daily bill are those of the first day", async () => {
   await inProject({}, async (project) => {
     const production = new Production(project);
     let returns = 0;
@@ -104,7 +107,7 @@ test("after a month, the clock, the regions, the latency and the daily bill are 
     await production.visit();
     await project.trigger();
     const first = await production.day();
-    for (let count = 0; count < regions.length * faults.length; count += 1) {
+    for (let count = 0; count < rounds * faults.length; count += 1) {
       const [region, { kind, forMs }] = [regions[count % regions.length]!, faults[count % faults.length]!];
       await production.day(async () => {
         project.fail(region, kind);
@@ -114,7 +117,7 @@ test("after a month, the clock, the regions, the latency and the daily bill are 
       await production.day();
     }
     const last = await production.day();
-    expect(returns).toBe(6);
+    expect(returns).toBe(2 * rounds);
     expect(last.layout).toEqual(first.layout);
     expect(last.writeMs / first.writeMs).toBeCloseTo(1, 1);
     expect(last.readMs / first.readMs).toBeCloseTo(1, 1);
