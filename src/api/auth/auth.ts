@@ -1,6 +1,5 @@
 /** Determines what the sender of a request may do. */
 
-import { timingSafeEqual } from "hono/utils/buffer";
 import type { Access } from "../../cluster/access/access.ts";
 import { logAccess } from "../../cluster/access/log.ts";
 import { asOpenRequest } from "../../cluster/access/open-request.ts";
@@ -8,7 +7,7 @@ import type { LookupContext } from "../../cluster/access/record-cache.ts";
 import type { ClusterClient } from "../../cluster/cluster-client.ts";
 import type { KeepAlive } from "../../cluster/routing/transport/node-call.ts";
 import { accessSettingsOf, defaultTimeoutMs } from "../../cluster/target.ts";
-import { readToken, resemblesToken } from "../../cluster/tokens/secret.ts";
+import { matchesSecret, readToken, resemblesToken } from "../../cluster/tokens/secret.ts";
 import { TokenDirectory } from "../../cluster/tokens/token-directory.ts";
 import { UserDirectory } from "../../cluster/users/user-directory.ts";
 import { type Env, hasStore } from "../../env.ts";
@@ -44,7 +43,7 @@ export class Authorizer {
     keepAlive?: KeepAlive,
   ): Promise<Access | undefined> {
     const first = apiToken(env);
-    if (first !== undefined && given !== undefined && (await timingSafeEqual(given, first))) return undefined;
+    if (first !== undefined && given !== undefined && matchesSecret(given, first)) return undefined;
     if (first === undefined && !isOpen(request, env)) {
       throw new ApiError("no_token_configured", closedReason(request, env));
     }
@@ -116,11 +115,11 @@ export function jwtOf(request: Request, given: string | undefined): string | und
 }
 
 /** Whether the request comes from the holder of `API_TOKEN`, or from this machine if that is open. Reads no records. */
-export async function isFromFirstAdmin(request: Request, env: Env): Promise<boolean> {
+export function isFromFirstAdmin(request: Request, env: Env): boolean {
   try {
     const [token, given] = [apiToken(env), bearerOf(request)];
     if (token === undefined) return isOpen(request, env);
-    return given !== undefined && (await timingSafeEqual(given, token));
+    return given !== undefined && matchesSecret(given, token);
   } catch (error) {
     if (error instanceof ApiError) return false;
     throw error;

@@ -20,9 +20,9 @@ export const probeRoutes = [resource("/readyz", { GET: readiness }), resource("/
 const isOfDeployment = (c: ApiContext): boolean => !c.req.path.startsWith("/v1/groups/");
 
 /** Needs no token and accepts any parameters, because probes may add some. */
-async function liveness({ c, cluster }: RouteCall): Promise<Response> {
+function liveness({ c, cluster }: RouteCall): Response {
   // Others do not see the position of the group.
-  const isKnown = await isFromFirstAdmin(c.req.raw, c.env);
+  const isKnown = isFromFirstAdmin(c.req.raw, c.env);
   return jsonResponse(200, { status: "ok" }, isKnown ? cluster.lastPosition(defaultGroup) : undefined);
 }
 

@@ -44,9 +44,15 @@ export async function digestOf(text: string): Promise<string> {
   return encodeHex(await sha256(text));
 }
 
-/** Takes the same time wherever two digests differ. */
-export function equalDigests(one: string, other: string): boolean {
-  let difference = one.length ^ other.length;
-  for (let at = 0; at < other.length; at += 1) difference |= one.charCodeAt(at) ^ other.charCodeAt(at);
+/**
+ * Compares what a caller has sent with a secret, or their digests. The steps depend only on the length of `given`, so the time
+ * reveals neither the length of the secret nor the first difference. A short secret is read in circles, because a read
+ * beyond its end would take another path through the engine.
+ */
+export function matchesSecret(given: string, secret: string): boolean {
+  let difference = given.length ^ secret.length;
+  for (let at = 0; at < given.length; at += 1) {
+    difference |= given.charCodeAt(at) ^ secret.charCodeAt(at % secret.length);
+  }
   return difference === 0;
 }

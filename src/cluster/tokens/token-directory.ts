@@ -5,7 +5,7 @@ import { ApiError } from "../errors.ts";
 import { logAccess } from "../access/log.ts";
 import { type LookupContext, RecordCache } from "../access/record-cache.ts";
 import type { Target } from "../target.ts";
-import { digestOf, equalDigests, type ReadToken } from "./secret.ts";
+import { digestOf, matchesSecret, type ReadToken } from "./secret.ts";
 import { TokenNames } from "./token-names.ts";
 import { accessOf, type TokenRecord, TokenStore } from "./token-store.ts";
 
@@ -53,7 +53,7 @@ export class TokenDirectory extends RecordCache<Known> {
 
 /** Null if the secret with this digest is valid. */
 function mistakeIn({ secrets, expiresAtMs }: TokenRecord, digest: string, nowMs: number): string | null {
-  const valid = secrets.filter(({ sha256, untilMs }) => equalDigests(sha256, digest) && (untilMs ?? Infinity) > nowMs);
+  const valid = secrets.filter(({ sha256, untilMs }) => matchesSecret(digest, sha256) && (untilMs ?? Infinity) > nowMs);
   if (valid.length === 0) return "wrong_secret";
   return expiresAtMs !== null && expiresAtMs <= nowMs ? "expired" : null;
 }

@@ -2,7 +2,7 @@
 
 import { decodeBase64Url, encodeBase64Url } from "../../bytes/base64.ts";
 import { encodeHex } from "../../bytes/digest.ts";
-import { digestOf, equalDigests } from "../tokens/secret.ts";
+import { digestOf, matchesSecret } from "../tokens/secret.ts";
 
 /** Of the secret that follows from a password, only a digest is stored. */
 export interface StoredPassword {
@@ -41,7 +41,7 @@ export async function hashPassword(password: string): Promise<StoredPassword> {
 /** Takes as long for a user without a password. Returns the secret of the user's token, or undefined. */
 export async function checkPassword(password: string, stored: StoredPassword | null): Promise<string | undefined> {
   const secret = await secretOf(password, stored ?? { salt: "", iterations: presentIterations });
-  return stored !== null && equalDigests(stored.sha256, await digestOf(secret)) ? secret : undefined;
+  return stored !== null && matchesSecret(await digestOf(secret), stored.sha256) ? secret : undefined;
 }
 
 /** The secret changes only with the password. The tag differs between users, so that one can't renew the token of another. */

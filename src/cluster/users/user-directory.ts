@@ -6,7 +6,7 @@ import { logAccess } from "../access/log.ts";
 import { type LookupContext, RecordCache } from "../access/record-cache.ts";
 import { StoreClient } from "../store/store.ts";
 import type { Target } from "../target.ts";
-import { digestOf, equalDigests } from "../tokens/secret.ts";
+import { digestOf, matchesSecret } from "../tokens/secret.ts";
 import { checkPassword, tagOf, type UserToken, writeUserToken } from "./password.ts";
 import { accessOfUser, type GroupUsers, type KeyRights, rightsOfRoles, scopeOfUser, type User } from "./record.ts";
 import { findUsers } from "./user-store.ts";
@@ -61,9 +61,9 @@ export class UserDirectory extends RecordCache<FoundUsers> {
   async authorize({ name, secret, tag }: UserToken, group: string, context: LookupContext): Promise<Access> {
     const digest = await digestOf(secret);
     const accessIn = async (record: FoundUsers | undefined): Promise<Access | undefined> => {
-      if (record?.enabled !== true || !equalDigests(await tagOf(name, record.tokenSalt), tag)) return undefined;
+      if (record?.enabled !== true || !matchesSecret(tag, await tagOf(name, record.tokenSalt))) return undefined;
       const user = record.users.find((one) => one.name === name);
-      const isRight = equalDigests(user?.password?.sha256 ?? "", digest);
+      const isRight = matchesSecret(digest, user?.password?.sha256 ?? "");
       if (user === undefined || !isRight) return undefined;
       const rights = accessOfUser(group, user, this.rightsOf(user, record));
       return { ...rights, epochs: new Map(record.epoch > 0 ? [[group, record.epoch]] : []) };

@@ -63,7 +63,7 @@ export function liveWorker(subject: Subject): Handlers<LiveEnv> {
       const route = routes.get(`${request.method} ${name}`);
       if (route === undefined) return await application(request);
       const serve = async (given: Request): Promise<Response | undefined> => {
-        if (!(await isFromFirstAdmin(given, env))) return undefined;
+        if (!isFromFirstAdmin(given, env)) return undefined;
         try {
           return await route({ request: given, env, context, subject, operands: segments.map(decodeURIComponent) });
         } catch (error) {

@@ -1,11 +1,10 @@
 /** etcd's Auth service without its users and roles: who a caller is, and whether users can authenticate. */
 
-import { timingSafeEqual } from "hono/utils/buffer";
 import { apiToken } from "../../api/auth/auth.ts";
 import type { Access } from "../../cluster/access/access.ts";
 import { ApiError } from "../../cluster/errors.ts";
 import { StoreClient } from "../../cluster/store/store.ts";
-import { readToken } from "../../cluster/tokens/secret.ts";
+import { matchesSecret, readToken } from "../../cluster/tokens/secret.ts";
 import { drawSalt } from "../../cluster/users/password.ts";
 import { accessOfUser, noUsers, rightsOfRoles, rootRole } from "../../cluster/users/record.ts";
 import { type Call, type HeaderResponse, onlyHeader } from "../call.ts";
@@ -41,7 +40,7 @@ async function knownToken({ authorizer, target }: Call, given: string): Promise<
     return { token: given, access: await authorizer.tokens.authorize(token, target).catch(refuseWrong) };
   }
   const first = apiToken(env);
-  return first !== undefined && (await timingSafeEqual(given, first)) ? { token: given, access: undefined } : undefined;
+  return first !== undefined && matchesSecret(given, first) ? { token: given, access: undefined } : undefined;
 }
 
 async function tokenOfUser({ authorizer, target }: Call, name: string, password: string): Promise<Credential> {

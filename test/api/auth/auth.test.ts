@@ -1,6 +1,6 @@
 /** Authorization of requests. */
 
-import { describe, expect, test, vi } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { type ErrorBody, failure, TestClient } from "../client.ts";
 import { FakeNamespace } from "../../cluster/fake-namespace.ts";
 
@@ -21,6 +21,8 @@ describe("with a token", () => {
     "Bearer secret-2",
     "Bearer secret-",
     "Bearer secret-11",
+    "Bearer secret-1secret-1",
+    "Bearer Secret-1",
     "Bearer SECRET-1",
     "Bearer secret-1 secret-1",
     "Basic secret-1",
@@ -31,6 +33,13 @@ describe("with a token", () => {
     expect(response.headers.get("www-authenticate")).toMatch(/^Bearer/);
     expect(await failure(response)).toEqual({ status: 401, code: "unauthorized", ambiguous: false });
     expect(client.nodes.calls).toEqual([]);
+  });
+
+  test("a request with it computes no digest", async () => {
+    const digest = vi.spyOn(crypto.subtle, "digest");
+    onTestFinished(() => digest.mockRestore());
+    expect((await withToken().get("/v1/kv", { authorization: "Bearer secret-1" })).status).toBe(200);
+    expect(digest).not.toHaveBeenCalled();
   });
 
   test("a wrong token is told from a missing one", async () => {
