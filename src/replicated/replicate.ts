@@ -27,7 +27,7 @@ export abstract class Wrapped<Plain = unknown> extends DurableObject<unknown> {
       version: 1,
       reads: [],
       deletes: new.target.deletes,
-      construct: () => new Class(ctx as never, env as never),
+      construct: (own = ctx) => new Class(own as never, env as never),
     });
     const overridden = Object.getOwnPropertyNames(new.target.prototype).find((name) =>
       isCallable(sample, Object.prototype, name),

@@ -18,8 +18,8 @@ export interface DeferredCall {
   refuse(error: Error): void;
   /** What it will take of the isolate's memory, if the library makes it. */
   readonly bytes?: number;
-  /** Whether it only responds to a caller, and so needs no proof of leadership. */
-  readonly isReply?: boolean;
+  /** Whether it is a chunk of an outgoing call that has left. Such calls are not fenced, so it needs no proof of leadership. */
+  readonly isUpload?: boolean;
 }
 
 /** Both gates stay shut once their instance is dropped. */

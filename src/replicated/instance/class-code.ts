@@ -23,7 +23,8 @@ export interface ClassDefinition {
   readonly setupRuns?: SetupRuns | undefined;
   readonly reads: readonly string[];
   readonly deletes: readonly string[];
-  readonly construct: () => object;
+  /** @param own replaces the platform's context */
+  readonly construct: (own?: DurableObjectState) => object;
 }
 
 export class ClassCode implements ClassConstructor {

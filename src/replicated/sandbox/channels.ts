@@ -9,11 +9,6 @@ type Callback = (...args: unknown[]) => unknown;
 /** The sides of transform streams whose length is unknown. */
 export const transformed = new WeakSet<object>();
 
-/** The call itself has shown that this node leads. */
-function committed(gates: Gates): Promise<void> {
-  return whenReleased(gates, () => undefined, true);
-}
-
 /**
  * Returns a stream whose chunks and end each wait for the writes before them. A body from the runtime stays as it is: the class
  * does not feed it, and R2 needs the length that only the original knows.
@@ -23,7 +18,7 @@ export function gatedUpload(gates: Gates, stream: ReadableStream): ReadableStrea
   const [instance, inContext, reader] = [presentInstance(), keepContext(), stream.getReader()];
   const pull = async (controller: ReadableStreamDefaultController): Promise<void> => {
     const next = await reader.read();
-    await committed(gates);
+    await whenReleased(gates, () => undefined, true);
     if (next.done) controller.close();
     else controller.enqueue(next.value);
   };
@@ -69,7 +64,7 @@ export function gatedCallback(gates: Gates, value: object, hooks: CallbackHooks)
     try {
       return hooks.outgoing(await work());
     } finally {
-      await committed(gates);
+      await whenReleased(gates, () => undefined);
     }
   };
   const run = (work: () => unknown): Promise<unknown> => unlessDropped(instance, () => inContext(() => inTurn(work)));

@@ -38,14 +38,14 @@ export async function arrive<Value>(gates: Gates, promise: PromiseLike<Value>): 
 export function whenReleased<Result>(
   gate: OutputGate,
   work: (callQueue?: CallQueue) => Result | Promise<Result>,
-  isReply = false,
+  isUpload = false,
 ): Promise<Result> {
   const { promise, resolve, reject } = Promise.withResolvers<Result>();
   const refuse = (reason: Error): void => {
     promise.catch(() => undefined);
     reject(reason);
   };
-  gate.hold({ make: (callQueue) => resolve(outsideRuns(() => work(callQueue))), refuse, isReply });
+  gate.hold({ make: (callQueue) => resolve(outsideRuns(() => work(callQueue))), refuse, isUpload });
   return promise;
 }
 

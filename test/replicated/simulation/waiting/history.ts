@@ -16,6 +16,7 @@ export const promises = {
   committed: "nothing leaves before its commit",
   dropped: "an instance meets only the rows that it has left",
   fresh: "a call sees all that was acknowledged before it",
+  current: "a result shows all that was acknowledged before the end of a wait",
   ends: "a call ends with its result, or with an error that a fault explains",
   reads: "a read adds no entry",
   alarms: "an alarm runs at least once",
@@ -53,6 +54,8 @@ export class History {
   private writer: object | null = null;
   /** The turns of which the outside has learned, by the program or the step that has shown them. */
   private readonly shown = new Map<string, readonly number[]>();
+  /** The steps that have met other rows than the latest acknowledged ones. A deposed leader may run them, but not return their results. */
+  private readonly stale = new Set<string>();
   private readonly fail: (error: Error) => void;
 
   constructor(fail: History["fail"]) {
@@ -78,6 +81,10 @@ export class History {
     this.demand("dropped", fits, `${step} follows turn ${inField}, and finds ${stored.join(" and ")}`);
   }
 
+  read(step: string, head: number): void {
+    if (head < this.acknowledged && head !== this.restored) this.stale.add(step);
+  }
+
   /** Call it when an outgoing call leaves that the class has made after this turn. */
   released(step: string, turn: number, nodes: readonly { readonly sql: Sql }[]): void {
     const select = "SELECT 1 FROM raft_log WHERE instr(entries, CAST(? AS BLOB))";
@@ -93,6 +100,8 @@ export class History {
   returned(program: string, heads: readonly number[], known: number): void {
     const [first = 0] = heads;
     this.demand("fresh", first >= known || first === this.restored, `${program} has seen turn ${first} after ${known}`);
+    const stale = heads.findIndex((_, at) => at > 0 && this.stale.has(`${program}.${at}`));
+    this.demand("current", stale < 0, `${program}.${stale} has returned turn ${heads[stale]}`);
     this.acknowledged = Math.max(this.acknowledged, ...heads);
     this.shown.set(program, heads);
   }

@@ -49,6 +49,29 @@ export const mutants: readonly (Mutant & { readonly breaks: string })[] = [
       }),
   },
   {
+    name: "code without an async context counts as code of the present instance",
+    breaks: promises.dropped,
+    withinSeeds: 10,
+    install: () =>
+      patchMethod(Access.prototype, "inTurn", (self, inputs, original) => {
+        const isUnknown = presentRun() === (self as unknown as Access).life?.unknownRun;
+        const hasNext = outsideRuns(() => self["life"]) !== undefined;
+        return isUnknown && hasNext ? outsideRuns(() => original(...inputs)) : original(...inputs);
+      }),
+  },
+  {
+    name: "the result of a later turn that has only read needs no proof of leadership",
+    breaks: promises.current,
+    withinSeeds: 10,
+    install: () =>
+      patchMethod(Life.prototype, "committed", (self, _, original) => {
+        const [{ held }, { length }] = [self as unknown as Life, (self as unknown as Life).held];
+        const result = original();
+        if (held.length > length) Object.assign(held[length]!, { isUpload: true });
+        return result;
+      }),
+  },
+  {
     name: "only the leader's memory has the result of a call that has waited",
     breaks: promises.ends,
     withinSeeds: 10,

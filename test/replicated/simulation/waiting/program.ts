@@ -4,9 +4,10 @@ import type { Random } from "../../../sim/random.ts";
 
 /**
  * The library does not see the end of `unseen`. `sync` is followed by a way out that it does not know. `other` ends within the turn
- * of another call, as a long poll does. `block` awaits the service in `blockConcurrencyWhile`, and has its turn there.
+ * of another call, as a long poll does. `block` awaits the service in `blockConcurrencyWhile`, and has its turn there. `listener` has its
+ * turn in a callback without an async context.
  */
-export const waits = ["service", "timer", "unseen", "sync", "other", "block"] as const;
+export const waits = ["service", "timer", "unseen", "sync", "other", "block", "listener"] as const;
 
 export interface Step {
   /** What precedes the turn. */
@@ -46,6 +47,6 @@ export function writing(name: string, between: readonly Step["wait"][] = [], del
   return { name, steps: [null, ...between].map((wait) => ({ wait, delayMs, rows: 1 })) };
 }
 
-export function reading(name: string): Program {
-  return { name, steps: [{ wait: null, delayMs: 0, rows: 0 }] };
+export function reading(name: string, between: readonly Step["wait"][] = [], delayMs = 0): Program {
+  return { name, steps: [null, ...between].map((wait) => ({ wait, delayMs, rows: 0 })) };
 }

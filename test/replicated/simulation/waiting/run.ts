@@ -18,6 +18,7 @@ export async function run(seed: number, listener?: Listener): Promise<RunResult>
     await play(scene);
     await settle(scene);
     await readWithoutEntries(scene);
+    await waitPastElection(scene);
     await [loseFinalResponse, sendSnapshot, restore, loseEntry][seed % 4]!(scene);
     await settle(scene);
   } catch (error) {
@@ -102,6 +103,18 @@ async function readWithoutEntries(scene: Scene): Promise<void> {
   scene.history.demand("reads", scene.leader.lastIndex === lastIndex, "the log has grown");
 }
 
+/** Calls that only read resume at a leader that is cut off, when its successor has acknowledged a write. Their callers still reach it. */
+async function waitPastElection(scene: Scene): Promise<void> {
+  const wait = scene.random.pick(["timer", "unseen", "listener"] as const);
+  const outcomes = [1000, 2000, 4000].map((delayMs) => scene.call(reading(`past${delayMs}`, [wait], delayMs)));
+  await scene.pass(100);
+  disturb(scene, scene.leader, "cut");
+  await scene.succeeded("a write of the next leader", scene.call(writing("successor")));
+  await scene.ended(outcomes);
+  scene.deployment.heal();
+  await scene.pass(5000);
+}
+
 /** The last turn commits, but its result never reaches the caller. Its node then responds again, or is lost. */
 async function loseFinalResponse(scene: Scene): Promise<void> {
   for (const fate of ["healed", "down"] as const) {
@@ -119,7 +132,7 @@ async function loseFinalResponse(scene: Scene): Promise<void> {
 /** Leaves calls of the present instance that resume during the next seconds. */
 async function leaveWaiting(scene: Scene): Promise<void> {
   for (const delayMs of [30, 300, 3000]) {
-    for (const wait of ["timer", "unseen"] as const) {
+    for (const wait of ["timer", "unseen", "listener"] as const) {
       scene.call(writing(`${wait}${delayMs}`, [wait, "service"], delayMs));
     }
   }

@@ -1,5 +1,6 @@
 /** A plain class that runs programs, and reports each turn to a history that no fault can reach. */
 
+import { outsideRuns } from "../../../../src/replicated/sandbox/late-code.ts";
 import type { Timeline } from "../../../system/timeline.ts";
 import { serviceUrl } from "../generated.ts";
 import { type History, markOf } from "./history.ts";
@@ -61,9 +62,19 @@ export class Waiter {
     if (step.wait === "block") {
       return await this.#ctx.blockConcurrencyWhile(() => this.#take(name, { ...step, wait: "service" }));
     }
+    if (step.wait === "listener") return await this.#listen(name, step);
     if (step.wait !== null) await this.#wait(name, step);
     this.#compareFields(name);
+    this.#outside.history.read(name, this.#head);
     return step.rows === 0 ? this.#head : await this.#write(name, step);
+  }
+
+  #listen(name: string, step: Step): Promise<number> {
+    const { timeline } = this.#outside;
+    return new Promise((resolve) => {
+      const listener = (): void => resolve(this.#take(name, { ...step, wait: null }));
+      timeline.after(step.delayMs, timeline.current, () => outsideRuns(listener));
+    });
   }
 
   async #wait(name: string, { wait, delayMs }: Step): Promise<void> {

@@ -1,0 +1,53 @@
+/**
+ * Gives each instance of a wrapped class a `ctx` of its own.
+ *
+ * The runtime calls some callbacks without an async context, such as the listeners of a signal. Only the `ctx` through which such
+ * code reaches the object shows which instance it belongs to. As in a plain object, that of an ended instance no longer works.
+ */
+
+import { type InContext, presentRun, runAs } from "../sandbox/late-code.ts";
+import { openIterator } from "../tables/open-iterator.ts";
+import type { Life } from "./life.ts";
+
+/** @param ctx is shared by all instances, and finds their code by its async context */
+export function ownContext(ctx: DurableObjectState, life: Life): DurableObjectState {
+  const asOwner: InContext = (work) =>
+    presentRun() === undefined || life.isOver ? runAs(life.unknownRun, work) : work();
+  const { storage } = ctx;
+  const list = (options?: SyncKvListOptions): Iterable<unknown> => {
+    const entries = asOwner(() => storage.kv.list(options)[Symbol.iterator]());
+    return openIterator(() => asOwner((): unknown => entries.next().value));
+  };
+  const transaction = (work: (open: DurableObjectTransaction) => Promise<unknown>): Promise<unknown> =>
+    asOwner(() => storage.transaction((open) => work(derive(open, asOwner))));
+  const [sql, kv] = [derive(storage.sql, asOwner), derive(storage.kv, asOwner, { list })];
+  return derive(ctx, asOwner, { storage: derive(storage, asOwner, { sql, kv, transaction }) });
+}
+
+/**
+ * Returns an object that inherits from `source`, because the constructor of `DurableObject` accepts no proxy. A library can replace its
+ * members without an effect on later instances.
+ */
+function derive<Source extends object>(source: Source, asOwner: InContext, replaced: object = {}): Source {
+  const derived = Object.create(source) as Source;
+  const define = (name: string, value: unknown): void =>
+    void Object.defineProperty(derived, name, { value, writable: true, configurable: true });
+  for (const [name, { value, enumerable = false }] of membersOf(source)) {
+    const get = (): unknown => asOwner(() => Reflect.get(source, name));
+    Object.defineProperty(derived, name, { get, set: (next) => define(name, next), enumerable, configurable: true });
+    if (Object.hasOwn(replaced, name)) define(name, Reflect.get(replaced, name));
+    else if (typeof value === "function") {
+      const apply = (method: () => unknown, _: unknown, args: unknown[]): unknown =>
+        asOwner((): unknown => Reflect.apply(method, source, args));
+      define(name, new Proxy(value as () => unknown, { apply }));
+    }
+  }
+  return derived;
+}
+
+/** Includes inherited ones, because the platform's members refuse any receiver but their own object. */
+function membersOf(source: object | null): Map<string, PropertyDescriptor> {
+  if (source === null || source === Object.prototype) return new Map();
+  const own = Object.entries(Object.getOwnPropertyDescriptors(source)).filter(([name]) => name !== "constructor");
+  return new Map([...membersOf(Object.getPrototypeOf(source) as object | null), ...own]);
+}
