@@ -34,7 +34,8 @@ function derive<Source extends object>(source: Source, asOwner: InContext, repla
     void Object.defineProperty(derived, name, { value, writable: true, configurable: true });
   for (const [name, { value, enumerable = false }] of membersOf(source)) {
     const get = (): unknown => asOwner(() => Reflect.get(source, name));
-    Object.defineProperty(derived, name, { get, set: (next) => define(name, next), enumerable, configurable: true });
+    const set = (next: unknown): void => define(name, next);
+    Object.defineProperty(derived, name, { get, set, enumerable, configurable: true });
     if (Object.hasOwn(replaced, name)) define(name, Reflect.get(replaced, name));
     else if (typeof value === "function") {
       const apply = (method: () => unknown, _: unknown, args: unknown[]): unknown =>
