@@ -52,7 +52,7 @@ async function loadCalls(): Promise<readonly Figure[]> {
 
 function describeTargets(figure: Figure, values: readonly number[], targets: Figure["targets"]): string {
   const { unit } = figure;
-  if (targets === undefined) return "";
+  if (targets === undefined || targets.length === 0) return "";
   const isRate = unit === "a second" || unit === "MB/s";
   const holds = targets.every((target, at) => (isRate ? 1 : -1) * ((values[at] ?? Number.NaN) - target) >= 0);
   return `${format(targets, figure)}${holds ? "" : ", missed"}`;

@@ -1,4 +1,4 @@
-/** What callers in Europe notice when the leader or its region fails, and whether a healthy group stays calm. */
+/** What callers in Europe notice when a region is sick or hangs, and whether a healthy group stays calm. */
 
 import { commits } from "../../src/emulator/network/rules.ts";
 import type { Fault } from "./map-network.ts";
@@ -6,13 +6,11 @@ import { atRandom, begin, every, type Figure, quantile, repeat, restMs, served, 
 import { type Answer, User } from "./user.ts";
 import { inWorld, type World } from "./world.ts";
 
-const nodes = ["n1", "n2", "n3"];
 const intervalMs = 200;
 const slowWriteMs = 250;
 
 function strike(world: World, fault: Fault, node = "n1"): void {
   world.network.faults.set(world.placeOf(`default/${node}`), fault);
-  if (fault === "down") world.object(`default/${node}`).crash();
 }
 
 /** Every other run has an `Idempotency-Key`. */
@@ -22,36 +20,6 @@ function writeOf(user: User, seed: number, number: number): Promise<Answer> {
 
 function failuresIn(answers: readonly Answer[]): number {
   return answers.filter(({ status }) => status >= 300).length;
-}
-
-/** The longest time without an acknowledgement, and the failed writes, at five writes a second. The worst of 30 runs. */
-function failover(name: string, targetMs: number, fail: (world: World, renewIsolate: () => void) => void): Figure {
-  const play = async (world: World): Promise<readonly [gapMs: number, failures: number]> => {
-    world.timeline.isTracing = false;
-    await begin(world);
-    let user = await warm(world, "eu");
-    void world.sleep(1000 + world.random.next() * 500).then(() => fail(world, () => (user = new User(world, "eu"))));
-    const timesMs: number[] = [];
-    const write = async (number: number): Promise<Answer> => {
-      const answer = await writeOf(user, world.settings.seed, number);
-      if (answer.status < 300) timesMs.push(world.nowMs);
-      return answer;
-    };
-    const answers = await every(world, () => intervalMs, 70, write);
-    return [Math.max(...timesMs.slice(1).map((atMs, at) => atMs - (timesMs[at] ?? 0))), failuresIn(answers)];
-  };
-  return {
-    name: `${name}: longest gap, failed writes`,
-    unit: "ms",
-    targets: [targetMs, 0],
-    measure: async (conditions) => {
-      const runs = await repeat(30 * conditions.scale, (seed) => inWorld({ ...conditions, seed }, play));
-      const gaps = runs.map(([gapMs]) => gapMs);
-      const values = [Math.max(...gaps), Math.max(...runs.map(([, failures]) => failures))];
-      const trace = runs.map(([gapMs, failures], seed) => `seed ${seed}: ${gapMs.toFixed(0)} ms, ${failures} failed`);
-      return { values, detail: `median gap ${quantile(gaps, 0.5).toFixed(0)} ms`, trace };
-    },
-  };
 }
 
 /** The median of the writes from 5 s to 20 s after the fault, and all that fail. */
@@ -143,14 +111,8 @@ function addTails(world: World): void {
 }
 
 export const faults: readonly Figure[] = [
-  failover("the leader is down", 1000, (world) => strike(world, "down")),
-  failover("its region hangs", 1500, (world) => strike(world, "hanging")),
-  failover("a deploy over 10 s", 700, (world, renewIsolate) => {
-    const restarts = nodes.map((node) => () => world.object(`default/${node}`).crash());
-    for (const restart of [...restarts, renewIsolate]) void world.sleep(world.random.next() * 10_000).then(restart);
-  }),
-  sickLeader("its region fails 30% of the calls", "failing"),
-  sickLeader("its region adds up to 600 ms", "slow"),
+  sickLeader("the leader's region fails 30% of the calls", "failing"),
+  sickLeader("the leader's region adds up to 600 ms", "slow"),
   inOutage("first write of a new group while a region hangs", 10_000, (world) => {
     strike(world, "hanging");
     return new User(world, "eu").put();

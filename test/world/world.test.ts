@@ -7,6 +7,7 @@ import { PlatformError } from "../system/exchange.ts";
 import type { Delivery, Passage } from "../system/network.ts";
 import { costs } from "./costs.ts";
 import { faults } from "./faults.ts";
+import { figures as failovers } from "./figures/failovers.ts";
 import { latencies } from "./latencies.ts";
 import type { Place } from "./map.ts";
 import { begin, every, restMs, served, warm } from "./scenes.ts";
@@ -30,10 +31,12 @@ test.each([
   ["linearizable read, map B", [85, 100, 245]],
   ["stale read, new isolate, map B", [11, 19, 27]],
   ["lock: hand-over", [80, 165, 250]],
-  ["the leader is down", [1000, 0]],
-  ["its region hangs", [1900, 0]],
-  ["its region fails 30% of the calls", [179, 0]],
-  ["its region adds up to 600 ms", [179, 0]],
+  ["failover, a deploy at once, near", [500]],
+  ["failover, a deploy at once, far", [1100]],
+  ["failover, the leader is down, near", [1000]],
+  ["failover, the leader hangs, near", [1900]],
+  ["the leader's region fails 30% of the calls", [179, 0]],
+  ["the leader's region adds up to 600 ms", [179, 0]],
   ["first write of a new group while a region hangs", [4500]],
   ["write to a resting group while its leader's region hangs", [1200]],
   ["second stale read while the nearest node hangs", [30]],
@@ -43,7 +46,7 @@ test.each([
   ["a month of one write a minute", [1.3]],
   ["rows that a cold read reads", [1000]],
 ])("%s stays within %j", async (name, bounds) => {
-  const figure = [...latencies, ...faults, ...costs].find((one) => one.name.startsWith(name))!;
+  const figure = [...latencies, ...failovers, ...faults, ...costs].find((one) => one.name.startsWith(name))!;
   const { values } = await figure.measure(conditions);
   for (const [at, bound] of bounds.entries()) expect(values[at]).toBeLessThanOrEqual(bound);
 });

@@ -1,35 +1,187 @@
-/** The latencies of a group that is busy with the writes of other callers. */
+/** The latencies, prices and rates of a group that is busy with the writes of several isolates. */
 
-import { atRandom, every, type Figure, quantile } from "../scenes.ts";
+import { maps, placesOf, roundTripMs } from "../map.ts";
+import { atRandom, type Conditions, every, type Figure, type Measured, namedToken, quantile } from "../scenes.ts";
 import { onStage } from "../stage.ts";
+import { fetchOfIsolate } from "../transports.ts";
+import type { World } from "../world.ts";
 
-const seconds = 30;
-const samplesPerSecond = 10;
+const keys = 1000;
+const value = "v".repeat(100);
+const largeBytes = 100_000;
+const largeValue = "v".repeat(largeBytes);
+const readsPerSecond = 30;
+const kept = { RAFT_HISTORY: { keepRevisions: keys }, RAFT_LOG: { keepEntries: keys } };
 
-/** The puts come from all three places, at random times. Reads are sent in addition. */
+/** The calls with successive numbers come from the isolates in turn. */
+type Call = (number: number) => Promise<unknown>;
+
+function putsOf(stage: World, text = value): Call {
+  return (number) => stage.worker(number).request((raft) => raft.put(`k${number % keys}`, text));
+}
+
+function readsOf(stage: World): Call {
+  return (number) => stage.worker(number).request((raft) => raft.get(`k${number % keys}`));
+}
+
+async function putsWithToken(stage: World): Promise<Call> {
+  const options = { url: "http://localhost", token: await namedToken(stage) };
+  const routes = stage.workers.map((_, at) => fetchOfIsolate(stage, placesOf(stage.settings.map)[at % 3]!));
+  return (number) =>
+    stage
+      .worker(number)
+      .modules.connect({ ...options, fetch: routes[number % routes.length]! })
+      .put(`k${number % keys}`, value);
+}
+
+/** Starts the calls at random times, and returns their durations. */
+function send(stage: World, call: Call, perSecond: number, count: number): Promise<readonly number[]> {
+  return every(stage, atRandom(stage, perSecond), count, (number) => stage.timed(() => call(number)));
+}
+
+function mediansByPlace(timesMs: readonly number[]): Measured {
+  const byPlace = [0, 1, 2].map((place) => timesMs.filter((_, at) => at % 3 === place));
+  return {
+    values: byPlace.map((all) => quantile(all, 0.5)),
+    detail: `p95 ${byPlace.map((all) => quantile(all, 0.95).toFixed(0)).join(" / ")} ms`,
+  };
+}
+
+/** The history is full from the start, so the group deletes as much as it adds. */
+function inOldGroup(conditions: Conditions, isolates: number, scene: (stage: World) => Promise<Measured>) {
+  return onStage({ ...conditions, isolates, isAged: true, vars: kept }, async (stage) => {
+    const puts = Array.from({ length: keys }, () => ({ put: { key: "old", value: "" } }));
+    await stage.other.request((raft) => raft.batch(puts));
+    return await scene(stage);
+  });
+}
+
+/** The bounds for map A with commits of 15 ms, and for map C with commits of 32 ms. */
+function boundsOn(onA: readonly number[], onC: readonly number[] = []): Pick<Figure, "targetsOn"> {
+  const bounds: Record<string, readonly number[]> = { "A 15": onA, "C 32": onC };
+  return { targetsOn: ({ map, commitMs }) => bounds[`${map} ${commitMs}`] ?? [] };
+}
+
+/** The reads are sent in addition to the puts. */
 function latency(call: "put" | "get", perSecond: number): Figure {
+  const seconds = perSecond > 10 ? 9 : 45;
   return {
     name: `busy, the median ${call} at ${perSecond} puts a second`,
     unit: "ms",
     measure: (conditions) =>
-      onStage({ ...conditions, isAged: true }, async (stage) => {
-        const run = (kind: typeof call, rate: number) =>
-          every(stage, atRandom(stage, rate), rate * seconds, (at) =>
-            stage.timed(() =>
-              stage.worker(at).request(async (raft) => {
-                await (kind === "put" ? raft.put(`k${at % 20}`, "v") : raft.get(`k${at % 20}`));
-              }),
-            ),
+      inOldGroup(conditions, 3, async (stage) => {
+        const run = (calls: Call, rate: number) => send(stage, calls, rate, rate * seconds * conditions.scale);
+        await send(stage, putsOf(stage), perSecond, 2 * perSecond);
+        const puts = run(putsOf(stage), perSecond);
+        const reads = call === "get" ? run(readsOf(stage), Math.min(readsPerSecond, perSecond)) : puts;
+        return mediansByPlace((await Promise.all([reads, puts]))[0]);
+      }),
+  };
+}
+
+function price(
+  callers: string,
+  { perSecond, isolates }: { readonly perSecond: number; readonly isolates: number },
+  prepare: (stage: World) => Call | Promise<Call> = putsOf,
+): Figure {
+  return {
+    name: `busy, a million puts at ${perSecond} a second from ${callers}`,
+    unit: "$",
+    measure: (conditions) =>
+      inOldGroup(conditions, isolates, async (stage) => {
+        const [put, count] = [await prepare(stage), Math.ceil(keys * conditions.scale)];
+        // A put of a new key would write more rows than those that follow.
+        await send(stage, put, perSecond, keys);
+        for (const meter of stage.meters()) meter.rowsByTable.clear();
+        const { dollarsPerMillion, requests, rows } = await stage.metered(count, () =>
+          send(stage, put, perSecond, count),
+        );
+        const trace = stage
+          .meters()
+          .map(({ rowsByTable }) =>
+            [...rowsByTable].map(([table, all]) => `${table} ${(all / count).toFixed(2)}`).join(", "),
           );
-        const puts = run("put", perSecond);
-        const [timesMs] = await Promise.all([call === "put" ? puts : run("get", samplesPerSecond), puts]);
-        const byPlace = stage.workers.map((worker) => timesMs.filter((_, at) => stage.worker(at) === worker));
         return {
-          values: byPlace.map((all) => quantile(all, 0.5)),
-          detail: `p95 ${byPlace.map((all) => quantile(all, 0.95).toFixed(0)).join(" / ")} ms`,
+          values: [dollarsPerMillion],
+          detail: `each: ${requests.toFixed(1)} requests, ${rows.toFixed(1)} rows`,
+          trace,
         };
       }),
   };
 }
 
-export const figures: readonly Figure[] = [10, 100].flatMap((rate) => [latency("put", rate), latency("get", rate)]);
+/** A message takes longer for its size. The nearer follower is down, so each commit crosses the leader's longest route. */
+function onLongestRoute(conditions: Conditions, scene: (stage: World) => Promise<Measured>): Promise<Measured> {
+  return onStage(conditions, async (stage) => {
+    const [leader, ...followers] = maps[conditions.map];
+    stage.fail(followers.toSorted((one, other) => roundTripMs(leader, one) - roundTripMs(leader, other))[0]!, "dark");
+    stage.network.hasSizes = true;
+    await stage.keepActive(10);
+    return await scene(stage);
+  });
+}
+
+const largeLatency: Figure = {
+  name: "busy, longest route, the median put of 100 kB at 10 a second",
+  unit: "ms",
+  measure: (conditions) =>
+    onLongestRoute(conditions, async (stage) =>
+      mediansByPlace(await send(stage, putsOf(stage, largeValue), 10, 150 * conditions.scale)),
+    ),
+};
+
+/** Each writer sends its next put when it has the response to the last. */
+async function rateOf(stage: World, writers: number, putsEach: number, put: Call): Promise<Measured> {
+  const write = async (_: unknown, writer: number): Promise<number> => {
+    await stage.sleep(200 * stage.random.next());
+    const sinceMs = stage.nowMs;
+    for (let round = 0; round < putsEach; round += 1) await put(round * writers + writer);
+    return (1000 * putsEach) / (stage.nowMs - sinceMs);
+  };
+  const rates = await Promise.all(Array.from({ length: writers }, write));
+  return {
+    values: [rates.reduce((sum, rate) => sum + rate, 0)],
+    detail: `${writers} at once, with unlimited bandwidth`,
+  };
+}
+
+const largeRate: Figure = {
+  name: "busy, longest route, puts of 100 kB",
+  unit: "a second",
+  measure: (conditions) =>
+    onLongestRoute(conditions, (stage) =>
+      rateOf(stage, 24, Math.ceil(8 * conditions.scale), putsOf(stage, largeValue)),
+    ),
+};
+
+const streamRate: Figure = {
+  name: "busy, puts of one stream",
+  unit: "a second",
+  measure: (conditions) =>
+    onStage(conditions, (stage) =>
+      stage.other.request(async () => {
+        const raft = stage.other.modules.connect(stage.other.env.RAFT, { stream: true });
+        const put: Call = (number) => raft.put(`k${number % keys}`, value);
+        await put(0);
+        const callsBefore = stage.other.calls;
+        const measured = await rateOf(stage, 200, Math.ceil(20 * conditions.scale), put);
+        if (stage.other.calls > callsBefore) throw new Error("the client has sent requests in place of its stream");
+        raft.close();
+        return measured;
+      }),
+    ),
+};
+
+export const figures: readonly Figure[] = [
+  { ...latency("put", 10), ...boundsOn([58]) },
+  latency("get", 10),
+  { ...latency("put", 100), ...boundsOn([80], [175]) },
+  { ...latency("get", 100), ...boundsOn([65]) },
+  { ...price("3 isolates", { perSecond: 100, isolates: 3 }), ...boundsOn([9], [9]) },
+  price("30 isolates", { perSecond: 100, isolates: 30 }),
+  price("3 isolates with a named token", { perSecond: 100, isolates: 3 }, putsWithToken),
+  price("3 isolates", { perSecond: 10, isolates: 3 }),
+  largeLatency,
+  largeRate,
+  streamRate,
+];

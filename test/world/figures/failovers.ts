@@ -1,0 +1,145 @@
+/** How long the callers of a busy group wait during a deploy, or after the loss of the leader. */
+
+import { type Place, placesOf } from "../map.ts";
+import { atRandom, begin, type Conditions, type Figure, homeOfLeader, quantile, repeat, served } from "../scenes.ts";
+import { overHttp } from "../transports.ts";
+import { User, wrappedCartClass } from "../user.ts";
+import { inWorld, type World } from "../world.ts";
+
+const events = 100;
+const writesPerSecond = 10;
+/** A new instance sends nothing for so long, because its isolate loads the script first. */
+const startMs = 70;
+/** The writes go on for so long after the last step of an event, and while one of them is open for longer. */
+const aftermathMs = 800;
+/** A group that has served nothing for so long has failed its callers. */
+const patienceMs = 30_000;
+
+/** Something that happens so long after the beginning of the event. */
+type Step = readonly [afterMs: number, happen: () => void];
+
+type Event = (world: World) => readonly Step[];
+
+interface Outcome {
+  /** The duration of the slowest write. */
+  readonly longestMs: number;
+  readonly writes: number;
+  readonly failures: number;
+}
+
+/** The name of its object. The world has one group. */
+function leaderOf(world: World): string {
+  const [group] = world.leaders.keys();
+  return `${group}/${world.leader(group)}`;
+}
+
+/** A restart loses the writes that are not confirmed yet. */
+function deploy(withinMs: number): Event {
+  return (world) => [...world.objects.values()].map((object) => [withinMs * world.random.next(), () => object.crash()]);
+}
+
+const twoRestarts: Event = (world) =>
+  [0, 1500 + 1500 * world.random.next()].map((afterMs) => [afterMs, () => world.object(leaderOf(world)).crash()]);
+
+function lossOfRegion(fault: "dark" | "hanging"): Event {
+  return (world) => [[0, () => world.fail(world.placeOf(leaderOf(world)), fault)]];
+}
+
+/** Starts an isolate. Its function writes, and rejects if that fails. */
+function writerAt(world: World, place: Place): (number: number) => Promise<unknown> {
+  if (world.settings.nodeClass !== undefined) {
+    const user = new User(world, place);
+    return (number) => user.add(number).then(served);
+  }
+  const raft = overHttp(world, place);
+  return (number) => raft.put(`k${number}`, "v");
+}
+
+function delayStarts(world: World): void {
+  for (const object of world.objects.values()) {
+    const { onStart } = object;
+    object.onStart = () => {
+      onStart();
+      object.gate.opensAtMs = world.nowMs + startMs;
+    };
+  }
+}
+
+/** Two isolates in each place write at random times. With `renewsIsolates`, the event replaces them too. */
+async function play(world: World, event: Event, at: readonly Place[], renewsIsolates: boolean): Promise<Outcome> {
+  const { random, timeline } = world;
+  timeline.isTracing = false;
+  await begin(world);
+  const places = [...at, ...at];
+  const writers = places.map((place) => writerAt(world, place));
+  await Promise.all(writers.map((write) => write(0)));
+  delayStarts(world);
+
+  const [steps, eventMs] = [event(world), world.nowMs + 700 + 500 * random.next()];
+  const lastMs = Math.max(...steps.map(([afterMs]) => afterMs));
+  const renewals = places.map((place, index): Step => [
+    lastMs * random.next(),
+    () => (writers[index] = writerAt(world, place)),
+  ]);
+  for (const [afterMs, happen] of [...steps, ...(renewsIsolates ? renewals : [])]) {
+    timeline.at(eventMs + afterMs, timeline.self, happen);
+  }
+
+  const [timesMs, open, intervalMs] = [[] as Promise<number>[], new Set<number>(), atRandom(world, writesPerSecond)];
+  let failures = 0;
+  const write = async (): Promise<void> => {
+    const sentMs = world.nowMs;
+    open.add(sentMs);
+    await writers[random.below(writers.length)]!(timesMs.length + 1).catch(() => (failures += 1));
+    open.delete(sentMs);
+  };
+  const isOver = (): boolean => {
+    const sinceMs = world.nowMs - eventMs - lastMs;
+    return sinceMs > patienceMs || (sinceMs > aftermathMs && world.nowMs - Math.min(...open) < aftermathMs);
+  };
+  while (!isOver()) {
+    timesMs.push(world.timed(write));
+    await world.sleep(intervalMs());
+  }
+  const longestMs = Math.max(...(await Promise.all(timesMs)));
+  return { longestMs, writes: timesMs.length, failures };
+}
+
+/** The seeds alternate between the store and a wrapped class, and between warm and new isolates. */
+function playSeed(conditions: Conditions, event: Event, isNear: boolean, seed: number): Promise<Outcome> {
+  const settings = { ...conditions, seed, ...(seed % 2 === 1 && { nodeClass: wrappedCartClass }) };
+  return inWorld(settings, (world) =>
+    play(world, event, isNear ? [homeOfLeader(world)] : placesOf(conditions.map), seed % 4 >= 2),
+  );
+}
+
+/** The figures for callers next to the leader, and for callers in all three places. A failed write counts as an endless one. */
+function failover(name: string, event: Event, bounds: Record<"near" | "far", readonly number[]>): Figure[] {
+  return (["near", "far"] as const).map((callers) => ({
+    name: `failover, ${name}, ${callers} callers: worst, median`,
+    unit: "ms",
+    targets: bounds[callers],
+    measure: async (conditions) => {
+      const runs = await repeat(events * conditions.scale, (seed) =>
+        playSeed(conditions, event, callers === "near", seed),
+      );
+      const longestMs = runs.map((run) => (run.failures > 0 ? Number.POSITIVE_INFINITY : run.longestMs));
+      const sumOf = (count: "writes" | "failures"): number => runs.reduce((sum, run) => sum + run[count], 0);
+      return {
+        values: [Math.max(...longestMs), quantile(longestMs, 0.5)],
+        detail: `the slowest write in each of ${runs.length} events; ${sumOf("failures")} of ${sumOf("writes")} failed`,
+        trace: longestMs.map((ms, seed) => `seed ${seed}: ${ms.toFixed(0)} ms`),
+      };
+    },
+  }));
+}
+
+const ofDeploy = { near: [1100, 500], far: [1100] };
+
+export const figures: readonly Figure[] = [
+  ...failover("a deploy at once", deploy(0), ofDeploy),
+  ...failover("a deploy within 10 s", deploy(10_000), ofDeploy),
+  ...failover("the leader restarts twice", twoRestarts, { near: [600], far: [1100] }),
+  ...failover("the leader is down", lossOfRegion("dark"), { near: [1800], far: [1800] }),
+  ...failover("the leader hangs", lossOfRegion("hanging"), { near: [2800], far: [2800] }),
+];
