@@ -48,12 +48,11 @@ test("a leader that restarts without the entry that its followers have is replac
     expect(served(await put).ms).toBeLessThan(600);
   }));
 
-test("a leader that restarts twice within three seconds is replaced within 600 ms", () =>
+test("each leader that restarts two seconds after its election is replaced within 600 ms", () =>
   inWorld(usualSettings, async (world) => {
     const user = await begin(world);
-    for (const _ of [1, 2]) {
-      served(await user.put());
-      await world.sleep(2000);
+    for (const _ of [1, 2, 3, 4, 5]) {
+      for (let count = 0; count < 6; count += 1) await user.put().then(() => world.sleep(300));
       world.object(world.leader()!).crash();
       expect(served(await user.put()).ms).toBeLessThan(600);
     }

@@ -1,0 +1,19 @@
+/** The rules that keep an election short, each with the test that needs it. */
+
+import type { Guard } from "../support/guard-mutants.ts";
+
+export const folder = "raft";
+
+const [votes, scenes] = ["vote-handler", "world/lost-writes"];
+
+export const guards: Readonly<Record<string, Guard>> = {
+  "restarted leader with a shorter log": [
+    votes,
+    "!this.raft.log.isUpToDate(lastLogIndex, lastLogTerm) ||",
+    "",
+    scenes,
+    "without the entry",
+  ],
+  "restarted leader of a young term": [votes, "|| role.refusesVote(from, nowMs);", ";", scenes, "after its election"],
+  "election without the timer": [votes, "this.raft.leaderFailed(nowMs);", "", scenes, "is replaced"],
+};
