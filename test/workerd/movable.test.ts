@@ -352,6 +352,18 @@ describe("bindings that change after a move", () => {
     expect(await old().list()).toEqual(["a"]);
   });
 
+  test("an object of moveTables does not take a restored object of another class for its copy", async () => {
+    const { name, old, inside, restart } = await plainWith(["a"]);
+    await inside((ctx) => moveTables(ctx, NOTES, name, env));
+    const other = replicas(PORTED_NOTES).get(name);
+    await other.add("another object's");
+    await other.$admin.restore(await other.$admin.export());
+    await restart({ vars: changed });
+    await expect(Promise.resolve(old().list())).rejects.toThrow("NOTES does not have it");
+    await restart({ vars: {} });
+    expect(await old().list()).toEqual(["a"]);
+  });
+
   test("an object of moveTables that was deleted and created again serves once its class is confirmed", async () => {
     const { name, old, inside } = await plainWith(["a"]);
     await inside((ctx) => moveTables(ctx, NOTES, name, env));

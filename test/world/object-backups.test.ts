@@ -17,6 +17,7 @@ import { PlainNamespace } from "./fleet/plain-objects.ts";
 import { placesOf } from "./map.ts";
 import { play, World } from "./world.ts";
 import { residenceMethod } from "../../src/replicated/transfer/residence.ts";
+import { importMethod } from "../../src/replicated/transfer/table-import.ts";
 import { stubOf } from "../../src/replicated/caller/stub.ts";
 
 const dayMs = 86_400_000;
@@ -349,6 +350,22 @@ describe.each([
       expect(await world.backUp()).toEqual(names);
     }));
 
+  test("are neither listed nor backed up after an interrupted moveTables, until a retry has copied all rows", () =>
+    play(new Rooms(Class), async (world) => {
+      const send = (step: object): Promise<unknown> =>
+        world.room("a", (room) => (Reflect.get(room, importMethod) as (step: object) => Promise<number>)(step));
+      const schema = [{ type: "table", name: "lines", tbl_name: "lines", sql: "CREATE TABLE lines (text)" }];
+      const check = { source: "plain", tables: ["lines"], schema };
+      const page = { source: "plain", table: "lines", key: ["rowid"], columns: ["rowid", "text"], rows: [[1, "1"]] };
+      await send({ ...check, copy: 1, step: 0 });
+      await send({ ...page, copy: 1, step: 1 });
+      await world.sleep(dayMs);
+      expect([await world.backUp(), (await world.http("objects/ROOM")).objects]).toEqual([[], []]);
+      for (const [step, one] of [check, page, check].entries()) await send({ ...one, copy: 2, step });
+      await world.sleep(2000);
+      expect([await world.backUp(), await world.lines("a")]).toEqual([["a"], ["1"]]);
+    }));
+
   test("serve reads, but take no write that a restore would drop after their backup, however long that takes", () =>
     play(new Rooms(Class), async (world) => {
       await world.say("1", "a");
@@ -506,6 +523,13 @@ describe("a move with backup and restore --all-groups", () => {
       expect(await world.raftctl("backup --all-groups")).toMatch(/ROOM is left out.*RAFT_BACKUP_PLAN.*exit 0/s);
     }));
 });
+
+test("the table of classes says that its counts miss objects that are older than the bucket", () =>
+  play(new Rooms(Room), async (world) => {
+    await world.say("1", "a");
+    await world.backUp();
+    expect(await world.raftctl("objects")).toMatch(/WAITING.*last called before the bucket was bound/s);
+  }));
 
 test("the error for an unknown class suggests no binding of a plain one", () =>
   play(new Rooms(Room), async (world) => {

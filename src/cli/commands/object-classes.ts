@@ -22,6 +22,11 @@ export async function printClasses({ classes, has_bucket: hasBucket }: ObjectCla
   await output.table([["CLASS", "BACKUPS", "LAST RUN", "SAVED", "FAILED", "WAITING"], ...rows]);
   if (!hasBucket) output.note("To list and back up objects, bind an R2 bucket as RAFT_BACKUPS.", "yellow");
   else if (classes.length === 0) output.note("No object has registered yet. That needs a RAFT_FORMAT of 0.5 or later.");
+  // A Worker can't list the objects of a class, so no count can show the others.
+  else
+    output.note(
+      "Objects that were last called before the bucket was bound are neither counted nor backed up. Call each once.",
+    );
   for (const one of classes) {
     for (const { name, group, reason } of one.last_run?.failures ?? []) {
       output.note(`${one.class} ${JSON.stringify(name ?? group)} was not saved: ${reason}`, "yellow");

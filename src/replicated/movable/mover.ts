@@ -196,7 +196,7 @@ export class Mover {
     if ((await sendResidence(target, { to: 0, source: String(this.ctx.id) })).hasSource === true) return;
     const { binding } = this.host.bindings.nextHome;
     throw new Error(
-      `moveTables() has moved this object, but ${binding} does not have it. Set "to" of movable() to the class that has. If the object was deleted there, confirm ${binding} with move(name, { keep: "replicated" }).`,
+      `moveTables() has moved this object, but ${binding} does not have it. Set "to" of movable() to the class that has. If the object was deleted or restored there, confirm ${binding} with move(name, { keep: "replicated" }).`,
     );
   }
 

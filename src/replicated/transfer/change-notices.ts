@@ -9,7 +9,7 @@ import { storedName, storeName } from "../calls/ids.ts";
 import { type Command, encodePartCommand } from "../codec/call-codec.ts";
 import type { Change } from "../tables/recorder.ts";
 import { decodeValue } from "../codec/values.ts";
-import { blankMark, isUse, occupancyOf } from "./occupancy.ts";
+import { blankMark, bringsObject, occupancyOf } from "./occupancy.ts";
 
 /** The read that returns the `BackupStanding`. No class can have a method of this name. */
 export const standingMethod = "#backup";
@@ -110,7 +110,7 @@ export class ChangeNotices implements Part {
 
   /** Adds to the record of a command that the object needs another backup, so the write and that fact commit together. */
   record(command: Command, changes: readonly Change[], timeMs: number): void {
-    const arrives = this.isAbsent && (isUse(command) || changes.some(changesData));
+    const arrives = this.isAbsent && bringsObject(this.host.sql, command, () => changes.some(changesData));
     if (arrives && readMark(this.host.sql, blankMark) !== undefined) deleteMarks(this.host.sql, blankMark);
     const { saved, confirmed = Infinity } = this.applied;
     const isOld = timeMs - confirmed > repeatAfterMs;

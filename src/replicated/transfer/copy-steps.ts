@@ -1,7 +1,7 @@
 /** Counts the steps of a move or a restore, so that it fails if the object has lost earlier ones. */
 
 import type { Sql } from "../../state-machine.ts";
-import { deleteMarks, readMark, writeMark } from "../base/marks.ts";
+import { deleteMarks, marksAfter, readMark, writeMark } from "../base/marks.ts";
 import { tableVersionIn } from "../base/replicated-class.ts";
 
 /** The sender does not repeat a step that has succeeded. So all earlier steps must be in this version of the tables. */
@@ -16,6 +16,15 @@ export function requireEarlierSteps(sql: Sql, copy: number, step: number, operat
 export function countStep(sql: Sql, copy: number, step: number): void {
   if (step === 0) deleteMarks(sql, "steps ");
   writeMark(sql, nameOf(sql, copy), step + 1);
+}
+
+/** The steps of a restore begin only after its checks, which already leave the number of their copy. */
+export function countNoSteps(sql: Sql, copy: number): void {
+  writeMark(sql, nameOf(sql, copy), 0);
+}
+
+export function hasCountedSteps(sql: Sql): boolean {
+  return marksAfter(sql, "steps ").length > 0;
 }
 
 function nameOf(sql: Sql, copy: number): string {

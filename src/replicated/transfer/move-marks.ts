@@ -8,6 +8,7 @@ import type { Identity } from "../calls/ids.ts";
 import { holdEndsMs } from "../effects/schedules.ts";
 import { valuesTable } from "../tables/stored-values.ts";
 import type { SchemaEntry } from "../../sql/table-shape.ts";
+import { hasCountedSteps } from "./copy-steps.ts";
 import { isHeldForRestore } from "./restore-hold.ts";
 
 /** Precedes and follows the pages of each attempt to move. */
@@ -45,16 +46,24 @@ export function markCopied(sql: Sql, source: string, table: string): void {
 
 /** An object that is in use may have stored values of its own. */
 function refuseLaterValues(sql: Sql, source: string): void {
-  if (marksAfter(sql, "claimed ").every((id) => id === source)) return;
+  if (sourcesIn(sql).every((id) => id === source)) return;
   throw new Error(
     "Another plain object has moved here, and this move would replace the values of put(). Move to another name.",
   );
 }
 
-/** Whether `moveTables` can have moved this plain object here. 0.2.0 and a restore leave only the number of their copy. */
+/** The ids of the plain objects whose copies were complete. */
+export function sourcesIn(sql: Sql): readonly string[] {
+  return marksAfter(sql, "claimed ");
+}
+
+/**
+ * Whether `moveTables` can have moved this plain object here. 0.2.0 names no source, and leaves only the number of its copy. A restore
+ * and an interrupted move leave one too, but they count their steps.
+ */
 export function hasReceived(sql: Sql, parts: Sql, source: string): boolean {
-  const sources = marksAfter(sql, "claimed ");
-  return sources.length === 0 ? latestCopy(parts) !== 0 : sources.includes(source);
+  const sources = sourcesIn(sql);
+  return sources.length === 0 ? latestCopy(parts) !== 0 && !hasCountedSteps(sql) : sources.includes(source);
 }
 
 export function refuseSecondMove(sql: Sql, source: string): void {
@@ -73,7 +82,7 @@ export function requireHold(sql: Sql, { clusterMs }: Clock): void {
 /** A dropped table is not emptied, because the replicated class can depend on rows that it has seeded there. */
 export function checkMove(sql: Sql, { source, step, tables }: MoveCheck): void {
   const copiedBy = (id: string): readonly string[] => marksAfter(sql, `copied ${id} `);
-  const others = marksAfter(sql, "claimed ").filter((id) => id !== source);
+  const others = sourcesIn(sql).filter((id) => id !== source);
   const [hasValues, hadValues] = [tables.includes(valuesTable), copiedBy(source).includes(valuesTable)];
   if (hasValues) refuseLaterValues(sql, source);
   if (hadValues && !hasValues && others.length === 0 && machineTables(sql).includes(valuesTable)) {

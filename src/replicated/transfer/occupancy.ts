@@ -6,6 +6,7 @@ import { partNumbers } from "../base/parts.ts";
 import type { BackupStanding } from "../base/replicated-class.ts";
 import { nameMethod } from "../calls/ids.ts";
 import type { Command } from "../codec/call-codec.ts";
+import { sourcesIn } from "./move-marks.ts";
 import { residenceMethod } from "./residence.ts";
 import { importMethod } from "./table-import.ts";
 
@@ -21,6 +22,16 @@ export function occupancyOf(sql: Sql, version: number): BackupStanding["state"] 
   const residence = residenceIn(sql);
   if (residence > 0) return residence % 2 === 0 ? "present" : "moved";
   return readMark(sql, blankMark) === undefined ? "present" : "absent";
+}
+
+/**
+ * Whether a command makes an absent object present. The plain object still has the data until its copy is complete, so the rows of
+ * earlier steps do not count.
+ */
+export function bringsObject(sql: Sql, command: Command, changesData: () => boolean): boolean {
+  const steps = command.kind === "call" && command.call.method === importMethod ? command.call.args : [];
+  if (steps.some((step) => "source" in Object(step))) return sourcesIn(sql).length > 0;
+  return isUse(command) || changesData();
 }
 
 /** Whether a command reaches the class in a group to which no object has moved. Its caller may then rely on the rows of the setup. */

@@ -7,7 +7,7 @@ import { quoted, readShape, type SchemaEntry, toRead } from "../../sql/table-sha
 import { type Exact, insertExact } from "../../sql/exact.ts";
 import type { Sql } from "../../state-machine.ts";
 import { type Identity, storeIdentity } from "../calls/ids.ts";
-import { countStep, requireEarlierSteps } from "./copy-steps.ts";
+import { countNoSteps, countStep, requireEarlierSteps } from "./copy-steps.ts";
 import { orderedBy, rangeOf, readFirstRows } from "../../sql/key-ranges.ts";
 import { isHalfRestored, latestCopy } from "../base/marks.ts";
 import {
@@ -170,6 +170,7 @@ export function importPages(host: ImportHost, pages: readonly ImportStep[], now:
     // Only a restore ends that state, and it would replace the moved rows.
     if ("source" in page && isHalfRestored(sql)) throw halfRestored();
     if ("needsHold" in page && !isHalfRestored(sql)) requireRestoreHold(sql, now);
+    if ("isCheck" in page && latestCopy(sql) === 0) countNoSteps(sql, page.copy);
     requireLatest(sql, page.copy, "version" in page && page.isCheck !== true);
     if ("step" in page) requireEarlierSteps(sql, page.copy, page.step, "source" in page ? "move" : "restore");
     if ("source" in page && (page.step ?? 0) > 0) requireHold(sql, now);

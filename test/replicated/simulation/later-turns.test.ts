@@ -6,6 +6,7 @@ import { outsideRuns } from "../../../src/replicated/sandbox/late-code.ts";
 import { importMethod } from "../../../src/replicated/transfer/table-import.ts";
 import { Random } from "../../sim/random.ts";
 import { StoredObject } from "../../system/object.ts";
+import type { Actor } from "../../system/timeline.ts";
 import { TraceHash } from "../../system/trace-hash.ts";
 import { Application, nodes } from "./application.ts";
 
@@ -14,11 +15,17 @@ let deployment: Application;
 let hasQuota = true;
 /** The node that has last ended a wait. */
 let leader: StoredObject;
+let leaderActor: Actor;
+
+/** What the last instance would do in a listener, by the part of its `ctx` that it uses. */
+let listeners: Readonly<Record<string, () => unknown>>;
 
 class Notes {
+  private readonly ctx: DurableObjectState;
   private readonly sql: SqlStorage;
 
   constructor(ctx: DurableObjectState) {
+    this.ctx = ctx;
     this.sql = ctx.storage.sql;
     this.sql.exec(definition);
   }
@@ -28,6 +35,7 @@ class Notes {
     const wait = (): Promise<unknown> => new Promise((resolve) => setTimeout(resolve, delayMs));
     await (isUnseen ? outsideRuns(wait) : wait());
     leader = deployment.object(deployment.timeline.current.name.split("#")[0]!);
+    leaderActor = deployment.timeline.current;
     leader.isOverQuota = !hasQuota;
     try {
       this.sql.exec("INSERT INTO notes VALUES ('late')");
@@ -46,6 +54,48 @@ class Notes {
 
   addLater(delayMs: number): void {
     void this.add(false, delayMs);
+  }
+
+  /** Returns or throws the count after a wait. */
+  async report(way: "result" | "error" | "abort"): Promise<string> {
+    await new Promise((resolve) => setTimeout(resolve, 500));
+    const text = `${this.count()} notes`;
+    if (way === "abort") this.ctx.abort(text);
+    if (way === "error") throw new Error(text);
+    return text;
+  }
+
+  /** Streams the count after a wait. */
+  fetch(): Response {
+    const pull = async (controller: ReadableStreamDefaultController): Promise<void> => {
+      controller.enqueue(new TextEncoder().encode(await this.report("result")));
+      controller.close();
+    };
+    return new Response(new ReadableStream({ pull }));
+  }
+
+  async listen(): Promise<void> {
+    const [{ ctx, sql }, { storage }] = [this, this.ctx];
+    const [entries, insert] = [storage.kv.list()[Symbol.iterator](), "INSERT INTO notes VALUES ('listener')"];
+    const ended = await storage.transaction((open) => Promise.resolve(open));
+    listeners = {
+      sql: () => sql.exec(insert),
+      kv: () => storage.kv.put("key", 1),
+      put: () => storage.put("key", 1),
+      setAlarm: () => storage.setAlarm(Date.now() + 1e9),
+      transaction: () => storage.transaction(() => Promise.resolve(sql.exec(insert))),
+      transactionSync: () => storage.transactionSync(() => sql.exec(insert)),
+      block: () => ctx.blockConcurrencyWhile(() => Promise.resolve(sql.exec(insert))),
+      deleteAll: () => storage.deleteAll(),
+      list: () => entries.next(),
+      endedTransaction: () => ended.put("key", 1),
+      abort: () => ctx.abort("late"),
+    };
+  }
+
+  /** Calls a listener within this instance's call, as an emitter in a module would. */
+  async emit(name: string): Promise<void> {
+    await listeners[name]?.();
   }
 
   count(): number {
@@ -140,4 +190,65 @@ test("a successor with an earlier format has the rows of later turns, and refuse
   expect(await call((stub) => stub.add(false, 1000))).toContain("was interrupted");
   expect(await call((stub) => stub.add(false))).toContain('RAFT_FORMAT to "0.5"');
   expect(await call((stub) => stub.count())).toBe(1);
+});
+
+test.for(["result", "error", "abort", "body"] as const)(
+  "the %s of a call that has waited at a deposed leader does not show its outdated rows",
+  async (way) => {
+    const report = (): Promise<unknown> =>
+      call(async (stub) => (way === "body" ? (await stub.fetch("http://notes/")).text() : stub.report(way)));
+    await call((stub) => stub.add(false));
+    expect(await report()).toMatch(/1 notes$/);
+    await call((stub) => stub.add(false));
+    const [{ timeline, network }, { name }] = [deployment, leader];
+    // The open connection of the call stays.
+    timeline.after(100, timeline.self, () => {
+      for (const other of ["worker1", "worker2", ...all().map((node) => node.name)]) network.cut(other, name, false);
+      for (const node of all()) network.cut(name, node.name, true);
+      const { actor, objects } = deployment.isolate(new Random(1, "caller"));
+      timeline.after(0, actor, () => void (objects.get("a") as unknown as Replica<Notes>).add(false, 1));
+    });
+    expect(await report()).toContain("was interrupted");
+    expect(await call((stub) => stub.count())).toBe(3);
+  },
+);
+
+describe("code without an async context", () => {
+  /** Returns "done", or the text of the error. */
+  async function fire(name: string): Promise<string | undefined> {
+    const [{ timeline }, outcomes] = [deployment, [] as string[]];
+    const run = async (): Promise<unknown> => await listeners[name]?.();
+    timeline.after(0, leaderActor, () =>
+      outsideRuns(
+        () =>
+          void run()
+            .then(() => "done", String)
+            .then((one) => outcomes.push(one)),
+      ),
+    );
+    await timeline.run(timeline.nowMs + 1000, () => false);
+    return outcomes[0];
+  }
+
+  beforeEach(async () => {
+    await call((stub) => stub.add(false));
+    await call((stub) => stub.listen());
+  });
+
+  test("uses the storage while its instance lives", async () => {
+    for (const name of ["sql", "kv", "put", "setAlarm", "transaction", "transactionSync", "block"]) {
+      expect([name, await fire(name)]).toEqual([name, "done"]);
+    }
+    expect(await call((stub) => stub.count())).toBe(5);
+  });
+
+  test("reaches no later instance, even if that one calls it", async () => {
+    await call((stub) => stub.report("abort"));
+    await call((stub) => stub.count());
+    for (const name of Object.keys(listeners)) {
+      const error = name === "abort" ? "Error: late" : "Error: 1 notes";
+      expect([name, await fire(name), await call((stub) => stub.emit(name))]).toEqual([name, error, error]);
+    }
+    expect(await call((stub) => stub.count())).toBe(1);
+  });
 });

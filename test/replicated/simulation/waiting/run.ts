@@ -103,12 +103,13 @@ async function readWithoutEntries(scene: Scene): Promise<void> {
   scene.history.demand("reads", scene.leader.lastIndex === lastIndex, "the log has grown");
 }
 
-/** Calls that only read resume at a leader that is cut off, when its successor has acknowledged a write. Their callers still reach it. */
+/** Calls that only read resume at a leader that is cut off, when its successor has acknowledged a write. Their connections stay open. */
 async function waitPastElection(scene: Scene): Promise<void> {
   const wait = scene.random.pick(["timer", "unseen", "listener"] as const);
-  const outcomes = [1000, 2000, 4000].map((delayMs) => scene.call(reading(`past${delayMs}`, [wait], delayMs)));
+  const outcomes = [350, 450, 550].map((delayMs) => scene.call(reading(`past${delayMs}`, [wait], delayMs)));
   await scene.pass(100);
   disturb(scene, scene.leader, "cut");
+  for (const from of ["worker1", "worker2"]) scene.deployment.network.cut(from, scene.leader.name, false);
   await scene.succeeded("a write of the next leader", scene.call(writing("successor")));
   await scene.ended(outcomes);
   scene.deployment.heal();
