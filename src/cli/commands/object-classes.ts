@@ -5,6 +5,10 @@ import type { Connection } from "../connection.ts";
 import { formatCount, plural } from "../terminal/format.ts";
 import type { Output } from "../terminal/output.ts";
 
+/** A Worker can't list the objects of a class, so no count can show these. */
+const uncounted =
+  "Objects that were last called before the bucket was bound are neither counted nor backed up. Call each once.";
+
 /** Returns the classes if a call has failed because the Worker has no store. Otherwise it rethrows the error of that call. */
 export async function classesInstead(connection: Connection, error: unknown): Promise<ObjectClasses> {
   if (!(error instanceof RaftError) || error.code !== "not_found") throw error;
@@ -22,11 +26,7 @@ export async function printClasses({ classes, has_bucket: hasBucket }: ObjectCla
   await output.table([["CLASS", "BACKUPS", "LAST RUN", "SAVED", "FAILED", "WAITING"], ...rows]);
   if (!hasBucket) output.note("To list and back up objects, bind an R2 bucket as RAFT_BACKUPS.", "yellow");
   else if (classes.length === 0) output.note("No object has registered yet. That needs a RAFT_FORMAT of 0.5 or later.");
-  // A Worker can't list the objects of a class, so no count can show the others.
-  else
-    output.note(
-      "Objects that were last called before the bucket was bound are neither counted nor backed up. Call each once.",
-    );
+  else output.note(uncounted);
   for (const one of classes) {
     for (const { name, group, reason } of one.last_run?.failures ?? []) {
       output.note(`${one.class} ${JSON.stringify(name ?? group)} was not saved: ${reason}`, "yellow");
