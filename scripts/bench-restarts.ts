@@ -6,17 +6,13 @@ import { startCluster } from "../src/local/testing.ts";
 import { newestFormat } from "../src/settings/format.ts";
 import { Random } from "../test/sim/random.ts";
 import type { Contestant } from "./bench/restarts/worker.ts";
-import { quantile } from "./bench/statistics.ts";
 
 interface Call {
   readonly id: string;
   readonly hasFailed: boolean;
-  readonly durationMs: number;
 }
 
 interface Run {
-  /** The durations of calls before the first restart. */
-  readonly calmMs: readonly number[];
   readonly calls: readonly Call[];
   readonly stored: readonly string[];
 }
@@ -46,30 +42,20 @@ async function measure(contestant: Contestant): Promise<object> {
     runs.flatMap(({ stored }) => stored),
     (id) => id,
   );
-  const durationsMs = calls.map(({ durationMs }) => Math.round(durationMs));
   return {
     calls: calls.length,
     failed: calls.filter(({ hasFailed }) => hasFailed).length,
     "failed, but stored": calls.filter(({ id, hasFailed }) => hasFailed && copies.has(id)).length,
     doubled: [...copies.values()].filter(({ length }) => length > 1).length,
     lost: calls.filter(({ id, hasFailed }) => !hasFailed && !copies.has(id)).length,
-    "calm median ms": Math.round(
-      quantile(
-        runs.flatMap(({ calmMs }) => calmMs),
-        0.5,
-      ),
-    ),
-    "median ms": quantile(durationsMs, 0.5),
-    "p99 ms": quantile(durationsMs, 0.99),
-    "max ms": quantile(durationsMs, 1),
   };
 }
 
 async function runRounds(contestant: Contestant, object: number): Promise<Run> {
   const path = `/${contestant}/${object}`;
   const calls: Call[] = [];
-  const calmMs: number[] = [];
-  for (let at = 0; at < round.calls; at += 1) calmMs.push((await add(path, `calm.${object}.${at}`)).durationMs);
+  // The object exists before its first restart.
+  await ask(`${path}/add/first.${object}`);
   for (let number = object; number < restarts; number += objects) {
     const random = new Random(number);
     const made = Array.from({ length: round.calls }, async (_, at) => {
@@ -78,13 +64,12 @@ async function runRounds(contestant: Contestant, object: number): Promise<Run> {
     });
     await Promise.all([...made, sleep(round.durationMs / 2).then(() => ask(`${path}/restart`))]);
   }
-  return { calmMs, calls, stored: (await ask(`${path}/list`)) as string[] };
+  return { calls, stored: (await ask(`${path}/list`)) as string[] };
 }
 
 async function add(path: string, id: string): Promise<Call> {
-  const startMs = performance.now();
   const [outcome] = await Promise.allSettled([ask(`${path}/add/${id}`)]);
-  return { id, hasFailed: outcome.status === "rejected", durationMs: performance.now() - startMs };
+  return { id, hasFailed: outcome.status === "rejected" };
 }
 
 async function ask(path: string): Promise<unknown> {

@@ -9,6 +9,8 @@ export interface Contestant {
   readonly name: string;
   readonly origin: string;
   readonly dialect: Dialect;
+  /** The name of its processes, if it does not run in workerd. */
+  readonly program?: string;
 }
 
 export interface Arena {

@@ -2,11 +2,13 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { Client, type Dispatcher } from "undici";
-import { workerdSeconds } from "./processor-time.ts";
+import { processorSeconds } from "./processor-time.ts";
 import type { LoadRequest } from "./requests.ts";
 
 export interface Load {
   readonly origin: string;
+  /** The name of the server's processes. Default: workerd. */
+  readonly program?: string;
   readonly connections: number;
   /** Builds a request. The numbers of a load are successive. */
   readonly request: (number: number) => LoadRequest;
@@ -29,8 +31,8 @@ export interface Sample {
   readonly durationMs: number;
   /** The CPU time of the load generator, from 0 to 1 core. */
   readonly generatorLoad: number;
-  /** The CPU time of workerd; `NaN` where it is unknown. */
-  readonly workerdMs: number;
+  /** The CPU time of the server; `NaN` where it is unknown. */
+  readonly serverMs: number;
 }
 
 interface Answer {
@@ -52,7 +54,7 @@ export async function runLoad(load: Load, durationMs: number): Promise<Sample> {
   const successesMs: number[] = [];
   let [failures, next] = [0, 0];
   const before = process.cpuUsage();
-  const workerdBeforeMs = workerdSeconds() * 1000;
+  const serverBeforeMs = processorSeconds(load.program) * 1000;
   const startMs = performance.now();
   const work = async (client: Client): Promise<void> => {
     while (performance.now() - startMs < durationMs) {
@@ -74,7 +76,7 @@ export async function runLoad(load: Load, durationMs: number): Promise<Sample> {
   await Promise.all(clients.map(work));
   const elapsedMs = performance.now() - startMs;
   const { user, system } = process.cpuUsage(before);
-  const workerdMs = workerdSeconds() * 1000 - workerdBeforeMs;
+  const serverMs = processorSeconds(load.program) * 1000 - serverBeforeMs;
   await Promise.all(clients.map((client) => client.destroy()));
   const generatorLoad = (user + system) / 1000 / elapsedMs;
   return {
@@ -84,7 +86,7 @@ export async function runLoad(load: Load, durationMs: number): Promise<Sample> {
     perSecond: rateOf(successesMs),
     durationMs: elapsedMs,
     generatorLoad,
-    workerdMs,
+    serverMs,
   };
 }
 

@@ -71,7 +71,7 @@ What users in several regions wait and pay, also while a region fails, in virtua
 
 The CPU time of a new isolate up to its first response, beside 0.3.0. It needs Linux and the history of this repository:
 
-  --start          measures the shipped Worker and the project of \`raftctl init\`
+  --start          measures the shipped Worker, the project of \`raftctl init\` and an application of \`raftctl add\`
   --rounds N       in so many rounds (5)
 
 What each mechanism for speed buys:

@@ -1,19 +1,19 @@
-/** Measures the processor time of workerd, which says more than rates on a busy machine. */
+/** Measures the processor time of a server, which says more than rates on a busy machine. */
 
 import { readdirSync, readFileSync } from "node:fs";
 
-/** The seconds that this process's workerd has used; NaN without `/proc`. */
-export function workerdSeconds(): number {
+/** The seconds that this process's children with this name have used; NaN without `/proc`. */
+export function processorSeconds(program = "workerd"): number {
   try {
     return readdirSync("/proc")
       .filter((name) => /^\d+$/.test(name))
-      .reduce((sum, id) => sum + secondsOf(id), 0);
+      .reduce((sum, id) => sum + secondsOf(id, program), 0);
   } catch {
     return Number.NaN;
   }
 }
 
-function secondsOf(id: string): number {
+function secondsOf(id: string, program: string): number {
   let text: string;
   try {
     text = readFileSync(`/proc/${id}/stat`, "utf8");
@@ -24,7 +24,7 @@ function secondsOf(id: string): number {
   const end = text.lastIndexOf(")");
   // After the name: the state, the parent, and from the twelfth field on the time in user and system mode (proc(5)).
   const fields = text.slice(end + 2).split(" ");
-  const isOurs = text.slice(0, end).endsWith("(workerd") && Number(fields[1]) === process.pid;
+  const isOurs = text.slice(0, end).endsWith(`(${program}`) && Number(fields[1]) === process.pid;
   return isOurs ? (Number(fields[11]) + Number(fields[12])) / ticksPerSecond : 0;
 }
 

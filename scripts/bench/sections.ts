@@ -3,8 +3,8 @@
 import type { Mode } from "./options.ts";
 import type { Section } from "./section.ts";
 import { batchSection } from "./sections/batches.ts";
+import { etcdSections } from "./sections/beside-etcd.ts";
 import { crashSection } from "./sections/crashes.ts";
-import { etcdApiSection } from "./sections/etcd-api.ts";
 import { growthSections } from "./sections/growth.ts";
 import { joinSection } from "./sections/joins.ts";
 import { keySections, restartSection } from "./sections/key-counts.ts";
@@ -24,7 +24,7 @@ export function sectionsOf(
     case "quick":
       return requestSections;
     case "document":
-      return [...requestSections, etcdApiSection, batchSection, streamSection];
+      return [...requestSections, ...etcdSections, batchSection, streamSection];
     case "workload":
       return [workloadSection(workload)];
     case "overload":
@@ -33,7 +33,7 @@ export function sectionsOf(
       return [
         ...requestSections,
         ...leaseReadSections,
-        etcdApiSection,
+        ...etcdSections,
         batchSection,
         streamSection,
         crashSection,

@@ -16,7 +16,14 @@ import { formatTable } from "./tables.ts";
 const release = { name: "0.3.0", commit: "05641c9" };
 const emptyScript = "export class KeyValueNode {}; export default { fetch: () => new Response() };";
 
-const stages = ["load the script", "load, and serve a PUT", "load, and create a group"] as const;
+const stages = [
+  "load the script",
+  "load, and serve a PUT",
+  "load, and create a group",
+  "a warm PUT, with its three nodes",
+  "the first PUT, beyond a warm one",
+] as const;
+const warmPuts = 11;
 type Sample = Record<(typeof stages)[number], number>;
 
 export async function measureStart(rounds: number): Promise<void> {
@@ -24,19 +31,22 @@ export async function measureStart(rounds: number): Promise<void> {
   const projects = [
     { name: "shipped Worker", now: await shipped(projectPath), before: await shipped(releasePath) },
     { name: "project of init", now: await initialized(projectPath), before: await initialized(releasePath) },
+    { name: "application of add", now: await added(), before: undefined },
   ];
   await stopBundler();
   const lines: string[][] = [];
   for (const { name, now, before } of projects) {
-    const samples: Record<"empty" | "now" | "before", Sample>[] = [];
+    const samples: Record<"empty" | "now" | "before", Sample | undefined>[] = [];
     for (let round = 0; round < rounds; round++) {
       const empty = await sample({ ...now, script: emptyScript });
-      samples.push({ empty, now: await sample(now), before: await sample(before) });
+      samples.push({ empty, now: await sample(now), before: before && (await sample(before)) });
     }
-    lines.push(compare(`${name}: script`, "kB", now.script.length / 1000, before.script.length / 1000));
+    lines.push(
+      compare(`${name}: script`, "kB", now.script.length / 1000, (before?.script.length ?? Number.NaN) / 1000),
+    );
     for (const stage of stages) {
       const medianMs = (version: "now" | "before"): number => {
-        const timesMs = samples.map((round) => round[version][stage] - round.empty[stage]);
+        const timesMs = samples.map((round) => (round[version]?.[stage] ?? Number.NaN) - (round.empty?.[stage] ?? 0));
         return quantile(timesMs, 0.5);
       };
       lines.push(compare(`${name}: ${stage}`, "ms", medianMs("now"), medianMs("before")));
@@ -46,8 +56,10 @@ export async function measureStart(rounds: number): Promise<void> {
   console.log(formatTable({ title, head: ["measured", "now", release.name, "ratio"], lines }));
 }
 
+/** `before` is NaN for a project that the release did not have. */
 function compare(name: string, unit: string, now: number, before: number): string[] {
-  return [name, `${now.toFixed(0)} ${unit}`, `${before.toFixed(0)} ${unit}`, (now / before).toFixed(2)];
+  const earlier = Number.isNaN(before) ? [] : [`${before.toFixed(0)} ${unit}`, (now / before).toFixed(2)];
+  return [name, `${now.toFixed(0)} ${unit}`, ...earlier];
 }
 
 function sample(worker: BundledWorker): Promise<Sample> {
@@ -60,11 +72,15 @@ function sample(worker: BundledWorker): Promise<Sample> {
     const loadMs = usedMs() / 2;
     const createMs = await measure("nodes");
     // The second isolate should meet nodes that have finished their own start.
-    for (let count = 0; count < 5; count++) await put("nodes");
+    const timesMs: number[] = [];
+    while (timesMs.length < warmPuts) timesMs.push(await measure("nodes"));
+    const [warmMs, firstMs] = [quantile(timesMs, 0.5), await measure("caller")];
     return {
       "load the script": loadMs,
-      "load, and serve a PUT": loadMs + (await measure("caller")),
+      "load, and serve a PUT": loadMs + firstMs,
       "load, and create a group": loadMs + createMs,
+      "a warm PUT, with its three nodes": warmMs,
+      "the first PUT, beyond a warm one": firstMs - warmMs,
     };
   });
 }
@@ -89,11 +105,17 @@ async function initialized(root: string): Promise<BundledWorker> {
   return await bundleProject(root, "docs/template/store", toml);
 }
 
+/** It has the two settings for the bundler that `raftctl add` offers, as the shipped Worker has. */
+function added(): Promise<BundledWorker> {
+  const toml = readFileSync(join(projectPath, "wrangler.toml"), "utf8");
+  return bundleProject(projectPath, "scripts/bench", toml, "application.ts");
+}
+
 /** Bundles with the project's settings and Wrangler's defaults. */
-async function bundleProject(root: string, folder: string, toml: string): Promise<BundledWorker> {
+async function bundleProject(root: string, folder: string, toml: string, main?: string): Promise<BundledWorker> {
   const config = parse(toml);
   const { script } = await bundle({
-    entryPoints: [join(root, folder, config["main"] as string)],
+    entryPoints: [join(root, folder, main ?? (config["main"] as string))],
     alias: { "durable-raft": join(root, "src") },
     minify: config["minify"] === true,
     keepNames: config["keep_names"] !== false,

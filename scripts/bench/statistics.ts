@@ -12,7 +12,7 @@ export interface Figures {
   readonly refusedP99Ms: number;
   readonly failures: number;
   readonly generatorLoad: number;
-  /** Processor time of workerd for each success; null where it is unknown. */
+  /** Processor time of the server for each success; null where it is unknown. */
   readonly processorMs: number | null;
   /** The rate of each round, which shows how steady the machine was. */
   readonly rounds: readonly number[];
@@ -23,7 +23,7 @@ export function summarize(samples: readonly Sample[]): Figures {
   const refusedMs = samples.flatMap((sample) => sample.refusedMs);
   const rounds = samples.map((sample) => sample.perSecond);
   const durationMs = sum(samples.map((sample) => sample.durationMs));
-  const processorMs = sum(samples.map((sample) => sample.workerdMs)) / latenciesMs.length;
+  const processorMs = sum(samples.map((sample) => sample.serverMs)) / latenciesMs.length;
   return {
     perSecond: quantile(rounds, 0.5),
     medianMs: quantile(latenciesMs, 0.5),

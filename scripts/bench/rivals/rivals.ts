@@ -2,7 +2,7 @@
 
 import { execFileSync } from "node:child_process";
 import { mkdirSync } from "node:fs";
-import { join, resolve } from "node:path";
+import { basename, join, resolve } from "node:path";
 import { projectPath } from "../../lib/deployment.ts";
 import type { Contestant } from "../contestants.ts";
 import { rest } from "../requests.ts";
@@ -62,7 +62,7 @@ async function startEtcd(folder: string, members: ServerProcess[]): Promise<Cont
     return new ServerProcess(etcdCommand, toWords(options));
   });
   members.push(...own);
-  return await leaderOf("etcd", clients, own);
+  return { ...(await leaderOf("etcd", clients, own)), program: basename(etcdCommand) };
 }
 
 async function startAntietcd(folder: string, members: ServerProcess[]): Promise<Contestant> {

@@ -33,10 +33,11 @@ function leaderOf(world: World): string {
   return `${group}/${world.leader(group)}`;
 }
 
-/** A restart loses the writes that are not confirmed yet. */
-function deploy(withinMs: number): Event {
-  return (world) => [...world.objects.values()].map((object) => [withinMs * world.random.next(), () => object.crash()]);
-}
+/** The nodes restart at once, within a second or within ten. A restart loses the writes that are not confirmed yet. */
+const deploy: Event = ({ objects, random }) => {
+  const withinMs = random.pick([0, 1000, 10_000]);
+  return [...objects.values()].map((object) => [withinMs * random.next(), () => object.crash()]);
+};
 
 const twoRestarts: Event = (world) =>
   [0, 1500 + 1500 * world.random.next()].map((afterMs) => [afterMs, () => world.object(leaderOf(world)).crash()]);
@@ -134,11 +135,8 @@ function failover(name: string, event: Event, bounds: Record<"near" | "far", rea
   }));
 }
 
-const ofDeploy = { near: [1100, 500], far: [1100] };
-
 export const figures: readonly Figure[] = [
-  ...failover("a deploy at once", deploy(0), ofDeploy),
-  ...failover("a deploy within 10 s", deploy(10_000), ofDeploy),
+  ...failover("a deploy", deploy, { near: [1100, 500], far: [1100] }),
   ...failover("the leader restarts twice", twoRestarts, { near: [600], far: [1100] }),
   ...failover("the leader is down", lossOfRegion("dark"), { near: [1800], far: [1800] }),
   ...failover("the leader hangs", lossOfRegion("hanging"), { near: [2800], far: [2800] }),
