@@ -8,7 +8,7 @@ import { presets } from "../src/config/defaults.ts";
 import { wranglerToml } from "../src/cli/init/wrangler-toml.ts";
 import type { Cost } from "../src/client/admin-types.ts";
 import { startCluster, type TestCluster } from "../src/local/testing.ts";
-import { processorSeconds } from "./bench/processor-time.ts";
+import { serverSeconds } from "./bench/processor-time.ts";
 import { projectPath } from "./lib/deployment.ts";
 
 /** Both for requests to objects and for written rows. */
@@ -22,9 +22,9 @@ async function measure(
 ): Promise<object> {
   const count = async (): Promise<Cost["counts"]> =>
     (await (await cluster.fetch("/v1/cluster")).json<{ cost: Cost }>()).cost.counts;
-  const [before, startSeconds] = [await count(), processorSeconds()];
+  const [before, startSeconds] = [await count(), serverSeconds()];
   for (let serial = 0; serial < calls; serial += 1) await call(serial);
-  const cpuMs = Number((((processorSeconds() - startSeconds) * 1000) / calls).toFixed(1));
+  const cpuMs = Number((((serverSeconds() - startSeconds) * 1000) / calls).toFixed(1));
   const after = await count();
   const requests = (after.object_requests - before.object_requests) / calls;
   const rows = (after.rows_written - before.rows_written) / calls;

@@ -6,7 +6,7 @@ import { connect, type ConnectOptions, type RaftClient } from "../../src/client/
 import { live } from "../../src/live/index.ts";
 import { startLocalCluster } from "../lib/local-cluster.ts";
 import type { Options } from "./options.ts";
-import { processorSeconds } from "./processor-time.ts";
+import { serverSeconds } from "./processor-time.ts";
 import { deleteFolder, newFolder } from "./scratch.ts";
 import { scaled } from "./section.ts";
 import { formatTable } from "./tables.ts";
@@ -77,11 +77,11 @@ export async function measureFeeds({ settings, only }: Options): Promise<boolean
 
 /** Returns the function that stops them. */
 function startClocks(): (pausedMs?: number) => Spent {
-  const [startMs, server, own] = [performance.now(), processorSeconds(), process.cpuUsage()];
+  const [startMs, server, own] = [performance.now(), serverSeconds(), process.cpuUsage()];
   return (pausedMs = 0) => {
     const seconds = (performance.now() - startMs - pausedMs) / 1000;
     const { user, system } = process.cpuUsage(own);
-    return { seconds, processorSeconds: processorSeconds() - server + (user + system) / 1e6 };
+    return { seconds, processorSeconds: serverSeconds() - server + (user + system) / 1e6 };
   };
 }
 

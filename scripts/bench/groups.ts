@@ -6,7 +6,7 @@ import { type Activity, wholeActivityPath } from "../idle/activity.ts";
 import { type LocalCluster, startLocalCluster } from "../lib/local-cluster.ts";
 import { sendAll } from "./load.ts";
 import { workerdBytes } from "./memory.ts";
-import { processorSeconds } from "./processor-time.ts";
+import { serverSeconds } from "./processor-time.ts";
 import type { LoadRequest } from "./requests.ts";
 import { deleteFolder, newFolder } from "./scratch.ts";
 import { quantile } from "./statistics.ts";
@@ -64,9 +64,9 @@ interface Timed<Value> {
 }
 
 async function timed<Value>(work: () => Promise<Value>): Promise<Timed<Value>> {
-  const [startMs, startSeconds] = [performance.now(), processorSeconds()];
+  const [startMs, startSeconds] = [performance.now(), serverSeconds()];
   const value = await work();
-  return { value, tookMs: performance.now() - startMs, processorMs: (processorSeconds() - startSeconds) * 1000 };
+  return { value, tookMs: performance.now() - startMs, processorMs: (serverSeconds() - startSeconds) * 1000 };
 }
 
 async function timedRead(url: string): Promise<number> {

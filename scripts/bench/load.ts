@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { Client, type Dispatcher } from "undici";
-import { processorSeconds } from "./processor-time.ts";
+import { serverSeconds } from "./processor-time.ts";
 import type { LoadRequest } from "./requests.ts";
 
 export interface Load {
@@ -54,7 +54,7 @@ export async function runLoad(load: Load, durationMs: number): Promise<Sample> {
   const successesMs: number[] = [];
   let [failures, next] = [0, 0];
   const before = process.cpuUsage();
-  const serverBeforeMs = processorSeconds(load.program) * 1000;
+  const serverBeforeMs = serverSeconds(load.program) * 1000;
   const startMs = performance.now();
   const work = async (client: Client): Promise<void> => {
     while (performance.now() - startMs < durationMs) {
@@ -76,7 +76,7 @@ export async function runLoad(load: Load, durationMs: number): Promise<Sample> {
   await Promise.all(clients.map(work));
   const elapsedMs = performance.now() - startMs;
   const { user, system } = process.cpuUsage(before);
-  const serverMs = processorSeconds(load.program) * 1000 - serverBeforeMs;
+  const serverMs = serverSeconds(load.program) * 1000 - serverBeforeMs;
   await Promise.all(clients.map((client) => client.destroy()));
   const generatorLoad = (user + system) / 1000 / elapsedMs;
   return {

@@ -3,7 +3,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 
 /** The seconds that this process's children with this name have used; NaN without `/proc`. */
-export function processorSeconds(program = "workerd"): number {
+export function serverSeconds(program = "workerd"): number {
   try {
     return readdirSync("/proc")
       .filter((name) => /^\d+$/.test(name))

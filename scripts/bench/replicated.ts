@@ -6,7 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { type LocalCluster, startLocalCluster } from "../lib/local-cluster.ts";
 import { sendAll } from "./load.ts";
 import { workerdBytes } from "./memory.ts";
-import { processorSeconds } from "./processor-time.ts";
+import { serverSeconds } from "./processor-time.ts";
 import type { Options } from "./options.ts";
 import type { LoadRequest } from "./requests.ts";
 import { figuresOf, measureInTurn } from "./rounds.ts";
@@ -72,21 +72,21 @@ async function measureMany({ url: { origin } }: LocalCluster, objects: number, c
   const nameOf = (object: number): string => `cart-${object}`;
   tell("before", "");
   const made = existsSync(countPath) ? Number(readFileSync(countPath, "utf8")) : 0;
-  const [startMs, startSeconds] = [performance.now(), processorSeconds()];
+  const [startMs, startSeconds] = [performance.now(), serverSeconds()];
   for (let from = made; from < objects; from += batch) {
     const create = (number: number): LoadRequest => requestOf("replicated", "PUT", nameOf(from + number));
     await sendAll({ origin, connections, request: create }, Math.min(batch, objects - from));
     writeFileSync(countPath, String(Math.min(from + batch, objects)));
   }
-  const eachMs = ((processorSeconds() - startSeconds) * 1000) / Math.max(1, objects - made);
+  const eachMs = ((serverSeconds() - startSeconds) * 1000) / Math.max(1, objects - made);
   const took = `${((performance.now() - startMs) / 1000).toFixed(0)} s`;
   tell(`${objects} objects`, `${objects - made} made in ${took}, ${eachMs.toFixed(0)} ms of processor time each`);
   await sleep(restMs);
-  const beforeSeconds = processorSeconds();
+  const beforeSeconds = serverSeconds();
   await sleep(restMs);
   tell(
     "at rest",
-    `${((processorSeconds() - beforeSeconds) * 1000).toFixed(0)} ms of processor time in ${restMs / 1000} s`,
+    `${((serverSeconds() - beforeSeconds) * 1000).toFixed(0)} ms of processor time in ${restMs / 1000} s`,
   );
   const chosen = Array.from({ length: Math.min(wokenObjects, objects) }, () => Math.floor(Math.random() * objects));
   const tookMs = await Promise.all(
