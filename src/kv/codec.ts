@@ -247,11 +247,6 @@ export function operationBytes(operation: Operation): number {
   return operationFrameBytes + key.length + value.length + contentType.length + metadata.length;
 }
 
-/** Whether an encoded operation with this first byte is a put. */
-export function isPut(first: number | undefined): boolean {
-  return first === kinds.indexOf("put");
-}
-
 export function writeOperation(writer: ByteWriter, operation: Operation): void {
   const isLimited = operation.kind === "increment" && operation.limits !== undefined;
   writer.u8(kinds.indexOf(isLimited ? "limited" : operation.kind));

@@ -5,7 +5,6 @@ import { commandIdBytes } from "../state-machine.ts";
 import {
   decode,
   formatVersion,
-  isPut,
   operationBytes,
   readBound,
   readInteger,
@@ -65,7 +64,7 @@ const isLineFlag = 16;
 const headBytes = 2;
 /** A batch has no more lines. */
 const maxLaterKeys = 1000;
-const answerLimitBytes = 4;
+
 /** The size of a command without its operations and texts, at most. */
 const frameBytes = 16;
 
@@ -116,16 +115,6 @@ function encodeUnnamed({
 /** The command, as views of the bytes. Undefined if they are invalid or exceed a limit. */
 export function decodeCommand(bytes: Uint8Array): Command | undefined {
   return decode(bytes, readCommand);
-}
-
-/**
- * Whether a command only puts one key. This is much faster than to decode it. False for such a command with an
- * idempotency key or an origin.
- */
-export function isPlainPut(command: Uint8Array): boolean {
-  const [version, head = 0] = command;
-  const isOperation = version === formatVersion && (head & ~hasAnswerLimit) === kinds.indexOf("operation");
-  return isOperation && isPut(command[headBytes + ((head & hasAnswerLimit) === 0 ? 0 : answerLimitBytes)]);
 }
 
 /** `Command.isLine`, without decoding the command. */

@@ -12,29 +12,21 @@ import type {
   Subscription,
 } from "../state-machine.ts";
 import { decodeQuery, encodeAnswer } from "./query-codec.ts";
-import { decodeCommand, encodeCommand, isEncodedLine, isPlainPut } from "./command-codec.ts";
+import { decodeCommand, encodeCommand, isEncodedLine } from "./command-codec.ts";
 import * as limits from "./limits.ts";
-import {
-  type Command,
-  type CommandBody,
-  type CommandResult,
-  type LeaseId,
-  noLease,
-  type StoreRefusal,
-} from "./model.ts";
+import type { Command, CommandBody, CommandResult, LeaseId, StoreRefusal } from "./model.ts";
 import { hasLargeValue, hasLimits, namedKeys } from "./operations.ts";
 import { encodeResult } from "./result-codec.ts";
 import { type Capability, exactRules, newestRules, since, supports } from "./rules.ts";
 import { AutoCompaction, HistoryCompaction, type Retention } from "./store/mvcc/compaction.ts";
 import { Commands, LateResults, readAll } from "./store/commands.ts";
 import { digestStore } from "./store/digest.ts";
+import { minTtlMs } from "./store/lease/leases.ts";
 import { needsRenewalBy } from "./store/lease/renewals.ts";
-import { refuseTxn } from "./store/txn/txn-path.ts";
 import { maxPendingDeletions } from "./store/mvcc/writer.ts";
 import { isUrgentCommand, isUrgentQuery } from "./urgent.ts";
 import { Growth, rememberedBytes } from "./store/space/growth.ts";
 import { defaultIndexLimits, type IndexLimits } from "./store/mvcc/key-index.ts";
-import { latin1FromBytes } from "./store/mvcc/key-text.ts";
 import { Queries } from "./store/queries.ts";
 import { finish } from "./store/read/steps.ts";
 import { Deduplicator } from "./store/idempotency/deduplicator.ts";
@@ -43,6 +35,7 @@ import { Sessions } from "./store/idempotency/sessions.ts";
 import { SpareData } from "./store/space/eviction.ts";
 import { fewKeys, meetsDeletions, queueWork, rangeWork, scannedPerWrite } from "./store/txn/txn-work.ts";
 import { openParts, type StoreParts } from "./store/store-parts.ts";
+import { SurePuts } from "./store/sure-puts.ts";
 import { WatchHub } from "./watch/watch-hub.ts";
 import { defaultWatchLimits, type WatchLimits } from "./watch/watch-limits.ts";
 
@@ -100,6 +93,8 @@ export class KeyValueMachine implements StateMachine {
   readonly knownRules: number = newestRules;
   /** A subclass may have commands of its own, which ignore no id. */
   readonly idRules: number = this.constructor === KeyValueMachine ? since.commandIds : Number.POSITIVE_INFINITY;
+  /** A predicted command sets no timer but that of a lease, which is not due so soon. */
+  readonly maxHoldMs: number = minTtlMs / 2;
   private readonly sql: Sql;
   private readonly parts: StoreParts;
   private readonly maxAnswerBytes: number;
@@ -109,6 +104,7 @@ export class KeyValueMachine implements StateMachine {
   private readonly compaction: HistoryCompaction;
   private readonly autoCompaction: AutoCompaction;
   private readonly commands: Commands;
+  private readonly surePuts: SurePuts;
   private readonly growth: Growth;
   private readonly spareData: SpareData;
   private readonly queries: Queries;
@@ -116,8 +112,6 @@ export class KeyValueMachine implements StateMachine {
   private readonly watches: WatchHub;
   /** Long commands that were decoded before they are applied. */
   private readonly decoded = new WeakMap<Uint8Array, Command>();
-  /** The result of `surelyPutKey`. */
-  private readonly putKeys = new WeakMap<Uint8Array, string | null>();
   /** During a forced recovery, the end of the history that is known to be committed. */
   private committed: Pick<Meta, "revision" | "lastPosition"> | null = null;
 
@@ -148,6 +142,7 @@ export class KeyValueMachine implements StateMachine {
       options.savedRevision,
     );
     this.commands = new Commands(this.parts, this.sessions, this.compaction, this.deduplicator);
+    this.surePuts = new SurePuts(this.parts, this.commands, this.deduplicator);
     this.growth = new Growth(this.parts, this.commands);
     this.spareData = new SpareData(this.parts, this.compaction, this.deduplicator, this.sessions);
     this.queries = new Queries(this.parts, this.sessions, this.maxAnswerBytes, options.stepWork);
@@ -157,6 +152,7 @@ export class KeyValueMachine implements StateMachine {
   apply(commands: readonly CommittedCommand[], finishLater?: FinishLater): Uint8Array[] {
     const { meta } = this.parts;
     const before = { ...meta };
+    this.surePuts.clear();
     const decoded = commands.map(({ command, rules }) => allowedBy(rules, this.decode(command)));
     // The log keeps the bytes in memory for longer, and a decoded command can be thirty times as large.
     for (const { command } of commands) this.decoded.delete(command);
@@ -200,18 +196,11 @@ export class KeyValueMachine implements StateMachine {
     return result === null ? null : encodeResult(result);
   }
 
-  /** Predicts a put that follows puts of other keys: each of them raises the revision by one. */
+  /** Predicts a plain put that follows plain puts. */
   predictAfter(earlier: readonly CommittedCommand[], command: CommittedCommand): Uint8Array | null {
-    const key = this.surelyPutKey(command);
-    if (key === null) return null;
-    for (const before of earlier) if ([null, key].includes(this.surelyPutKey(before))) return null;
-    const { meta } = this.parts;
-    meta.revision += earlier.length;
-    try {
-      return this.predictResult(command);
-    } finally {
-      meta.revision -= earlier.length;
-    }
+    const decode = ({ command: bytes, rules }: CommittedCommand): Command | undefined =>
+      allowedBy(rules, this.decode(bytes));
+    return this.surePuts.resultOfLast([...earlier, command], decode);
   }
 
   useWallTime(toWallMs: (timeMs: number) => number): void {
@@ -397,16 +386,6 @@ export class KeyValueMachine implements StateMachine {
     return this.hasPendingMessages();
   }
 
-  /** The key of a command that puts one key and changes nothing else, whatever the state is. Null for all others. */
-  private surelyPutKey({ command: bytes }: CommittedCommand): string | null {
-    let key = this.putKeys.get(bytes);
-    if (key === undefined) {
-      key = isPlainPut(bytes) ? sureKeyOf(this.decode(bytes)) : null;
-      this.putKeys.set(bytes, key);
-    }
-    return key;
-  }
-
   private decode(bytes: Uint8Array): Command | undefined {
     if (bytes.length < minRememberedBytes) return decodeCommand(bytes);
     const command = this.decoded.get(bytes) ?? decodeCommand(bytes);
@@ -502,12 +481,4 @@ function* capabilitiesOf({ origin, body, isLine, hasId }: Command): Generator<Ca
   if (body.kind === "leaseRevoke" && body.spared !== undefined) yield "owners";
   if (body.kind === "txn" && hasLargeValue(body)) yield "largeValues";
   if (body.kind === "txn" && hasLimits(body)) yield "incrementLimits";
-}
-
-function sureKeyOf(command: Command | undefined): string | null {
-  if (command?.body.kind !== "txn" || refuseTxn(command.body) !== null) return null;
-  const [put] = command.body.success;
-  if (put?.kind !== "put" || put.ignoreValue || put.ignoreLease || put.lease !== noLease || put.ttlMs > 0) return null;
-  // The previous item can be too large for the answer, and then the put is refused.
-  return put.previous === "none" ? latin1FromBytes(put.key) : null;
 }

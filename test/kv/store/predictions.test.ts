@@ -57,3 +57,18 @@ test("a command is predicted by the rules of its entry", () => {
   const earlier = { ...committed(2, put("a", "2", { previous: "values" })), rules: trimRules };
   expect([machine.predictResult(earlier)]).toEqual(machine.apply([earlier]));
 });
+
+test("the prediction for an entry that another leader has replaced is not used again", () => {
+  const machine = new KeyValueMachine(new NodeSql());
+  const [first, lost, kept] = [committed(1, put("a", "1")), committed(2, put("b", "1")), committed(2, put("a", "2"))];
+  machine.predictAfter([first], lost);
+  expect(machine.predictAfter([first], kept)).toEqual(machine.apply([first, kept])[1]);
+});
+
+test("a prediction is not used again after the state has changed", () => {
+  const machine = new KeyValueMachine(new NodeSql());
+  const [first, second] = [committed(2, put("a", "1")), committed(3, put("b", "1"))];
+  machine.predictAfter([first], second);
+  machine.apply([committed(1, put("b", "0"))]);
+  expect(machine.predictAfter([first], second)).toEqual(machine.apply([first, second])[1]);
+});

@@ -86,6 +86,11 @@ export class Deduplicator {
     return isLine === true || this.table.hasCapacity(timeMs) ? null : { reason: "too_many_keys" };
   }
 
+  /** Whether `findAnswer` will return null for a command outside sessions, after `count` commands with other keys are stored. */
+  isNewAfter(count: number, idempotency: Idempotency, timeMs: number, rules?: number): boolean {
+    return this.findEarlier(idempotency, timeMs, rules) === undefined && this.table.hasCapacityAfter(count, timeMs);
+  }
+
   /** Whether a line that is proposed now replaces no key that may still be repeated, after the commands on their way. */
   takesLines(timeMs: number): boolean {
     return this.table.hasCapacity(timeMs, fadingShare);

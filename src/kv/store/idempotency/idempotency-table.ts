@@ -101,6 +101,22 @@ export class IdempotencyTable {
     return oldest === undefined || nowMs - oldest.time_ms >= repetitionWindowMs;
   }
 
+  /**
+   * Whether `hasCapacity` will be true after `count` further commands, provided that this was true for each lower count.
+   * Those commands can move a run into the slot: when one of them reaches its row, the run moves to the slot of its newest key.
+   * So a run counts with the time of that key.
+   */
+  hasCapacityAfter(count: number, nowMs: number): boolean {
+    const { sql, meta, limits } = this;
+    // The commands would meet their own slots. By the rules of 0.1.0 the ring is smallest.
+    if (count >= (limits.formerCommands ?? limits.commands)) return false;
+    const next = meta.remembered + count;
+    if (next < limits.commands) return true;
+    const statement = "SELECT key, time_ms FROM kv_remembered WHERE slot = ?";
+    const [row] = sql.exec<{ key: string; time_ms: number }>(statement, next % limits.commands).toArray();
+    return row === undefined || nowMs - (this.runs?.newestMs(row.key) ?? row.time_ms) >= repetitionWindowMs;
+  }
+
   /** @param mayShare whether the key may join a run. `fadingAmong` does not see it then */
   insert(
     { key, fingerprint }: Pick<Idempotency, "key" | "fingerprint">,

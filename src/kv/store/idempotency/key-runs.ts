@@ -59,6 +59,12 @@ export class KeyRuns {
     return parts && receiptIn(this.read(parts.name), parts.number);
   }
 
+  /** The time of the newest key in a row. Undefined if the row is not a run. */
+  newestMs(rowKey: string): number | undefined {
+    const run = this.inRow(rowKey);
+    return run && readReceipt(new ByteReader(run.receipts)).timeMs;
+  }
+
   /** Adds the key that has taken this empty slot. Returns false if it needs a row of its own. */
   add(key: string, slot: number, { timeMs, fingerprint, result }: Receipt): boolean {
     const parts = splitKey(key);
@@ -79,7 +85,7 @@ export class KeyRuns {
   /** Called before rows are deleted. Moves the runs among them whose newest key has another slot, and is later than `afterMs`. */
   rescue(rows: readonly { readonly key: string }[], afterMs = Number.NEGATIVE_INFINITY): void {
     for (const { key } of rows) {
-      const run = key.startsWith("\n") ? this.read(key) : undefined;
+      const run = this.inRow(key);
       if (run === undefined) continue;
       const newest = readReceipt(new ByteReader(run.receipts));
       if (newest.slot !== run.slot && newest.timeMs > afterMs) this.moveToNewest(key, run.receipts);
@@ -99,6 +105,10 @@ export class KeyRuns {
     const { slot, timeMs } = readReceipt(new ByteReader(receipts));
     this.sql.exec("INSERT OR REPLACE INTO kv_remembered VALUES (?, ?, ?, ?, x'')", slot, name, timeMs, receipts);
     this.unwritten.delete(name);
+  }
+
+  private inRow(rowKey: string): Run | undefined {
+    return rowKey.startsWith("\n") ? this.read(rowKey) : undefined;
   }
 
   private read(name: string): Run | undefined {

@@ -28,6 +28,11 @@ export function refuseQuota(usages: Usages, effects: TxnPlan["effects"], quota: 
   return exceeded(used, sum(added, freed, -1), quota);
 }
 
+/** Whether no writes can exceed the quota if they add at most this much together. */
+export function hasRoom(usages: Usages, added: Usage, quota: Quota): boolean {
+  return exceeded(usageOf(usages, quota.prefixes), added, quota) === null;
+}
+
 /** Refuses another lease or session to an author that holds `used` of them. */
 export function refuseAnother(unit: keyof typeof ofStore, used: number, { maxKeys }: Quota): StoreRefusal | null {
   const most = ofStore[unit] * maxOwnedPart;

@@ -1,0 +1,111 @@
+/** Predicts the results of puts that follow each other, before the first of them is applied. */
+
+import type { CommittedCommand } from "../../state-machine.ts";
+import { type Command, noLease, type Revisions, type TxnOperation } from "../model.ts";
+import { encodeResult } from "../result-codec.ts";
+import type { Commands } from "./commands.ts";
+import type { Deduplicator } from "./idempotency/deduplicator.ts";
+import type { KeyText } from "./mvcc/key-text.ts";
+import { hasRoom } from "./space/quota.ts";
+import { noUsage, sum, type Usage, usageOfPut } from "./space/usage.ts";
+import type { StoreParts } from "./store-parts.ts";
+
+interface SurePut {
+  readonly entry: CommittedCommand;
+  readonly key: KeyText;
+  readonly idempotencyKey: string | undefined;
+  readonly revisions: Revisions;
+  /** At most what this put and the earlier ones add to the usage of any quota. */
+  readonly added: Usage;
+  readonly result: Uint8Array;
+}
+
+/**
+ * A caller gets a predicted result before the command is applied, so a prediction must be a proof. A put is sure if it
+ * takes effect whatever the sure puts before it have done. It then raises the revision by one, writes one key, takes at
+ * most one slot in the ring of idempotency keys, and adds at most its own size to a quota. Nothing else that it changes
+ * can decide the result of a later sure put. Each put is planned on the applied state, and then checked against these
+ * four effects of the earlier ones.
+ */
+export class SurePuts {
+  private readonly parts: StoreParts;
+  private readonly commands: Commands;
+  private readonly deduplicator: Deduplicator;
+  /** The puts that follow the applied state. A node asks for each of them several times. */
+  private readonly puts: SurePut[] = [];
+
+  constructor(parts: StoreParts, commands: Commands, deduplicator: Deduplicator) {
+    this.parts = parts;
+    this.commands = commands;
+    this.deduplicator = deduplicator;
+  }
+
+  /** Returns the result of the last of these entries, which follow the applied state. Null unless all are sure puts. */
+  resultOfLast(
+    entries: readonly CommittedCommand[],
+    decode: (entry: CommittedCommand) => Command | undefined,
+  ): Uint8Array | null {
+    const { puts } = this;
+    for (const [position, entry] of entries.entries()) {
+      if (isSame(puts[position]?.entry, entry)) continue;
+      puts.length = position;
+      const command = decode(entry);
+      const put = command === undefined ? null : this.next(entry, command);
+      if (put === null) return null;
+      puts.push(put);
+    }
+    return puts[entries.length - 1]?.result ?? null;
+  }
+
+  /** Called before the state changes. */
+  clear(): void {
+    this.puts.length = 0;
+  }
+
+  private next(entry: CommittedCommand, command: Command): SurePut | null {
+    const { body, origin, idempotency } = command;
+    if (body.kind !== "txn" || !isPlainPut(body) || !this.isExecuted(entry, command)) return null;
+    const { plan } = this.commands.plan(body, { ...entry, origin }, 0);
+    const [effect, planned] = [plan?.effects[0], plan?.result.results[0]];
+    if (plan === null || effect?.kind !== "put" || planned?.kind !== "put") return null;
+
+    const { puts } = this;
+    const { key, content } = effect.put;
+    const added = sum(puts.at(-1)?.added ?? noUsage, usageOfPut(key, content));
+    const quota = origin?.quota ?? null;
+    if (quota !== null && !hasRoom(this.parts.usages, added, quota)) return null;
+
+    const revision = this.parts.meta.revision + puts.length + 1;
+    const earlier = puts.findLast((put) => put.key === key)?.revisions;
+    const created = planned.created && earlier === undefined;
+    const revisions = {
+      createRevision: created ? revision : (earlier ?? planned).createRevision,
+      modRevision: revision,
+      version: earlier === undefined ? planned.version : earlier.version + 1,
+    };
+    const txn = { ...plan.result, results: [{ ...planned, ...revisions, created }] };
+    const result = encodeResult({ status: "txn", revision, txn });
+    return { entry, key, idempotencyKey: idempotency?.key, revisions, added, result };
+  }
+
+  /** Whether the command is neither answered as a repetition, nor refused because the ring is full. */
+  private isExecuted({ timeMs, rules }: CommittedCommand, { idempotency, laterKeys }: Command): boolean {
+    if (idempotency === null) return true;
+    // A session can expire, and the first line of a sequence can take many slots.
+    if (idempotency.session !== "" || laterKeys !== undefined) return false;
+    const keys = this.puts.flatMap(({ idempotencyKey }) => idempotencyKey ?? []);
+    return !keys.includes(idempotency.key) && this.deduplicator.isNewAfter(keys.length, idempotency, timeMs, rules);
+  }
+}
+
+/** Whether a transaction is one put, which depends on no lease and on no earlier content of its key. */
+function isPlainPut({ compares, success }: TxnOperation): boolean {
+  const [put] = success;
+  if (compares.length > 0 || success.length > 1 || put?.kind !== "put") return false;
+  const dependsOnKey = put.ignoreLease || put.ignoreValue || put.previous !== "none";
+  return !dependsOnKey && put.lease === noLease && put.ttlMs === 0;
+}
+
+function isSame(known: CommittedCommand | undefined, { index, term, command }: CommittedCommand): boolean {
+  return known?.command === command && known.index === index && known.term === term;
+}
