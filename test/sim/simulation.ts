@@ -2,6 +2,8 @@
 
 import type { NodeId } from "../../src/raft/entry.ts";
 import { Checks } from "./check/checks.ts";
+import { checkPredictions } from "./check/predictions.ts";
+import { Violation } from "./check/violation.ts";
 import type { Caller } from "./caller.ts";
 import { Client } from "./client.ts";
 import { History } from "./history.ts";
@@ -52,6 +54,7 @@ export class Simulation {
   constructor(settings: Settings, { trace, tampering = {} }: SimulationOptions = {}) {
     const { seed } = settings;
     const world = new World(trace ?? null);
+    checkPredictions((message) => world.fail(new Violation("answers", message)));
     const random = {
       nodes: new Random(seed, "nodes"),
       network: new Random(seed, "network"),

@@ -5,6 +5,7 @@ import type { Env } from "../../src/env.ts";
 import { KeyValueNode } from "../../src/kv-node.ts";
 import { crashes } from "../../src/node/capacity/crash-history.ts";
 import { internalOrigin } from "../../src/protocol/calls.ts";
+import { checkPredictions } from "../sim/check/predictions.ts";
 import { Random } from "../sim/random.ts";
 import { Breach } from "./breach.ts";
 import { type Call, exchange, type Runtime } from "./exchange.ts";
@@ -72,6 +73,8 @@ export class Deployment<Net extends Network = Network, Time extends Timeline = T
     this.undo = installPlatform(timeline, new Random(seed, "platform"), this.runtime, settings.mayDiffer);
     // Earlier runs have used the same memory.
     crashes.forget();
+    const differs = (message: string): void => timeline.fail(new Breach("a definite answer stays true", message));
+    checkPredictions(settings.mayDiffer === true ? null : differs);
   }
 
   get nowMs(): number {

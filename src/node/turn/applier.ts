@@ -46,6 +46,7 @@ export interface ApplierDriver {
   readonly raft: Raft;
   readonly waiters: Waiters;
   readonly scheduler: Scheduler;
+  readonly subscriptions: { readonly count: number };
   readonly timer: { changed(): void };
   readonly reads: { reached(appliedIndex: number, nowMs: number): void };
   readonly readSteps: { finish(late: LateResult): void };
@@ -60,10 +61,8 @@ interface HeldCommand {
 }
 
 const maxHeld = { commands: 64, bytes: 256 * 1024 } as const;
-/** After this time held commands are applied by the next turn that writes, which costs the disk nothing more. */
-const sharedAfterMs = 25;
-/** After this time they are applied without any other write. */
-const aloneAfterMs = 50;
+/** See `StateMachine.maxHoldMs`. */
+const defaultHoldMs = 50;
 /** By how much a timer may seem early, because the clock shows whole milliseconds. */
 const clockErrorMs = 1;
 
@@ -207,15 +206,27 @@ export class Applier {
   answerEarly(ready: Ready, nowMs: number): boolean {
     const { committed } = ready;
     if (committed.length === 0 || !onlySendsMessages({ ...ready, committed: [] })) return false;
-    if (!this.canHold(committed)) return false;
-    if (!committed.every(({ index, term }) => this.driver.waiters.awaits(index, term))) return false;
-    if (this.changesTables(committed)) return false;
-    const results = this.predict(committed);
+    const results = this.earlyResults(committed);
     if (results === null) return false;
     for (const [position, entry] of committed.entries()) this.hold(entry, results[position] ?? noResult, nowMs);
     for (const [position, entry] of committed.entries()) this.settle(entry, results[position] ?? noResult, nowMs);
     for (const entry of committed) this.instance.answered?.(commandOf(entry));
     return true;
+  }
+
+  /** Whether committed entries have to be applied before their callers get the results. */
+  get mustApply(): boolean {
+    const { log } = this.driver.raft;
+    if (log.appliedIndex === log.commitIndex) return false;
+    const committed = log.read(log.appliedIndex + 1, log.commitIndex, maxHeld.bytes);
+    return committed.at(-1)?.index !== log.commitIndex || this.earlyResults(committed) === null;
+  }
+
+  /** The results of committed entries, if all of them can be answered before they are applied. */
+  private earlyResults(committed: readonly Entry[]): readonly Uint8Array[] | null {
+    const { waiters } = this.driver;
+    if (!this.canHold(committed) || !committed.every(({ index, term }) => waiters.awaits(index, term))) return null;
+    return this.changesTables(committed) ? null : this.predict(committed);
   }
 
   /**
@@ -252,7 +263,7 @@ export class Applier {
   private readonly applyOverdue = (nowMs: number): void => {
     if (!this.isBehind) return;
     if (this.isOverdue(nowMs)) this.driver.turn(nowMs, () => this.applyDeferred(nowMs));
-    else this.driver.scheduler.after(this.heldSinceMs + aloneAfterMs - nowMs, this.applyOverdue);
+    else this.driver.scheduler.after(this.heldSinceMs + this.holdMs - nowMs, this.applyOverdue);
   };
 
   /**
@@ -377,22 +388,28 @@ export class Applier {
     this.held.push({ entry, result });
     this.heldBytes += entry.data.length;
     this.predicted = null;
-    if (!awaitsHeartbeat) this.driver.scheduler.after(aloneAfterMs, this.applyOverdue);
+    if (!awaitsHeartbeat) this.driver.scheduler.after(this.holdMs, this.applyOverdue);
   }
 
+  /** Subscribers are notified at once, so a node that has any holds nothing. */
   private canHold(entries: readonly Entry[]): boolean {
+    if (this.driver.subscriptions.count > 0) return false;
     const bytes = entries.reduce((sum, { data }) => sum + data.length, this.heldBytes);
     const maxBytes = Math.min(maxHeld.bytes, this.driver.raft.options.maxApplyBytes);
     return this.held.length + entries.length <= maxHeld.commands && bytes < maxBytes;
   }
 
-  /** Whether a turn that writes has to apply the held commands. */
+  /** After half of their time, a turn that writes applies the held commands, which costs the disk nothing more. */
   private isDue(nowMs: number): boolean {
-    return this.isBehind && nowMs - this.heldSinceMs >= sharedAfterMs;
+    return this.isBehind && nowMs - this.heldSinceMs >= this.holdMs / 2;
   }
 
   private isOverdue(nowMs: number): boolean {
-    return nowMs - this.heldSinceMs >= aloneAfterMs - clockErrorMs;
+    return nowMs - this.heldSinceMs >= this.holdMs - clockErrorMs;
+  }
+
+  private get holdMs(): number {
+    return this.instance.maxHoldMs ?? defaultHoldMs;
   }
 
   private workOf(command: Uint8Array): number {

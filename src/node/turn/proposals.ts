@@ -19,7 +19,7 @@ import {
 } from "../refusals.ts";
 import type { Capacity } from "../capacity/capacity-keeper.ts";
 import { type RequestGate, tooManyRequests } from "./admission.ts";
-import type { ApplierDriver, MachineHints } from "./applier.ts";
+import type { Applier, ApplierDriver, MachineHints } from "./applier.ts";
 import { CommandPace } from "./command-pace.ts";
 import { UncommittedAttempts } from "./uncommitted-attempts.ts";
 import { answerIn, heldPollMs, type Preparation } from "./preparation.ts";
@@ -81,6 +81,7 @@ interface QueuedProposal {
 export interface ProposalsDriver extends Pick<ApplierDriver, "raft" | "waiters" | "scheduler" | "turn"> {
   readonly isActive: boolean;
   readonly gate: RequestGate;
+  readonly applier: Pick<Applier, "mustApply" | "isBehind">;
   readonly preparation: Preparation;
   readonly reads: Pick<ReadRequests, "afterProof">;
   readonly machine: Pick<MachineHints, "workOf" | "mustWait">;
@@ -91,10 +92,16 @@ export interface ProposalsDriver extends Pick<ApplierDriver, "raft" | "waiters" 
 }
 
 /**
- * How long the next batch waits at most while the previous one is on its way to a majority. Without this limit a slow
- * network would delay it.
+ * Each batch closes the leader's output gate until it is on the disk, and holds back the appends and responses of the others
+ * for so long. So single writes wait until the previous batch is committed. On very long routes this limit ends the wait.
  */
-const maxWaitMs = 5;
+const maxRoundWaitMs = 100;
+/** How long commands wait behind an uncommitted entry if they do not wait for its commit. Others get a turn meanwhile. */
+const pauseMs = 5;
+/** Predicted results take several events to leave the object. The next batch would close the gate in front of them. */
+const responsesMs = 1;
+/** A queue of this size fills the network, so a longer wait would only lower the rate. */
+const fullBatch = { commands: 64, bytes: 64 * 1024 } as const;
 /** How long a command waits at most for the state machine to free space, and for no more than half of its time. */
 const maxSpaceWaitMs = 2000;
 /** The same for a long command and a voter that is behind. A slow minority must not make writes fail. */
@@ -133,6 +140,8 @@ export class Proposals {
   private lastCallers = 0;
   /** Whether a command had to wait for space or for a backlog when commands were last proposed. */
   private isHeldUp = false;
+  /** The index of the last command that was proposed here. */
+  private batchEnd = 0;
 
   constructor(driver: ProposalsDriver, capacity: Capacity, lag: Pick<VoterLag, "isHigh">) {
     this.lag = lag;
@@ -193,14 +202,14 @@ export class Proposals {
 
   /** Called in each turn, before the core is asked what to do. */
   proposeDue(nowMs: number): void {
-    if (this.isDue) this.proposeBatch(nowMs);
+    if (this.isDue || this.followsApply) this.proposeBatch(nowMs);
   }
 
   /** Schedules the next batch if commands are waiting. */
   schedule(): void {
     const { scheduler, preparation } = this.driver;
     if (this.queue.length === 0 || preparation.isPostponed) return;
-    scheduler.after(preparation.wasHeld ? heldPollMs : this.batchUnderWay ? maxWaitMs : 0, this.flush);
+    scheduler.after(this.waitMs, this.flush);
   }
 
   /** Refuses the queued commands. One that follows a refused command must not go to the next leader alone. */
@@ -251,7 +260,8 @@ export class Proposals {
 
   /** A turn must follow before any other event. */
   private proposeBatch(nowMs: number): void {
-    const { raft, preparation, readSteps } = this.driver;
+    const { raft, preparation, readSteps, scheduler } = this.driver;
+    scheduler.cancel(this.flush);
     const awaitsVoter = this.awaitsVoter(nowMs);
     this.pace.begin(raft.term, raft.log.appliedIndex, readSteps.holdMuch, awaitsVoter);
     if (this.leads) this.capacity.begin();
@@ -332,6 +342,7 @@ export class Proposals {
     const proposal = proposeEntries(entries, (entry) => this.driver.raft.propose(entry, nowMs));
     if (proposal.accepted) {
       for (const entry of entries) this.uncheckedBytes += entry.length;
+      this.batchEnd = proposal.index;
       this.uncommitted.proposed(queued.command, sequence, proposal.index);
       const work = this.workIn(queued);
       if (work > 0) this.pace.proposed(proposal.index, work);
@@ -410,6 +421,29 @@ export class Proposals {
   /** Whether the queued commands are to be proposed at once. */
   private get isDue(): boolean {
     return this.queue.length > 0 && this.callers <= 1 && this.lastCallers <= 1 && !this.batchUnderWay;
+  }
+
+  /** Whether this turn will close the gate to apply a batch. The next one is proposed first, so that its appends leave before. */
+  private get followsApply(): boolean {
+    const { applier, preparation } = this.driver;
+    return this.queue.length > 0 && this.leads && !this.batchUnderWay && !preparation.isNeeded && applier.mustApply;
+  }
+
+  /** How long the queued commands wait at most. Each turn asks again, so a commit shortens the wait. */
+  private get waitMs(): number {
+    const { preparation, applier } = this.driver;
+    if (preparation.wasHeld) return heldPollMs;
+    if (this.batchUnderWay) return this.awaitsCommit ? maxRoundWaitMs : pauseMs;
+    return applier.isBehind && !preparation.isNeeded ? responsesMs : 0;
+  }
+
+  /** Streams and batches of commands are sent for their rate, so they stay pipelined. Prepared commands have their own rule. */
+  private get awaitsCommit(): boolean {
+    const { raft, preparation } = this.driver;
+    if (raft.log.commitIndex >= this.batchEnd || preparation.isNeeded || this.pace.isBusy || this.isHeldUp)
+      return false;
+    const isFull = this.queue.length >= fullBatch.commands || this.queuedBytes >= fullBatch.bytes;
+    return !isFull && this.queue.every(({ sequence }) => sequence.isSingle === true);
   }
 
   /** After commands with much work, others get a few milliseconds before the next ones. */

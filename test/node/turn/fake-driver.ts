@@ -12,6 +12,7 @@ import { unlimitedCapacity } from "../unlimited-capacity.ts";
 export class FakeDriver {
   readonly timers = new ManualTimers();
   readonly readSteps = { holdMuch: false };
+  readonly applier = { isBehind: false, mustApply: false };
   readonly aborts: unknown[] = [];
   readonly proposals: Proposals;
   /** While false, only `flush` takes a turn, so that commands collect. */
@@ -25,6 +26,7 @@ export class FakeDriver {
     const driver: ProposalsDriver = {
       raft,
       machine,
+      applier: this.applier,
       waiters: new Waiters(1),
       gate: { refusesWrite: () => false, writes: { accept: () => {} } } as unknown as ProposalsDriver["gate"],
       scheduler: this.timers.scheduler,

@@ -7,6 +7,7 @@ import { FakeDriver } from "./fake-driver.ts";
 
 let log: { appliedIndex: number; commitIndex: number; lastIndex: number };
 let proposed: string[];
+let raft: Raft;
 let driver: FakeDriver;
 
 beforeEach(() => {
@@ -17,7 +18,8 @@ beforeEach(() => {
     return { accepted: true, index: (log.lastIndex += 1), term: 1 };
   };
   const [options, leadership] = [{ maxUncommittedBytes: 10 }, { acceptsProposals: true }];
-  driver = new FakeDriver({ log, term: 1, role: "leader", options, leadership, propose } as unknown as Raft, {});
+  raft = { log, term: 1, role: "leader", options, leadership, propose } as unknown as Raft;
+  driver = new FakeDriver(raft, {});
   driver.takesTurns = true;
 });
 
@@ -85,6 +87,48 @@ describe("commands of several callers", () => {
     commit();
     void call("d");
     expect(proposed).toEqual(["a", "b", "c", "d"]);
+  });
+});
+
+describe("single writes", () => {
+  function write(word: string): void {
+    void driver.proposals.submit([new TextEncoder().encode(word)], 1000, 0, { refusal: null, isSingle: true });
+  }
+
+  beforeEach(() => {
+    Object.assign(raft.options, { maxUncommittedBytes: 1_000_000 });
+    for (const word of ["first", "a", "b"]) write(word);
+    proposed = [];
+  });
+
+  test("wait for the commit of the batch before, and then for its predicted results to leave", () => {
+    expect(waits()).toEqual([100]);
+    driver.applier.isBehind = true;
+    commit();
+    expect([proposed, waits()]).toEqual([[], [1]]);
+  });
+
+  test("are proposed in the turn of that commit if the batch has to be applied", () => {
+    driver.applier.mustApply = true;
+    commit();
+    expect([proposed, waits()]).toEqual([["a", "b"], []]);
+  });
+
+  test("do not wait for the commit of an entry that is not a batch", () => {
+    commit();
+    driver.timers.fire();
+    commit();
+    log.lastIndex += 1;
+    write("c");
+    expect(waits()).toEqual([5]);
+  });
+
+  test.each([
+    ["commands", Array.from({ length: 62 }, () => "c")],
+    ["bytes", ["c".repeat(100_000)]],
+  ])("wait only a few milliseconds once their %s make a full batch", (_, words) => {
+    for (const word of words) write(word);
+    expect(waits()).toEqual([5]);
   });
 });
 

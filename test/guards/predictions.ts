@@ -1,0 +1,47 @@
+/** The conditions of a predicted result and the rules of a batch, each with the test that needs it. */
+
+import type { Guard } from "../support/guard-mutants.ts";
+
+const [puts, ring] = ["kv/store/sure-puts", "kv/store/idempotency/idempotency-table"];
+const [keys, applier, proposals] = ["kv/store/idempotency/deduplicator", "node/turn/applier", "node/turn/proposals"];
+const [rows, batches, scenes] = ["kv/store/sure-puts", "node/turn/group-commit", "world/busy-puts"];
+
+export const guards: Readonly<Record<string, Guard>> = {
+  "earlier revisions": [puts, "revision + puts.length + 1", "revision + 1", rows, "the client's puts"],
+  "earlier put of the key": [puts, "put.key === key", "false", rows, "puts of one key"],
+  "waiting idempotency key": [puts, "!keys.includes(idempotency.key) && ", "", rows, "a waiting one is not"],
+  "applied idempotency key": [
+    keys,
+    "this.findEarlier(idempotency, timeMs, rules) === undefined && ",
+    "",
+    rows,
+    "an applied one",
+  ],
+  session: [puts, 'idempotency.session !== "" || ', "", rows, "a session"],
+  "first line": [puts, " || laterKeys !== undefined", "", rows, "first line"],
+  "slots of waiting puts": [ring, "meta.remembered + count;", "meta.remembered;", rows, "fill the ring"],
+  "moved run": [ring, "this.runs?.newestMs(row.key) ?? ", "", rows, "moves a run"],
+  "more puts than slots": [ring, "count >= (limits.formerCommands ?? limits.commands)", "false", rows, "has slots"],
+  "usage of waiting puts": [puts, "puts.at(-1)?.added ?? noUsage", "noUsage", rows, "fit into a quota"],
+  condition: [puts, "compares.length > 0 || ", "", rows, "a condition"],
+  "second operation": [puts, "success.length > 1 || ", "", rows, "second operation"],
+  "kept lease": [puts, "put.ignoreLease || ", "", rows, "keeps its lease"],
+  "kept value": [puts, "put.ignoreValue || ", "", rows, "keeps its value"],
+  "previous item": [puts, ' || put.previous !== "none"', "", rows, "previous item"],
+  "named lease": [puts, " && put.lease === noLease", "", rows, "names the lease"],
+  "new lease": [puts, " && put.ttlMs === 0", "", rows, "creates a lease"],
+  "replaced entry": [
+    puts,
+    "isSame(puts[position]?.entry, entry)",
+    "position < puts.length",
+    "kv/store/predictions",
+    "replaced",
+  ],
+  "applied puts": ["kv/machine", "this.surePuts.clear();", "", "kv/store/predictions", "has changed"],
+  subscribers: [applier, "this.driver.subscriptions.count > 0", "false", scenes, "watch"],
+  "one batch in flight": [proposals, "this.awaitsCommit ? maxRoundWaitMs : pauseMs", "pauseMs", scenes, "busy put"],
+  "responses first": [proposals, "? responsesMs : 0", "? 0 : 0", scenes, "busy put"],
+  "appends before the apply": [proposals, " || this.followsApply", "", batches, "has to be applied"],
+  "pipelined streams": [proposals, "sequence.isSingle === true)", "true)", batches, "few milliseconds"],
+  "full batch": [proposals, "return !isFull && ", "return ", batches, "full batch"],
+};
