@@ -33,6 +33,7 @@ export const guards: Readonly<Record<string, Guard>> = {
   "new members": [monitor, "await this.nodes.askRecorded", "void ", "world/hangs", "have joined since"],
   "check of a suspect": [monitor, "if (!needsCheck)", "if (true)", "world/short-timeouts", "one failed write"],
   "further chances": [monitor, "if (getsChance)", "if (false)", "health/leader-monitor", "active leader"],
+  "leader elected again": [monitor, "> this.suspectTerm", "> Infinity", "health/leader-monitor", "elected again"],
   "restarted leader": [monitor, "restarted !== undefined", "false", "world/partial-faults", "stays through a rest"],
   "later report": [monitor, "this.reportIfInDoubt(member)", "0", "world/partial-faults", "one short request"],
   "inherited attempts": [late, "new Map(earlier.latest)", "new Map()", "world/kept-attempts", "late"],

@@ -201,7 +201,7 @@ export class LeaderSearch implements Route<Answer> {
     if (needsRecords(found, loop.passedMs, target.timeoutMs)) {
       await nodes.askRecorded(target, this.discoveryMs, { skipsRegions: found.hasMajority, until: isMember });
     }
-    if (leader !== undefined && leader.id !== monitor.suspect) return leader;
+    if (leader !== undefined && !monitor.suspects(leader.id)) return leader;
     await monitor.replace(found, this.discoveryMs, loop.passedMs, this.hasTimedOut);
     // That node may be the leader, and further calls would only add to its load.
     if (leader === undefined && found.overloaded) throw loop.error(overloadError.code, overloadError.message);

@@ -39,3 +39,21 @@ test.each([
   await elapse(new ClusterClient().query(nodes.target(10_000), Uint8Array.of(1)));
   expect(called.mock.calls.filter(([, { suspect }]) => suspect !== undefined)).toHaveLength(requests);
 });
+
+test("a leader that is elected again after a failed call gets the next call after one discovery", async () => {
+  const nodes = new FakeNamespace();
+  const group = nodes.group();
+  group.leader = "n1";
+  const paths: string[] = [];
+  group.fail((call, proceed) => {
+    // Its late response would name the leader once more.
+    if (call.node === "n3") return faults.hanging(call);
+    if (call.node === "n1") paths.push(call.path);
+    if (call.path !== internalPath.query) return proceed();
+    if (paths.length > 2) return group.respond(call.node, "value");
+    group.term += 1;
+    return Promise.reject(new Error("Network connection lost."));
+  });
+  await elapse(new ClusterClient().query(nodes.target(10_000), Uint8Array.of(1)));
+  expect(paths).toEqual([internalPath.status, internalPath.query, internalPath.status, internalPath.query]);
+});
