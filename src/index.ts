@@ -41,7 +41,7 @@ export {
 } from "./protocol/calls.ts";
 
 export { Replicated } from "./replicated/replicated.ts";
-export { replicate, type Wrapped } from "./replicated/replicate.ts";
+export { replicate, type WrappedInstance as Wrapped } from "./replicated/replicate.ts";
 export type {
   Effect,
   EffectOptions,

@@ -73,10 +73,28 @@ export abstract class Wrapped<Plain = unknown> extends DurableObject<unknown> {
 
 export type PlainClass<Plain> = new (ctx: never, env: never) => Plain;
 
+/** Makes the compiler skip a signature if the type is still a parameter, because it could not resolve the result. */
+export type IfKnown<Type> = [Type] extends [infer _] ? unknown : never;
+
+/**
+ * Has the members of the plain class, so the exported class can stay in the types of callers and tests. A private `ctx` or `env` and a
+ * synchronous `fetch` contradict those of the wrapper. Such a class contributes only its other public members.
+ */
+export type WrappedInstance<Plain = unknown> = Wrapped<Plain> &
+  ([Plain & Wrapped] extends [{ fetch(request: never): Response }]
+    ? Omit<Plain, "ctx" | "env" | keyof Wrapped>
+    : Plain);
+
 /**
  * Returns a replicated class for that of a plain Durable Object: `export class Cart extends replicate(PlainCart) {}`. Bind it
  * with SQLite storage, and call it through `replicas`. Below `RAFT_FORMAT = "0.5"`, a call can only await its own storage.
  */
+export function replicate<Plain extends object>(
+  Class: PlainClass<Plain> & IfKnown<Plain>,
+): new (ctx: DurableObjectState, env: unknown) => WrappedInstance<Plain>;
+export function replicate<Plain extends object>(
+  Class: PlainClass<Plain>,
+): new (ctx: DurableObjectState, env: unknown) => Wrapped<Plain>;
 export function replicate<Plain extends object>(
   Class: PlainClass<Plain>,
 ): new (ctx: DurableObjectState, env: unknown) => Wrapped<Plain> {

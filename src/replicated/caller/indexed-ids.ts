@@ -6,7 +6,7 @@ import { mayWrite } from "../../settings/format.ts";
 import { KnownData } from "../../support/known-data.ts";
 import { groupEnvironment } from "../calls/deployment.ts";
 import { leaveName } from "../calls/id-index.ts";
-import { idOf, idWith } from "../calls/ids.ts";
+import { giveText, idOf } from "../calls/ids.ts";
 import { afterCall } from "../sandbox/deferred-calls.ts";
 
 /** The platform continues the work of `waitUntil` for 30 s. */
@@ -29,8 +29,9 @@ export function indexedId(namespace: DurableObjectNamespace, env: object, name: 
     }, callBytes);
     nextAttemptsMs.set(text, Infinity);
   };
-  return idWith(name, () => {
-    const text = id.toString();
+  const textOfId = id.toString.bind(id);
+  return giveText(id, () => {
+    const text = textOfId();
     if (Date.now() >= (nextAttemptsMs.get(text) ?? 0)) enter(text).catch(() => nextAttemptsMs.delete(text));
     return text;
   });

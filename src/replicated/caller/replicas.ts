@@ -7,7 +7,7 @@ import { groupEnvironment } from "../calls/deployment.ts";
 import { requireName } from "../calls/id-index.ts";
 import { groupOf, plainGroupOf } from "../calls/object-names.ts";
 import type { Replicated } from "../replicated.ts";
-import { idWith, isUnique, requireId, uniqueName } from "../calls/ids.ts";
+import { giveName, idWithText, isUnique, requireId, uniqueName } from "../calls/ids.ts";
 import { mayWrite } from "../../settings/format.ts";
 import { indexedId } from "./indexed-ids.ts";
 import {
@@ -20,7 +20,7 @@ import {
   type Route,
   sweep,
 } from "./moving.ts";
-import type { Wrapped } from "../replicate.ts";
+import type { IfKnown, Wrapped, WrappedInstance } from "../replicate.ts";
 import { type ReplicaConnections, type ReplicaOptions, stubOf } from "./stub.ts";
 
 /** A replicated object, as its callers see it: with the methods of its class. */
@@ -58,24 +58,47 @@ export interface Moving {
   move(which: string | DurableObjectId, options?: MoveOptions): Promise<"plain" | "replicated">;
 }
 
+interface Binding {
+  idFromName(name: string): unknown;
+}
+
 type Movable<Namespace> = Namespace & {
   /** Returns the same namespace, with the objects and ids of a `movable` class. Each object moves at its first call. */
-  movingFrom(old: Pick<DurableObjectNamespace, "idFromName" | "idFromString" | "newUniqueId">): Namespace & Moving;
+  movingFrom(old: Binding): Namespace & Moving;
 };
 
-/** The same for a wrapped class. Routers that ask for the platform's type take it too. */
-type PlainNamespace<Plain> = ReplicaNamespace<Plain> &
-  DurableObjectNamespace<Plain extends Rpc.DurableObjectBranded ? Plain : undefined>;
+/** Its stubs and the namespace itself fit wherever the platform's types did, such as in routers and in the signatures of helpers. */
+type PlainNamespace<Plain, Bound extends BoundClass> = {
+  get(id: DurableObjectId, options?: StubOptions): OrderedStub<Plain> & DurableObjectStub<Bound>;
+  getByName(name: string, options?: StubOptions): OrderedStub<Plain> & DurableObjectStub<Bound>;
+} & ReplicaNamespace<Plain> &
+  DurableObjectNamespace<Bound> &
+  DurableObjectNamespace<Plain extends Rpc.DurableObjectBranded ? Plain : Bound>;
+
+type BoundClass = Rpc.DurableObjectBranded | undefined;
+
+/** The type of a binding can name the wrapped class, a class that extends `Replicated`, the plain class, or none. */
+type NamespaceFor<Class extends BoundClass> = [Class] extends [Wrapped<infer Plain>]
+  ? PlainNamespace<Plain, Class>
+  : [Class] extends [Replicated]
+    ? ReplicaNamespace<Class>
+    : PlainNamespace<[Class] extends [undefined] ? unknown : Class, Class>;
 
 /** @param namespace the binding of the class */
-export function replicas<Class extends Replicated | Wrapped>(
-  namespace: DurableObjectNamespace<Class> & ([Class] extends [Wrapped] ? unknown : never),
+export function replicas<Class extends BoundClass>(
+  namespace: DurableObjectNamespace<Class> & IfKnown<Class>,
   env?: object,
-): [Class] extends [Wrapped<infer Plain>] ? Movable<PlainNamespace<Plain>> : Movable<ReplicaNamespace<Class>>;
+): Movable<NamespaceFor<Class>>;
 export function replicas<Class extends Replicated>(
   namespace: DurableObjectNamespace<Class>,
   env?: object,
 ): Movable<ReplicaNamespace<Class>>;
+export function replicas<Plain>(
+  namespace: DurableObjectNamespace<WrappedInstance<Plain>>,
+  env?: object,
+): Movable<PlainNamespace<Plain, WrappedInstance<Plain>>>;
+/** For a binding whose type is generic or `any`, or is declared by the project itself. */
+export function replicas<Given>(namespace: Given & Binding, env?: object): Movable<Given & ReplicaNamespace<unknown>>;
 // `ReturnType` and `Parameters` read the last signature.
 export function replicas<Class extends Replicated>(
   namespace: DurableObjectNamespace<Class>,
@@ -95,7 +118,7 @@ export function replicas(namespace: object, env: object = workerEnvironment): ob
     get,
     getByName: (name: string, options?: ReplicaOptions) => get(idFromName(name), options),
     idFromName,
-    idFromString: (text: string) => idFromText(text, env),
+    idFromString: (text: string) => idFromText(text, binding(), env),
     newUniqueId: (options?: DurableObjectNamespaceNewUniqueIdOptions) =>
       options?.jurisdiction === undefined ? idFromName(uniqueName()) : refuseJurisdiction(),
     jurisdiction: refuseJurisdiction,
@@ -138,17 +161,13 @@ function movingNamespace(namespace: DurableObjectNamespace, old: DurableObjectNa
       }),
     });
   };
-  // The platform's id drops a long name.
-  const idFromName = (name: unknown): DurableObjectId => {
-    const id = old.idFromName(String(name));
-    return id.name === String(name) ? id : idWith(String(name), () => id.toString());
-  };
+  const idFromName = (name: unknown): DurableObjectId => giveName(old.idFromName(String(name)), String(name));
   return {
     get,
     getByName: (name: string, options?: StubOptions) => get(idFromName(name), options),
     idFromName,
     idFromString: (text: string) =>
-      isUnique(text) || !isIdOf(old, text) ? idFromText(text, env) : old.idFromString(text),
+      isUnique(text) || !isIdOf(old, text) ? idFromText(text, namespace, env) : old.idFromString(text),
     newUniqueId: (options?: DurableObjectNamespaceNewUniqueIdOptions) =>
       options?.jurisdiction === undefined ? old.newUniqueId() : refuseJurisdiction(),
     jurisdiction: refuseJurisdiction,
@@ -159,9 +178,8 @@ function movingNamespace(namespace: DurableObjectNamespace, old: DurableObjectNa
   };
 }
 
-function idFromText(text: string, env: object): DurableObjectId {
-  const id = requireId(text, mayWrite(env, "0.5"));
-  return idWith(undefined, () => id);
+function idFromText(text: string, namespace: DurableObjectNamespace, env: object): DurableObjectId {
+  return idWithText(requireId(text, mayWrite(env, "0.5")), [namespace]);
 }
 
 function nameOf(id: DurableObjectId, env: object): string {

@@ -23,11 +23,42 @@ const uniqueDigits = "00004af70000";
 const unique = new RegExp(`^[\\da-f]{26}${uniqueDigits}[\\da-f]{26}$`);
 
 export function idOf(namespace: DurableObjectNamespace, name: string): DurableObjectId {
-  return isUnique(name) ? idWith(undefined, () => name) : idWith(name, () => namespace.idFromName(name).toString());
+  return isUnique(name) ? idWithText(name, [namespace]) : giveName(namespace.idFromName(name), name);
 }
 
-export function idWith(name: string | undefined, toString: () => string): DurableObjectId {
-  return { ...(name !== undefined && { name }), toString, equals: (other) => other.toString() === toString() };
+/**
+ * Returns the id with this text. The platform's `equals` throws an error for any other object than one of its own ids, so the result
+ * is one of those. If no namespace knows the text, an id that no object has carries it.
+ */
+export function idWithText(
+  text: string,
+  namespaces: readonly DurableObjectNamespace[],
+  name?: string,
+): DurableObjectId {
+  const parsed = (namespace: DurableObjectNamespace, known: string): DurableObjectId[] => {
+    try {
+      return [namespace.idFromString(known)];
+    } catch {
+      return [];
+    }
+  };
+  const [own] = isUnique(text) ? [] : namespaces.flatMap((namespace) => parsed(namespace, text));
+  const id = own ?? namespaces.slice(0, 1).flatMap((first) => parsed(first, String(first.idFromName(`#${text}`))))[0];
+  return giveText(giveName(id ?? ({} as DurableObjectId), name), () => text);
+}
+
+/** The platform's id has no name if it comes from a text, or if the name is long. This function changes the id. */
+export function giveName(id: DurableObjectId, name: string | undefined): DurableObjectId {
+  return id.name === name ? id : Object.defineProperty(id, "name", { value: name, enumerable: true });
+}
+
+/** Changes how the id gets its text, by which it then compares itself with other ids. */
+export function giveText(id: DurableObjectId, toString: () => string): DurableObjectId {
+  const equals = (other: DurableObjectId): boolean => other.toString() === toString();
+  return Object.defineProperties(id, {
+    toString: { value: toString, configurable: true },
+    equals: { value: equals, configurable: true },
+  });
 }
 
 export function isUnique(text: string): boolean {

@@ -3,7 +3,7 @@
 import { deserialize, serialize } from "node:v8";
 import { hash } from "node:crypto";
 import type { KeyValueNode } from "../../../src/kv-node.ts";
-import { idWith } from "../../../src/replicated/calls/ids.ts";
+import { giveName, giveText } from "../../../src/replicated/calls/ids.ts";
 import { PlatformError } from "../../system/exchange.ts";
 import type { StoredObject } from "../../system/object.ts";
 import { epochMs } from "../../system/timeline.ts";
@@ -20,11 +20,11 @@ export const PlainNamespace = class DurableObjectNamespace {
   }
 
   idFromName(name: string): DurableObjectId {
-    return idWith(name, () => hash("sha256", `plain ${name}`));
+    return giveName(this.idFromString(hash("sha256", `plain ${name}`)), name);
   }
 
   idFromString(text: string): DurableObjectId {
-    return idWith(undefined, () => text);
+    return giveText({} as DurableObjectId, () => text);
   }
 
   getByName(name: string): object {

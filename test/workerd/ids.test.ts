@@ -1,0 +1,43 @@
+/** Tests that the ids of `replicas()` and those of the platform compare with each other. */
+
+import { reset } from "cloudflare:test";
+import { env } from "cloudflare:workers";
+import { afterEach, expect, test } from "vitest";
+import { replicas } from "../../src/index.ts";
+import { idWithText } from "../../src/replicated/calls/ids.ts";
+
+const { NOTES, OLD_NOTES } = env as unknown as Record<"NOTES" | "OLD_NOTES", DurableObjectNamespace>;
+const notes = replicas(NOTES);
+const compare = (one: DurableObjectId, other: DurableObjectId): boolean[] => [one.equals(other), other.equals(one)];
+
+afterEach(() => reset());
+
+test.each([1, 2000])("the id of a name with %i letters equals the platform's, and no other", (length) => {
+  const name = "n".repeat(length);
+  const moving = notes.movingFrom(OLD_NOTES);
+  for (const [ours, binding] of [
+    [notes, NOTES],
+    [moving, OLD_NOTES],
+  ] as const) {
+    const id = binding.idFromName(name);
+    expect(ours.idFromName(name).name).toBe(name);
+    expect(compare(ours.idFromName(name), id)).toEqual([true, true]);
+    expect(compare(ours.getByName(name).id, id)).toEqual([true, true]);
+    expect(compare(ours.idFromString(String(id)), id)).toEqual([true, true]);
+    expect(compare(ours.idFromName("other"), id)).toEqual([false, false]);
+  }
+});
+
+test("a unique id equals the id of its text, and none of the platform", () => {
+  const id = notes.newUniqueId();
+  expect(id.name).toBeUndefined();
+  expect(compare(id, notes.idFromString(String(id)))).toEqual([true, true]);
+  expect(compare(id, notes.newUniqueId())).toEqual([false, false]);
+  expect(compare(id, NOTES.idFromName(String(id)))).toEqual([false, false]);
+});
+
+test("the id that an object has brought along equals that of its old class", () => {
+  const old = OLD_NOTES.idFromName("a");
+  const id = idWithText(String(old), [NOTES, OLD_NOTES], "a");
+  expect([id.name, String(id), ...compare(id, old)]).toEqual(["a", String(old), true, true]);
+});
