@@ -1,11 +1,11 @@
 /**
- * Joins the modules of the main export into one file, for the export condition `development`.
+ * Builds the files that test runners load, above all the main export as one file for the export condition `development`.
  *
  * Cloudflare's vitest plugin loads
  * each module by itself, during the first call of a test, and hundreds of modules take longer than a test may.
  */
 
-import { appendFileSync } from "node:fs";
+import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { buildSync } from "esbuild";
 import { projectPath } from "./lib/deployment.ts";
@@ -27,3 +27,10 @@ const { metafile } = buildSync({
   logLevel: "warning",
 });
 appendFileSync(outfile, noticesOf(metafile));
+
+// Only tests load this entry, so it always takes the joined file.
+const withStore = join(projectPath, "dist/plain-with-store.js");
+writeFileSync(withStore, readFileSync(withStore, "utf8").replace('"./index.js"', '"./development.js"'));
+
+// Jest loads only CommonJS, unless it runs with an experimental flag.
+buildSync({ absWorkingDir: projectPath, entryPoints: ["dist/plain.js"], outfile: "dist/plain.cjs", format: "cjs" });
