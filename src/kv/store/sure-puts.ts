@@ -6,7 +6,7 @@ import { encodeResult } from "../result-codec.ts";
 import type { Commands } from "./commands.ts";
 import type { Deduplicator } from "./idempotency/deduplicator.ts";
 import type { KeyText } from "./mvcc/key-text.ts";
-import { hasRoom } from "./space/quota.ts";
+import { fitsQuota } from "./space/quota.ts";
 import { noUsage, sum, type Usage, usageOfPut } from "./space/usage.ts";
 import type { StoreParts } from "./store-parts.ts";
 
@@ -73,7 +73,7 @@ export class SurePuts {
     const { key, content } = effect.put;
     const added = sum(puts.at(-1)?.added ?? noUsage, usageOfPut(key, content));
     const quota = origin?.quota ?? null;
-    if (quota !== null && !hasRoom(this.parts.usages, added, quota)) return null;
+    if (quota !== null && !fitsQuota(this.parts.usages, added, quota)) return null;
 
     const revision = this.parts.meta.revision + puts.length + 1;
     const earlier = puts.findLast((put) => put.key === key)?.revisions;

@@ -440,8 +440,8 @@ export class Proposals {
   /** Streams and batches of commands are sent for their rate, so they stay pipelined. Prepared commands have their own rule. */
   private get awaitsCommit(): boolean {
     const { raft, preparation } = this.driver;
-    if (raft.log.commitIndex >= this.batchEnd || preparation.isNeeded || this.pace.isBusy || this.isHeldUp)
-      return false;
+    if (raft.log.commitIndex >= this.batchEnd || preparation.isNeeded) return false;
+    if (this.pace.isBusy || this.isHeldUp) return false;
     const isFull = this.queue.length >= fullBatch.commands || this.queuedBytes >= fullBatch.bytes;
     return !isFull && this.queue.every(({ sequence }) => sequence.isSingle === true);
   }

@@ -152,6 +152,6 @@ test.each([newestRules, exactRules, firstRules])(
       if (random.chance(0.02)) store.restart();
     }
     expect(predicted).toBeGreaterThan(300);
-    if (rules !== firstRules) expect([...ends]).toEqual(expect.arrayContaining(["too_many_keys", "quota_exceeded"]));
+    expect([...ends]).toEqual(expect.arrayContaining(rules === firstRules ? [] : ["too_many_keys", "quota_exceeded"]));
   },
 );

@@ -29,7 +29,7 @@ export function refuseQuota(usages: Usages, effects: TxnPlan["effects"], quota: 
 }
 
 /** Whether no writes can exceed the quota if they add at most this much together. */
-export function hasRoom(usages: Usages, added: Usage, quota: Quota): boolean {
+export function fitsQuota(usages: Usages, added: Usage, quota: Quota): boolean {
   return exceeded(usageOf(usages, quota.prefixes), added, quota) === null;
 }
 
