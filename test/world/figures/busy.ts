@@ -47,10 +47,10 @@ function mediansByPlace(timesMs: readonly number[]): Measured {
   };
 }
 
-/** The history is full from the start, so the group deletes as much as it adds. */
+/** All keys exist, and the history is full. */
 function inOldGroup(conditions: Conditions, isolates: number, scene: (stage: World) => Promise<Measured>) {
   return onStage({ ...conditions, isolates, isAged: true, vars: kept }, async (stage) => {
-    const puts = Array.from({ length: keys }, () => ({ put: { key: "old", value: "" } }));
+    const puts = Array.from({ length: keys }, (_, at) => ({ put: { key: `k${at}`, value } }));
     await stage.other.request((raft) => raft.batch(puts));
     return await scene(stage);
   });
@@ -89,8 +89,8 @@ function price(
     unit: "$",
     measure: (conditions) =>
       inOldGroup(conditions, isolates, async (stage) => {
-        const [put, count] = [await prepare(stage), Math.ceil(keys * conditions.scale)];
-        // A put of a new key would write more rows than those that follow.
+        const [put, count] = [await prepare(stage), Math.ceil(2 * keys * conditions.scale)];
+        // The compaction of a put deletes the row that it has replaced. So only after these does the group delete as much as it adds.
         await send(stage, put, perSecond, keys);
         for (const meter of stage.meters()) meter.rowsByTable.clear();
         const { dollarsPerMillion, requests, rows } = await stage.metered(count, () =>
