@@ -10,6 +10,7 @@ import { Bindings } from "./movable/bindings.ts";
 import { Mover } from "./movable/mover.ts";
 import { type PlainClass, Wrapped } from "./replicate.ts";
 import { Replicated } from "./replicated.ts";
+import { holdWaysOut } from "./sandbox/ways-out.ts";
 import { guardStorage } from "./transfer/moved-object.ts";
 
 export interface MovableOptions {
@@ -29,6 +30,8 @@ class Movable extends DurableObject<object> {
   constructor(ctx: DurableObjectState, env: object, Class: PlainClass<object>, to: string) {
     super(ctx, env);
     guardStorage(ctx);
+    // A move waits for each `fetch` that this shows.
+    holdWaysOut(env);
     const construct = (): object => new Class(ctx as never, env as never);
     this.#mover = new Mover({ ctx, env, bindings: new Bindings(ctx.id, env, to), construct });
     void ctx.blockConcurrencyWhile(() => this.#mover.start());

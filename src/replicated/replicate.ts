@@ -45,7 +45,7 @@ export abstract class Wrapped<Plain = unknown> extends DurableObject<unknown> {
     const { sockets } = this.#host;
     if (sockets !== undefined && request.headers.has("upgrade")) return sockets.collect(request);
     const claim = request.headers.get(collectHeader);
-    return claim === null ? await this.#host.node.fetch(request) : this.#host.openCalls.collect(claim, request.method);
+    return claim === null ? await this.#host.node.fetch(request) : this.#host.openCalls.collect(claim, request);
   }
 
   override async alarm(info?: AlarmInvocationInfo): Promise<void> {

@@ -68,6 +68,8 @@ const rules = {
   shortCalls: { policy: "refuse", floorMiB: 2, capMiB: 24 },
   /** The same for those that replicated methods have deferred. No caller can retry them, so other pools have no say. */
   leftCalls: { policy: "refuse", floorMiB: 40, capMiB: 40 },
+  /** Results of wrapped classes that are too large for a row, until their callers collect them. */
+  largeResults: { policy: "refuse", floorMiB: 0, capMiB: 40 },
   /** Refused requests whose body is still arriving. They need no token, so they must not crowd out others. */
   refusedBodies: { policy: "refuse", floorMiB: 0.5, capMiB: 16 },
   /** The keys of large sorted ranges of etcd's API, until their last page. */

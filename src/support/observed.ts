@@ -1,7 +1,7 @@
 /**
  * The behaviour of the runtime that this library uses although the platform does not document it.
  *
- * Cloudflare updates the runtime under running Workers. So each use here may only buy speed, and says what a change would cost.
+ * Cloudflare updates the runtime under running Workers. So each use here may only buy speed or a length, and says what a change would cost.
  * `test/workerd/observed.test.ts` tests each, and `raftctl check` probes them in a deployment.
  */
 
@@ -49,7 +49,22 @@ export function isWorkerContext(context: unknown): boolean {
   return Object.prototype.toString.call(context) === "[object ExecutionContext]";
 }
 
+/**
+ * The length of a stream, or null if the runtime does not know it beforehand. workerd has it under a symbol, for `console.log` (2026-12).
+ * Returns undefined without that. A long response of a wrapped class then arrives as a stream of unknown length.
+ */
+export function knownLength(stream: ReadableStream): number | null | undefined {
+  if (lengthSymbol === undefined) return undefined;
+  const length: unknown = Reflect.get(stream, lengthSymbol);
+  return typeof length === "bigint" ? Number(length) : null;
+}
+
+const lengthSymbol = Object.getOwnPropertySymbols(ReadableStream.prototype).find((one) => one.description === "length");
+
 const runtime = globalThis as { readonly Cloudflare?: { readonly compatibilityFlags?: Record<string, boolean> } };
+
+/** Whether the platform aborts the signal of a request whose client has left. Without the list of flags, it is taken to. */
+export const abortsRequests = runtime.Cloudflare?.compatibilityFlags?.["enable_request_signal"] !== false;
 
 /** An object, so that tests and simulators can replace its members. */
 export const callContext = {

@@ -227,7 +227,7 @@ test("a refusal or an unsendable result fails only its own call, in each kind of
   await untilAsked();
   const refused: [Step[], string][] = [
     [[["transaction", "", [note("half"), ask, note("whole")]]], "can only await the storage"],
-    [[["text", "2000000"]], "more than 1500000 bytes"],
+    [[["text", "34000000"]], "more than 33554432 bytes"],
     [[["symbol"]], "returned"],
     [[caught(["bookmark"])], "$admin.export()"],
     [[caught(sql("INSERT OR ROLLBACK INTO notes VALUES (9, 9)")), caught(note("regardless"))], "Use ABORT"],

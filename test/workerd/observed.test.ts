@@ -3,7 +3,7 @@
 import { runInDurableObject } from "cloudflare:test";
 import { env, exports } from "cloudflare:workers";
 import { expect, test } from "vitest";
-import { blockEndsLater } from "../../src/support/observed.ts";
+import { blockEndsLater, knownLength } from "../../src/support/observed.ts";
 import type { GateEnv, Gateless } from "./gate-objects.ts";
 
 const { GATE } = env as unknown as GateEnv;
@@ -26,6 +26,11 @@ test("an object is recognized in its later events, and no other is taken for it"
   const [one, other] = [GATE.getByName("remembered"), GATE.getByName("stranger")];
   await one.remember();
   expect([await one.isRemembered(), await other.isRemembered()]).toEqual([true, false]);
+});
+
+test("a stream shows its length if the runtime knows it beforehand", () => {
+  const streams = [new Blob(["abc"]).stream(), new FixedLengthStream(5).readable, new ReadableStream()];
+  expect(streams.map(knownLength)).toEqual([3, 5, null]);
 });
 
 test("a request of a Worker is told from the one before it", async () => {

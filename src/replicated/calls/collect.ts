@@ -1,52 +1,91 @@
 /** Collects the rest of a call from the node that runs it. */
 
+import { concatenate } from "../../bytes/records.ts";
 import { ApiError } from "../../cluster/errors.ts";
 import type { Target } from "../../cluster/target.ts";
 import { internalOrigin, objectName } from "../../protocol/calls.ts";
+import { type BodySource, sourceOf } from "../codec/body.ts";
 import { type CallResult, decodeResult, nameOfCall } from "../codec/call-codec.ts";
-import { type Claim, claimIn, collectHeader, interrupted, isInterrupted, turnMethod } from "../codec/claim.ts";
+import {
+  type Claim,
+  claimIn,
+  collectHeader,
+  encodingHeader,
+  interrupted,
+  isInterrupted,
+  turnMethod,
+} from "../codec/claim.ts";
 import { patienceOf, stoppedResponding, write } from "./object-calls.ts";
 
 /** After one check that does not find a call, its last bytes can still be on their way. */
 const maxMisses = 3;
 
 /** Throws if the node does not have the claim, fails or hangs. */
-export async function collect(target: Target, claim: Claim, headers = {}): Promise<Response> {
-  const response = await whileOpen(target, claim, send(target, claim, {}, headers));
-  if (response.status < 300) return response;
+export async function collect(target: Target, claim: Claim, headers = {}, init: RequestInit = {}): Promise<Response> {
+  const response = await whileOpen(target, claim, send(target, claim, init, headers));
+  if (response.status < 300 || response.headers.has(encodingHeader)) return response;
   await response.body?.cancel();
   throw interrupted();
 }
 
 /** Takes the result of a first turn, and returns that of the whole call. If the node is lost, the log shows whether the call has ended. */
-export async function finalResult(target: Target, first: CallResult): Promise<CallResult> {
+export async function finalResult(target: Target, first: CallResult, signal?: AbortSignal): Promise<CallResult> {
   const claim = claimIn(first);
   if (claim === undefined || claim.head !== undefined) return first;
-  const result = await collectResult(target, claim)
+  const result = await collectResult(target, claim, signal)
     // A connection can break while the call goes on. A node that hangs is not asked again.
-    .catch((error: unknown) => (error instanceof ApiError ? null : collectResult(target, claim)))
+    .catch((error: unknown) =>
+      error instanceof ApiError || signal?.aborted ? null : collectResult(target, claim, signal),
+    )
     .catch(() => null);
   if (result !== null && !isInterrupted(result)) return result;
+  signal?.throwIfAborted();
   const stored = await write(target, { method: turnMethod, args: [], id: claim.id, keptMs: 0 }).catch(() => null);
   if (stored?.kind === "returned" && stored.value instanceof Uint8Array) return decodeResult(stored.value);
   return result ?? { kind: "threw", error: interrupted() };
 }
 
-/** The stream ends with an error if the node fails or hangs. */
-export async function collectBody(target: Target, claim: Claim): Promise<ReadableStream> {
-  const { body } = await collect(target, claim).catch(interrupt);
-  const reader = (body as ReadableStream<Uint8Array>).getReader();
-  const pull = async (controller: ReadableStreamDefaultController): Promise<void> => {
-    const { done, value } = await whileOpen(target, claim, reader.read()).catch(interrupt);
-    if (done) controller.close();
-    else controller.enqueue(value);
-  };
-  return new ReadableStream({ pull, cancel: (reason) => reader.cancel(reason) }, { highWaterMark: 0 });
+/**
+ * Reading fails if the node fails or hangs, or if the signal aborts.
+ *
+ * @param keepsEncoding whether the caller wants a compressed body as it is
+ */
+export async function collectBody(
+  target: Target,
+  claim: Claim,
+  signal: AbortSignal,
+  keepsEncoding: boolean,
+): Promise<BodySource & { readonly isEncoded: boolean }> {
+  const init: RequestInit = { redirect: "manual", ...(keepsEncoding && { encodeResponseBody: "manual" }) };
+  const response = await collect(target, claim, { [encodingHeader]: "1" }, init).catch(interrupt);
+  const source = untilAborted(response, signal);
+  const read: BodySource["read"] = () =>
+    whileOpen(target, claim, source.read())
+      .catch(interrupt)
+      .finally(() => signal.throwIfAborted());
+  const wasEncoded = response.headers.has(encodingHeader);
+  const length = wasEncoded ? source.length : claim.head?.length;
+  return { read, cancel: source.cancel, length, isEncoded: wasEncoded && keepsEncoding };
 }
 
-async function collectResult(target: Target, claim: Claim): Promise<CallResult> {
+async function collectResult(target: Target, claim: Claim, signal?: AbortSignal): Promise<CallResult> {
   const response = await collect(target, claim);
-  return decodeResult(new Uint8Array(await whileOpen(target, claim, response.arrayBuffer())));
+  const bytes = signal === undefined ? response.arrayBuffer() : readAll(untilAborted(response, signal));
+  return decodeResult(new Uint8Array(await whileOpen<ArrayBuffer | Uint8Array>(target, claim, bytes)));
+}
+
+/** The node learns that a caller has left when that cancels the body. */
+function untilAborted({ body }: Response, signal: AbortSignal): BodySource {
+  const source = sourceOf(body as ReadableStream);
+  if (signal.aborted) source.cancel();
+  else signal.addEventListener("abort", () => source.cancel());
+  return source;
+}
+
+async function readAll({ read }: BodySource): Promise<Uint8Array> {
+  const chunks: Uint8Array[] = [];
+  for (let chunk = await read(); chunk !== undefined; chunk = await read()) chunks.push(chunk);
+  return concatenate(chunks);
 }
 
 /**

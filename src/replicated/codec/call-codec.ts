@@ -157,7 +157,7 @@ export function encodeResult(
   const what = `${method}() ${result.kind}`;
   const excess = (): Error => new RangeError(`${what} more than ${maxBytes} bytes.`);
   const value = result.kind === "returned" ? result.value : result.error;
-  return writer.raw(encodeUpTo(value, what, maxBytes - writer.length, excess)).finish();
+  return encodeUpTo(value, what, maxBytes, excess, 0, writer);
 }
 
 /** Marks the error of an object that runs no method until its code is corrected. 0.2.0 passes the field on. */

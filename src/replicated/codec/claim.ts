@@ -6,6 +6,11 @@ import type { PackedResponse } from "./http.ts";
 /** Has the name of a claim, in a request to its node. */
 export const collectHeader = "x-replicated-collect";
 /**
+ * In such a request, it allows the node to let the platform encode the body. In the response it says that the node has done so, and
+ * that the status is the class's. 0.5.0 knows neither, and passes on the bytes of the class.
+ */
+export const encodingHeader = "x-replicated-encoding";
+/**
  * A call that runs no code, and only takes the waiting turns into the log. With the id of a claim, it returns the encoded result that
  * the last turn has stored under that id, if there is one. No class can have a method of this name.
  */

@@ -3,6 +3,7 @@
 import { concatenate } from "../../bytes/records.ts";
 import type { Ticket } from "../compat/relay/ticket.ts";
 import { waitingAdvice, Unfinished } from "../base/replicated-class.ts";
+import { type BodySource, completeStream, sourceOf } from "./body.ts";
 
 /** The name by which `fetch` runs. No class can have a method of this name. */
 export const fetchMethod = "#fetch";
@@ -15,39 +16,63 @@ const maxBodyBytes = 1_048_576;
  */
 const bodyChecks = { everyMs: 25, quiet: 2, most: 20 };
 
-export interface PackedRequest {
-  readonly url: string;
-  readonly method: string;
+interface PackedMessage {
   readonly headers: [string, string][];
-  readonly cf: unknown;
   readonly body: Uint8Array | null;
+  /** Null for a stream of unknown length. Releases up to 0.5.0 neither send nor read it. */
+  readonly length?: number | null | undefined;
 }
 
-export interface PackedResponse {
+export interface PackedRequest extends PackedMessage {
+  readonly url: string;
+  readonly method: string;
+  readonly cf: unknown;
+}
+
+export interface PackedResponse extends PackedMessage {
   /** Stands for its WebSocket. */
   readonly ticket?: Ticket;
   readonly status: number;
   readonly statusText: string;
-  readonly headers: [string, string][];
-  readonly body: Uint8Array | null;
 }
 
-export async function packRequest({ url, method, headers, cf, body }: Request): Promise<PackedRequest> {
-  return { url, method, headers: [...headers], cf, body: body && (await readBody(body.getReader(), "request")) };
+export async function packRequest(request: Request): Promise<PackedRequest> {
+  const { method, cf, cache } = request;
+  const headers = [...request.headers];
+  for (const name of cache === undefined ? [] : ["cache-control", "pragma"]) {
+    if (!request.headers.has(name)) headers.push([name, "no-cache"]);
+  }
+  const source = request.body && sourceOf(request.body);
+  const body = source && (await readBody(source, "request"));
+  return { url: request.url.replace(/#.*/s, ""), method, headers, cf, body, length: source?.length };
 }
 
-/** The platform reads bytes in later events, which a call can't await. A stream of JavaScript needs only microtasks. */
-export function unpackRequest(packed: PackedRequest): Request {
-  const { url, body, ...init } = packed;
-  const start = (controller: ReadableStreamDefaultController): void => {
-    controller.enqueue(body?.slice());
-    controller.close();
-  };
-  return new Request(url, { ...init, body: body && new ReadableStream({ start }) } as RequestInit);
+/** Returns the request as the platform passes it to a plain object. */
+export function unpackRequest(packed: PackedRequest, signal?: AbortSignal): Request {
+  const { url, method, cf, body: bytes } = packed;
+  const length = packed.length === null ? null : (bytes?.length ?? 0);
+  // A client can send "Content-Length: 0" with any method, but a constructor takes no body for these.
+  const isBodiless = bytes === null || (bytes.length === 0 && (method === "GET" || method === "HEAD"));
+  const body = isBodiless ? null : completeStream(bytes, length);
+  const init = { method, headers: packed.headers, cf, body, redirect: "manual", signal };
+  const request = new Request(url, init as RequestInit);
+  if (body === null) return request;
+  const { headers } = request;
+  if (!headers.has("content-length") && !headers.has("transfer-encoding")) {
+    if (length === null) headers.set("transfer-encoding", "chunked");
+    else headers.set("content-length", String(length));
+  }
+  // The platform's would forget the length of both bodies. It throws if the body is being read.
+  const clone = (): Request =>
+    request.bodyUsed || request.body?.locked === true
+      ? Request.prototype.clone.call(request)
+      : unpackRequest({ ...packed, headers: [...headers] }, signal);
+  return Object.defineProperty(request, "clone", { value: clone, configurable: true, writable: true });
 }
 
-export function unpackResponse({ body, ...init }: PackedResponse): Response {
-  return new Response(body, init);
+/** Whether the platform compresses this body on its way out, unless the response says that it is compressed already. */
+export function isEncoded({ headers }: Response): boolean {
+  return ["gzip", "br"].includes(headers.get("content-encoding") ?? "");
 }
 
 /**
@@ -60,13 +85,11 @@ export function readResponse(
   progress: () => void,
   ticket: () => Ticket,
 ): PackedResponse | Unfinished {
-  if (!(response instanceof Response)) throw new TypeError("fetch() must return a Response.");
-  const head = { status: response.status, statusText: response.statusText, headers: [...response.headers] };
-  if (response.status === 101) return { ...head, body: null, ticket: ticket() };
-  if (response.body === null) return { ...head, body: null };
-  const reader = response.body.getReader();
+  const { head, source } = split(response);
+  if (head.status === 101) return { ...head, ticket: ticket() };
+  if (source === null) return head;
   const checks = { quiet: 0, all: 0 };
-  const reading = readBody(reader, "response", () => {
+  const reading = readBody(source, "response", () => {
     checks.quiet = 0;
     progress();
   });
@@ -85,29 +108,22 @@ export function readResponse(
       return { ...head, body: await Promise.race([reading, late.promise]) };
     } finally {
       clearTimeout(timer);
-      reader.cancel().catch(() => undefined);
+      source.cancel();
     }
   });
 }
 
-export interface BodySource {
-  /** Returns undefined at the end. */
-  readonly read: () => Promise<Uint8Array | undefined>;
-  readonly cancel: () => void;
-}
-
-/** A short body that is complete before `late` travels in the head. Any other is the rest. */
+/** A short body that is complete before `late` travels in the head, unless the platform has to encode it. Any other is the rest. */
 export async function beginResponse(
   response: unknown,
   late: Promise<null>,
 ): Promise<{ readonly head: PackedResponse; readonly rest?: BodySource }> {
-  if (!(response instanceof Response)) throw new TypeError("fetch() must return a Response.");
-  const head = { status: response.status, statusText: response.statusText, headers: [...response.headers], body: null };
-  if (response.body === null) return { head };
-  const reader = response.body.getReader();
+  const { head, source } = split(response);
+  if (source === null) return { head };
+  if (isEncoded(response as Response)) return { head, rest: source };
   const chunks: Uint8Array[] = [];
-  let next = readChunk(reader, "response");
-  for (let bytes = 0; bytes <= maxBodyBytes; next = readChunk(reader, "response")) {
+  let next = source.read();
+  for (let bytes = 0; bytes <= maxBodyBytes; next = source.read()) {
     const chunk = await Promise.race([next, late]);
     if (chunk === undefined) return { head: { ...head, body: concatenate(chunks) } };
     if (chunk === null) break;
@@ -116,26 +132,27 @@ export async function beginResponse(
   }
   next.catch(() => undefined);
   const first = [Promise.resolve(concatenate(chunks.splice(0))), next];
-  const cancel = (): void => void reader.cancel().catch(() => undefined);
-  return { head, rest: { read: () => first.shift() ?? readChunk(reader, "response"), cancel } };
+  return { head, rest: { ...source, read: () => first.shift() ?? source.read() } };
 }
 
-async function readChunk(reader: ReadableStreamDefaultReader, of: string): Promise<Uint8Array | undefined> {
-  const { done, value } = (await reader.read()) as { done: boolean; value: unknown };
-  if (done) return undefined;
-  if (value instanceof Uint8Array) return new Uint8Array(value);
-  throw new TypeError(`The stream of a ${of} must have Uint8Array chunks.`);
+function split(response: unknown): { readonly head: PackedResponse; readonly source: BodySource | null } {
+  if (!(response instanceof Response) || response.type === "error") {
+    throw new TypeError("fetch() must return a Response.");
+  }
+  const { status, statusText, headers, body } = response;
+  const source = body && sourceOf(body);
+  return { head: { status, statusText, headers: [...headers], body: null, length: source?.length }, source };
 }
 
-async function readBody(reader: ReadableStreamDefaultReader, of: string, progress?: () => void): Promise<Uint8Array> {
+async function readBody(source: BodySource, of: string, progress?: () => void): Promise<Uint8Array> {
   const chunks: Uint8Array[] = [];
   for (let bytes = 0; bytes <= maxBodyBytes;) {
-    const value = await readChunk(reader, of);
+    const value = await source.read();
     if (value === undefined) return concatenate(chunks);
     progress?.();
     chunks.push(value);
     bytes += value.length;
   }
-  reader.cancel().catch(() => undefined);
+  source.cancel();
   throw new RangeError(`The body of a replicated object's ${of} can have at most 1 MiB. Send it in parts.`);
 }

@@ -1,4 +1,4 @@
-/** Encodes whatever the code of a class has returned or thrown, within the size of a row. */
+/** Encodes whatever the code of a class has returned or thrown. */
 
 import { Thrown } from "../base/replicated-class.ts";
 import { thrownText } from "../base/thrown-text.ts";
@@ -6,6 +6,17 @@ import { encodeResult } from "./call-codec.ts";
 
 /** SQLite's rows have at most 2 MB. */
 export const maxResultBytes = 1_500_000;
+/** The platform's limit for RPC. A result that no row can hold is collected from its node, and never stored. */
+export const maxCollectedBytes = 32 * 1024 * 1024;
+
+/** An outcome that is encoded already. */
+export class Encoded {
+  readonly bytes: Uint8Array;
+
+  constructor(bytes: Uint8Array) {
+    this.bytes = bytes;
+  }
+}
 
 export function encodeError(error: unknown, method: string): Uint8Array {
   try {
@@ -15,11 +26,12 @@ export function encodeError(error: unknown, method: string): Uint8Array {
   }
 }
 
-/** Takes a value or a `Thrown`. As in a plain object, a value that can't be sent becomes an error that undoes nothing. */
-export function encodeOutcome(value: unknown, method: string): Uint8Array {
+/** Takes a value, a `Thrown` or an `Encoded`. As in a plain object, a value that can't be sent becomes an error that undoes nothing. */
+export function encodeOutcome(value: unknown, method: string, maxBytes = maxResultBytes): Uint8Array {
+  if (value instanceof Encoded) return value.bytes;
   if (value instanceof Thrown) return encodeError(value.error, method);
   try {
-    return encodeResult({ kind: "returned", value }, method, maxResultBytes);
+    return encodeResult({ kind: "returned", value }, method, maxBytes);
   } catch (error) {
     return encodeError(error, method);
   }

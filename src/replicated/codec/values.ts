@@ -48,9 +48,17 @@ const unused = new ByteWriter(0);
  * The same, but it stops with the error of `excess` beyond `maxBytes`. A list can repeat a text without taking its memory.
  *
  * @param depth the levels that will be around it later
+ * @param writer has the bytes before the value, which count too
  */
-export function encodeUpTo(value: unknown, what: string, maxBytes: number, excess: () => Error, depth = 0): Uint8Array {
-  const encoder = new ValueEncoder(what, { maxBytes, excess });
+export function encodeUpTo(
+  value: unknown,
+  what: string,
+  maxBytes: number,
+  excess: () => Error,
+  depth = 0,
+  writer?: ByteWriter,
+): Uint8Array<ArrayBuffer> {
+  const encoder = new ValueEncoder(what, { maxBytes, excess }, writer);
   try {
     encoder.write(value, depth);
     if (encoder.writer.length > maxBytes) throw excess();
@@ -133,13 +141,14 @@ interface Limit {
 }
 
 class ValueEncoder {
-  writer = new ByteWriter();
+  writer: ByteWriter;
   private readonly limit: Limit | undefined;
   private readonly what: string;
   /** Objects by the order in which they were first written, for those that appear several times or contain themselves. */
   readonly seen = new Map<object, number>();
 
-  constructor(what: string, limit?: Limit) {
+  constructor(what: string, limit?: Limit, writer = new ByteWriter()) {
+    this.writer = writer;
     this.limit = limit;
     this.what = what;
   }

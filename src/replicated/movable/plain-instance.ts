@@ -1,12 +1,16 @@
 /** Runs the class of a plain object that can move, and ends its calls and connections when it does. */
 
 import { Deadline, pause } from "../../support/time.ts";
+import { sourceOf, streamOf, untilEnd } from "../codec/body.ts";
 import { interrupted } from "../codec/claim.ts";
 import { type Closing, reconnect, relay, unlessClosed, vanished } from "../codec/lifeline.ts";
+import { watchingFetches } from "../sandbox/global-fetch.ts";
 
 /** The time for clients to confirm a close. The class still gets the messages that they have sent before. */
 const closingMs = 1000;
 const pollMs = 20;
+/** A body is read so far ahead, so that a short one ends even if its caller never reads it. */
+const aheadBytes = 256 * 1024;
 
 export class PlainInstance {
   /** Resolves when the `blockConcurrencyWhile` of the constructor has ended. */
@@ -21,6 +25,13 @@ export class PlainInstance {
   private readonly relayed = new Set<WebSocket>();
   /** How many sockets were accepted for hibernation, less those that responses have taken along. */
   private unsent = 0;
+
+  /** Counts work that an interruption can't fail. Returns the function that ends it. */
+  private readonly begin = (): (() => void) => {
+    const mark = (): void => undefined;
+    this.open.add(mark);
+    return () => void this.open.delete(mark);
+  };
 
   constructor(ctx: DurableObjectState, construct: () => object) {
     this.ctx = ctx;
@@ -38,7 +49,7 @@ export class PlainInstance {
       return result;
     };
     try {
-      this.object = construct();
+      this.object = watchingFetches(this.begin, construct);
     } finally {
       ctx.blockConcurrencyWhile = block;
     }
@@ -65,8 +76,7 @@ export class PlainInstance {
     if (response.webSocket) return this.withClosableSocket(response, response.webSocket);
     // A class can accept a socket and then refuse the request.
     if (!this.isBusy) this.unsent = Math.min(unsent, this.unsent);
-    const isEventStream = response.headers.get("content-type")?.startsWith("text/event-stream") === true;
-    return isEventStream && response.body !== null ? new Response(this.watched(response.body), response) : response;
+    return response.body === null ? response : new Response(this.watched(response.body), response);
   }
 
   async alarm(info?: AlarmInvocationInfo): Promise<void> {
@@ -95,7 +105,7 @@ export class PlainInstance {
   private run<Result>(work: () => Promise<Result>): Promise<Result> {
     const { promise, resolve, reject } = Promise.withResolvers<Result>();
     this.open.add(reject);
-    Promise.resolve(work()).then(resolve, reject);
+    Promise.resolve(watchingFetches(this.begin, work)).then(resolve, reject);
     return promise.finally(() => this.open.delete(reject));
   }
 
@@ -117,20 +127,21 @@ export class PlainInstance {
     return new Response(null, { status: 101, headers: response.headers, webSocket });
   }
 
-  /** A stream of events would stay open and silent after the move. */
+  /** The class can still be producing any body, whatever its type, and can store something at its end. */
   private watched(body: ReadableStream): ReadableStream {
-    const reader = (body as ReadableStream<Uint8Array>).getReader();
-    const ended = Promise.withResolvers<void>();
-    return new ReadableStream({
-      start: (controller) => void this.run(() => ended.promise).catch((error: unknown) => controller.error(error)),
-      pull: async (controller) => {
-        const next = await reader.read().catch(ended.reject);
-        if (next?.done === false) return controller.enqueue(next.value);
-        if (next?.done === true) controller.close();
-        ended.resolve();
-      },
-      cancel: (reason) => reader.cancel(reason).finally(ended.resolve),
-    });
+    const source = sourceOf(body);
+    let interruption: Error | undefined;
+    const fail = (error: Error): void => {
+      interruption = error;
+      source.cancel(error);
+    };
+    const read = (): Promise<Uint8Array | undefined> =>
+      source.read().then((chunk) => (interruption === undefined ? chunk : Promise.reject(interruption)));
+    this.open.add(fail);
+    return streamOf(
+      untilEnd({ ...source, read }, () => this.open.delete(fail)),
+      aheadBytes,
+    );
   }
 }
 

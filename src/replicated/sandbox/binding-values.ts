@@ -29,6 +29,12 @@ function copyOf(value: unknown, copies: Map<object, unknown>, depth = 0): unknow
   }
   if (value instanceof URL) return keep(new URL(value));
   if (value instanceof Headers) return keep(new Headers(value));
+  if (value instanceof URLSearchParams) return keep(new URLSearchParams(value));
+  if (value instanceof FormData) {
+    const form = keep(new FormData());
+    for (const [name, item] of value) form.append(name, item);
+    return form;
+  }
   if (value instanceof Map) {
     const map = keep(new Map<unknown, unknown>());
     for (const [key, item] of value) map.set(inner(key), inner(item));

@@ -38,12 +38,20 @@ function callOut(gates: Gates, make: () => unknown, { signal, responded }: CallO
   });
 }
 
-/** If the instance is dropped before the response begins, the request is aborted. Its successor needs the slot. */
-export async function gatedFetch(gates: Gates, send: Callback, given: Request): Promise<unknown> {
-  const [{ cleanups }, request, call] = [presentInstance(), gatedRequest(gates, given), new AbortController()];
-  const signal = AbortSignal.any([request.signal, call.signal]);
+/**
+ * If the instance is dropped before the response begins, the request is aborted. Its successor needs the slot.
+ *
+ * @param send gets the signal for that, which also follows the given one
+ */
+export async function gatedFetch(
+  gates: Gates,
+  given: AbortSignal | undefined,
+  send: (signal: AbortSignal) => unknown,
+): Promise<unknown> {
+  const [{ cleanups }, call] = [presentInstance(), new AbortController()];
+  const signal = given === undefined ? call.signal : AbortSignal.any([given, call.signal]);
   const drop = (): void => call.abort(droppedError());
-  const response = callOut(gates, () => send(new Request(request, { signal })), { signal });
+  const response = callOut(gates, () => send(signal), { signal });
   cleanups.add(drop);
   return incoming(
     await arrive(
@@ -87,7 +95,7 @@ export function callBinding(gates: Gates, call: (args: unknown[]) => unknown, ar
 }
 
 /** That of a call with the arguments of `fetch`. */
-function signalOf([input, init]: readonly unknown[]): AbortSignal | undefined {
+export function signalOf([input, init]: readonly unknown[]): AbortSignal | undefined {
   const { signal } = (standIns.has(init as object) ? {} : Object(init)) as { readonly signal?: unknown };
   if (signal instanceof AbortSignal) return signal;
   return input instanceof Request ? input.signal : undefined;

@@ -8,25 +8,15 @@
 import { mayWrite } from "../../settings/format.ts";
 import { holdPipe, holdSocket, holdWriter, noteOwnStream, noteTransform } from "./connections.ts";
 import { holdBackRpc, presentOutput } from "./deferred-calls.ts";
-import { endInTurn, fromPresentCode, gatedFetch } from "./gated-calls.ts";
+import { endInTurn, fromPresentCode } from "./gated-calls.ts";
 import { startTimer } from "./gated-timers.ts";
 import { presentGates, whenReleased } from "./gates.ts";
+import { holdFetch } from "./global-fetch.ts";
 import { intercept, type Interceptor } from "./global-patch.ts";
 import { wrapTimers } from "./run-timers.ts";
 import { addListener, removeListener } from "./socket-listeners.ts";
 
 type Way = readonly [owner: object | undefined, names: readonly string[], instead: Interceptor];
-
-/** A method without gates is refused the global `fetch`. It gets here through one that a module has kept. */
-const holdFetch: Interceptor = (real, args) => {
-  const [output, gates] = [presentOutput(), presentGates()];
-  if (output === undefined) return real(...args);
-  const send = async (): Promise<unknown> => {
-    const request = new Request(...(args as [RequestInfo, RequestInit]));
-    return await (gates === undefined ? whenReleased(output, () => real(request)) : gatedFetch(gates, real, request));
-  };
-  return send();
-};
 
 const holdCache: Interceptor = (real, args) => {
   const output = presentOutput();
@@ -45,7 +35,7 @@ function refuse(name: string, advice: string): Interceptor {
 
 function commonWays(): Way[] {
   return [
-    [globalThis, ["fetch"], holdFetch],
+    [globalThis, ["fetch"], holdFetch()],
     [globalThis, ["setInterval"], (real, args) => startTimer("setInterval", real, args)],
     [Reflect.get(globalThis, "scheduler") as object | undefined, ["wait"], endInTurn],
   ];

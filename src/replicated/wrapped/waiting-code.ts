@@ -1,17 +1,19 @@
 /** Runs the events of a wrapped class that may wait, each with a command as its first turn. */
 
+import { isolate, type Share } from "../../support/memory.ts";
 import type { Clock } from "../base/parts.ts";
 import { type Code, Thrown, Unfinished } from "../base/replicated-class.ts";
-import { encodeOutcome } from "../codec/outcome.ts";
+import { Encoded, encodeError, encodeOutcome, maxCollectedBytes, maxResultBytes } from "../codec/outcome.ts";
 import { asError, type Claim } from "../codec/claim.ts";
 import { beginResponse, fetchMethod, type PackedRequest, unpackRequest } from "../codec/http.ts";
 import { retiredHandler } from "../compat/relay/retired-relay.ts";
 import { alarmMethod } from "../effects/schedules.ts";
 import type { Access } from "../instance/access.ts";
 import { ClassCode, type ClassDefinition } from "../instance/class-code.ts";
-import { type MethodRun, outsideRuns, presentRun, runAs } from "../sandbox/late-code.ts";
+import { type MethodRun, outsideRuns, presentRun } from "../sandbox/late-code.ts";
 import { Life, type LifeHost } from "./life.ts";
 import type { OpenCalls } from "./open-calls.ts";
+import { OpenFetch } from "./open-fetch.ts";
 import { isReachable } from "./plain-code.ts";
 import { socketMethod } from "../compat/relay/socket-rows.ts";
 import { lifeOf } from "../sandbox/life-of.ts";
@@ -28,6 +30,9 @@ interface Event {
   readonly life: Life;
   /** Whether only the body of its response is left to read. */
   isReading: boolean;
+  fetch?: OpenFetch;
+  /** Counts a result that is too large for a row. */
+  share?: Share;
 }
 
 type Handler = (event: Event, ...args: readonly unknown[]) => unknown;
@@ -36,6 +41,8 @@ type Handler = (event: Event, ...args: readonly unknown[]) => unknown;
 const maxOpenCalls = 5000;
 /** A body that takes longer is streamed. The node does nothing else meanwhile, and a complete body needs no timer to be read. */
 const maxBodyMs = 2;
+/** Longer than a result waits for its caller. */
+const maxHeldMs = 60_000;
 
 export class WaitingCode extends ClassCode {
   override readonly hasOnCreate = false;
@@ -98,8 +105,14 @@ export class WaitingCode extends ClassCode {
   }
 
   private async fetch(event: Event, request: PackedRequest): Promise<unknown> {
-    const [{ life }, run] = [event, presentRun() as MethodRun];
-    const response = await this.handle("fetch", unpackRequest(request));
+    const { life } = event;
+    const open = (event.fetch = new OpenFetch(life, presentRun() as MethodRun));
+    let response: unknown;
+    try {
+      response = await this.handle("fetch", unpackRequest(request, open.signal));
+    } finally {
+      open.responded();
+    }
     const late = Promise.withResolvers<null>();
     const timer = outsideRuns(() => setTimeout(() => late.resolve(null), maxBodyMs));
     event.isReading = true;
@@ -108,7 +121,7 @@ export class WaitingCode extends ClassCode {
     const { webSocket } = response as Response;
     if (webSocket) return new Thrown(asError({ ...this.host.offerSocket(webSocket, life), head }));
     if (rest === undefined) return head;
-    const claim = this.host.openCalls.offerBody(life, { ...rest, cancel: () => runAs(run, rest.cancel) });
+    const claim = this.host.openCalls.offerBody(life, ...open.body(response as Response, rest));
     return new Thrown(asError({ ...claim, head }));
   }
 
@@ -120,20 +133,29 @@ export class WaitingCode extends ClassCode {
 
   private event(name: string, handler: Handler): Code {
     const run = (...args: readonly unknown[]): unknown => {
-      const event = { life: lifeOf(this.access.present().instance) as Life, isReading: false };
+      const event: Event = { life: lifeOf(this.access.present().instance) as Life, isReading: false };
       if (event.life.calls.size >= maxOpenCalls && name !== alarmMethod) {
         return new Thrown(new RangeError(`${maxOpenCalls} calls of this object are waiting, so this one has not run.`));
       }
       const outcomes: unknown[] = [];
       const done = outcomeOf(event, handler, args).then((outcome) => (outcomes[0] = outcome));
-      const finish = (): unknown => (outcomes.length > 0 ? outcomes[0] : this.goOn(event.life, name, done));
+      const finish = (): unknown =>
+        outcomes.length > 0 ? this.end(event, name, outcomes[0]) : this.goOn(event, name, done);
       return Promise.resolve(new Unfinished(finish, () => (event.isReading && outcomes.length === 0 ? done : null)));
     };
     return { run, isAsync: true };
   }
 
+  /** Returns the result of a first turn that has ended its event. One that is too large for the log is collected like a late one. */
+  private end(event: Event, name: string, outcome: unknown): unknown {
+    if (outcome instanceof Thrown || name === alarmMethod) return outcome;
+    const encoded = new Encoded(admitted(event, outcome, name));
+    return event.share === undefined ? encoded : this.goOn(event, name, Promise.resolve(encoded));
+  }
+
   /** Returns the result of a first turn that has not ended its event. */
-  private goOn(life: Life, name: string, done: Promise<unknown>): unknown {
+  private goOn(event: Event, name: string, done: Promise<unknown>): unknown {
+    const { life, fetch } = event;
     const { journal } = life;
     const { writes } = journal;
     void done.then(life.busy());
@@ -141,15 +163,32 @@ export class WaitingCode extends ClassCode {
       return void done.then((outcome) => outcome instanceof Thrown && this.host.failed(name, outcome.error));
     }
     const result = async (claim: Claim): Promise<Uint8Array> => {
-      const bytes = encodeOutcome(await done, name);
+      const bytes = admitted(event, await done, name);
       life.requireAlive();
       // With the result among the last writes, a caller that has lost this node learns that its call has ended.
-      if (journal.writes > writes || journal.isWriting) life.inTurn(() => this.host.keep(claim, bytes));
+      const hasWritten = journal.writes > writes || journal.isWriting;
+      if (hasWritten && event.share === undefined) life.inTurn(() => this.host.keep(claim, bytes));
       await life.committed();
       return bytes;
     };
-    return new Thrown(asError(this.host.openCalls.offerResult(life, result)));
+    return new Thrown(
+      asError(this.host.openCalls.offerResult(life, result, { ...fetch?.head, removed: () => event.share?.release() })),
+    );
   }
+}
+
+/** Encodes an outcome. One that is too large for a row gets a share of the isolate's memory, or becomes an error. */
+function admitted(event: Event, outcome: unknown, name: string): Uint8Array {
+  const bytes = encodeOutcome(outcome, name, maxCollectedBytes);
+  if (bytes.length <= maxResultBytes) return bytes;
+  const share = event.share ?? isolate.memory().share("largeResults");
+  if (!share.fits(bytes.length)) {
+    const reason = `${name}() has run, but other large results fill the memory of its node. Return less, or call again later.`;
+    return encodeError(new RangeError(reason), name);
+  }
+  share.hold(bytes.length, maxHeldMs);
+  event.share = share;
+  return bytes;
 }
 
 /** Returns a value or a `Thrown`. */

@@ -1,0 +1,78 @@
+/** Reads and rebuilds the body of a request or a response, with the chunks and the length that the platform gives it. */
+
+import { knownLength } from "../../support/observed.ts";
+
+export interface BodySource {
+  /** Returns undefined at the end. Its caller may detach the chunk. */
+  readonly read: () => Promise<Uint8Array | undefined>;
+  readonly cancel: (reason?: unknown) => void;
+  /** R2 takes only a body whose length is known beforehand, and any other is sent without `Content-Length`. */
+  readonly length?: number | null | undefined;
+}
+
+/** Locks the stream. Each chunk is copied, because its writer can use the buffer again. */
+export function sourceOf(stream: ReadableStream): BodySource {
+  const [length, reader] = [knownLength(stream), stream.getReader()];
+  const read = async (): Promise<Uint8Array | undefined> => {
+    const { done, value } = (await reader.read()) as { done: boolean; value: unknown };
+    return done ? undefined : bytesOf(value);
+  };
+  return { read, cancel: (reason) => void reader.cancel(reason).catch(() => undefined), length };
+}
+
+/** Calls `ended` when the source has ended or failed, and with true when it is canceled. */
+export function untilEnd(source: BodySource, ended: (isCanceled: boolean) => void): BodySource {
+  let isOpen = true;
+  const end = (isCanceled: boolean): void => {
+    if (isOpen) ended(isCanceled);
+    isOpen = false;
+  };
+  const read = async (): Promise<Uint8Array | undefined> => {
+    let chunk: Uint8Array | undefined;
+    try {
+      return (chunk = await source.read());
+    } finally {
+      if (chunk === undefined) end(false);
+    }
+  };
+  const cancel = (reason?: unknown): void => {
+    end(true);
+    source.cancel(reason);
+  };
+  return { read, cancel, length: source.length };
+}
+
+/** Returns a stream of bytes, as the platform's bodies are. It reads its source so far ahead of its reader. */
+export function streamOf({ read, cancel, length }: BodySource, aheadBytes = 0): ReadableStream {
+  const pull = async (controller: ReadableByteStreamController): Promise<void> => {
+    let chunk = await read();
+    while (chunk?.length === 0) chunk = await read();
+    if (chunk === undefined) close(controller);
+    else controller.enqueue(chunk);
+  };
+  const stream = new ReadableStream({ type: "bytes", pull, cancel }, { highWaterMark: aheadBytes });
+  // With `expectedLength`, workerd would lose the length in a clone, and announce it for a body that it compresses (2026-12).
+  return typeof length === "number" ? stream.pipeThrough(new FixedLengthStream(length)) : stream;
+}
+
+/** The platform reads its own bodies in later events, which would end the first turn of a call. This one needs only microtasks. */
+export function completeStream(bytes: Uint8Array, length: number | null): ReadableStream {
+  const start = (controller: ReadableByteStreamController): void => {
+    if (bytes.length > 0) controller.enqueue(bytes.slice());
+    close(controller);
+  };
+  return new ReadableStream({ type: "bytes", start, ...(length !== null && { expectedLength: length }) });
+}
+
+/** A reader that has brought its own buffer waits until it gets that back. */
+function close(controller: ReadableByteStreamController): void {
+  controller.close();
+  controller.byobRequest?.respond(0);
+}
+
+function bytesOf(chunk: unknown): Uint8Array {
+  if (typeof chunk === "string") return new TextEncoder().encode(chunk);
+  if (chunk instanceof ArrayBuffer) return new Uint8Array(chunk.slice(0));
+  if (ArrayBuffer.isView(chunk)) return new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.byteLength).slice();
+  throw new TypeError("The chunks of a body must be bytes or text.");
+}

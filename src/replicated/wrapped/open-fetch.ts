@@ -1,0 +1,68 @@
+/** Connects a running `fetch` of a wrapped class with the request by which its caller collects the response. */
+
+import { type BodySource, sourceOf, streamOf, untilEnd } from "../codec/body.ts";
+import { encodingHeader } from "../codec/claim.ts";
+import { isEncoded } from "../codec/http.ts";
+import { type MethodRun, runAs } from "../sandbox/late-code.ts";
+import type { Life } from "./life.ts";
+import type { Handover } from "./open-calls.ts";
+
+export class OpenFetch {
+  private readonly life: Life;
+  private readonly run: MethodRun;
+  private readonly client = new AbortController();
+  /** What the caller still waits for. */
+  private awaited: "head" | "body" | null = "head";
+
+  constructor(life: Life, run: MethodRun) {
+    this.life = life;
+    this.run = run;
+  }
+
+  /** That of the class's request. */
+  get signal(): AbortSignal {
+    return this.client.signal;
+  }
+
+  /** For a response that the class has not returned in its first turn. */
+  get head(): Handover {
+    return { left: () => this.left("head") };
+  }
+
+  /** Call it when the class has returned or thrown, and when its body has ended. */
+  responded(): void {
+    this.awaited = null;
+  }
+
+  /** Returns how to read and to deliver the rest of a body. */
+  body(response: Response, rest: BodySource): readonly [BodySource, Handover] {
+    this.awaited = "body";
+    // A caller that leaves cancels the body, and the signal of its request follows.
+    const { read, cancel } = untilEnd(rest, (isCanceled) => void (isCanceled || this.responded()));
+    const respond = (body: ReadableStream, { headers }: Request): Response =>
+      isEncoded(response) && headers.has(encodingHeader) ? encoded(body, rest.length, response) : new Response(body);
+    return [
+      { read, cancel: () => runAs(this.run, cancel) },
+      { left: () => this.left("body"), respond },
+    ];
+  }
+
+  /** The listeners of the signal are code of the class, so they run in a turn and in the context of their call. */
+  private left(part: "head" | "body"): void {
+    if (this.awaited !== part) return;
+    const abort = (): void => this.client.abort(new DOMException("The client has disconnected", "AbortError"));
+    runAs(this.run, () => void this.life.turn().then(abort));
+  }
+}
+
+/**
+ * No member of a response shows its `encodeBody`, but a response that is made from it inherits that. So the platform encodes the body
+ * between the node and the caller, as it would for a plain object.
+ */
+function encoded(body: ReadableStream, length: BodySource["length"], original: Response): Response {
+  const response = new Response(streamOf({ ...sourceOf(body), length }), original);
+  const others = [...response.headers.keys()].filter((name) => name !== "content-encoding");
+  for (const name of others) response.headers.delete(name);
+  response.headers.set(encodingHeader, "1");
+  return response;
+}
