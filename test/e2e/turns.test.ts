@@ -74,6 +74,8 @@ describe.for<[string, Step]>([
   const childFirst = ["PRAGMA defer_foreign_keys = ON", "INSERT INTO b VALUES (1)", "INSERT INTO a VALUES (1)"].map(
     sql,
   );
+  const kept = (...steps: Step[]): Step => ["transaction", "", steps];
+  const undone = (...steps: Step[]): Step => kept(...steps, ["throw"]);
   const stories: Step[][] = [
     [note("a"), wait, sql("SELECT last_insert_rowid(), changes()"), note("b"), ["count"], wait, ["count"], notes],
     [
@@ -84,6 +86,10 @@ describe.for<[string, Step]>([
     [wait, family, ...childFirst, wait, sql("SELECT * FROM b")],
     [wait, note("c"), caught(["transaction", "", [note("undone"), ["throw"]]]), note("d"), notes],
     [wait, ["transaction", "", [note("e"), ["increment"]]], caught(["undo", "DELETE FROM notes"]), notes],
+    [wait, ["settled", "", [kept(note("1")), undone(note("2")), note("3"), kept(note("4"))]], notes],
+    [wait, kept(note("5"), caught(undone(note("6"), kept(note("7")))), ["rollback", "", [note("8")]]), notes],
+    [wait, caught(undone(sql("CREATE TABLE c (n); DROP TABLE notes"))), caught(sql("SELECT * FROM c")), notes],
+    [wait, ["slowly", "SELECT * FROM notes", caught(undone(["increment"]))], ["list"]],
     [wait, ["blockAll", "", [note("f"), wait, note("g")]], ["sync"], note("h"), ["throw"]],
     [wait, ["setAlarm", "", 4_000_000_000_000], wait, ["getAlarm"], ["list"], notes],
     [wait, ["erase"], note("i"), wait, ["list"], ["getAlarm"], notes, ["visit"]],

@@ -105,6 +105,11 @@ export class Script {
       getAlarm: () => storage.getAlarm(),
       sync: () => storage.sync(),
       transaction: () => storage.transaction(() => this.run(value as Step[])),
+      rollback: () => storage.transaction(async (open) => [await this.run(value as Step[]), open.rollback()]),
+      settled: async () => {
+        const outcomes = await Promise.allSettled((value as Step[]).map((one) => this.run([one])));
+        return outcomes.map(({ status }) => status);
+      },
       abort: () => this.#ctx.abort("aborted"),
       failBlock: () => this.#ctx.blockConcurrencyWhile(() => Promise.reject(new Error("aborted"))),
       name: () => id.name,

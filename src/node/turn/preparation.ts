@@ -2,8 +2,10 @@
 
 import { firstGuardedRules } from "../../raft/entry.ts";
 import type { Raft } from "../../raft/raft.ts";
-import type { FreeSpace, StateMachine } from "../../state-machine.ts";
+import type { FreeSpace, NextEntry, StateMachine } from "../../state-machine.ts";
 import type { Applier } from "./applier.ts";
+import { Budget } from "./budget.ts";
+import type { Scheduler } from "./scheduler.ts";
 
 /** Whether the first command may depend on the rules of the peers, which only an election shows in time. */
 export function needsElection(machine: StateMachine): boolean {
@@ -31,6 +33,11 @@ export function answerIn(entries: readonly Uint8Array[]): Uint8Array | undefined
   return answers.get(entries);
 }
 
+/** What `prepare` gets. A machine whose commands run an application's code asks the budget between them. */
+export interface BudgetedEntry extends NextEntry {
+  readonly budget?: Budget;
+}
+
 type Work = "timer" | "commands";
 
 export class Preparation {
@@ -41,22 +48,28 @@ export class Preparation {
   /** Whether the last batch was held. */
   wasHeld = false;
   private postponedAtMs = 0;
+  /** What the batch that resumes has behind it. A further batch of the same turn has to ask the budget again. */
+  private stage: "paused" | "begun" | null = null;
+  /** The count of the last batch. */
+  private most = 0;
   private readonly onReady: () => void;
   /** Whether commands wait until this leader's state is compared with those of its peers. */
   readonly isHeld: (nowMs: number) => boolean;
   private readonly raft: Raft;
   private readonly applier: Applier;
   private readonly freeSpace: () => FreeSpace | undefined;
-  private readonly pace = new PreparationPace();
+  private readonly budget: Budget;
 
   /** @param onReady is called when postponed commands are prepared */
   constructor(
     raft: Raft,
     applier: Applier,
+    scheduler: Scheduler,
     onReady: () => void,
     isHeld = (_nowMs: number): boolean => false,
     freeSpace = (): FreeSpace | undefined => undefined,
   ) {
+    this.budget = new Budget(scheduler, raft.options.heartbeatMs);
     this.freeSpace = freeSpace;
     this.isHeld = isHeld;
     this.onReady = onReady;
@@ -88,21 +101,36 @@ export class Preparation {
    * entries.
    */
   entriesFor(what: Work, commands: readonly Uint8Array[], nowMs: number): readonly (readonly Uint8Array[])[] {
-    const { raft, applier, pace } = this;
+    const { raft, applier, budget } = this;
     if (commands.length === 0 || !this.isNeeded) return commands.map((command) => [command]);
     const { term, log, commonRules, leadership } = raft;
-    const most = pace.next(term, (index) => log.term(index));
+    if (this.isPostponed) return [];
+    const { stage } = this;
+    this.stage = null;
+    if (stage === null && budget.isSpent) {
+      budget.pause(this.postpone(what, nowMs, "paused"));
+      return [];
+    }
+    budget.review(term, (index) => log.term(index));
+    const most = stage === "begun" ? this.most : (this.most = budget.begin("commands"));
     // Once the log has guarded rules, releases up to 0.2.0 refuse it. So a member that is away need not be taken for one of them.
     const rules = commonRules > 0 ? commonRules : Math.min(leadership?.rules ?? 0, firstGuardedRules);
-    const next = { index: log.lastIndex + 1, timeMs: raft.clusterTime.read(nowMs), most, rules };
+    const timeMs = raft.clusterTime.read(nowMs);
     const machine = applier.current(nowMs);
-    const prepared =
-      machine.prepare?.(commands.slice(0, most), {
-        ...next,
-        space: this.freeSpace(),
-        postpone: () => this.postpone(what, nowMs),
-      }) ?? [];
-    pace.prepared({ count: prepared.length, term, index: log.lastIndex + prepared.flat().length });
+    const postpone = (): (() => void) => this.postpone(what, nowMs, "begun");
+    const next: BudgetedEntry = {
+      index: log.lastIndex + 1,
+      timeMs,
+      most,
+      rules,
+      budget,
+      space: this.freeSpace(),
+      postpone,
+    };
+    const prepared = machine.prepare?.(commands.slice(0, most), next) ?? [];
+    if (prepared.length === 0) return prepared;
+    budget.proposed({ count: prepared.length, term, index: log.lastIndex + prepared.flat().length });
+    budget.end(prepared.length);
     return prepared;
   }
 
@@ -115,63 +143,14 @@ export class Preparation {
   }
 
   /** Commands can be postponed twice, and a timer can come due in between. So a due timer does not show what is postponed. */
-  private postpone(what: Work, nowMs: number): () => void {
+  private postpone(what: Work, nowMs: number, stage: Preparation["stage"]): () => void {
     this.postponedAtMs = nowMs;
     this.isPostponed = true;
     return () => {
       this.isPostponed = false;
-      this.resumes = what;
+      [this.resumes, this.stage] = [what, stage];
       this.onReady();
-      this.resumes = null;
+      [this.resumes, this.stage] = [null, null];
     };
-  }
-}
-
-/**
- * After an election timeout without heartbeats, the others elect another leader, and the batch is lost. The clock does not show how
- * long commands take, because it can stand still while code runs. So a lost batch is the sign that it was too large.
- */
-const first = 8;
-const highest = 1024;
-/** After a loss, by how much the limit grows with each batch that it has held up. */
-const regained = 0.1;
-
-interface Batch {
-  readonly count: number;
-  readonly term: number;
-  /** The index of its last entry. */
-  readonly index: number;
-}
-
-export class PreparationPace {
-  private most = first;
-  /** Less than what was lost with an earlier leadership of this node. */
-  private limit = highest;
-  private last: Batch | null = null;
-
-  /**
-   * Returns how many commands to prepare now, when the log is applied.
-   *
-   * @param termAt returns the term of an entry; undefined for one that is no longer in the log
-   */
-  next(term: number, termAt: (index: number) => number | undefined): number {
-    const { last, most } = this;
-    if (last === null) return most;
-    const { count, index } = last;
-    this.last = null;
-    if (term === last.term) {
-      if (count >= Math.floor(this.limit)) this.limit = Math.min(this.limit + regained, highest);
-      this.most = Math.min(count >= most ? 2 * most : most, Math.floor(this.limit));
-      return this.most;
-    }
-    const isLost = (termAt(index) ?? last.term) !== last.term;
-    // A single command can be a timer, with up to `most` steps.
-    if (isLost) this.limit = Math.max(1, Math.floor((count === 1 ? most : count) / 2));
-    this.most = Math.min(first, Math.floor(this.limit));
-    return this.most;
-  }
-
-  prepared(batch: Batch): void {
-    this.last = batch;
   }
 }

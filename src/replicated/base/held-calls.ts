@@ -24,6 +24,8 @@ export interface DeferredCall {
 
 /** Both gates stay shut once their instance is dropped. */
 export interface Gates {
+  /** False within `storage.transaction()`, which has to end in its turn. */
+  readonly mayWait: boolean;
   /** The output gate. Makes the calls in order, each when a majority has all that the instance wrote before it. */
   hold(call: DeferredCall): void;
   /**

@@ -49,7 +49,7 @@ export interface Scope {
   readonly updates?: Updates | undefined;
   readonly deleteAll: () => void;
   /** Only a wrapped class has them. */
-  readonly commits?: { readonly isCut: boolean; reached(): void; beginTransaction(): () => void } | undefined;
+  readonly commits?: { reached(): void; beginTransaction(): () => void } | undefined;
   /** Fails the call of a wrapped class as `ctx.abort()` does in a plain object. */
   readonly abort: (error: Error) => void;
   /** Call it with each error that a plain object would not throw. */

@@ -117,7 +117,8 @@ async function transact(
   });
 }
 
-function transactionOf(sql: GuardedStorage["sql"], present: () => StorageScope, undo: () => void): object {
+/** Returns what the callback of `storage.transaction()` gets. */
+export function transactionOf(sql: GuardedStorage["sql"], present: () => StorageScope, undo: () => void): object {
   let isRolledBack = false;
   const storage = classStorage(sql, () => {
     if (isRolledBack) throw new Error("The transaction was rolled back, so it can't be used.");

@@ -7,7 +7,8 @@ import type { CommandContext, Retry } from "../base/parts.ts";
 import type { Moment } from "../sandbox/deterministic-globals.ts";
 import { isLongFor } from "./space-check.ts";
 import type { Runner, Steps } from "../base/steps.ts";
-import type { NextEntry, Sql } from "../../state-machine.ts";
+import type { Sql } from "../../state-machine.ts";
+import type { BudgetedEntry } from "../../node/turn/preparation.ts";
 
 /** So many numbers belong to each entry of the log. */
 const numbersPerEntry = 0x1_0000;
@@ -47,14 +48,14 @@ export class Context implements CommandContext {
   readonly hosts: readonly string[];
   private readonly host: ContextHost;
   private readonly circumstances: Circumstances;
-  private readonly next: NextEntry;
+  private readonly next: BudgetedEntry;
   private numbers = 0;
   private runs = 0;
   /** The methods that parts have asked for in a command that may await. Parts can't wait for them. */
   private readonly postponed: Steps<void>[] = [];
 
   /** @param objectMs the object's time. The leaders' clocks differ, but time never goes back. */
-  constructor(host: ContextHost, circumstances: Circumstances, next: NextEntry, objectMs: number) {
+  constructor(host: ContextHost, circumstances: Circumstances, next: BudgetedEntry, objectMs: number) {
     this.host = host;
     this.circumstances = circumstances;
     this.next = next;
@@ -78,7 +79,7 @@ export class Context implements CommandContext {
 
   get mayGoOn(): boolean {
     if (isLongFor(this.next.space, this.host.changedBytes()) && this.runs > 0) return false;
-    return this.runs < this.next.most && this.postponed.length === 0;
+    return (this.next.budget?.allows(this.runs) ?? this.runs < this.next.most) && this.postponed.length === 0;
   }
 
   nextNumber(): number {

@@ -29,8 +29,6 @@ interface CommitHost extends Pick<SqlHost, "capture"> {
  */
 export class CommitPoints {
   aborted: Aborted | null = null;
-  /** Set when the class has undone a transaction that began here. The run keeps nothing after it. */
-  cut: Point | null = null;
   private readonly host: CommitHost;
   private readonly sql: ClassSql;
   private readonly keepMessages: () => Point["sendMessages"];
@@ -55,18 +53,8 @@ export class CommitPoints {
     return () => void (this.transactions -= 1);
   }
 
-  get isCut(): boolean {
-    return this.cut !== null;
-  }
-
-  /** Call it before a transaction. Returns null if the record can't go back to here. */
-  savepoint(): Point | null {
-    this.reached();
-    return this.transactions > 0 || this.isOverdue ? null : this.last;
-  }
-
   reached(): void {
-    if (this.aborted !== null || this.isCut || this.transactions > 0) return;
+    if (this.aborted !== null || this.transactions > 0) return;
     const { recorder, capture } = this.host;
     this.count += 1;
     this.isOverdue = this.count > most.points || recorder.bytes - this.start.bytes + capture.openBytes > most.bytes;

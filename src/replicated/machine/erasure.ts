@@ -13,7 +13,7 @@ import { ClassSql } from "../tables/class-sql.ts";
 import { modeTable } from "../tables/fence.ts";
 import { changeOf, maxChangeBytes } from "../tables/recorder.ts";
 import { withoutChecks, withoutTriggers } from "../tables/row-edits.ts";
-import { valuesTable } from "../tables/stored-values.ts";
+import { valuesTable, valueStatements } from "../tables/stored-values.ts";
 import type { WatchedTable } from "../tables/watched-schema.ts";
 import { deleteMarks, writeMark } from "../base/marks.ts";
 import type { Clock } from "../base/parts.ts";
@@ -43,7 +43,7 @@ export function eraseRows({ sql, capture, recorder, runner, parts, partTables }:
   for (const name of schema.counting) recorded.exec("DELETE FROM sqlite_sequence WHERE name = ?", name);
   parts.values.create();
   parts.values.changed();
-  recorded.exec(`DELETE FROM ${valuesTable}`);
+  recorded.exec(valueStatements.removeAll);
   partTables.exec("DELETE FROM replicated_schedules");
   writeMark(recorded, erasedMark, 1);
 }
@@ -72,7 +72,7 @@ export function eraseAtOnce(host: MethodsHost, sql: ClassSql): void {
     dropTables(host);
   }
   host.parts.values.changed();
-  host.recorder.watch(host.sql).exec(`DELETE FROM ${valuesTable}`);
+  host.recorder.watch(host.sql).exec(valueStatements.removeAll);
   host.parts.schedules.deleteAlarm();
 }
 

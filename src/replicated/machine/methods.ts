@@ -357,18 +357,13 @@ export class Methods {
    * Has no effect if it throws. Where changes cause others, meet checks or are recorded as statements, the leader first repeats the record as
    * the other nodes will. So one that they could not repeat fails its call, and never reaches the log.
    */
-  private *write<Result>({ options: { sql }, commits }: Run, steps: Steps<Result>): Steps<Result> {
+  private *write<Result>({ options: { sql } }: Run, steps: Steps<Result>): Steps<Result> {
     const { capture, recorder } = this.host;
     const { length } = recorder;
     const { statementRecords } = capture;
     const records: (readonly Change[])[] = [];
     const result = yield* undone(steps, () => {
-      if (
-        sql.hasDefined ||
-        sql.mayFailAgain ||
-        commits?.isCut === true ||
-        capture.statementRecords !== statementRecords
-      ) {
+      if (sql.hasDefined || sql.mayFailAgain || capture.statementRecords !== statementRecords) {
         records.push(recorder.since(length));
         this.journal.rehearse([...recorder.since(length), ...(sql.hasDefined ? [changeOf(definedMark)] : [])]);
       }

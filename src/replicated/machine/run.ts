@@ -31,9 +31,6 @@ export interface RunOptions {
   readonly setup?: ConstructorSql | undefined;
 }
 
-const usedAfterRollback =
-  "The storage was used after a rollback, before storage.transaction() had settled. Await it first, or use transactionSync().";
-
 export class Run {
   readonly options: RunOptions;
   /** Whether the code has returned or thrown. */
@@ -96,8 +93,8 @@ export class Run {
       const returned = yield* this.start(args);
       let value = isPromise(returned) ? yield* this.awaitResult(returned) : returned;
       yield* this.finishWork();
+      yield* this.transact();
       if (value instanceof Unfinished) value = yield* this.complete(value);
-      lifeOf(this.options.instance)?.transactions.refuseOpen();
       this.check(overflow);
       this.ending = "valid";
       return value;
@@ -118,6 +115,8 @@ export class Run {
     try {
       this.options.code.run();
       this.check(overflow, true);
+      const life = lifeOf(this.options.instance);
+      if (life?.transactions.areWaiting === true) void life.lazy.rest();
     } finally {
       this.end();
     }
@@ -185,10 +184,54 @@ export class Run {
     if (this.promises > 0) refuseWaitingTurns(this.scope);
   }
 
+  /** Runs the transactions that a class that may wait has requested. Its code can resume unseen at any event, so the scope stays. */
+  private *transact(): Steps<void> {
+    const [{ object, capture }, { sql, instance }, { commits }] = [this.host, this.options, this];
+    const transactions = lifeOf(instance)?.transactions;
+    if (transactions?.areWaiting !== true) return;
+    const begin = (): (() => void) => {
+      commits?.reached();
+      const end = commits?.beginTransaction();
+      return () => {
+        end?.();
+        commits?.reached();
+      };
+    };
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const lingering = object.linger?.(this.scope, promise) ?? promise;
+    try {
+      yield* transactions.steps({
+        begin,
+        mark: () => capture.mark,
+        beforeUndo: () => sql.readLasting(),
+        resume: (wake) => this.wake(wake),
+      });
+    } finally {
+      resolve();
+      yield { event: lingering };
+    }
+  }
+
+  /** Lets the code go on in a later event of its turn, with the same time and new random numbers. */
+  private *wake(wake: () => void): Steps<void> {
+    const { object } = this.host;
+    const leave = openRun({
+      run: this.context,
+      useStorage: () => object.storedBytes(),
+      restore: () => this.leaveWorld(),
+    });
+    this.leaveWorld = enterSameWorld({ ...this.options.moment, seed: object.circumstances().seed }, this.observer);
+    wake();
+    yield { progress: this.progress };
+    leave();
+    yield { event: object.nextEvent?.() ?? Promise.resolve() };
+  }
+
   private *complete({ finish, wait }: Unfinished): Steps<unknown> {
     if (wait !== undefined) {
       const rest = wait();
       if (rest !== null) yield* this.linger(rest.then(this.host.object.nextEvent));
+      yield* this.transact();
       return runAs(this.context, finish);
     }
     const event = Promise.resolve(finish());
@@ -220,11 +263,6 @@ export class Run {
         life.connection = { ...connection, defersKeys: isLazy && connection.defersKeys };
       }
       sql.finish();
-      const cut = this.commits?.cut ?? null;
-      if (cut !== null) {
-        recorder.undoTo(cut.length);
-        sql.orphans = cut.orphans ?? sql.orphans;
-      }
       if (this.options.sql.hasRedefined) keepRedefinedTables(this.host);
     } catch (error) {
       this.refusal ??= error as Error;
@@ -263,17 +301,6 @@ export class Run {
     sql.close();
   }
 
-  /** Returns the function that undoes it. A class that may wait loses only the transaction's writes, if the record can tell them apart. */
-  private beginTransaction(): () => void {
-    const [{ sql }, { commits }, life] = [this.options, this, lifeOf(this.options.instance)];
-    if (life === undefined || commits === undefined) return sql.begin();
-    const point = commits.savepoint();
-    return sql.begin(() => {
-      if (!life.transactions.isMixed) commits.cut ??= point;
-      return commits.isCut;
-    });
-  }
-
   private createScope(): Scope {
     const { code, instance, sql, changes, command, clock, setup } = this.options;
     return {
@@ -288,7 +315,6 @@ export class Run {
       deferred: code.reachesOutside === true ? null : sql.deferred,
       unawaited: this.unawaited,
       used: () => {
-        if (this.commits?.isCut === true) this.refusal ??= new Error(usedAfterRollback);
         this.uses += 1;
         this.goesOn ||= this.hasReturned && this.ownsWork;
       },
@@ -313,7 +339,7 @@ export class Run {
         sql.hasErased = true;
         eraseRows(this.host);
       },
-      begin: () => this.beginTransaction(),
+      begin: () => sql.begin(),
       attempt: (work) => {
         const end = this.commits?.beginTransaction();
         try {

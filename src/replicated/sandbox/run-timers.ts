@@ -1,7 +1,7 @@
 /**
  * Fires the timers without a delay that a run of a method starts between its microtasks, so that all its code ends before the next event.
  *
- * `node:timers`, and a timer function that a module has read before `wrapTimers`, remain real timers.
+ * A class that may wait gets real timers, which let other calls in. Only its transactions can't wait, and keep these. `node:timers`, and a timer function that a module has read before `wrapTimers`, remain real timers.
  */
 
 import { endTimer, startTimer } from "./gated-timers.ts";
@@ -57,8 +57,9 @@ export class RunTimers {
   /** Returns undefined where a real timer is needed. */
   start(name: string, fire: () => unknown, delayMs: number): object | undefined {
     const { progress, yielded, waits } = this.observer;
-    if (delayMs > 0 || this.started === maxInstantTimers) {
-      if (presentGates() === undefined) waits(name);
+    const gates = presentGates();
+    if (delayMs > 0 || this.started === maxInstantTimers || gates?.mayWait === true) {
+      if (gates === undefined) waits(name);
       return undefined;
     }
     this.started += 1;
@@ -68,7 +69,9 @@ export class RunTimers {
     this.last = Promise.resolve(this.last)
       .then(() => (timer.isCanceled ? undefined : quiet(progress, quietMicrotasks / 2)))
       .then(yielded);
-    void this.last.then(() => timer.isCanceled || fire());
+    const fireNow = (): unknown => timer.isCanceled || fire();
+    // If its transaction has ended meanwhile, the writes of the callback must not be undone with that.
+    void this.last.then(() => (gates?.mayWait === true ? gates.turn().then(fireNow) : fireNow()));
     return timer;
   }
 }

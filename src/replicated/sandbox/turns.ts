@@ -34,7 +34,11 @@ export function inTurn<Result>(call: object, work: () => Promise<Result>): Promi
   // Without Node.js compatibility, any work that comes later may be a part of this one.
   if (present === undefined) void Promise.resolve().then(() => latest.delete(owner));
   const result = before === undefined ? run() : waitFor(before, call).then(run);
-  latest.set(owner, before === undefined ? result : Promise.allSettled([before, result]));
+  // A promise with their values would keep every result of an instance in memory.
+  latest.set(
+    owner,
+    Promise.allSettled([before, result]).then(() => undefined),
+  );
   return result;
 }
 

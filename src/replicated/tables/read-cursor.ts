@@ -91,7 +91,9 @@ export class ReadCursor<Row extends SqlRow> implements SqlStorageCursor<Row> {
   abandon(): void {
     this.rest &&= {
       next: () => {
-        throw new Error("This cursor was closed before all its rows were read. Read them before a DROP or a wait.");
+        throw new Error(
+          "This cursor was closed before all its rows were read. Read them before a DROP or a wait, or in pages with WHERE and LIMIT.",
+        );
       },
     };
   }

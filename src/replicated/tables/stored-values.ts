@@ -9,9 +9,17 @@ import { openIterator } from "./open-iterator.ts";
 
 export const valuesTable = "replicated_values";
 
+/** The first binding of `put` and `remove` is the key. */
+export const valueStatements = {
+  create: "CREATE TABLE IF NOT EXISTS replicated_values (key TEXT PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID",
+  put: "INSERT OR REPLACE INTO replicated_values VALUES (?, ?)",
+  remove: "DELETE FROM replicated_values WHERE key = ? RETURNING 1",
+  removeAll: "DELETE FROM replicated_values",
+} as const;
+
 /** The log creates the table when it is first needed, because nodes of 0.2.0 don't. */
 export function createValues(sql: Sql): void {
-  sql.exec("CREATE TABLE IF NOT EXISTS replicated_values (key TEXT PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID");
+  sql.exec(valueStatements.create);
 }
 
 const [pageRows, pageBytes] = [1000, 1_000_000];
@@ -62,7 +70,7 @@ export class StoredValues {
     const rows = entries.map(([key, value]) => [key, encodeForPut(value)] as const);
     this.changed();
     if (!this.exists) this.create();
-    for (const row of rows) this.sql.exec("INSERT OR REPLACE INTO replicated_values VALUES (?, ?)", ...row);
+    for (const row of rows) this.sql.exec(valueStatements.put, ...row);
   }
 
   /** Creates the table on all nodes, with this node's earlier values. */
@@ -77,9 +85,7 @@ export class StoredValues {
   delete(key: string): boolean {
     this.changed();
     if (this.source === earlierValuesTable) this.create();
-    return (
-      this.exists && this.sql.exec("DELETE FROM replicated_values WHERE key = ? RETURNING 1", key).toArray().length > 0
-    );
+    return this.exists && this.sql.exec(valueStatements.remove, key).toArray().length > 0;
   }
 
   /** Like a cursor, it reads its first entry at once, and sees the changes ahead of it. */

@@ -2,8 +2,8 @@
  * Gives the storage to code that has resumed unseen, as after a native stream.
  *
  * No transaction can begin synchronously and outlast its callback. So each use has its own, which repeats all earlier changes, and
- * a loop would take quadratic time. A long turn avoids that in two ways: writes without a result are queued and share a transaction,
- * and a promise of the storage resolves in a whole turn.
+ * a loop would take quadratic time. Three things avoid that: a use of keys repeats only their changes (`visibleChanges`), and in a
+ * long turn writes without a result share a transaction, and a promise of the storage resolves in a whole turn.
  */
 
 import { thrownText } from "../base/thrown-text.ts";
@@ -14,8 +14,11 @@ import type { DeferredCall } from "../sandbox/deferred-calls.ts";
 const manyUses = 32;
 /** The arguments of queued writes are in memory. */
 const maxQueued = 10_000;
-/** A loop that both reads and writes, and never awaits the storage, gets there after about 450 rounds. */
-const maxRepeated = 200_000;
+/**
+ * How many changes a turn may repeat. A loop of SQL that both reads and writes gets to `own` after about 450 rounds, whatever the load.
+ * `all` includes the changes of other turns, and takes longer than an election.
+ */
+const maxRepeated = { own: 200_000, all: 1_000_000 };
 const remedy = "The code follows a wait that the library can't see. Put `await scheduler.wait(0)` after that wait.";
 
 /** See `Life`. */
@@ -25,7 +28,7 @@ interface LazyLife {
     readonly length: number;
     readonly repeated: number;
     truncate(length: number): void;
-    use(life: LazyLife, work: () => void): void;
+    use(life: LazyLife, work: () => void, keys?: readonly string[]): void;
   };
   readonly held: DeferredCall[];
   readonly isOver: boolean;
@@ -39,10 +42,15 @@ interface LazyLife {
 interface OpenTurn {
   /** How many changes stay if the turn fails, and the last held call that does. */
   kept: { readonly changes: number; readonly held: DeferredCall | undefined };
-  readonly repeatedBefore: number;
+  /** The journal when the turn began. */
+  readonly before: { readonly length: number; readonly repeated: number };
+  /** How many of its own changes it has repeated. */
+  repeated: number;
   uses: number;
   hasThrown: boolean;
   readonly queue: (() => void)[];
+  /** Whether the queue has more than `put`, which reads no key. */
+  hasQueuedSql: boolean;
   rest?: Promise<void>;
 }
 
@@ -68,12 +76,12 @@ export class LazyTurn {
     return this.isLong && this.open?.hasThrown === false && this.open.queue.length < maxQueued;
   }
 
-  /** Returns or throws what `work` does. */
-  use<Result>(work: () => Result): Result {
+  /** Returns or throws what `work` does. @param keys see `Journal.use` */
+  use<Result>(work: () => Result, keys?: readonly string[]): Result {
     const open = (this.open ??= this.begin());
     const outcome: { value?: Result; error?: unknown } = {};
     open.uses += 1;
-    this.transact(open, () => {
+    this.transact(open, keys, () => {
       try {
         outcome.value = work();
       } catch (error) {
@@ -86,8 +94,10 @@ export class LazyTurn {
   }
 
   /** Runs the write before the next use, or at the end of the turn. If it throws, the turn fails. Check `mayQueue` first. */
-  queue(write: () => void): void {
-    this.open?.queue.push(write);
+  queue(kind: "put" | "sql", write: () => void): void {
+    if (this.open === null) return;
+    this.open.queue.push(write);
+    this.open.hasQueuedSql ||= kind === "sql";
   }
 
   /** Resolves at the start of a whole turn that continues this one. */
@@ -105,7 +115,7 @@ export class LazyTurn {
   /** Call it in a later event, before anything takes the journal's changes. */
   end(): void {
     if (this.open === null) return;
-    if (this.open.queue.length > 0) this.transact(this.open, () => undefined);
+    if (this.open.queue.length > 0) this.transact(this.open, [], () => undefined);
     this.open = null;
     this.life.connection &&= { ...this.life.connection, defersKeys: false };
   }
@@ -125,24 +135,29 @@ export class LazyTurn {
       this.end();
       life.flush();
     });
-    return { kept: this.position(), repeatedBefore: life.journal.repeated, uses: 0, hasThrown: false, queue: [] };
+    const before = { length: life.journal.length, repeated: life.journal.repeated };
+    return { kept: this.position(), before, repeated: 0, uses: 0, hasThrown: false, queue: [], hasQueuedSql: false };
   }
 
   private position(): OpenTurn["kept"] {
     return { changes: this.life.journal.length, held: this.life.held.at(-1) };
   }
 
-  private transact({ queue, repeatedBefore }: OpenTurn, work: () => void): void {
+  private transact(open: OpenTurn, keys: readonly string[] | undefined, work: () => void): void {
     const { life } = this;
     if (life.isOver) return;
+    const read = open.hasQueuedSql ? undefined : keys;
+    open.hasQueuedSql = false;
+    if (read === undefined) open.repeated += life.journal.length - open.before.length;
     try {
-      if (life.journal.repeated - repeatedBefore > maxRepeated) {
+      if (open.repeated > maxRepeated.own || life.journal.repeated - open.before.repeated > maxRepeated.all) {
         throw new RangeError(`A loop has too many reads between its writes. ${remedy}`);
       }
-      life.journal.use(life, () => {
-        runQueued(queue);
+      const withQueue = (): void => {
+        runQueued(open.queue);
         work();
-      });
+      };
+      life.journal.use(life, withQueue, read);
     } catch (error) {
       life.fail(error);
     }

@@ -2,6 +2,7 @@
 
 import type { SqlValue } from "../../state-machine.ts";
 import type { Access } from "../instance/access.ts";
+import { type StorageScope, transactionOf } from "../instance/class-storage.ts";
 import type { GuardedStorage } from "../instance/guarded-context.ts";
 import { arrive } from "../sandbox/gates.ts";
 import { openIterator } from "../tables/open-iterator.ts";
@@ -16,19 +17,22 @@ const listedAtOnce = 64;
 
 /** @param storage works only within a turn */
 export function waitingStorage(storage: GuardedStorage, access: () => Access): GuardedStorage {
-  const use = <Result>(work: () => Result): Result => access().inTurn(work);
+  const use = <Result>(work: () => Result, keys?: readonly string[]): Result => access().inTurn(work, keys);
   /** Returns the life of code that has resumed unseen. */
   const unseen = (): Life | undefined => (access().scope === null ? access().life : undefined);
   const inTurns = (method: Method): Method => {
     return (...args) => use(() => method(...args));
   };
+  const byKeys = (method: Method): Method => {
+    return (...args) => use(() => method(...args), keysIn(args[0]));
+  };
   const queued = (put: Method): Method => {
     return (...args) => {
       const life = unseen();
-      if (life?.lazy.mayQueue !== true) return void use(() => put(...args));
+      if (life?.lazy.mayQueue !== true) return void use(() => put(...args), []);
       life.admit();
       const copies = structuredClone(args);
-      return life.lazy.queue(() => put(...copies));
+      return life.lazy.queue("put", () => put(...copies));
     };
   };
   const promising = (method: Method): Method => {
@@ -63,40 +67,45 @@ export function waitingStorage(storage: GuardedStorage, access: () => Access): G
     const { life } = access();
     if (life?.transactions.isOpen === false) await arrive(life, life.committed());
   };
-  const promises = ["get", "delete", "list", "getAlarm", "setAlarm", "deleteAlarm"];
+  const promises = ["list", "getAlarm", "setAlarm", "deleteAlarm"];
   return {
     ...wrapped(storage, promises, (method) => promising(inTurns(method))),
+    ...wrapped(storage, ["get", "delete"], (method) => promising(byKeys(method))),
     ...wrapped(storage, ["put"], (method) => promising(queued(method))),
     ...wrapped(storage, ["transactionSync"], inTurns),
     sql: Object.defineProperties({}, { ...Object.getOwnPropertyDescriptors(storage.sql), exec: field(exec) }),
-    kv: { ...wrapped(storage.kv, ["get", "delete"], inTurns), ...wrapped(storage.kv, ["put"], queued), list },
+    kv: { ...wrapped(storage.kv, ["get", "delete"], byKeys), ...wrapped(storage.kv, ["put"], queued), list },
     transaction: (work: Method) => transact(storage, access(), work),
     deleteAll,
     sync,
   } as GuardedStorage;
 }
 
-/** A transaction needs a whole turn. A rollback ends that turn, because only the next one has tables without the undone rows. */
-async function transact(storage: GuardedStorage, access: Access, work: Method): Promise<unknown> {
+/** A transaction needs a whole turn. */
+async function transact({ sql }: GuardedStorage, access: Access, work: Method): Promise<unknown> {
   const { life } = access;
   if (life === undefined) return access.present();
   life.admit();
   if (access.scope === null) await life.lazy.rest();
-  const scope = access.present();
-  try {
-    return await storage.transaction?.((transaction) =>
-      life.transactions.run(
-        () => Promise.resolve(work(transaction)),
-        () => transaction.rollback(),
-      ),
-    );
-  } finally {
-    if (access.scope !== scope || scope.commits?.isCut === true) await life.turn("rest");
-  }
+  access.present();
+  const present = (): StorageScope => {
+    life.admit();
+    return access.storage();
+  };
+  return await life.transactions.request((rollback) => work(transactionOf(sql, present, rollback)));
 }
 
 function wrapped(owner: object, names: readonly string[], wrap: (method: Method) => Method): object {
   return Object.fromEntries(names.map((name) => [name, wrap(Reflect.get(owner, name) as Method)]));
+}
+
+/** Returns nothing for keys that the storage would first convert with code of the class. */
+function keysIn(given: unknown): readonly string[] | undefined {
+  const keys: readonly unknown[] = Array.isArray(given) ? given : [given];
+  // `kv` takes an array for one key.
+  return keys.every((key) => typeof key === "string" || typeof key === "number")
+    ? [...keys, keys].map(String)
+    : undefined;
 }
 
 function field(value: unknown): PropertyDescriptor {
@@ -119,7 +128,7 @@ function copyOf(value: unknown): unknown {
 /** The cursor has no rows. Any other question, such as `rowsWritten`, runs the queue. */
 function queuedCursor(life: Life, exec: () => Cursor): Cursor {
   let cursor: Cursor | undefined;
-  life.lazy.queue(() => void (cursor = exec()));
+  life.lazy.queue("sql", () => void (cursor = exec()));
   return new Proxy(noRows as unknown as Cursor, {
     get: (known, name): unknown => {
       if (name in known) return Reflect.get(known, name);

@@ -30,7 +30,7 @@ export class FakeDriver {
       waiters: new Waiters(1),
       gate: { refusesWrite: () => false, writes: { accept: () => {} } } as unknown as ProposalsDriver["gate"],
       scheduler: this.timers.scheduler,
-      preparation: new Preparation(raft, applier, () => this.flush(this.readyMs)),
+      preparation: new Preparation(raft, applier, this.timers.scheduler, () => this.flush(this.readyMs)),
       reads: { afterProof: () => {} },
       readSteps: this.readSteps,
       isActive: true,

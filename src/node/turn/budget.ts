@@ -1,0 +1,137 @@
+/**
+ * Limits how much of an application's code runs on the leader before Raft gets its turn.
+ *
+ * A batch of commands keeps all other events out, and so does a transaction with later turns of a wrapped class. Each is a **slice**.
+ * If heartbeats stop for an election timeout, the others elect another leader, and the slice is lost. So a slice ends after a time. On
+ * Cloudflare the clock stands still while code runs, so it also ends after a count, which follows what earlier slices have taken.
+ */
+
+import type { Scheduler } from "./scheduler.ts";
+
+/** The count of a new leader. A pause is due after so many steps, also if they were in several slices. */
+const first = 8;
+/** Cheap steps say little about those of a later burst. So the count returns to this one if no slice has needed more for a while. */
+const usual = { count: 32, afterMs: 5000 };
+const highest = 1024;
+/** After a loss, by how much the limit grows with each batch that it has held up. */
+const regained = 0.1;
+const maxSliceMs = 100;
+
+interface Batch {
+  readonly count: number;
+  readonly term: number;
+  /** The index of its last entry. */
+  readonly index: number;
+}
+
+interface Count {
+  /** How many steps a slice may take. */
+  most: number;
+  /** When a slice has last needed more than the usual count. */
+  neededMs: number;
+}
+
+interface Slice {
+  readonly count: Count;
+  readonly begunMs: number;
+}
+
+export class Budget {
+  /** A call can be cheap until its wait, and expensive after it. So each kind of step earns its own count. */
+  private readonly counts = { commands: { most: first, neededMs: 0 }, turns: { most: first, neededMs: 0 } };
+  /** Less than what was lost with an earlier leadership of this node. */
+  private limit = highest;
+  private last: Batch | null = null;
+  private slice: Slice = { count: this.counts.commands, begunMs: 0 };
+  /** A slice that has used up its count, until the clock shows how long it has taken. */
+  private full: Slice | null = null;
+  /** What has run since the last pause. */
+  private used = { steps: 0, ms: 0 };
+  /** What waits for the end of the pause. Null without one. */
+  private waiting: (() => void)[] | null = null;
+  private readonly scheduler: Pick<Scheduler, "after">;
+  private readonly sliceMs: number;
+
+  constructor(scheduler: Pick<Scheduler, "after">, heartbeatMs: number) {
+    this.scheduler = scheduler;
+    this.sliceMs = Math.min(maxSliceMs, heartbeatMs / 2);
+  }
+
+  /** Whether the next slice has to wait for `pause`. */
+  get isSpent(): boolean {
+    return this.waiting !== null || this.used.steps >= first || this.used.ms >= this.sliceMs || this.full !== null;
+  }
+
+  /** Begins a slice, and returns its count. */
+  begin(kind: keyof Budget["counts"]): number {
+    const [count, begunMs] = [this.counts[kind], Date.now()];
+    if (begunMs - count.neededMs > usual.afterMs) count.most = Math.min(count.most, usual.count);
+    this.slice = { count, begunMs };
+    return count.most;
+  }
+
+  /** Whether the slice may go on after so many steps. It always gets one. */
+  allows(steps: number): boolean {
+    const { count, begunMs } = this.slice;
+    return steps === 0 || (steps < count.most && Date.now() - begunMs < this.sliceMs);
+  }
+
+  /** Ends the slice, and begins a pause if one is due. Call it outside of transactions, because timers would fire within them. */
+  end(steps: number): void {
+    const { count, begunMs } = this.slice;
+    this.charge(steps, begunMs);
+    if (steps >= usual.count) count.neededMs = Date.now();
+    if (steps >= count.most) this.full = this.slice;
+    if (this.isSpent) this.pause(() => undefined);
+  }
+
+  /** Counts code that has run outside of a slice, because nothing could delay it. */
+  charge(steps: number, sinceMs: number): void {
+    this.used.steps += steps;
+    this.used.ms += Math.max(0, Date.now() - sinceMs);
+  }
+
+  /**
+   * Calls `resume` when Raft's messages and timers have had their turn. workerd admits a transaction before all waiting events
+   * (2026-12), so only a timer lets them in. On Cloudflare the clock passes that timer only afterwards, and so a second one follows.
+   */
+  pause(resume: () => void): void {
+    if (this.waiting === null) this.scheduler.after(0, () => this.scheduler.after(1, () => this.renew()));
+    (this.waiting ??= []).push(resume);
+  }
+
+  /** Notes a batch that goes into the log. */
+  proposed(batch: Batch): void {
+    this.last = batch;
+  }
+
+  /**
+   * Call it before each batch, when the log is applied. The clock can lag, so a lost batch is the last sign of too high a count.
+   *
+   * @param termAt returns the term of an entry; undefined for one that is no longer in the log
+   */
+  review(term: number, termAt: (index: number) => number | undefined): void {
+    const { last, counts } = this;
+    if (last === null) return;
+    this.last = null;
+    if (term === last.term) {
+      if (last.count >= Math.floor(this.limit)) this.limit = Math.min(this.limit + regained, highest);
+      return;
+    }
+    const isLost = (termAt(last.index) ?? last.term) !== last.term;
+    // A single command can be a timer, with up to `most` steps.
+    if (isLost) this.limit = Math.max(1, Math.floor((last.count === 1 ? counts.commands.most : last.count) / 2));
+    for (const count of Object.values(counts)) count.most = Math.min(first, Math.floor(this.limit));
+  }
+
+  private renew(): void {
+    const { full, sliceMs, waiting } = this;
+    if (full !== null) {
+      const [{ most }, tookMs] = [full.count, Date.now() - full.begunMs];
+      const next = tookMs < sliceMs ? 2 * most : tookMs < 4 * sliceMs ? most : Math.max(first, Math.floor(most / 2));
+      full.count.most = Math.min(next, Math.floor(this.limit));
+    }
+    [this.full, this.used, this.waiting] = [null, { steps: 0, ms: 0 }, null];
+    for (const resume of waiting ?? []) resume();
+  }
+}
