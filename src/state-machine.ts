@@ -336,7 +336,7 @@ export interface StateMachineHooks {
   predictAfter?(earlier: readonly CommittedCommand[], command: CommittedCommand): Uint8Array | null;
 
   /**
-   * How long a node may wait before it applies committed commands, so that it can apply more of them together. A timer
+   * How long a busy node may wait before it applies committed commands, so that it can apply more of them together. A timer
    * that a predicted command sets can be late by this time. Missing: 50.
    */
   readonly maxHoldMs?: number;

@@ -39,6 +39,7 @@ export const guards: Readonly<Record<string, Guard>> = {
   ],
   "applied puts": ["kv/machine", "this.surePuts.clear();", "", "kv/store/predictions", "has changed"],
   subscribers: [applier, "this.driver.subscriptions.count > 0", "false", scenes, "watch"],
+  "short hold": [applier, "nowMs - this.lastHeldMs < maxHoldMs / 2", "true", scenes, "lone put"],
   "one batch in flight": [proposals, "this.awaitsCommit ? maxRoundWaitMs : pauseMs", "pauseMs", scenes, "busy put"],
   "responses first": [proposals, "? responsesMs : 0", "? 0 : 0", scenes, "busy put"],
   "appends before the apply": [proposals, " || this.followsApply", "", batches, "has to be applied"],

@@ -214,7 +214,8 @@ test("a node whose data differs is rebuilt although its disk has no room for two
   system.timeline.fail = (error) => (String(error).includes('"divergence"') ? undefined : fail(error));
   await fill(35);
   await ask("PUT", "kv/a", { body: "right" });
-  await system.pass(200);
+  // The followers of a busy group hold the put for half a second.
+  await system.pass(700);
   const odd = ids.find((id) => id !== system.leader)!;
   const object = system.deployment.object(odd);
   object.sql.exec("UPDATE kv_revisions SET value = CAST('wrong' AS BLOB) WHERE key = CAST('a' AS BLOB)");

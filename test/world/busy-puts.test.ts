@@ -13,6 +13,15 @@ test("a busy put in Paris takes at most 80 ms", () =>
     expect(quantile(inParis, 0.5)).toBeLessThanOrEqual(80);
   }));
 
+test("a read that follows a lone put does not wait for the disk", () =>
+  onStage({}, async (stage) => {
+    const read = () => stage.timed(() => stage.worker(0).request((raft) => raft.get("k", { consistency: "stale" })));
+    const quietMs = await read();
+    await stage.worker(0).request((raft) => raft.put("k", "v"));
+    await stage.sleep(100);
+    expect(await read()).toBeLessThan(quietMs + 5);
+  }));
+
 test("a watch on the leader gets a put without waiting for further ones", () =>
   onStage({}, async (stage) => {
     let seenAtMs = Number.POSITIVE_INFINITY;

@@ -61,8 +61,8 @@ interface HeldCommand {
 }
 
 const maxHeld = { commands: 64, bytes: 256 * 1024 } as const;
-/** See `StateMachine.maxHoldMs`. */
-const defaultHoldMs = 50;
+/** How long the commands of a quiet group are held. */
+const shortHoldMs = 50;
 /** By how much a timer may seem early, because the clock shows whole milliseconds. */
 const clockErrorMs = 1;
 
@@ -110,6 +110,9 @@ export class Applier {
   private held: HeldCommand[] = [];
   private heldBytes = 0;
   private heldSinceMs = 0;
+  private holdMs = shortHoldMs;
+  /** When the latest command began to wait. */
+  private lastHeldMs = Number.NEGATIVE_INFINITY;
   /** How much more work this turn may apply, so that a node with a long backlog does other things too. */
   private workLeft: number;
   /** True until this instance meets its first committed command. */
@@ -385,6 +388,10 @@ export class Applier {
     const awaitsHeartbeat = result === null && entry.index === this.wakingIndex;
     const sinceMs = awaitsHeartbeat ? nowMs + this.driver.raft.timing.heartbeatMs / 2 : nowMs;
     this.heldSinceMs = this.isBehind ? Math.min(this.heldSinceMs, sinceMs) : sinceMs;
+    // A read that meets held commands waits for the disk. So only commands that come often enough to share rows wait long.
+    const { maxHoldMs = shortHoldMs } = this.instance;
+    this.holdMs = nowMs - this.lastHeldMs < maxHoldMs / 2 ? maxHoldMs : Math.min(maxHoldMs, shortHoldMs);
+    this.lastHeldMs = nowMs;
     this.held.push({ entry, result });
     this.heldBytes += entry.data.length;
     this.predicted = null;
@@ -406,10 +413,6 @@ export class Applier {
 
   private isOverdue(nowMs: number): boolean {
     return nowMs - this.heldSinceMs >= this.holdMs - clockErrorMs;
-  }
-
-  private get holdMs(): number {
-    return this.instance.maxHoldMs ?? defaultHoldMs;
   }
 
   private workOf(command: Uint8Array): number {
