@@ -137,6 +137,25 @@ test("a Worker can compress a long response of known length", async () => {
   expect((await response.bytes()).length).toBe(3_000_000);
 });
 
+test("a request that a Worker passes on in waitUntil arrives although its client has left", async () => {
+  const [found, wanted] = await tellAll(async (kind) => {
+    const client = new AbortController();
+    const headers = { "x-plan": JSON.stringify(simple), "accept-encoding": "identity" };
+    await fetch(new URL(`/${kind}/afterwards`, url), { headers, signal: client.signal });
+    client.abort();
+    return JSON.stringify(await tell(kind, "taken", 1)).includes("/afterwards");
+  });
+  expect(found).toEqual(wanted);
+});
+
+test("a large result frees its memory, and only large ones fail while others fill it", async () => {
+  expect(await tell("wrapped", "crowded")).toEqual([
+    0,
+    expect.stringContaining("other large results fill the memory"),
+    1,
+  ]);
+});
+
 test("a GET with an empty body reaches the class", async () => {
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
     const headers = { "content-length": 0, "x-status": 202 };

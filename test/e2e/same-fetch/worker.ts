@@ -1,6 +1,7 @@
 /** Tells a story to a plain object, a wrapped one or a movable one, and returns what both sides have seen. */
 
 import { movable, replicas, replicate } from "../../../src/index.ts";
+import { isolate } from "../../../src/support/memory.ts";
 import { pause } from "../../../src/support/time.ts";
 import type { BodyPlan, Reading, ResponsePlan } from "./plans.ts";
 import { bodyOf, type Env as SiteEnv, examine, PlainSite, slowMs } from "./site.ts";
@@ -109,6 +110,15 @@ const stories = {
       () => "refused",
     );
   },
+  async crowded(site: Site) {
+    const others = isolate.memory().share("largeResults");
+    await site.large([2_000_000]);
+    const leftBytes = isolate.memory().usedBytes("largeResults");
+    others.hold(41_000_000, 60_000);
+    const results = [await site.large([2_000_000]).catch(String), (await site.large([1_000_000])).length];
+    others.release();
+    return [leftBytes, ...results];
+  },
   async moved(_: Site, env: Env, work: "stream" | "fetch") {
     const [old, moving] = [env.movable.getByName(work), replicas(env.moved).movingFrom(env.movable)];
     await old.large([], { writes: true });
@@ -125,16 +135,24 @@ export type Story = keyof typeof stories;
 
 // oxlint-disable-next-line import/no-default-export
 export default {
-  async fetch(request: Request, env: Env): Promise<Response> {
+  async fetch(request: Request, env: Env, ctx: ExecutionContext): Promise<Response> {
     const [, kind, story] = new URL(request.url).pathname.split("/") as [
       string,
       "plain" | "movable" | "wrapped",
-      Story | "forward",
+      Story | "forward" | "afterwards",
     ];
     const site = (kind === "wrapped"
       ? replicas(env.wrapped).getByName("a", { timeoutMs: 60_000 })
       : env[kind].getByName("a")) as unknown as Site;
     if (story === "forward") return await site.fetch(request);
+    if (story === "afterwards") {
+      const left = new Promise((resolve) => request.signal.addEventListener("abort", resolve));
+      ctx.waitUntil(left.then(() => site.fetch(request)));
+      // The runtime notices that a client has left when it writes.
+      return new Response(
+        new ReadableStream({ pull: (stream) => pause(10).then(() => stream.enqueue(new Uint8Array(1))) }),
+      );
+    }
     const argument = await request.json<never>();
     const result = await stories[story](site, env, argument).catch((error: unknown) => ({ threw: String(error) }));
     return result instanceof Response ? result : Response.json(result);
