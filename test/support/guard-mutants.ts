@@ -1,9 +1,10 @@
 /** Switches off one rule of the lists in `test/guards` at a time, and runs the test that needs it. */
 
 import { spawnSync } from "node:child_process";
-import { readdirSync, readFileSync } from "node:fs";
+import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { registerHooks } from "node:module";
-import { join } from "node:path";
+import { tmpdir } from "node:os";
+import { join, relative } from "node:path";
 import { pathToFileURL } from "node:url";
 
 /** A module in the list's `folder`, a text there and its replacement, a test file, and a pattern for the test's title. */
@@ -17,6 +18,7 @@ interface List {
 
 type Mutant = Readonly<Record<"name" | "path" | "text" | "replacement" | "file" | "title", string>>;
 
+const root = join(import.meta.dirname, "../..");
 const variable = "DURABLE_RAFT_WITHOUT_GUARD";
 const chosen = JSON.parse(process.env[variable] ?? "null") as Mutant | null;
 
@@ -51,7 +53,8 @@ export function removeChosenGuard(): void {
 /** Returns the file of the guard's test if that test fails without it. A file that does not load does not count. */
 export function tryWithout(mutant: Mutant): string | null {
   const { file, title } = mutant;
-  const project = /^(?:world|system|released)\//.test(file) ? "simulated" : "unit";
+  const isBundled = file.startsWith("e2e/");
+  const project = isBundled ? "e2e" : /^(?:world|system|released)\//.test(file) ? "simulated" : "unit";
   const command = [
     "node_modules/vitest/vitest.mjs",
     "run",
@@ -60,7 +63,23 @@ export function tryWithout(mutant: Mutant): string | null {
     "--bail=1",
     "--silent",
   ];
-  const env = { ...process.env, NO_COLOR: "1", [variable]: JSON.stringify(mutant) };
-  const { stdout } = spawnSync(process.execPath, [...command, "-t", title || "."], { env, encoding: "utf8" });
+  const env = { ...process.env, NO_COLOR: "1", ...(!isBundled && { [variable]: JSON.stringify(mutant) }) };
+  const cwd = isBundled ? copyWith(mutant) : root;
+  const { stdout } = spawnSync(process.execPath, [...command, "-t", title || "."], { cwd, env, encoding: "utf8" });
+  if (isBundled) rmSync(cwd, { recursive: true });
   return /Tests +\d+ failed/.test(stdout) ? file : null;
+}
+
+/** Wrangler reads the source from the disk, so a test in workerd runs in a copy of the project. Returns its folder. */
+function copyWith({ path, text, replacement }: Mutant): string {
+  const folder = mkdtempSync(join(tmpdir(), "durable-raft-mutant-"));
+  for (const name of readdirSync(root).filter((one) => !one.startsWith("."))) {
+    if (name === "node_modules") symlinkSync(join(root, name), join(folder, name));
+    else cpSync(join(root, name), join(folder, name), { recursive: true });
+  }
+  writeFileSync(
+    join(folder, relative(root, path)),
+    readFileSync(path, "utf8").replace(text, () => replacement),
+  );
+  return folder;
 }

@@ -16,7 +16,15 @@ export interface RoomState extends Stored {
 /** The outcome of each alarm's latest run, by its label. A call that asked the object would construct it before the alarm does. */
 export const alarmRuns = new Map<string, "failed" | "done">();
 
+/** How far each piece of waiting code is, by its label. The test sets `released`. */
+export const waits = new Map<string, "waiting" | "released" | "resumed">();
+
+const pollMs = 20;
+
 export class Room extends DurableObject {
+  /** A signal that nothing keeps may never fire. */
+  private readonly signals = new Map<string, AbortSignal>();
+
   constructor(ctx: DurableObjectState, env: Cloudflare.Env) {
     super(ctx, env);
     ctx.setWebSocketAutoResponse(new WebSocketRequestResponsePair("ping", "pong"));
@@ -70,6 +78,24 @@ export class Room extends DurableObject {
   async checkAlarm(place: string): Promise<void> {
     const { storage } = this.ctx;
     if (storage.kv.get("due") !== undefined && (await storage.getAlarm()) === null) this.write(`${place} saw no alarm`);
+  }
+
+  /** Writes in a listener, which the runtime calls without an async context. It does so at the first poll after its release. */
+  listen(label: string, polls = 1): void {
+    const signal = AbortSignal.timeout(polls * pollMs);
+    this.signals.set(label, signal);
+    signal.addEventListener("abort", () => {
+      if (waits.get(label) !== "released") return this.listen(label);
+      waits.set(label, "resumed");
+      this.write(`the listener ${label.split("/").at(-1)} ran`);
+    });
+  }
+
+  async readLater(label: string): Promise<unknown> {
+    waits.set(label, "waiting");
+    while (waits.get(label) !== "released") await scheduler.wait(pollMs);
+    waits.set(label, "resumed");
+    return this.ctx.storage.kv.get("board");
   }
 
   async act(action: Action): Promise<void> {

@@ -24,6 +24,8 @@ export type Step =
   | { readonly kind: "call"; readonly action: Action }
   | { readonly kind: "send"; readonly client: number; readonly action: Action }
   | { readonly kind: "leave" | "drop" | "kick" | "ping" | "loseNodeOf"; readonly client: number }
+  | { readonly kind: "listen"; readonly during: Step }
+  | { readonly kind: "overtake"; readonly value: number }
   | { readonly kind: "alarm" | "failingAlarm" | "wakingAlarm" }
   | { readonly kind: "backUp" | "restore" | "hibernate" | "loseLeader" | "returnNode" };
 
@@ -31,12 +33,25 @@ const tags = ["red", "blue"];
 /** An alarm that never runs has the same time in both twins. */
 const distantMs = Date.UTC(2100, 0);
 
-/** Draws the steps between two deploys. Few of them take seconds, so that the chapters of all stories end at about the same time. */
-export function drawChapter(random: Random): Step[] {
+/**
+ * Draws the steps between two deploys. Few of them take seconds, so that the chapters of all stories end at about the same time.
+ *
+ * @param mayWait whether code of the wrapped room can outlast its first turn
+ */
+export function drawChapter(random: Random, mayWait: boolean): Step[] {
   const some = (): Step[] => [drawOrdinary, drawJoin, drawOrdinary, drawOrdinary, drawJoin].map((draw) => draw(random));
   const faults = random.shuffle([drawEnding(random), drawRest(random), drawLoss(random)]);
   const opening: Step[] = [drawJoin(random), { kind: "call", action: drawWrite(random) }, { kind: "backUp" }];
-  return [...opening, ...faults.flatMap((fault) => [...some(), fault]), ...some()];
+  const steps = [...opening, ...faults.flatMap((fault) => [...some(), fault]), ...some()];
+  return mayWait ? steps.map((step) => withWaitingCode(random, step)) : steps;
+}
+
+/** Lets code of the room wait during some steps, most often during those that end its instance. */
+function withWaitingCode(random: Random, step: Step): Step {
+  if (step.kind === "loseLeader" && random.chance(0.5)) return { kind: "overtake", value: 1000 + random.below(1000) };
+  if (step.kind !== "restore" && !("action" in step)) return step;
+  const isEnding = !("action" in step) || step.action.kind === "abort";
+  return random.chance(isEnding ? 0.7 : 0.1) ? { kind: "listen", during: step } : step;
 }
 
 function drawJoin(random: Random): Step {

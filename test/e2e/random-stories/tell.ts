@@ -65,7 +65,7 @@ class Story {
     try {
       await this.both((twin) => twin.untilClosed());
       await this.compare();
-      for (const step of drawChapter(this.random)) {
+      for (const step of drawChapter(this.random, !this.isRelayed)) {
         this.told.push(JSON.stringify(step));
         await this.take(step);
         // A comparison is a call, and messages and close events must get their turn to wake the room.
@@ -105,6 +105,15 @@ class Story {
       case "failingAlarm":
       case "wakingAlarm":
         return await this.both((twin) => twin.ring(step.kind));
+      case "listen": {
+        const ends = await this.both((twin) => twin.listen());
+        await this.take(step.during);
+        // If the instance has ended, this call constructs the next one.
+        await this.compare();
+        return await Promise.all(ends.map((end) => end()));
+      }
+      case "overtake":
+        return await this.overtake(step.value);
       case "backUp":
         return await this.both((twin) => twin.backUp());
       case "restore":
@@ -134,7 +143,20 @@ class Story {
     }
   }
 
-  private async setFault(node: string, fault: "stopped" | null): Promise<void> {
+  /** A read waits at a leader that is cut off, until the next one has taken a write. The plain room restarts meanwhile. */
+  private async overtake(value: number): Promise<void> {
+    const reads = await this.both((twin) => twin.beginRead());
+    // After this call the first turn of the read is committed, so it does not start again at the next leader.
+    await this.compare();
+    const leader = await this.leader();
+    await Promise.all([this.plain.crash(), this.wrapped.shut(leader), this.setFault(leader, "cut")]);
+    await this.both((twin) => twin.call({ kind: "put", key: "board", value }));
+    await Promise.all(reads.map((read) => read.resume()));
+    await Promise.all([this.wrapped.shut(null), this.setFault(leader, null)]);
+    await Promise.all([...reads.map((read) => read.end()), this.wrapped.untilClosed()]);
+  }
+
+  private async setFault(node: string, fault: "stopped" | "cut" | null): Promise<void> {
     await control({ url: new URL(this.cluster.url), headers: {} }, "POST", `nodes/${this.name}/${node}`, { fault });
     this.lostNode = fault === null ? null : node;
   }

@@ -26,7 +26,7 @@ export class Twin {
   private readonly clients: Client[] = [];
   private readonly results: unknown[] = [];
   private backup: ArrayBuffer | null = null;
-  private alarms = 0;
+  private labels = 0;
 
   constructor(cluster: TestCluster, kind: "plain" | "wrapped", name: string) {
     this.cluster = cluster;
@@ -110,7 +110,7 @@ export class Twin {
 
   /** On a busy machine the alarm can run before the crash or the check. The room then stores the same. */
   async ring(kind: "alarm" | "failingAlarm" | "wakingAlarm"): Promise<void> {
-    const label = `${this.path}/${(this.alarms += 1)}`;
+    const label = this.newLabel();
     const untilRun = (...outcomes: unknown[]): Promise<void> =>
       this.until(
         () => "the alarm runs",
@@ -127,6 +127,37 @@ export class Twin {
       () => "the alarm's writes are stored",
       async () => ((await this.command("state")) as RoomState).values.every(([key]) => key !== "due"),
     );
+  }
+
+  /** Adds a listener to the room. Returns a function that makes it due, and waits until it has run, unless its instance has ended. */
+  async listen(): Promise<() => Promise<void>> {
+    const [label, later] = [this.newLabel(), this.newLabel()];
+    await this.command("listen", label);
+    return async () => {
+      for (const one of [label, later]) await this.command("release", one);
+      // Timers fire in order, so this one shows that the first has had its chance.
+      await this.command("listen", later, 2);
+      await this.untilWait(later, "resumed");
+    };
+  }
+
+  /** Starts a call that waits and then reads. Returns a function that ends its wait, and one that awaits its result. */
+  async beginRead(): Promise<{ resume(): Promise<void>; end(): Promise<void> }> {
+    const label = this.newLabel();
+    let hasEnded = false;
+    const result = this.command("readLater", label)
+      .catch(() => "the read failed")
+      .finally(() => (hasEnded = true));
+    await this.untilWait(label, "waiting");
+    const resume = async (): Promise<void> => {
+      await this.command("release", label);
+      await this.untilWait(label, "resumed", () => hasEnded);
+    };
+    return { resume, end: async () => void this.results.push(await result) };
+  }
+
+  async shut(node: string | null): Promise<void> {
+    await this.command("shut", node);
   }
 
   async backUp(): Promise<void> {
@@ -152,6 +183,17 @@ export class Twin {
     return this.until(
       () => `[${open().join()}] are closed`,
       () => open().length === 0,
+    );
+  }
+
+  private newLabel(): string {
+    return `${this.path}/${(this.labels += 1)}`;
+  }
+
+  private untilWait(label: string, state: string, isMoot = (): boolean => false): Promise<void> {
+    return this.until(
+      () => `${label} is ${state}`,
+      async () => isMoot() || (await this.command("wait", label)) === state,
     );
   }
 

@@ -2,11 +2,14 @@
 
 import { replicas, replicate } from "../../../src/index.ts";
 import { internalPath, objectName } from "../../../src/protocol/calls.ts";
-import { alarmRuns, Room, type Stored } from "./room.ts";
+import { alarmRuns, Room, type Stored, waits } from "./room.ts";
 import { nodes } from "./story.ts";
 
 /** By room, the only node that takes new sockets. On one machine no node is nearer than another. */
 const nearestNodes = new Map<string, string | null>();
+
+/** By room, the node that takes no new requests. Its open connections stay. */
+const shutNodes = new Map<string, unknown>();
 
 export class PlainRoom extends Room {
   crash(): void {
@@ -31,7 +34,9 @@ export class WrappedRoom extends replicate(Room) {
   override async fetch(request: Request): Promise<Response> {
     const [room = "", node] = this.ctx.id.name?.split("/") ?? [];
     const isElsewhere = request.url.endsWith(internalPath.subscribe) && node !== (nearestNodes.get(room) ?? node);
-    return isElsewhere ? new Response(null, { status: 503 }) : await super.fetch(request);
+    return isElsewhere || shutNodes.get(room) === node
+      ? new Response(null, { status: 503 })
+      : await super.fetch(request);
   }
 }
 
@@ -82,10 +87,13 @@ async function evict(object: object): Promise<void> {
 }
 
 /** Any other command is a method of the room. */
-async function run(subject: Subject, command: string, request: Request): Promise<unknown> {
+async function run(subject: Subject, name: string, command: string, request: Request): Promise<unknown> {
   if (command === "restore") return await subject.restore(request);
   const args = await request.json<unknown[]>();
   if (command === "alarmRun") return alarmRuns.get(args[0] as string);
+  if (command === "wait") return waits.get(args[0] as string);
+  if (command === "release") return void waits.set(args[0] as string, "released");
+  if (command === "shut") return void shutNodes.set(name, args[0]);
   if (command === "evict") return await Promise.all(subject.objects.map(evict));
   if (command === "crash") return await Promise.all(subject.objects.map((object) => object.crash().catch(String)));
   return await (Reflect.get(subject.stub, command) as (...args: unknown[]) => Promise<unknown>)(...args);
@@ -102,7 +110,7 @@ export default {
       nearestNodes.set(name, searchParams.get("node"));
       return await subject.stub.fetch(request);
     }
-    return await run(subject, command, request).then(
+    return await run(subject, name, command, request).then(
       (result) => Response.json(result ?? null),
       (error: unknown) => new Response((error as Error).message, { status: 500 }),
     );
