@@ -14,4 +14,8 @@ export const guards: Readonly<Record<string, Guard>> = {
     "make: () => resolve(), refuse, isUpload: true }",
     ...stories,
   ],
+  "upload loses its length": ["codec/http", "cf, body, length: source?.length", "cf, body, length: null", ...stories],
+  "gzip is compressed twice": ["codec/http", "if (isEncoded(response as Response))", "if (false)", ...stories],
+  "buffers are refused": ["codec/body", "chunk instanceof ArrayBuffer", "false", ...stories],
+  "signal is ignored": ["caller/wrapped-fetch", 'signal.addEventListener("abort", listener)', "void 0", ...stories],
 };

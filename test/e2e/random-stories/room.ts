@@ -1,7 +1,7 @@
 /** An ordinary Durable Object that keeps a journal of its events, with the sockets that it saw in each. */
 
 import { DurableObject } from "cloudflare:workers";
-import { type Action, vanishedCode } from "./story.ts";
+import { type Action, type Exchange, vanishedCode } from "./story.ts";
 
 export interface Stored {
   readonly journal: readonly string[];
@@ -31,9 +31,12 @@ export class Room extends DurableObject {
     void ctx.blockConcurrencyWhile(() => this.checkAlarm("the constructor"));
   }
 
-  override fetch(request: Request): Response {
+  override fetch(request: Request): Response | Promise<Response> {
+    const { pathname, searchParams } = new URL(request.url);
+    if (pathname === "/upload") return this.upload(request, searchParams.get("body") as Exchange["body"]);
+    if (pathname === "/slow") return this.readLater(searchParams.get("label") ?? "").then(() => new Response("late"));
     const { 0: client, 1: server } = new WebSocketPair();
-    this.ctx.acceptWebSocket(server, new URL(request.url).searchParams.getAll("tag"));
+    this.ctx.acceptWebSocket(server, searchParams.getAll("tag"));
     this.note(`${this.nameOf(server)} joined`);
     this.send(server, "welcome");
     return new Response(null, { status: 101, webSocket: client });
@@ -143,6 +146,18 @@ export class Room extends DurableObject {
     this.sql().exec("INSERT INTO journal VALUES (?)", line);
   }
 
+  /** R2 takes only a body whose length is known. */
+  private async upload(request: Request, body: Exchange["body"]): Promise<Response> {
+    const { FILES } = this.env as unknown as { readonly FILES: R2Bucket };
+    const stored = await FILES.put(crypto.randomUUID(), request.body);
+    this.note(`an upload of ${request.headers.get("content-length")} bytes has stored ${stored?.size}`);
+    const text = new Blob([`${stored?.size} bytes`]);
+    if (body === "bytes") return new Response(await text.arrayBuffer());
+    if (body === "buffers") return new Response(streamWith(await text.arrayBuffer()));
+    const zipped = await new Response(text.stream().pipeThrough(new CompressionStream("gzip"))).arrayBuffer();
+    return new Response(zipped, { headers: { "content-encoding": "gzip" }, encodeBody: "manual" });
+  }
+
   private note(event: string): void {
     const list = (tag?: string): string[] =>
       this.ctx.getWebSockets(tag).map((socket) => `${this.nameOf(socket)}:${socket.readyState}`);
@@ -168,6 +183,14 @@ export class Room extends DurableObject {
   private nameOf(socket: WebSocket): string {
     return this.ctx.getTags(socket)[0] ?? "";
   }
+}
+
+function streamWith(chunk: ArrayBuffer): ReadableStream {
+  const start = (controller: ReadableStreamDefaultController): void => {
+    controller.enqueue(chunk);
+    controller.close();
+  };
+  return new ReadableStream({ start });
 }
 
 function sentTo(socket: WebSocket): number {

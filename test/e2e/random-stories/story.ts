@@ -18,6 +18,12 @@ export type Action =
   | { readonly kind: "broadcast"; readonly text: string; readonly tag: string }
   | { readonly kind: "throw" | "abort"; readonly after: Action };
 
+/** An upload, and the kind of body with which the room responds. */
+export interface Exchange {
+  readonly length: number;
+  readonly body: "bytes" | "gzip" | "buffers";
+}
+
 /** `client` and `node` count around those that are connected or running at the time. A step without a client does nothing. */
 export type Step =
   | { readonly kind: "join"; readonly node: number; readonly tag: string }
@@ -25,6 +31,8 @@ export type Step =
   | { readonly kind: "send"; readonly client: number; readonly action: Action }
   | { readonly kind: "leave" | "drop" | "kick" | "ping" | "loseNodeOf"; readonly client: number }
   | { readonly kind: "listen"; readonly during: Step }
+  | { readonly kind: "upload"; readonly exchange: Exchange }
+  | { readonly kind: "giveUp" }
   | { readonly kind: "overtake"; readonly value: number }
   | { readonly kind: "alarm" | "failingAlarm" | "wakingAlarm" }
   | { readonly kind: "backUp" | "restore" | "hibernate" | "loseLeader" | "returnNode" };
@@ -43,7 +51,16 @@ export function drawChapter(random: Random, mayWait: boolean): Step[] {
   const faults = random.shuffle([drawEnding(random), drawRest(random), drawLoss(random)]);
   const opening: Step[] = [drawJoin(random), { kind: "call", action: drawWrite(random) }, { kind: "backUp" }];
   const steps = [...opening, ...faults.flatMap((fault) => [...some(), fault]), ...some()];
-  return mayWait ? steps.map((step) => withWaitingCode(random, step)) : steps;
+  if (!mayWait) return steps;
+  return steps.map((step) => withWaitingCode(random, step)).flatMap((step) => [step, ...drawRequests(random)]);
+}
+
+function drawRequests(random: Random): Step[] {
+  if (!random.chance(0.08)) return [];
+  const body = random.pick(["bytes", "gzip", "buffers", null] as const);
+  return [
+    body === null ? { kind: "giveUp" } : { kind: "upload", exchange: { length: random.pick([1, 1000, 70_000]), body } },
+  ];
 }
 
 /** Lets code of the room wait during some steps, most often during those that end its instance. */

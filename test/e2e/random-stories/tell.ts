@@ -112,6 +112,10 @@ class Story {
         await this.compare();
         return await Promise.all(ends.map((end) => end()));
       }
+      case "upload":
+        return await this.both((twin) => twin.upload(step.exchange));
+      case "giveUp":
+        return await this.both((twin) => twin.giveUp());
       case "overtake":
         return await this.overtake(step.value);
       case "backUp":

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { WebSocket } from "ws";
 import type { TestCluster } from "../../../src/local/testing.ts";
 import type { RoomState } from "./room.ts";
-import type { Action } from "./story.ts";
+import type { Action, Exchange } from "./story.ts";
 
 export interface Client {
   readonly name: string;
@@ -154,6 +154,15 @@ export class Twin {
       await this.untilWait(label, "resumed", () => hasEnded);
     };
     return { resume, end: async () => void this.results.push(await result) };
+  }
+
+  async upload(exchange: Exchange): Promise<void> {
+    const response = await this.post("upload", JSON.stringify(exchange));
+    this.results.push({ type: response.headers.get("content-type"), text: await response.text() });
+  }
+
+  async giveUp(): Promise<void> {
+    this.results.push(await this.command("giveUp", this.newLabel()));
   }
 
   async shut(node: string | null): Promise<void> {

@@ -3,13 +3,16 @@
 import { replicas, replicate } from "../../../src/index.ts";
 import { internalPath, objectName } from "../../../src/protocol/calls.ts";
 import { alarmRuns, Room, type Stored, waits } from "./room.ts";
-import { nodes } from "./story.ts";
+import { type Exchange, nodes } from "./story.ts";
 
 /** By room, the only node that takes new sockets. On one machine no node is nearer than another. */
 const nearestNodes = new Map<string, string | null>();
 
 /** By room, the node that takes no new requests. Its open connections stay. */
 const shutNodes = new Map<string, unknown>();
+
+/** A bound for a signal that has no effect. */
+const ignoredMs = 20_000;
 
 export class PlainRoom extends Room {
   crash(): void {
@@ -86,11 +89,28 @@ async function evict(object: object): Promise<void> {
   });
 }
 
+/** Returns the name of the error with which a request ends whose caller gives up while the room waits. */
+async function giveUp({ stub }: Subject, label: string): Promise<string> {
+  const caller = new AbortController();
+  const outcome = stub.fetch(new Request(`http://room/slow?label=${label}`, { signal: caller.signal })).then(
+    (response) => response.text(),
+    (error: unknown) => (error as Error).name,
+  );
+  while (waits.get(label) !== "waiting") await scheduler.wait(5);
+  caller.abort();
+  const timer = setTimeout(() => waits.set(label, "released"), ignoredMs);
+  return await outcome.finally(() => {
+    clearTimeout(timer);
+    waits.set(label, "released");
+  });
+}
+
 /** Any other command is a method of the room. */
 async function run(subject: Subject, name: string, command: string, request: Request): Promise<unknown> {
   if (command === "restore") return await subject.restore(request);
   const args = await request.json<unknown[]>();
   if (command === "alarmRun") return alarmRuns.get(args[0] as string);
+  if (command === "giveUp") return await giveUp(subject, args[0] as string);
   if (command === "wait") return waits.get(args[0] as string);
   if (command === "release") return void waits.set(args[0] as string, "released");
   if (command === "shut") return void shutNodes.set(name, args[0]);
@@ -106,6 +126,12 @@ export default {
     const [, kind, name = "", command = ""] = pathname.split("/");
     const subject = (kind === "plain" ? plain : wrapped)(env, name);
     if (command === "backUp") return await subject.backUp();
+    if (command === "upload") {
+      const { length, body } = await request.json<Exchange>();
+      return await subject.stub.fetch(
+        new Request(`http://room/upload?body=${body}`, { method: "PUT", body: "x".repeat(length) }),
+      );
+    }
     if (command === "join") {
       nearestNodes.set(name, searchParams.get("node"));
       return await subject.stub.fetch(request);
