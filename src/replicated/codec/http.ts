@@ -15,6 +15,13 @@ const maxBodyBytes = 1_048_576;
  * So a body counts as a stream after `quiet` checks in a row without a chunk, or after `most` in all.
  */
 const bodyChecks = { everyMs: 25, quiet: 2, most: 20 };
+/** A leader that waits so long for one body after another misses its probes. So for a while after the first, it gives up sooner. */
+const afterEndless = { forMs: 10_000, most: 4 };
+
+/** When an object has last waited in vain for `bodyChecks.most`. */
+export interface EndlessBodies {
+  lastMs: number;
+}
 
 interface PackedMessage {
   readonly headers: [string, string][];
@@ -79,16 +86,20 @@ export function isEncoded({ headers }: Response): boolean {
  * Call it within the run, so that the code behind a stream belongs to that.
  *
  * @param progress is called for each chunk
+ * @param timeMs the time of the call
  */
 export function readResponse(
   response: unknown,
   progress: () => void,
   ticket: () => Ticket,
+  endless: EndlessBodies,
+  timeMs: number,
 ): PackedResponse | Unfinished {
   const { head, source } = split(response);
   if (head.status === 101) return { ...head, ticket: ticket() };
   if (source === null) return head;
   const checks = { quiet: 0, all: 0 };
+  const { most } = timeMs < endless.lastMs + afterEndless.forMs ? afterEndless : bodyChecks;
   const reading = readBody(source, "response", () => {
     checks.quiet = 0;
     progress();
@@ -100,7 +111,8 @@ export function readResponse(
     const check = (): void => {
       checks.quiet += 1;
       checks.all += 1;
-      if (checks.quiet >= bodyChecks.quiet || checks.all >= bodyChecks.most) late.reject(new TypeError(reason));
+      if (checks.all === bodyChecks.most) endless.lastMs = timeMs;
+      if (checks.quiet >= bodyChecks.quiet || checks.all >= most) late.reject(new TypeError(reason));
       else timer = setTimeout(check, bodyChecks.everyMs);
     };
     let timer = setTimeout(check, bodyChecks.everyMs);

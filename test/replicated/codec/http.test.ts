@@ -8,7 +8,7 @@ beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
 /** Reads a body whose bytes arrive one by one. Returns the response or the error's text, and how long the node was held. */
-async function read(length: number, everyMs: number) {
+async function read(length: number, everyMs: number, endless = { lastMs: -Infinity }) {
   let left = length;
   const body = new ReadableStream({
     pull: async (controller) => {
@@ -18,7 +18,7 @@ async function read(length: number, everyMs: number) {
     },
   });
   const startMs = Date.now();
-  const { finish } = readResponse(new Response(body), () => {}, expect.unreachable) as Unfinished;
+  const { finish } = readResponse(new Response(body), () => {}, expect.unreachable, endless, startMs) as Unfinished;
   const result = Promise.resolve(finish())
     .catch(String)
     .then((outcome) => ({ outcome, ms: Date.now() - startMs }));
@@ -37,4 +37,11 @@ test.for([
   const { outcome, ms } = await read(Infinity, everyMs);
   expect(outcome).toContain("can't stream its response");
   expect(ms).toBe(limitMs);
+});
+
+test("after a body that never ends, further ones hold the node for 100 ms, until ten seconds have passed", async () => {
+  const [endless, heldMs] = [{ lastMs: -Infinity }, [] as number[]];
+  // Each begins a second after the one before.
+  for (let count = 0; count < 11; count += 1) heldMs.push((await read(Infinity, 10, endless)).ms);
+  expect(heldMs).toEqual([500, ...Array.from({ length: 9 }, () => 100), 500]);
 });
