@@ -1,6 +1,9 @@
 /** Replicates the class of a plain Durable Object as it is. */
 
 import { DurableObject } from "cloudflare:workers";
+import { log } from "../node/metrics/log-lines.ts";
+import { mayWrite } from "../settings/format.ts";
+import { waitingAdvice } from "./base/replicated-class.ts";
 import { ClassHost } from "./class-host.ts";
 import { isCallable } from "./instance/class-members.ts";
 import { Replicated } from "./replicated.ts";
@@ -29,6 +32,7 @@ export abstract class Wrapped<Plain = unknown> extends DurableObject<unknown> {
       deletes: new.target.deletes,
       construct: (own = ctx) => new Class(own as never, env as never),
     });
+    if (!this.#host.awaits) warnOfEarlierMode(Class.name, ctx.id.name, env as object);
     const overridden = Object.getOwnPropertyNames(new.target.prototype).find((name) =>
       isCallable(sample, Object.prototype, name),
     );
@@ -69,6 +73,22 @@ export abstract class Wrapped<Plain = unknown> extends DurableObject<unknown> {
     this.#host.node.webSocketError(socket);
     await handled;
   }
+}
+
+/** An isolate has one environment. */
+const warned = new WeakSet<object>();
+
+/** An earlier `RAFT_FORMAT` is a choice, as during an upgrade. A missing one, or missing Node.js compatibility, is an oversight. */
+function warnOfEarlierMode(className: string, objectName: string, env: object): void {
+  if (warned.has(env) || ("RAFT_FORMAT" in env && !mayWrite(env, "0.5"))) return;
+  warned.add(env);
+  const [group = "", node = ""] = objectName.split("/");
+  log({
+    event: "earlier_mode",
+    group,
+    node,
+    reason: `A call of ${className} can only await its storage. ${waitingAdvice}`,
+  });
 }
 
 export type PlainClass<Plain> = new (ctx: never, env: never) => Plain;

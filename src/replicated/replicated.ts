@@ -1,6 +1,7 @@
 /** The base of classes whose objects are replicated. */
 
-import { DurableObject, env as workerEnv } from "cloudflare:workers";
+import { DurableObject } from "cloudflare:workers";
+import { workerEnv } from "./base/runtime.ts";
 import { ClassHost } from "./class-host.ts";
 import type { Effect } from "./effects/effect.ts";
 import { keepHandler, taken } from "./instance/class-members.ts";

@@ -1,5 +1,6 @@
 /** The contract between a replicated object and the machine that runs its methods. */
 
+import { nodeCompatAdvice } from "./node-compat.ts";
 import type { Updates } from "../compat/setup-updates.ts";
 import { type FormatVariables, mayWrite } from "../../settings/format.ts";
 import type { Sink, Sql, Subscription } from "../../state-machine.ts";
@@ -88,7 +89,7 @@ export class Unfinished {
 }
 
 /** Ends the refusal of a wait in a wrapped class. */
-export const waitingAdvice = 'To allow waiting, set RAFT_FORMAT to "0.5", and keep Node.js compatibility on.';
+export const waitingAdvice = `To allow waiting, set RAFT_FORMAT to "0.5", and keep Node.js compatibility on.${nodeCompatAdvice}`;
 
 /** When the callbacks run that a constructor passes to `blockConcurrencyWhile`. */
 export type SetupRuns = "once-per-version" | "every-start";

@@ -1,6 +1,6 @@
 /** Calls replicated objects by their names. */
 
-import { env as workerEnvironment } from "cloudflare:workers";
+import { workerEnv } from "../base/runtime.ts";
 import { afterCall, real } from "../sandbox/deferred-calls.ts";
 import { defaultTimeoutMs, groupTarget } from "../../cluster/target.ts";
 import { groupEnvironment } from "../calls/deployment.ts";
@@ -104,7 +104,7 @@ export function replicas<Class extends Replicated>(
   namespace: DurableObjectNamespace<Class>,
   env?: object,
 ): Replicas<Class>;
-export function replicas(namespace: object, env: object = workerEnvironment): object {
+export function replicas(namespace: object, env: object = workerEnv): object {
   const binding = (): DurableObjectNamespace => real(namespace) as DurableObjectNamespace;
   const idFromName = (name: unknown): DurableObjectId => indexedId(binding(), env, String(name));
   const get = (which: string | DurableObjectId, options?: ReplicaOptions): ReplicaConnections => {

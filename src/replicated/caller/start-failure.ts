@@ -4,6 +4,7 @@ import { Waiters } from "../../cluster/routing/waiters.ts";
 import type { Target } from "../../cluster/target.ts";
 import { objectName } from "../../protocol/calls.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
+import { newerRuntimeAdvice } from "../../support/class-requirements.ts";
 import { namespaceOf, probe } from "../calls/fan-out.ts";
 import { clientOf } from "../calls/object-calls.ts";
 
@@ -22,6 +23,9 @@ const working = new WeakSet<object>();
 const patienceMs = 1000;
 /** A probe of a node that hangs holds one of its caller's six calls for so long. */
 const probeMs = 3000;
+/** A node takes an id without a name for a call through the bare binding. This caller has given a name, so the runtime has lost it. */
+const withoutName = /is replicated\. Use replicas\(binding\)|has a name, and no id/;
+const lostName = `The runtime is too old to give an object the name of its id. ${newerRuntimeAdvice}`;
 
 /** Returns the result of the call, or throws the error with which every node fails to start. The call then has no effect. */
 export async function unlessBroken<Result>(target: Target, call: (target: Target) => Promise<Result>): Promise<Result> {
@@ -37,7 +41,7 @@ export async function unlessBroken<Result>(target: Target, call: (target: Target
     if (hasAnswered()) return;
     const reason = await sharedFailureOf(target);
     if (reason !== null && !hasAnswered()) {
-      failure = new Error(`No node of this object starts. ${reason}`);
+      failure = new Error(`No node of this object starts. ${withoutName.test(reason) ? lostName : reason}`);
       reject(failure);
     }
   };

@@ -1,6 +1,6 @@
 /** Moves the tables of a plain Durable Object into a replicated one, which takes its place. */
 
-import { env as workerEnvironment } from "cloudflare:workers";
+import { workerEnv } from "../base/runtime.ts";
 import { groupTarget, type Target } from "../../cluster/target.ts";
 import { mayWrite } from "../../settings/format.ts";
 import { nextEvent } from "../../support/observed.ts";
@@ -54,7 +54,7 @@ export async function moveTables<Class extends Replicated | Wrapped>(
   ctx: DurableObjectState,
   namespace: DurableObjectNamespace<Class>,
   name: string,
-  env: object = workerEnvironment,
+  env: object = workerEnv,
 ): Promise<void> {
   if (!hasMoved(ctx) || ctx.storage.kv.get(untoldKey) !== undefined) {
     // A second copy would go on after the end of the first one, and undo what the replicated object has done since.

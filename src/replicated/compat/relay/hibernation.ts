@@ -1,5 +1,6 @@
 /** The WebSocket hibernation API of a wrapped class: the leader runs the handlers, and any node can hold the connections. */
 
+import { nodeCompatAdvice } from "../../base/node-compat.ts";
 import type { Target } from "../../../cluster/target.ts";
 import { requestKept } from "../../../node/streams/socket-connection.ts";
 import { clientOf } from "../../calls/object-calls.ts";
@@ -72,7 +73,8 @@ export class Hibernation {
     getWebSocketAutoResponseTimestamp: () =>
       this.refuse(
         "getWebSocketAutoResponseTimestamp() can't be used in a replicated object, because another node can hold the socket. " +
-          'Set RAFT_FORMAT = "0.5", or answer in webSocketMessage() and keep the time in the attachment.',
+          'Set RAFT_FORMAT = "0.5", or answer in webSocketMessage() and keep the time in the attachment.' +
+          nodeCompatAdvice,
       ),
     // A handler can't wait, so it needs no timeout.
     setHibernatableWebSocketEventTimeout: () => undefined,
@@ -97,7 +99,8 @@ export class Hibernation {
     if (id !== undefined) return { id, after: this.host.access.present().parts.messages.last };
     return this.refuse(
       "A replicated object must accept a WebSocket with ctx.acceptWebSocket(), because listeners can't move to another node. " +
-        'RAFT_FORMAT = "0.5" allows accept() too. With partyserver, set `static options = { hibernate: true }`.',
+        'RAFT_FORMAT = "0.5" allows accept() too. With partyserver, set `static options = { hibernate: true }`.' +
+        nodeCompatAdvice,
     );
   }
 

@@ -1,0 +1,16 @@
+/** The exports of `cloudflare:workers` that old runtimes lack, where a named import would fail without naming the remedy. */
+
+import * as runtime from "cloudflare:workers";
+import { newerRuntimeAdvice } from "../../support/class-requirements.ts";
+
+// A test in Node can replace the module with a stub that has only what the test uses.
+const { navigator } = globalThis as { readonly navigator?: { readonly userAgent: string } };
+if (!("waitUntil" in runtime) && navigator?.userAgent === "Cloudflare-Workers") {
+  throw new Error(`This runtime is too old for durable-raft. ${newerRuntimeAdvice}`);
+}
+
+export const workerEnv = runtime.env;
+
+export function waitUntil(work: Promise<unknown>): void {
+  runtime.waitUntil(work);
+}
