@@ -269,3 +269,61 @@ test.each([
   const printed = await add(project({ "wrangler.json": json(), "package.json": manifest }));
   expect(printed.includes("Tests that run in Node")).toBe(isWarned);
 });
+
+const withPool = (version: string, wrangler = "^4.123.0", settings = {}): Files => ({
+  "wrangler.json": json(settings),
+  "package.json": JSON.stringify({ devDependencies: { wrangler, "@cloudflare/vitest-pool-workers": version } }),
+});
+
+test.each([
+  ["^0.5.2", true],
+  ["0.10.12", true],
+  ["~0.12.4", false],
+  ["latest", false],
+])("the store is added with the vitest pool %s, and a newer one is named: %s", async (version, isNamed) => {
+  const printed = await add(project(withPool(version)));
+  expect(printed).toContain("The changes are made");
+  expect(printed.includes("add -D @cloudflare/vitest-pool-workers@0.12")).toBe(isNamed);
+});
+
+test("the command that upgrades Wrangler also upgrades an old vitest pool", async () => {
+  await expect(add(project(withPool("^0.5.2", "^3.60.0")))).rejects.toMatchObject({
+    hint: expect.stringContaining("add -D wrangler@4 @cloudflare/vitest-pool-workers@0.12") as string,
+  });
+});
+
+test.each<[string[], Files]>([
+  [["Wrangler 4.79.0", "pool-workers 0.14.0", "the flag nodejs_compat"], withPool("0.13.5", "4.78.0", rooms)],
+  [
+    ["the flag nodejs_compat"],
+    withPool("0.14.0", "4.79.0", {
+      ...rooms,
+      compatibility_date: "2024-09-22",
+      compatibility_flags: ["nodejs_compat"],
+    }),
+  ],
+  [[], withPool("0.14.0", "4.79.0", { ...rooms, compatibility_flags: ["nodejs_compat"] })],
+  [[], withPool("0.14.0", "4.79.0", { ...rooms, compatibility_date: "2026-08-04" })],
+  [[], withPool("0.13.5", "4.78.0")],
+])("a project is told that its classes need %j to be replicated: case %#", async (needs, files) => {
+  const listed = (await add(project(files))).split("\n").filter((line) => line.startsWith("  - "));
+  expect(listed).toEqual(needs.map((need) => expect.stringContaining(need) as string));
+});
+
+test("--yes alone keeps the names of classes, and names both ways to a faster start", async () => {
+  const folder = project({ "wrangler.toml": `${toml}[vars]\nA = 1\n` });
+  expect(await add(folder)).toMatch(/start of your site matters, use --separate[^]*raftctl add --minify/);
+  expect(Object.keys(read(folder, "wrangler.toml")).join()).not.toMatch(/minify|keep_names/);
+  expect(await add(folder, { minify: true })).toMatch(/\+ minify: true\n.*\+ keep_names: false[^]*name of a class/);
+  expect(read(folder, "wrangler.toml")).toMatchObject({ minify: true, keep_names: false });
+});
+
+test.each([
+  [{ keep_names: true }, [true, true]],
+  [{ minify: false }, [false, false]],
+  [{ no_bundle: true }, [undefined, undefined]],
+])("--minify leaves %j as it is, and warns only if names can change", async (settings, expected) => {
+  const folder = project({ "wrangler.json": json(settings) });
+  expect((await add(folder, { minify: true })).includes("name of a class")).toBe(expected[1] === false);
+  expect([read(folder).minify, read(folder).keep_names]).toEqual(expected);
+});

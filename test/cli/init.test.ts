@@ -113,3 +113,9 @@ test("--free writes neither limits nor a bucket", async () => {
   expect(settingFindings(project.vars)).toEqual([]);
   expect(readdirSync(join(root, "free/test"))).toEqual(["store.test.mjs"]);
 });
+
+test.each([true, false])("the Worker of a class passes sockets through if the project is free: %s", async (free) => {
+  await init(`sockets-${free}`, { free, replicated: true });
+  const worker = readFileSync(join(root, `sockets-${free}/src/worker.ts`), "utf8");
+  expect(worker.includes('.get("everybody", { watchesSockets: false });')).toBe(free);
+});

@@ -15,7 +15,9 @@ const guide = `${manual}/start/cf.md`;
 
 /** @param leftover the name of a Wrangler configuration in the same folder */
 export async function planForCf(flags: AddFlags, output: Output, leftover: string | undefined): Promise<Plan> {
-  const given = (["separate", "binding", "backups", "console"] as const).find((name) => flags[name] !== undefined);
+  const given = (["separate", "binding", "backups", "console", "minify"] as const).find(
+    (name) => flags[name] !== undefined,
+  );
   if (given !== undefined) {
     const message = `--${given} edits a Wrangler configuration, but this project has a ${cfConfig}. Nothing was changed.`;
     throw new CliError(message, exitCode.usage, `Omit it, and then see ${guide}`);

@@ -21,6 +21,7 @@ export interface AddFlags extends InitFlags {
   readonly separate?: boolean;
   readonly backups?: boolean;
   readonly console?: boolean;
+  readonly minify?: boolean;
 }
 
 export type Template = "store" | "replicated";

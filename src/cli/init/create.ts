@@ -1,6 +1,6 @@
 /** Writes a new project: the files of a template, and those that depend on the user's choices. */
 
-import { cpSync, existsSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { basename, join, resolve } from "node:path";
 import { CliError, exitCode } from "../exit.ts";
 import type { Output } from "../terminal/output.ts";
@@ -30,7 +30,7 @@ export async function createProject(folder: string, flags: InitFlags, output: Ou
   const templates = join(packagePath, "docs/template");
   cpSync(join(templates, choices.template), folder, { recursive: true });
   cpSync(join(templates, "tsconfig.json"), join(folder, "tsconfig.json"));
-  if (choices.isFree === true) rmSync(join(folder, "test/backup.test.mjs"), { force: true });
+  if (choices.isFree === true) fitFreePlan(folder);
   const isInWorkspace = foldersAround(folder).some((outer) => existsSync(join(outer, "pnpm-workspace.yaml")));
   const files = {
     ...(!isInWorkspace && { "pnpm-workspace.yaml": pnpmSettings }),
@@ -41,6 +41,17 @@ export async function createProject(folder: string, flags: InitFlags, output: Ou
   };
   for (const [path, text] of Object.entries(files)) writeFileSync(join(folder, path), text);
   for (const line of nextSteps(folder, source.specifier, choices).split("\n")) await output.line(line);
+}
+
+function fitFreePlan(folder: string): void {
+  rmSync(join(folder, "test/backup.test.mjs"), { force: true });
+  const worker = join(folder, "src/worker.ts");
+  const reason = "// A Worker that relays the sockets of a wrapped class would soon use up the Free plan's CPU time.";
+  const stub = /^( +)(.*\breplicas\(.*\.get\("\w+")\);$/gm;
+  writeFileSync(
+    worker,
+    readFileSync(worker, "utf8").replaceAll(stub, `$1${reason}\n$1$2, { watchesSockets: false });`),
+  );
 }
 
 /** A new repository counts as empty. */

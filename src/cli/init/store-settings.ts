@@ -8,6 +8,9 @@ import type { Path } from "./syntax.ts";
 export interface WranglerConfig {
   readonly name?: string;
   readonly main?: string;
+  readonly minify?: boolean;
+  readonly keep_names?: boolean;
+  readonly no_bundle?: boolean;
   readonly account_id?: string;
   readonly compatibility_date?: string;
   readonly compatibility_flags?: readonly string[];

@@ -4,7 +4,7 @@ import { dirname } from "node:path";
 import { uncachedEntrypoint } from "../../config/defaults.ts";
 import type { Document } from "./document.ts";
 import { scopesOf, type WranglerConfig } from "./store-settings.ts";
-import { hasWrangler } from "./wrangler-version.ts";
+import { hasWrangler } from "./tool-versions.ts";
 
 /** Earlier versions can enable the cache only for a whole Worker. */
 const oldestWrangler = "4.107.0";

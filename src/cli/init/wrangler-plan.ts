@@ -8,6 +8,7 @@ import { type AddFlags, offer } from "./choices.ts";
 import { Document } from "./document.ts";
 import { type Entry, readEntry, withExports } from "./entry.ts";
 import { addBackups, addConsole, backupNote, hiddenConsoleNotes, tokenNote } from "./extras.ts";
+import { fastStartSettings, planStart } from "./faster-start.ts";
 import { planNodes } from "./node-plan.ts";
 import { dependenciesOf, findPackage, packageManagerOf, readManifest } from "./origin.ts";
 import { firstClassNote, manual, type Plan } from "./plan.ts";
@@ -24,7 +25,7 @@ import {
   type WranglerConfig,
 } from "./store-settings.ts";
 import { bypassCache } from "./workers-cache.ts";
-import { requireWrangler } from "./wrangler-version.ts";
+import { classNotes, oldPoolNotes, requireWrangler } from "./tool-versions.ts";
 
 type Config = Document<WranglerConfig>;
 
@@ -44,7 +45,7 @@ const separateSettings = {
   // The runtime of the oldest supported Wrangler knows this date and these flags.
   compatibility_date: "2025-11-17",
   compatibility_flags: ["enable_request_signal", "global_fetch_strictly_public"],
-  minify: true,
+  ...fastStartSettings,
   upload_source_maps: true,
   observability: { logs: { enabled: true, invocation_logs: false } },
 };
@@ -128,6 +129,8 @@ async function planInside(config: Config, sources: Entry[], flags: AddFlags, out
   const notes = [...(await planNodes(config, flags, output)), ...bypassCache(config)];
   if (!scopes.some(hasOwnClasses)) notes.push(`${firstClassNote} --separate avoids both.`);
   if (isNew && testsInNode(dirname(config.file))) notes.push(nodeTestsNote);
+  notes.push(...oldPoolNotes(dirname(config.file)), ...classNotes(dirname(config.file), scopes));
+  const start = await planStart(config, flags, isNew);
   const canOffer = isNew && sources.every(({ defaultRange }) => defaultRange !== undefined);
   const hasBackups = flags.backups ?? (canOffer && flags.free !== true && (await offer(backupQuestion, flags)));
   const hasConsole = flags.console ?? (canOffer && (await offer("Serve the console and the HTTP API?", flags)));
@@ -138,11 +141,12 @@ async function planInside(config: Config, sources: Entry[], flags: AddFlags, out
   const entries = hasConsole ? addConsole(config, backed) : backed;
   return {
     files: [config, ...entries.map((entry) => withExports(entry, isNew ? [nodeClass, "Raft"] : ["Raft"]))],
-    notes: [...notes, ...sharedDataNotes(config)],
+    notes: [...notes, ...start.notes, ...sharedDataNotes(config)],
     nextSteps: [
       hasBackups ? backupNote : isNew && noBackups,
       hasConsole ? tokenNote(sources) : isNew && "For the console and `raftctl check`: npx raftctl add --console",
       ...(hasConsole ? hiddenConsoleNotes(config.original) : []),
+      ...start.nextSteps,
     ].filter((step) => step !== false),
   };
 }
@@ -232,7 +236,12 @@ A version or a copy of your Worker shares that store. Each environment gets anot
     .map((name) => `  npx wrangler deploy -c ${separateConfig}${scopes.length > 1 ? ` --env=${name}` : ""}`);
   return {
     files: [config, store, entry],
-    notes: [...notes, ...(isNew ? [layout] : []), ...sharedDataNotes(config)],
+    notes: [
+      ...notes,
+      ...(isNew ? [layout] : []),
+      ...classNotes(dirname(config.file), scopes),
+      ...sharedDataNotes(config),
+    ],
     nextSteps: [
       `To run your application with the store: ${devCommand(dirname(config.file))}`,
       `For the lines of your framework, see ${manual}/start/frameworks.md`,
