@@ -25,8 +25,9 @@ export async function planStart(
   const missing = Object.entries(fastStartSettings).filter(([name]) => isBundled && !(name in original));
   const named = missing.map(([name, value]) => `${name} = ${value}`).join(" and ");
   const notes = isNew ? [separateAdvice] : [];
-  if (flags.minify === true && !isBundled)
+  if (flags.minify === true && !isBundled) {
     notes.push("--minify has no effect, because Wrangler does not bundle this Worker.");
+  }
   if (missing.length === 0) return { notes, nextSteps: [] };
   if (flags.minify ?? (isNew && (await offer(`Set ${named} for a faster start? ${renaming}`, flags)))) {
     for (const [name, value] of missing) config.set([name], value);

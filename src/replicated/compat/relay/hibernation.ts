@@ -73,8 +73,7 @@ export class Hibernation {
     getWebSocketAutoResponseTimestamp: () =>
       this.refuse(
         "getWebSocketAutoResponseTimestamp() can't be used in a replicated object, because another node can hold the socket. " +
-          'Set RAFT_FORMAT = "0.5", or answer in webSocketMessage() and keep the time in the attachment.' +
-          nodeCompatAdvice,
+          `Set RAFT_FORMAT = "0.5", or answer in webSocketMessage() and keep the time in the attachment.${nodeCompatAdvice}`,
       ),
     // A handler can't wait, so it needs no timeout.
     setHibernatableWebSocketEventTimeout: () => undefined,
@@ -99,8 +98,7 @@ export class Hibernation {
     if (id !== undefined) return { id, after: this.host.access.present().parts.messages.last };
     return this.refuse(
       "A replicated object must accept a WebSocket with ctx.acceptWebSocket(), because listeners can't move to another node. " +
-        'RAFT_FORMAT = "0.5" allows accept() too. With partyserver, set `static options = { hibernate: true }`.' +
-        nodeCompatAdvice,
+        `RAFT_FORMAT = "0.5" allows accept() too. With partyserver, set \`static options = { hibernate: true }\`.${nodeCompatAdvice}`,
     );
   }
 
