@@ -13,6 +13,7 @@ import {
   encodingHeader,
   interrupted,
   isInterrupted,
+  patienceHeader,
   turnMethod,
 } from "../codec/claim.ts";
 import { patienceOf, stoppedResponding, write } from "./object-calls.ts";
@@ -112,9 +113,10 @@ async function whileOpen<Value>(target: Target, claim: Claim, sent: Promise<Valu
   });
 }
 
-async function send({ env, group }: Target, { node, id }: Claim, init: RequestInit, headers = {}): Promise<Response> {
-  const stub = env.RAFT_NODE.getByName(objectName(group, node));
-  return await stub.fetch(internalOrigin, { ...init, headers: { ...headers, [collectHeader]: nameOfCall(id) } });
+async function send(target: Target, { node, id }: Claim, init: RequestInit, headers = {}): Promise<Response> {
+  const stub = target.env.RAFT_NODE.getByName(objectName(target.group, node));
+  const own = { [collectHeader]: nameOfCall(id), [patienceHeader]: String(patienceOf(target)) };
+  return await stub.fetch(internalOrigin, { ...init, headers: { ...headers, ...own } });
 }
 
 function interrupt(): never {

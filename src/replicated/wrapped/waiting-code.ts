@@ -4,7 +4,7 @@ import { isolate, type Share } from "../../support/memory.ts";
 import type { Clock } from "../base/parts.ts";
 import { type Code, Thrown, Unfinished } from "../base/replicated-class.ts";
 import { Encoded, encodeError, encodeOutcome, maxCollectedBytes, maxResultBytes } from "../codec/outcome.ts";
-import { asError, type Claim } from "../codec/claim.ts";
+import { asError, type Claim, interrupted } from "../codec/claim.ts";
 import { beginResponse, fetchMethod, type PackedRequest, unpackRequest } from "../codec/http.ts";
 import { retiredHandler } from "../compat/relay/retired-relay.ts";
 import { alarmMethod } from "../effects/schedules.ts";
@@ -37,8 +37,12 @@ interface Event {
 
 type Handler = (event: Event, ...args: readonly unknown[]) => unknown;
 
-/** Each takes some kilobytes of the leader's memory beside what the class keeps for it. */
+/**
+ * Each takes some kilobytes of the leader's memory beside what the class keeps for it. Only its first turn shows whether a call waits, and
+ * a further call may be the one that ends the others. So it runs, but its caller can't wait for it.
+ */
 const maxOpenCalls = 5000;
+const areWaiting = `${maxOpenCalls} calls of this object are waiting`;
 /** A body that takes longer is streamed. The node does nothing else meanwhile, and a complete body needs no timer to be read. */
 const maxBodyMs = 2;
 /** Longer than a result waits for its caller. */
@@ -134,8 +138,8 @@ export class WaitingCode extends ClassCode {
   private event(name: string, handler: Handler): Code {
     const run = (...args: readonly unknown[]): unknown => {
       const event: Event = { life: lifeOf(this.access.present().instance) as Life, isReading: false };
-      if (event.life.calls.size >= maxOpenCalls && name !== alarmMethod) {
-        return new Thrown(new RangeError(`${maxOpenCalls} calls of this object are waiting, so this one has not run.`));
+      if (event.life.calls.size >= maxOpenCalls && event.life.isShut && name !== alarmMethod) {
+        return new Thrown(new RangeError(`${areWaiting}, so this one has not run.`));
       }
       const outcomes: unknown[] = [];
       const done = outcomeOf(event, handler, args).then((outcome) => (outcomes[0] = outcome));
@@ -158,9 +162,19 @@ export class WaitingCode extends ClassCode {
     const { life, fetch } = event;
     const { journal } = life;
     const { writes } = journal;
-    void done.then(life.busy());
+    const [run, endWait] = [presentRun(), life.busy()];
+    void done.then(endWait);
     if (name === alarmMethod) {
       return void done.then((outcome) => outcome instanceof Thrown && this.host.failed(name, outcome.error));
+    }
+    const removed = (): void => {
+      endWait();
+      life.calls.delete(run);
+      event.share?.release();
+    };
+    if (life.calls.size > maxOpenCalls) {
+      removed();
+      return new Thrown(interrupted(new RangeError(`${areWaiting}, so its result is dropped.`)));
     }
     const result = async (claim: Claim): Promise<Uint8Array> => {
       const bytes = admitted(event, await done, name);
@@ -171,9 +185,7 @@ export class WaitingCode extends ClassCode {
       await life.committed();
       return bytes;
     };
-    return new Thrown(
-      asError(this.host.openCalls.offerResult(life, result, { ...fetch?.head, removed: () => event.share?.release() })),
-    );
+    return new Thrown(asError(this.host.openCalls.offerResult(life, result, { ...fetch?.head, removed })));
   }
 }
 

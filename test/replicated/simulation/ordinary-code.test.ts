@@ -1,14 +1,21 @@
 /** Tests that ordinary code of a wrapped class neither keeps Raft waiting nor costs its instance, in virtual time. */
 
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { type Replica, replicate } from "../../../src/index.ts";
-import { outsideRuns } from "../../../src/replicated/sandbox/late-code.ts";
+import { outsideRuns, presentRun } from "../../../src/replicated/sandbox/late-code.ts";
+import { lifeOf } from "../../../src/replicated/sandbox/life-of.ts";
+import type { Life } from "../../../src/replicated/wrapped/life.ts";
 import { Random } from "../../sim/random.ts";
+import { Actor } from "../../system/timeline.ts";
 import { TraceHash } from "../../system/trace-hash.ts";
 import { Application, nodes } from "./application.ts";
 
 let deployment: Application;
 let instances: number;
+let life: Life;
+const locked: WeakRef<object>[] = [];
 /** How many steps of work have run at each virtual time. Code takes none, as on Cloudflare, so these have run without a pause. */
 let stepsAt: Map<number, number>;
 
@@ -16,11 +23,14 @@ const nap = (delayMs: number): Promise<unknown> => new Promise((resolve) => setT
 const unseenWait = (): Promise<unknown> => outsideRuns(() => nap(1));
 
 class Shop {
+  private readonly ctx: DurableObjectState;
   private readonly storage: DurableObjectStorage;
   private isStopped = false;
+  private readonly polls: (() => void)[] = [];
 
   constructor(ctx: DurableObjectState) {
     instances += 1;
+    this.ctx = ctx;
     this.storage = ctx.storage;
   }
 
@@ -40,6 +50,19 @@ class Shop {
 
   stop(): void {
     this.isStopped = true;
+  }
+
+  poll(): Promise<string> {
+    life = lifeOf(presentRun()?.instance) as Life;
+    return new Promise((resolve) => this.polls.push(() => resolve("published")));
+  }
+
+  publish(): number {
+    return this.polls.splice(0).map((end) => end()).length;
+  }
+
+  async lock(): Promise<void> {
+    locked.push(new WeakRef(await this.ctx.blockConcurrencyWhile(() => Promise.resolve({}))));
   }
 
   async writeInParts(): Promise<number> {
@@ -138,10 +161,11 @@ beforeEach(async () => {
 afterEach(() => deployment.close());
 
 /** Returns the result, or the text of the error. */
-async function call(work: (stub: Replica<Shop>) => Promise<unknown>): Promise<unknown> {
+async function call(work: (stub: Replica<Shop>) => Promise<unknown>, timeoutMs = 10_000): Promise<unknown> {
   const [{ timeline }, { actor, objects }] = [deployment, deployment.isolate(new Random(1, "caller"))];
   const outcomes: unknown[] = [];
-  const start = async (): Promise<unknown> => outcomes.push(await work(objects.get("a") as never).catch(String));
+  const start = async (): Promise<unknown> =>
+    outcomes.push(await work(objects.get("a", { timeoutMs }) as never).catch(String));
   timeline.after(0, actor, () => void start());
   await timeline.run(timeline.nowMs + 600_000, () => outcomes.length > 0);
   return outcomes[0];
@@ -160,6 +184,43 @@ describe.for(["write", "read", "later turn"] as const)("60 concurrent calls that
 
   test("pause for Raft after half a heartbeat if the clock runs", async () => {
     expect(await mostAtOnce(10)).toBeLessThanOrEqual(5);
+  });
+});
+
+test("blockConcurrencyWhile() keeps no result of its callbacks", async () => {
+  for (let left = 5; left > 0; left -= 1) await call((stub) => stub.lock());
+  setFlagsFromString("--expose-gc");
+  (runInNewContext("gc") as () => void)();
+  expect(locked.map((result) => result.deref())).toEqual(Array.from({ length: 5 }));
+});
+
+describe("a call that waits for another one", () => {
+  test("gives up its slot when its caller has gone", async () => {
+    const { timeline } = deployment;
+    const { objects } = deployment.isolate(new Random(1, "caller"));
+    const caller = new Actor("leaving");
+    timeline.after(0, caller, () => void (objects.get("a") as unknown as Replica<Shop>).poll());
+    await timeline.run(timeline.nowMs + 1000, () => false);
+    expect([life.calls.size, life.isBusy]).toEqual([1, true]);
+    const { size } = life.instance.cleanups;
+    caller.alive = false;
+    await timeline.run(timeline.nowMs + 45_000, () => false);
+    expect([life.calls.size, life.isBusy, life.instance.cleanups.size]).toEqual([0, false, size - 1]);
+  });
+
+  test.for([5000, 400_000])("keeps it for minutes while a caller with a timeout of %i ms waits", async (timeoutMs) => {
+    const publish = (stub: Replica<Shop>): Promise<number> => nap(300_000).then(() => stub.publish());
+    expect(await call((stub) => Promise.all([stub.poll(), publish(stub)]), timeoutMs)).toEqual(["published", 1]);
+  });
+
+  test("is interrupted if all slots are taken, but the call that ends the others runs", async () => {
+    const results = await call(async (stub) => {
+      const first = stub.poll();
+      await nap(100);
+      while (life.calls.size < 5000) life.calls.add({ state: "valid" });
+      return [await stub.poll().catch(String), await stub.publish(), await first];
+    });
+    expect(results).toEqual([expect.stringMatching(/interrupted.*5000 calls/), 2, "published"]);
   });
 });
 
