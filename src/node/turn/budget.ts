@@ -85,8 +85,8 @@ export class Budget {
     if (this.isSpent) this.pause(() => undefined);
   }
 
-  /** Counts code that has run outside of a slice, because nothing could delay it. */
-  charge(steps: number, sinceMs: number): void {
+  /** Counts work towards the next pause that could not be delayed. */
+  charge(steps: number, sinceMs = Infinity): void {
     this.used.steps += steps;
     this.used.ms += Math.max(0, Date.now() - sinceMs);
   }

@@ -5,7 +5,7 @@ import type { Instance } from "../instance/instances.ts";
 import { eraseAtOnce, eraseRows, keepRedefinedTables } from "./erasure.ts";
 import type { Clock, CommandContext } from "../base/parts.ts";
 import { type Code, failureOf, type Scope, Unfinished } from "../base/replicated-class.ts";
-import { type Steps, WaitsForOutside } from "../base/steps.ts";
+import { quiet, type Steps, WaitsForOutside } from "../base/steps.ts";
 import type { ClassSql } from "../tables/class-sql.ts";
 import { dropCalls } from "../sandbox/deferred-calls.ts";
 import { enterSameWorld, type Moment, refuseTimer, type WorldObserver } from "../sandbox/deterministic-globals.ts";
@@ -30,6 +30,9 @@ export interface RunOptions {
   /** For a constructor. */
   readonly setup?: ConstructorSql | undefined;
 }
+
+/** Code around a transaction keeps the time of its turn for so many idle microtasks. Each transaction pays for them twice. */
+const wokenMicrotasks = 100;
 
 export class Run {
   readonly options: RunOptions;
@@ -187,9 +190,10 @@ export class Run {
   /** Runs the transactions that a class that may wait has requested. Its code can resume unseen at any event, so the scope stays. */
   private *transact(): Steps<void> {
     const [{ object, capture }, { sql, instance }, { commits }] = [this.host, this.options, this];
-    const transactions = lifeOf(instance)?.transactions;
-    if (transactions?.areWaiting !== true) return;
+    const life = lifeOf(instance);
+    if (life?.transactions.areWaiting !== true) return;
     const begin = (): (() => void) => {
+      life.journal.budget?.charge(1);
       commits?.reached();
       const end = commits?.beginTransaction();
       return () => {
@@ -200,7 +204,7 @@ export class Run {
     const { promise, resolve } = Promise.withResolvers<void>();
     const lingering = object.linger?.(this.scope, promise) ?? promise;
     try {
-      yield* transactions.steps({
+      yield* life.transactions.steps({
         begin,
         mark: () => capture.mark,
         beforeUndo: () => sql.readLasting(),
@@ -222,7 +226,7 @@ export class Run {
     });
     this.leaveWorld = enterSameWorld({ ...this.options.moment, seed: object.circumstances().seed }, this.observer);
     wake();
-    yield { progress: this.progress };
+    yield { event: quiet(this.progress, wokenMicrotasks) };
     leave();
     yield { event: object.nextEvent?.() ?? Promise.resolve() };
   }

@@ -19,6 +19,12 @@ export interface TransactionHost {
   resume(wake: () => void): Steps<void>;
 }
 
+/** See `Life`. */
+interface TransactionLife {
+  refuse(error: Error): void;
+  turn(kind: "rest"): Promise<void>;
+}
+
 class Transaction {
   /** Set if it has outlasted its turn. Its code can then neither use the storage nor call anything. */
   refusal: Error | null = null;
@@ -38,20 +44,23 @@ class Transaction {
 }
 
 const present = asyncStorage<Transaction>();
+/** Each takes several events, in which Raft's messages wait. A plain object commits after each, so a turn can end between two of them. */
+const maxInTurn = 100;
 const outlasted = "storage.transaction() can only await the storage. Await anything else before or after it.";
 const usedAfterRollback =
   "The storage was used after a rollback, before storage.transaction() had settled. Await it first, or use transactionSync().";
 
 export class OpenTransactions {
+  /** Whether the last turn had too many, so that the others follow after a pause. */
+  awaitsTurn = false;
   /** The outermost is the first. */
   private readonly open: Transaction[] = [];
   /** Those that were requested within the innermost one, and have not begun. */
   private waiting: Transaction[] = [];
-  private readonly refuse: (error: Error) => void;
+  private readonly life: TransactionLife;
 
-  /** @param refuse fails the present call, even if it catches the error */
-  constructor(refuse: (error: Error) => void) {
-    this.refuse = refuse;
+  constructor(life: TransactionLife) {
+    this.life = life;
   }
 
   /** Whether a callback runs in a transaction, and so can't wait for another turn. */
@@ -60,7 +69,7 @@ export class OpenTransactions {
   }
 
   get areWaiting(): boolean {
-    return this.waiting.length > 0;
+    return this.waiting.length > 0 && !this.awaitsTurn;
   }
 
   /** The transaction from which the present code follows. */
@@ -92,9 +101,12 @@ export class OpenTransactions {
 
   /** Runs the waiting transactions, with all that their code requests. Call it when no code of the class is at work. */
   *steps(host: TransactionHost): Steps<void> {
-    while (this.open.at(-1)?.ending !== "rollback") {
-      const transaction = this.waiting.shift();
-      if (transaction === undefined) return;
+    for (let count = 0; this.areWaiting && this.open.at(-1)?.ending !== "rollback"; count += 1) {
+      if (count === maxInTurn && this.open.length === 0) {
+        this.awaitsTurn = true;
+        return void this.life.turn("rest").then(() => (this.awaitsTurn = false));
+      }
+      const transaction = this.waiting.shift() as Transaction;
       const end = host.begin();
       try {
         yield* undone(this.within(transaction, host), () => transaction.isUndone);
@@ -117,7 +129,7 @@ export class OpenTransactions {
     if (failed === undefined) return;
     const error = new Error(usedAfterRollback);
     // A callback that has thrown can leave work behind, as in `Promise.all`. The class expects no effect of that.
-    if (failed.ending !== "threw" || !this.open.includes(own as Transaction)) this.refuse(error);
+    if (failed.ending !== "threw" || !this.open.includes(own as Transaction)) this.life.refuse(error);
     throw error;
   }
 

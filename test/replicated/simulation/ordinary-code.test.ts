@@ -22,6 +22,11 @@ let stepsAt: Map<number, number>;
 const nap = (delayMs: number): Promise<unknown> => new Promise((resolve) => setTimeout(resolve, delayMs));
 const unseenWait = (): Promise<unknown> => outsideRuns(() => nap(1));
 
+function step(): void {
+  const { nowMs } = deployment.timeline;
+  stepsAt.set(nowMs, (stepsAt.get(nowMs) ?? 0) + 1);
+}
+
 class Shop {
   private readonly ctx: DurableObjectState;
   private readonly storage: DurableObjectStorage;
@@ -37,9 +42,8 @@ class Shop {
   /** @param shownMs by how much the clock of the node advances */
   async work(kind: "write" | "read" | "later turn", shownMs: number): Promise<void> {
     if (kind === "later turn") await nap(1000 - (deployment.timeline.nowMs % 1000));
-    const { nowMs, current } = deployment.timeline;
-    stepsAt.set(nowMs, (stepsAt.get(nowMs) ?? 0) + 1);
-    current.skewMs += shownMs;
+    step();
+    deployment.timeline.current.skewMs += shownMs;
     if (kind !== "read") this.storage.kv.put("n", 1);
   }
 
@@ -90,6 +94,16 @@ class Shop {
     }
     await Promise.allSettled(orders);
     return this.keys().length;
+  }
+
+  async countInTransactions(count: number): Promise<unknown> {
+    for (let left = count; left > 0; left -= 1) {
+      await this.storage.transaction(async (open) => {
+        step();
+        await open.put("n", ((await open.get<number>("n")) ?? 0) + 1);
+      });
+    }
+    return this.storage.kv.get("n");
   }
 
   /** The callback yields, as the scheduler of Effect does, and leaves a timer behind. */
@@ -241,7 +255,7 @@ describe("setTimeout() without a delay", () => {
 
 describe("storage.transaction()", () => {
   test.for<[string, number, number, boolean]>([
-    ["is the 119th of its turn", 120, 1, false],
+    ["is the 119th of its call", 120, 1, false],
     ["follows 1.1 MB of writes", 2, 1_100_000, false],
     ["is one of three at once", 3, 1, true],
   ])("is undone alone, on every node, if it %s", async ([, count, bytesBefore, areAtOnce]) => {
@@ -251,6 +265,14 @@ describe("storage.transaction()", () => {
       deployment.object(`a/${id}`).sql.exec("SELECT key FROM replicated_values").toArray(),
     );
     expect(rows.map(({ length }) => length)).toEqual([count, count, count]);
+  });
+
+  test("pauses for Raft in a long loop, and keeps other calls out meanwhile", async () => {
+    const results = await call((stub) =>
+      Promise.all([stub.countInTransactions(450), nap(2).then(() => stub.countInTransactions(1))]),
+    );
+    expect([results, instances]).toEqual([[450, 451], 1]);
+    expect(Math.max(...stepsAt.values())).toBeLessThanOrEqual(200);
   });
 
   test("fails only its call if that writes between rollback() and the end of the transaction", async () => {
