@@ -76,6 +76,12 @@ const exchanges: fc.Arbitrary<Exchange> = fc
   .map((one) => (["GET", "HEAD"].includes(one.method) ? { ...one, body: { kind: "none", length: 0 } as const } : one))
   // The platform can't send a stream a second time, whereas the stub of a wrapped class can.
   .filter(({ body, response }) => response.redirect === null || ["none", "text", "bytes", "blob"].includes(body.kind))
+  // workerd can't compress a body without any chunk.
+  .filter(
+    ({ response: { body, encoding } }) =>
+      body.length > 0 || !["gzip", "br"].includes(encoding) || !["text", "bytes", "blob", "fixed"].includes(body.kind),
+  )
+  .filter(({ response: { body, encoding } }) => body.kind !== "none" || ["none", "unknown"].includes(encoding))
   // Compressed bytes depend on how the body was cut into chunks.
   .filter(({ init, response }) => init.encodeResponseBody !== "manual" || !["gzip", "br"].includes(response.encoding));
 
@@ -89,6 +95,7 @@ const simple: ResponsePlan = {
 };
 
 test("every member of a generated request and its response is as with a plain object", async () => {
+  const empty: ResponsePlan = { ...simple, body: { kind: "strings", length: 0 }, encoding: "gzip" };
   const stored: Exchange = {
     method: "PUT",
     body: { kind: "text", length: 1000 },
@@ -103,7 +110,11 @@ test("every member of a generated request and its response is as with a plain ob
     }),
     {
       numRuns: extent({ share: 60, all: 1500 }),
-      examples: [[stored], [{ ...stored, reading: "r2 of a clone" }]],
+      examples: [
+        [stored],
+        [{ ...stored, reading: "r2 of a clone" }],
+        [{ ...stored, response: empty, reading: "text" }],
+      ],
       endOnFailure: true,
       seed: 1,
     },

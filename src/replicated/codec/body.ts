@@ -2,6 +2,8 @@
 
 import { knownLength } from "../../support/observed.ts";
 
+const usualChunkBytes = 4096;
+
 export interface BodySource {
   /** Returns undefined at the end. Its caller may detach the chunk. */
   readonly read: () => Promise<Uint8Array | undefined>;
@@ -53,6 +55,19 @@ export function streamOf({ read, cancel, length }: BodySource, aheadBytes = 0): 
   const stream = new ReadableStream({ type: "bytes", pull, cancel }, { highWaterMark: aheadBytes });
   // With `expectedLength`, workerd would lose the length in a clone, and announce it for a body that it compresses (2026-12).
   return typeof length === "number" ? stream.pipeThrough(new FixedLengthStream(length)) : stream;
+}
+
+/** The same for a body that the platform may compress. workerd ends the compression only if it has seen a chunk, even an empty one (2026-12). */
+export function compressibleStream(source: BodySource, aheadBytes = 0): ReadableStream {
+  if ((source.length ?? 0) > 0) return streamOf(source, aheadBytes);
+  const pull = async (controller: ReadableStreamDefaultController): Promise<void> => {
+    const chunk = await source.read();
+    if (chunk === undefined) controller.close();
+    else controller.enqueue(chunk);
+  };
+  const start = (controller: ReadableStreamDefaultController): void => controller.enqueue(new Uint8Array());
+  // The queue counts chunks, because one that counts bytes drops an empty chunk when it is closed.
+  return new ReadableStream({ start, pull, cancel: source.cancel }, { highWaterMark: aheadBytes / usualChunkBytes });
 }
 
 /** The platform reads its own bodies in later events, which would end the first turn of a call. This one needs only microtasks. */

@@ -1,7 +1,8 @@
 /** Runs the class of a plain object that can move, and ends its calls and connections when it does. */
 
 import { Deadline, pause } from "../../support/time.ts";
-import { sourceOf, streamOf, untilEnd } from "../codec/body.ts";
+import { compressibleStream, sourceOf, streamOf, untilEnd } from "../codec/body.ts";
+import { isEncoded } from "../codec/http.ts";
 import { interrupted } from "../codec/claim.ts";
 import { type Closing, reconnect, relay, unlessClosed, vanished } from "../codec/lifeline.ts";
 import { watchingFetches } from "../sandbox/global-fetch.ts";
@@ -76,7 +77,7 @@ export class PlainInstance {
     if (response.webSocket) return this.withClosableSocket(response, response.webSocket);
     // A class can accept a socket and then refuse the request.
     if (!this.isBusy) this.unsent = Math.min(unsent, this.unsent);
-    return response.body === null ? response : new Response(this.watched(response.body), response);
+    return response.body === null ? response : new Response(this.watched(response.body, isEncoded(response)), response);
   }
 
   async alarm(info?: AlarmInvocationInfo): Promise<void> {
@@ -128,7 +129,7 @@ export class PlainInstance {
   }
 
   /** The class can still be producing any body, whatever its type, and can store something at its end. */
-  private watched(body: ReadableStream): ReadableStream {
+  private watched(body: ReadableStream, isCompressed: boolean): ReadableStream {
     const source = sourceOf(body);
     let interruption: Error | undefined;
     const fail = (error: Error): void => {
@@ -138,7 +139,7 @@ export class PlainInstance {
     const read = (): Promise<Uint8Array | undefined> =>
       source.read().then((chunk) => (interruption === undefined ? chunk : Promise.reject(interruption)));
     this.open.add(fail);
-    return streamOf(
+    return (isCompressed ? compressibleStream : streamOf)(
       untilEnd({ ...source, read }, () => this.open.delete(fail)),
       aheadBytes,
     );

@@ -1,6 +1,6 @@
 /** Connects a running `fetch` of a wrapped class with the request by which its caller collects the response. */
 
-import { type BodySource, sourceOf, streamOf, untilEnd } from "../codec/body.ts";
+import { type BodySource, compressibleStream, sourceOf, untilEnd } from "../codec/body.ts";
 import { encodingHeader } from "../codec/claim.ts";
 import { isEncoded } from "../codec/http.ts";
 import { type MethodRun, runAs } from "../sandbox/late-code.ts";
@@ -60,7 +60,7 @@ export class OpenFetch {
  * between the node and the caller, as it would for a plain object.
  */
 function encoded(body: ReadableStream, length: BodySource["length"], original: Response): Response {
-  const response = new Response(streamOf({ ...sourceOf(body), length }), original);
+  const response = new Response(compressibleStream({ ...sourceOf(body), length }), original);
   const others = [...response.headers.keys()].filter((name) => name !== "content-encoding");
   for (const name of others) response.headers.delete(name);
   response.headers.set(encodingHeader, "1");
