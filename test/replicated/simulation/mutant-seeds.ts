@@ -6,4 +6,5 @@ export const mutantSeeds: Readonly<Record<string, number>> = {
   "a dropped instance writes as if it were the next one": 2,
   "only the leader's memory has the result of a call that has waited": 4,
   "an effect is made when a method asks for it, before its call has taken effect": 8,
+  "code without an async context counts as code of the present instance": 2,
 };
