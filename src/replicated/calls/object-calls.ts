@@ -15,13 +15,13 @@ import {
   type WriteCall,
 } from "../codec/call-codec.ts";
 import { namespaceOf } from "./fan-out.ts";
-import { maxPatienceMs } from "../codec/claim.ts";
 import { nameMethod, needsName } from "./ids.ts";
 import { internalPath } from "../../protocol/calls.ts";
 
 /** Objects of two classes can have the same name, so each binding has a client with its own view of the groups. */
 const clients = new WeakMap<object, ClusterClient>();
 const minPatienceMs = 5000;
+const maxPatienceMs = 3_600_000;
 
 /** The client of the groups of one class. */
 export function clientOf(target: Target): ClusterClient {

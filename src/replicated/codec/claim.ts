@@ -7,7 +7,6 @@ import type { PackedResponse } from "./http.ts";
 export const collectHeader = "x-replicated-collect";
 /** In such a request, after how many milliseconds the caller asks again if it still waits. Workers of 0.5.0 do not send it. */
 export const patienceHeader = "x-replicated-patience";
-export const maxPatienceMs = 3_600_000;
 /**
  * In such a request, it allows the node to let the platform encode the body. In the response it says that the node has done so, and
  * that the status is the class's. 0.5.0 knows neither, and passes on the bytes of the class.
