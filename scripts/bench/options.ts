@@ -60,10 +60,10 @@ How fast the client's watches and streams, and \`live\`, deliver to a reader, al
 
 What users in several regions wait and pay, also while a region fails, in virtual time:
 
-  --world          prints each figure beside its target
-  --only TEXT      only those with this text in their names
+  --world          prints each figure, beside its target if it has one
+  --only TEXT      only those with this text in their names, such as "busy," or "failover,"
   --map A|B|C      the nodes are in weur, enam and eeur (A), in enam, weur and apac (B),
-                   or in wnam, enam and apac-ne (C, which has only the latencies)
+                   or in wnam, enam and apac-ne (C, which lacks the scenes with callers in Europe)
   --commit MS      how long a commit takes (15)
   --no-keep-leader without the setting keepLeader
   --trace          also prints the trips, runs or rows behind each figure

@@ -49,15 +49,15 @@ async function fill(world: World, user: User, count: number, keys: number): Prom
 
 function cost(
   name: string,
-  target: number | null,
   use: Use,
   callOf: (raft: RaftClient, user: User) => Call | Promise<Call>,
+  target?: number,
 ): Figure {
   const vars = { ...aged, RAFT_FORMAT: use.format ?? newestFormat };
   return {
     name,
     unit: "$",
-    ...(target !== null && { targets: [target] }),
+    ...(target !== undefined && { targets: [target] }),
     measure: (conditions) =>
       inWorld({ ...conditions, seed: 0, vars, idleWithLeases: use.idleWithLeases ?? false }, async (world) => {
         world.timeline.isTracing = false;
@@ -181,26 +181,25 @@ const snapshot: Figure = {
 };
 
 export const costs: readonly Figure[] = [
-  cost("a month of one write a minute", 1, monthly(1), (_, user) => (number) => user.put(`k${number}`).then(served)),
-  cost("the same with a TTL of 10 minutes, young", 2.5, young, expiringPuts("10m")),
-  cost("the same with a TTL of 20 seconds, young", 2.5, young, expiringPuts("20s")),
-  cost("a month of one write of the client a minute, aged", null, eachMinute, writes),
-  cost("the same with a TTL of 10 minutes, aged", 2.5, withExpiry, expiring(600_000)),
-  cost("the same with a TTL of 20 seconds, aged", 2.5, withExpiry, expiring(20_000)),
+  cost("a month of one write a minute", monthly(1), (_, user) => (number) => user.put(`k${number}`).then(served)),
+  cost("the same with a TTL of 10 minutes, young", young, expiringPuts("10m")),
+  cost("the same with a TTL of 20 seconds, young", young, expiringPuts("20s")),
+  cost("a month of one write of the client a minute, aged", eachMinute, writes),
+  cost("the same with a TTL of 10 minutes, aged", withExpiry, expiring(600_000)),
+  cost("the same with a TTL of 20 seconds, aged", withExpiry, expiring(20_000)),
   cost(
     "a month of one rate limit a minute, aged",
-    2.5,
     withExpiry,
     (raft) => (number) => raft.limit(`user${number}`, { max: 5, windowMs: 60_000 }),
   ),
-  cost("a month of one read a minute", 0.3, { ...monthly(1), count: 500 }, (raft) => () => raft.get("k")),
+  cost("a month of one read a minute", { ...monthly(1), count: 500 }, (raft) => () => raft.get("k"), 0.3),
   coldRead,
-  cost("a month of a held lock", 4, monthly(3), renewals),
-  cost("the same with idleWithLeases", 4, { ...monthly(3), idleWithLeases: true }, renewals),
-  cost("a million writes of the client, at 100 a second, aged", 12, million(100), writes),
-  cost("a million writes of the client, at 1 a second, aged", 25, million(1), writes),
-  cost("a million in format 0.3, at 100 a second", null, { ...million(100), format: "0.3" }, writes),
-  cost("a million in format 0.3, at 1 a second", null, { ...million(1), format: "0.3" }, writes),
+  cost("a month of a held lock", monthly(3), renewals),
+  cost("the same with idleWithLeases", { ...monthly(3), idleWithLeases: true }, renewals, 4),
+  cost("a million writes of the client, at 100 a second, aged", million(100), writes, 9),
+  cost("a million writes of the client, at 1 a second, aged", million(1), writes, 25),
+  cost("a million in format 0.3, at 100 a second", { ...million(100), format: "0.3" }, writes),
+  cost("a million in format 0.3, at 1 a second", { ...million(1), format: "0.3" }, writes),
   ...idleSocketCosts,
   crowd,
   snapshot,

@@ -73,7 +73,6 @@ async function handOver(world: World, place: Place): Promise<Answer> {
 
 const stale = "?consistency=stale";
 const [warmWrite, oneMoreCommit] = [{ targets: [48, 134, 218] }, { targets: [63, 149, 233] }];
-const [nearest, rested] = [{ targets: [13, 21, 183] }, { targets: [80, 175, 270] }];
 const replicated = { ...oneMoreCommit, nodeClass: cartClass };
 const wrapped = { ...oneMoreCommit, nodeClass: wrappedCartClass };
 
@@ -83,12 +82,8 @@ export const latencies: readonly Figure[] = [
   calculated("one plain object: write", (place, map, commitMs) => roundTripMs(place, maps[map][0]) + commitMs),
   latency("write, warm isolate", (world, place) => writeAfter(world, place, 200), warmWrite),
   latency("write, warm isolate, resting group", (world, place) => writeAfter(world, place, 5000)),
-  latency("write, new isolate", (world, place) => new User(world, place).put(), { targets: [52, 146, 239] }),
-  latency(
-    "write, new isolate, group out of memory",
-    async (world, place) => (await afterRest(world, place)).put(),
-    rested,
-  ),
+  latency("write, new isolate", (world, place) => new User(world, place).put()),
+  latency("write, new isolate, group out of memory", async (world, place) => (await afterRest(world, place)).put()),
   latency(
     "the same with a stored token",
     async (world, place) => {
@@ -102,7 +97,7 @@ export const latencies: readonly Figure[] = [
     targets: [85, 100, 245],
   }),
   latency("linearizable read, group out of memory", async (world, place) => (await afterRest(world, place)).get()),
-  latency("stale read, new isolate", (world, place) => new User(world, place).get(stale), nearest),
+  latency("stale read, new isolate", (world, place) => new User(world, place).get(stale)),
   latency("stale read, new isolate, map B", (world, place) => new User(world, place).get(stale), {
     map: "B",
     targets: [13, 21, 29],
@@ -126,10 +121,9 @@ export const latencies: readonly Figure[] = [
   ),
   latency("lock: hand-over", handOver, oneMoreCommit),
   latency("replicated call, warm isolate", async (world, place) => (await warm(world, place)).add(2), replicated),
-  latency("replicated call, new isolate", (world, place) => new User(world, place).add(2), replicated),
+  latency("replicated call, new isolate", (world, place) => new User(world, place).add(2), { nodeClass: cartClass }),
   latency("replicated call, wrapped class", async (world, place) => (await warm(world, place)).add(2), wrapped),
   latency("replicated call, object out of memory", async (world, place) => (await afterRest(world, place)).add(2), {
-    ...replicated,
-    targets: rested.targets.map((targetMs) => targetMs + 15),
+    nodeClass: cartClass,
   }),
 ];

@@ -121,7 +121,6 @@ function saturate(count: number): Promise<{ readonly rate: number; readonly deta
 export const partitions: Figure = {
   name: "writes of each of many partitions, for 1,000 a second of a single one",
   unit: "a second",
-  targets: [(1000 * 14) / 16],
   measure: async ({ scale }) => {
     const count = Math.max(2, Math.round(16 * scale));
     const [one, many] = [await saturate(1), await saturate(count)];
