@@ -13,6 +13,8 @@ import { projectPath } from "./lib/deployment.ts";
 
 /** Both for requests to objects and for written rows. */
 const dailyQuota = 100_000;
+/** An idle node writes the index of many new keys, and those rows would count for the next load. */
+const keys = 20;
 
 async function measure(
   cluster: TestCluster,
@@ -38,10 +40,10 @@ try {
   writeFileSync(config, settings.replace("src/", `${projectPath}/src/`).replace(/^\[assets\]\n(?:.+\n)+/m, ""));
   await using cluster = await startCluster({ config, vars: { RAFT_PROFILE: "world" } });
   const raft = cluster.connect();
-  const write = (serial: number): Promise<unknown> => raft.put(`key/${serial}`, "x".repeat(100));
+  const write = (serial: number): Promise<unknown> => raft.put(`key/${serial % keys}`, "x".repeat(100));
   console.table([
     await measure(cluster, "write", 500, write),
-    await measure(cluster, "read", 500, (serial) => raft.get(`key/${serial}`)),
+    await measure(cluster, "read", 500, (serial) => raft.get(`key/${serial % keys}`)),
     await measure(cluster, "write every 5 seconds", 5, (serial) => sleep(5000).then(() => write(serial))),
     await raft.withLock("lock", () => measure(cluster, "second of a held lock", 20, () => sleep(1000))),
   ]);
