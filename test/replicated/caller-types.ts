@@ -76,6 +76,8 @@ export async function untyped(env: Bindings, request: Request): Promise<Response
   rooms satisfies DurableObjectNamespace;
   rooms.movingFrom(env.UNTYPED) satisfies DurableObjectNamespace;
   rooms.get(rooms.idFromName("a"), { locationHint: "weur" }) satisfies DurableObjectStub;
+  await (rooms.get(rooms.idFromName("a")) as DurableObjectStub<PlainRoom>).enter("Ada");
+  await (rooms.getByName("a") as DurableObjectStub<Room>).enter("Ada");
   await rooms.get("a").$admin.status();
   await rooms.movingFrom(env.OLD_ROOM).move("a");
   await routePartykitRequest(request, { ...env, UNTYPED: rooms });

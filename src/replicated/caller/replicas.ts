@@ -82,7 +82,16 @@ type NamespaceFor<Class extends BoundClass> = [Class] extends [Wrapped<infer Pla
   ? PlainNamespace<Plain, Class>
   : [Class] extends [Replicated]
     ? ReplicaNamespace<Class>
-    : PlainNamespace<[Class] extends [undefined] ? unknown : Class, Class>;
+    : [Class] extends [undefined]
+      ? UntypedNamespace
+      : PlainNamespace<Class, Class>;
+
+/** Callers cast the stubs of an untyped binding to their class. The compiler allows that only for the platform's own type. */
+type UntypedNamespace = {
+  get(id: DurableObjectId, options?: StubOptions): DurableObjectStub;
+  getByName(name: string, options?: StubOptions): DurableObjectStub;
+} & Replicas<unknown> &
+  DurableObjectNamespace;
 
 /** @param namespace the binding of the class */
 export function replicas<Class extends BoundClass>(

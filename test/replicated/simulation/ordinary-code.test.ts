@@ -57,7 +57,7 @@ class Shop {
   }
 
   poll(): Promise<string> {
-    life = lifeOf(presentRun()?.instance) as Life;
+    life = lifeOf(presentRun()?.instance ?? null) as Life;
     return new Promise((resolve) => this.polls.push(() => resolve("published")));
   }
 
