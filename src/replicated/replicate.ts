@@ -1,6 +1,7 @@
 /** Replicates the class of a plain Durable Object as it is. */
 
 import { DurableObject } from "cloudflare:workers";
+import { newerRuntimeAdvice } from "../support/class-requirements.ts";
 import { log } from "../node/metrics/log-lines.ts";
 import { mayWrite } from "../settings/format.ts";
 import { waitingAdvice } from "./base/replicated-class.ts";
@@ -20,7 +21,9 @@ export abstract class Wrapped<Plain = unknown> extends DurableObject<unknown> {
   constructor(ctx: DurableObjectState, env: unknown, Class: PlainClass<Plain & object>) {
     super(ctx, env);
     if (ctx.id.name?.includes("/") !== true) {
-      throw new TypeError(`${Class.name} is replicated. Use replicas(binding) in place of its binding.`);
+      // An old runtime drops the name of every id, and logs this error for each call of a node.
+      const hint = ctx.id.name === undefined ? ` If you do, the runtime is too old. ${newerRuntimeAdvice}` : "";
+      throw new TypeError(`${Class.name} is replicated. Use replicas(binding) in place of its binding.${hint}`);
     }
     const sample = Object.create(Class.prototype as object) as object;
     this.#host = new ClassHost(ctx, env as object, {
