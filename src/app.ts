@@ -10,9 +10,9 @@ import { livenessRoutes, probeRoutes } from "./api/routes/probes.ts";
 import { reportRoutes } from "./api/routes/report.ts";
 import { routesOf } from "./api/routes/resource.ts";
 import { rootRoutes } from "./api/routes/root.ts";
-import { ClusterClient } from "./cluster/cluster-client.ts";
-import { ApiError } from "./cluster/errors.ts";
-import { GroupRegistrar } from "./cluster/groups/registrar.ts";
+import { ClusterClient } from "./cluster/client/cluster-client.ts";
+import { ApiError } from "./cluster/base/errors.ts";
+import { GroupRegistrar } from "./cluster/system/groups/registrar.ts";
 import { archiveRoutes } from "./backup/routes/archive-routes.ts";
 import { backupRoutes } from "./backup/routes/transfer-routes.ts";
 import { scratchRoutes } from "./backup/routes/scratch-routes.ts";
@@ -26,9 +26,9 @@ import { tokenRoutes, usageRoutes } from "./api/routes/tokens.ts";
 import { hasStore } from "./env.ts";
 import { objectRoutes } from "./objects/routes.ts";
 
-export { finishDeletions } from "./cluster/groups/deletion.ts";
+export { finishDeletions } from "./cluster/system/groups/deletion.ts";
 export { announceHealth } from "./cluster/health/alerts.ts";
-export { registerUnlisted } from "./cluster/groups/registrar.ts";
+export { registerUnlisted } from "./cluster/system/groups/registrar.ts";
 
 /** Create one app per isolate, because it remembers the leaders and positions of groups. */
 export function createApp(): Hono<ApiEnvironment> {

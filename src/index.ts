@@ -79,7 +79,7 @@ export type { ConsoleFiles } from "./api/mount-point.ts";
 export { type MountedStore, type MountOptions, mountStore } from "./mount.ts";
 export { withCron, withMount } from "./handlers.ts";
 export { runBackups, scheduled } from "./scheduled.ts";
-export { ApiError } from "./cluster/errors.ts";
+export { ApiError } from "./cluster/base/errors.ts";
 export {
   type BatchAnswer,
   ClusterClient,
@@ -87,9 +87,9 @@ export {
   type NodeAnswer,
   type SubscribeOptions,
   type SubscribeRequest,
-} from "./cluster/cluster-client.ts";
+} from "./cluster/client/cluster-client.ts";
 export { maxBatchBytes, maxBatchCommands } from "./protocol/batch.ts";
-export { failingEntries, type FailingEntry, skipEntry, type SkippedEntry } from "./cluster/skip-entry.ts";
-export type { Target } from "./cluster/target.ts";
+export { failingEntries, type FailingEntry, skipEntry, type SkippedEntry } from "./cluster/recovery/skip-entry.ts";
+export type { Target } from "./cluster/access/target.ts";
 export { KeyValueNode } from "./kv-node.ts";
 export { KeyValueMachine } from "./kv/machine.ts";

@@ -2,7 +2,7 @@
 
 import * as runtime from "cloudflare:workers";
 import { StreamReader } from "./api/streamed-commands.ts";
-import { isPlanned } from "./cluster/backup-plan.ts";
+import { isPlanned } from "./cluster/base/backup-plan.ts";
 import { clockMarginMsOf, readTiming } from "./settings/timing.ts";
 import { allowedRules, readHistoryLimit, retentionOf, workerExports } from "./env.ts";
 import { KeyValueMachine } from "./kv/machine.ts";

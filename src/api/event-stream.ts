@@ -1,8 +1,8 @@
 /** Responses with server-sent events (HTML Standard, section 9.2). */
 
-import { ApiError, errorJson, internalError, statusOfCode } from "../cluster/errors.ts";
+import { ApiError, errorJson, internalError, statusOfCode } from "../cluster/base/errors.ts";
 import type { Position } from "../cluster/routing/transport/node-call.ts";
-import type { SentWrites } from "../cluster/sent-writes.ts";
+import type { SentWrites } from "../cluster/client/sent-writes.ts";
 import { StreamBody } from "./body/stream-body.ts";
 import { type GroupRequest, groupRequest, type RouteCall } from "./group-request.ts";
 import type { Parameters } from "./parameters.ts";

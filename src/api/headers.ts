@@ -4,12 +4,12 @@ import { decodeBase64Url, encodeBase64Url } from "../bytes/base64.ts";
 import { writeExactJson } from "../bytes/exact-json.ts";
 import { ByteReader, ByteWriter, unlessMalformed } from "../bytes/records.ts";
 import type { Position } from "../cluster/routing/transport/node-call.ts";
-import type { IdempotencyKey } from "../cluster/store/idempotency.ts";
+import type { IdempotencyKey } from "../cluster/base/idempotency.ts";
 import type { ExpectedKey } from "../cluster/store/store.ts";
 import { parseMetadata } from "../kv/item-json.ts";
 import { isHeaderText, maxIdempotencyKeyLength, maxMetadataBytes } from "../kv/limits.ts";
 import { isHuge } from "../support/size.ts";
-import { ApiError } from "../cluster/errors.ts";
+import { ApiError } from "../cluster/base/errors.ts";
 import type { Refuse } from "./parse.ts";
 
 /**

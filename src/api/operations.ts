@@ -4,7 +4,7 @@ import { parseExactJson } from "../bytes/exact-json.ts";
 import { maxReadOperations } from "../kv/codec.ts";
 import { metadataOfJson } from "./headers.ts";
 import { Fields, type Wording } from "./body/json-fields.ts";
-import { ApiError, storeRefusal } from "../cluster/errors.ts";
+import { ApiError, storeRefusal } from "../cluster/base/errors.ts";
 import {
   isHeaderText,
   maxContentTypeLength,

@@ -1,8 +1,8 @@
 /** Counts the requests of an isolate by group, status and token, and sends the sums to the monitor. */
 
 import { hasGroup } from "../cluster/access/access.ts";
-import { askMonitor } from "../cluster/health/monitor.ts";
-import { isTokenId } from "../cluster/tokens/secret.ts";
+import { askMonitor } from "../cluster/base/monitor.ts";
+import { isTokenId } from "../cluster/access/secret.ts";
 import { isGroupName } from "../env.ts";
 import { addCount, type RequestCount, sendAfterMs } from "../protocol/monitor.ts";
 import { pause } from "../support/time.ts";

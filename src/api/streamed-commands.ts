@@ -3,9 +3,9 @@
 import { type Access, quotaBytesOf, rateOf } from "../cluster/access/access.ts";
 import { decodeLimitedStream } from "../cluster/access/access-codec.ts";
 import { encodeLine, runReads, type TxnLine, txnLineOf, unorderedRead } from "../cluster/store/batch.ts";
-import { ApiError, errorJson, notUnderstood, rateExceeded, returning, storeRefusal } from "../cluster/errors.ts";
+import { ApiError, errorJson, notUnderstood, rateExceeded, returning, storeRefusal } from "../cluster/base/errors.ts";
 import { checkEach, type LeaseLookup, permitCommand, permitReads } from "../cluster/access/guard.ts";
-import { cancellationOf, isProbeResult, keyOfRead } from "../cluster/store/idempotency.ts";
+import { cancellationOf, isProbeResult, keyOfRead } from "../cluster/base/idempotency.ts";
 import { finalError, lastError } from "../cluster/routing/refusals.ts";
 import { isRefusal } from "../cluster/store/store.ts";
 import { isHeaderText, maxIdempotencyKeyLength, maxResponseBytes } from "../kv/limits.ts";

@@ -1,8 +1,8 @@
 /** Accounts for the memory of a backup or a restore that a client has requested. */
 
 import { outOfMemory } from "../api/body/request-memory.ts";
-import { ApiError } from "../cluster/errors.ts";
-import type { Target } from "../cluster/target.ts";
+import { ApiError } from "../cluster/base/errors.ts";
+import type { Target } from "../cluster/access/target.ts";
 import { isolate, withShare } from "../support/memory.ts";
 
 /** An object of the bucket that is being expanded or compressed, and the keys of one call to the leader. */

@@ -9,9 +9,9 @@ import { bindingTimeoutHeader, bindingUrl } from "../client/http.ts";
 import { parsePartition, partitionMark } from "../client/partition-name.ts";
 import type { Access } from "../cluster/access/access.ts";
 import { refuseInMaintenance } from "../cluster/access/maintenance.ts";
-import { ApiError, bindingTerms } from "../cluster/errors.ts";
-import { defaultGroup } from "../cluster/target.ts";
-import { TokenDirectory } from "../cluster/tokens/token-directory.ts";
+import { ApiError, bindingTerms } from "../cluster/base/errors.ts";
+import { defaultGroup } from "../cluster/access/target.ts";
+import { TokenDirectory } from "../cluster/system/tokens/token-directory.ts";
 import { type Env, systemGroup } from "../env.ts";
 import { type BindingProps, cluster, readProps, registrar } from "./session.ts";
 

@@ -9,7 +9,7 @@ import {
   type WaiterLease,
   WaitQueue,
 } from "../cluster/coordination/wait-queue.ts";
-import { ApiError, storeRefusal } from "../cluster/errors.ts";
+import { ApiError, storeRefusal } from "../cluster/base/errors.ts";
 import { Fields } from "../api/body/json-fields.ts";
 import { parseLease, parseTtlMs } from "../api/parse.ts";
 import type { StoreClient } from "../cluster/store/store.ts";

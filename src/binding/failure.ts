@@ -1,7 +1,7 @@
 /** Errors of the binding, which reach other Workers without their class. */
 
-import { ApiError, bindingTerms, type ErrorCode, internalError } from "../cluster/errors.ts";
-import { SentWrites } from "../cluster/sent-writes.ts";
+import { ApiError, bindingTerms, type ErrorCode, internalError } from "../cluster/base/errors.ts";
+import { SentWrites } from "../cluster/client/sent-writes.ts";
 
 /**
  * The error that a binding throws. If the caller's compatibility date is 2026-04-21 or later, it receives an `Error` with

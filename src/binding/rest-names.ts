@@ -3,7 +3,7 @@
 import { Fields, type Wording } from "../api/body/json-fields.ts";
 import { maxJsonValues } from "../bytes/json-limits.ts";
 import { warnOfMissingBound } from "../client/arguments.ts";
-import { ApiError } from "../cluster/errors.ts";
+import { ApiError } from "../cluster/base/errors.ts";
 import { maxTtlMs } from "../kv/limits.ts";
 import { bytesFrom } from "./bytes.ts";
 

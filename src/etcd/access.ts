@@ -2,8 +2,8 @@
 
 import { apiToken, type Authorizer, closedReason, isOpen, jwtOf, lookupFor } from "../api/auth/auth.ts";
 import type { Access } from "../cluster/access/access.ts";
-import type { Target } from "../cluster/target.ts";
-import { readUserToken } from "../cluster/users/password.ts";
+import type { Target } from "../cluster/access/target.ts";
+import { readUserToken } from "../cluster/system/users/password.ts";
 import { type Env, isIdentifier } from "../env.ts";
 import { invalidArgument, StatusError } from "./status.ts";
 

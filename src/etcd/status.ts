@@ -1,6 +1,6 @@
 /** The errors of etcd's API: gRPC codes, HTTP statuses and texts. */
 
-import { ApiError, type ErrorCode, logBug } from "../cluster/errors.ts";
+import { ApiError, type ErrorCode, logBug } from "../cluster/base/errors.ts";
 
 /** gRPC codes by name, with the HTTP status that etcd's gateway returns for each. */
 const codes = {

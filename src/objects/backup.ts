@@ -1,9 +1,9 @@
 /** Backs up one replicated object. */
 
-import { readBackupPlan } from "../cluster/backup-plan.ts";
-import { ApiError, ignoring } from "../cluster/errors.ts";
+import { readBackupPlan } from "../cluster/base/backup-plan.ts";
+import { ApiError, ignoring } from "../cluster/base/errors.ts";
 import type { Notice, ObjectBackup, Registry } from "../cluster/objects/registry.ts";
-import type { Target } from "../cluster/target.ts";
+import type { Target } from "../cluster/access/target.ts";
 import type { BackupStanding } from "../replicated/base/replicated-class.ts";
 import { thrownText } from "../replicated/base/thrown-text.ts";
 import { idOf, isUnique } from "../replicated/calls/ids.ts";

@@ -1,13 +1,13 @@
 /** Finds a class, its objects and their backups, and creates no object by that. */
 
-import { readBackupPlan } from "../cluster/backup-plan.ts";
-import { ApiError, returning } from "../cluster/errors.ts";
+import { readBackupPlan } from "../cluster/base/backup-plan.ts";
+import { ApiError, returning } from "../cluster/base/errors.ts";
 import { missingForObjects } from "../cluster/health/class-findings.ts";
-import { maxStatusMs } from "../cluster/node-status.ts";
+import { maxStatusMs } from "../cluster/members/node-status.ts";
 import { boundClasses, hasObjects, type ObjectClass, relativesOf } from "../cluster/objects/classes.ts";
 import { earlierObjects } from "../cluster/objects/predecessors.ts";
 import type { ObjectBackup, ObjectEntry } from "../cluster/objects/registry.ts";
-import { type Target, within } from "../cluster/target.ts";
+import { type Target, within } from "../cluster/access/target.ts";
 import type { Env } from "../env.ts";
 import { clientOf } from "../replicated/calls/object-calls.ts";
 import { plainGroupOf } from "../replicated/calls/object-names.ts";

@@ -1,9 +1,9 @@
 /** Restores one replicated object from its backups. */
 
-import { ApiError, ignoring } from "../cluster/errors.ts";
+import { ApiError, ignoring } from "../cluster/base/errors.ts";
 import { type ObjectClass, publishClass } from "../cluster/objects/classes.ts";
 import { type ObjectBackup, Registry } from "../cluster/objects/registry.ts";
-import type { Target } from "../cluster/target.ts";
+import type { Target } from "../cluster/access/target.ts";
 import { thrownText } from "../replicated/base/thrown-text.ts";
 import { createObject } from "../replicated/caller/admin.ts";
 import { leaveName } from "../replicated/calls/id-index.ts";

@@ -1,11 +1,11 @@
 /** Backs up the changed objects of the plan's classes when the Worker's cron trigger fires. */
 
 import { backupTimeoutMs } from "../backup/archive/schedule.ts";
-import { readBackupPlan } from "../cluster/backup-plan.ts";
+import { readBackupPlan } from "../cluster/base/backup-plan.ts";
 import { missingForObjects } from "../cluster/health/class-findings.ts";
 import { boundClasses, type ObjectClass, publishClass } from "../cluster/objects/classes.ts";
 import type { Notice } from "../cluster/objects/registry.ts";
-import { groupTarget } from "../cluster/target.ts";
+import { groupTarget } from "../cluster/access/target.ts";
 import type { Env } from "../env.ts";
 import { plural } from "../support/format.ts";
 import { type BackupJob, backUpObject } from "./backup.ts";

@@ -1,9 +1,9 @@
 /** Tests the guards around groups: their creation, their tokens, the system group, and the log of administration. */
 
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { ClusterClient } from "../../src/cluster/cluster-client.ts";
+import { ClusterClient } from "../../src/cluster/client/cluster-client.ts";
 import { StoreClient } from "../../src/cluster/store/store.ts";
-import { systemTarget } from "../../src/cluster/target.ts";
+import { systemTarget } from "../../src/cluster/access/target.ts";
 import { type Env, systemGroup } from "../../src/env.ts";
 import { putOperation, single } from "../../src/kv/operations.ts";
 import { FakeNamespace } from "../cluster/fake-namespace.ts";

@@ -4,7 +4,7 @@ import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { StreamReader } from "../../src/api/streamed-commands.ts";
 import { accessTo, type Grant } from "../../src/cluster/access/access.ts";
 import { decodeLimitedStream, encodeLimitedStream } from "../../src/cluster/access/access-codec.ts";
-import { ClusterClient, type NodeAnswer } from "../../src/cluster/cluster-client.ts";
+import { ClusterClient, type NodeAnswer } from "../../src/cluster/client/cluster-client.ts";
 import { RequestRates } from "../../src/node/calls/client-requests.ts";
 import type { CallOutcome } from "../../src/protocol/calls.ts";
 import { newestRules } from "../../src/kv/rules.ts";

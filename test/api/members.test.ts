@@ -1,7 +1,7 @@
 /** Members, transfers and recovery over HTTP. */
 
 import { describe, expect, test } from "vitest";
-import { membershipStatus } from "../../src/cluster/errors.ts";
+import { membershipStatus } from "../../src/cluster/base/errors.ts";
 import { internalPath, type MemberStatus, type RefusalCode } from "../../src/protocol/calls.ts";
 import { recoveryConfirmation } from "../../src/protocol/membership.ts";
 import { pause } from "../../src/support/time.ts";

@@ -3,7 +3,7 @@
 import { afterEach, expect, test, vi } from "vitest";
 import { eventStreamResponse } from "../../src/api/event-stream.ts";
 import { WaitQueue } from "../../src/cluster/coordination/wait-queue.ts";
-import { ApiError } from "../../src/cluster/errors.ts";
+import { ApiError } from "../../src/cluster/base/errors.ts";
 import { maxOpenRequests, maxWatchesBytes, requestBytes, watchBytes } from "../../src/support/memory.ts";
 import { patience } from "../support/patience.ts";
 import { useBudget } from "../support/use-budget.ts";

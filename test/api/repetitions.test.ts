@@ -1,8 +1,8 @@
 /** Repeated requests: each line of a sequence is decided once, and no check comes before the idempotency key. */
 
 import { afterEach, describe, expect, test, vi } from "vitest";
-import { ClusterClient } from "../../src/cluster/cluster-client.ts";
-import { GroupDirectory } from "../../src/cluster/groups/directory.ts";
+import { ClusterClient } from "../../src/cluster/client/cluster-client.ts";
+import { GroupDirectory } from "../../src/cluster/system/groups/directory.ts";
 import { systemGroup } from "../../src/env.ts";
 import { decodeParts } from "../../src/bytes/parts.ts";
 import { decodeCommand } from "../../src/kv/command-codec.ts";

@@ -1,7 +1,7 @@
 /** Tests what a token opens while the group with the tokens is out of reach. */
 
 import { expect, test } from "vitest";
-import { defaultTimeoutMs } from "../../src/cluster/target.ts";
+import { defaultTimeoutMs } from "../../src/cluster/access/target.ts";
 import { systemGroup } from "../../src/env.ts";
 import { faults } from "../cluster/faults.ts";
 import { elapse, useVirtualTime } from "../cluster/virtual-time.ts";

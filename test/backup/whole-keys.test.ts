@@ -1,7 +1,7 @@
 /** A key keeps its lifetime and its metadata in an export and in a revert. */
 
 import { expect, test } from "vitest";
-import { ClusterClient } from "../../src/cluster/cluster-client.ts";
+import { ClusterClient } from "../../src/cluster/client/cluster-client.ts";
 import { StoreClient } from "../../src/cluster/store/store.ts";
 import { putOperation, single } from "../../src/kv/operations.ts";
 import { exactRules } from "../../src/kv/rules.ts";

@@ -6,8 +6,8 @@ import { withPublicErrors } from "../../src/binding/failure.ts";
 import { getMany, list } from "../../src/binding/reading.ts";
 import { increment, put, remove, removeMany, transact } from "../../src/binding/writing.ts";
 import { forbidden, noAccess } from "../../src/cluster/access/access.ts";
-import { ClusterClient } from "../../src/cluster/cluster-client.ts";
-import { ApiError, inDoubt, storeRefusal } from "../../src/cluster/errors.ts";
+import { ClusterClient } from "../../src/cluster/client/cluster-client.ts";
+import { ApiError, inDoubt, storeRefusal } from "../../src/cluster/base/errors.ts";
 import { StoreClient } from "../../src/cluster/store/store.ts";
 import { FakeNamespace } from "../cluster/fake-namespace.ts";
 

@@ -10,7 +10,7 @@ import { exitCode, exitCodeOf } from "../../src/cli/exit.ts";
 import { createProgram } from "../../src/cli/program.ts";
 import { Output } from "../../src/cli/terminal/output.ts";
 import { connect, RaftAdmin, type RaftClient, RaftError } from "../../src/client/index.ts";
-import { ApiError } from "../../src/cluster/errors.ts";
+import { ApiError } from "../../src/cluster/base/errors.ts";
 import { BackupClient } from "../backup/backup-client.ts";
 import { fakeBucket } from "../backup/fake-bucket.ts";
 import { FakeNamespace } from "../cluster/fake-namespace.ts";

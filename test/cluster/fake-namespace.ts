@@ -1,7 +1,7 @@
 /** The binding `RAFT_NODE` of a Worker, with a `FakeGroup` for each name, and a record of all calls. */
 
 import { type Env, regions, systemGroup } from "../../src/env.ts";
-import { defaultGroup, groupTarget, type Target } from "../../src/cluster/target.ts";
+import { defaultGroup, groupTarget, type Target } from "../../src/cluster/access/target.ts";
 import { internalOrigin, internalPath } from "../../src/protocol/calls.ts";
 import { newProjectVariables } from "../support/new-project.ts";
 import { FakeGroup } from "./fake-group.ts";

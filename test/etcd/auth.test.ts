@@ -1,9 +1,9 @@
 /** Tests users and roles as etcd's clients meet them. */
 
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { ClusterClient } from "../../src/cluster/cluster-client.ts";
+import { ClusterClient } from "../../src/cluster/client/cluster-client.ts";
 import { StoreClient } from "../../src/cluster/store/store.ts";
-import { usersKey } from "../../src/cluster/users/record.ts";
+import { usersKey } from "../../src/cluster/system/users/record.ts";
 import { systemGroup } from "../../src/env.ts";
 import { oneKey, rangeOperation } from "../../src/kv/operations.ts";
 import { differences } from "./auth-steps.ts";

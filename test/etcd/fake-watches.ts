@@ -3,7 +3,7 @@
 import type { Authorizer } from "../../src/api/auth/auth.ts";
 import type { Position } from "../../src/cluster/routing/transport/node-call.ts";
 import type { Call } from "../../src/etcd/call.ts";
-import type { ClusterClient, MessageStream } from "../../src/cluster/cluster-client.ts";
+import type { ClusterClient, MessageStream } from "../../src/cluster/client/cluster-client.ts";
 import type { StoreClient } from "../../src/cluster/store/store.ts";
 import type { SubscribeOptions } from "../../src/cluster/streams/subscription.ts";
 import type { Item, WatchEvent, WatchMessage, WatchRequest } from "../../src/kv/model.ts";

@@ -2,8 +2,8 @@
 
 import { expect, test } from "vitest";
 import type { Authorizer } from "../../src/api/auth/auth.ts";
-import type { ClusterClient, NodeQuery } from "../../src/cluster/cluster-client.ts";
-import { ApiError } from "../../src/cluster/errors.ts";
+import type { ClusterClient, NodeQuery } from "../../src/cluster/client/cluster-client.ts";
+import { ApiError } from "../../src/cluster/base/errors.ts";
 import type { StoreClient } from "../../src/cluster/store/store.ts";
 import { type Call, memberIdOf } from "../../src/etcd/call.ts";
 import type { UnaryMethod } from "../../src/etcd/method.ts";

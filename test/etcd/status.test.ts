@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from "vitest";
 import { statusOf, StatusError } from "../../src/etcd/status.ts";
-import { ApiError, storeRefusal } from "../../src/cluster/errors.ts";
+import { ApiError, storeRefusal } from "../../src/cluster/base/errors.ts";
 import type { StoreRefusal } from "../../src/kv/model.ts";
 
 const told = (error: unknown): unknown[] => {

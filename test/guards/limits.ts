@@ -2,7 +2,7 @@
 
 import type { Guard } from "../support/guard-mutants.ts";
 
-const [call, steps] = ["cluster/coordination/rate-limit", "cluster/coordination/limit-steps"];
+const [call, steps] = ["cluster/coordination/rate-limit", "cluster/coordination/compat/limit-steps"];
 const [memory, command] = ["cluster/coordination/full-windows", "kv/store/rate-limits"];
 const [scenes, model] = ["world/limits", "kv/slow/model"];
 

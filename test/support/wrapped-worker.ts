@@ -4,7 +4,7 @@ import { DurableObject, WorkerEntrypoint } from "cloudflare:workers";
 import { guardMove, moveTables, replicas, replicate, Replicated, type Wrapped } from "../../src/index.ts";
 import { type MailEnv, Script, Scripted, shared, type Step } from "./wrapped-classes.ts";
 import { collectHeader } from "../../src/replicated/codec/claim.ts";
-import { groupTarget } from "../../src/cluster/target.ts";
+import { groupTarget } from "../../src/cluster/access/target.ts";
 import { finalResult } from "../../src/replicated/calls/collect.ts";
 import { groupEnvironment } from "../../src/replicated/calls/deployment.ts";
 import { write } from "../../src/replicated/calls/object-calls.ts";

@@ -1,12 +1,12 @@
 /** Deliberate bugs that the system simulator must find. */
 
-import { ClusterClient } from "../../src/cluster/cluster-client.ts";
+import { ClusterClient } from "../../src/cluster/client/cluster-client.ts";
 import { CallBundler, type WaitingCall } from "../../src/cluster/routing/transport/call-bundler.ts";
-import { reportGroup } from "../../src/cluster/node-status.ts";
+import { reportGroup } from "../../src/cluster/members/node-status.ts";
 import { WaitQueue } from "../../src/cluster/coordination/wait-queue.ts";
 import { unreachable } from "../../src/cluster/routing/transport/node-call.ts";
-import { SentWrites } from "../../src/cluster/sent-writes.ts";
-import type { Target } from "../../src/cluster/target.ts";
+import { SentWrites } from "../../src/cluster/client/sent-writes.ts";
+import type { Target } from "../../src/cluster/access/target.ts";
 import { KeyValueMachine } from "../../src/kv/machine.ts";
 import { Deduplicator } from "../../src/kv/store/idempotency/deduplicator.ts";
 import { KeyRuns } from "../../src/kv/store/idempotency/key-runs.ts";

@@ -1,9 +1,9 @@
 /** Tests in virtual time, with faults, that no isolate serves a revoked token or etcd user for longer than promised. */
 
 import { expect, test } from "vitest";
-import { maxRecordAgeMs, RecordCache } from "../../src/cluster/access/record-cache.ts";
+import { maxRecordAgeMs, RecordCache } from "../../src/cluster/system/record-cache.ts";
 import type { Access } from "../../src/cluster/access/access.ts";
-import { UserDirectory } from "../../src/cluster/users/user-directory.ts";
+import { UserDirectory } from "../../src/cluster/system/users/user-directory.ts";
 import { systemGroup } from "../../src/env.ts";
 import { patchMethod } from "../sim/patch.ts";
 import { Random } from "../sim/random.ts";

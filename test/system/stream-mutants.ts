@@ -1,7 +1,7 @@
 /** Deliberate bugs in streams of commands, and in other sequences that clients repeat. */
 
-import { ClusterClient } from "../../src/cluster/cluster-client.ts";
-import { withoutLine } from "../../src/cluster/store/idempotency.ts";
+import { ClusterClient } from "../../src/cluster/client/cluster-client.ts";
+import { withoutLine } from "../../src/cluster/base/idempotency.ts";
 import { KeyValueNode } from "../../src/kv-node.ts";
 import { CommandStream } from "../../src/node/streams/command-stream.ts";
 import type { CallOutcome } from "../../src/protocol/calls.ts";

@@ -2,9 +2,9 @@
 
 import { reset } from "cloudflare:test";
 import { afterEach, describe, expect, test } from "vitest";
-import { ClusterClient, type MessageStream } from "../../src/cluster/cluster-client.ts";
-import { ApiError } from "../../src/cluster/errors.ts";
-import type { Target } from "../../src/cluster/target.ts";
+import { ClusterClient, type MessageStream } from "../../src/cluster/client/cluster-client.ts";
+import { ApiError } from "../../src/cluster/base/errors.ts";
+import type { Target } from "../../src/cluster/access/target.ts";
 import type { NodeStatus } from "../../src/protocol/calls.ts";
 import { numbersRequest } from "../support/number-machine.ts";
 import { faults } from "./faults.ts";

@@ -3,7 +3,7 @@
 import { reset, runDurableObjectAlarm, runInDurableObject } from "cloudflare:test";
 import { env } from "cloudflare:workers";
 import { afterEach, describe, expect, test, vi } from "vitest";
-import { groupTarget } from "../../src/cluster/target.ts";
+import { groupTarget } from "../../src/cluster/access/target.ts";
 import { movable, moveTables, replicas } from "../../src/index.ts";
 import { groupEnvironment } from "../../src/replicated/calls/deployment.ts";
 import { identityOf } from "../../src/replicated/calls/ids.ts";

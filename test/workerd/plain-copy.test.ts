@@ -3,7 +3,7 @@
 import { reset, runInDurableObject } from "cloudflare:test";
 import { env } from "cloudflare:workers";
 import { afterEach, expect, test, vi } from "vitest";
-import { groupTarget } from "../../src/cluster/target.ts";
+import { groupTarget } from "../../src/cluster/access/target.ts";
 import { groupEnvironment } from "../../src/replicated/calls/deployment.ts";
 import { copyToPlain } from "../../src/replicated/transfer/plain-copy.ts";
 import { type Kept, LAB, lab } from "./lab.ts";

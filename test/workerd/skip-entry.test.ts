@@ -3,7 +3,7 @@
 import { reset } from "cloudflare:test";
 import { afterEach, expect, test } from "vitest";
 import { encodeParts } from "../../src/bytes/parts.ts";
-import { groupTarget } from "../../src/cluster/target.ts";
+import { groupTarget } from "../../src/cluster/access/target.ts";
 import { ClusterClient, failingEntries, internalPath, skipEntry } from "../../src/index.ts";
 
 import { recoveryConfirmation } from "../../src/protocol/membership.ts";

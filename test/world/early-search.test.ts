@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { connect, RaftAdmin } from "../../src/client/index.ts";
-import { drawId, drawSecret, writeToken } from "../../src/cluster/tokens/secret.ts";
+import { drawId, drawSecret, writeToken } from "../../src/cluster/access/secret.ts";
 import { isolateFetch } from "./partitions.ts";
 import { inProject, minute } from "./world.ts";
 

@@ -1,17 +1,17 @@
 /** Determines what the sender of a request may do. */
 
 import type { Access } from "../../cluster/access/access.ts";
-import { logAccess } from "../../cluster/access/log.ts";
+import { logAccess } from "../../cluster/base/log.ts";
 import { asOpenRequest } from "../../cluster/access/open-request.ts";
-import type { LookupContext } from "../../cluster/access/record-cache.ts";
-import type { ClusterClient } from "../../cluster/cluster-client.ts";
+import type { LookupContext } from "../../cluster/system/record-cache.ts";
+import type { ClusterClient } from "../../cluster/client/cluster-client.ts";
 import type { KeepAlive } from "../../cluster/routing/transport/node-call.ts";
-import { accessSettingsOf, defaultTimeoutMs } from "../../cluster/target.ts";
-import { matchesSecret, readToken, resemblesToken } from "../../cluster/tokens/secret.ts";
-import { TokenDirectory } from "../../cluster/tokens/token-directory.ts";
-import { UserDirectory } from "../../cluster/users/user-directory.ts";
+import { accessSettingsOf, defaultTimeoutMs } from "../../cluster/access/target.ts";
+import { matchesSecret, readToken, resemblesToken } from "../../cluster/access/secret.ts";
+import { TokenDirectory } from "../../cluster/system/tokens/token-directory.ts";
+import { UserDirectory } from "../../cluster/system/users/user-directory.ts";
 import { type Env, hasStore } from "../../env.ts";
-import { ApiError } from "../../cluster/errors.ts";
+import { ApiError } from "../../cluster/base/errors.ts";
 import { maxTimeoutMs, rawPath } from "../group-request.ts";
 import { parseDurationMs } from "../parse.ts";
 import { unauthorized } from "./caller.ts";

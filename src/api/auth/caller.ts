@@ -1,10 +1,10 @@
 /** Records the caller of a request and its actions, for its route, its error and the audit log. */
 
 import { type Access, hasGroup } from "../../cluster/access/access.ts";
-import { authorOf, logAccess } from "../../cluster/access/log.ts";
+import { authorOf, logAccess } from "../../cluster/base/log.ts";
 import { refuseInMaintenance } from "../../cluster/access/maintenance.ts";
-import { ApiError } from "../../cluster/errors.ts";
-import { SentWrites } from "../../cluster/sent-writes.ts";
+import { ApiError } from "../../cluster/base/errors.ts";
+import { SentWrites } from "../../cluster/client/sent-writes.ts";
 import { type Env, systemGroup } from "../../env.ts";
 import { memoryOf } from "../body/request-memory.ts";
 

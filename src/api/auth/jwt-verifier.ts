@@ -8,8 +8,8 @@ import {
   type JWTVerifyOptions,
   type JWTVerifyResult,
 } from "jose";
-import { ApiError } from "../../cluster/errors.ts";
-import { logAccess } from "../../cluster/access/log.ts";
+import { ApiError } from "../../cluster/base/errors.ts";
+import { logAccess } from "../../cluster/base/log.ts";
 import { isObject } from "../../protocol/json.ts";
 import { unauthorized } from "./caller.ts";
 

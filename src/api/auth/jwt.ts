@@ -2,9 +2,9 @@
 
 import type { JWTPayload } from "jose";
 import { type Access, accessTo, forbidden, noRights } from "../../cluster/access/access.ts";
-import { ApiError } from "../../cluster/errors.ts";
-import { logAccess } from "../../cluster/access/log.ts";
-import { digestOf } from "../../cluster/tokens/secret.ts";
+import { ApiError } from "../../cluster/base/errors.ts";
+import { logAccess } from "../../cluster/base/log.ts";
+import { digestOf } from "../../cluster/access/secret.ts";
 import { maxAuthorLength } from "../../kv/limits.ts";
 import { isObject } from "../../protocol/json.ts";
 import type { JwtProvider } from "./jwt-verifier.ts";

@@ -1,8 +1,8 @@
 /** Reads and shows the rights of a token in JSON. */
 
 import { noQuotas, type Quotas, roles } from "../../cluster/access/access.ts";
-import { firstAdminName } from "../../cluster/access/log.ts";
-import type { StoredToken, TokenRecord } from "../../cluster/tokens/token-store.ts";
+import { firstAdminName } from "../../cluster/base/log.ts";
+import type { StoredToken, TokenRecord } from "../../cluster/system/tokens/token-store.ts";
 import { isIdentifier } from "../../env.ts";
 import { maxAuthorLength, maxKeyBytes, maxTtlMs } from "../../kv/limits.ts";
 import { Fields } from "../body/json-fields.ts";

@@ -5,7 +5,7 @@ import { type Unicode, unicodeOf } from "../../bytes/unicode.ts";
 import { type BodyLimit, chunksOf, endedEarly, gather, peek, readBody, unreadable } from "./body.ts";
 import { type Compression, decompress } from "./decompress.ts";
 import { bodyCopies, freeBodyBytes, memoryOf, type RequestMemory } from "./request-memory.ts";
-import { ApiError } from "../../cluster/errors.ts";
+import { ApiError } from "../../cluster/base/errors.ts";
 import { countMarks, objectBytes } from "../../bytes/json-limits.ts";
 import { smallBytes } from "../../support/memory.ts";
 import { lineAt } from "../../support/json-mistake.ts";

@@ -1,8 +1,8 @@
 /** Reads the bodies of requests up to a limit. */
 
 import { maxValueBytes } from "../../kv/limits.ts";
-import { ApiError } from "../../cluster/errors.ts";
-import { type ChunkReader, chunkReader } from "../../cluster/streams/chunk-reader.ts";
+import { ApiError } from "../../cluster/base/errors.ts";
+import { type ChunkReader, chunkReader } from "../../cluster/routing/transport/chunk-reader.ts";
 import { smallBytes } from "../../support/memory.ts";
 import { bodyCopies, freeBodyBytes, memoryOf, type RequestMemory } from "./request-memory.ts";
 

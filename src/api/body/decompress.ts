@@ -1,7 +1,7 @@
 /** Decompresses or compresses a body no faster than its reader takes the result. */
 
 import { unreadable } from "./body.ts";
-import { chunkReader } from "../../cluster/streams/chunk-reader.ts";
+import { chunkReader } from "../../cluster/routing/transport/chunk-reader.ts";
 import type { RequestMemory } from "./request-memory.ts";
 
 export type Compression = "gzip" | "deflate" | "deflate-raw";

@@ -1,6 +1,6 @@
 /** Serves a request whose route reads no body. */
 
-import { ApiError } from "../../cluster/errors.ts";
+import { ApiError } from "../../cluster/base/errors.ts";
 import { readBody } from "./body.ts";
 
 /** Some clients send empty JSON with each request. */

@@ -1,6 +1,6 @@
 /** Reads a request body as JSON. */
 
-import { ApiError } from "../../cluster/errors.ts";
+import { ApiError } from "../../cluster/base/errors.ts";
 import { readText } from "./body-text.ts";
 import { maxJsonBytes, parseJsonText } from "./json-fields.ts";
 

@@ -6,7 +6,7 @@ import { jsonExcess } from "../../bytes/json-limits.ts";
 import { repeatedName } from "../../bytes/repeated-name.ts";
 import { encodeText } from "../../bytes/records.ts";
 import { jsonMistake } from "../../support/json-mistake.ts";
-import { ApiError } from "../../cluster/errors.ts";
+import { ApiError } from "../../cluster/base/errors.ts";
 import { isObject } from "../../protocol/json.ts";
 import { parseCount, parseInt64 } from "../parse.ts";
 

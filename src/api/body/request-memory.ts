@@ -1,9 +1,9 @@
 /** Accounts for the memory of one request in the Worker, from its body to the end of its response. */
 
 import { type Access, enterAs } from "../../cluster/access/access.ts";
-import { ApiError } from "../../cluster/errors.ts";
+import { ApiError } from "../../cluster/base/errors.ts";
 import { failureMessages } from "../../cluster/routing/refusals.ts";
-import { chunkReader } from "../../cluster/streams/chunk-reader.ts";
+import { chunkReader } from "../../cluster/routing/transport/chunk-reader.ts";
 import {
   type AnswerHolder,
   answerCopies,

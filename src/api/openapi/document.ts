@@ -23,7 +23,7 @@ import {
   truth,
 } from "./schema.ts";
 import { streamDescription, txnDescription } from "./txn.ts";
-import { type ErrorCode, statusOfCode } from "../../cluster/errors.ts";
+import { type ErrorCode, statusOfCode } from "../../cluster/base/errors.ts";
 import { objectsDescription } from "./objects.ts";
 
 export const resources: readonly ResourceDescription[] = [

@@ -2,13 +2,13 @@
 
 import { forbidden } from "../../cluster/access/access.ts";
 import { permitWhole } from "../../cluster/access/guard.ts";
-import { ApiError, ignoring } from "../../cluster/errors.ts";
+import { ApiError, ignoring } from "../../cluster/base/errors.ts";
 import { worstLevel } from "../../cluster/health/findings.ts";
 import { formatStateOf } from "../../cluster/health/format-state.ts";
-import { askMonitor } from "../../cluster/health/monitor.ts";
+import { askMonitor } from "../../cluster/base/monitor.ts";
 import { type Survey, type SurveyedGroup, surveyGroups, type SurveyOptions } from "../../cluster/health/survey.ts";
-import { maxStatusMs } from "../../cluster/node-status.ts";
-import type { Target } from "../../cluster/target.ts";
+import { maxStatusMs } from "../../cluster/members/node-status.ts";
+import type { Target } from "../../cluster/access/target.ts";
 import { internalPath } from "../../protocol/calls.ts";
 import type { RequestCount, Troubles } from "../../protocol/monitor.ts";
 import { versionOf } from "../../protocol/version.ts";

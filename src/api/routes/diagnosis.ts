@@ -3,9 +3,9 @@
 import { callerOf } from "../../cluster/routing/transport/caller.ts";
 import { authorized, requireRole } from "../../cluster/access/access.ts";
 import { permitWhole } from "../../cluster/access/guard.ts";
-import { largeCallBytes, NodeDiagnosis } from "../../cluster/diagnosis.ts";
-import { ApiError } from "../../cluster/errors.ts";
-import { readNewestStatus } from "../../cluster/node-status.ts";
+import { largeCallBytes, NodeDiagnosis } from "../../cluster/members/diagnosis.ts";
+import { ApiError } from "../../cluster/base/errors.ts";
+import { readNewestStatus } from "../../cluster/members/node-status.ts";
 import { tellsCallersApart } from "../../support/observed.ts";
 import { refuseFields } from "../body/body.ts";
 import { bodyCopies, memoryOf } from "../body/request-memory.ts";

@@ -1,9 +1,9 @@
 /** The routes of keys and values: reads, histories, lists, writes and deletions. */
 
 import { findReceipt, isSharedReceipt } from "../../cluster/access/receipts.ts";
-import { ApiError } from "../../cluster/errors.ts";
+import { ApiError } from "../../cluster/base/errors.ts";
 import type { Position } from "../../cluster/routing/transport/node-call.ts";
-import { revertKeyTo } from "../../cluster/store/revert.ts";
+import { revertKeyTo } from "../../cluster/copy/revert.ts";
 import { type KeyConditions, type KeyWrite, StoreClient } from "../../cluster/store/store.ts";
 import {
   defaultContentType,

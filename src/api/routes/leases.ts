@@ -5,7 +5,7 @@ import { maxTtlMs } from "../../kv/limits.ts";
 import { type KeyAtRevision, type LeaseId, noLease } from "../../kv/model.ts";
 import { keyHas } from "../../kv/operations.ts";
 import type { ApiContext, GroupRequest } from "../group-request.ts";
-import { ApiError, storeRefusal } from "../../cluster/errors.ts";
+import { ApiError, storeRefusal } from "../../cluster/base/errors.ts";
 import { readPastLeases, readTimeMs } from "../../cluster/store/past-lifetimes.ts";
 import type { StoreClient } from "../../cluster/store/store.ts";
 import { idempotencyKeyOf, idempotencyOf } from "../headers.ts";

@@ -3,7 +3,7 @@
 import { fittedName } from "../../client/limit-name.ts";
 import { LimitCall, resetLimit } from "../../cluster/coordination/rate-limit.ts";
 import { storedName } from "../../cluster/coordination/wait-queue.ts";
-import type { IdempotencyKey } from "../../cluster/store/idempotency.ts";
+import type { IdempotencyKey } from "../../cluster/base/idempotency.ts";
 import { maxWindowMs } from "../../kv/limits.ts";
 import type { LimitCommand } from "../../kv/model.ts";
 import { refuseFields } from "../body/body.ts";

@@ -4,7 +4,7 @@ import { concatenate } from "../../bytes/records.ts";
 import { permitWaiting } from "../../cluster/access/guard.ts";
 import { Place, type WaiterRequest } from "../../cluster/coordination/place.ts";
 import { checkedName, type Standing, storedName, WaitQueue } from "../../cluster/coordination/wait-queue.ts";
-import { ApiError, storeRefusal } from "../../cluster/errors.ts";
+import { ApiError, storeRefusal } from "../../cluster/base/errors.ts";
 import { keyJson } from "../../kv/item-json.ts";
 import { maxKeyBytes } from "../../kv/limits.ts";
 import type { LeaseId } from "../../kv/model.ts";

@@ -11,7 +11,7 @@ import {
   WaitQueue,
   type WaiterName,
 } from "../../cluster/coordination/wait-queue.ts";
-import { ApiError, inDoubt } from "../../cluster/errors.ts";
+import { ApiError, inDoubt } from "../../cluster/base/errors.ts";
 import type { StoreOutcome } from "../../cluster/store/store.ts";
 import { keyJson, valueJson } from "../../kv/item-json.ts";
 import { writesOf } from "../auth/caller.ts";

@@ -2,7 +2,7 @@
 
 import { forbidden, requireRole } from "../../cluster/access/access.ts";
 import { permitWhole } from "../../cluster/access/guard.ts";
-import { askMonitor } from "../../cluster/health/monitor.ts";
+import { askMonitor } from "../../cluster/base/monitor.ts";
 import type { Troubles } from "../../protocol/monitor.ts";
 import { versionOf } from "../../protocol/version.ts";
 import type { GroupRequest } from "../group-request.ts";

@@ -1,8 +1,8 @@
 /** Binds the handlers of a path to its methods. */
 
 import { Hono } from "hono";
-import type { ClusterClient } from "../../cluster/cluster-client.ts";
-import { ApiError } from "../../cluster/errors.ts";
+import type { ClusterClient } from "../../cluster/client/cluster-client.ts";
+import { ApiError } from "../../cluster/base/errors.ts";
 import { ignoringBody } from "../body/ignored-body.ts";
 import { type ApiEnvironment, type GroupRequest, groupRequest, type RouteCall } from "../group-request.ts";
 import { operations } from "../openapi/document.ts";

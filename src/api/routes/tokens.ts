@@ -1,12 +1,12 @@
 /** `/tokens`, `/token`, `/users` and `/usage`: the callers of a deployment, their rights and their quotas. */
 
 import { noQuotas, requireWholeDeployment, spaceOf } from "../../cluster/access/access.ts";
-import { authorOf, logAccess } from "../../cluster/access/log.ts";
+import { authorOf, logAccess } from "../../cluster/base/log.ts";
 import { StoreClient } from "../../cluster/store/store.ts";
-import { defaultGroup, groupTarget, systemTargetFor, type Target } from "../../cluster/target.ts";
-import { disconnectToken } from "../../cluster/tokens/disconnection.ts";
-import { digestOf, drawId, drawSecret, isTokenId, writeToken } from "../../cluster/tokens/secret.ts";
-import type { TokenDirectory } from "../../cluster/tokens/token-directory.ts";
+import { defaultGroup, groupTarget, systemTargetFor, type Target } from "../../cluster/access/target.ts";
+import { disconnectToken } from "../../cluster/system/tokens/disconnection.ts";
+import { digestOf, drawId, drawSecret, isTokenId, writeToken } from "../../cluster/access/secret.ts";
+import type { TokenDirectory } from "../../cluster/system/tokens/token-directory.ts";
 import {
   accessOf,
   type StoredSecret,
@@ -14,8 +14,8 @@ import {
   type TokenRecord,
   TokenStore,
   unknownToken,
-} from "../../cluster/tokens/token-store.ts";
-import { pageOfUsers } from "../../cluster/users/user-store.ts";
+} from "../../cluster/system/tokens/token-store.ts";
+import { pageOfUsers } from "../../cluster/system/users/user-store.ts";
 import { callerOf, writesOf } from "../auth/caller.ts";
 import {
   type ApiContext,

@@ -1,8 +1,8 @@
 /** `/txn`, `/compact` and `/sessions`: single commands with a JSON body, and the sessions that keep their idempotency keys. */
 
 import { sessionOwnerOf } from "../../cluster/access/session-owner.ts";
-import { ApiError } from "../../cluster/errors.ts";
-import type { Found } from "../../cluster/store/answers.ts";
+import { ApiError } from "../../cluster/base/errors.ts";
+import type { Found } from "../../cluster/base/answers.ts";
 import type { StoreClient } from "../../cluster/store/store.ts";
 import { maxSessionTtlMs } from "../../kv/limits.ts";
 import type { GroupRequest } from "../group-request.ts";

@@ -13,7 +13,7 @@ import { bookmarkOf, checkGeneration } from "../headers.ts";
 import { type Parameters, refuseParameter } from "../parameters.ts";
 import { parseDurationMs } from "../parse.ts";
 import { readOptionsOf } from "../read.ts";
-import { ApiError } from "../../cluster/errors.ts";
+import { ApiError } from "../../cluster/base/errors.ts";
 import { type Position, readPosition } from "../../cluster/routing/transport/node-call.ts";
 import { openSocketWatch, openWatch, type StoreWatch, type WatchOptions } from "../../cluster/watch/store-watch.ts";
 import { parsePoint, seenBefore, type SeenMessage, type WatchPoint } from "../../cluster/watch/watch-cursor.ts";

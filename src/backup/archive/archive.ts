@@ -2,7 +2,7 @@
 
 import { decodedChunks } from "../../api/body/body-text.ts";
 import { endedEarly } from "../../api/body/body.ts";
-import { ApiError, ignoring } from "../../cluster/errors.ts";
+import { ApiError, ignoring } from "../../cluster/base/errors.ts";
 import { parseJson } from "../../protocol/json.ts";
 import {
   type Backup,
@@ -18,7 +18,7 @@ import {
   writeProgress,
   writeRenewalTimes,
 } from "./backup.ts";
-import { bucketFailed, callBucket } from "../../cluster/bucket.ts";
+import { bucketFailed, callBucket } from "../../cluster/base/bucket.ts";
 import { type DumpedEntry, DumpReader } from "../format/dump.ts";
 import { deriveMetadata, type Metadata, metadataIn, withMetadata } from "../format/file-metadata.ts";
 import type { ImportCounts } from "../import/import-chunks.ts";

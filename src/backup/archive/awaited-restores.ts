@@ -1,10 +1,10 @@
 /** Finds the groups that are empty although the bucket has their keys, so that health can name them. */
 
-import type { ClusterClient } from "../../cluster/cluster-client.ts";
-import { returning } from "../../cluster/errors.ts";
+import type { ClusterClient } from "../../cluster/client/cluster-client.ts";
+import { returning } from "../../cluster/base/errors.ts";
 import { type BackupOutcome, noteBackups, readBackupNote } from "../../cluster/health/backup-age.ts";
 import { StoreClient } from "../../cluster/store/store.ts";
-import { groupTarget, systemTarget, type Target } from "../../cluster/target.ts";
+import { groupTarget, systemTarget, type Target } from "../../cluster/access/target.ts";
 import { type Env, systemGroup } from "../../env.ts";
 import { mapInLanes } from "../../support/lanes.ts";
 import type { Archive } from "./archive.ts";

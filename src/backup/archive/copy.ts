@@ -1,7 +1,7 @@
 /** Copies all keys of a group to its archive, a part at a time. */
 
-import type { ClusterClient } from "../../cluster/cluster-client.ts";
-import type { Target } from "../../cluster/target.ts";
+import type { ClusterClient } from "../../cluster/client/cluster-client.ts";
+import type { Target } from "../../cluster/access/target.ts";
 import type { Archive } from "./archive.ts";
 import type { Backup, Progress } from "./backup.ts";
 import { CompressedExport } from "../export/compressed-export.ts";

@@ -1,9 +1,9 @@
 /** Tells the nodes of a group about its backups and restores. */
 
-import { isPlanned } from "../../cluster/backup-plan.ts";
-import type { ClusterClient } from "../../cluster/cluster-client.ts";
-import { ApiError, returning } from "../../cluster/errors.ts";
-import type { Target } from "../../cluster/target.ts";
+import { isPlanned } from "../../cluster/base/backup-plan.ts";
+import type { ClusterClient } from "../../cluster/client/cluster-client.ts";
+import { ApiError, returning } from "../../cluster/base/errors.ts";
+import type { Target } from "../../cluster/access/target.ts";
 import { readHistoryLimit, retentionOf } from "../../env.ts";
 import { internalPath } from "../../protocol/calls.ts";
 import type { ChangeRequest, GroupMarks, GroupSettings } from "../../protocol/membership.ts";

@@ -1,12 +1,12 @@
 /** Opens the backups that belong to a group, and not to an earlier one of its name. */
 
 import { authorized, requireRole, requireWholeDeployment } from "../../cluster/access/access.ts";
-import type { ClusterClient } from "../../cluster/cluster-client.ts";
-import { ApiError, returning } from "../../cluster/errors.ts";
-import { GroupDirectory } from "../../cluster/groups/directory.ts";
+import type { ClusterClient } from "../../cluster/client/cluster-client.ts";
+import { ApiError, returning } from "../../cluster/base/errors.ts";
+import { GroupDirectory } from "../../cluster/system/groups/directory.ts";
 import { permitWhole } from "../../cluster/access/guard.ts";
-import { readLife, reconcile } from "../../cluster/groups/reconciliation.ts";
-import { defaultGroup, type Target } from "../../cluster/target.ts";
+import { readLife, reconcile } from "../../cluster/system/groups/reconciliation.ts";
+import { defaultGroup, type Target } from "../../cluster/access/target.ts";
 import { systemGroup } from "../../env.ts";
 import { Archive, type Owner } from "./archive.ts";
 

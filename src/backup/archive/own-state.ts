@@ -1,10 +1,10 @@
 /** Tells the backups of a group from those of a lost group with the same name, as in a new deployment. */
 
 import { compareBytes } from "../../bytes/compare.ts";
-import type { ClusterClient } from "../../cluster/cluster-client.ts";
-import { ApiError, ignoring, returning } from "../../cluster/errors.ts";
-import { type Ask, type Found, foundIn } from "../../cluster/store/answers.ts";
-import type { Target } from "../../cluster/target.ts";
+import type { ClusterClient } from "../../cluster/client/cluster-client.ts";
+import { ApiError, ignoring, returning } from "../../cluster/base/errors.ts";
+import { type Ask, type Found, foundIn } from "../../cluster/base/answers.ts";
+import type { Target } from "../../cluster/access/target.ts";
 import { RowHash } from "../../sql/row-hash.ts";
 import type { Archive } from "./archive.ts";
 import { type Backup, lastOf, type Moment } from "./backup.ts";

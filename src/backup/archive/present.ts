@@ -1,12 +1,12 @@
 /** Reads the state that a backup is to reach. */
 
-import type { ClusterClient } from "../../cluster/cluster-client.ts";
-import { tryQuery } from "../../cluster/compat.ts";
-import { ApiError } from "../../cluster/errors.ts";
-import type { Ask } from "../../cluster/store/answers.ts";
+import type { ClusterClient } from "../../cluster/client/cluster-client.ts";
+import { tryQuery } from "../../cluster/base/compat/unsupported.ts";
+import { ApiError } from "../../cluster/base/errors.ts";
+import type { Ask } from "../../cluster/base/answers.ts";
 import { readTimeMs } from "../../cluster/store/past-lifetimes.ts";
 import { StoreClient } from "../../cluster/store/store.ts";
-import type { Target } from "../../cluster/target.ts";
+import type { Target } from "../../cluster/access/target.ts";
 import { encodeQuery } from "../../kv/query-codec.ts";
 
 export interface Present {

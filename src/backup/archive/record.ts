@@ -1,10 +1,10 @@
 /** Records the changes of a group since its backup. */
 
-import type { ClusterClient } from "../../cluster/cluster-client.ts";
-import { tryQuery } from "../../cluster/compat.ts";
-import { ApiError } from "../../cluster/errors.ts";
+import type { ClusterClient } from "../../cluster/client/cluster-client.ts";
+import { tryQuery } from "../../cluster/base/compat/unsupported.ts";
+import { ApiError } from "../../cluster/base/errors.ts";
 import { readLeases, readPastLeases } from "../../cluster/store/past-lifetimes.ts";
-import type { Target } from "../../cluster/target.ts";
+import type { Target } from "../../cluster/access/target.ts";
 import { openWatch, type StoreWatch } from "../../cluster/watch/store-watch.ts";
 import { maxPageItems } from "../../kv/limits.ts";
 import type { Item, LeaseTerms } from "../../kv/model.ts";

@@ -1,8 +1,8 @@
 /** Records the renewals of leases, which have no revision and so are not among the changes of keys. */
 
 import { encodeBase64Url } from "../../bytes/base64.ts";
-import { tryQuery } from "../../cluster/compat.ts";
-import type { Ask, Found } from "../../cluster/store/answers.ts";
+import { tryQuery } from "../../cluster/base/compat/unsupported.ts";
+import type { Ask, Found } from "../../cluster/base/answers.ts";
 import type { LeaseId, RenewedLease } from "../../kv/model.ts";
 import { parseJson } from "../../protocol/json.ts";
 import { type Archive, damaged } from "./archive.ts";

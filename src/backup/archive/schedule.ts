@@ -2,13 +2,13 @@
 
 import { groupsNamed } from "../../client/partition-name.ts";
 import { isInMaintenance } from "../../cluster/access/maintenance.ts";
-import { ClusterClient } from "../../cluster/cluster-client.ts";
-import { ApiError, groupDeleted, ignoring } from "../../cluster/errors.ts";
-import { GroupDirectory, type GroupPage } from "../../cluster/groups/directory.ts";
+import { ClusterClient } from "../../cluster/client/cluster-client.ts";
+import { ApiError, groupDeleted, ignoring } from "../../cluster/base/errors.ts";
+import { GroupDirectory, type GroupPage } from "../../cluster/system/groups/directory.ts";
 import { backupMade, type BackupOutcome, byBackupAge, noteBackups } from "../../cluster/health/backup-age.ts";
-import { readNewestStatus } from "../../cluster/node-status.ts";
-import { type Ask, foundIn } from "../../cluster/store/answers.ts";
-import { groupTarget, storeTarget, systemTarget, type Target } from "../../cluster/target.ts";
+import { readNewestStatus } from "../../cluster/members/node-status.ts";
+import { type Ask, foundIn } from "../../cluster/base/answers.ts";
+import { groupTarget, storeTarget, systemTarget, type Target } from "../../cluster/access/target.ts";
 import { type Env, systemGroup } from "../../env.ts";
 import { idempotencyWindowMs } from "../../kv/limits.ts";
 import { encodeQuery } from "../../kv/query-codec.ts";
@@ -21,7 +21,7 @@ import { deploymentOf, isOfOtherDeployment, withoutLaterDeployments } from "./de
 import { markSaved } from "./marks.ts";
 import { openArchive, readEpoch } from "./open-archive.ts";
 import { hasLastState, isOfLostGroup, nodeHasLastState } from "./own-state.ts";
-import { type BackupPlan, readBackupPlan } from "../../cluster/backup-plan.ts";
+import { type BackupPlan, readBackupPlan } from "../../cluster/base/backup-plan.ts";
 import { askLeader, type Present, readPresent, readStampMs } from "./present.ts";
 import { recordChanges } from "./record.ts";
 import { hasNewRenewals, renewalsIntactUntilMs } from "./renewals.ts";

@@ -1,16 +1,16 @@
 /** Writes all keys at one revision as lines of JSON. */
 
 import type { Position } from "../../cluster/routing/transport/node-call.ts";
-import { type Ask, type Found, foundIn } from "../../cluster/store/answers.ts";
+import { type Ask, type Found, foundIn } from "../../cluster/base/answers.ts";
 import { maxPageItems } from "../../kv/limits.ts";
 import { type Item, type LeaseTerms, type ListQuery, noLease, type Revisions } from "../../kv/model.ts";
 import { listQuery } from "../../kv/operations.ts";
 import { encodeQuery } from "../../kv/query-codec.ts";
-import type { ClusterClient } from "../../cluster/cluster-client.ts";
-import { ApiError, errorJson } from "../../cluster/errors.ts";
+import type { ClusterClient } from "../../cluster/client/cluster-client.ts";
+import { ApiError, errorJson } from "../../cluster/base/errors.ts";
 import { leftMsAt, readLeases, readTimeMs } from "../../cluster/store/past-lifetimes.ts";
 import type { StoreClient } from "../../cluster/store/store.ts";
-import type { Target } from "../../cluster/target.ts";
+import type { Target } from "../../cluster/access/target.ts";
 import { pause } from "../../support/time.ts";
 import { type Entry, entryOf, type Lifetime } from "../format/entry.ts";
 import { type ExportHeader, ExportWriter } from "../format/export-writer.ts";

@@ -2,7 +2,7 @@
 
 import { Fields, parseJsonText } from "../../api/body/json-fields.ts";
 import { decodeBase64 } from "../../bytes/base64.ts";
-import { ApiError } from "../../cluster/errors.ts";
+import { ApiError } from "../../cluster/base/errors.ts";
 import { maxKeyBytes, maxStoredValueBytes } from "../../kv/limits.ts";
 import type { LeaseId } from "../../kv/model.ts";
 import { Checksum } from "../../bytes/checksum.ts";

@@ -1,7 +1,7 @@
 /** Divides the text of a dump into its lines or its JSON values, while it arrives. */
 
 import { JsonSplitter, type Nesting } from "../../bytes/json-splitter.ts";
-import { ApiError } from "../../cluster/errors.ts";
+import { ApiError } from "../../cluster/base/errors.ts";
 
 /** A line or a value, with its number from 1 on. */
 export interface TextPart {

@@ -1,7 +1,7 @@
 /** Compares the keys of a group with the entries that an import or a restore wrote. */
 
 import { equalBytes } from "../../bytes/compare.ts";
-import { ApiError, ignoring } from "../../cluster/errors.ts";
+import { ApiError, ignoring } from "../../cluster/base/errors.ts";
 import { type FoundLease, readLeases } from "../../cluster/store/past-lifetimes.ts";
 import type { StoreClient } from "../../cluster/store/store.ts";
 import { maxGetKeys } from "../../kv/limits.ts";

@@ -1,6 +1,6 @@
 /** Raises the revisions of a group above those of the export or the dump of etcd that an administrator imports. */
 
-import { ignoring } from "../../cluster/errors.ts";
+import { ignoring } from "../../cluster/base/errors.ts";
 import type { StoreClient } from "../../cluster/store/store.ts";
 import { backUpPendingChanges } from "../restore/pending-changes.ts";
 import { isUnused, raiseRevision } from "../restore/succession.ts";

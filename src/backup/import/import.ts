@@ -3,13 +3,13 @@
 import { equalBytes } from "../../bytes/compare.ts";
 import { sha256 } from "../../bytes/digest.ts";
 import { ByteWriter } from "../../bytes/records.ts";
-import type { ClusterClient, NodeAnswer } from "../../cluster/cluster-client.ts";
+import type { ClusterClient, NodeAnswer } from "../../cluster/client/cluster-client.ts";
 import { covers } from "../../cluster/access/access.ts";
-import { ApiError } from "../../cluster/errors.ts";
+import { ApiError } from "../../cluster/base/errors.ts";
 import type { Position } from "../../cluster/routing/transport/node-call.ts";
-import { emptyTxn, type IdempotencyKey, nameOfWrite } from "../../cluster/store/idempotency.ts";
+import { emptyTxn, type IdempotencyKey, nameOfWrite } from "../../cluster/base/idempotency.ts";
 import { outcomeIn, StoreClient } from "../../cluster/store/store.ts";
-import type { Target } from "../../cluster/target.ts";
+import type { Target } from "../../cluster/access/target.ts";
 import { encodeCommand } from "../../kv/command-codec.ts";
 import { maxGetKeys, maxIdempotencyKeyLength, maxKeyBytes } from "../../kv/limits.ts";
 import type { CommandResult, Compare, Operation, OperationResult } from "../../kv/model.ts";

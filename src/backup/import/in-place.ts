@@ -1,6 +1,6 @@
 /** Compares the keys of a group with the entries that were saved from them. */
 
-import { tryQuery } from "../../cluster/compat.ts";
+import { tryQuery } from "../../cluster/base/compat/unsupported.ts";
 import type { StoreClient } from "../../cluster/store/store.ts";
 import { type Item, type LeaseId, noLease } from "../../kv/model.ts";
 import { mapInLanes } from "../../support/lanes.ts";

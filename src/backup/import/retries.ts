@@ -1,7 +1,7 @@
 /** Sends commands again until each has a result. */
 
-import type { NodeAnswer } from "../../cluster/cluster-client.ts";
-import { ApiError, notUnderstood } from "../../cluster/errors.ts";
+import type { NodeAnswer } from "../../cluster/client/cluster-client.ts";
+import { ApiError, notUnderstood } from "../../cluster/base/errors.ts";
 import { Backoff, Deadline } from "../../support/time.ts";
 
 /** The attempts end after this long without a success. An election around the world takes half a minute. */

@@ -1,7 +1,7 @@
 /** Carries out the plan of a restore. */
 
-import { ignoring } from "../../cluster/errors.ts";
-import { directoryPrefix, GroupDirectory } from "../../cluster/groups/directory.ts";
+import { ignoring } from "../../cluster/base/errors.ts";
+import { directoryPrefix, GroupDirectory } from "../../cluster/system/groups/directory.ts";
 import type { StoreClient } from "../../cluster/store/store.ts";
 import { systemGroup } from "../../env.ts";
 import type { Archive, Restored } from "../archive/archive.ts";

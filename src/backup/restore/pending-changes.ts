@@ -1,6 +1,6 @@
 /** Backs up the changes of a group around a restore, whose writes can displace its history. */
 
-import { ApiError } from "../../cluster/errors.ts";
+import { ApiError } from "../../cluster/base/errors.ts";
 import type { StoreClient } from "../../cluster/store/store.ts";
 import type { Archive } from "../archive/archive.ts";
 import { withoutLaterDeployments } from "../archive/deployment.ts";

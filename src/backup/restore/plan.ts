@@ -1,13 +1,13 @@
 /** Decides which state a restore writes, and whether it continues an earlier attempt. */
 
-import type { ClusterClient } from "../../cluster/cluster-client.ts";
-import { ApiError, groupDeleted, ignoring } from "../../cluster/errors.ts";
-import { GroupDirectory } from "../../cluster/groups/directory.ts";
-import { stageOf } from "../../cluster/groups/reconciliation.ts";
-import type { Found } from "../../cluster/store/answers.ts";
-import { type IdempotencyKey, nameOfWrite } from "../../cluster/store/idempotency.ts";
+import type { ClusterClient } from "../../cluster/client/cluster-client.ts";
+import { ApiError, groupDeleted, ignoring } from "../../cluster/base/errors.ts";
+import { GroupDirectory } from "../../cluster/system/groups/directory.ts";
+import { stageOf } from "../../cluster/system/groups/reconciliation.ts";
+import type { Found } from "../../cluster/base/answers.ts";
+import { type IdempotencyKey, nameOfWrite } from "../../cluster/base/idempotency.ts";
 import { StoreClient } from "../../cluster/store/store.ts";
-import { type Target, within } from "../../cluster/target.ts";
+import { type Target, within } from "../../cluster/access/target.ts";
 import { idempotencyWindowMs } from "../../kv/limits.ts";
 import type { Archive, Restored } from "../archive/archive.ts";
 import type { Moment } from "../archive/backup.ts";

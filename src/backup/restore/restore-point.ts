@@ -1,6 +1,6 @@
 /** Finds the state in an archive that a revision or a time names. */
 
-import { ApiError } from "../../cluster/errors.ts";
+import { ApiError } from "../../cluster/base/errors.ts";
 import type { Archive } from "../archive/archive.ts";
 import { type Backup, type Changes, lagGrowthMs, lastOf, lastReading, type Moment } from "../archive/backup.ts";
 

@@ -1,14 +1,14 @@
 /** Writes a state from an archive to a group, and compares the group with it. */
 
 import { equalBytes } from "../../bytes/compare.ts";
-import { ApiError } from "../../cluster/errors.ts";
+import { ApiError } from "../../cluster/base/errors.ts";
 import type { Position } from "../../cluster/routing/transport/node-call.ts";
 import type { StoreClient } from "../../cluster/store/store.ts";
 import { maxGetKeys } from "../../kv/limits.ts";
 import type { Item, LeaseId, TxnOperation } from "../../kv/model.ts";
 import { deleteOperation, oneKey, single } from "../../kv/operations.ts";
 import { bytesFromLatin1, type KeyText, latin1FromBytes } from "../../kv/store/mvcc/key-text.ts";
-import { emptyTxn, type IdempotencyKey } from "../../cluster/store/idempotency.ts";
+import { emptyTxn, type IdempotencyKey } from "../../cluster/base/idempotency.ts";
 import type { Archive, Restored } from "../archive/archive.ts";
 import type { BackupState, Selection } from "./backup-state.ts";
 import { Comparison, contentOf, type Expected } from "../import/comparison.ts";

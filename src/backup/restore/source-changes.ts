@@ -1,7 +1,7 @@
 /** Finds out whether the source of a restore has changes that its backup lacks. */
 
-import { ignoring } from "../../cluster/errors.ts";
-import type { Found } from "../../cluster/store/answers.ts";
+import { ignoring } from "../../cluster/base/errors.ts";
+import type { Found } from "../../cluster/base/answers.ts";
 import type { StoreClient } from "../../cluster/store/store.ts";
 import { companionPrefixes } from "../../kv/companions.ts";
 import { isOfOtherDeployment } from "../archive/deployment.ts";

@@ -1,12 +1,12 @@
 /** Prepares a group to replace another one. */
 
-import type { ClusterClient } from "../../cluster/cluster-client.ts";
-import { isUnsupportedCommand } from "../../cluster/compat.ts";
-import { placeGroup } from "../../cluster/groups/creation.ts";
-import { SentWrites } from "../../cluster/sent-writes.ts";
-import type { Found } from "../../cluster/store/answers.ts";
+import type { ClusterClient } from "../../cluster/client/cluster-client.ts";
+import { isUnsupportedCommand } from "../../cluster/base/compat/unsupported.ts";
+import { placeGroup } from "../../cluster/system/groups/creation.ts";
+import { SentWrites } from "../../cluster/client/sent-writes.ts";
+import type { Found } from "../../cluster/base/answers.ts";
 import { outcomeOf } from "../../cluster/store/store.ts";
-import type { Target } from "../../cluster/target.ts";
+import type { Target } from "../../cluster/access/target.ts";
 import { encodeCommand } from "../../kv/command-codec.ts";
 import { maxRaisedRevision } from "../../kv/limits.ts";
 import { internalPath, type MemberSpecification, type NodeStatus } from "../../protocol/calls.ts";

@@ -1,13 +1,13 @@
 /** Keeps a restore or an import of the system group from undoing the deletion or the creation of a group. */
 
-import type { ClusterClient } from "../../cluster/cluster-client.ts";
-import { ApiError } from "../../cluster/errors.ts";
-import { addToEntries, directoryPrefix, type GroupEntry } from "../../cluster/groups/directory.ts";
-import { readLife, reconcile, stageOf } from "../../cluster/groups/reconciliation.ts";
+import type { ClusterClient } from "../../cluster/client/cluster-client.ts";
+import { ApiError } from "../../cluster/base/errors.ts";
+import { addToEntries, directoryPrefix, type GroupEntry } from "../../cluster/system/groups/directory.ts";
+import { readLife, reconcile, stageOf } from "../../cluster/system/groups/reconciliation.ts";
 import type { StoreClient } from "../../cluster/store/store.ts";
-import { defaultGroup, type Target } from "../../cluster/target.ts";
-import { decodeRecord, tokenPrefix, type TokenRecord, withoutGroup } from "../../cluster/tokens/token-store.ts";
-import { usersKey } from "../../cluster/users/record.ts";
+import { defaultGroup, type Target } from "../../cluster/access/target.ts";
+import { decodeRecord, tokenPrefix, type TokenRecord, withoutGroup } from "../../cluster/system/tokens/token-store.ts";
+import { usersKey } from "../../cluster/system/users/record.ts";
 import { isIdentifier, systemGroup } from "../../env.ts";
 import type { Compare } from "../../kv/model.ts";
 import { keysWithPrefix, oneKey } from "../../kv/operations.ts";

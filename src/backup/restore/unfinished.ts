@@ -1,6 +1,6 @@
 /** Remembers a restore that replaces a lost group, so that a backup of its partial result does not take the place of its source. */
 
-import { ignoring } from "../../cluster/errors.ts";
+import { ignoring } from "../../cluster/base/errors.ts";
 import type { Env } from "../../env.ts";
 import { idempotencyWindowMs } from "../../kv/limits.ts";
 import type { Archive, Restored } from "../archive/archive.ts";

@@ -3,13 +3,13 @@
 import type { GroupRequest } from "../../api/group-request.ts";
 import { jsonResponse } from "../../api/respond.ts";
 import { type Resource, resource } from "../../api/routes/resource.ts";
-import type { GroupRegistrar } from "../../cluster/groups/registrar.ts";
+import type { GroupRegistrar } from "../../cluster/system/groups/registrar.ts";
 import { backupMade, noteBackups } from "../../cluster/health/backup-age.ts";
 import { isWhole } from "../archive/archive.ts";
 import { type Backup, lastOf } from "../archive/backup.ts";
 import { withArchiveMemory } from "../archive-memory.ts";
 import { permittedArchive } from "../archive/open-archive.ts";
-import { readBackupPlan } from "../../cluster/backup-plan.ts";
+import { readBackupPlan } from "../../cluster/base/backup-plan.ts";
 import { readUnfinished, unfinishedWarning } from "../restore/unfinished.ts";
 import { restoreGroup } from "./restore-route.ts";
 import { backUp, backupTimeoutMs } from "../archive/schedule.ts";

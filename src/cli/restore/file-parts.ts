@@ -6,7 +6,7 @@ import { exportFormat, ExportWriter } from "../../backup/format/export-writer.ts
 import { compareBytes } from "../../bytes/compare.ts";
 import { unicodeOf } from "../../bytes/unicode.ts";
 import { type ImportResult, RaftError } from "../../client/index.ts";
-import { ApiError } from "../../cluster/errors.ts";
+import { ApiError } from "../../cluster/base/errors.ts";
 import type { RestoreFlags } from "../commands/backup-file.ts";
 import { withOptions } from "../connection.ts";
 import { contentBytesOf } from "../grpc/snapshot-file.ts";

@@ -11,10 +11,10 @@ import { bytesFromLatin1, keyRange, latin1FromBytes } from "../../kv/store/mvcc/
 import { internalPath } from "../../protocol/calls.ts";
 import { callerHeader } from "../../protocol/stream.ts";
 import type { Slot, Slots } from "../../support/slots.ts";
-import { ApiError, groupDeleted, type Sentence, spell } from "../errors.ts";
-import { logAccess } from "./log.ts";
+import { ApiError, groupDeleted, type Sentence, spell } from "../base/errors.ts";
+import { logAccess } from "../base/log.ts";
 import { coversRange, memoryOfRights, type Ranges, type RightsMemory } from "./ranges.ts";
-import { isTokenId } from "../tokens/secret.ts";
+import { isTokenId } from "./secret.ts";
 
 /** A `reader` changes nothing. An `admin` also changes members and deletes history. */
 export const roles = ["reader", "writer", "admin"] as const;

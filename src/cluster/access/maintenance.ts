@@ -1,7 +1,7 @@
 /** `RAFT_MAINTENANCE`, which keeps applications out while an operator restores or moves a deployment. */
 
 import type { Env } from "../../env.ts";
-import { ApiError } from "../errors.ts";
+import { ApiError } from "../base/errors.ts";
 
 type Variables = Pick<Env, "RAFT_MAINTENANCE">;
 

@@ -2,7 +2,7 @@
 
 import type { Origin } from "../../kv/model.ts";
 import { fitsSessionId } from "../../kv/session-id.ts";
-import { digestOf } from "../tokens/secret.ts";
+import { digestOf } from "./secret.ts";
 
 /** The author, or its digest if the id of a session would cut it. */
 export async function sessionOwnerOf({ author }: Origin): Promise<string> {

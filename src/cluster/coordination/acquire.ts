@@ -5,7 +5,7 @@ import { equalBytes } from "../../bytes/compare.ts";
 import type { LeaseId } from "../../kv/model.ts";
 import type { Slot } from "../../support/slots.ts";
 import { pause } from "../../support/time.ts";
-import { type ApiError, hasCode, storeRefusal } from "../errors.ts";
+import { type ApiError, hasCode, storeRefusal } from "../base/errors.ts";
 import type { Position } from "../routing/transport/node-call.ts";
 import type { StoreClient } from "../store/store.ts";
 import { enterWatch } from "../watch/store-watch.ts";

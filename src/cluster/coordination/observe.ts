@@ -4,7 +4,7 @@ import { equalBytes } from "../../bytes/compare.ts";
 import type { Item, WatchEvent } from "../../kv/model.ts";
 import { answerCopies, isolate } from "../../support/memory.ts";
 import { pause } from "../../support/time.ts";
-import { ApiError, hasCode } from "../errors.ts";
+import { ApiError, hasCode } from "../base/errors.ts";
 import { memoryOfEvents } from "../watch/event-memory.ts";
 import { enterWatch, openWatch, type StoreWatch } from "../watch/store-watch.ts";
 import { waiterOf, type QueueMoment, type Waiter, type WaitQueue } from "./wait-queue.ts";

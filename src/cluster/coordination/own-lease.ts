@@ -8,7 +8,7 @@ import { waiterMarginMs } from "../../kv/limits.ts";
 import { isolate } from "../../support/memory.ts";
 import { Deadline } from "../../support/time.ts";
 import { authorized } from "../access/access.ts";
-import { hasCode } from "../errors.ts";
+import { hasCode } from "../base/errors.ts";
 import type { Waiter, WaitQueue } from "./wait-queue.ts";
 
 /** How often a lease is renewed within its TTL. */

@@ -11,8 +11,8 @@ import type { Compare, LeaseId, Operation, TxnOperation } from "../../kv/model.t
 import { keyHas, oneKey, putOperation, rangeOperation } from "../../kv/operations.ts";
 import { decodeResult } from "../../kv/result-codec.ts";
 import { pause } from "../../support/time.ts";
-import { ApiError, notUnderstood } from "../errors.ts";
-import { type IdempotencyKey, nameOfWrite } from "../store/idempotency.ts";
+import { ApiError, notUnderstood } from "../base/errors.ts";
+import { type IdempotencyKey, nameOfWrite } from "../base/idempotency.ts";
 import { encodeWrite, isRefusal, outcomeIn, type StoreOutcome } from "../store/store.ts";
 import { enterWatch } from "../watch/store-watch.ts";
 import { isRankOf, untilAdmitted, untilFirst } from "./turn.ts";

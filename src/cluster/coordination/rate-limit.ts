@@ -9,14 +9,14 @@ import { mayWrite } from "../../settings/format.ts";
 import { Deadline } from "../../support/time.ts";
 import { authorized } from "../access/access.ts";
 import { permitLimit } from "../access/guard.ts";
-import type { ClusterClient } from "../cluster-client.ts";
-import { isUnsupported } from "../compat.ts";
-import { ApiError } from "../errors.ts";
+import type { ClusterClient } from "../client/cluster-client.ts";
+import { isUnsupported } from "../base/compat/unsupported.ts";
+import { ApiError } from "../base/errors.ts";
 import type { Position } from "../routing/transport/node-call.ts";
-import { emptyTxn, fingerprintOf, type IdempotencyKey, nameOfWrite } from "../store/idempotency.ts";
+import { emptyTxn, fingerprintOf, type IdempotencyKey, nameOfWrite } from "../base/idempotency.ts";
 import { isRefusal, outcomeIn, type StoreClient, type StoreOutcome } from "../store/store.ts";
 import { FullWindows, type SeenWindow } from "./full-windows.ts";
-import { increment, readWindow, stepOf, usesAfter } from "./limit-steps.ts";
+import { increment, readWindow, stepOf, usesAfter } from "./compat/limit-steps.ts";
 
 export interface Decision {
   readonly allowed: boolean;

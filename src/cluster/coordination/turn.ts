@@ -4,7 +4,7 @@ import { equalBytes } from "../../bytes/compare.ts";
 import type { KeySpan, WatchEvent } from "../../kv/model.ts";
 import { oneKey } from "../../kv/operations.ts";
 import { pause } from "../../support/time.ts";
-import { ApiError, ignoring } from "../errors.ts";
+import { ApiError, ignoring } from "../base/errors.ts";
 import { openWatch, type StoreWatch } from "../watch/store-watch.ts";
 import type { OwnLease } from "./own-lease.ts";
 import type { QueueMoment, Rank, Waiter, WaitQueue } from "./wait-queue.ts";

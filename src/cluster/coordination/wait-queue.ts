@@ -8,8 +8,8 @@
 import { equalBytes } from "../../bytes/compare.ts";
 import { concatenate } from "../../bytes/records.ts";
 import { type Access, covers } from "../access/access.ts";
-import { tryQuery } from "../compat.ts";
-import { ApiError, inDoubt } from "../errors.ts";
+import { tryQuery } from "../base/compat/unsupported.ts";
+import { ApiError, inDoubt } from "../base/errors.ts";
 import type {
   Compare,
   Item,
@@ -26,7 +26,7 @@ import { pause } from "../../support/time.ts";
 import { deleteOperation, keyHas, oneKey, putOperation, rangeOperation, single } from "../../kv/operations.ts";
 import type { Position } from "../routing/transport/node-call.ts";
 import { exactlyOnce, type Repetition, StoreClient, type StoreOutcome } from "../store/store.ts";
-import { defaultTimeoutMs } from "../target.ts";
+import { defaultTimeoutMs } from "../access/target.ts";
 
 /** A waiter in the queue. The waiter with the lowest token is first: it holds the lock, or leads. */
 export interface Waiter {

@@ -6,9 +6,9 @@ import type { Compare, Operation, TxnOperation, TxnResult } from "../../kv/model
 import { deleteOperation, keyHas, oneKey, putOperation, rangeOperation, single } from "../../kv/operations.ts";
 import { splitByCount } from "../../support/split.ts";
 import { Deadline } from "../../support/time.ts";
-import { ApiError, ignoring, returning } from "../errors.ts";
+import { ApiError, ignoring, returning } from "../base/errors.ts";
 import { permitReads } from "../access/guard.ts";
-import { emptyTxn, fingerprintOf, type IdempotencyKey } from "../store/idempotency.ts";
+import { emptyTxn, fingerprintOf, type IdempotencyKey } from "../base/idempotency.ts";
 import { leftMsAt, readLeases, readTimeMs } from "../store/past-lifetimes.ts";
 import type { StoreClient, StoreOutcome } from "../store/store.ts";
 import {

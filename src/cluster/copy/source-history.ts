@@ -4,8 +4,8 @@ import { minStoreBytes, readHistoryLimit, retentionOf } from "../../env.ts";
 import { maxPageItems } from "../../kv/limits.ts";
 import { keysWithPrefix, listQuery, rangeOperation } from "../../kv/operations.ts";
 import { fullAt, shortAt } from "../../protocol/calls.ts";
-import { ApiError } from "../errors.ts";
-import { reportGroup } from "../node-status.ts";
+import { ApiError } from "../base/errors.ts";
+import { reportGroup } from "../members/node-status.ts";
 import type { StoreClient } from "../store/store.ts";
 import { type Copy, maxCopiedKeys, maxPageBytes, pageBytesOf, type TimedStore } from "./plan.ts";
 

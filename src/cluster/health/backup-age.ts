@@ -4,11 +4,11 @@ import { groupsNamed } from "../../client/partition-name.ts";
 import type { Env } from "../../env.ts";
 import { epochOf } from "../../protocol/membership.ts";
 import { formatDuration } from "../../support/format.ts";
-import { isPlanned, readBackupPlan } from "../backup-plan.ts";
-import { ApiError } from "../errors.ts";
-import { type GroupReport, maxStatusMs } from "../node-status.ts";
+import { isPlanned, readBackupPlan } from "../base/backup-plan.ts";
+import { ApiError } from "../base/errors.ts";
+import { type GroupReport, maxStatusMs } from "../members/node-status.ts";
 import { type Finding, finding } from "./findings.ts";
-import { askMonitor } from "./monitor.ts";
+import { askMonitor } from "../base/monitor.ts";
 
 export interface BackupNote {
   /** When the bucket was last known to have the present state of the group with this epoch. */

@@ -3,8 +3,8 @@
 import { type Env, hasStore } from "../../env.ts";
 import { mayWrite } from "../../settings/format.ts";
 import { formatDuration, plural } from "../../support/format.ts";
-import { isPlanned, readBackupPlan } from "../backup-plan.ts";
-import { ApiError, returning } from "../errors.ts";
+import { isPlanned, readBackupPlan } from "../base/backup-plan.ts";
+import { ApiError, returning } from "../base/errors.ts";
 import { boundClasses, hasObjects, type ObjectClass } from "../objects/classes.ts";
 import { leftBehind } from "../objects/predecessors.ts";
 import { maxBackupAgeMs } from "./backup-age.ts";

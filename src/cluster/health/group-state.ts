@@ -1,7 +1,7 @@
 /** The state of a group and its nodes, in the form of `GET /cluster`. */
 
 import type { Divergence, MemberRole, NodeStatus } from "../../protocol/calls.ts";
-import type { GroupReport, MemberReport } from "../node-status.ts";
+import type { GroupReport, MemberReport } from "../members/node-status.ts";
 
 /** The fields that the findings read. Only a reachable node has those after `reason`. */
 export interface NodeState {

@@ -7,7 +7,7 @@ import { readFormat } from "../../settings/format.ts";
 import { settingError, type Warn } from "../../settings/mistakes.ts";
 import { defaultProfile, deployedProtocol, profiles, readTiming } from "../../settings/timing.ts";
 import { maintenanceOf } from "../access/maintenance.ts";
-import { readBackupPlan } from "../backup-plan.ts";
+import { readBackupPlan } from "../base/backup-plan.ts";
 import { type Finding, finding } from "./findings.ts";
 
 type Variables = Omit<settings.Env, "RAFT_NODE">;

@@ -8,12 +8,12 @@ import { maxIdleAgeMs } from "../../protocol/monitor.ts";
 import { versionOf } from "../../protocol/version.ts";
 import { plural } from "../../support/format.ts";
 import { Deadline, pause } from "../../support/time.ts";
-import type { ClusterClient } from "../cluster-client.ts";
-import { ApiError, ignoring, returning } from "../errors.ts";
-import { directoryKey } from "../groups/known-groups.ts";
-import { type GroupReport, maxStatusMs, reportGroup } from "../node-status.ts";
+import type { ClusterClient } from "../client/cluster-client.ts";
+import { ApiError, ignoring, returning } from "../base/errors.ts";
+import { directoryKey } from "../members/known-groups.ts";
+import { type GroupReport, maxStatusMs, reportGroup } from "../members/node-status.ts";
 import { StoreClient } from "../store/store.ts";
-import { defaultGroup, groupTarget, systemTarget, type Target } from "../target.ts";
+import { defaultGroup, groupTarget, systemTarget, type Target } from "../access/target.ts";
 import {
   type BackupNote,
   type BackupState,
@@ -25,7 +25,7 @@ import {
 import { type Cost, costOf, type GroupUsage, usageOf } from "./cost.ts";
 import { type Finding, finding, type Health, healthOf, withFindings } from "./findings.ts";
 import { groupStateOf, type NodeState } from "./group-state.ts";
-import { askMonitor } from "./monitor.ts";
+import { askMonitor } from "../base/monitor.ts";
 import { settingFindings } from "./setting-warnings.ts";
 import { classFindings } from "./class-findings.ts";
 

@@ -1,7 +1,7 @@
 /** Finds the replicated classes of a Worker by the names of their bindings. */
 
 import { type Env, isNamespace } from "../../env.ts";
-import { listBucket, putShared } from "../bucket.ts";
+import { listBucket, putShared } from "../base/bucket.ts";
 import { objectsFolder, Registry } from "./registry.ts";
 
 export interface ObjectClass {

@@ -1,6 +1,6 @@
 /** The keys by which the bucket of the backups knows the objects of one replicated class (docs/internals/object-backups.md). */
 
-import { callBucket, listBucket, putShared } from "../bucket.ts";
+import { callBucket, listBucket, putShared } from "../base/bucket.ts";
 
 export const objectsFolder = "_objects/";
 export const backupReasons = ["plan", "manual", "before_restore"] as const;

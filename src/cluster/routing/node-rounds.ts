@@ -2,7 +2,7 @@
 
 import type { MemberSpecification } from "../../protocol/calls.ts";
 import { Deadline } from "../../support/time.ts";
-import type { Target } from "../target.ts";
+import type { Target } from "../access/target.ts";
 import { promptMs } from "./health/node-health.ts";
 import { maySearch } from "./inquiries.ts";
 import type { LeaderSearch } from "./leader-search.ts";

@@ -9,7 +9,7 @@
 import { equalBytes } from "../../bytes/compare.ts";
 import { internalPath } from "../../protocol/calls.ts";
 import { decodeVoterAnswer, type VoterAnswer, votersDiffer } from "../../protocol/quorum-read.ts";
-import type { Target } from "../target.ts";
+import type { Target } from "../access/target.ts";
 import { isVoter, walkMembers } from "./health/member-walk.ts";
 import { maySearch } from "./inquiries.ts";
 import { nodeCall, type NodeClient } from "./node-client.ts";

@@ -10,7 +10,7 @@ import { encodeBase64Url } from "../../bytes/base64.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
 import { mayRememberData } from "../../support/known-data.ts";
 import { Deadline } from "../../support/time.ts";
-import { countdown, type Target, within } from "../target.ts";
+import { countdown, type Target, within } from "../access/target.ts";
 import type { NodeClient } from "./node-client.ts";
 import { type CachedRead, copyOf, ReadCache } from "./read-cache.ts";
 import { firstDiscoveryMs } from "./retry-policy.ts";

@@ -2,7 +2,7 @@
 
 import type { Refusal, RefusalCode } from "../../protocol/calls.ts";
 import { isAccountLimit, platformRefusalOf } from "../../protocol/platform-refusals.ts";
-import { type ErrorCode, isMembershipRefusal, sentenceOf } from "../errors.ts";
+import { type ErrorCode, isMembershipRefusal, sentenceOf } from "../base/errors.ts";
 
 /** The reason for a failed attempt that may be retried. */
 export type Failure = "no_leader" | "timeout" | "unavailable" | "group_deleted" | "overloaded";

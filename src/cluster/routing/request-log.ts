@@ -10,9 +10,9 @@ import {
   type Troubles,
 } from "../../protocol/monitor.ts";
 import { pause } from "../../support/time.ts";
-import { logAccess } from "../access/log.ts";
-import { ApiError, type ErrorCode } from "../errors.ts";
-import type { Target } from "../target.ts";
+import { logAccess } from "../base/log.ts";
+import { ApiError, type ErrorCode } from "../base/errors.ts";
+import type { Target } from "../access/target.ts";
 import { type RequestTrace, withRegion } from "./request-trace.ts";
 
 /** A write from the far side of the world takes half as long. */

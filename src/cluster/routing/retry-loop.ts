@@ -5,8 +5,8 @@ import { type Consistency, internalPath, type MemberSpecification } from "../../
 import type { RequestLine } from "../../protocol/monitor.ts";
 import { routesWith } from "../../settings/timing.ts";
 import { Backoff, Deadline, pause } from "../../support/time.ts";
-import { ApiError, type ErrorCode, type ErrorDetails, rateExceeded, type Terms } from "../errors.ts";
-import type { Target } from "../target.ts";
+import { ApiError, type ErrorCode, type ErrorDetails, rateExceeded, type Terms } from "../base/errors.ts";
+import type { Target } from "../access/target.ts";
 import { Attempts } from "./attempts.ts";
 import type { GroupView } from "./group-view.ts";
 import { LeaderMonitor } from "./health/leader-monitor.ts";

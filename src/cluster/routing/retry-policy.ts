@@ -4,7 +4,7 @@ import { isLaterFormat, laterFormat, laterFormatAdvice } from "../../bytes/later
 import { internalPath, maxAttemptMs, type MemberSpecification } from "../../protocol/calls.ts";
 import type { PlatformRefusal } from "../../protocol/platform-refusals.ts";
 import { isSettingError } from "../../settings/mistakes.ts";
-import { sentenceOf } from "../errors.ts";
+import { sentenceOf } from "../base/errors.ts";
 import { type Failure, type FinalError, handlingOf, overloadError, reasonOf } from "./refusals.ts";
 import { isOverloaded, type NodeCall, type Position, type Unserved } from "./transport/node-call.ts";
 

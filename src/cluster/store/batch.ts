@@ -6,9 +6,9 @@ import { decodeAnswer, encodeQuery } from "../../kv/query-codec.ts";
 import { decodeResult } from "../../kv/result-codec.ts";
 import { maxBatchAnswerBytes } from "../../protocol/batch.ts";
 import { mapYielding } from "../../support/time.ts";
-import type { ClusterClient, NodeAnswer } from "../cluster-client.ts";
-import { isUnsupported } from "../compat.ts";
-import { ApiError, type ErrorCode, hasCode, inDoubt, notUnderstood } from "../errors.ts";
+import type { ClusterClient, NodeAnswer } from "../client/cluster-client.ts";
+import { isUnsupported } from "../base/compat/unsupported.ts";
+import { ApiError, type ErrorCode, hasCode, inDoubt, notUnderstood } from "../base/errors.ts";
 import { permitReads } from "../access/guard.ts";
 import {
   encodeKeyCheck,
@@ -17,9 +17,9 @@ import {
   isProbeResult,
   type LineMarks,
   maxFirstLineBytes,
-} from "./idempotency.ts";
+} from "../base/idempotency.ts";
 import { buildAt, encodeWrite, isRefusal, outcomeIn, type StoreOutcome } from "./store.ts";
-import { countdown, type Target } from "../target.ts";
+import { countdown, type Target } from "../access/target.ts";
 
 /** A full store answers a repeated command of this size. It may refuse a longer one although it has decided it. */
 const shortCommandBytes = 4096;

@@ -2,9 +2,9 @@
 
 import type { RangeOperation } from "../../kv/model.ts";
 import { Deadline } from "../../support/time.ts";
-import { ApiError } from "../errors.ts";
+import { ApiError } from "../base/errors.ts";
 import { failureMessages } from "../routing/refusals.ts";
-import type { Found } from "./answers.ts";
+import type { Found } from "../base/answers.ts";
 import type { StoreClient } from "./store.ts";
 
 /** As it was read, and in a command with its fingerprint. */

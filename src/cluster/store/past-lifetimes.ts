@@ -3,9 +3,9 @@
 import { type Item, type KeyAtRevision, type LeaseId, type LeaseTerms, noLease } from "../../kv/model.ts";
 import { splitByCount } from "../../support/split.ts";
 import { mapInLanes } from "../../support/lanes.ts";
-import { tryQuery } from "../compat.ts";
-import { hasCode } from "../errors.ts";
-import { type Ask, foundIn } from "./answers.ts";
+import { tryQuery } from "../base/compat/unsupported.ts";
+import { hasCode } from "../base/errors.ts";
+import { type Ask, foundIn } from "../base/answers.ts";
 import type { StoreClient } from "./store.ts";
 
 /** Nodes before 0.3.0 do not say whether a lease with one key is its own, or a granted one. */

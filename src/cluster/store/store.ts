@@ -24,12 +24,12 @@ import { decodeResult } from "../../kv/result-codec.ts";
 import { shownTxn } from "../../kv/shown-results.ts";
 import type { Consistency, ReadBounds } from "../../protocol/calls.ts";
 import { Deadline } from "../../support/time.ts";
-import type { ClusterClient, NodeAnswer } from "../cluster-client.ts";
-import { isUnsupportedCommand, isUnsupportedQuery, tryQuery } from "../compat.ts";
-import { ApiError, inDoubt, notUnderstood, storeRefusal } from "../errors.ts";
+import type { ClusterClient, NodeAnswer } from "../client/cluster-client.ts";
+import { isUnsupportedCommand, isUnsupportedQuery, tryQuery } from "../base/compat/unsupported.ts";
+import { ApiError, inDoubt, notUnderstood, storeRefusal } from "../base/errors.ts";
 import { permitReads, sparedKeys } from "../access/guard.ts";
 import type { Position } from "../routing/transport/node-call.ts";
-import { type AnswerKind, type Found, foundIn } from "./answers.ts";
+import { type AnswerKind, type Found, foundIn } from "../base/answers.ts";
 import {
   encodeKeyCheck,
   encodeProbe,
@@ -38,9 +38,9 @@ import {
   isProbeResult,
   keyOfRead,
   nameOfWrite,
-} from "./idempotency.ts";
+} from "../base/idempotency.ts";
 import { drawLeaseId } from "./lease-id.ts";
-import type { Target } from "../target.ts";
+import type { Target } from "../access/target.ts";
 
 type ResultKind = CommandResult["status"];
 

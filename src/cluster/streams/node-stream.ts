@@ -5,7 +5,7 @@ import { encodeBase64Url } from "../../bytes/base64.ts";
 import { smallBytes } from "../../support/memory.ts";
 import { pause } from "../../support/time.ts";
 import { fetchNode, type NodeRequest } from "../routing/transport/node-fetch.ts";
-import { type ChunkReader, chunkReader } from "./chunk-reader.ts";
+import { type ChunkReader, chunkReader } from "../routing/transport/chunk-reader.ts";
 import {
   maxMessageBytes,
   type NodeCall,

@@ -5,9 +5,9 @@ import type { Slot } from "../../support/slots.ts";
 import { Backoff } from "../../support/time.ts";
 import { authorized } from "../access/access.ts";
 import { permitWatch } from "../access/guard.ts";
-import { ApiError } from "../errors.ts";
+import { ApiError } from "../base/errors.ts";
 import type { Opened, Position } from "../routing/transport/node-call.ts";
-import type { Target } from "../target.ts";
+import type { Target } from "../access/target.ts";
 import type { Admit, NodeStream } from "./node-stream.ts";
 
 /** A subscription to the messages of the state machine. */

@@ -7,14 +7,14 @@ import { promptProgressMs } from "../../kv/watch/watch-limits.ts";
 import { answerCopies, isolate, type Share, watchBytesFor } from "../../support/memory.ts";
 import type { Slot } from "../../support/slots.ts";
 import { pause } from "../../support/time.ts";
-import type { ClusterClient, MessageStream } from "../cluster-client.ts";
+import type { ClusterClient, MessageStream } from "../client/cluster-client.ts";
 import type { SubscribeOptions } from "../streams/subscription.ts";
 import { enterAs } from "../access/access.ts";
-import { ApiError, notUnderstood, storeRefusal } from "../errors.ts";
+import { ApiError, notUnderstood, storeRefusal } from "../base/errors.ts";
 import type { Position } from "../routing/transport/node-call.ts";
 import type { ReadOptions } from "../store/store.ts";
 import type { Admit } from "../streams/node-stream.ts";
-import type { Target } from "../target.ts";
+import type { Target } from "../access/target.ts";
 import { idOf, type SeenMessage, WatchCursor, type WatchPoint } from "./watch-cursor.ts";
 
 /** The read options apply to the state at the start of the watch. */

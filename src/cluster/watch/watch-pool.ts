@@ -5,7 +5,7 @@ import type { KeySpan } from "../../kv/model.ts";
 import { allKeys } from "../../kv/operations.ts";
 import { bytesFromLatin1, endOfKeys, keyRange, type KeyRange, wholeKeyRange } from "../../kv/store/mvcc/key-text.ts";
 import { promptProgressMs } from "../../kv/watch/watch-limits.ts";
-import { ApiError } from "../errors.ts";
+import { ApiError } from "../base/errors.ts";
 import type { Position } from "../routing/transport/node-call.ts";
 import type { StoreClient } from "../store/store.ts";
 import { maxBreakMs } from "../streams/subscription.ts";

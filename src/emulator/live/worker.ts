@@ -3,8 +3,8 @@
 import { isFromFirstAdmin } from "../../api/auth/auth.ts";
 import { unauthorized } from "../../api/auth/caller.ts";
 import { errorResponse } from "../../api/respond.ts";
-import { ClusterClient } from "../../cluster/cluster-client.ts";
-import { groupTarget } from "../../cluster/target.ts";
+import { ClusterClient } from "../../cluster/client/cluster-client.ts";
+import { groupTarget } from "../../cluster/access/target.ts";
 import { type Env, isGroupName, readMembers } from "../../env.ts";
 import { mountedPaths } from "../../mount.ts";
 import { objectName } from "../../protocol/calls.ts";

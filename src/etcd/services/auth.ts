@@ -2,11 +2,11 @@
 
 import { apiToken } from "../../api/auth/auth.ts";
 import type { Access } from "../../cluster/access/access.ts";
-import { ApiError } from "../../cluster/errors.ts";
+import { ApiError } from "../../cluster/base/errors.ts";
 import { StoreClient } from "../../cluster/store/store.ts";
-import { matchesSecret, readToken } from "../../cluster/tokens/secret.ts";
-import { drawSalt } from "../../cluster/users/password.ts";
-import { accessOfUser, noUsers, rightsOfRoles, rootRole } from "../../cluster/users/record.ts";
+import { matchesSecret, readToken } from "../../cluster/access/secret.ts";
+import { drawSalt } from "../../cluster/system/users/password.ts";
+import { accessOfUser, noUsers, rightsOfRoles, rootRole } from "../../cluster/system/users/record.ts";
 import { type Call, type HeaderResponse, onlyHeader } from "../call.ts";
 import type { authenticateRequest, authenticateResponse, authStatusResponse } from "../messages.ts";
 import type { Received, Sent } from "../schema.ts";

@@ -5,8 +5,8 @@ import { readStatus } from "../../protocol/read-status.ts";
 import { isIdentifier } from "../../env.ts";
 import { internalPath, type MemberStatus, type NodeStatus } from "../../protocol/calls.ts";
 import type { ChangeRequest, RequestedChange } from "../../protocol/membership.ts";
-import { notUnderstood } from "../../cluster/errors.ts";
-import { readNewestStatus } from "../../cluster/node-status.ts";
+import { notUnderstood } from "../../cluster/base/errors.ts";
+import { readNewestStatus } from "../../cluster/members/node-status.ts";
 import { type Call, header, memberIdOf } from "../call.ts";
 import type {
   MemberMessage,

@@ -1,11 +1,11 @@
 /** etcd's Election service. */
 
-import type { Found } from "../../cluster/store/answers.ts";
+import type { Found } from "../../cluster/base/answers.ts";
 import type { Item } from "../../kv/model.ts";
 import { rangeOperation } from "../../kv/operations.ts";
 import { observe, type Observed } from "../../cluster/coordination/observe.ts";
 import { type Waiter, type QueueRank, WaitQueue } from "../../cluster/coordination/wait-queue.ts";
-import { ApiError } from "../../cluster/errors.ts";
+import { ApiError } from "../../cluster/base/errors.ts";
 import { type Call, header } from "../call.ts";
 import type {
   campaignRequest,

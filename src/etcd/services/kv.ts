@@ -1,10 +1,10 @@
 /** etcd's KV service: range, put, delete, transactions and compaction. */
 
-import { type Found, foundIn } from "../../cluster/store/answers.ts";
+import { type Found, foundIn } from "../../cluster/base/answers.ts";
 import { encodeQuery } from "../../kv/query-codec.ts";
 import type { Operation, RangeOperation } from "../../kv/model.ts";
 import { single } from "../../kv/operations.ts";
-import { ApiError, hasCode, storeRefusal } from "../../cluster/errors.ts";
+import { ApiError, hasCode, storeRefusal } from "../../cluster/base/errors.ts";
 import { type Call, header } from "../call.ts";
 import type {
   ResponseHeader,

@@ -2,9 +2,9 @@
 
 import { outOfMemory, RequestMemory } from "../../api/body/request-memory.ts";
 import { decodeParts, encodeParts } from "../../bytes/parts.ts";
-import type { Found } from "../../cluster/store/answers.ts";
+import type { Found } from "../../cluster/base/answers.ts";
 import { outcomeIn, type ReadOptions } from "../../cluster/store/store.ts";
-import { notUnderstood } from "../../cluster/errors.ts";
+import { notUnderstood } from "../../cluster/base/errors.ts";
 import { maxKeyBytes, maxPageItems, maxPageValueBytes, maxResponseBytes } from "../../kv/limits.ts";
 import type { Item, ListQuery, RangeOperation } from "../../kv/model.ts";
 import { rangeOperation, single } from "../../kv/operations.ts";

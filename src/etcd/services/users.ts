@@ -1,9 +1,9 @@
 /** The users and roles of etcd's Auth service. */
 
 import { requireRole } from "../../cluster/access/access.ts";
-import { authorOf, logAccess } from "../../cluster/access/log.ts";
-import { systemTargetFor } from "../../cluster/target.ts";
-import { hashPassword } from "../../cluster/users/password.ts";
+import { authorOf, logAccess } from "../../cluster/base/log.ts";
+import { systemTargetFor } from "../../cluster/access/target.ts";
+import { hashPassword } from "../../cluster/system/users/password.ts";
 import {
   type GroupUsers,
   maxUsersBytes,
@@ -13,9 +13,9 @@ import {
   scopeOfUser,
   type User,
   type UserRole,
-} from "../../cluster/users/record.ts";
+} from "../../cluster/system/users/record.ts";
 import { StoreClient } from "../../cluster/store/store.ts";
-import { editUsers } from "../../cluster/users/user-store.ts";
+import { editUsers } from "../../cluster/system/users/user-store.ts";
 import { maxAuthorLength, maxKeyBytes } from "../../kv/limits.ts";
 import { bytesFromLatin1, latin1FromBytes } from "../../kv/store/mvcc/key-text.ts";
 import { encodeJson } from "../../protocol/json.ts";

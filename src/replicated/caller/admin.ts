@@ -1,12 +1,12 @@
 /** The operations on a replicated object as a whole: its status, its nodes, its export and its deletion. */
 
-import { ApiError } from "../../cluster/errors.ts";
-import { foundGroup, placeGroup, refuseMoves } from "../../cluster/groups/creation.ts";
-import { deleteRegionalRecords, findNodes, readRecord } from "../../cluster/groups/deletion.ts";
+import { ApiError } from "../../cluster/base/errors.ts";
+import { foundGroup, placeGroup, refuseMoves } from "../../cluster/system/groups/creation.ts";
+import { deleteRegionalRecords, findNodes, readRecord } from "../../cluster/system/groups/deletion.ts";
 import { readStatus } from "../../protocol/read-status.ts";
-import { type MemberReport, reportGroup } from "../../cluster/node-status.ts";
-import { recoverGroup } from "../../cluster/recovery.ts";
-import type { Target } from "../../cluster/target.ts";
+import { type MemberReport, reportGroup } from "../../cluster/members/node-status.ts";
+import { recoverGroup } from "../../cluster/recovery/recovery.ts";
+import type { Target } from "../../cluster/access/target.ts";
 import { readMembers } from "../../env.ts";
 import { internalPath, type MemberSpecification, type NodeStatus } from "../../protocol/calls.ts";
 import { type DeletedRefusal, epochOf, memberRecord, recoveryConfirmation } from "../../protocol/membership.ts";

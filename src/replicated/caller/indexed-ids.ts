@@ -1,7 +1,7 @@
 /** Enters a named id in the index when a program asks for its text, so that `idFromString` finds the object later. */
 
 import { waitUntil } from "../base/runtime.ts";
-import { groupTarget } from "../../cluster/target.ts";
+import { groupTarget } from "../../cluster/access/target.ts";
 import { mayWrite } from "../../settings/format.ts";
 import { KnownData } from "../../support/known-data.ts";
 import { groupEnvironment } from "../calls/deployment.ts";

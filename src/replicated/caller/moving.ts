@@ -1,7 +1,7 @@
 /** Sends each call to the side that has the object, while a class moves (docs/internals/moves.md). */
 
-import { logAccess } from "../../cluster/access/log.ts";
-import type { Target } from "../../cluster/target.ts";
+import { logAccess } from "../../cluster/base/log.ts";
+import type { Target } from "../../cluster/access/target.ts";
 import { mayWrite } from "../../settings/format.ts";
 import { movingBack } from "../../settings/moves.ts";
 import { forgetName, nameById, requireName } from "../calls/id-index.ts";

@@ -2,7 +2,7 @@
 
 import { workerEnv } from "../base/runtime.ts";
 import { afterCall, real } from "../sandbox/deferred-calls.ts";
-import { defaultTimeoutMs, groupTarget } from "../../cluster/target.ts";
+import { defaultTimeoutMs, groupTarget } from "../../cluster/access/target.ts";
 import { groupEnvironment } from "../calls/deployment.ts";
 import { requireName } from "../calls/id-index.ts";
 import { groupOf, plainGroupOf } from "../calls/object-names.ts";

@@ -1,6 +1,6 @@
 /** Closes the WebSocket of a client when the node that holds it hangs. */
 
-import type { Target } from "../../cluster/target.ts";
+import type { Target } from "../../cluster/access/target.ts";
 import { collect } from "../calls/collect.ts";
 import { type Claim, interrupted } from "../codec/claim.ts";
 import { type Closing, lifelineHeader, reconnect, relay, unlessClosed, vanished } from "../codec/lifeline.ts";

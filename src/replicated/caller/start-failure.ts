@@ -1,7 +1,7 @@
 /** Tells a caller why the constructor of a class throws, whose nodes would otherwise merely seem unreachable. */
 
 import { Waiters } from "../../cluster/routing/waiters.ts";
-import type { Target } from "../../cluster/target.ts";
+import type { Target } from "../../cluster/access/target.ts";
 import { objectName } from "../../protocol/calls.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
 import { newerRuntimeAdvice } from "../../support/class-requirements.ts";

@@ -1,6 +1,6 @@
 /** Does for `fetch` of a wrapped class what the platform does at the caller: obeys the signal, follows redirects, builds the response. */
 
-import type { Target } from "../../cluster/target.ts";
+import type { Target } from "../../cluster/access/target.ts";
 import { internalOrigin, objectName } from "../../protocol/calls.ts";
 import { collectBody } from "../calls/collect.ts";
 import { namespaceOf } from "../calls/fan-out.ts";

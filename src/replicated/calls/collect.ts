@@ -1,8 +1,8 @@
 /** Collects the rest of a call from the node that runs it. */
 
 import { concatenate } from "../../bytes/records.ts";
-import { ApiError } from "../../cluster/errors.ts";
-import type { Target } from "../../cluster/target.ts";
+import { ApiError } from "../../cluster/base/errors.ts";
+import type { Target } from "../../cluster/access/target.ts";
 import { internalOrigin, objectName } from "../../protocol/calls.ts";
 import { type BodySource, sourceOf } from "../codec/body.ts";
 import { type CallResult, decodeResult, nameOfCall } from "../codec/call-codec.ts";

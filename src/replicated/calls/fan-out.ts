@@ -7,7 +7,7 @@
  */
 
 import { firstDiscoveryMs, maxDiscoveryMs } from "../../cluster/routing/retry-policy.ts";
-import type { Target } from "../../cluster/target.ts";
+import type { Target } from "../../cluster/access/target.ts";
 import { internalOrigin } from "../../protocol/calls.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
 import { pause, withTimeout } from "../../support/time.ts";

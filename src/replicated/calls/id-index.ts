@@ -5,7 +5,7 @@
  * ids. They exist only once a program has asked for such a text, or an object has moved in with one.
  */
 
-import { countdown, type Target } from "../../cluster/target.ts";
+import { countdown, type Target } from "../../cluster/access/target.ts";
 import type { Sql } from "../../state-machine.ts";
 import { KnownData } from "../../support/known-data.ts";
 import { Backoff, Deadline } from "../../support/time.ts";

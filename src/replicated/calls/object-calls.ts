@@ -1,8 +1,8 @@
 /** Sends commands and queries to the groups of replicated objects. */
 
-import { ClusterClient } from "../../cluster/cluster-client.ts";
-import { ApiError } from "../../cluster/errors.ts";
-import type { Target } from "../../cluster/target.ts";
+import { ClusterClient } from "../../cluster/client/cluster-client.ts";
+import { ApiError } from "../../cluster/base/errors.ts";
+import type { Target } from "../../cluster/access/target.ts";
 import {
   type Call,
   callIdBytes,

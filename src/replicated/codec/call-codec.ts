@@ -2,7 +2,7 @@
 
 import { encodeHex } from "../../bytes/digest.ts";
 import { ByteReader, ByteWriter, MalformedError } from "../../bytes/records.ts";
-import { ApiError } from "../../cluster/errors.ts";
+import { ApiError } from "../../cluster/base/errors.ts";
 import { decodeValue, encodeUpTo, encodeValue } from "./values.ts";
 
 /** The first byte of each record. */

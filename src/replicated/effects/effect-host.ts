@@ -1,6 +1,6 @@
 /** Connects the runner of effects with the group of its object. */
 
-import { groupTarget } from "../../cluster/target.ts";
+import { groupTarget } from "../../cluster/access/target.ts";
 import type { Env } from "../../env.ts";
 import type { CallBudget } from "../../node/transport/call-budget.ts";
 import { Backoff } from "../../support/time.ts";

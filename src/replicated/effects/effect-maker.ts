@@ -1,7 +1,7 @@
 /** Tries an effect once: sends its request, its message or its call. */
 
-import { ApiError } from "../../cluster/errors.ts";
-import { groupTarget } from "../../cluster/target.ts";
+import { ApiError } from "../../cluster/base/errors.ts";
+import { groupTarget } from "../../cluster/access/target.ts";
 import { answerCopies, isolate, type Share } from "../../support/memory.ts";
 import { measure } from "../../support/size.ts";
 import { maxJsonLength } from "../codec/bounded-json.ts";

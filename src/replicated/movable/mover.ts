@@ -1,8 +1,8 @@
 /** Decides whether a plain object or its replicated one serves, and moves the data between them (docs/internals/moves.md). */
 
-import { logAccess } from "../../cluster/access/log.ts";
-import { ApiError } from "../../cluster/errors.ts";
-import { groupTarget, type Target } from "../../cluster/target.ts";
+import { logAccess } from "../../cluster/base/log.ts";
+import { ApiError } from "../../cluster/base/errors.ts";
+import { groupTarget, type Target } from "../../cluster/access/target.ts";
 import { awaitUpTo, Deadline, pause } from "../../support/time.ts";
 import { thrownText } from "../base/thrown-text.ts";
 import { type MoveRequest, requireMoveFormat, restartsToMove } from "../caller/moving.ts";

@@ -1,8 +1,8 @@
 /** Connects clients of a Worker to the copy of a replicated object that is nearest to it. */
 
 import { encodeHex, sha256 } from "../../bytes/digest.ts";
-import { ApiError } from "../../cluster/errors.ts";
-import type { Target } from "../../cluster/target.ts";
+import { ApiError } from "../../cluster/base/errors.ts";
+import type { Target } from "../../cluster/access/target.ts";
 import { jsonUpTo } from "../codec/bounded-json.ts";
 import { encodeLiveRequest, type LiveRequest } from "./live-request.ts";
 import { liveModule } from "./live-module.ts";

@@ -1,6 +1,6 @@
 /** Connects the clients of a node with the group of its object. */
 
-import { groupTarget, type Target } from "../../cluster/target.ts";
+import { groupTarget, type Target } from "../../cluster/access/target.ts";
 import type { Env } from "../../env.ts";
 import { PresenceReporter } from "./presence-reporter.ts";
 import { encodePartCommand, encodeTimer, encodeWrite, type WriteCall } from "../codec/call-codec.ts";

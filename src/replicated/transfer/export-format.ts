@@ -9,7 +9,7 @@
 import { equalBytes } from "../../bytes/compare.ts";
 import { encodeHex, sha256 } from "../../bytes/digest.ts";
 import { ByteReader, ByteWriter, concatenate } from "../../bytes/records.ts";
-import { type ChunkReader, chunkReader } from "../../cluster/streams/chunk-reader.ts";
+import { type ChunkReader, chunkReader } from "../../cluster/routing/transport/chunk-reader.ts";
 import { decodeValue, encodeValue } from "../codec/values.ts";
 import { contentOf, exportedParts, inRestoreOrder } from "./table-import.ts";
 import type { Page } from "./table-pages.ts";

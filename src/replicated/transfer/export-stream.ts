@@ -1,6 +1,6 @@
 /** Exports a replicated object of any size as a stream, from the node that leads at its start. */
 
-import type { Target } from "../../cluster/target.ts";
+import type { Target } from "../../cluster/access/target.ts";
 import { clientOf } from "../calls/object-calls.ts";
 import { decodeResult, encodeCall, encodeTimer } from "../codec/call-codec.ts";
 import { cutMethod, type CutPages, type CutRequest, type OpenedCut } from "./export-cut.ts";

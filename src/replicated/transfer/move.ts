@@ -1,7 +1,7 @@
 /** Moves the tables of a plain Durable Object into a replicated one, which takes its place. */
 
 import { workerEnv } from "../base/runtime.ts";
-import { groupTarget, type Target } from "../../cluster/target.ts";
+import { groupTarget, type Target } from "../../cluster/access/target.ts";
 import { mayWrite } from "../../settings/format.ts";
 import { nextEvent } from "../../support/observed.ts";
 import { groupEnvironment } from "../calls/deployment.ts";

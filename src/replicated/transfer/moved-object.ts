@@ -1,6 +1,6 @@
 /** Keeps a plain object that has moved from taking writes again. */
 
-import { logAccess } from "../../cluster/access/log.ts";
+import { logAccess } from "../../cluster/base/log.ts";
 import { machineTables } from "../../sql/definitions.ts";
 import { quoted } from "../../sql/table-shape.ts";
 import { openIterator } from "../tables/open-iterator.ts";

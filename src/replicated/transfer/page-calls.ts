@@ -1,6 +1,6 @@
 /** Sends pages of tables to a replicated object, in calls that its log can take. */
 
-import type { Target } from "../../cluster/target.ts";
+import type { Target } from "../../cluster/access/target.ts";
 import { callIdBytes } from "../codec/call-codec.ts";
 import { write } from "../calls/object-calls.ts";
 import type { MoveCheck } from "./move-marks.ts";

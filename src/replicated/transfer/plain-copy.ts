@@ -1,6 +1,6 @@
 /** Copies a replicated object that takes no writes into the storage of a plain one. */
 
-import type { Target } from "../../cluster/target.ts";
+import type { Target } from "../../cluster/access/target.ts";
 import {
   backwardKeys,
   dropDefinitions,

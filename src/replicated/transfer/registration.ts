@@ -1,9 +1,9 @@
 /** Keeps an object's entry in the registry of its class up to date. */
 
-import { ApiError } from "../../cluster/errors.ts";
+import { ApiError } from "../../cluster/base/errors.ts";
 import { Registry } from "../../cluster/objects/registry.ts";
 import { callerOf } from "../../cluster/routing/transport/caller.ts";
-import type { Target } from "../../cluster/target.ts";
+import type { Target } from "../../cluster/access/target.ts";
 import type { Env } from "../../env.ts";
 import type { CallBudget } from "../../node/transport/call-budget.ts";
 import { mayWrite } from "../../settings/format.ts";

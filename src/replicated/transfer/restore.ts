@@ -1,6 +1,6 @@
 /** Restores a replicated object from an export of any size. */
 
-import type { Target } from "../../cluster/target.ts";
+import type { Target } from "../../cluster/access/target.ts";
 import { Backoff } from "../../support/time.ts";
 import { mayWrite } from "../../settings/format.ts";
 import { leaveName } from "../calls/id-index.ts";

@@ -1,6 +1,6 @@
 /** Exports a small replicated object in one piece, with the calls and the format of 0.3.0. */
 
-import type { Target } from "../../cluster/target.ts";
+import type { Target } from "../../cluster/access/target.ts";
 import { propose, read } from "../calls/object-calls.ts";
 import { encodeTimer } from "../codec/call-codec.ts";
 import { encodeWhole } from "./export-format.ts";

@@ -1,10 +1,10 @@
 /** A backup records the renewals of leases, although they have no revision. */
 
-import { foundIn } from "../../../src/cluster/store/answers.ts";
+import { foundIn } from "../../../src/cluster/base/answers.ts";
 import { afterEach, assert, beforeEach, expect, test, vi } from "vitest";
 import { askLeader } from "../../../src/backup/archive/present.ts";
 import { runBackups } from "../../../src/backup/archive/schedule.ts";
-import { ClusterClient } from "../../../src/cluster/cluster-client.ts";
+import { ClusterClient } from "../../../src/cluster/client/cluster-client.ts";
 import { FakeNamespace } from "../../cluster/fake-namespace.ts";
 import { BackupClient } from "../backup-client.ts";
 import { fakeBucket } from "../fake-bucket.ts";

@@ -2,9 +2,9 @@
 
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { runBackups } from "../../../src/backup/archive/schedule.ts";
-import { ClusterClient } from "../../../src/cluster/cluster-client.ts";
-import { ApiError } from "../../../src/cluster/errors.ts";
-import { GroupDirectory, type GroupEntry } from "../../../src/cluster/groups/directory.ts";
+import { ClusterClient } from "../../../src/cluster/client/cluster-client.ts";
+import { ApiError } from "../../../src/cluster/base/errors.ts";
+import { GroupDirectory, type GroupEntry } from "../../../src/cluster/system/groups/directory.ts";
 import { StoreClient } from "../../../src/cluster/store/store.ts";
 import { decodeCommand } from "../../../src/kv/command-codec.ts";
 import { FakeNamespace } from "../../cluster/fake-namespace.ts";

@@ -1,8 +1,8 @@
 /** Tests how long the attempts of a request may take, and how many calls its search keeps open. */
 
 import { expect, test } from "vitest";
-import { ClusterClient } from "../../../src/cluster/cluster-client.ts";
-import type { ApiError } from "../../../src/cluster/errors.ts";
+import { ClusterClient } from "../../../src/cluster/client/cluster-client.ts";
+import type { ApiError } from "../../../src/cluster/base/errors.ts";
 import { LeaderSearch } from "../../../src/cluster/routing/leader-search.ts";
 import { NodeClient } from "../../../src/cluster/routing/node-client.ts";
 import { RetryLoop } from "../../../src/cluster/routing/retry-loop.ts";

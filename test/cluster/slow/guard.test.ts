@@ -2,9 +2,9 @@
 
 import { describe, expect, test } from "vitest";
 import { type Access, accessTo, covers, type Grant, type Role } from "../../../src/cluster/access/access.ts";
-import { ClusterClient } from "../../../src/cluster/cluster-client.ts";
+import { ClusterClient } from "../../../src/cluster/client/cluster-client.ts";
 import { WaitQueue } from "../../../src/cluster/coordination/wait-queue.ts";
-import { ApiError } from "../../../src/cluster/errors.ts";
+import { ApiError } from "../../../src/cluster/base/errors.ts";
 import { encodeWrite, StoreClient } from "../../../src/cluster/store/store.ts";
 import { openWatch } from "../../../src/cluster/watch/store-watch.ts";
 import {

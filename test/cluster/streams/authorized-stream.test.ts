@@ -3,7 +3,7 @@
 import { getEventListeners } from "node:events";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { accessTo } from "../../../src/cluster/access/access.ts";
-import { ApiError } from "../../../src/cluster/errors.ts";
+import { ApiError } from "../../../src/cluster/base/errors.ts";
 import type { NodeStream } from "../../../src/cluster/streams/node-stream.ts";
 import { AuthorizedStream } from "../../../src/cluster/streams/subscription.ts";
 import { encodeWatchRequest } from "../../../src/kv/watch-codec.ts";

@@ -1,8 +1,12 @@
 /** Tests the stream that a reader in the Worker receives while nodes fail. */
 
 import { beforeEach, describe, expect, test, vi } from "vitest";
-import { ClusterClient, type MessageStream, type SubscribeOptions } from "../../../src/cluster/cluster-client.ts";
-import { ApiError } from "../../../src/cluster/errors.ts";
+import {
+  ClusterClient,
+  type MessageStream,
+  type SubscribeOptions,
+} from "../../../src/cluster/client/cluster-client.ts";
+import { ApiError } from "../../../src/cluster/base/errors.ts";
 import { internalHeader, internalPath } from "../../../src/protocol/calls.ts";
 import { encodeLengthPrefixed, endOfParts } from "../../../src/bytes/parts.ts";
 import type { FakeGroup } from "../fake-group.ts";

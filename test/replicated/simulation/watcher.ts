@@ -1,6 +1,6 @@
 /** A client that hears the messages of an object, and goes on behind the last one after each outage. */
 
-import { groupTarget } from "../../../src/cluster/target.ts";
+import { groupTarget } from "../../../src/cluster/access/target.ts";
 import type { Env } from "../../../src/env.ts";
 import { encodeLiveRequest } from "../../../src/replicated/sockets/live-request.ts";
 import { clientOf } from "../../../src/replicated/calls/object-calls.ts";

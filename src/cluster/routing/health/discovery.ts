@@ -3,7 +3,7 @@
 import { isLaterFormat } from "../../../bytes/later-format.ts";
 import type { MemberSpecification, NodeStatus } from "../../../protocol/calls.ts";
 import { Deadline } from "../../../support/time.ts";
-import type { Target } from "../../target.ts";
+import type { Target } from "../../access/target.ts";
 import { type NodeClient, type OpenCalls, statusCall } from "../node-client.ts";
 import { type Discovered, firstDiscoveryMs } from "../retry-policy.ts";
 import { type CallResult, isOfSender, statusIn, type Unserved } from "../transport/node-call.ts";

@@ -28,7 +28,7 @@ import type { Share } from "../../../support/memory.ts";
 import { callContext } from "../../../support/observed.ts";
 import { splitBySize } from "../../../support/split.ts";
 import { awaitUpTo, Deadline, pause, withTimeout } from "../../../support/time.ts";
-import { chunkReader } from "../../streams/chunk-reader.ts";
+import { chunkReader } from "./chunk-reader.ts";
 import { callerOf } from "./caller.ts";
 import {
   type CallResult,

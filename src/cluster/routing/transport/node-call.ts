@@ -1,6 +1,6 @@
 /** The format of a call from the Worker to one node, and of its result. */
 
-import type { Position } from "../../position.ts";
+import type { Position } from "../../base/position.ts";
 import type { Env } from "../../../env.ts";
 import {
   type Attempt,

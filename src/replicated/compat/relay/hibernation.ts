@@ -1,7 +1,7 @@
 /** The WebSocket hibernation API of a wrapped class: the leader runs the handlers, and any node can hold the connections. */
 
 import { nodeCompatAdvice } from "../../base/node-compat.ts";
-import type { Target } from "../../../cluster/target.ts";
+import type { Target } from "../../../cluster/access/target.ts";
 import { requestKept } from "../../../node/streams/socket-connection.ts";
 import { clientOf } from "../../calls/object-calls.ts";
 import { isSendable } from "../../codec/lifeline.ts";

@@ -1,6 +1,6 @@
 /** Opens the real WebSocket for one that a wrapped class has accepted, at the node nearest to the client. */
 
-import type { Target } from "../../../cluster/target.ts";
+import type { Target } from "../../../cluster/access/target.ts";
 import { clientOf } from "../../calls/object-calls.ts";
 
 /** The node also keeps it while it hibernates. */

@@ -1,7 +1,7 @@
 /** Tests when a call gives up a leader that does not respond. */
 
 import { expect, onTestFinished, test, vi } from "vitest";
-import { ClusterClient } from "../../../../src/cluster/cluster-client.ts";
+import { ClusterClient } from "../../../../src/cluster/client/cluster-client.ts";
 import { NodeClient } from "../../../../src/cluster/routing/node-client.ts";
 import { internalPath } from "../../../../src/protocol/calls.ts";
 import { FakeNamespace } from "../../fake-namespace.ts";

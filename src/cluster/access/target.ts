@@ -1,0 +1,159 @@
+/** The target of a request: a group, its configured nodes and a timeout. */
+
+import {
+  type AccessSettings,
+  type Env,
+  isIdentifier,
+  readAccessSettings,
+  readHistoryLimit,
+  readLogLimits,
+  readMembers,
+  readRepair,
+  readStoreLimit,
+  systemGroup,
+} from "../../env.ts";
+import { readTiming } from "../../settings/timing.ts";
+import { ownText } from "../../support/own-text.ts";
+import type { MemberSpecification } from "../../protocol/calls.ts";
+import { type Access, authorized, forbidden, rateOf, RequestRate, requireGroup } from "./access.ts";
+import { ApiError } from "../base/errors.ts";
+import type { AnswerHolder } from "../../support/memory.ts";
+import { Deadline } from "../../support/time.ts";
+import type { KeepAlive } from "../routing/transport/node-call.ts";
+import type { SentWrites } from "../client/sent-writes.ts";
+
+export interface Target {
+  readonly env: Env;
+  readonly group: string;
+  readonly members: readonly MemberSpecification[];
+  /** How long the client waits for the cluster. */
+  readonly timeoutMs: number;
+  /** The longest attempt of a call that may be repeated. Missing: a minute. */
+  readonly maxPatienceMs?: number;
+  /** Whether a node calls, through a client of its own. It may have only two calls for that, so it searches less and bundles more. */
+  readonly hasFewCalls?: boolean;
+  /** Without it, each call to the leader travels alone. */
+  readonly keepAlive?: KeepAlive | undefined;
+  /** Called before each attempt at the leader. Throws if none may follow, such as when the caller has lost rights since. */
+  readonly checkAgain?: (() => Promise<void>) | undefined;
+  /** The caller's rights. Missing: all. */
+  readonly access?: Access | undefined;
+  /** Throws if the caller on whose behalf the system group is used has lost the right to that. */
+  readonly authorize?: (() => Promise<void>) | undefined;
+  /** Missing: the caller may send any number of requests. */
+  readonly rate?: RequestRate | undefined;
+  /** The writes of the client's request so far. Missing: an error speaks of its own call only. */
+  readonly writes?: SentWrites | undefined;
+  /** Keeps the memory of large answers in the budget. Missing: they count only while they arrive. */
+  readonly memory?: AnswerHolder | undefined;
+  /** Whether the directory must have the group. Missing: the first call creates it. */
+  readonly mustExist?: boolean;
+  /** Why the directory has just failed. A backup then does not wait for it again. */
+  readonly directoryError?: ApiError | undefined;
+  /** Whether the monitor may have a report on the group, which a failed request outdates. */
+  readonly isMonitored?: boolean;
+}
+
+export const defaultGroup = "default";
+export const defaultTimeoutMs = 10_000;
+
+/** Throws an `ApiError` if the group's name or the configured nodes are invalid, or the caller may not use the group. */
+export function groupTarget(
+  env: Env,
+  group: string,
+  timeoutMs = defaultTimeoutMs,
+  keepAlive?: KeepAlive,
+  access?: Access,
+  writes?: SentWrites,
+): Target {
+  if (!isIdentifier(group)) {
+    throw new ApiError(
+      "invalid_group",
+      'A group name must have 1 to 64 letters, digits, "_", "." or "-", and start with a letter or digit.',
+    );
+  }
+  if (access !== undefined) requireGroup(access, group);
+  const rate = access && rateOf(access);
+  const counted = rate === undefined ? undefined : new RequestRate(rate);
+  return { env, group: ownText(group), members: membersOf(env), timeoutMs, keepAlive, access, rate: counted, writes };
+}
+
+/**
+ * The same for a group of the key-value store that a client has named. A caller without limits may name the system group,
+ * and the deployment's settings decide whether the first call creates a group.
+ */
+export function storeTarget(
+  ...[env, group, timeoutMs, keepAlive, access, writes]: Parameters<typeof groupTarget>
+): Target {
+  if (group === systemGroup) {
+    if (access !== undefined) throw forbidden(access, "use the system group, which needs API_TOKEN");
+    return systemTarget(env, timeoutMs, keepAlive, writes);
+  }
+  const target = { ...groupTarget(env, group, timeoutMs, keepAlive, access, writes), isMonitored: true };
+  return accessSettingsOf(env).createGroupsByUse || group === defaultGroup ? target : { ...target, mustExist: true };
+}
+
+/** An isolate receives the same environment with each request. */
+const knownSettings = new WeakMap<Env, AccessSettings>();
+
+/** Throws `misconfigured` if they are invalid, or if the name of their table may be misspelled. */
+export function accessSettingsOf(env: Env): AccessSettings {
+  return readOnce(knownSettings, env, () => {
+    // Only nodes use these, but routes that need no leader should name a mistake too.
+    for (const read of [readRepair, readLogLimits, readHistoryLimit, readStoreLimit]) read(env);
+    // A Worker whose nodes are in another one needs no table for its profile. Nodes report an unknown one themselves.
+    if (Object.keys(env.RAFT_TIMINGS ?? {}).length > 0) readTiming(env);
+    return readAccessSettings(env);
+  });
+}
+
+/** The group with the deployment's own data, for the deployment's own work. A caller's work needs `systemTargetFor`. */
+export function systemTarget(
+  env: Env,
+  timeoutMs = defaultTimeoutMs,
+  keepAlive?: KeepAlive,
+  writes?: SentWrites,
+): Target {
+  return { env, group: systemGroup, members: membersOf(env), timeoutMs, keepAlive, writes, isMonitored: true };
+}
+
+/**
+ * The system group for the work of a caller, which has no right to that group itself. A request can outlast its token, so each
+ * call is authorized again.
+ *
+ * @param permit throws unless the caller's present rights allow the work
+ */
+export function systemTargetFor(caller: Omit<Target, "members">, permit: (access: Access | undefined) => void): Target {
+  const { env, timeoutMs, keepAlive, writes, memory } = caller;
+  const authorize = (): Promise<void> => authorized(caller, async (access) => permit(access));
+  return { ...systemTarget(env, timeoutMs, keepAlive, writes), authorize, memory };
+}
+
+/** The parsed configuration. An isolate receives the same object with each request. */
+const knownMembers = new WeakMap<object, readonly MemberSpecification[]>();
+
+function membersOf(env: Env): readonly MemberSpecification[] {
+  return readOnce(knownMembers, env.RAFT_MEMBERS ?? env, () => readMembers(env));
+}
+
+/** @param read throws unless `source` is a valid object */
+function readOnce<Value>(known: WeakMap<object, Value>, source: object, read: () => Value): Value {
+  try {
+    if (!known.has(source)) known.set(source, read());
+    return known.get(source) as Value;
+  } catch (error) {
+    // The details are safe to return: the API requires a token, so the reader is the operator.
+    throw new ApiError("misconfigured", error instanceof Error ? error.message : "The configuration is invalid.");
+  }
+}
+
+/** The same target, with a timeout of at most `limitMs`. */
+export function within(target: Target, limitMs: number): Target {
+  return { ...target, timeoutMs: Math.min(target.timeoutMs, limitMs) };
+}
+
+/** For steps that share the target's timeout, which starts now. The result returns the target with the time that is left. */
+export function countdown(target: Target): () => Target {
+  const deadline = new Deadline(target.timeoutMs);
+  return () => ({ ...target, timeoutMs: deadline.timeoutMs });
+}

@@ -1,0 +1,27 @@
+/** Decodes the results of queries. */
+
+import type { Query, QueryAnswer } from "../../kv/model.ts";
+import { decodeAnswer } from "../../kv/query-codec.ts";
+import { notUnderstood, storeRefusal } from "./errors.ts";
+import type { NodeAnswer, Position } from "../routing/transport/node-call.ts";
+
+export type AnswerKind = QueryAnswer["status"];
+
+/** The result of a query, with the position of the node that returned it. */
+export type Found<Status extends AnswerKind> = Extract<QueryAnswer, { readonly status: Status }> & {
+  readonly position: Position;
+};
+
+/** Sends a query to a node that has the revisions in question. */
+export type Ask = (query: Query) => Promise<NodeAnswer>;
+
+/** Decodes the result of a query. Throws if the store refused the query, or the result has another status. */
+export function foundIn<Status extends AnswerKind>(
+  status: Status,
+  { body, position }: Pick<NodeAnswer, "body" | "position">,
+): Found<Status> {
+  const answer = decodeAnswer(body);
+  if (answer?.status === "refused") throw storeRefusal(answer.refusal, { position }, answer.revision);
+  if (answer?.status !== status) throw notUnderstood({ position });
+  return { ...(answer as Extract<QueryAnswer, { readonly status: Status }>), position };
+}

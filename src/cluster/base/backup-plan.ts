@@ -1,0 +1,49 @@
+/** Reads which groups and classes the Worker's triggers back up, and for how long. */
+
+import { groupsNamed } from "../../client/partition-name.ts";
+import { listOf, readFields } from "../../settings/fields.ts";
+import { ApiError } from "./errors.ts";
+import { type Env, isIdentifier, systemGroup } from "../../env.ts";
+
+export interface BackupPlan {
+  /** Names and patterns, as `groupsNamed` expands them. */
+  readonly groups: readonly string[];
+  /** The bindings of replicated classes. */
+  readonly classes: readonly string[];
+  /** How often all keys are copied. Between two copies, changes are recorded. */
+  readonly copyEveryDays: number;
+  /** Any state since then can be restored. */
+  readonly keepDays: number;
+}
+
+const days = {
+  expected: "a number above 0",
+  accepts: (value: unknown): value is number => typeof value === "number" && value > 0,
+};
+const isName = (name: string): boolean => name === "*" || isIdentifier(name.replace(/\*$/, ""));
+const rules = {
+  groups: listOf('names of groups, such as "shop" or "tenant-*"', isName),
+  classes: listOf('names of bindings, such as "ROOM"', (name) => /^[^/*]+$/.test(name)),
+  copyEveryDays: days,
+  keepDays: days,
+};
+
+/** Throws `misconfigured`, and names the mistake. */
+export function readBackupPlan(env: Pick<Env, "RAFT_BACKUP_PLAN">): BackupPlan {
+  const given = readFields(env.RAFT_BACKUP_PLAN, "RAFT_BACKUP_PLAN", rules, mistake);
+  return { copyEveryDays: 1, keepDays: 30, groups: ["default"], classes: [], ...given };
+}
+
+/** Returns the error of an invalid plan. */
+export function isPlanned(env: Env, group: string): boolean | ApiError {
+  try {
+    return readBackupPlan(env).groups.some((name) => groupsNamed(name, [group]).length > 0) || group === systemGroup;
+  } catch (error) {
+    if (error instanceof ApiError) return error;
+    throw error;
+  }
+}
+
+function mistake(message: string): ApiError {
+  return new ApiError("misconfigured", message);
+}

@@ -1,0 +1,306 @@
+/** Errors of the public API: codes, HTTP statuses and the sentences that clients read. */
+
+import { maxReadOperations } from "../../kv/codec.ts";
+import type { MembershipRefusalCode } from "../../protocol/membership.ts";
+import {
+  maxLeases,
+  maxOperations,
+  maxReadKeys,
+  maxRememberedResultBytes,
+  maxResponseBytes,
+  maxSessions,
+  maxTxnDepth,
+} from "../../kv/limits.ts";
+import type { StoreRefusal } from "../../kv/model.ts";
+import { logAccess } from "./log.ts";
+import type { Position } from "./position.ts";
+
+const storeStatus = {
+  duplicate_key: 400,
+  too_many_operations: 400,
+  answer_too_large: 400,
+  /** The requested revision was compacted. */
+  compacted: 410,
+  future_revision: 400,
+  lease_not_found: 404,
+  lease_exists: 409,
+  too_many_leases: 429,
+  key_not_found: 404,
+  not_a_number: 409,
+  number_overflow: 409,
+  number_below_min: 409,
+  number_above_max: 409,
+  idempotency_key_reused: 409,
+  session_expired: 409,
+  too_many_sessions: 429,
+  /** An earlier attempt took effect, but its result is no longer stored. */
+  result_forgotten: 410,
+  too_many_keys: 429,
+  quota_exceeded: 429,
+} as const satisfies Record<Exclude<StoreRefusal["reason"], "malformed" | "lease_of_others">, number>;
+
+export const membershipStatus = {
+  invalid_change: 400,
+  not_confirmed: 400,
+  unknown_node: 404,
+  member_exists: 409,
+  role_unchanged: 409,
+  change_pending: 409,
+  joint_change: 409,
+  transferring: 409,
+  no_voters: 409,
+  too_many_members: 409,
+  two_voters: 409,
+  quorum_at_risk: 409,
+  not_caught_up: 409,
+  node_in_use: 409,
+  region_conflict: 409,
+  not_a_voter: 409,
+  node_unreachable: 503,
+  transfer_failed: 503,
+} as const satisfies Record<MembershipRefusalCode, number>;
+
+const statusOf = {
+  invalid_key: 400,
+  invalid_group: 400,
+  invalid_name: 400,
+  invalid_parameter: 400,
+  invalid_header: 400,
+  invalid_body: 400,
+  unauthorized: 401,
+  no_token_configured: 403,
+  /** The caller is known, but may not do this. */
+  forbidden: 403,
+  not_found: 404,
+  method_not_allowed: 405,
+  precondition_failed: 412,
+  too_large: 413,
+  unsupported_encoding: 415,
+  /** The group has not reached this index, so it cannot come from one of its responses. */
+  future_index: 400,
+  /** The group was recovered after it had returned this bookmark. */
+  bookmark_lost: 409,
+  group_deleted: 410,
+  group_not_found: 404,
+  ...storeStatus,
+  /** Other clients hold the lock or wait for it. */
+  lock_held: 409,
+  lock_not_held: 409,
+  /** The candidate does not lead. */
+  not_elected: 409,
+  ...membershipStatus,
+  /** The group still has a majority, so there is nothing to recover. */
+  group_alive: 409,
+  /** Another reachable node has a newer log than the chosen survivor. */
+  newer_survivor: 409,
+  /** No node has failed at this entry, or a node has applied it. */
+  not_skippable: 409,
+  overloaded: 429,
+  /** The storage of a node is nearly full. Only writes that enlarge the store are refused. */
+  store_full: 507,
+  internal: 500,
+  /** The state machine threw an error while it answered the read. */
+  read_failed: 500,
+  /** Nodes respond, but none knows a leader. */
+  no_leader: 503,
+  /** The request was not served in time. The message has the reason. */
+  timeout: 503,
+  /** None of the called nodes responded. */
+  unavailable: 503,
+  /** wrangler.toml lists no valid nodes. */
+  misconfigured: 503,
+} as const;
+
+export type ErrorCode = keyof typeof statusOf;
+
+/** The HTTP status of an error. */
+export function statusOfCode(code: ErrorCode): number {
+  return statusOf[code];
+}
+
+export interface ErrorDetails {
+  /** True when the request may still take effect. */
+  readonly ambiguous?: boolean;
+  /** True when the error itself reports what became of the writes of its request, such as a place in a queue. */
+  readonly isConclusive?: boolean;
+  readonly headers?: Readonly<Record<string, string>>;
+  /** The position of the node that responded. */
+  readonly position?: Position | undefined;
+  /** Details that a client may act on: further members of `error` in the body. */
+  readonly facts?: Readonly<Record<string, unknown>>;
+}
+
+/** The words that differ between HTTP and a binding, whose callers write no URLs and no headers. */
+export interface Terms {
+  readonly idempotencyKey: string;
+  readonly isHttp: boolean;
+}
+
+export const bindingTerms: Terms = { idempotencyKey: "idempotencyKey", isHttp: false };
+
+export type Sentence = string | ((terms: Terms) => string);
+
+export function spell(sentence: Sentence, terms: Terms = { idempotencyKey: "Idempotency-Key", isHttp: true }): string {
+  return typeof sentence === "string" ? sentence : sentence(terms);
+}
+
+/** A failure that is returned to the client. Its message is public. */
+export class ApiError extends Error {
+  override readonly name = "ApiError";
+  readonly code: ErrorCode;
+  readonly ambiguous: boolean;
+  readonly isConclusive: boolean;
+  readonly headers: Readonly<Record<string, string>>;
+  readonly position: Position | undefined;
+  readonly facts: Readonly<Record<string, unknown>>;
+  readonly #sentence: Sentence;
+
+  constructor(code: ErrorCode, message: Sentence, details: ErrorDetails = {}) {
+    super(spell(message));
+    this.#sentence = message;
+    this.code = code;
+    this.ambiguous = details.ambiguous ?? false;
+    this.isConclusive = details.isConclusive ?? false;
+    this.headers = details.headers ?? {};
+    this.position = details.position;
+    this.facts = details.facts ?? {};
+  }
+
+  messageIn(terms: Terms): string {
+    return spell(this.#sentence, terms);
+  }
+}
+
+export function hasCode(error: unknown, ...codes: readonly ErrorCode[]): boolean {
+  return error instanceof ApiError && codes.includes(error.code);
+}
+
+/** For `catch`: returns undefined for an error with one of these codes, and throws any other. */
+export function ignoring(...codes: readonly ErrorCode[]): (error: unknown) => undefined {
+  return (error) => {
+    if (!hasCode(error, ...codes)) throw error;
+  };
+}
+
+/** For `catch`: returns an error with one of these codes, or with any code if none is given, and throws any other. */
+export function returning(...codes: readonly ErrorCode[]): (error: unknown) => ApiError {
+  return (error) => {
+    if (error instanceof ApiError && (codes.length === 0 || codes.includes(error.code))) return error;
+    throw error;
+  };
+}
+
+export function groupDeleted(): ApiError {
+  return new ApiError("group_deleted", "This group was deleted.");
+}
+
+/** Marks an error as ambiguous. `SentWrites` does this for all writes of the same request. */
+export function inDoubt(error: ApiError): ApiError {
+  if (error.ambiguous) return error;
+  const { code, headers, position, facts } = error;
+  const details = { ambiguous: true, headers, facts, position };
+  const doubt = "The request may have taken effect, fully or in part.";
+  return new ApiError(code, (terms) => `${error.messageIn(terms)} ${doubt}`, details);
+}
+
+/** Refusals that do not exclude that an earlier attempt, such as one of the client, took effect. */
+const inconclusive: ReadonlySet<StoreRefusal["reason"]> = new Set(["session_expired", "result_forgotten"]);
+
+/** The error for a request beyond the rate of its token. */
+export function rateExceeded(limit: number, position?: Position): ApiError {
+  const facts = { unit: "requests_per_second", limit };
+  return new ApiError("quota_exceeded", `This token may send ${limit} requests a second.`, { facts, position });
+}
+
+/** Turns a refusal of the store into an error. `revision` is the store's. */
+export function storeRefusal(refusal: StoreRefusal, details: ErrorDetails = {}, revision?: number): ApiError {
+  const { reason } = refusal;
+  const code = reason === "malformed" ? "unavailable" : reason === "lease_of_others" ? "forbidden" : reason;
+  const ambiguous = details.ambiguous === true || inconclusive.has(reason);
+  return new ApiError(code, refusalSentence(refusal, revision), { ...details, ambiguous, facts: factsOf(refusal) });
+}
+
+function factsOf(refusal: StoreRefusal): Readonly<Record<string, unknown>> {
+  if (refusal.reason === "compacted") return { compact_revision: refusal.compactRevision };
+  if (refusal.reason !== "quota_exceeded") return {};
+  const { unit, used, limit } = refusal;
+  return { unit, used, limit };
+}
+
+export function errorJson({ code, message, ambiguous, facts }: ApiError): object {
+  return { code, message, ambiguous, ...facts };
+}
+
+/** Logs a bug in this code, and returns its public error. After one, the outcome of a write is unknown. */
+export function internalError(cause: unknown, method: string): ApiError {
+  logBug(cause);
+  return new ApiError("internal", "Internal error: the server could not complete the request.", {
+    ambiguous: method !== "GET" && method !== "HEAD",
+  });
+}
+
+/** Clients get no details of a bug, so the log is its only trace. */
+export function logBug(error: unknown): void {
+  // The client has left.
+  if (error instanceof Error && error.name === "AbortError") return;
+  const stack = error instanceof Error ? (error.stack ?? null) : null;
+  logAccess({ event: "internal_error", reason: String(error), stack });
+}
+
+/** Whether a node refused a membership change for a reason that the API returns as it is. */
+export function isMembershipRefusal(code: string): code is MembershipRefusalCode {
+  return Object.hasOwn(membershipStatus, code);
+}
+
+function refusalSentence(refusal: StoreRefusal, revision?: number): Sentence {
+  if (refusal.reason === "future_revision" && revision !== undefined) {
+    return `${sentences.future_revision} The store is at revision ${revision}.`;
+  }
+  if (refusal.reason === "quota_exceeded") {
+    const { unit, used, limit } = refusal;
+    const advice = { keys: "Delete keys", bytes: "Delete keys", leases: "Revoke some", sessions: "Close some" }[unit];
+    return `The write would exceed the quota of this token: it uses ${used} of ${limit} ${unit}. ${advice} first.`;
+  }
+  if (refusal.reason !== "compacted") return sentences[refusal.reason];
+  // Released clients compare this sentence.
+  return `What was before revision ${refusal.compactRevision} is forgotten: history was compacted.`;
+}
+
+const answerMegabytes = maxResponseBytes / (1024 * 1024);
+
+const sentences = {
+  malformed: "The nodes run another version, which does not support this request.",
+  duplicate_key: "A transaction can put a key only once, and cannot delete it as well.",
+  too_many_operations: `Transaction too large. Limits: ${maxOperations} compares or operations per list (nested ones count), ${maxTxnDepth} levels, ${maxReadOperations} in total; ${maxReadKeys} keys to compare, filter or sort if it also writes.`,
+  answer_too_large: `The response would exceed ${answerMegabytes} MiB, or ${maxRememberedResultBytes / 2 ** 20} MiB for a write with an idempotency key. Request fewer keys, or omit their values. In a transaction that also writes, a range sorted by value counts in full.`,
+  future_revision: "This revision is in the future.",
+  lease_not_found: "No such lease. It has expired, was revoked or never existed.",
+  lease_exists: "A lease with this id already exists. Choose another id, or omit it.",
+  lease_of_others: "You may not revoke this lease, because it belongs to another token or other keys depend on it.",
+  too_many_leases: `The store has reached its limit of ${maxLeases} leases. Revoke some, or share one lease among keys.`,
+  key_not_found: "There is no such key.",
+  not_a_number: "The value is not a 64-bit integer in decimal digits.",
+  number_overflow: "The sum does not fit into a 64-bit integer.",
+  number_below_min: "The sum would be less than min.",
+  number_above_max: "The sum would be greater than max.",
+  idempotency_key_reused: (terms) =>
+    `Another request has used this ${terms.idempotencyKey}. Choose a new key for each request.`,
+  session_expired: "The session has expired or never existed. An earlier attempt may have taken effect.",
+  too_many_sessions: `The store has reached its limit of ${maxSessions} sessions. Reuse sessions, or open them with a shorter ttl.`,
+  result_forgotten: (terms) =>
+    `An earlier attempt with this ${terms.idempotencyKey} took effect. Its result is no longer stored: read the current state.`,
+  too_many_keys: (terms) =>
+    `Too many writes with an ${terms.idempotencyKey} within two minutes, or too many unfinished deletions. Try again later.`,
+} as const satisfies Record<Exclude<StoreRefusal["reason"], "compacted" | "quota_exceeded">, Sentence>;
+
+/** Ends a node's reason with a period. The first letter stays as it is: it may belong to a node's id. */
+export function sentenceOf(reason: string): string {
+  return /[.!?]$/.test(reason) ? reason : `${reason}.`;
+}
+
+/** A response without a known meaning: the nodes run another version than this Worker. */
+export function notUnderstood(details: Pick<ErrorDetails, "position" | "ambiguous"> = {}): ApiError {
+  const advice = details.ambiguous === true ? " The request may have taken effect." : "";
+  const message = `The nodes run another version, and this Worker cannot read their response.${advice}`;
+  return new ApiError("unavailable", message, details);
+}

@@ -1,0 +1,141 @@
+/** Sends the commands of a batch in rounds, until each has a result. */
+
+import { encodeParts } from "../../bytes/parts.ts";
+import { unlessMalformed } from "../../bytes/records.ts";
+import { decodeOutcomes, maxBatchBytes, maxBatchCommands } from "../../protocol/batch.ts";
+import { type CallOutcome, internalPath, maxAttemptMs } from "../../protocol/calls.ts";
+import { Backoff, Deadline } from "../../support/time.ts";
+import { ApiError, notUnderstood } from "../base/errors.ts";
+import type { GroupView } from "../routing/group-view.ts";
+import { failureMessages, type FinalError, finalError, lastError, reasonOf } from "../routing/refusals.ts";
+import { type LeaderCall, leaderError } from "../routing/retry-loop.ts";
+import type { NodeAnswer, Position } from "../routing/transport/node-call.ts";
+
+/** The result or the error of one command. */
+export type CommandAnswer = NodeAnswer | ApiError;
+
+/** The result or the error of each command of a batch, in the order of the commands. */
+export interface BatchAnswer {
+  readonly answers: readonly CommandAnswer[];
+}
+
+/** Proposes commands within a timeout, and returns an answer for each. */
+export type Send = (commands: readonly Uint8Array[], timeoutMs: number) => Promise<readonly CommandAnswer[]>;
+
+/** The commands of a round, by their index in the batch. */
+type Round = ReadonlyMap<number, Uint8Array>;
+
+interface Rounds {
+  send(round: Round, timeoutMs: number): Promise<readonly CommandAnswer[]>;
+  /** Selects the commands of the next round, given the latest answer of each. `count` rounds are over. */
+  next(answers: readonly CommandAnswer[], count: number): Round;
+  /** Runs between two rounds. */
+  wait?(deadline: Deadline): Promise<void> | undefined;
+  /** Replaces the last answer of a command that the deadline keeps from its next round. */
+  expire?(answer: CommandAnswer): CommandAnswer;
+}
+
+/** Returns the last answer of each command. */
+export async function sendInRounds(
+  commands: readonly Uint8Array[],
+  timeoutMs: number,
+  rounds: Rounds,
+): Promise<CommandAnswer[]> {
+  const deadline = new Deadline(timeoutMs);
+  const answers: CommandAnswer[] = [];
+  let round: Round = new Map(commands.entries());
+  for (let count = 1, remainingMs = timeoutMs; round.size > 0 && (count === 1 || remainingMs > 0); count += 1) {
+    const indexes = [...round.keys()];
+    const latest = await rounds.send(round, remainingMs);
+    for (const [at, answer] of latest.entries()) answers[indexes[at] as number] = answer;
+    round = rounds.next(answers, count);
+    if (round.size > 0) await rounds.wait?.(deadline);
+    ({ remainingMs } = deadline);
+  }
+  return answers.map((answer, index) => (round.has(index) ? (rounds.expire?.(answer) ?? answer) : answer));
+}
+
+type AskLeader = (call: LeaderCall, timeoutMs: number) => Promise<NodeAnswer>;
+
+/**
+ * Replicates several commands in one call, and repeats those without a result.
+ *
+ * @param repetition each call is an attempt of the same request, even if it carries only some of the commands
+ */
+export function sendBatch(
+  commands: readonly Uint8Array[],
+  timeoutMs: number,
+  repetition: Pick<LeaderCall, "repeatable" | "areLines" | "omitsResults" | "attempts" | "trace">,
+  ask: AskLeader,
+  view: GroupView,
+): Promise<CommandAnswer[]> {
+  const size = commands.reduce((sum, command) => sum + command.length, 0);
+  if (commands.length > maxBatchCommands || size > maxBatchBytes) {
+    const limits = `${maxBatchCommands} commands with ${maxBatchBytes} bytes in total`;
+    throw new ApiError("too_large", `A batch can have up to ${limits}.`);
+  }
+  const call = { path: internalPath.proposeAll, ...repetition };
+  const backoff = new Backoff(10, 250);
+  /** The commands that have got neither a result nor a final error in the last round. */
+  let open = new Map<number, Uint8Array>();
+  /** The indexes of the commands of which an earlier attempt may still take effect. */
+  const ambiguous = new Set<number>();
+  let failure: FinalError = { code: "unavailable", message: failureMessages.unavailable };
+  let position: Position | undefined;
+  let timeouts = 0;
+
+  const errorOf = (index: number, { code, message, facts = {} } = failure): ApiError =>
+    leaderError(call, code, message, { ambiguous: ambiguous.has(index), position, facts });
+
+  /** Undefined if the command may be sent again. */
+  const answerOf = (index: number, outcome: CallOutcome | undefined, at: Position): CommandAnswer | undefined => {
+    if (outcome === undefined) return notUnderstood({ position, ambiguous: true });
+    if (outcome.done) {
+      const applied = { ...at, index: String(outcome.index) };
+      return { body: outcome.result, position: applied, ambiguous: ambiguous.has(index) };
+    }
+    if (outcome.ambiguous) ambiguous.add(index);
+    call.trace?.refused(outcome.code, reasonOf(outcome));
+    const final = finalError(outcome);
+    if (final !== undefined) return errorOf(index, final);
+    failure = lastError(outcome);
+    return outcome.ambiguous && !call.repeatable ? errorOf(index) : undefined;
+  };
+
+  const take = (round: Round, reply: NodeAnswer): CommandAnswer[] => {
+    ({ position } = reply);
+    const outcomes = unlessMalformed(() => decodeOutcomes(reply.body));
+    const answers = [...round].map(([index, command], at) => {
+      if (reply.ambiguous) ambiguous.add(index);
+      const answer = answerOf(index, outcomes?.length === round.size ? outcomes[at] : undefined, reply.position);
+      if (answer === undefined) open.set(index, command);
+      return answer ?? index;
+    });
+    // This node returned no result for some commands, so look for the leader again.
+    if (open.size > 0) view.forgetLeader(position.node);
+    if (failure.code === "timeout") timeouts += 1;
+    // An open command keeps this error if the deadline comes before the next round.
+    return answers.map((answer) => (typeof answer === "number" ? errorOf(answer) : answer));
+  };
+
+  const send = async (round: Round, remainingMs: number): Promise<CommandAnswer[]> => {
+    open = new Map();
+    try {
+      return take(round, await ask({ ...call, timeouts, body: encodeParts([...round.values()]) }, remainingMs));
+    } catch (error) {
+      // A request beyond the caller's rate is refused as a whole.
+      if (!(error instanceof ApiError) || error.code === "quota_exceeded") throw error;
+      // The last round can be too short for the leader to repeat its reason.
+      if (timeouts > 0 && remainingMs < maxAttemptMs && isSilence(error)) {
+        if (error.ambiguous) for (const one of round.keys()) ambiguous.add(one);
+        return [...round.keys()].map((one) => errorOf(one));
+      }
+      return [...round.keys()].map((one) => (ambiguous.has(one) && !error.ambiguous ? errorOf(one, error) : error));
+    }
+  };
+  return sendInRounds(commands, timeoutMs, { send, next: () => open, wait: (deadline) => backoff.wait(deadline) });
+}
+
+function isSilence({ code, position, facts }: ApiError): boolean {
+  return (code === "timeout" || code === "unavailable") && position === undefined && !("platform" in facts);
+}

@@ -1,0 +1,91 @@
+/** Records whether a write of a request may have taken effect, so that each of its errors says so. */
+
+import { unlessMalformed } from "../../bytes/records.ts";
+import { hasWritten } from "../../kv/operations.ts";
+import { decodeResult } from "../../kv/result-codec.ts";
+import { decodeOutcomes } from "../../protocol/batch.ts";
+import { internalPath } from "../../protocol/calls.ts";
+import { memberRecord } from "../../protocol/membership.ts";
+import { type ApiError, inDoubt } from "../base/errors.ts";
+import { type CallResult, type NodeCall, retriedPaths } from "../routing/transport/node-call.ts";
+
+type Path = NodeCall["path"];
+
+/** A call to any other path counts as a write, so a new kind of call errs on the safe side. */
+const readingPaths: ReadonlySet<Path> = new Set([
+  internalPath.query,
+  internalPath.subscribe,
+  internalPath.stream,
+  internalPath.confirm,
+  internalPath.status,
+  internalPath.metrics,
+  memberRecord.path,
+]);
+
+/**
+ * One for each request of a client, shared by all of its targets. A write counts from the moment it leaves until its result
+ * proves that it had no effect. So no step of a request has to know what the earlier ones did.
+ */
+export class SentWrites {
+  /** For each group that has answered the request, its generation. Later writes must not reach a successor of that group. */
+  readonly generations = new Map<string, number>();
+  private underWay = 0;
+  private hadEffect = false;
+  /** Most requests have one write and succeed, so the last result is decoded only on demand. */
+  private last: { readonly path: Path; readonly result: CallResult } | null = null;
+
+  get mayHaveEffect(): boolean {
+    this.readLast();
+    return this.hadEffect || this.underWay > 0;
+  }
+
+  answered(group: string, generation: number): void {
+    if (!this.generations.has(group)) this.generations.set(group, generation);
+  }
+
+  /** Keeps a repetition from a group that was created after its first attempt. An epoch is the second of that creation. */
+  tie(group: string, elapsedMs: number): void {
+    if (this.generations.has(group)) return;
+    this.generations.set(group, Math.max(0, Math.floor((Date.now() - elapsedMs) / 1000)));
+  }
+
+  /** Records a call to a node that has just left. */
+  async track(path: Path, call: Promise<CallResult>): Promise<CallResult> {
+    if (readingPaths.has(path)) return await call;
+    this.underWay += 1;
+    const result = await call;
+    this.underWay -= 1;
+    this.readLast();
+    this.last = { path, result };
+    return result;
+  }
+
+  /** Returns the error as the client must see it. */
+  qualify(error: ApiError): ApiError {
+    return !error.isConclusive && this.mayHaveEffect ? inDoubt(error) : error;
+  }
+
+  private readLast(): void {
+    if (this.last !== null) this.hadEffect ||= mayHaveEffect(this.last.path, this.last.result);
+    this.last = null;
+  }
+}
+
+function mayHaveEffect(path: Path, result: CallResult): boolean {
+  if (result.kind === "unreachable") return true;
+  if (result.kind === "overloaded") return retriedPaths.has(path);
+  if (result.kind === "refusal") return result.refusal.ambiguous;
+  if (path === internalPath.propose) return showsEffect(result.body);
+  if (path !== internalPath.proposeAll) return true;
+  const outcomes = unlessMalformed(() => decodeOutcomes(result.body));
+  return outcomes?.some((outcome) => (outcome.done ? showsEffect(outcome.result) : outcome.ambiguous)) ?? true;
+}
+
+/** True also for a result that this version cannot read. */
+function showsEffect(bytes: Uint8Array): boolean {
+  const result = decodeResult(bytes);
+  if (result?.status === "txn") return hasWritten(result.txn);
+  if (result?.status === "limit") return result.isCounted;
+  if (result?.status === "keptAlive") return result.ttlsMs.some((ttlMs) => ttlMs !== null);
+  return result?.status !== "refused";
+}

@@ -1,0 +1,125 @@
+/** Puts back the value that a key had at an earlier revision. */
+
+import { maxValueBytes } from "../../kv/limits.ts";
+import {
+  type Compare,
+  type Item,
+  noLease,
+  type PutOperation,
+  type RangeOperation,
+  type TxnOperation,
+} from "../../kv/model.ts";
+import { conditional, oneKey, putOperation, rangeOperation, single } from "../../kv/operations.ts";
+import { decodeResult } from "../../kv/result-codec.ts";
+import { Deadline } from "../../support/time.ts";
+import { refuseFillingWrite } from "./source-history.ts";
+import { ApiError, inDoubt, returning } from "../base/errors.ts";
+import { type IdempotencyKey, keyOfRead, nameOfWrite } from "../base/idempotency.ts";
+import { readKept } from "../store/kept-value.ts";
+import { leftMsAt, mayJoin, readLeases, readTimeMs } from "../store/past-lifetimes.ts";
+import {
+  comparesOf,
+  encodeWrite,
+  isRefusal,
+  type KeyConditions,
+  type KeyWrite,
+  resultIfMatched,
+  type StoreClient,
+  type StoreOutcome,
+} from "../store/store.ts";
+
+/**
+ * Reads the value at `revision`, with its content type, metadata and lifetime, and stores it again if `conditions` hold. The
+ * value of a revision never changes, so nothing can come between.
+ */
+export async function revertKeyTo(
+  store: StoreClient,
+  key: Uint8Array,
+  revision: number,
+  conditions: KeyConditions,
+): Promise<KeyWrite<"put">> {
+  const { expected, idempotencyKey } = conditions;
+  const compares = comparesOf(key, expected);
+  const deadline = new Deadline(store.target.timeoutMs);
+  const timed = (): StoreClient => store.withTimeout(deadline.timeoutMs);
+  const read = rangeOperation({ ...oneKey(key), revision });
+  const recall = async (past: Item, reason: ApiError): Promise<KeyWrite<"put">> => {
+    const earlier = conditional(restore(past, null), compares, key);
+    return reverted(await timed().recall("txn", earlier, conditions, reason), conditions);
+  };
+  const found = await readKept(store, read).catch(returning("compacted"));
+  if (found instanceof ApiError) {
+    const remembered = idempotencyKey === null ? undefined : await readOnce(timed(), read, idempotencyKey);
+    if (remembered === undefined) throw found;
+    // The earlier request has come as far as its write.
+    if (remembered === "forgotten") throw inDoubt(found);
+    return await recall(remembered, found);
+  }
+  const { range, position } = found;
+  const [item] = range.items;
+  if (item === undefined) {
+    throw new ApiError("key_not_found", `The key did not exist at revision ${revision}.`, { position });
+  }
+  const lifetime = await lifetimeAt(timed(), item, revision).catch(returning("compacted"));
+  if (lifetime instanceof ApiError) return await recall(item, lifetime);
+  // With an idempotency key the store also remembers the value that was read.
+  const bytes = (idempotencyKey === null ? 1 : 1.5) * item.valueBytes;
+  const refusal = await refuseFillingWrite(timed(), 1, bytes).catch(returning("store_full"));
+  if (refusal instanceof ApiError) return await recall(item, refusal);
+  if (idempotencyKey !== null) await readOnce(timed(), read, idempotencyKey);
+  // The fingerprint is that of the command for the time 0. It leaves out the lifetime, which may differ between attempts.
+  const build = (nowMs: number): TxnOperation =>
+    conditional(restore(item, nowMs === 0 ? null : lifetime), compares, key);
+  return reverted(await timed().command("txn", build, conditions), conditions);
+}
+
+type PastLifetime = Partial<Pick<PutOperation, "lease" | "ttlMs">> & { readonly hasLeftLease?: boolean };
+
+/** The lease that the item shared if it still exists, or else what was left of its lifetime. Null if that is unknown. */
+async function lifetimeAt(store: StoreClient, item: Item, revision: number): Promise<PastLifetime | null> {
+  if (item.lease === noLease) return {};
+  const [terms = null] = await readLeases(store.ask, [item], revision);
+  if (terms === null) return null;
+  if (!terms.isOwn && (await mayJoin(store, item))) return { lease: item.lease };
+  return { ttlMs: leftMsAt(terms, await readTimeMs(store.ask, revision)), hasLeftLease: !terms.isOwn };
+}
+
+/**
+ * Reads through the log, so that the store remembers the item. The fingerprint of the write covers the value, and a repeated
+ * request needs it after a compaction, too. Undefined if the store neither has nor remembers the item.
+ */
+async function readOnce(
+  { cluster, target }: StoreClient,
+  read: RangeOperation,
+  once: IdempotencyKey,
+): Promise<Item | "forgotten" | undefined> {
+  const key = await keyOfRead({ ...once, key: `${read.revision} ${read.key.join()}\n${once.key}` });
+  const command = await encodeWrite(single(read), key, { isLine: true });
+  const [answer] = (await cluster.proposeLines(target, [command], await nameOfWrite(key))).answers;
+  if (answer instanceof ApiError) throw answer;
+  const result = answer && decodeResult(answer.body);
+  if (isRefusal(result, "result_forgotten")) return "forgotten";
+  const [range] = result?.status === "txn" ? result.txn.results : [];
+  return range?.kind === "range" ? range.items[0] : undefined;
+}
+
+function reverted(written: StoreOutcome<"txn">, conditions: KeyConditions): KeyWrite<"put"> {
+  const restored = resultIfMatched(written, conditions);
+  const [result] = restored.kind === "txn" ? restored.results : [];
+  if (result?.kind === "put") return { ...written, result };
+  throw new Error(`a revert returned the result of a ${result?.kind}`);
+}
+
+/** A key keeps its lease if it is still the one of then, or if the lifetime of then is unknown. */
+function restore({ key, value, contentType, metadata, lease }: Item, lifetime: PastLifetime | null): TxnOperation {
+  const put = putOperation({ key, value: value ?? new Uint8Array(0), contentType, metadata });
+  const { hasLeftLease = false, ...terms } = lifetime ?? {};
+  // The id of a granted lease that the key may not join can be that of a later one. A command can't hold a large value twice.
+  const isPlain = hasLeftLease || lease === noLease || put.value.length > maxValueBytes / 2;
+  if (lifetime !== null && isPlain) return single({ ...put, ...terms });
+  const keeps: Compare =
+    lifetime === null
+      ? { ...oneKey(key), target: "version", result: "greater", operand: 0 }
+      : { ...oneKey(key), target: "lease", result: "equal", operand: lease };
+  return { ...single({ ...put, ignoreLease: true }), compares: [keeps], failure: [{ ...put, ...terms }] };
+}

@@ -1,0 +1,76 @@
+/** Finds out whether the system group can serve, without keeping it awake. */
+
+import { internalPath, type NodeStatus, refusalStatus } from "../../protocol/calls.ts";
+import type { ClusterClient } from "../client/cluster-client.ts";
+import { ApiError } from "../base/errors.ts";
+import { withReportMemory } from "../members/all-members.ts";
+import { type NodeCall, statusIn } from "../routing/transport/node-call.ts";
+import { fetchNode } from "../routing/transport/node-fetch.ts";
+import { askUntil, idsOf, isMajority, maxStatusMs } from "../members/node-status.ts";
+import { StoreClient } from "../store/store.ts";
+import { type Target, within } from "../access/target.ts";
+import { withTimeout } from "../../support/time.ts";
+
+/** Throws an `ApiError` that names the system group, unless it has a working majority. */
+export async function requireSystemGroup(cluster: ClusterClient, target: Target): Promise<void> {
+  // A deployment of 0.1.0 has no tokens yet, and a load balancer must not take it out during its deploy.
+  const seemsReady = async (): Promise<boolean> =>
+    (await reportsMajority(cluster, target)) || (await refusesGroupName(within(target, maxStatusMs)));
+  const call = { path: internalPath.status, timeoutMs: target.timeoutMs };
+  if (await withReportMemory(call, cluster.members(target).length, seemsReady)) return;
+  try {
+    // The members may have changed, or an election may be under way.
+    await new StoreClient(cluster, target).query("status", { kind: "status" });
+  } catch (error) {
+    if (!(error instanceof ApiError)) throw error;
+    const advice = `Tokens and the directory of groups depend on it. See /v1/groups/${target.group}/cluster.`;
+    throw new ApiError(error.code, `The group ${target.group} is not ready. ${advice} ${error.message}`);
+  }
+}
+
+/** Resolves as soon as the statuses show a working majority, so that a silent node delays no probe. */
+function reportsMajority(cluster: ClusterClient, target: Target): Promise<boolean> {
+  const statuses: NodeStatus[] = [];
+  const nodes = cluster.members(target).map(({ id }) => id);
+  const call = { path: internalPath.status, request: null };
+  return askUntil(cluster, within(target, maxStatusMs), nodes, call, (_, result) => {
+    const status = statusIn(result);
+    if (status !== undefined) statuses.push(status);
+    return hasMajority(statuses);
+  });
+}
+
+/** Whether a working majority either follows a leader or is quiescent. */
+export function hasMajority(statuses: readonly NodeStatus[]): boolean {
+  return hasWorkingMajority(statuses.filter((status) => status.quiescent || status.leader !== null));
+}
+
+/** Whether most voters of one of these nodes are working members of its group. */
+export function hasWorkingMajority(statuses: readonly NodeStatus[]): boolean {
+  return statuses.some((one) => {
+    const working = statuses.filter((other) => isWorking(other, one)).map(({ id }) => id);
+    return isMajority(working, idsOf(one.members, "voter"));
+  });
+}
+
+/** Whether a node takes part in the group of another one. A node that has lost its storage responds, but does not. */
+export function isWorking(node: NodeStatus, other: NodeStatus): boolean {
+  const isSound = node.paused === undefined && node.divergence === undefined && node.isEmptied !== true;
+  return node.standing === "member" && node.groupId === other.groupId && isSound;
+}
+
+/**
+ * Whether an object still runs 0.1.0, which refuses the name of the system group. That refusal names no node, so
+ * `callNode` cannot tell it from an object that the platform does not reach.
+ */
+async function refusesGroupName({ env, group, members, timeoutMs }: Target): Promise<boolean> {
+  const call: NodeCall = { env, group, path: internalPath.status, body: null, consistency: "stale", timeoutMs };
+  const asked = members.map((member) =>
+    withTimeout(timeoutMs, async (signal) => {
+      const response = await fetchNode(member, call, { signal });
+      const text = await response.text();
+      return response.status === refusalStatus && text.includes("A group's name is needed.");
+    }),
+  );
+  return (await Promise.allSettled(asked)).some((one) => one.status === "fulfilled" && one.value);
+}

@@ -1,0 +1,151 @@
+/** Takes a group past an entry of its log at which the state machine throws on every node. */
+
+import {
+  internalPath,
+  type NodeStatus,
+  type SkipAnswer,
+  type SkippedEntries,
+  type SkipRequest,
+} from "../../protocol/calls.ts";
+import { parseJson } from "../../protocol/json.ts";
+import { authorized, requireRole } from "../access/access.ts";
+import type { ClusterClient } from "../client/cluster-client.ts";
+import { ApiError } from "../base/errors.ts";
+import { noAnswer } from "../members/all-members.ts";
+import { idsOf, isMajority, reportGroup } from "../members/node-status.ts";
+import { type Target, within } from "../access/target.ts";
+
+/** An entry at which a node has failed. */
+export interface FailingEntry {
+  readonly node: string;
+  readonly entry: number;
+  /** The error that the state machine has thrown. */
+  readonly reason: string;
+}
+
+export interface SkippedEntry {
+  readonly entry: number;
+  /** With `onward`, the last entry that is skipped. */
+  readonly through?: number;
+  /** The nodes that have stored the decision. The others learn it from them, before they reach the entry. */
+  readonly nodes: readonly string[];
+}
+
+/** Limits how long one silent node delays a step. */
+const maxStepMs = 2000;
+
+/** Returns the entries at which nodes of a group have failed in the last minutes, and which they still have to apply. */
+export async function failingEntries(cluster: ClusterClient, target: Target): Promise<readonly FailingEntry[]> {
+  const [, statuses] = await membersOf(cluster, target);
+  return statuses.flatMap(({ id, failed }) =>
+    failed ? [{ node: id, entry: failed.index, reason: failed.reason }] : [],
+  );
+}
+
+/**
+ * Lets all nodes skip one entry, so that its command has no effect. All other entries are applied. A repeated call does no
+ * harm. Throws an `ApiError`: `not_skippable` unless a node has failed at this entry and none is known to have applied it,
+ * and `node_unreachable` without a majority of the voters, or with `onward` without all members.
+ *
+ * @param force do without the nodes that do not respond, as before a forced recovery
+ * @param onward skip the commands after it, too, as far as the logs reach now. No node has applied any of them
+ */
+export async function skipEntry(
+  cluster: ClusterClient,
+  target: Target,
+  entry: number,
+  { force = false, onward = false }: { readonly force?: boolean; readonly onward?: boolean } = {},
+): Promise<SkippedEntry> {
+  await authorized(target, (access) => Promise.resolve(requireRole(access, "admin", "administer groups")));
+  const [{ members }, statuses] = await membersOf(cluster, target);
+  const voters = idsOf(members, "voter");
+  const skipped = statuses
+    .flatMap((status) => status.skipped ?? [])
+    .find(({ index, lastIndex }) => index === entry && onward === (lastIndex !== undefined));
+  const entries = skipped ?? entriesFrom(entry, statuses, onward);
+  const named = { entry, ...(entries.lastIndex !== undefined && { through: entries.lastIndex }) };
+  const step = (name: SkipRequest["step"]): Promise<Answers> =>
+    askAll(cluster, target, statuses, { ...entries, step: name });
+  if (skipped === undefined) {
+    const asked = await step("ask");
+    if (asked.applied.length > 0) throw wasApplied(entry, asked);
+    if (!force && !isMajority(asked.willing, voters)) throw new ApiError("node_unreachable", noMajority);
+    // A member with a larger disk may have led, and have acknowledged all these commands.
+    const silent = members.map(({ id }) => id).filter((id) => !asked.willing.includes(id));
+    if (onward && !force && silent.length > 0) {
+      const risk = `${silent.join(", ")} did not respond, and may have applied and acknowledged these entries.`;
+      throw new ApiError("node_unreachable", `${risk} Retry the request, or use force=true to give up such writes.`);
+    }
+  }
+  const marked = await step("mark");
+  if (isMajority(marked.willing, voters)) {
+    // A node that has applied the entry all the same may only give up its state once a majority has another.
+    if ((await step("decide")).willing.length > 0) return { ...named, nodes: marked.willing };
+  } else if (marked.applied.length > 0) {
+    throw wasApplied(entry, marked);
+  } else if (force && marked.willing.length > 0) {
+    return { ...named, nodes: marked.willing };
+  }
+  throw new ApiError("node_unreachable", "Not all nodes have responded. Retry the request.", { ambiguous: true });
+}
+
+const noMajority =
+  "A majority of the voters is not responding. Retry the request. If they are gone for good, use force=true, and then " +
+  "recover the group.";
+
+/** The nodes that have responded to a step. */
+interface Answers {
+  readonly willing: readonly string[];
+  readonly applied: readonly string[];
+}
+
+/** Returns the status of the best informed node, and those of the members of its group that respond. */
+async function membersOf(cluster: ClusterClient, target: Target): Promise<[NodeStatus, readonly NodeStatus[]]> {
+  const { statuses, newest, unanswered } = await reportGroup(cluster, target);
+  if (newest === undefined) throw noAnswer(unanswered, "No node of the group is responding.", "node_unreachable");
+  const isMember = ({ groupId, standing }: NodeStatus): boolean =>
+    groupId === newest.status.groupId && standing === "member";
+  return [newest.status, statuses.filter(isMember)];
+}
+
+function entriesFrom(index: number, statuses: readonly NodeStatus[], onward: boolean): SkippedEntries {
+  const failures = statuses.flatMap(({ failed }) => failed ?? []);
+  const failure = failures.find((one) => one.index === index);
+  if (failure === undefined) {
+    const others = [...new Set(failures.map((one) => one.index))];
+    const advice = others.length === 0 ? "" : ` Nodes have failed at entry ${others.join(" and ")}.`;
+    throw new ApiError("not_skippable", `No node has failed at entry ${index}.${advice}`);
+  }
+  if (!onward) return { index, term: failure.term };
+  const logs = statuses.map(({ log }) => log);
+  return {
+    index,
+    term: Math.max(...logs.map(({ lastTerm }) => lastTerm)),
+    lastIndex: Math.max(...logs.map(({ lastIndex }) => lastIndex)),
+  };
+}
+
+async function askAll(
+  cluster: ClusterClient,
+  target: Target,
+  statuses: readonly NodeStatus[],
+  request: SkipRequest,
+): Promise<Answers> {
+  // The step `ask` is not a write, so an error after it is not ambiguous.
+  const limited = { ...within(target, maxStepMs), ...(request.step === "ask" && { writes: undefined }) };
+  const answers = await Promise.all(
+    statuses.map(async ({ id }) => {
+      const attempt = await cluster.askNode(limited, id, internalPath.skip, request);
+      const answer = attempt.kind === "answer" ? parseJson(attempt.body) : null;
+      return { id, hasApplied: (answer as Partial<SkipAnswer> | null | undefined)?.hasApplied };
+    }),
+  );
+  const nodesWith = (hasApplied: boolean): string[] =>
+    answers.filter((answer) => answer.hasApplied === hasApplied).map(({ id }) => id);
+  return { willing: nodesWith(false), applied: nodesWith(true) };
+}
+
+function wasApplied(entry: number, { applied }: Answers): ApiError {
+  const advice = "Replace the nodes that fail at it: remove each one, and add it again.";
+  return new ApiError("not_skippable", `Entry ${entry} was applied by ${applied.join(", ")}. ${advice}`);
+}

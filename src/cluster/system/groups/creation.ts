@@ -1,0 +1,257 @@
+/** Creates a group, also anew after its deletion, and moves it to the wanted nodes. */
+
+import { stampOf } from "../../../kv/operations.ts";
+import { internalPath, type MemberSpecification, type NodeStatus, type Refusal } from "../../../protocol/calls.ts";
+import {
+  type ChangeRequest,
+  epochOf,
+  type Founding,
+  type FoundRequest,
+  memberRecord,
+  numbersPerMs,
+  regionConflict,
+  type RequestedChange,
+} from "../../../protocol/membership.ts";
+import { pause } from "../../../support/time.ts";
+import { maxRecordAgeMs } from "../record-cache.ts";
+import type { ClusterClient } from "../../client/cluster-client.ts";
+import { ApiError, groupDeleted, ignoring, sentenceOf } from "../../base/errors.ts";
+import { statusIn } from "../../routing/transport/node-call.ts";
+import { askUntil, idsOf, isMajority } from "../../members/node-status.ts";
+import { failureMessages } from "../../routing/refusals.ts";
+import { readTimeMs } from "../../store/past-lifetimes.ts";
+import { StoreClient } from "../../store/store.ts";
+import { countdown, systemTarget, type Target, within } from "../../access/target.ts";
+import { usersKey } from "../users/record.ts";
+import { finishDeletion } from "./deletion.ts";
+import { type DeletedGroup, GroupDirectory, type GroupEntry } from "./directory.ts";
+import { readLife } from "./reconciliation.ts";
+
+/**
+ * Creates a group unless it exists. A repeated call continues after the last completed step.
+ *
+ * @param again whether a group may take the name of a deleted one
+ */
+export async function createGroup(cluster: ClusterClient, target: Target, again: boolean): Promise<void> {
+  const { group } = target;
+  const timed = countdown(target);
+  const briefly = (): Target => within(timed(), formerMs);
+  const directory = new GroupDirectory(cluster, target);
+  let hasDecided = false;
+  for (;;) {
+    const entry = await directory.find(group);
+    const { present, deleted } = entry;
+    const { founding, creating = false, ...created } = { epoch: 0, ...present };
+    const { epoch } = created;
+    if (deleted !== null) {
+      // A deletion that follows this call's own decision is the later request.
+      if (!again || hasDecided) throw groupDeleted();
+      // A directory that has lost entries may not know of a later group, which a new one would erase.
+      const living = Math.max(epoch, (await readLife(cluster, timed())).epoch);
+      if (living > deleted.epoch) {
+        await directory.replace(group, entry, { ...entry, present: { ...present, epoch: living }, deleted: null });
+        continue;
+      }
+      await awaitFormerNodes(cluster, briefly(), directory, entry);
+      const next = { ...entry, present: successorOf(deleted, target.members), deleted: null };
+      hasDecided = await directory.replace(group, entry, next);
+    } else if (founding !== undefined || creating) {
+      if (founding === undefined) await continueEarlierCreation(cluster, timed, epoch);
+      else await foundGroup(cluster, timed, { epoch, founding }, hasDecided);
+      await directory.replace(group, entry, { ...entry, present: created });
+    } else {
+      // The nodes of a new group create themselves.
+      await cluster.leaderStatus(timed());
+      // Nodes of the former group that are no founders would go on serving the isolates that know them.
+      await finishDeletion(cluster, briefly(), directory, entry);
+      return await directory.register([group]);
+    }
+  }
+}
+
+/** How long a creation waits for nodes of the deleted group. */
+const formerMs = 1000;
+
+/**
+ * Nodes that have missed the deletion must not serve the former group beside the new one. So they may be only a minority of its
+ * voters, and they must be founders, which the new group replaces by itself. Nodes that were no longer members take no write.
+ */
+async function awaitFormerNodes(
+  cluster: ClusterClient,
+  target: Target,
+  directory: GroupDirectory,
+  entry: GroupEntry,
+): Promise<void> {
+  const remaining = await finishDeletion(cluster, target, directory, entry);
+  const { voters = [], members = remaining } = entry.unfinished ?? {};
+  const isMinority = voters.filter((id) => remaining.includes(id)).length * 2 < voters.length;
+  const mayStay = (node: string): boolean =>
+    node !== memberRecord.node && (!members.includes(node) || target.members.some(({ id }) => id === node));
+  const others = remaining.filter((node) => !isMinority || !mayStay(node));
+  if (others.length === 0) return;
+  const sentence = `The deletion has not reached ${others.join(", ")} yet. Retry the request when they respond.`;
+  throw new ApiError("unavailable", sentence);
+}
+
+/** How far the numbers of a group skip beyond those of the deleted one, for a clock that is behind them. */
+const skippedMs = 60_000;
+
+/** Returns a group whose epoch, generation and numbers are above those of the deleted one. */
+function successorOf(
+  { epoch: lastEpoch, generation = 0, lastIndex = 0, awaitsRepetition }: DeletedGroup,
+  members: readonly MemberSpecification[],
+): GroupEntry["present"] {
+  // Times, so that nothing is used twice even if the directory was lost, or no node reported its numbers.
+  const nowMs = Date.now();
+  const epoch = Math.max(lastEpoch + 1, generation + 1, Math.floor(nowMs / 1000));
+  const reachedMs = Math.floor(lastIndex / numbersPerMs);
+  const founding = {
+    generation: epoch,
+    startMs: nowMs > reachedMs ? nowMs : reachedMs + skippedMs,
+    voters: idsOf(members, "voter"),
+    learners: idsOf(members, "learner"),
+  };
+  return { epoch, formerEpoch: lastEpoch, founding, ...(awaitsRepetition && { awaitsRepetition }) };
+}
+
+/** How long the creation waits for a founder that does not respond. */
+const founderMs = 3000;
+
+/**
+ * Creates the founders, and waits until a majority of them has a leader. The group itself creates a founder that was away.
+ *
+ * @param awaitsAll whether to wait for every founder, so that the group tolerates a fault from its first write
+ */
+export async function foundGroup(
+  cluster: ClusterClient,
+  timed: () => Target,
+  request: FoundRequest & { readonly founding: Founding },
+  awaitsAll: boolean,
+): Promise<void> {
+  const { voters, learners } = request.founding;
+  const target = within(timed(), founderMs);
+  const isEnough = (founded: readonly string[]): boolean => !awaitsAll && isMajority(founded, voters);
+  const { reason } = await callFounders(cluster, target, [...voters, ...learners], request, isEnough);
+  // A node that the call has not reached still reports the deletion of the former group.
+  const leader = await cluster.leaderStatus(timed()).catch(ignoring("group_deleted"));
+  // Nodes that have missed the deletion too still have a leader of the former group.
+  if (leader === undefined || epochOf(leader.status.groupId) < request.epoch) throw new ApiError("unavailable", reason);
+}
+
+/** 0.2.0 may have begun the group on one node alone. The nodes find out, and that group then gets the others. */
+async function continueEarlierCreation(cluster: ClusterClient, timed: () => Target, epoch: number): Promise<void> {
+  const { members } = timed();
+  const { founded, reason } = await callFounders(cluster, timed(), idsOf(members, "voter"), { epoch }, () => true);
+  if (founded.length === 0) throw new ApiError("unavailable", reason);
+  await placeGroup(cluster, timed(), members, "add");
+}
+
+/**
+ * Calls the nodes at the same time, until enough of them have the group or all calls have ended. `reason` says why others do not.
+ *
+ * @param isEnough is called each time another node has the group
+ */
+async function callFounders(
+  cluster: ClusterClient,
+  target: Target,
+  ids: readonly string[],
+  request: FoundRequest,
+  isEnough: (founded: readonly string[]) => boolean,
+): Promise<{ readonly founded: readonly string[]; readonly reason: string }> {
+  const founded: string[] = [];
+  let reason: string = failureMessages.unavailable;
+  await askUntil(cluster, target, ids, { path: internalPath.found, request }, (id, result) => {
+    if (result.kind === "refusal") reason = reasonOf(result.refusal);
+    if (statusIn(result) === undefined) return false;
+    founded.push(id);
+    return isEnough(founded);
+  });
+  return { founded, reason };
+}
+
+function reasonOf({ code, message }: Refusal): string {
+  if (code !== "deleted") return sentenceOf(message);
+  return "The group was deleted again, or its nodes still run 0.2.0 or earlier. Retry the request.";
+}
+
+/** Throws if a wanted node has the id of a known one, and another region. Call it before any change of the group. */
+export function refuseMoves(known: readonly MemberSpecification[], wanted: readonly MemberSpecification[] = []): void {
+  for (const { id, locationHint = null } of known) {
+    const conflict = regionConflict(id, locationHint, wanted.find((one) => one.id === id)?.locationHint);
+    if (conflict !== null) throw new ApiError("region_conflict", conflict, { isConclusive: true });
+  }
+}
+
+/** How often the leader is asked whether new voters have caught up. */
+const pollMs = 50;
+/** A former change is still in progress, or its response was lost. The next status shows it. */
+const inProgress = ignoring("change_pending", "joint_change", "transferring", "member_exists");
+
+/**
+ * Changes the members until the group has the wanted ones. New nodes get their votes when they have caught up, and only then
+ * are others removed. Throws an `ApiError` if that takes longer than the target's time: a repeated call continues.
+ *
+ * @param mode `add` keeps other members
+ */
+export async function placeGroup(
+  cluster: ClusterClient,
+  target: Target,
+  wanted: readonly MemberSpecification[],
+  mode: "add" | "replace",
+): Promise<NodeStatus> {
+  const remaining = countdown(target);
+  for (;;) {
+    const timed = remaining();
+    const { status } = await cluster.leaderStatus(timed);
+    const changes = nextChanges(status, wanted, mode);
+    if (changes === null) return status;
+    const request: ChangeRequest = { changes, force: mode === "add" };
+    const changed =
+      changes.length === 0
+        ? undefined
+        : await cluster.administer(timed, internalPath.members, request).catch(inProgress);
+    if (changed === undefined) await pause(pollMs);
+  }
+}
+
+/** Returns the changes to make now, none while new voters catch up, and null at the end. */
+function nextChanges(
+  { members }: NodeStatus,
+  wanted: readonly MemberSpecification[],
+  mode: "add" | "replace",
+): readonly RequestedChange[] | null {
+  const presentOf = (id: string): NodeStatus["members"][number] | undefined => members.find((one) => one.id === id);
+  const added = wanted.flatMap(({ id, role, locationHint }): RequestedChange[] => {
+    const present = presentOf(id);
+    if (present?.role === role || present?.promoting === true) return [];
+    if (present !== undefined) return [{ action: role === "voter" ? "promote" : "demote", id }];
+    const promote = role === "voter" && mode === "replace";
+    return [{ action: "add", id, role, promote, ...(locationHint !== undefined && { locationHint }) }];
+  });
+  if (added.length > 0) return added;
+  if (wanted.some(({ id }) => presentOf(id)?.promoting === true)) return [];
+  const others = mode === "add" ? [] : members.filter(({ id }) => !wanted.some((one) => one.id === id));
+  return others.length === 0 ? null : others.map(({ id }) => ({ action: "remove", id }));
+}
+
+/**
+ * Waits until no isolate remembers a token or user of a deleted group, which would open its successor.
+ *
+ * @param tokenKey that of the most recently changed token that has lost the group. Null for none
+ */
+export async function outwaitFormerAccess(
+  cluster: ClusterClient,
+  { env, group, timeoutMs, keepAlive }: Target,
+  tokenKey: Uint8Array | null,
+): Promise<void> {
+  const store = new StoreClient(cluster, systemTarget(env, timeoutMs, keepAlive));
+  const lastChanges = [usersKey(group), ...(tokenKey === null ? [] : [tokenKey])].map(async (key) => {
+    const { items } = await store.query("history", { kind: "history", key, before: 0, limit: 1, withValues: false });
+    return items.flatMap(({ update }) => (update === undefined ? [] : stampOf(update)));
+  });
+  const timesMs = (await Promise.all(lastChanges)).flat();
+  if (timesMs.length === 0) return;
+  // The cluster time is never faster than a clock, so the wait is never too short.
+  const nowMs = await readTimeMs(store.ask, 0);
+  await pause(Math.max(0, Math.min(maxRecordAgeMs, Math.max(...timesMs) + maxRecordAgeMs - nowMs)));
+}

@@ -1,0 +1,292 @@
+/**
+ * Deletes a group: first in the directory, then at each node that may have its data.
+ *
+ * Until the deletion reaches a node, also a removed or lost one, it can serve stale reads of the old data. These can reach
+ * `API_TOKEN`, patterns, JWT rules and bindings, but never the etcd users of a re-created group or tokens that name it.
+ */
+
+import { type Env, identifiersIn, systemGroup } from "../../../env.ts";
+import { internalPath, type NodeStatus } from "../../../protocol/calls.ts";
+import { parseJson } from "../../../protocol/json.ts";
+import { epochOf, type EpochRequest, memberRecord, numbersPerMs } from "../../../protocol/membership.ts";
+import { ClusterClient } from "../../client/cluster-client.ts";
+import { ApiError, ignoring } from "../../base/errors.ts";
+import { regionalRecords } from "../../routing/node-client.ts";
+import { askStatus, idsOf, maxStatusMs, reportGroup, tellNodes } from "../../members/node-status.ts";
+import { nameOfWrite } from "../../base/idempotency.ts";
+import { defaultGroup, systemTarget, type Target, within } from "../../access/target.ts";
+import { type DeletedGroup, GroupDirectory, type GroupEntry } from "./directory.ts";
+
+/** Either field keeps a repeated deletion from a successor of its group. */
+export interface Deletion {
+  readonly epoch?: number | undefined;
+  readonly idempotencyKey?: string | null;
+}
+
+/**
+ * Returns the nodes whose data may still exist. A repeated call, and `finishDeletions`, continue with them. If this isolate
+ * ends at any point, the deletion is in the directory or has not begun.
+ */
+export async function deleteGroup(
+  cluster: ClusterClient,
+  target: Target,
+  wanted: Deletion = {},
+): Promise<readonly string[]> {
+  const directory = new GroupDirectory(cluster, target);
+  const idempotencyKey = await nameOfWrite({
+    key: wanted.idempotencyKey ?? crypto.randomUUID(),
+    session: target.group,
+  });
+  for (;;) {
+    const entry = await directory.find(target.group);
+    if (entry.deleted !== null) return await finishDeletion(cluster, target, directory, entry);
+    const first = await findNodes(cluster, target);
+    // Calls to hanging nodes of the directory may have kept this request from a healthy voter. No repetition corrects the entry.
+    const found =
+      first.voters === null && first.members.length > fewMembers ? await findAgain(cluster, target, first) : first;
+    const epoch = Math.max(entry.present?.epoch ?? 0, found.epoch);
+    const mayRepeat = entry.present?.awaitsRepetition === true || entry.unfinished !== null;
+    if (wanted.epoch === undefined ? mayRepeat : wanted.epoch !== epoch) throw ofSuccessor(epoch);
+    const { voters = [], learners = [], generation = 0, startMs = 0 } = entry.present?.founding ?? {};
+    const nodes = [...new Set([...found.nodes, ...voters, ...learners, ...(entry.unfinished?.nodes ?? [])])];
+    const deleted = {
+      epoch,
+      generation: Math.max(generation, found.generation),
+      lastIndex: Math.max(startMs * numbersPerMs, found.lastIndex),
+      awaitsRepetition: true,
+    } as const;
+    // A majority that a recovery has declared lost may be back, while the recovered group is away.
+    const confirmed = found.generation < (entry.present?.generation ?? 0) ? null : found.voters;
+    const former = found.epoch === epoch ? confirmed : foundersOf(entry, target);
+    const members = found.epoch === epoch && former !== null && { members: found.members };
+    const unfinished = { epoch, nodes, ...(former !== null && { voters: former }), ...members, index: found.index };
+    const next: GroupEntry = { present: null, deleted, unfinished };
+    const isDecided = await directory
+      .replace(target.group, entry, next, { idempotencyKey })
+      .catch(ignoring("idempotency_key_reused", "result_forgotten"));
+    if (isDecided === true) return await finishDeletion(cluster, target, directory, next);
+    // The key was used for this group if both requests ran at the same time, and otherwise for a predecessor.
+    if (isDecided === undefined && (await directory.find(target.group)).deleted === null) {
+      throw new ApiError("idempotency_key_reused", "This Idempotency-Key was used to delete an earlier group.");
+    }
+  }
+}
+
+/** The hanging minorities of two such groups leave a request two of its six calls. */
+const fewMembers = 5;
+
+type FoundNodes = Awaited<ReturnType<typeof findNodes>>;
+
+async function findAgain(cluster: ClusterClient, target: Target, first: FoundNodes): Promise<FoundNodes> {
+  const again = await findNodes(cluster, target);
+  const isBetter = again.voters !== null && again.generation === first.generation && again.index >= first.index;
+  if (!isBetter) return first;
+  return {
+    ...again,
+    nodes: [...new Set([...first.nodes, ...again.nodes])],
+    lastIndex: Math.max(first.lastIndex, again.lastIndex),
+  };
+}
+
+function ofSuccessor(epoch: number): ApiError {
+  const cause = "This request may be meant for an earlier group of this name, which is already deleted.";
+  const advice = `To delete the current group, retry the request with its epoch, ${epoch}.`;
+  return new ApiError("not_confirmed", `${cause} ${advice}`, { facts: { epoch } });
+}
+
+/** Call it before a response reports the deletion as complete. A later deletion is then meant for the successor. */
+export async function closeDeletion(
+  cluster: ClusterClient,
+  { env, group, timeoutMs, keepAlive }: Target,
+): Promise<void> {
+  // The caller's token may have lost the group by now.
+  const directory = new GroupDirectory(cluster, { env, timeoutMs, keepAlive });
+  const entry = await directory.find(group);
+  if (entry.deleted?.awaitsRepetition !== true || entry.unfinished !== null) return;
+  const { awaitsRepetition: _, ...deleted } = entry.deleted;
+  await directory.replace(group, entry, { ...entry, deleted });
+}
+
+/** The voters of a group whose creation has not been completed. Null for any other group. */
+function foundersOf({ present }: GroupEntry, { members }: Target): readonly string[] | null {
+  if (present?.creating === true) return idsOf(members, "voter");
+  return present?.founding?.voters ?? null;
+}
+
+/** Deletes the data of nodes that earlier attempts did not reach. */
+export async function finishDeletions(env: Env): Promise<void> {
+  const cluster = new ClusterClient();
+  const target = systemTarget(env, finishTimeoutMs);
+  const directory = new GroupDirectory(cluster, target);
+  const { groups } = await directory.page("unfinished", null, maxFinished);
+  for (const group of groups) {
+    await finishDeletion(cluster, { ...target, group }, directory, await directory.find(group));
+  }
+}
+
+/** For the nodes of one group. */
+const finishTimeoutMs = 5000;
+/** Nodes that are lost for good must not hold up a cron trigger for its 15 minutes. */
+const maxFinished = 100;
+
+/** Deletes the data of the nodes that a deletion has not reached yet. Returns those that do not respond. */
+export async function finishDeletion(
+  cluster: ClusterClient,
+  target: Target,
+  directory: GroupDirectory,
+  entry: GroupEntry,
+): Promise<readonly string[]> {
+  const { unfinished } = entry;
+  if (unfinished === null) return [];
+  const request: EpochRequest = { epoch: unfinished.epoch };
+  const told = new Set<string>();
+  let latest = unfinished;
+  const tell = async (id: string): Promise<string[]> => {
+    if (told.has(id)) return [];
+    told.add(id);
+    const result = await cluster.askNode(target, id, internalPath.delete, request);
+    if (result.kind !== "answer") return [id];
+    const last = parseJson(result.body) as LastMembers | null | undefined;
+    if (last?.index === undefined || last.index <= (latest.index ?? 0)) return [];
+    latest = withMembers(latest, last);
+    return await missed(last.members);
+  };
+  const missed = async (nodes: readonly string[]): Promise<string[]> => (await Promise.all(nodes.map(tell))).flat();
+  const known = unfinished.nodes.filter((id) => id !== memberRecord.node);
+  // The record names nodes that the first call has not seen, so it is read each time and deleted last. The nodes of a new group
+  // of the same name keep their data, and that group uses the record.
+  const [unreached, recorded] = await Promise.all([missed(known), readRecord(cluster, target)]);
+  const remaining = [...unreached, ...(await missed(recorded ?? []))];
+  const keepsRecord = remaining.length > 0 || entry.present !== null;
+  if (recorded === null && remaining.length === 0) remaining.push(memberRecord.node);
+  const hasJoined = recorded?.some((id) => target.members.every((listed) => listed.id !== id)) === true;
+  if (!keepsRecord && hasJoined) await deleteRegionalRecords(cluster, target, request);
+  const nodes = keepsRecord || recorded === null ? remaining : await missed([memberRecord.node]);
+  const next = { ...entry, unfinished: nodes.length === 0 ? null : { ...latest, nodes } };
+  // If the entry has changed since, another call knows as much.
+  const hasChanged = latest !== unfinished || nodes.join() !== unfinished.nodes.join();
+  if (hasChanged) await directory.replace(target.group, entry, next);
+  return remaining;
+}
+
+type Unfinished = NonNullable<GroupEntry["unfinished"]>;
+
+/** The members that a node knew when it was deleted. A joint configuration has no `voters`. Releases before 0.3.0 report nothing. */
+type LastMembers = Required<Pick<Unfinished, "index" | "members">> & Pick<Unfinished, "voters">;
+
+/** A group can move until the deletion reaches it. Only a majority of its last voters ends it. */
+function withMembers({ voters, members, ...unfinished }: Unfinished, last: LastMembers): Unfinished {
+  return {
+    ...unfinished,
+    index: last.index,
+    ...(voters && last.voters && { voters: last.voters }),
+    ...(members && { members: [...new Set([...members, ...last.members])] }),
+  };
+}
+
+/** No deletion waits for a lost region. A record that it misses has only the names of deleted nodes. */
+export async function deleteRegionalRecords(
+  cluster: ClusterClient,
+  target: Target,
+  request: EpochRequest,
+): Promise<void> {
+  const ids = regionalRecords.map(({ id }) => id);
+  await tellNodes(cluster, within(target, maxStatusMs), ids, internalPath.delete, request);
+}
+
+/** The nodes that have ever founded or joined a group. Null if the record does not respond. */
+export async function readRecord(
+  cluster: ClusterClient,
+  target: Target,
+  name: string = memberRecord.node,
+): Promise<readonly string[] | null> {
+  const record = await cluster.askNode(target, name, memberRecord.path, []);
+  return record.kind === "answer" ? identifiersIn(parseJson(record.body)) : null;
+}
+
+/** Finds the present members, former ones, and the nodes on which the group would begin again. */
+export async function findNodes(
+  cluster: ClusterClient,
+  target: Target,
+): Promise<
+  Required<Omit<DeletedGroup, "awaitsRepetition">> & {
+    readonly nodes: readonly string[];
+    readonly voters: readonly string[] | null;
+    /** The nodes that any responding member lists. */
+    readonly members: readonly string[];
+    /** The highest applied index. */
+    readonly index: number;
+  }
+> {
+  const [recorded, report] = await Promise.all([
+    readRecord(cluster, target),
+    reportGroup(cluster, target).catch(ignoring("group_deleted")),
+  ]);
+  const statuses = report?.statuses ?? [];
+  const members = [...target.members, ...cluster.members(target), ...statuses.flatMap((status) => status.members)];
+  return {
+    epoch: Math.max(0, ...statuses.map(({ groupId }) => epochOf(groupId))),
+    generation: Math.max(0, ...statuses.map(({ generation }) => generation)),
+    lastIndex: Math.max(0, ...statuses.map(({ log }) => log.lastIndex)),
+    nodes: [...new Set([...members.map(({ id }) => id), ...(recorded ?? [])])],
+    voters: confirmedVoters(statuses),
+    index: Math.max(0, ...statuses.map(({ log }) => log.appliedIndex)),
+    members: [...new Set(statuses.flatMap((status) => status.members.map(({ id }) => id)))],
+  };
+}
+
+/** The voters of the best informed node, if a majority of them agrees. Otherwise silent nodes may have changed them. */
+function confirmedVoters(statuses: readonly NodeStatus[]): readonly string[] | null {
+  const votersOf = ({ members }: NodeStatus): string[] => idsOf(members, "voter");
+  const [newest] = statuses.toSorted(
+    (one, other) => other.generation - one.generation || other.log.appliedIndex - one.log.appliedIndex,
+  );
+  if (newest === undefined || newest.joint) return null;
+  const voters = votersOf(newest);
+  const agreeing = statuses.filter(
+    (status) =>
+      voters.includes(status.id) && status.groupId === newest.groupId && votersOf(status).join() === voters.join(),
+  );
+  return agreeing.filter(isWitness).length * 2 > voters.length ? voters : null;
+}
+
+/**
+ * Whether a node remembers each change of the voters that it has helped to commit. A node that joins again, or that has lost its
+ * storage, begins with the first configuration, wherever the group has moved since.
+ */
+function isWitness({ standing, groupId, log }: NodeStatus): boolean {
+  // The empty log of a group that was created again has the term 1.
+  return standing === "member" && log.lastTerm > (epochOf(groupId) === 0 ? 0 : 1);
+}
+
+/** How long a recovery waits for the directory, which may be lost as well. */
+const maxLookupMs = 2000;
+
+/** Lets a later deletion wait for the recovered group. The recovery counts even if the directory does not respond. */
+export async function recordRecovery(cluster: ClusterClient, target: Target, generation: number): Promise<void> {
+  if (target.group === defaultGroup || target.group === systemGroup) return;
+  const directory = new GroupDirectory(cluster, within(target, maxLookupMs));
+  const record = async (entry: GroupEntry): Promise<unknown> =>
+    entry.deleted ??
+    (await directory.replace(target.group, entry, { ...entry, present: { ...entry.present, generation } }));
+  await directory
+    .find(target.group)
+    .then(record)
+    .catch(() => undefined);
+}
+
+/** Throws `group_deleted` for a node that has missed the deletion of its group, which would still erase it. */
+export async function refuseDeletedNode(cluster: ClusterClient, target: Target, node: string): Promise<void> {
+  if (target.group === defaultGroup || target.group === systemGroup) return;
+  const brief = within(target, maxLookupMs);
+  const directory = new GroupDirectory(cluster, brief);
+  const entry = await directory
+    .find(target.group)
+    .catch(() => directory.find(target.group, { consistency: "stale" }))
+    .catch(() => null);
+  const deletedEpoch = entry?.deleted?.epoch ?? entry?.unfinished?.epoch;
+  if (deletedEpoch === undefined) return;
+  const status = await askStatus(cluster, brief, node);
+  if (status === undefined || epochOf(status.groupId) > deletedEpoch) return;
+  throw new ApiError("group_deleted", `${node} has only the data of a deleted group of this name.`);
+}

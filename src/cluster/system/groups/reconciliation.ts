@@ -1,0 +1,93 @@
+/** Brings the directory up to an entry from a backup, as far as the nodes of the group agree. */
+
+import { epochOf } from "../../../protocol/membership.ts";
+import type { ClusterClient } from "../../client/cluster-client.ts";
+import { ApiError, ignoring, returning } from "../../base/errors.ts";
+import { reportGroup } from "../../members/node-status.ts";
+import { StoreClient } from "../../store/store.ts";
+import { type Target, within } from "../../access/target.ts";
+import { finishDeletion } from "./deletion.ts";
+import { GroupDirectory, type GroupEntry } from "./directory.ts";
+
+/** Grows with each creation and each deletion of a group with this name. -1 for an unknown name. */
+export function stageOf({ present, deleted }: Partial<GroupEntry>): number {
+  return Math.max(present ? 2 * (present.epoch ?? 0) : -1, deleted ? 2 * deleted.epoch + 1 : -1);
+}
+
+/**
+ * Returns the entry that the directory has afterwards. It never goes back, and never calls a group with data deleted.
+ *
+ * @param endsRights whether the present tokens and users count as older than a deletion that the entry shows
+ */
+export async function reconcile(
+  cluster: ClusterClient,
+  target: Target,
+  saved: GroupEntry,
+  endsRights = true,
+): Promise<GroupEntry> {
+  const directory = new GroupDirectory(cluster, target);
+  for (;;) {
+    const entry = await directory.find(target.group);
+    if (stageOf(entry) >= stageOf(saved)) return entry;
+    const next = await confirmed(cluster, target, saved);
+    if (stageOf(next) <= stageOf(entry)) return entry;
+    const formerEpoch = next.deleted?.epoch ?? next.present?.formerEpoch ?? (next.present?.epoch ?? 0) - 1;
+    // This comes first, because a repetition would find nothing to do after the entry has changed.
+    if (endsRights && formerEpoch >= 0) {
+      const hasOnlyLostEntry = stageOf(entry) < 0 && (await readLife(cluster, target)).epoch > formerEpoch;
+      await directory.endRights(target.group, formerEpoch, !hasOnlyLostEntry);
+    }
+    const merged = { ...next, unfinished: entry.unfinished ?? next.unfinished };
+    if (!(await directory.replace(target.group, entry, merged))) continue;
+    if (merged.deleted !== null) await finishDeletion(cluster, within(target, maxCheckMs), directory, merged);
+    return merged;
+  }
+}
+
+/** Leaves out a `founding` and an unfinished deletion that the nodes don't confirm, because both would erase data. */
+async function confirmed(cluster: ClusterClient, target: Target, saved: GroupEntry): Promise<GroupEntry> {
+  const savedEpoch = Math.floor(stageOf(saved) / 2);
+  const { epoch, hasDeleted } = await readLife(cluster, target);
+  // A group that runs under a deleted name is a successor, and must not have the backups of the deleted one.
+  const own = saved.present ? savedEpoch : Math.max(savedEpoch + 1, Math.floor(Date.now() / 1000));
+  const formerEpoch = saved.present ? saved.present.formerEpoch : savedEpoch;
+  const present = epoch > savedEpoch ? { epoch } : { epoch: own, ...(formerEpoch !== undefined && { formerEpoch }) };
+  const living = { present, deleted: null, unfinished: null };
+  const deleted = { present: null, deleted: { ...saved.deleted, epoch: savedEpoch }, unfinished: null };
+  // Such a deletion is of an earlier group than the one on the nodes.
+  const unfinished = (saved.unfinished?.epoch ?? epoch) < epoch ? saved.unfinished : null;
+  if (2 * epoch >= stageOf(saved)) return { ...living, unfinished };
+  if (hasDeleted) return { ...deleted, unfinished: saved.unfinished };
+  // The nodes are those of a new deployment, or they don't respond.
+  if (stageOf(saved) !== stageOf(deleted)) return living;
+  // A successor can't be taken back, so a group that does not respond must not count as one.
+  if (await isWritten(cluster, target)) return living;
+  // Unless they learn of the deletion, they accept writes that no trigger backs up and that a new group of this name erases.
+  return { ...deleted, unfinished: { epoch: savedEpoch, nodes: target.members.map(({ id }) => id) } };
+}
+
+/** The highest epoch of a group that a node runs, or -1, and whether a node has deleted its group. */
+export async function readLife(
+  cluster: ClusterClient,
+  target: Target,
+): Promise<{ readonly epoch: number; readonly hasDeleted: boolean }> {
+  const group = await reportGroup(cluster, target).catch(ignoring("group_deleted"));
+  return {
+    epoch: Math.max(-1, ...(group?.statuses ?? []).map(({ groupId }) => epochOf(groupId))),
+    hasDeleted: group?.nodes.some(({ report }) => "reason" in report && report.reason === "deleted") ?? true,
+  };
+}
+
+/** Long enough for the first election of a group. */
+const maxCheckMs = 3000;
+
+/** The directory learns of a group only a moment after its first use. True if the group does not respond. */
+export async function hasWrites(cluster: ClusterClient, target: Target): Promise<boolean> {
+  const answer = await isWritten(cluster, within(target, maxCheckMs)).catch(returning());
+  if (answer instanceof ApiError && answer.code === "group_not_found") throw answer;
+  return answer !== false;
+}
+
+async function isWritten(cluster: ClusterClient, target: Target): Promise<boolean> {
+  return (await new StoreClient(cluster, target).query("status", { kind: "status" })).revision > 1;
+}

@@ -1,0 +1,79 @@
+/** Adds groups to the directory after their first use by this isolate. */
+
+import { BoundedMap } from "../../../support/bounded-map.ts";
+import { logAccess } from "../../base/log.ts";
+import { ClusterClient } from "../../client/cluster-client.ts";
+import { type Env, systemGroup } from "../../../env.ts";
+import type { KeepAlive } from "../../routing/transport/node-call.ts";
+import { defaultGroup } from "../../access/target.ts";
+import { GroupDirectory } from "./directory.ts";
+
+/** Limits the memory of an isolate that serves many groups. The oldest is removed first, and registered again when used. */
+const maxGroups = 10_000;
+/** After this time the platform has ended an attempt with its request, if it has not ended by itself. */
+const attemptMs = 30_000;
+const timeoutMs = 10_000;
+/** The most groups of one attempt, which is one transaction. */
+const batchGroups = 50;
+/** The folder in the bucket of the backups with an empty object for each group that could not be registered. */
+const unlisted = "_unlisted/";
+
+/**
+ * No request waits for the work of another one, because the platform ends that soon after its response. A group that is not
+ * registered in time is registered with a later request to any group, or by the next cron trigger.
+ */
+export class GroupRegistrar {
+  private readonly cluster: ClusterClient;
+  private readonly seen = new BoundedMap<string, true>(maxGroups);
+  /** The groups that are not registered yet, with the time of their next attempt, the earliest first. */
+  private readonly dueMs = new Map<string, number>();
+
+  constructor(cluster: ClusterClient) {
+    this.cluster = cluster;
+  }
+
+  /** Called when a group has answered. */
+  used(group: string, env: Env, keepAlive: KeepAlive | undefined): void {
+    const isNew = group !== defaultGroup && group !== systemGroup && !this.seen.has(group);
+    if (!isNew && this.dueMs.size === 0) return;
+    const groups = isNew ? [group] : [];
+    if (isNew) this.seen.set(group, true);
+    for (const [other, dueMs] of this.dueMs) {
+      if (dueMs > Date.now() || groups.length === batchGroups) break;
+      groups.push(other);
+    }
+    if (groups.length === 0) return;
+    for (const one of groups) {
+      this.dueMs.delete(one);
+      if (this.dueMs.size < maxGroups) this.dueMs.set(one, Date.now() + attemptMs);
+      else this.seen.delete(one);
+    }
+    const work = this.register(groups, isNew ? group : null, env, keepAlive);
+    keepAlive?.(work);
+  }
+
+  /** @param first the group for which this is the first attempt */
+  private async register(groups: string[], first: string | null, env: Env, keepAlive?: KeepAlive): Promise<void> {
+    try {
+      await new GroupDirectory(this.cluster, { env, timeoutMs, keepAlive }).register(groups);
+      for (const group of groups) this.dueMs.delete(group);
+    } catch {
+      // No request depends on the directory, but the backups do, and this isolate may end before the next attempt.
+      if (first === null) return;
+      logAccess({ event: "group_not_listed", group: first });
+      await env.RAFT_BACKUPS?.put(unlisted + first, "").catch(() => null);
+    }
+  }
+}
+
+/** Registers the groups that isolates have noted in the bucket. */
+export async function registerUnlisted(env: Env): Promise<void> {
+  const bucket = env.RAFT_BACKUPS;
+  const directory = new GroupDirectory(new ClusterClient(), { env, timeoutMs });
+  for (;;) {
+    const names = (await bucket?.list({ prefix: unlisted, limit: batchGroups }))?.objects.map(({ key }) => key) ?? [];
+    if (names.length === 0) return;
+    await directory.register(names.map((name) => name.slice(unlisted.length)));
+    await bucket?.delete(names);
+  }
+}

@@ -1,0 +1,67 @@
+/** Hashes passwords slowly, and issues the tokens of the users that know them. */
+
+import { decodeBase64Url, encodeBase64Url } from "../../../bytes/base64.ts";
+import { encodeHex } from "../../../bytes/digest.ts";
+import { digestOf, matchesSecret } from "../../access/secret.ts";
+
+/** Of the secret that follows from a password, only a digest is stored. */
+export interface StoredPassword {
+  /** In hexadecimal digits. */
+  readonly salt: string;
+  readonly iterations: number;
+  readonly sha256: string;
+}
+
+/** The credential of a user that has authenticated. */
+export interface UserToken {
+  readonly name: string;
+  /** Follows from the password. */
+  readonly secret: string;
+  /** Follows from the name and the group's `tokenSalt`. Empty without one. */
+  readonly tag: string;
+}
+
+/** The platform allows no more (2026-12). They take 50 ms of CPU time, and SHA-256 less than half of that. */
+const presentIterations = 100_000;
+const saltBytes = 16;
+const secretBits = 256;
+const form = /^du_([\w-]{0,1024})_([0-9a-f]{64})(?:\.([0-9a-f]{64}))?$/;
+const encoder = new TextEncoder();
+const decoder = new TextDecoder("utf-8", { fatal: false, ignoreBOM: true });
+
+export function drawSalt(): string {
+  return encodeHex(crypto.getRandomValues(new Uint8Array(saltBytes)));
+}
+
+export async function hashPassword(password: string): Promise<StoredPassword> {
+  const cost = { salt: drawSalt(), iterations: presentIterations };
+  return { ...cost, sha256: await digestOf(await secretOf(password, cost)) };
+}
+
+/** Takes as long for a user without a password. Returns the secret of the user's token, or undefined. */
+export async function checkPassword(password: string, stored: StoredPassword | null): Promise<string | undefined> {
+  const secret = await secretOf(password, stored ?? { salt: "", iterations: presentIterations });
+  return stored !== null && matchesSecret(await digestOf(secret), stored.sha256) ? secret : undefined;
+}
+
+/** The secret changes only with the password. The tag differs between users, so that one can't renew the token of another. */
+export async function tagOf(name: string, tokenSalt: string | undefined): Promise<string> {
+  return tokenSalt === undefined ? "" : await digestOf(`${tokenSalt}\n${name}`);
+}
+
+export function writeUserToken({ name, secret, tag }: UserToken): string {
+  return `du_${encodeBase64Url(encoder.encode(name))}_${secret}${tag === "" ? "" : `.${tag}`}`;
+}
+
+/** Undefined for any other text. */
+export function readUserToken(text: string): UserToken | undefined {
+  const [, encoded = "", secret, tag = ""] = form.exec(text) ?? [];
+  const name = decodeBase64Url(encoded);
+  return name === undefined || secret === undefined ? undefined : { name: decoder.decode(name), secret, tag };
+}
+
+async function secretOf(password: string, { salt, iterations }: Omit<StoredPassword, "sha256">): Promise<string> {
+  const key = await crypto.subtle.importKey("raw", encoder.encode(password), "PBKDF2", false, ["deriveBits"]);
+  const algorithm = { name: "PBKDF2", hash: "SHA-512", salt: encoder.encode(salt), iterations };
+  return encodeHex(new Uint8Array(await crypto.subtle.deriveBits(algorithm, key, secretBits)));
+}
