@@ -12,7 +12,7 @@ import { LateAttempts } from "../../src/node/calls/late-attempts.ts";
 import { Pacer, type PacerClock } from "../../src/node/streams/pacer.ts";
 import { SocketDrain } from "../../src/node/streams/socket-drain.ts";
 import { StreamConnection } from "../../src/node/streams/stream-connection.ts";
-import { Subscriptions } from "../../src/node/streams/subscriptions.ts";
+import { Subscriptions } from "../../src/node/turn/subscriptions.ts";
 import { encodeOutcomes, linesHeader } from "../../src/protocol/batch.ts";
 import {
   type CallOutcome,

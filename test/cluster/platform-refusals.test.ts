@@ -3,8 +3,8 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { nodesWithout } from "./fake-namespace.ts";
 import { errors, platformError } from "../../src/emulator/network/rules.ts";
-import { refuse } from "../../src/node/calls/answers.ts";
-import { failedRead } from "../../src/node/refusals.ts";
+import { refuse } from "../../src/node/base/answers.ts";
+import { failedRead } from "../../src/node/base/refusals.ts";
 import { recoveryConfirmation } from "../../src/protocol/membership.ts";
 import { TestClient } from "../api/client.ts";
 

@@ -2,7 +2,7 @@
 
 import { beforeEach, expect, test, vi } from "vitest";
 import { connect, type RaftClient } from "../../src/client/index.ts";
-import { lostResult, notProposed } from "../../src/node/refusals.ts";
+import { lostResult, notProposed } from "../../src/node/base/refusals.ts";
 import { internalHeader, internalPath, refusalStatus } from "../../src/protocol/calls.ts";
 import { pause } from "../../src/support/time.ts";
 import { TestClient } from "../api/client.ts";

@@ -11,7 +11,7 @@ import {
   emptyChecksum,
   encodeSnapshotPage,
   type PageAnswer,
-} from "../../src/node/snapshot/snapshot-page.ts";
+} from "../../src/node/transport/snapshot-page.ts";
 import type { InstallSnapshot, Message } from "../../src/raft/message.ts";
 import { StoreApp } from "../api/store-client.ts";
 import { frameOf } from "./frame-sketch.ts";

@@ -4,7 +4,7 @@ import { encodeCommand } from "../../src/kv/command-codec.ts";
 import { KeyValueMachine } from "../../src/kv/machine.ts";
 import type { CommandBody } from "../../src/kv/model.ts";
 import { putOperation } from "../../src/kv/operations.ts";
-import { addPage, emptyChecksum } from "../../src/node/snapshot/snapshot-page.ts";
+import { addPage, emptyChecksum } from "../../src/node/transport/snapshot-page.ts";
 import type { Page } from "../../src/node/snapshot/snapshot-store.ts";
 import { SqlSnapshots } from "../../src/node/snapshot/sql-snapshots.ts";
 import { simpleConfiguration } from "../../src/raft/configuration.ts";

@@ -9,7 +9,7 @@ import {
   encodeSnapshotPage,
   type PartResult,
   type SnapshotPage,
-} from "../../src/node/snapshot/snapshot-page.ts";
+} from "../../src/node/transport/snapshot-page.ts";
 import { storeTables } from "../../src/kv/store/schema.ts";
 import type { Sql } from "../../src/state-machine.ts";
 import { simpleConfiguration } from "../../src/raft/configuration.ts";

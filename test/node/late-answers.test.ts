@@ -4,7 +4,7 @@ import { beforeEach, expect, test } from "vitest";
 import type { Env } from "../../src/env.ts";
 import { GroupMembership } from "../../src/node/membership/group-membership.ts";
 import { join } from "../../src/node/membership/bootstrap.ts";
-import { firstGroupId, newIdentity, recoveredGroupId } from "../../src/node/membership/identity.ts";
+import { firstGroupId, newIdentity, recoveredGroupId } from "../../src/node/storage/identity.ts";
 import { MembershipStorage } from "../../src/node/membership/membership-storage.ts";
 import type { FrameRefusal } from "../../src/node/transport/frame.ts";
 import { PeerCalls } from "../../src/node/transport/peer-calls.ts";

@@ -1,6 +1,6 @@
 /** A scheduler whose timers fire when a test says so. */
 
-import type { Timers } from "../../src/node/timers.ts";
+import type { Timers } from "../../src/node/base/timers.ts";
 import { Scheduler, type Task } from "../../src/node/turn/scheduler.ts";
 
 export class ManualTimers {

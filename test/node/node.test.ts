@@ -3,7 +3,7 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { PeerSizes } from "../../src/node/capacity/store-size.ts";
 import { firstRequests } from "../../src/node/turn/admission.ts";
-import { AlarmTimer, MonotonicClock } from "../../src/node/timers.ts";
+import { AlarmTimer, MonotonicClock } from "../../src/node/base/timers.ts";
 import { answerClient, type ClientCall } from "../../src/node/calls/client-calls.ts";
 import { Node } from "../../src/node/node.ts";
 import { defaultSnapshotLimits } from "../../src/node/snapshot/snapshots.ts";

@@ -1,7 +1,7 @@
 /** Runs a group of drivers, each with its own disk, over a network that the test controls. */
 
 import { Driver, type DriverHost } from "../../src/node/turn/driver.ts";
-import type { PageAnswer, SnapshotPage } from "../../src/node/snapshot/snapshot-page.ts";
+import type { PageAnswer, SnapshotPage } from "../../src/node/transport/snapshot-page.ts";
 import type { SnapshotLimits } from "../../src/node/snapshot/snapshots.ts";
 import { SqlSnapshots } from "../../src/node/snapshot/sql-snapshots.ts";
 import type { Comparison } from "../../src/node/divergence/check-rounds.ts";

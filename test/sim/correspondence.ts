@@ -19,7 +19,7 @@ import {
   encodePageAnswer,
   type PageAnswer,
   type SnapshotPage,
-} from "../../src/node/snapshot/snapshot-page.ts";
+} from "../../src/node/transport/snapshot-page.ts";
 import type { StoredNode } from "../../src/node/storage/storage.ts";
 import type { CallAnswer } from "../../src/node/transport/transport.ts";
 import type { JoinAnswer, JoinRequest } from "../../src/protocol/membership.ts";

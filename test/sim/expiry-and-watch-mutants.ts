@@ -10,7 +10,7 @@ import { Queries } from "../../src/kv/store/queries.ts";
 import type { StoreParts } from "../../src/kv/store/store-parts.ts";
 import { WatchHub } from "../../src/kv/watch/watch-hub.ts";
 import { StateMachineTimerSource } from "../../src/node/turn/state-machine-timer-source.ts";
-import { Subscriptions } from "../../src/node/streams/subscriptions.ts";
+import { Subscriptions } from "../../src/node/turn/subscriptions.ts";
 import { StateMachineTimer } from "../../src/raft/state-machine-timer.ts";
 import type { Mutant } from "./mutants.ts";
 import { type Insides, patchMethod } from "./patch.ts";

@@ -2,11 +2,11 @@
  * An instance of a node from its start to its crash: the real driver, transport, timer and clock in a simulated host.
  */
 
-import type { Refused } from "../../src/node/refusals.ts";
+import type { Refused } from "../../src/node/base/refusals.ts";
 import { Scheduler, type Task } from "../../src/node/turn/scheduler.ts";
 import type { CallOutcome } from "../../src/protocol/calls.ts";
 import type { StateMachine } from "../../src/state-machine.ts";
-import { AlarmTimer, MonotonicClock } from "../../src/node/timers.ts";
+import { AlarmTimer, MonotonicClock } from "../../src/node/base/timers.ts";
 import { Driver, type DriverHost } from "../../src/node/turn/driver.ts";
 import type { MembershipStorage } from "../../src/node/membership/membership-storage.ts";
 import type { SnapshotStore } from "../../src/node/snapshot/snapshot-store.ts";

@@ -1,6 +1,6 @@
 /** Deliberate bugs that the simulator must find. */
 
-import { AlarmTimer } from "../../src/node/timers.ts";
+import { AlarmTimer } from "../../src/node/base/timers.ts";
 import { Applier } from "../../src/node/turn/applier.ts";
 import type { NodeStorage } from "../../src/node/storage/storage.ts";
 import { ReadRequests } from "../../src/node/turn/reads.ts";

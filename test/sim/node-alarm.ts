@@ -1,6 +1,6 @@
 /** The alarm of a simulated Durable Object, which survives crashes, and may be late, repeated or lost. */
 
-import type { AlarmStorage } from "../../src/node/timers.ts";
+import type { AlarmStorage } from "../../src/node/base/timers.ts";
 import type { NodeClock } from "./node-clock.ts";
 import type { Random } from "./random.ts";
 import type { AlarmSettings } from "./settings.ts";

@@ -2,7 +2,7 @@
 
 import { allowedRules } from "../../src/env.ts";
 import type { JoinRequest } from "../../src/protocol/membership.ts";
-import { firstGroupId, newIdentity } from "../../src/node/membership/identity.ts";
+import { firstGroupId, newIdentity } from "../../src/node/storage/identity.ts";
 import type { CallAnswer } from "../../src/node/transport/transport.ts";
 import { KeyValueMachine } from "../../src/kv/machine.ts";
 import { simpleConfiguration } from "../../src/raft/configuration.ts";

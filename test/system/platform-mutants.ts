@@ -1,7 +1,7 @@
 /** Deliberate bugs that only the rules of Cloudflare's network show. */
 
 import { KeyValueMachine } from "../../src/kv/machine.ts";
-import { MonotonicClock, ObjectTimers } from "../../src/node/timers.ts";
+import { MonotonicClock, ObjectTimers } from "../../src/node/base/timers.ts";
 import { CallBudget } from "../../src/node/transport/call-budget.ts";
 import { ClusterTime } from "../../src/raft/cluster-time.ts";
 import { OtherClocks } from "../../src/raft/other-clocks.ts";

@@ -6,7 +6,7 @@ import { jsonBody } from "../../src/api/respond.ts";
 import { concatenate } from "../../src/bytes/records.ts";
 import { allSeries } from "../../src/client/numbered-keys.ts";
 import { callContext } from "../../src/support/observed.ts";
-import { ObjectTimers } from "../../src/node/timers.ts";
+import { ObjectTimers } from "../../src/node/base/timers.ts";
 import { isolate, MemoryBudget } from "../../src/support/memory.ts";
 import { currentRequest } from "../fuzz/durable-object.ts";
 import type { Random } from "../sim/random.ts";

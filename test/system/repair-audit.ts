@@ -2,7 +2,7 @@
 
 import type { Repair } from "../../src/env.ts";
 import { maxAttempts } from "../../src/node/membership/repair-plan.ts";
-import { isWhole, repairStateOf } from "../../src/node/membership/repair-state.ts";
+import { isWhole, repairStateOf } from "../../src/node/storage/repair-state.ts";
 import { wholeGroup } from "../../src/raft/configuration.ts";
 import type { Core, Proposal } from "../../src/raft/core.ts";
 import type { ConfigurationChange, MemberChange } from "../../src/raft/entry.ts";

@@ -1,7 +1,7 @@
 /** Deliberate bugs in the repair of a group. */
 
 import { RepairPlan, type RepairStep, type RepairView } from "../../src/node/membership/repair-plan.ts";
-import type { Replacement } from "../../src/node/membership/repair-state.ts";
+import type { Replacement } from "../../src/node/storage/repair-state.ts";
 import { Repairer } from "../../src/node/membership/repairer.ts";
 import { type Insides, patchGetter, patchMethod } from "../sim/patch.ts";
 import type { Mutant } from "./mutants.ts";

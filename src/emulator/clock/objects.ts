@@ -3,7 +3,7 @@
 import type { Env } from "../../env.ts";
 import type { Node } from "../../node/node.ts";
 import { nodeStarted } from "../../node/replicated-object.ts";
-import type { MonotonicClock } from "../../node/timers.ts";
+import type { MonotonicClock } from "../../node/base/timers.ts";
 import type { ClassObject } from "../../replicated/class-object.ts";
 import { isReplicated, type NodeClass } from "../emulation.ts";
 import { clockState, convertAlarms } from "./wall-clock.ts";

@@ -13,7 +13,7 @@ import { BoundedMap } from "../../support/bounded-map.ts";
 import type { GroupMembership } from "../membership/group-membership.ts";
 import { log as logLine } from "../metrics/log-lines.ts";
 import type { NodeMetrics } from "../metrics/node-metrics.ts";
-import { notLeader, refusal, type Refused } from "../refusals.ts";
+import { notLeader, refusal, type Refused } from "../base/refusals.ts";
 import type { CapacityKeeper } from "../capacity/capacity-keeper.ts";
 import type { Driver } from "../turn/driver.ts";
 import { type CommandSequence, refuseRest } from "../turn/proposals.ts";

@@ -6,8 +6,8 @@ import { fieldsIn } from "../../protocol/json.ts";
 import { blockEndsLater } from "../../support/observed.ts";
 import type { Node } from "../node.ts";
 import type { NodeLifecycle } from "../node-lifecycle.ts";
-import type { Timers } from "../timers.ts";
-import { answerJson, badRequest } from "./answers.ts";
+import type { Timers } from "../base/timers.ts";
+import { answerJson, badRequest } from "../base/answers.ts";
 
 /** Longer than the spread of arrival times between continents. */
 const holdMs = 500;

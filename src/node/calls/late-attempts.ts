@@ -2,7 +2,7 @@
 
 import type { Attempt } from "../../protocol/calls.ts";
 import type { Raft } from "../../raft/raft.ts";
-import { refusal, type Refused } from "../refusals.ts";
+import { refusal, type Refused } from "../base/refusals.ts";
 
 /** The number of writes whose last attempt a leader remembers. */
 const maxWrites = 50_000;

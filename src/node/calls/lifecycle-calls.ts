@@ -12,8 +12,8 @@ import {
   regionConflict,
 } from "../../protocol/membership.ts";
 import { findExistingGroup } from "../membership/member-record.ts";
-import { answer, answerJson, badRequest, nodeless, refuse, refuseDeleted } from "./answers.ts";
-import { isAmong } from "../turn/applier.ts";
+import { answer, answerJson, badRequest, nodeless, refuse, refuseDeleted } from "../base/answers.ts";
+import { isAmong } from "../base/skips.ts";
 import {
   readEmptyRequest,
   readEpoch,

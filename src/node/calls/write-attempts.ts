@@ -3,7 +3,7 @@
 import { type Attempt, type CallOutcome, keylessMark } from "../../protocol/calls.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { StoredNode } from "../storage/storage.ts";
-import { notLeader, refusal, type Refused } from "../refusals.ts";
+import { notLeader, refusal, type Refused } from "../base/refusals.ts";
 import { findCommand, withId } from "../turn/command-ids.ts";
 import { type ClientRequestsHost, maxCommandBytes } from "./client-requests.ts";
 import { type AttemptSummary, LateAttempts, underWay } from "./late-attempts.ts";

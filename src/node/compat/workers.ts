@@ -5,7 +5,7 @@ import { type Attempt, internalHeader, keylessMark } from "../../protocol/calls.
 import type { Founding } from "../../protocol/membership.ts";
 import { members } from "../../raft/configuration.ts";
 import { callFounder } from "../membership/bootstrap.ts";
-import { firstConfiguration } from "../membership/identity.ts";
+import { firstConfiguration } from "../storage/identity.ts";
 import type { NodeName } from "../storage/storage.ts";
 
 /** The time of a first attempt of full length up to 0.3.0. The node gets most of it. */

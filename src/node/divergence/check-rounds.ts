@@ -5,9 +5,9 @@ import type { Leader } from "../../raft/leader.ts";
 import { voteResult } from "../../raft/quorum.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { DigestPart } from "../../state-machine.ts";
-import { CommandHold } from "../compat/command-hold.ts";
+import { CommandHold } from "./compat/command-hold.ts";
 import type { Check, Digest, Report } from "./note.ts";
-import type { ReplicaRecord } from "./replica-record.ts";
+import type { ReplicaRecord } from "../storage/replica-record.ts";
 
 /** How a check has ended. */
 export interface Comparison {

@@ -4,11 +4,12 @@ import type { Divergence, SkippedEntries } from "../../protocol/calls.ts";
 import { firstGuardedRules, type NodeId } from "../../raft/entry.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { DigestPart, StateMachine } from "../../state-machine.ts";
-import { mayHaveEarlierCommands } from "../compat/command-hold.ts";
-import { type Applier, isAmong } from "../turn/applier.ts";
+import { mayHaveEarlierCommands } from "./compat/command-hold.ts";
+import { isAmong } from "../base/skips.ts";
+import type { Applier } from "../turn/applier.ts";
 import { CheckRounds, type Comparison } from "./check-rounds.ts";
 import { type Check, type Digest, emptyNote, encodeNote, type Note, type Report, type Skip } from "./note.ts";
-import { firstRecord, type ReplicaRecord, type ReplicaStorage } from "./replica-record.ts";
+import { firstRecord, type ReplicaRecord, type ReplicaStorage } from "../storage/replica-record.ts";
 
 /** `unknown` for a node of a release up to 0.2.0. */
 export type PeerState = "sound" | "suspended" | "unknown";

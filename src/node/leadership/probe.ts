@@ -2,7 +2,7 @@
 
 import type { NodeId } from "../../raft/entry.ts";
 import type { Raft } from "../../raft/raft.ts";
-import type { MonotonicClock, Timers } from "../timers.ts";
+import type { MonotonicClock, Timers } from "../base/timers.ts";
 import type { Peers } from "../transport/peers.ts";
 import type { Driver } from "../turn/driver.ts";
 import type { Handover } from "./handover.ts";

@@ -3,7 +3,7 @@
 import { members } from "../../raft/configuration.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import { majority } from "../../raft/quorum.ts";
-import type { Timers } from "../timers.ts";
+import type { Timers } from "../base/timers.ts";
 import type { PeerEnvironment, Peers } from "../transport/peers.ts";
 import type { Driver } from "../turn/driver.ts";
 import { calmMs, surveyVerdict } from "./handover-policy.ts";

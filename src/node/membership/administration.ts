@@ -4,8 +4,8 @@ import type { ChangeRequest, JoinAnswer, JoinRequest, TransferAnswer } from "../
 import { type Configuration, isJoint, isVoter } from "../../raft/configuration.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { Leader } from "../../raft/leader.ts";
-import { messageOf, notLeader, refusal, type Refused } from "../refusals.ts";
-import { encodeAttributes, settingsChange } from "./attributes.ts";
+import { messageOf, notLeader, refusal, type Refused } from "../base/refusals.ts";
+import { encodeAttributes, settingsChange } from "../storage/attributes.ts";
 import { type ChangePlan, type Newcomer, planChange } from "./change-plan.ts";
 import type { Driver } from "../turn/driver.ts";
 

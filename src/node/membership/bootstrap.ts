@@ -14,7 +14,14 @@ import { simpleConfiguration } from "../../raft/configuration.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { NodeName } from "../storage/storage.ts";
 import { callObject } from "../transport/peer-calls.ts";
-import { firstConfiguration, firstGroupId, foundedGroupId, newIdentity, startIndexOf, supersedes } from "./identity.ts";
+import {
+  firstConfiguration,
+  firstGroupId,
+  foundedGroupId,
+  newIdentity,
+  startIndexOf,
+  supersedes,
+} from "../storage/identity.ts";
 import type { Survivor } from "./recovery.ts";
 
 export type Tables = Pick<Survivor, "storage" | "membership">;

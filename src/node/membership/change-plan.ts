@@ -6,7 +6,7 @@ import { changeConfiguration, leaveJoint } from "../../raft/configuration-change
 import { type Configuration, isJoint, isMember } from "../../raft/configuration.ts";
 import type { MemberChange, NodeId } from "../../raft/entry.ts";
 import { majority } from "../../raft/quorum.ts";
-import { refusal, type Refused } from "../refusals.ts";
+import { refusal, type Refused } from "../base/refusals.ts";
 
 /** The group as the leader sees it. */
 export interface GroupView {

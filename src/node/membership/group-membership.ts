@@ -13,8 +13,8 @@ import { type Configuration, isMember, members as memberIds } from "../../raft/c
 import type { NodeId } from "../../raft/entry.ts";
 import { type AppendEntries, isFromLeader, type Message } from "../../raft/message.ts";
 import { type Frame, type FrameRefusal, FrameRefusedError } from "../transport/frame.ts";
-import { attributesOf, type HintOf, locationHintOf, memberStatuses, settingsOf } from "./attributes.ts";
-import { foundingOf, startIndexOf, supersedes } from "./identity.ts";
+import { attributesOf, type HintOf, locationHintOf, memberStatuses, settingsOf } from "../storage/attributes.ts";
+import { foundingOf, startIndexOf, supersedes } from "../storage/identity.ts";
 import type { MembershipStorage, Retirement } from "./membership-storage.ts";
 import type { Identity, StoredNode } from "../storage/storage.ts";
 

@@ -13,10 +13,10 @@ import { fieldsIn, parseJson } from "../../protocol/json.ts";
 import { epochOf, memberRecord, regionalRecord } from "../../protocol/membership.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { Sql } from "../../state-machine.ts";
-import { messageOf } from "../refusals.ts";
+import { messageOf } from "../base/refusals.ts";
 import type { Identity } from "../storage/storage.ts";
 import { callObject } from "../transport/peer-calls.ts";
-import { firstConfiguration } from "./identity.ts";
+import { firstConfiguration } from "../storage/identity.ts";
 
 /**
  * A group that began with one voter can't do without this record. If that voter loses its storage, it is the majority of

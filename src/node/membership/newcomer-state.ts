@@ -4,7 +4,7 @@ import { members } from "../../raft/configuration.ts";
 import { firstGuardedRules } from "../../raft/entry.ts";
 import type { SnapshotStore } from "../snapshot/snapshot-store.ts";
 import type { Driver } from "../turn/driver.ts";
-import { attributesOf } from "./attributes.ts";
+import { attributesOf } from "../storage/attributes.ts";
 
 /**
  * Deletes the first entry of the log, so that a new member gets a snapshot, if the log may lead to another state than this node's:

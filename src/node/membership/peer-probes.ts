@@ -3,12 +3,12 @@
 import type { NodeStatus } from "../../protocol/calls.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { Raft } from "../../raft/raft.ts";
-import type { Timers } from "../timers.ts";
+import type { Timers } from "../base/timers.ts";
 import type { Peers } from "../transport/peers.ts";
 import type { Driver } from "../turn/driver.ts";
 import { type CallAnswer, isAnswered } from "../transport/transport.ts";
 import type { GroupMembership } from "./group-membership.ts";
-import { generationOf } from "./identity.ts";
+import { generationOf } from "../storage/identity.ts";
 import { maxPostponementMs, type VisitOptions } from "./member-record.ts";
 
 export interface PeerProbesHost {

@@ -2,16 +2,17 @@
 
 import { fieldsIn } from "../../protocol/json.ts";
 import { isStorageFull } from "../capacity/crash-history.ts";
-import { messageOf } from "../refusals.ts";
+import { messageOf } from "../base/refusals.ts";
 import { numbersPerMs, recoveryConfirmation, type RecoverAnswer } from "../../protocol/membership.ts";
 import { type Configuration, members, simpleConfiguration, wholeGroup } from "../../raft/configuration.ts";
 import type { StateMachine } from "../../state-machine.ts";
-import { commandOf, type EntryId, isAmong } from "../turn/applier.ts";
+import { type EntryId, isAmong } from "../base/skips.ts";
+import { commandOf } from "../turn/applier.ts";
 import type { SnapshotStore } from "../snapshot/snapshot-store.ts";
 import type { SqlNodeStorage } from "../storage/sql-storage.ts";
 import type { Identity } from "../storage/storage.ts";
-import { encodeAttributes } from "./attributes.ts";
-import { recoveredGroupId } from "./identity.ts";
+import { encodeAttributes } from "../storage/attributes.ts";
+import { recoveredGroupId } from "../storage/identity.ts";
 import type { MembershipStorage, StoredRecovery } from "./membership-storage.ts";
 
 /** The data that a recovery changes. */

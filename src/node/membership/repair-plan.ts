@@ -9,7 +9,14 @@ import { maxLearners } from "../../protocol/membership.ts";
 import { type Configuration, isMember, members } from "../../raft/configuration.ts";
 import type { MemberChange, NodeId } from "../../raft/entry.ts";
 import { majority } from "../../raft/quorum.ts";
-import { dayMs, fingerprintOf, isWhole, type RepairState, type Replacement, type StandIn } from "./repair-state.ts";
+import {
+  dayMs,
+  fingerprintOf,
+  isWhole,
+  type RepairState,
+  type Replacement,
+  type StandIn,
+} from "../storage/repair-state.ts";
 import {
   afterSwap,
   afterTracing,

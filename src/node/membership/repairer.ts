@@ -26,7 +26,7 @@ import {
   repairChange,
   repairStateOf,
   type Replacement,
-} from "./repair-state.ts";
+} from "../storage/repair-state.ts";
 import { currentState, displacedIn, nextChoreMs, type SeatView } from "./seats.ts";
 
 export interface RepairEnvironment {

@@ -7,7 +7,14 @@
 import { parseSuccessor } from "../../env.ts";
 import { type Configuration, isMember, members } from "../../raft/configuration.ts";
 import type { NodeId } from "../../raft/entry.ts";
-import { type Chore, dayMs, type RepairState, type Replacement, type Seat, type StandIn } from "./repair-state.ts";
+import {
+  type Chore,
+  dayMs,
+  type RepairState,
+  type Replacement,
+  type Seat,
+  type StandIn,
+} from "../storage/repair-state.ts";
 
 export interface SeatView {
   readonly configuration: Configuration;

@@ -5,7 +5,7 @@ import type { Entry, NodeId } from "../../raft/entry.ts";
 import type { Message } from "../../raft/message.ts";
 import type { Raft } from "../../raft/raft.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
-import { messageOf } from "../refusals.ts";
+import { messageOf } from "../base/refusals.ts";
 import type { Comparison } from "../divergence/check-rounds.ts";
 import type { ReplicaObserver } from "../divergence/replica.ts";
 import type { FrameRefusal } from "../transport/frame.ts";

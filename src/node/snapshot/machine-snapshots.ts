@@ -8,7 +8,7 @@ import { assert } from "../../raft/assert.ts";
 import type { Snapshot } from "../../raft/message.ts";
 import { folded, type Token, tokensOf } from "../../sql/tokens.ts";
 import type { Sql, SqlCursor, SqlRow, SqlValue, StateMachine } from "../../state-machine.ts";
-import { messageOf } from "../refusals.ts";
+import { messageOf } from "../base/refusals.ts";
 import { DefinedSnapshots, definitionsTable } from "./defined-snapshots.ts";
 import { countingTables, isVirtual, machineTables, optionOf, readDefinitions } from "../../sql/definitions.ts";
 import { refuseHidingNames } from "../../sql/own-names.ts";

@@ -12,9 +12,15 @@ import type { InstallSnapshot } from "../../raft/message.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { MemoryBudget, Share } from "../../support/memory.ts";
 import type { Capacity } from "../capacity/capacity-keeper.ts";
-import { drawId } from "../membership/identity.ts";
+import { drawId } from "../storage/identity.ts";
 import type { NodeStorage } from "../storage/storage.ts";
-import { addPage, emptyChecksum, type PageAnswer, type PartResult, type SnapshotPage } from "./snapshot-page.ts";
+import {
+  addPage,
+  emptyChecksum,
+  type PageAnswer,
+  type PartResult,
+  type SnapshotPage,
+} from "../transport/snapshot-page.ts";
 import {
   ForeignPageError,
   maxUnsavedPages,

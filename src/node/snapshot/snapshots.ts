@@ -7,7 +7,7 @@ import { type Entry, entryBytes, type NodeId } from "../../raft/entry.ts";
 import type { InstallSnapshot, Snapshot } from "../../raft/message.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { PeerState } from "../divergence/replica.ts";
-import type { PageAnswer, SnapshotPage } from "./snapshot-page.ts";
+import type { PageAnswer, SnapshotPage } from "../transport/snapshot-page.ts";
 import {
   defaultSenderLimits,
   type SenderLimits,

@@ -12,7 +12,7 @@ import { joinEntries, readEntries, writeEntries } from "./entry-codec.ts";
 import type { SnapshotPoint } from "../../raft/log.ts";
 import type { Snapshot } from "../../raft/message.ts";
 import type { LeaderChoiceStorage } from "../leadership/choice.ts";
-import { firstRecord, type ReplicaRecord, type ReplicaStorage } from "../divergence/replica-record.ts";
+import { firstRecord, type ReplicaRecord, type ReplicaStorage } from "./replica-record.ts";
 import type { Batch, Identity, NodeStorage, StoredNode } from "./storage.ts";
 
 const schemaVersion = 4;

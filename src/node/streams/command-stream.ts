@@ -14,7 +14,7 @@ import {
 } from "../../protocol/stream.ts";
 import { isolate, maxCommandBytes, smallBytes } from "../../support/memory.ts";
 import type { Node } from "../node.ts";
-import { notLeader } from "../refusals.ts";
+import { notLeader } from "../base/refusals.ts";
 import type { CommandSequence } from "../turn/proposals.ts";
 import type { SocketConnection } from "./socket-connection.ts";
 import { maxFullMs } from "./unread-bytes.ts";

@@ -3,7 +3,7 @@
 import { streamEnds } from "../../protocol/stream.ts";
 import type { Pacer } from "./pacer.ts";
 import type { SocketDrain } from "./socket-drain.ts";
-import type { Connection } from "./subscriptions.ts";
+import type { Connection } from "../turn/subscriptions.ts";
 import { congestedBytes, type UnreadBytes } from "./unread-bytes.ts";
 
 /** The part of a `WebSocket`, accepted for hibernation, that the connection uses. */

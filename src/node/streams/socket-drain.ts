@@ -1,7 +1,7 @@
 /** Notices when WebSockets have drained. */
 
 import type { Pacer, PacerClock } from "./pacer.ts";
-import type { Connection } from "./subscriptions.ts";
+import type { Connection } from "../turn/subscriptions.ts";
 
 type Socket = Pick<Connection, "pendingBytes">;
 

@@ -5,7 +5,7 @@ import { concatenate } from "../../bytes/records.ts";
 import type { ChunkWriter } from "./gated-streams.ts";
 import type { Pacer } from "./pacer.ts";
 import type { SocketHost } from "./socket-connection.ts";
-import type { Connection } from "./subscriptions.ts";
+import type { Connection } from "../turn/subscriptions.ts";
 import { congestedBytes, littleBytes } from "./unread-bytes.ts";
 
 /** A stream without messages for this long sends an empty part, which shows its reader that the node is alive. */

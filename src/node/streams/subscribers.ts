@@ -3,11 +3,11 @@
 import { decodeBase64Url } from "../../bytes/base64.ts";
 import { internalHeader } from "../../protocol/calls.ts";
 import { callerHeader, endsAtHeader } from "../../protocol/stream.ts";
-import type { Timers } from "../timers.ts";
-import { answer, badRequest, headersOf, refuse } from "../calls/answers.ts";
+import type { Timers } from "../base/timers.ts";
+import { answer, badRequest, headersOf, refuse } from "../base/answers.ts";
 import type { Freshness } from "../calls/client-requests.ts";
 import type { Node } from "../node.ts";
-import { failedRead, refusal } from "../refusals.ts";
+import { failedRead, refusal } from "../base/refusals.ts";
 import { runtimeTimers, Scheduler } from "../turn/scheduler.ts";
 import {
   closeCodes,

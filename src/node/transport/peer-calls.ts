@@ -9,7 +9,7 @@ import { firstGuardedRules, type NodeId } from "../../raft/entry.ts";
 import type { Message } from "../../raft/message.ts";
 import type { LeaderChoice } from "../leadership/choice.ts";
 import type { GroupMembership } from "../membership/group-membership.ts";
-import { messageOf } from "../refusals.ts";
+import { messageOf } from "../base/refusals.ts";
 import {
   decodeFrame,
   encodeFrame,
@@ -25,7 +25,7 @@ import {
   encodeSnapshotPage,
   type PageAnswer,
   type SnapshotPage,
-} from "../snapshot/snapshot-page.ts";
+} from "./snapshot-page.ts";
 import type { StoredNode } from "../storage/storage.ts";
 import { PeerSizes } from "../capacity/store-size.ts";
 import { type BudgetedCall, CallBudget } from "./call-budget.ts";

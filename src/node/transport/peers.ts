@@ -12,7 +12,7 @@ import type { CapacityKeeper } from "../capacity/capacity-keeper.ts";
 import type { Driver } from "../turn/driver.ts";
 import type { GroupMembership } from "../membership/group-membership.ts";
 import type { NodeEvents, NodeMetrics } from "../metrics/node-metrics.ts";
-import type { SnapshotPage } from "../snapshot/snapshot-page.ts";
+import type { SnapshotPage } from "./snapshot-page.ts";
 import type { Scheduler } from "../turn/scheduler.ts";
 import { CodeMajority } from "./code-majority.ts";
 import { largeCallBytes } from "./call-budget.ts";

@@ -2,7 +2,7 @@
 
 import type { CallOutcome } from "../../protocol/calls.ts";
 import type { StateMachine } from "../../state-machine.ts";
-import { refusal } from "../refusals.ts";
+import { refusal } from "../base/refusals.ts";
 
 /** An accepted request waits about this long at most. Requests that would wait longer are refused. */
 export const maxWaitMs = 500;

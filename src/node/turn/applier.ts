@@ -15,6 +15,7 @@ import type { QuiescentState } from "../../raft/cluster-time.ts";
 import { type Entry, firstGuardedRules } from "../../raft/entry.ts";
 import type { Raft } from "../../raft/raft.ts";
 import type { Ready } from "../../raft/ready.ts";
+import { type EntryId, isAmong } from "../base/skips.ts";
 import type { NodeStorage } from "../storage/storage.ts";
 import { RecentResults } from "./command-ids.ts";
 import type { Scheduler } from "./scheduler.ts";
@@ -24,9 +25,6 @@ import type { LateResult, Waiters } from "./waiters.ts";
 export type Results = ReadonlyMap<number, Uint8Array | LateResult["steps"]>;
 
 const noResult = new Uint8Array(0);
-
-/** Identifies an entry of the log. */
-export type EntryId = Pick<Entry, "index" | "term">;
 
 export interface ApplyObserver {
   /** Called when an entry was applied. */
@@ -468,14 +466,6 @@ export function onlySendsMessages(ready: Ready): boolean {
 /** Whether a turn at most stores entries and sends messages, apart from the entries that it applies. */
 function onlyStoresEntries(ready: Ready): boolean {
   return onlySendsMessages({ ...ready, entries: [], committed: [] });
-}
-
-export function isAmong({ index, term }: EntryId, skips: readonly SkippedEntries[]): boolean {
-  return skips.some((skip) =>
-    skip.lastIndex === undefined
-      ? skip.index === index && skip.term === term
-      : skip.index <= index && index <= skip.lastIndex && term <= skip.term,
-  );
 }
 
 export function commandOf({ index, term, timeMs, data, rules = 0 }: Entry): CommittedCommand {

@@ -16,7 +16,7 @@ import {
   overloaded,
   type Refused,
   writesTooMuch,
-} from "../refusals.ts";
+} from "../base/refusals.ts";
 import type { Capacity } from "../capacity/capacity-keeper.ts";
 import { type RequestGate, tooManyRequests } from "./admission.ts";
 import type { Applier, ApplierDriver, MachineHints } from "./applier.ts";

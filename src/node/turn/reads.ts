@@ -16,7 +16,7 @@ import {
   type Refused,
   slowRead,
   tooManyReads,
-} from "../refusals.ts";
+} from "../base/refusals.ts";
 import { type RequestGate, tooManyRequests } from "./admission.ts";
 import type { Applier, ApplierDriver } from "./applier.ts";
 import type { Scheduler } from "./scheduler.ts";

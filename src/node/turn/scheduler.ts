@@ -1,6 +1,6 @@
 /** Runs the tasks of a node later, with at most one timer for each. */
 
-import type { Timers } from "../timers.ts";
+import type { Timers } from "../base/timers.ts";
 
 /** A task is known by its identity, so its owner keeps one function for it. */
 export type Task = (nowMs: number) => void;

@@ -2,7 +2,7 @@
 
 import type { CallOutcome } from "../../protocol/calls.ts";
 import type { LateSteps } from "../../state-machine.ts";
-import { commandTimeout, type Refused, superseded } from "../refusals.ts";
+import { commandTimeout, type Refused, superseded } from "../base/refusals.ts";
 
 export type Settle = (outcome: CallOutcome) => void;
 

@@ -4,7 +4,7 @@ import type { CallOutcome } from "../../protocol/calls.ts";
 import type { Configuration } from "../../raft/configuration.ts";
 import type { ConfigurationChange } from "../../raft/entry.ts";
 import type { Raft } from "../../raft/raft.ts";
-import { repairChange, type RepairState, repairStateOf } from "../membership/repair-state.ts";
+import { repairChange, type RepairState, repairStateOf } from "../storage/repair-state.ts";
 
 /** From this cluster time on, the wall clock was ahead by so much. */
 export type Lag = readonly [fromMs: number, lagMs: number];

@@ -1,7 +1,7 @@
 /** Tests that unsent answers count in the memory of the isolate. */
 
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { resultParts } from "../../../src/node/calls/answers.ts";
+import { resultParts } from "../../../src/node/base/answers.ts";
 import { internalHeader, largeAnswerBytes } from "../../../src/protocol/calls.ts";
 import { patience } from "../../support/patience.ts";
 import { useBudget } from "../../support/use-budget.ts";

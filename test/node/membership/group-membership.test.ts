@@ -1,10 +1,10 @@
 /** Tests which frames a node accepts, and what it learns from refusals about its own membership. */
 
 import { describe, expect, test } from "vitest";
-import { encodeAttributes } from "../../../src/node/membership/attributes.ts";
+import { encodeAttributes } from "../../../src/node/storage/attributes.ts";
 import { GroupMembership, type NodeView } from "../../../src/node/membership/group-membership.ts";
 import { type Frame, type FrameRefusal, FrameRefusedError } from "../../../src/node/transport/frame.ts";
-import { recoveredGroupId } from "../../../src/node/membership/identity.ts";
+import { recoveredGroupId } from "../../../src/node/storage/identity.ts";
 import { MembershipStorage } from "../../../src/node/membership/membership-storage.ts";
 import type { StoredNode } from "../../../src/node/storage/storage.ts";
 import { type Configuration, simpleConfiguration } from "../../../src/raft/configuration.ts";

@@ -1,7 +1,7 @@
 /** Tests the state that a survivor stores in a forced recovery, and what another node receives of it. */
 
 import { describe, expect, test } from "vitest";
-import { generationOf, recoveredGroupId, supersedes } from "../../../src/node/membership/identity.ts";
+import { generationOf, recoveredGroupId, supersedes } from "../../../src/node/storage/identity.ts";
 import { MembershipStorage } from "../../../src/node/membership/membership-storage.ts";
 import { isConfirmed, recover } from "../../../src/node/membership/recovery.ts";
 import { SqlSnapshots } from "../../../src/node/snapshot/sql-snapshots.ts";

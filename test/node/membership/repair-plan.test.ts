@@ -1,9 +1,9 @@
 /** Tests where a repair puts the successor of a node. */
 
 import { expect, test } from "vitest";
-import { firstConfiguration } from "../../../src/node/membership/identity.ts";
+import { firstConfiguration } from "../../../src/node/storage/identity.ts";
 import { RepairPlan } from "../../../src/node/membership/repair-plan.ts";
-import { fingerprintOf, repairStateOf } from "../../../src/node/membership/repair-state.ts";
+import { fingerprintOf, repairStateOf } from "../../../src/node/storage/repair-state.ts";
 
 test.each([
   ["takes a spare region without a voter", ["weur", "enam"], "r1-enam"],

@@ -7,7 +7,7 @@ import { type Command, type CommandBody, type CommandResult, fingerprintBytes } 
 import { decodeResult } from "../../../src/kv/result-codec.ts";
 import { newestRules } from "../../../src/kv/rules.ts";
 import { PeerSizes } from "../../../src/node/capacity/store-size.ts";
-import { AlarmTimer, MonotonicClock } from "../../../src/node/timers.ts";
+import { AlarmTimer, MonotonicClock } from "../../../src/node/base/timers.ts";
 import { Node } from "../../../src/node/node.ts";
 import { defaultSnapshotLimits } from "../../../src/node/snapshot/snapshots.ts";
 import { SqlSnapshots } from "../../../src/node/snapshot/sql-snapshots.ts";

@@ -2,7 +2,7 @@
 
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { addChecksum, addPage, emptyChecksum } from "../../../src/node/snapshot/snapshot-page.ts";
+import { addChecksum, addPage, emptyChecksum } from "../../../src/node/transport/snapshot-page.ts";
 
 const page = fc.uint8Array({ minLength: 1, maxLength: 40 });
 

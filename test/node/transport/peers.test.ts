@@ -2,7 +2,7 @@
 
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { Peers, type PeersHost } from "../../../src/node/transport/peers.ts";
-import type { SnapshotPage } from "../../../src/node/snapshot/snapshot-page.ts";
+import type { SnapshotPage } from "../../../src/node/transport/snapshot-page.ts";
 import { runtimeTimers, Scheduler } from "../../../src/node/turn/scheduler.ts";
 import { plainTimers } from "../manual-timers.ts";
 

@@ -2,7 +2,7 @@
 
 import { beforeEach, describe, expect, test } from "vitest";
 import { ReadSteps } from "../../../src/node/turn/reads.ts";
-import { notLeader } from "../../../src/node/refusals.ts";
+import { notLeader } from "../../../src/node/base/refusals.ts";
 import type { CallOutcome } from "../../../src/protocol/calls.ts";
 import type { StateMachine } from "../../../src/state-machine.ts";
 import { MemoryBudget } from "../../../src/support/memory.ts";

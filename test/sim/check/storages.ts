@@ -1,6 +1,6 @@
 /** Tracks all storages of each node, and which of them a configuration refers to. */
 
-import { attributesOf } from "../../../src/node/membership/attributes.ts";
+import { attributesOf } from "../../../src/node/storage/attributes.ts";
 import type { Configuration } from "../../../src/raft/configuration.ts";
 import type { NodeId } from "../../../src/raft/entry.ts";
 import { DurableImage } from "../disk/durable-image.ts";

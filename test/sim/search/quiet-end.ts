@@ -1,6 +1,6 @@
 /** The end of a searched world: all faults end, no client sends requests, and all pending work must complete. */
 
-import { maxOutOfTouchMs } from "../../../src/node/streams/subscriptions.ts";
+import { maxOutOfTouchMs } from "../../../src/node/turn/subscriptions.ts";
 import { isJoint } from "../../../src/raft/configuration.ts";
 import { mayPromote } from "../../../src/raft/promotions.ts";
 import { Violation } from "../check/violation.ts";

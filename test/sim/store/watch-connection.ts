@@ -1,6 +1,6 @@
 /** The connection of a watcher to a node, with messages in order until it breaks. */
 
-import type { Connection } from "../../../src/node/streams/subscriptions.ts";
+import type { Connection } from "../../../src/node/turn/subscriptions.ts";
 import type { Instance } from "../instance.ts";
 import type { Setup } from "../setup.ts";
 import type { SimulatedNode } from "../simulated-node.ts";

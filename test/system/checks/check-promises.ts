@@ -1,7 +1,7 @@
 /** Checks all promises at the end of a run. */
 
 import { KeyValueMachine } from "../../../src/kv/machine.ts";
-import { generationOf } from "../../../src/node/membership/identity.ts";
+import { generationOf } from "../../../src/node/storage/identity.ts";
 import { Breach, demand } from "../breach.ts";
 import { describe } from "../record.ts";
 import type { SimulatedSystem } from "../simulated-system.ts";

@@ -1,7 +1,7 @@
 /** Lasting faults of a group that repairs itself, and faults and changes that aim at its repair. */
 
 import { maxAttempts } from "../../../src/node/membership/repair-plan.ts";
-import { isWhole, repairStateOf } from "../../../src/node/membership/repair-state.ts";
+import { isWhole, repairStateOf } from "../../../src/node/storage/repair-state.ts";
 import { type Configuration, members } from "../../../src/raft/configuration.ts";
 import { majority } from "../../../src/raft/quorum.ts";
 import type { Random } from "../../sim/random.ts";

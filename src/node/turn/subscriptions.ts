@@ -1,8 +1,8 @@
 /** The subscribers of a node, which continue when its state machine is replaced. */
 
 import type { Sink, StateMachine, Subscription } from "../../state-machine.ts";
-import { refusal, type Refused } from "../refusals.ts";
-import type { Pacer } from "./pacer.ts";
+import { refusal, type Refused } from "../base/refusals.ts";
+import type { Pacer } from "../streams/pacer.ts";
 
 /** The connection to a subscriber, which the node's host provides. */
 export interface Connection {

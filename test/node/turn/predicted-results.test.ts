@@ -2,8 +2,8 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { beforeEach, describe, expect, test } from "vitest";
-import { threeVoters, TestNode } from "./host.ts";
-import { Disk, encode } from "./word-list.ts";
+import { threeVoters, TestNode } from "../host.ts";
+import { Disk, encode } from "../word-list.ts";
 
 let disk: Disk;
 let node: TestNode;

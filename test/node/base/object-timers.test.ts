@@ -1,6 +1,6 @@
 /** Tests that the timers of an object leave a moment in which none of them holds the clock. */
 
-import { ObjectTimers } from "../../src/node/timers.ts";
+import { ObjectTimers } from "../../../src/node/base/timers.ts";
 
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 

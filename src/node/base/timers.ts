@@ -1,6 +1,6 @@
 /** The time of an object: a clock that never goes back, its alarm, and short timers that leave the clock running. */
 
-import { nextEvent, type ObjectEvents } from "../support/observed.ts";
+import { nextEvent, type ObjectEvents } from "../../support/observed.ts";
 
 /**
  * The wall clock, in milliseconds since the epoch. When the system's clock is set back, this clock continues and stays

@@ -1,7 +1,7 @@
 /** Tests how an isolate learns its data center, from a stand-in for Cloudflare's trace. */
 
 import { afterEach, expect, test, vi } from "vitest";
-import { DataCenter } from "../../src/node/data-center.ts";
+import { DataCenter } from "../../../src/node/base/data-center.ts";
 
 afterEach(() => {
   vi.restoreAllMocks();

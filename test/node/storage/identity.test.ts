@@ -10,7 +10,7 @@ import {
   newIdentity,
   recoveredGroupId,
   supersedes,
-} from "../../../src/node/membership/identity.ts";
+} from "../../../src/node/storage/identity.ts";
 import type { MemberSpecification } from "../../../src/protocol/calls.ts";
 import { epochOf } from "../../../src/protocol/membership.ts";
 

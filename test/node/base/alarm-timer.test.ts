@@ -2,7 +2,7 @@
 
 import * as fc from "fast-check";
 import { beforeEach, describe, expect, test, vi } from "vitest";
-import { AlarmTimer, MonotonicClock } from "../../src/node/timers.ts";
+import { AlarmTimer, MonotonicClock } from "../../../src/node/base/timers.ts";
 
 let systemMs: number;
 let alarms: number[];

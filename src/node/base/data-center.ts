@@ -1,6 +1,6 @@
 /** Finds the data center of this isolate's objects, which Cloudflare reveals only to a request for `/cdn-cgi/trace`. */
 
-import { awaitUpTo, withTimeout } from "../support/time.ts";
+import { awaitUpTo, withTimeout } from "../../support/time.ts";
 
 /** The data center answers that request itself. A later answer serves the next status. */
 const patienceMs = 250;

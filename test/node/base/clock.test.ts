@@ -1,6 +1,6 @@
 /** Tests a node's clock while the system clock is set back and forth. */
 
-import { MonotonicClock } from "../../src/node/timers.ts";
+import { MonotonicClock } from "../../../src/node/base/timers.ts";
 
 import * as fc from "fast-check";
 import { expect, test } from "vitest";

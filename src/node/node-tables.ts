@@ -1,13 +1,13 @@
 /** The storage of an object: a node's tables, the mark of a deleted group, a record of members, or nothing. */
 
-import { epochOf } from "../../protocol/membership.ts";
-import { type Configuration, isJoint, members } from "../../raft/configuration.ts";
-import { literal } from "../../sql/table-shape.ts";
-import type { Tables } from "../membership/bootstrap.ts";
-import { MemberRecord } from "../membership/member-record.ts";
-import { MembershipStorage } from "../membership/membership-storage.ts";
-import { SqlNodeStorage } from "./sql-storage.ts";
-import type { Identity } from "./storage.ts";
+import { epochOf } from "../protocol/membership.ts";
+import { type Configuration, isJoint, members } from "../raft/configuration.ts";
+import { literal } from "../sql/table-shape.ts";
+import type { Tables } from "./membership/bootstrap.ts";
+import { MemberRecord } from "./membership/member-record.ts";
+import { MembershipStorage } from "./membership/membership-storage.ts";
+import { SqlNodeStorage } from "./storage/sql-storage.ts";
+import type { Identity } from "./storage/storage.ts";
 
 export class NodeTables {
   private readonly storage: DurableObjectStorage;

@@ -1,7 +1,7 @@
 /** The reasons for which a node refuses the calls of clients. */
 
-import type { CallOutcome, RefusalCode } from "../protocol/calls.ts";
-import type { ProposalRefusal } from "../raft/core.ts";
+import type { CallOutcome, RefusalCode } from "../../protocol/calls.ts";
+import type { ProposalRefusal } from "../../raft/core.ts";
 
 /** A refusal and its reason. */
 export type Refused = Extract<CallOutcome, { readonly done: false }>;

@@ -1,8 +1,8 @@
 /** Holds a leader's commands until states that releases up to 0.2.0 have written are compared (`StateMachine.mayDiffer`). */
 
-import { firstGuardedRules } from "../../raft/entry.ts";
-import type { Raft } from "../../raft/raft.ts";
-import type { Report } from "../divergence/note.ts";
+import { firstGuardedRules } from "../../../raft/entry.ts";
+import type { Raft } from "../../../raft/raft.ts";
+import type { Report } from "../note.ts";
 
 /** For so long commands wait for peers that can't compare yet: half of a call's default timeout. */
 const maxAwaitedMs = 5000;

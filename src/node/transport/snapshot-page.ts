@@ -2,8 +2,8 @@
 
 import { ByteReader, ByteWriter, MalformedError } from "../../bytes/records.ts";
 import type { InstallSnapshot, Message } from "../../raft/message.ts";
-import { decodeFrame, encodeFrame, type Frame, FrameVersionError } from "../transport/frame.ts";
-import type { Page } from "./snapshot-store.ts";
+import { decodeFrame, encodeFrame, type Frame, FrameVersionError } from "./frame.ts";
+import type { Page } from "../snapshot/snapshot-store.ts";
 
 const magic = 0xd12b;
 /** Incremented with every change that an older node could not read. */

@@ -11,7 +11,7 @@ import {
   encodePageAnswer,
   type PageAnswer,
   type SnapshotPage,
-} from "../../../src/node/snapshot/snapshot-page.ts";
+} from "../../../src/node/transport/snapshot-page.ts";
 import { simpleConfiguration } from "../../../src/raft/configuration.ts";
 import type { InstallSnapshot, Message } from "../../../src/raft/message.ts";
 

@@ -1,18 +1,18 @@
 /** Tests the driver's turns with subscribers and batches of commands. */
 
 import { beforeEach, describe, expect, test } from "vitest";
-import { Scheduler } from "../../src/node/turn/scheduler.ts";
-import type { StateMachine } from "../../src/state-machine.ts";
-import { Driver } from "../../src/node/turn/driver.ts";
-import { defaultSnapshotLimits } from "../../src/node/snapshot/snapshots.ts";
-import { SqlSnapshots } from "../../src/node/snapshot/sql-snapshots.ts";
-import { maxOutOfTouchMs, maxSubscriptions, type Connection } from "../../src/node/streams/subscriptions.ts";
-import { simpleConfiguration } from "../../src/raft/configuration.ts";
-import type { Heartbeat, Message } from "../../src/raft/message.ts";
-import { NumberMachine, type NumbersRequest, numbersRequest } from "../support/number-machine.ts";
-import { options, settled, threeVoters } from "./host.ts";
-import { unlimitedCapacity } from "./unlimited-capacity.ts";
-import { Disk, WordList } from "./word-list.ts";
+import { Scheduler } from "../../../src/node/turn/scheduler.ts";
+import type { StateMachine } from "../../../src/state-machine.ts";
+import { Driver } from "../../../src/node/turn/driver.ts";
+import { defaultSnapshotLimits } from "../../../src/node/snapshot/snapshots.ts";
+import { SqlSnapshots } from "../../../src/node/snapshot/sql-snapshots.ts";
+import { maxOutOfTouchMs, maxSubscriptions, type Connection } from "../../../src/node/turn/subscriptions.ts";
+import { simpleConfiguration } from "../../../src/raft/configuration.ts";
+import type { Heartbeat, Message } from "../../../src/raft/message.ts";
+import { NumberMachine, type NumbersRequest, numbersRequest } from "../../support/number-machine.ts";
+import { options, settled, threeVoters } from "../host.ts";
+import { unlimitedCapacity } from "../unlimited-capacity.ts";
+import { Disk, WordList } from "../word-list.ts";
 
 let disk: Disk;
 /** The effects on the disk and on subscribers, in order. */

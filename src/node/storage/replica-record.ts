@@ -1,6 +1,6 @@
 /** The stored record of the comparisons of a node's state with those of its peers. */
 
-import type { Skip } from "./note.ts";
+import type { Skip } from "../divergence/note.ts";
 
 export interface ReplicaRecord {
   /** The part that the next check compares, unless a node's first pass needs another one. */

@@ -1,12 +1,12 @@
 /** Tests the driver's callers: how their commands are batched, and which result each one gets. */
 
 import { beforeEach, describe, expect, test } from "vitest";
-import { simpleConfiguration } from "../../src/raft/configuration.ts";
-import type { Message } from "../../src/raft/message.ts";
-import { heartbeat } from "../raft/build.ts";
-import { settled, TestNode, threeVoters } from "./host.ts";
-import { proposeOne } from "./propose-one.ts";
-import { Disk, encode } from "./word-list.ts";
+import { simpleConfiguration } from "../../../src/raft/configuration.ts";
+import type { Message } from "../../../src/raft/message.ts";
+import { heartbeat } from "../../raft/build.ts";
+import { settled, TestNode, threeVoters } from "../host.ts";
+import { proposeOne } from "../propose-one.ts";
+import { Disk, encode } from "../word-list.ts";
 
 let node: TestNode;
 

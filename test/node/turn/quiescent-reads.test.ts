@@ -1,9 +1,9 @@
 /** Stale reads that ask for an index which a quiescent node has missed. */
 
-import type { CallOutcome } from "../../src/protocol/calls.ts";
+import type { CallOutcome } from "../../../src/protocol/calls.ts";
 import { expect, test } from "vitest";
-import { calmSettings } from "../sim/settings.ts";
-import { Stage } from "../sim/stage.ts";
+import { calmSettings } from "../../sim/settings.ts";
+import { Stage } from "../../sim/stage.ts";
 
 test.each(["n1", "n2"])("%s, quiescent since before a write, gets the write when a read asks for it", async (id) => {
   const { options } = calmSettings(3);

@@ -3,7 +3,7 @@
 import type { MemberSpecification } from "../../protocol/calls.ts";
 import { epochOf, type Founding, numbersPerMs } from "../../protocol/membership.ts";
 import { type Configuration, simpleConfiguration } from "../../raft/configuration.ts";
-import type { Identity, NodeName } from "../storage/storage.ts";
+import type { Identity, NodeName } from "./storage.ts";
 
 /** The first configuration of a group, with the nodes that wrangler.toml lists. */
 export function firstConfiguration(members: readonly MemberSpecification[]): Configuration {
