@@ -3,7 +3,7 @@
 import { encodeText } from "../bytes/records.ts";
 import { maxTtlMs } from "../kv/limits.ts";
 import { type LeaseId, noLease, type PutOperation } from "../kv/model.ts";
-import { bytesFromLatin1, latin1FromBytes } from "../kv/store/mvcc/key-text.ts";
+import { bytesFromLatin1, latin1FromBytes } from "../kv/key-text.ts";
 
 /** Throws an error about the named value. `rule` completes the sentence, followed by the names in `named`. */
 export type Refuse = (name: string, rule: string, named?: readonly string[]) => never;

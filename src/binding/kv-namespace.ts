@@ -3,7 +3,7 @@
 import { WorkerEntrypoint } from "cloudflare:workers";
 import { decodeCursor, encodeCursor } from "../api/parameters.ts";
 import { isPrivate, privateRoot } from "../kv/private-keys.ts";
-import { prefixEnd } from "../kv/store/mvcc/key-text.ts";
+import { prefixEnd } from "../kv/key-text.ts";
 import { type ApiError, statusOfCode } from "../cluster/base/errors.ts";
 import type { SentWrites } from "../cluster/client/sent-writes.ts";
 import type { StoreClient } from "../cluster/store/store.ts";

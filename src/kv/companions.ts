@@ -3,7 +3,7 @@
 import { concatenate } from "../bytes/records.ts";
 import { maxKeyBytes } from "./limits.ts";
 import { authorRoot, escapedName, privateKindOf, privateRoot } from "./private-keys.ts";
-import { bytesFromLatin1, type KeyText, latin1FromBytes } from "./store/mvcc/key-text.ts";
+import { bytesFromLatin1, type KeyText, latin1FromBytes } from "./key-text.ts";
 
 /** The roots below which a prefix has companions. */
 export const companionRoots = [privateRoot, authorRoot] as const;

@@ -28,7 +28,7 @@ import { isUrgentCommand, isUrgentQuery } from "./urgent.ts";
 import { Growth, rememberedBytes } from "./store/space/growth.ts";
 import { defaultIndexLimits, type IndexLimits } from "./store/mvcc/key-index.ts";
 import { Queries } from "./store/queries.ts";
-import { finish } from "./store/read/steps.ts";
+import { finish } from "./store/steps.ts";
 import { Deduplicator } from "./store/idempotency/deduplicator.ts";
 import { equalMeta, type Meta, skipNumbers, storeTables, writeMeta } from "./store/schema.ts";
 import { Sessions } from "./store/idempotency/sessions.ts";

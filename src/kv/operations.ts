@@ -15,7 +15,7 @@ import {
   type TxnOperation,
   type Update,
 } from "./model.ts";
-import { bytesFromLatin1, endOfKeys, latin1FromBytes, prefixEnd } from "./store/mvcc/key-text.ts";
+import { bytesFromLatin1, endOfKeys, latin1FromBytes, prefixEnd } from "./key-text.ts";
 
 /** The `rangeEnd` that means no end. */
 const endless = new Uint8Array(1);

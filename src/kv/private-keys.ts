@@ -1,6 +1,6 @@
 /** The table of the store's own keys below `_raft/`, which rights, lists, watches, restores and copies ask. */
 
-import { type KeyRange, type KeyText, latin1FromBytes, prefixEnd } from "./store/mvcc/key-text.ts";
+import { type KeyRange, type KeyText, latin1FromBytes, prefixEnd } from "./key-text.ts";
 
 /** A private key is this root, a name with `%` and `/` escaped, a slash, and an ending that gives its kind. */
 export const privateRoot = "_raft/";

@@ -2,7 +2,7 @@
 
 import type { Item, KeySpan, Operation, OperationResult, RangeResult, TxnOperation, TxnResult } from "./model.ts";
 import { isShown, privateShareOf } from "./private-keys.ts";
-import { keyRange } from "./store/mvcc/key-text.ts";
+import { keyRange } from "./key-text.ts";
 
 export function shownTxn(txn: TxnResult, { success, failure }: TxnOperation): TxnResult {
   const operations = txn.succeeded ? success : failure;

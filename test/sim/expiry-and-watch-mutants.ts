@@ -5,7 +5,7 @@ import { KeyValueMachine } from "../../src/kv/machine.ts";
 import { decodeCommand, encodeCommand } from "../../src/kv/command-codec.ts";
 import type { QueryAnswer } from "../../src/kv/model.ts";
 import { Leases } from "../../src/kv/store/lease/leases.ts";
-import type { Steps } from "../../src/kv/store/read/steps.ts";
+import type { Steps } from "../../src/kv/store/steps.ts";
 import { Queries } from "../../src/kv/store/queries.ts";
 import type { StoreParts } from "../../src/kv/store/store-parts.ts";
 import { WatchHub } from "../../src/kv/watch/watch-hub.ts";

@@ -15,7 +15,7 @@ import {
   type KeyStateRow,
   type ScanOptions,
 } from "../../src/kv/store/mvcc/key-state.ts";
-import { bytesFromLatin1 } from "../../src/kv/store/mvcc/key-text.ts";
+import { bytesFromLatin1 } from "../../src/kv/key-text.ts";
 import { PastView } from "../../src/kv/store/mvcc/past-view.ts";
 import { PendingDeletions } from "../../src/kv/store/mvcc/pending-deletions.ts";
 import { IdempotencyTable } from "../../src/kv/store/idempotency/idempotency-table.ts";

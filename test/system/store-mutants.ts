@@ -2,7 +2,7 @@
 
 import { KeyValueMachine } from "../../src/kv/machine.ts";
 import { KeyIndex } from "../../src/kv/store/mvcc/key-index.ts";
-import type { KeyRange } from "../../src/kv/store/mvcc/key-text.ts";
+import type { KeyRange } from "../../src/kv/key-text.ts";
 import { positionOf } from "../../src/kv/watch/history-position.ts";
 import { WatchHub } from "../../src/kv/watch/watch-hub.ts";
 import { LifecycleCalls } from "../../src/node/calls/lifecycle-calls.ts";

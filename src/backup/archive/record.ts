@@ -9,7 +9,7 @@ import { openWatch, type StoreWatch } from "../../cluster/watch/store-watch.ts";
 import { maxPageItems } from "../../kv/limits.ts";
 import type { Item, LeaseTerms } from "../../kv/model.ts";
 import { allKeys } from "../../kv/operations.ts";
-import { type KeyText, latin1FromBytes } from "../../kv/store/mvcc/key-text.ts";
+import { type KeyText, latin1FromBytes } from "../../kv/key-text.ts";
 import type { Archive } from "./archive.ts";
 import { type Backup, lastOf } from "./backup.ts";
 import { CompressedExport } from "../export/compressed-export.ts";

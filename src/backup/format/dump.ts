@@ -6,7 +6,7 @@ import { ApiError } from "../../cluster/base/errors.ts";
 import { maxKeyBytes, maxStoredValueBytes } from "../../kv/limits.ts";
 import type { LeaseId } from "../../kv/model.ts";
 import { Checksum } from "../../bytes/checksum.ts";
-import { latin1FromBytes } from "../../kv/store/mvcc/key-text.ts";
+import { latin1FromBytes } from "../../kv/key-text.ts";
 import { isObject } from "../../protocol/json.ts";
 import { YieldPoints, pause } from "../../support/time.ts";
 import { bulkAdvice, consulAdvice, type Dialect, etcdAdvice, listsOfKeys, mayBeBulk, readDialect } from "./dialects.ts";

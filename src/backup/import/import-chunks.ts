@@ -1,6 +1,6 @@
 /** Divides the keys of a dump into chunks, one command each. */
 
-import { type KeyText, latin1FromBytes } from "../../kv/store/mvcc/key-text.ts";
+import { type KeyText, latin1FromBytes } from "../../kv/key-text.ts";
 import type { Entry } from "../format/entry.ts";
 
 export interface ImportedEntry extends Entry {

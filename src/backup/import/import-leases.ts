@@ -11,7 +11,7 @@ import { encodeCommand } from "../../kv/command-codec.ts";
 import type { CommandBody, LeaseId } from "../../kv/model.ts";
 import { deleteOperation, oneKey } from "../../kv/operations.ts";
 import { decodeResult } from "../../kv/result-codec.ts";
-import { bytesFromLatin1, wholeKeyRange } from "../../kv/store/mvcc/key-text.ts";
+import { bytesFromLatin1, wholeKeyRange } from "../../kv/key-text.ts";
 import { hasEnded, type Lifetime } from "../format/entry.ts";
 import type { Chunk, ImportedEntry } from "./import-chunks.ts";
 import { Retries } from "./retries.ts";

@@ -1,6 +1,6 @@
 /** The keys that a group had at a moment of its backup. */
 
-import { type KeyText, latin1FromBytes } from "../../kv/store/mvcc/key-text.ts";
+import { type KeyText, latin1FromBytes } from "../../kv/key-text.ts";
 import type { Archive } from "../archive/archive.ts";
 import type { Moment } from "../archive/backup.ts";
 import type { ReserveChanges } from "../archive-memory.ts";

@@ -7,7 +7,7 @@ import type { StoreClient } from "../../cluster/store/store.ts";
 import { maxGetKeys } from "../../kv/limits.ts";
 import type { Item, LeaseId, TxnOperation } from "../../kv/model.ts";
 import { deleteOperation, oneKey, single } from "../../kv/operations.ts";
-import { bytesFromLatin1, type KeyText, latin1FromBytes } from "../../kv/store/mvcc/key-text.ts";
+import { bytesFromLatin1, type KeyText, latin1FromBytes } from "../../kv/key-text.ts";
 import { emptyTxn, type IdempotencyKey } from "../../cluster/base/idempotency.ts";
 import type { Archive, Restored } from "../archive/archive.ts";
 import type { BackupState, Selection } from "./backup-state.ts";

@@ -1,7 +1,7 @@
 /** Finds the lifetimes that keys had at a moment of a backup. */
 
 import { leftMsAt } from "../../cluster/store/past-lifetimes.ts";
-import { type KeyText, latin1FromBytes } from "../../kv/store/mvcc/key-text.ts";
+import { type KeyText, latin1FromBytes } from "../../kv/key-text.ts";
 import type { Archive } from "../archive/archive.ts";
 import { lagGrowthMs, lastReading, type Moment, type Reading } from "../archive/backup.ts";
 import type { Entry, Terms } from "../format/entry.ts";

@@ -11,7 +11,7 @@ import { usersKey } from "../../cluster/system/users/record.ts";
 import { isIdentifier, systemGroup } from "../../env.ts";
 import type { Compare } from "../../kv/model.ts";
 import { keysWithPrefix, oneKey } from "../../kv/operations.ts";
-import { latin1FromBytes } from "../../kv/store/mvcc/key-text.ts";
+import { latin1FromBytes } from "../../kv/key-text.ts";
 import { encodeJson } from "../../protocol/json.ts";
 import { memberRecord } from "../../protocol/membership.ts";
 import { Archive } from "../archive/archive.ts";

@@ -5,7 +5,7 @@ import { compareBytes } from "../../bytes/compare.ts";
 import type { Entry, Lifetime } from "../../backup/format/entry.ts";
 import { etcdSource, exportFormat, ExportWriter } from "../../backup/format/export-writer.ts";
 import type { Revisions } from "../../kv/model.ts";
-import { latin1FromBytes } from "../../kv/store/mvcc/key-text.ts";
+import { latin1FromBytes } from "../../kv/key-text.ts";
 import type { Context } from "../context.ts";
 import { withCopy } from "../files/paths.ts";
 import { plural } from "../terminal/format.ts";

@@ -1,7 +1,7 @@
 /** Encodes the rights of a caller as text, for a connection from the caller to a node. */
 
 import { type Access, accessTo, type Grant } from "./access.ts";
-import { bytesFromLatin1, latin1FromBytes } from "../../kv/store/mvcc/key-text.ts";
+import { bytesFromLatin1, latin1FromBytes } from "../../kv/key-text.ts";
 
 /** The parameters of a stream of commands whose client has limited rights. */
 export interface LimitedStream {

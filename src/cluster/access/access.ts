@@ -7,7 +7,7 @@ import { maxQuotaPrefixes } from "../../kv/limits.ts";
 import type { KeySpan, Origin } from "../../kv/model.ts";
 import { keysWithPrefix } from "../../kv/operations.ts";
 import { authorRoot, escapedName, privateRoot } from "../../kv/private-keys.ts";
-import { bytesFromLatin1, keyRange, latin1FromBytes } from "../../kv/store/mvcc/key-text.ts";
+import { bytesFromLatin1, keyRange, latin1FromBytes } from "../../kv/key-text.ts";
 import { internalPath } from "../../protocol/calls.ts";
 import { callerHeader } from "../../protocol/stream.ts";
 import type { Slot, Slots } from "../../support/slots.ts";

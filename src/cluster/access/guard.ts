@@ -20,7 +20,7 @@ import { keysOfWindow } from "../../kv/rate-window.ts";
 import { isOwnedBy } from "../../kv/session-id.ts";
 import { decodeAnswer, decodeQuery, encodeQuery } from "../../kv/query-codec.ts";
 import { isPrivate, rulesOf } from "../../kv/private-keys.ts";
-import { keyRange, latin1FromBytes } from "../../kv/store/mvcc/key-text.ts";
+import { keyRange, latin1FromBytes } from "../../kv/key-text.ts";
 import { rangeOfList } from "../../kv/store/read/list.ts";
 import { decodeWatchStart } from "../../kv/watch-codec.ts";
 import { mapInLanes } from "../../support/lanes.ts";

@@ -1,7 +1,7 @@
 /** Searches the ranges of keys that a caller may use, and weighs them. */
 
 import type { KeyBounds } from "../../kv/model.ts";
-import { bytesFromLatin1, endOfKeys, firstKey, type KeyRange } from "../../kv/store/mvcc/key-text.ts";
+import { bytesFromLatin1, endOfKeys, firstKey, type KeyRange } from "../../kv/key-text.ts";
 import type { Shared } from "../../support/slots.ts";
 
 /** They may overlap, and have any order. */

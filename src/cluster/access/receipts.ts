@@ -9,7 +9,7 @@
 import { encodeHex, sha256 } from "../../bytes/digest.ts";
 import type { Item } from "../../kv/model.ts";
 import { authorRoot, escapedName, privateKindOf, privateRoot } from "../../kv/private-keys.ts";
-import { bytesFromLatin1, type KeyText, latin1FromBytes } from "../../kv/store/mvcc/key-text.ts";
+import { bytesFromLatin1, type KeyText, latin1FromBytes } from "../../kv/key-text.ts";
 import type { Access } from "./access.ts";
 
 const plainType = "application/json";

@@ -1,7 +1,7 @@
 /** Distributes the events of one wide watch among many narrow ones in the Worker. */
 
 import type { WatchEvent } from "../../kv/model.ts";
-import { isWithin, type KeyRange, type KeyText, latin1FromBytes } from "../../kv/store/mvcc/key-text.ts";
+import { isWithin, type KeyRange, type KeyText, latin1FromBytes } from "../../kv/key-text.ts";
 import { RangeTree } from "../../kv/watch/range-tree.ts";
 import { isolate } from "../../support/memory.ts";
 import type { Position } from "../routing/transport/node-call.ts";

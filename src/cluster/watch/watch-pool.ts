@@ -3,7 +3,7 @@
 import { privateShareOf, privatePartOf } from "../../kv/private-keys.ts";
 import type { KeySpan } from "../../kv/model.ts";
 import { allKeys } from "../../kv/operations.ts";
-import { bytesFromLatin1, endOfKeys, keyRange, type KeyRange, wholeKeyRange } from "../../kv/store/mvcc/key-text.ts";
+import { bytesFromLatin1, endOfKeys, keyRange, type KeyRange, wholeKeyRange } from "../../kv/key-text.ts";
 import { promptProgressMs } from "../../kv/watch/watch-limits.ts";
 import { ApiError } from "../base/errors.ts";
 import type { Position } from "../routing/transport/node-call.ts";

@@ -8,7 +8,7 @@ import { notUnderstood } from "../../cluster/base/errors.ts";
 import { maxKeyBytes, maxPageItems, maxPageValueBytes, maxResponseBytes } from "../../kv/limits.ts";
 import type { Item, ListQuery, RangeOperation } from "../../kv/model.ts";
 import { rangeOperation, single } from "../../kv/operations.ts";
-import { bytesFromLatin1, keyRange, prefixEnd } from "../../kv/store/mvcc/key-text.ts";
+import { bytesFromLatin1, keyRange, prefixEnd } from "../../kv/key-text.ts";
 import { isolate, smallBytes } from "../../support/memory.ts";
 import { type Call, header } from "../call.ts";
 import { writeMessage } from "../message-json.ts";

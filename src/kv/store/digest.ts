@@ -4,7 +4,7 @@ import { digestRows } from "../../sql/digest-tables.ts";
 import { RowHash } from "../../sql/row-hash.ts";
 import type { DigestPart, Sql, SqlRow } from "../../state-machine.ts";
 import { historyColumns } from "./mvcc/history.ts";
-import { latin1FromBytes } from "./mvcc/key-text.ts";
+import { latin1FromBytes } from "../key-text.ts";
 import { storeTables } from "./schema.ts";
 import type { StoreParts } from "./store-parts.ts";
 

@@ -16,7 +16,7 @@ import type {
 import { hashSteps } from "./read/hash.ts";
 import { itemFrameBytes, itemSteps } from "./mvcc/items.ts";
 import { KeyHistory } from "./read/key-history.ts";
-import { bytesFromLatin1, keyRange, type KeyText, latin1FromBytes } from "./mvcc/key-text.ts";
+import { bytesFromLatin1, keyRange, type KeyText, latin1FromBytes } from "../key-text.ts";
 import { pageSteps } from "./read/list.ts";
 import { leaseSteps, timeSteps } from "./read/past-facts.ts";
 import { Held, listSteps } from "./read/range.ts";
@@ -24,8 +24,8 @@ import { shownRangeSteps } from "./read/shown-range.ts";
 import { readTxns } from "./txn/read-txn.ts";
 import { usageOf } from "./space/quota.ts";
 import { Reading } from "./read/reading.ts";
-import { AnswerBudget } from "./space/sizes.ts";
-import { defaultStepWork, Pace, type Steps } from "./read/steps.ts";
+import { AnswerBudget } from "./sizes.ts";
+import { defaultStepWork, Pace, type Steps } from "./steps.ts";
 import type { Sessions } from "./idempotency/sessions.ts";
 import type { StoreParts } from "./store-parts.ts";
 

@@ -14,7 +14,7 @@ import {
   usesIn,
   type WindowRow,
 } from "../rate-window.ts";
-import { bytesFromLatin1, latin1FromBytes } from "./mvcc/key-text.ts";
+import { bytesFromLatin1, latin1FromBytes } from "../key-text.ts";
 import { statesOf } from "./read/range.ts";
 import type { StoreParts } from "./store-parts.ts";
 

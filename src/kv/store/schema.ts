@@ -2,8 +2,7 @@
 
 import { laterFormat } from "../../bytes/later-format.ts";
 import type { Sql, SqlRow } from "../../state-machine.ts";
-import { detailsIndex } from "./space/sizes.ts";
-import { leaseDeletionsIndex, pendingVersion } from "./mvcc/pending-deletions.ts";
+import { detailsIndex } from "./sizes.ts";
 
 /** The counters of the store. Changes are written at the end of each batch. */
 export interface Meta {
@@ -40,6 +39,9 @@ export interface Meta {
  * them cannot open the store.
  */
 export const schemaVersion = 2;
+/** Added to the version of the tables while deletions are pending (`schemaVersion`). */
+export const pendingVersion = 1;
+
 /** Added to the version of the tables while `kv_past_leases` has rows. */
 export const pastLeasesVersion = 4;
 
@@ -114,7 +116,7 @@ const statements = [
     first_key BLOB NOT NULL,
     end_key BLOB NOT NULL
   )`,
-  leaseDeletionsIndex,
+  "CREATE INDEX IF NOT EXISTS kv_deletions_by_lease ON kv_deletions (lease) WHERE lease IS NOT NULL",
   "CREATE TABLE IF NOT EXISTS kv_authors (position INTEGER PRIMARY KEY, author TEXT NOT NULL)",
   `CREATE TABLE IF NOT EXISTS kv_leases (
     id TEXT PRIMARY KEY,

@@ -5,7 +5,7 @@ import { type Command, noLease, type Revisions, type TxnOperation } from "../mod
 import { encodeResult } from "../result-codec.ts";
 import type { Commands } from "./commands.ts";
 import type { Deduplicator } from "./idempotency/deduplicator.ts";
-import type { KeyText } from "./mvcc/key-text.ts";
+import type { KeyText } from "../key-text.ts";
 import { fitsQuota } from "./space/quota.ts";
 import { noUsage, sum, type Usage, usageOfPut } from "./space/usage.ts";
 import type { StoreParts } from "./store-parts.ts";

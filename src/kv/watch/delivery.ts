@@ -3,7 +3,7 @@
 import type { WatchRequest } from "../model.ts";
 import type { Change, History } from "../store/mvcc/history.ts";
 import { exists } from "../store/mvcc/key-state.ts";
-import type { KeyRange, KeyText } from "../store/mvcc/key-text.ts";
+import type { KeyRange, KeyText } from "../key-text.ts";
 import { eventMessages, isShownChange, isWanted } from "./events.ts";
 import { encodeMessage } from "./messages.ts";
 import { type Extent, type HistoryPosition, positionAt } from "./history-position.ts";

@@ -5,8 +5,8 @@ import { isPrivate, isShown } from "../private-keys.ts";
 import type { Change, History } from "../store/mvcc/history.ts";
 import { knownBytes, readItems } from "../store/mvcc/items.ts";
 import { exists, type KeyState } from "../store/mvcc/key-state.ts";
-import { bytesFromLatin1, type KeyRange } from "../store/mvcc/key-text.ts";
-import { AnswerBudget } from "../store/space/sizes.ts";
+import { bytesFromLatin1, type KeyRange } from "../key-text.ts";
+import { AnswerBudget } from "../store/sizes.ts";
 import { countFitting } from "./messages.ts";
 import type { WatchLimits } from "./watch-limits.ts";
 

@@ -1,6 +1,6 @@
 /** Finds the ranges that contain a key. */
 
-import type { KeyRange, KeyText } from "../store/mvcc/key-text.ts";
+import type { KeyRange, KeyText } from "../key-text.ts";
 
 /**
  * A balanced tree over the ranges, sorted by their start: the root is in the middle. Each position also stores how far

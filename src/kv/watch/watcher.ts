@@ -2,7 +2,7 @@
 
 import type { Sink } from "../../state-machine.ts";
 import type { WatchMessage, WatchRequest } from "../model.ts";
-import { keyRange, type KeyRange } from "../store/mvcc/key-text.ts";
+import { keyRange, type KeyRange } from "../key-text.ts";
 import { encodeEnd, encodeMessage } from "./messages.ts";
 import type { HistoryPosition } from "./history-position.ts";
 

@@ -4,7 +4,7 @@ import * as fc from "fast-check";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { accessTo, enterAs, noAccess } from "../../../src/cluster/access/access.ts";
 import { coversRange, keysOutside } from "../../../src/cluster/access/ranges.ts";
-import { isWithin, type KeyRange } from "../../../src/kv/store/mvcc/key-text.ts";
+import { isWithin, type KeyRange } from "../../../src/kv/key-text.ts";
 import { MemoryBudget } from "../../../src/support/memory.ts";
 
 const keys = ["", "a", "ab", "b", "c", "d", "e", "f"];

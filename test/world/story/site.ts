@@ -13,7 +13,7 @@ import type { Env } from "../../../src/env.ts";
 import { type Replica, replicas, Replicated } from "../../../src/index.ts";
 import { KeyValueNode } from "../../../src/kv-node.ts";
 import { type PrivateKind, privateKindOf, privateRoot } from "../../../src/kv/private-keys.ts";
-import { latin1FromBytes } from "../../../src/kv/store/mvcc/key-text.ts";
+import { latin1FromBytes } from "../../../src/kv/key-text.ts";
 import { loadClient, loadRelease, loadReplicated } from "../../released/nodes.ts";
 import { exchange } from "../../system/exchange.ts";
 import { Invocation } from "../../system/invocation.ts";

@@ -7,7 +7,7 @@
 
 import { type Access, noQuotas } from "../../access/access.ts";
 import { coversRange, memoryOfRights, type Ranges } from "../../access/ranges.ts";
-import { endOfKeys, type KeyRange, type KeyText, successor } from "../../../kv/store/mvcc/key-text.ts";
+import { endOfKeys, type KeyRange, type KeyText, successor } from "../../../kv/key-text.ts";
 import { isObject, parseJson } from "../../../protocol/json.ts";
 import type { StoredPassword } from "./password.ts";
 

@@ -12,7 +12,7 @@ import {
   latin1FromBytes,
   successor,
   wholeKeyRange,
-} from "../mvcc/key-text.ts";
+} from "../../key-text.ts";
 import type { Meta } from "../schema.ts";
 
 export interface Lease {

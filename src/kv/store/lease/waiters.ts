@@ -2,7 +2,7 @@
 
 import type { CommandBody, LeaseId, WaiterCommand } from "../../model.ts";
 import { deleteOperation, oneKey, single } from "../../operations.ts";
-import { bytesFromLatin1, keyRange } from "../mvcc/key-text.ts";
+import { bytesFromLatin1, keyRange } from "../../key-text.ts";
 import type { StoreParts } from "../store-parts.ts";
 
 export interface FoundWaiter {

@@ -8,7 +8,6 @@ import type { StoreRefusal } from "../../model.ts";
 import type { Change } from "./history.ts";
 import { raiseNumbers } from "../schema.ts";
 import type { StoreParts } from "../store-parts.ts";
-import { refuseRevision } from "../txn/txn-path.ts";
 
 /** How much one command does, so that no turn takes long. */
 interface StepLimits {
@@ -250,4 +249,13 @@ export class AutoCompaction {
     }
     return this.first.timeMs;
   }
+}
+
+/** Refuses a revision that the history does not have. */
+export function refuseRevision(
+  { revision: newest, compactRevision }: { readonly revision: number; readonly compactRevision: number },
+  revision: number,
+): StoreRefusal | null {
+  if (revision > newest) return { reason: "future_revision" };
+  return revision > 0 && revision < compactRevision ? { reason: "compacted", compactRevision } : null;
 }

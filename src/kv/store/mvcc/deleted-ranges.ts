@@ -1,6 +1,6 @@
 /** Finds the newest of any number of overlapping deletions that covers a key. */
 
-import type { KeyRange, KeyText } from "./key-text.ts";
+import type { KeyRange, KeyText } from "../../key-text.ts";
 
 /** Keys that are deleted if their newest rows are before a position. 0 for keys that no deletion covers. */
 export interface DeletedRange extends KeyRange {

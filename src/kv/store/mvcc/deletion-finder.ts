@@ -2,7 +2,7 @@
 
 import type { LeaseId } from "../../model.ts";
 import type { KeyState } from "./key-state.ts";
-import { endOfKeys, firstKey, isWithin, type KeyRange, type KeyText } from "./key-text.ts";
+import { endOfKeys, firstKey, isWithin, type KeyRange, type KeyText } from "../../key-text.ts";
 
 interface Target {
   readonly range: KeyRange;

@@ -5,7 +5,7 @@ import type { SqlRow } from "../../../state-machine.ts";
 import type { LeaseId } from "../../model.ts";
 import { ContentCache, type ContentRow } from "./content-cache.ts";
 import { type Content, type KeyState, keyStateOf, type KeyStateRow } from "./key-state.ts";
-import { bytesFromLatin1, isWithin, type KeyRange, wholeKeyRange } from "./key-text.ts";
+import { bytesFromLatin1, isWithin, type KeyRange, wholeKeyRange } from "../../key-text.ts";
 import { type DeletionBlock, deletedState, isDisjoint, type PendingDeletions } from "./pending-deletions.ts";
 
 /** A row to append. A delete has version 0 and no content. */

@@ -4,10 +4,10 @@ import type { Item } from "../../model.ts";
 import type { Authors } from "./authors.ts";
 import type { ContentRow } from "./content-cache.ts";
 import type { History } from "./history.ts";
-import { bytesFromLatin1 } from "./key-text.ts";
+import { bytesFromLatin1 } from "../../key-text.ts";
 import { type Content, type KeyState, noContent } from "./key-state.ts";
-import type { AnswerBudget } from "../space/sizes.ts";
-import { finish, lookUpWork, type Pace, type Steps, unpaced } from "../read/steps.ts";
+import type { AnswerBudget } from "../sizes.ts";
+import { finish, lookUpWork, type Pace, type Steps, unpaced } from "../steps.ts";
 
 /** The approximate size of an item without its key, value and texts. */
 export const itemFrameBytes = 64;

@@ -13,12 +13,12 @@ import {
   latin1FromBytes,
   successor,
   wholeKeyRange,
-} from "./key-text.ts";
+} from "../../key-text.ts";
 import { exists, type KeyState, keyStateOf, type KeyStateRow, type KeyView, type ScanOptions } from "./key-state.ts";
 import type { ExistingPart, PendingDeletions } from "./pending-deletions.ts";
 import { type LeavingKey, type RecentKey, RecentKeys } from "./recent-keys.ts";
 import type { Meta } from "../schema.ts";
-import { hexList, KeyTable } from "../read/selection.ts";
+import { hexList, KeyTable } from "./selection.ts";
 
 /** `eraRows` and `deletedRows` are rules of the replicated state, so every node of a group needs the same. */
 export interface IndexLimits {

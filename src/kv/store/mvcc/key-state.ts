@@ -1,7 +1,7 @@
 /** The state of a key at a revision, and the interface that reads it. */
 
 import type { LeaseId, Revisions } from "../../model.ts";
-import { type KeyRange, type KeyText, latin1FromBytes } from "./key-text.ts";
+import { type KeyRange, type KeyText, latin1FromBytes } from "../../key-text.ts";
 import type { SqlRow } from "../../../state-machine.ts";
 
 export interface KeyState extends Revisions {

@@ -2,10 +2,10 @@
 
 import type { History } from "./history.ts";
 import type { KeyIndex } from "./key-index.ts";
-import { type KeyRange, type KeyText, successor } from "./key-text.ts";
+import { type KeyRange, type KeyText, successor } from "../../key-text.ts";
 import { exists, type KeyState, type KeyView, type ScanOptions } from "./key-state.ts";
-import { passes, type Selector, type StoredRow } from "../read/selection.ts";
-import { lookUpWork, type Pace, unpaced } from "../read/steps.ts";
+import { passes, type Selector, type StoredRow } from "./selection.ts";
+import { lookUpWork, type Pace, unpaced } from "../steps.ts";
 
 /** The keys in a slice. Slices grow, because most readers want few keys. */
 const firstSlice = 32;

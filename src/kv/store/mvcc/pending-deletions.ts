@@ -10,7 +10,8 @@ import { type LeaseId, noLease } from "../../model.ts";
 import { type DeletedRange, DeletedRanges } from "./deleted-ranges.ts";
 import { DeletionFinder, lastIndex } from "./deletion-finder.ts";
 import { exists, type KeyState, keyStateOf, type KeyStateRow } from "./key-state.ts";
-import { bytesFromLatin1, isWithin, type KeyRange, type KeyText, latin1FromBytes, successor } from "./key-text.ts";
+import { bytesFromLatin1, isWithin, type KeyRange, type KeyText, latin1FromBytes, successor } from "../../key-text.ts";
+import { pendingVersion } from "../schema.ts";
 
 /** The keys that a deletion deletes: those of a range, or of a lease. */
 export interface DeletionTarget {
@@ -84,13 +85,7 @@ const ofRange = `FROM kv_keys AS k WHERE k.key >= ?2 AND k.key < ?3 AND ${isUnwr
 const ofLease = `FROM kv_lease_keys AS l CROSS JOIN kv_keys AS k ON k.key = l.key
   WHERE l.lease = ?5 AND l.key >= ?2 AND l.key < ?3 AND k.lease = l.lease AND ${isUnwritten}`;
 
-export const leaseDeletionsIndex =
-  "CREATE INDEX IF NOT EXISTS kv_deletions_by_lease ON kv_deletions (lease) WHERE lease IS NOT NULL";
-
 const wrongNumber = "a pending deletion has different numbers of keys and reserved positions";
-
-/** Added to the version of the tables while deletions are pending (`schemaVersion`). */
-export const pendingVersion = 1;
 
 /** Neither the length of a statement nor its work for a key depends on the number of deletions. */
 export class PendingDeletions {

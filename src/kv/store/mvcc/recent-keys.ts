@@ -2,11 +2,11 @@
 
 import type { AppendedRows } from "../../../sql/insert-rows.ts";
 import { stateColumns } from "./history.ts";
-import { firstKey, type KeyRange, type KeyText, latin1FromBytes } from "./key-text.ts";
+import { firstKey, type KeyRange, type KeyText, latin1FromBytes } from "../../key-text.ts";
 import type { LeaseId } from "../../model.ts";
 import type { KeyState } from "./key-state.ts";
 import type { Meta } from "../schema.ts";
-import { indexRowBytes } from "../space/sizes.ts";
+import { indexRowBytes } from "../sizes.ts";
 
 /** The objects of a key in memory, without its characters. */
 const heapBytesPerKey = 240;

@@ -2,10 +2,10 @@
 
 import { Checksum } from "../../../bytes/checksum.ts";
 import type { History } from "../mvcc/history.ts";
-import { wholeKeyRange } from "../mvcc/key-text.ts";
+import { wholeKeyRange } from "../../key-text.ts";
 import type { PastView } from "../mvcc/past-view.ts";
-import type { StoredRow } from "./selection.ts";
-import type { Pace, Steps } from "./steps.ts";
+import type { StoredRow } from "../mvcc/selection.ts";
+import type { Pace, Steps } from "../steps.ts";
 
 const encoder = new TextEncoder();
 /** The work of adding a row, in scanned keys. */

@@ -6,10 +6,10 @@ import type { HistoryQuery, Item } from "../../model.ts";
 import { stateColumns } from "../mvcc/history.ts";
 import { itemOf, itemSteps } from "../mvcc/items.ts";
 import { type KeyState, keyStateOf, type KeyStateRow, noContent } from "../mvcc/key-state.ts";
-import { latin1FromBytes } from "../mvcc/key-text.ts";
+import { latin1FromBytes } from "../../key-text.ts";
 import type { Reading } from "./reading.ts";
-import type { AnswerBudget } from "../space/sizes.ts";
-import type { Steps } from "./steps.ts";
+import type { AnswerBudget } from "../sizes.ts";
+import type { Steps } from "../steps.ts";
 import type { StoreParts } from "../store-parts.ts";
 
 /** From a position, follows the key's rows back. */

@@ -13,10 +13,10 @@ import {
   latin1FromBytes,
   prefixEnd,
   successor,
-} from "../mvcc/key-text.ts";
+} from "../../key-text.ts";
 import type { Source } from "./range.ts";
 import { slicesWithin } from "./slices.ts";
-import type { Steps } from "./steps.ts";
+import type { Steps } from "../steps.ts";
 
 export interface ListPage {
   readonly states: readonly KeyState[];

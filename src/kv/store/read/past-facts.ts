@@ -3,8 +3,8 @@
 import { type KeyAtRevision, type LeaseTerms, noLease, type RevisionTime } from "../../model.ts";
 import { windowMsOf } from "../../rate-window.ts";
 import { exists } from "../mvcc/key-state.ts";
-import { latin1FromBytes } from "../mvcc/key-text.ts";
-import { lookUpWork, type Pace, type Steps } from "./steps.ts";
+import { latin1FromBytes } from "../../key-text.ts";
+import { lookUpWork, type Pace, type Steps } from "../steps.ts";
 import type { StoreParts } from "../store-parts.ts";
 
 /** A look-up takes a few statements of its own. */

@@ -5,13 +5,13 @@ import type { History } from "../mvcc/history.ts";
 import { compareBytes } from "../../../bytes/compare.ts";
 import { heapBytes, ItemList } from "./item-list.ts";
 import { chunks, itemFrameBytes, itemSteps, knownBytes } from "../mvcc/items.ts";
-import { keyRange, type KeyRange, latin1FromBytes } from "../mvcc/key-text.ts";
+import { keyRange, type KeyRange, latin1FromBytes } from "../../key-text.ts";
 import type { KeyState, KeyView } from "../mvcc/key-state.ts";
 import { PastView, type SelectedPart } from "../mvcc/past-view.ts";
-import { compareStates, passes, type Selector } from "./selection.ts";
-import { AnswerBudget } from "../space/sizes.ts";
+import { compareStates, passes, type Selector } from "../mvcc/selection.ts";
+import { AnswerBudget } from "../sizes.ts";
 import { slicesOf } from "./slices.ts";
-import { finish, type Pace, type Steps, unpaced } from "./steps.ts";
+import { finish, type Pace, type Steps, unpaced } from "../steps.ts";
 
 const noBytes = new Uint8Array(0);
 

@@ -2,12 +2,12 @@
 
 import { maxAnswerBytes } from "../../limits.ts";
 import type { StoreRefusal } from "../../model.ts";
+import { refuseRevision } from "../mvcc/compaction.ts";
 import type { ItemSource } from "../mvcc/items.ts";
 import { PastView } from "../mvcc/past-view.ts";
 import type { Source } from "./range.ts";
-import type { Pace } from "./steps.ts";
+import type { Pace } from "../steps.ts";
 import type { StoreParts } from "../store-parts.ts";
-import { refuseRevision } from "../txn/txn-path.ts";
 
 export class Reading {
   /** The revision of the present state when the query began. */

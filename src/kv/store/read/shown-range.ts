@@ -3,11 +3,11 @@
 import type { RangeOperation, RangeResult } from "../../model.ts";
 import { isShown, privatePartOf, privateShareOf } from "../../private-keys.ts";
 import { shownRange } from "../../shown-results.ts";
-import { keyRange, type KeyRange } from "../mvcc/key-text.ts";
-import type { AnswerBudget } from "../space/sizes.ts";
+import { keyRange, type KeyRange } from "../../key-text.ts";
+import type { AnswerBudget } from "../sizes.ts";
 import { isFiltered, rangeSteps, type Source } from "./range.ts";
 import { slicesWithin } from "./slices.ts";
-import type { Steps } from "./steps.ts";
+import type { Steps } from "../steps.ts";
 
 /** etcd's clients send a range with a limit for each page. If each one read all private keys, a list would take quadratic time. */
 const maxKeysPerPage = 10_000;

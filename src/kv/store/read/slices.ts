@@ -2,7 +2,7 @@
 
 import type { KeySpan } from "../../model.ts";
 import type { KeyState, KeyView } from "../mvcc/key-state.ts";
-import { type KeyRange, keyRange, latin1FromBytes } from "../mvcc/key-text.ts";
+import { type KeyRange, keyRange, latin1FromBytes } from "../../key-text.ts";
 import { PastView } from "../mvcc/past-view.ts";
 
 const firstSlice = 32;

@@ -3,8 +3,8 @@
 import type { Item } from "../../model.ts";
 import type { History, RowFacts } from "../mvcc/history.ts";
 import { ItemList } from "./item-list.ts";
-import type { StoredRow } from "./selection.ts";
-import { bytesPerUnit } from "./steps.ts";
+import type { StoredRow } from "../mvcc/selection.ts";
+import { bytesPerUnit } from "../steps.ts";
 
 /** The work of reading a row, in scanned keys. */
 const rowWork = 2;

@@ -21,11 +21,11 @@ import {
 import { windowKey } from "../../rate-window.ts";
 import { supports } from "../../rules.ts";
 import type { Commands } from "../commands.ts";
-import { detailBytesOf, indexRowBytes, tableRowBytes } from "./sizes.ts";
+import { detailBytesOf, indexRowBytes, tableRowBytes } from "../sizes.ts";
 import { rowFrameBytes } from "../mvcc/history.ts";
 import { itemFrameBytes } from "../mvcc/items.ts";
 import { type Content, exists, valueBytesOf } from "../mvcc/key-state.ts";
-import { wholeKeyRange } from "../mvcc/key-text.ts";
+import { wholeKeyRange } from "../../key-text.ts";
 import type { Lease } from "../lease/leases.ts";
 import { statesOf } from "../read/range.ts";
 import { planLimit } from "../rate-limits.ts";

@@ -3,7 +3,7 @@
 import { minOwnedLimit, maxLeases, maxSessions, maxOwnedPart } from "../../limits.ts";
 import type { Quota, StoreRefusal } from "../../model.ts";
 import { exists } from "../mvcc/key-state.ts";
-import { isWithin, keyRange, type KeyRange, type KeyText, latin1FromBytes, prefixEnd } from "../mvcc/key-text.ts";
+import { isWithin, keyRange, type KeyRange, type KeyText, latin1FromBytes, prefixEnd } from "../../key-text.ts";
 import type { TxnPlan } from "../txn/txn.ts";
 import { noUsage, sum, type Usage, type Usages, usageOfPut } from "./usage.ts";
 import type { Put } from "../mvcc/writer.ts";

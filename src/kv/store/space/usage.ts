@@ -1,10 +1,10 @@
 /** Counts the keys under prefixes and their bytes, for quotas. */
 
 import type { Sql } from "../../../state-machine.ts";
-import { detailBytesAt, detailBytesIn, detailBytesOf } from "./sizes.ts";
+import { detailBytesAt, detailBytesIn, detailBytesOf } from "../sizes.ts";
 import { type Content, exists, type KeyState, valueBytesOf } from "../mvcc/key-state.ts";
 import type { KeyIndex } from "../mvcc/key-index.ts";
-import { bytesFromLatin1, firstKey, type KeyRange, type KeyText, prefixEnd } from "../mvcc/key-text.ts";
+import { bytesFromLatin1, firstKey, type KeyRange, type KeyText, prefixEnd } from "../../key-text.ts";
 import { isDisjoint } from "../mvcc/pending-deletions.ts";
 
 export interface Usage {

@@ -1,10 +1,10 @@
 /** The keys as an operation in a transaction sees them: the store's, with the changes of earlier operations. */
 
-import { isWithin, type KeyRange, type KeyText, successor } from "../mvcc/key-text.ts";
+import { isWithin, type KeyRange, type KeyText, successor } from "../../key-text.ts";
 import type { KeyState, KeyView, ScanOptions } from "../mvcc/key-state.ts";
 import type { SelectedPart } from "../mvcc/past-view.ts";
 import type { PresentKeys } from "./present-keys.ts";
-import type { Selector } from "../read/selection.ts";
+import type { Selector } from "../mvcc/selection.ts";
 import type { StoreParts } from "../store-parts.ts";
 import type { Usages } from "../space/usage.ts";
 

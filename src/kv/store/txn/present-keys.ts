@@ -2,7 +2,7 @@
 
 import type { Sql } from "../../../state-machine.ts";
 import type { KeyIndex } from "../mvcc/key-index.ts";
-import { boundsOf, isWithin, type KeyRange, latin1FromBytes, successor } from "../mvcc/key-text.ts";
+import { boundsOf, isWithin, type KeyRange, latin1FromBytes, successor } from "../../key-text.ts";
 import { exists, type KeyState, keyStateOf, type KeyStateRow } from "../mvcc/key-state.ts";
 import {
   columnOf,
@@ -12,7 +12,7 @@ import {
   passes,
   type Selector,
   type StoredRow,
-} from "../read/selection.ts";
+} from "../mvcc/selection.ts";
 
 /** A condition for a key, as SQL that ends with a parameter, and for a state in memory. */
 export interface Condition {

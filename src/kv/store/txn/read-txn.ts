@@ -4,8 +4,8 @@ import type { CommandResult, OperationResult, ReadsQuery, StoreRefusal, TxnOpera
 import type { Held } from "../read/range.ts";
 import { shownRangeSteps } from "../read/shown-range.ts";
 import type { Reading } from "../read/reading.ts";
-import { AnswerBudget } from "../space/sizes.ts";
-import type { Steps } from "../read/steps.ts";
+import { AnswerBudget } from "../sizes.ts";
+import type { Steps } from "../steps.ts";
 import { type Path, pathSteps, refuseTxn } from "./txn-path.ts";
 
 /** Returns for each transaction what a caller gets of the command with it. */

@@ -10,13 +10,14 @@ import {
   type StoreRefusal,
   type TxnOperation,
 } from "../../model.ts";
+import { refuseRevision } from "../mvcc/compaction.ts";
 import type { History } from "../mvcc/history.ts";
 import type { KeyState } from "../mvcc/key-state.ts";
-import { isWithin, type KeyRange, keyRange, type KeyText, latin1FromBytes } from "../mvcc/key-text.ts";
+import { isWithin, type KeyRange, keyRange, type KeyText, latin1FromBytes } from "../../key-text.ts";
 import type { PresentKeys } from "./present-keys.ts";
 import type { Source } from "../read/range.ts";
 import { slicesOf } from "../read/slices.ts";
-import { finish, lookUpWork, type Steps, unpaced } from "../read/steps.ts";
+import { finish, lookUpWork, type Steps, unpaced } from "../steps.ts";
 import type { StoreParts } from "../store-parts.ts";
 
 export type Step = Exclude<Operation, TxnOperation>;
@@ -61,14 +62,6 @@ export function refusePath(parts: StoreParts, path: Path): StoreRefusal | null {
     }
   }
   return null;
-}
-
-export function refuseRevision(
-  { revision: newest, compactRevision }: { readonly revision: number; readonly compactRevision: number },
-  revision: number,
-): StoreRefusal | null {
-  if (revision > newest) return { reason: "future_revision" };
-  return revision > 0 && revision < compactRevision ? { reason: "compacted", compactRevision } : null;
 }
 
 /** The value after an increment, or why it is refused. */

@@ -5,7 +5,7 @@ import type { Compare, KeySpan, RangeOperation, StoreRefusal, TxnOperation } fro
 import { supports } from "../../rules.ts";
 import type { DraftView } from "./draft-view.ts";
 import { bytesPerKey, type KeyIndex } from "../mvcc/key-index.ts";
-import { type KeyRange, keyRange, latin1FromBytes } from "../mvcc/key-text.ts";
+import { type KeyRange, keyRange, latin1FromBytes } from "../../key-text.ts";
 import { isDisjoint, type PendingDeletion } from "../mvcc/pending-deletions.ts";
 import { countSpan, isArrangedLater, isSelective } from "../read/range.ts";
 import { minRowBytes } from "../mvcc/history.ts";

@@ -21,7 +21,7 @@ import type { CommandContext } from "../idempotency/deduplicator.ts";
 import { DraftView } from "./draft-view.ts";
 import { itemFrameBytes, itemOf, readItems } from "../mvcc/items.ts";
 import { type Content, exists, type KeyState, noContent, valueBytesOf } from "../mvcc/key-state.ts";
-import { keyRange, latin1FromBytes } from "../mvcc/key-text.ts";
+import { keyRange, latin1FromBytes } from "../../key-text.ts";
 import { minTtlMs } from "../lease/leases.ts";
 import { PastView } from "../mvcc/past-view.ts";
 import type { PresentKeys } from "./present-keys.ts";
@@ -34,8 +34,8 @@ import {
   type Source,
   statesOf,
 } from "../read/range.ts";
-import { passes, type StoredRow } from "../read/selection.ts";
-import { AnswerBudget } from "../space/sizes.ts";
+import { passes, type StoredRow } from "../mvcc/selection.ts";
+import { AnswerBudget } from "../sizes.ts";
 import type { StoreParts } from "../store-parts.ts";
 import { choosePath, type Path, refusePath, refuseTxn, type Step, sumOf } from "./txn-path.ts";
 import { refuseShape, TxnWork } from "./txn-work.ts";

@@ -3,7 +3,7 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { DeletedRanges } from "../../../../src/kv/store/mvcc/deleted-ranges.ts";
-import { isWithin } from "../../../../src/kv/store/mvcc/key-text.ts";
+import { isWithin } from "../../../../src/kv/key-text.ts";
 
 const keys = "abcdefghij".split("");
 const range = fc.uniqueArray(fc.constantFrom(...keys), { minLength: 2, maxLength: 2 }).map((bounds) => {

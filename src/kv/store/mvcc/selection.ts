@@ -2,9 +2,9 @@
 
 import type { Sql, SqlRow } from "../../../state-machine.ts";
 import type { RangeOperation } from "../../model.ts";
-import { stateColumns } from "../mvcc/history.ts";
-import { bytesFromLatin1, type KeyRange, type KeyText, latin1FromBytes } from "../mvcc/key-text.ts";
-import { type KeyState, keyStateOf, type KeyStateRow } from "../mvcc/key-state.ts";
+import { stateColumns } from "./history.ts";
+import { bytesFromLatin1, type KeyRange, type KeyText, latin1FromBytes } from "../../key-text.ts";
+import { type KeyState, keyStateOf, type KeyStateRow } from "./key-state.ts";
 
 export type SortField = "key" | "version" | "createRevision" | "modRevision";
 

@@ -1,7 +1,7 @@
 /** Represents keys as Latin-1 strings: one character for each byte, in the same order. */
 
-import { maxKeyBytes } from "../../limits.ts";
-import type { KeySpan } from "../../model.ts";
+import { maxKeyBytes } from "./limits.ts";
+import type { KeySpan } from "./model.ts";
 
 export type KeyText = string;
 

@@ -1,8 +1,8 @@
 /** Measures what keys take: of a quota, of the disk, and of a response. */
 
-import { utf8Bytes } from "../../../bytes/records.ts";
-import type { Sql } from "../../../state-machine.ts";
-import type { Content } from "../mvcc/key-state.ts";
+import { utf8Bytes } from "../../bytes/records.ts";
+import type { Sql } from "../../state-machine.ts";
+import type { Content } from "./mvcc/key-state.ts";
 
 /** Usual types take less. So an index of the others has few rows, and most writes add none to it. */
 export const maxFreeBytes = 64;
