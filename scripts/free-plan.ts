@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { presets } from "../src/config/defaults.ts";
 import { wranglerToml } from "../src/cli/init/wrangler-toml.ts";
-import type { Cost } from "../src/client/admin-types.ts";
+import type { Cost } from "../src/client/administration/admin-types.ts";
 import { startCluster, type TestCluster } from "../src/local/testing.ts";
 import { serverSeconds } from "./bench/processor-time.ts";
 import { projectPath } from "./lib/deployment.ts";

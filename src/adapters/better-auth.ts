@@ -1,7 +1,7 @@
 /** Secondary storage for Better Auth: its sessions, verifications and rate limits. */
 
-import { checked } from "../client/arguments.ts";
-import { textOf } from "../client/bytes.ts";
+import { checked } from "../client/base/arguments.ts";
+import { textOf } from "../client/base/bytes.ts";
 import type { DeleteResult, IncrementOptions, IncrementResult, PutOptions } from "../client/index.ts";
 
 /** The methods that the storage calls. The client has them, and so has the binding `Raft`. */

@@ -1,7 +1,7 @@
 /** `durable-raft/hono`: rate limits as middleware. */
 
 import type { Context, Env, MiddlewareHandler } from "hono";
-import { warn } from "../client/arguments.ts";
+import { warn } from "../client/base/arguments.ts";
 import type { LimitOptions, LimitResult, RaftClient, RaftError } from "../client/index.ts";
 
 export { ipName } from "./ip-name.ts";

@@ -1,7 +1,7 @@
 /** A driver for unstorage, the storage layer of Nitro and Nuxt. */
 
-import { checked, invalid, resembles, warn } from "../client/arguments.ts";
-import { textOf } from "../client/bytes.ts";
+import { checked, invalid, resembles, warn } from "../client/base/arguments.ts";
+import { textOf } from "../client/base/bytes.ts";
 import {
   connect,
   type ConnectOptions,

@@ -2,8 +2,8 @@
 
 import { Hono } from "hono";
 import { TrieRouter } from "hono/router/trie-router";
-import { keyRunsHeader } from "../client/numbered-keys.ts";
-import { methodHeader } from "../client/redirect.ts";
+import { keyRunsHeader } from "../client/transport/numbered-keys.ts";
+import { methodHeader } from "../client/transport/redirect.ts";
 import type { Access } from "../cluster/access/access.ts";
 import type { ClusterClient } from "../cluster/client/cluster-client.ts";
 import { ApiError, internalError, type Terms } from "../cluster/base/errors.ts";

@@ -5,8 +5,8 @@ import { type ApiContext, boundContexts, splitPath } from "../api/group-request.
 import { groupRoutes } from "../api/routes/groups.ts";
 import { routesOf } from "../api/routes/resource.ts";
 import { storeRoutes } from "../api/routes/store.ts";
-import { bindingTimeoutHeader, bindingUrl } from "../client/http.ts";
-import { parsePartition, partitionMark } from "../client/partition-name.ts";
+import { bindingTimeoutHeader, bindingUrl } from "../client/transport/http.ts";
+import { parsePartition, partitionMark } from "../client/base/partition-name.ts";
 import type { Access } from "../cluster/access/access.ts";
 import { refuseInMaintenance } from "../cluster/access/maintenance.ts";
 import { ApiError, bindingTerms } from "../cluster/base/errors.ts";

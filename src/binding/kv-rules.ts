@@ -1,7 +1,7 @@
 /** Checks input as Workers KV does, and with its messages (tried with the KV of Miniflare 5 on 2026-11-21). */
 
 import type { RequestMemory } from "../api/body/request-memory.ts";
-import { warn } from "../client/arguments.ts";
+import { warn } from "../client/base/arguments.ts";
 import { maxMetadataBytes, maxTtlMs, maxValueBytes } from "../kv/limits.ts";
 import { isHuge } from "../support/size.ts";
 import { gatheredBytes } from "./bytes.ts";

@@ -2,7 +2,7 @@
 
 import { Fields, type Wording } from "../api/body/json-fields.ts";
 import { maxJsonValues } from "../bytes/json-limits.ts";
-import { warnOfMissingBound } from "../client/arguments.ts";
+import { warnOfMissingBound } from "../client/base/arguments.ts";
 import { ApiError } from "../cluster/base/errors.ts";
 import { maxTtlMs } from "../kv/limits.ts";
 import { bytesFrom } from "./bytes.ts";

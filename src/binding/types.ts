@@ -1,9 +1,9 @@
 /** The types of the binding's arguments and results, which the client over HTTP has, too. */
 
-import type { WriteOptions } from "../client/types.ts";
+import type { WriteOptions } from "../client/base/types.ts";
 
-export type * from "../client/types.ts";
-export type { CopyResult, CopySource } from "../client/copy.ts";
+export type * from "../client/base/types.ts";
+export type { CopyResult, CopySource } from "../client/keys/copy.ts";
 
 export interface MoveOptions extends WriteOptions {
   /** What happens if a new name is taken. By default the call throws `precondition_failed`, with the name in `facts.key`. */

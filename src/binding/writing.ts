@@ -2,7 +2,7 @@
 
 import { lifetimeNames } from "../api/parse.ts";
 import { readCopy, reservePage } from "../api/routes/copy.ts";
-import { warnOfMissingBound, warnOfMissingRevision } from "../client/arguments.ts";
+import { warnOfMissingBound, warnOfMissingRevision } from "../client/base/arguments.ts";
 import { nextPage } from "../cluster/copy/copy.ts";
 import { ApiError } from "../cluster/base/errors.ts";
 import type { Position } from "../cluster/routing/transport/node-call.ts";

@@ -1,9 +1,9 @@
 /** Connects a command to its server, and explains why a connection fails. */
 
 import { setMaxListeners } from "node:events";
-import { sentenceOf } from "../client/errors.ts";
+import { sentenceOf } from "../client/base/errors.ts";
 import { connect, type ConnectOptions, RaftAdmin, RaftError } from "../client/index.ts";
-import { parseJsonWith } from "../client/json.ts";
+import { parseJsonWith } from "../client/base/json.ts";
 import { EtcdStore } from "./etcd/etcd-store.ts";
 import { CliError, exitCode } from "./exit.ts";
 import { networkFailure } from "./network/failure.ts";

@@ -1,7 +1,7 @@
 /** The exit codes of `raftctl`, and the errors that lead to them. */
 
 import { CommanderError } from "commander";
-import { sentenceOf as clientSentenceOf } from "../client/errors.ts";
+import { sentenceOf as clientSentenceOf } from "../client/base/errors.ts";
 import { RaftError } from "../client/index.ts";
 
 /** Documented in docs/reference/raftctl.md. */

@@ -1,7 +1,7 @@
 /** Converts the results of durable-raft to the types of `Store`. */
 
 import type { Json, KeyRevision, Lease, NodeState } from "../client/index.ts";
-import { entryOf } from "../client/json.ts";
+import { entryOf } from "../client/base/json.ts";
 import type { Copy, LeaseState, NodeStatus, PastChange } from "./store.ts";
 
 /** From Node 21 on, the reviver gets the source text of a number, and `rawJSON` writes it again. */

@@ -19,8 +19,8 @@ import {
   type Txn,
   type TypedTxnResult,
 } from "../client/index.ts";
-import { percent } from "../client/bytes.ts";
-import { errorOf, isTransient, sentenceOf } from "../client/errors.ts";
+import { percent } from "../client/base/bytes.ts";
+import { errorOf, isTransient, sentenceOf } from "../client/base/errors.ts";
 import { dumpedValue, jsonOf, maxKeyBytes, textOf } from "./bytes.ts";
 import { type FileRecord, hasRoundedNumber } from "./files/record.ts";
 import { linesOf } from "./lines.ts";

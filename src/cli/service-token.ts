@@ -1,6 +1,6 @@
 /** Sends requests with a service token of Cloudflare Access, if the environment has one. */
 
-import { fetchWithSameMethod } from "../client/redirect.ts";
+import { fetchWithSameMethod } from "../client/transport/redirect.ts";
 import { CliError, exitCode } from "./exit.ts";
 
 type Environment = Readonly<Record<string, string | undefined>>;

@@ -3,7 +3,7 @@
 import { chmodSync, mkdirSync, readFileSync, renameSync, statSync, writeFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { dirname, join } from "node:path";
-import { warnOfPlainText } from "../client/arguments.ts";
+import { warnOfPlainText } from "../client/base/arguments.ts";
 import { CliError, exitCode } from "./exit.ts";
 
 /** The address of `npm start`. */

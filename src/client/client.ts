@@ -1,28 +1,28 @@
 /** The client: the methods of the store, over a URL or the binding `Raft`. */
 
-import { Api } from "./api.ts";
-import { checked, type EitherOrder, invalid, optionsAndWork, warn, warnOfPlainText } from "./arguments.ts";
-import { bytesOf, snapshot } from "./bytes.ts";
-import { Collection } from "./collection.ts";
-import type { StandardSchema } from "./collection-schema.ts";
-import * as coordination from "./coordination.ts";
-import { copy, type CopyOptions, type CopyResult, type CopySource, type MoveOptions } from "./copy.ts";
-import { defaultUrl, fetchDefault, isBinding, type RaftBinding, workerStore } from "./default-store.ts";
-import { RaftError } from "./errors.ts";
-import { readHistory, revert } from "./history.ts";
-import { bindingUrl, type CacheMode, type CallOptions, type Fetch, withAdvice } from "./http.ts";
-import { type InitialMessage, InitialWatch, type InitialWatchOptions, isInitial } from "./initial-watch.ts";
-import { type KeepOptions, type KeptLease, type KeptPlace, withLease } from "./kept-lease.ts";
-import { timeoutOf } from "./limit.ts";
-import { type Leadership, RaftObserver } from "./observer.ts";
-import { checkOpaque, jsonText } from "./json.ts";
-import { getMany, list, type Listing } from "./reading.ts";
-import { once, type OnceOptions } from "./once.ts";
-import { type Opening, opening } from "./opening.ts";
-import { transaction, type TransactionOptions } from "./optimistic.ts";
-import { partitionName } from "./partition-name.ts";
-import { partitionCount, partitionIndex, type Tenant } from "./partitions.ts";
-import { type PermitOptions, type PlaceOptions, whileHeld, withPermit } from "./place.ts";
+import { Api } from "./transport/api.ts";
+import { checked, type EitherOrder, invalid, optionsAndWork, warn, warnOfPlainText } from "./base/arguments.ts";
+import { bytesOf, snapshot } from "./base/bytes.ts";
+import { Collection } from "./collections/collection.ts";
+import type { StandardSchema } from "./collections/collection-schema.ts";
+import * as coordination from "./coordination/coordination.ts";
+import { copy, type CopyOptions, type CopyResult, type CopySource, type MoveOptions } from "./keys/copy.ts";
+import { defaultUrl, fetchDefault, isBinding, type RaftBinding, workerStore } from "./transport/default-store.ts";
+import { RaftError } from "./base/errors.ts";
+import { readHistory, revert } from "./keys/history.ts";
+import { bindingUrl, type CacheMode, type CallOptions, type Fetch, withAdvice } from "./transport/http.ts";
+import { type InitialMessage, InitialWatch, type InitialWatchOptions, isInitial } from "./watches/initial-watch.ts";
+import { type KeepOptions, type KeptLease, type KeptPlace, withLease } from "./coordination/kept-lease.ts";
+import { timeoutOf } from "./base/limit.ts";
+import { type Leadership, RaftObserver } from "./coordination/observer.ts";
+import { checkOpaque, jsonText } from "./base/json.ts";
+import { getMany, list, type Listing } from "./keys/reading.ts";
+import { once, type OnceOptions } from "./coordination/once.ts";
+import { type Opening, opening } from "./base/opening.ts";
+import { transaction, type TransactionOptions } from "./transactions/optimistic.ts";
+import { partitionName } from "./base/partition-name.ts";
+import { partitionCount, partitionIndex, type Tenant } from "./base/partitions.ts";
+import { type PermitOptions, type PlaceOptions, whileHeld, withPermit } from "./coordination/place.ts";
 import {
   limit,
   type LimitOptions,
@@ -30,17 +30,17 @@ import {
   refundLimit,
   type RefundOptions,
   resetLimit,
-} from "./rate-limit.ts";
-import { isWorkerd } from "./runtime.ts";
-import type { Transaction } from "./transaction.ts";
-import { getTtl, setTtl } from "./ttl.ts";
-import { TxnBuilder } from "./txn-builder.ts";
-import type { TypedTxnResult } from "./typed-txn.ts";
-import type * as types from "./types.ts";
-import { update, type Updated, updateEntry, type UpdateOptions } from "./update.ts";
-import type { Sharing } from "./update-queue.ts";
-import { RaftWatch } from "./watch.ts";
-import { batch, type BatchResult, change, transact, withBound } from "./writing.ts";
+} from "./coordination/rate-limit.ts";
+import { isWorkerd } from "./base/runtime.ts";
+import type { Transaction } from "./transactions/transaction.ts";
+import { getTtl, setTtl } from "./coordination/ttl.ts";
+import { TxnBuilder } from "./transactions/txn-builder.ts";
+import type { TypedTxnResult } from "./transactions/typed-txn.ts";
+import type * as types from "./base/types.ts";
+import { update, type Updated, updateEntry, type UpdateOptions } from "./transactions/update.ts";
+import type { Sharing } from "./transactions/update-queue.ts";
+import { RaftWatch } from "./watches/watch.ts";
+import { batch, type BatchResult, change, transact, withBound } from "./keys/writing.ts";
 
 export interface ConnectOptions {
   /** Outside Workers, the default is `http://localhost:8787`, where `npm start` serves. Over a service binding any address will do. */

@@ -1,6 +1,6 @@
 /** `durable-raft/config`: adds the store to a Worker in `cloudflare.config.ts`. */
 
-import { warn } from "../client/arguments.ts";
+import { warn } from "../client/base/arguments.ts";
 import { type Region, regions as allRegions } from "../emulator/network/rules.ts";
 import { type Format, formats, newestFormat } from "../settings/format.ts";
 import {

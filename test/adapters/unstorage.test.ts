@@ -1,7 +1,7 @@
 /** Tests the driver without unstorage, which test/e2e/adapters.test.ts adds. */
 
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { bindingUrl } from "../../src/client/http.ts";
+import { bindingUrl } from "../../src/client/transport/http.ts";
 import { connect, type Fetch } from "../../src/client/index.ts";
 import { type RaftDriver, type RaftDriverOptions, raftDriver } from "../../src/adapters/unstorage.ts";
 import { TestWorker } from "../cluster/test-worker.ts";

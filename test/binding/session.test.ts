@@ -6,7 +6,7 @@ import { withPublicErrors } from "../../src/binding/failure.ts";
 import { getMany, list } from "../../src/binding/reading.ts";
 import { type BindingProps, openStore } from "../../src/binding/session.ts";
 import { put } from "../../src/binding/writing.ts";
-import { bindingUrl } from "../../src/client/http.ts";
+import { bindingUrl } from "../../src/client/transport/http.ts";
 import { connect, RaftAdmin, type RaftBinding } from "../../src/client/index.ts";
 import type { StoreClient } from "../../src/cluster/store/store.ts";
 import { FakeNamespace } from "../cluster/fake-namespace.ts";

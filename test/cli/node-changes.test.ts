@@ -1,7 +1,7 @@
 /** Tests that the commands which replace and recover nodes continue from any state of the members. */
 
 import { expect, test } from "vitest";
-import { nextReplacementChanges, successorIn } from "../../src/client/node-changes.ts";
+import { nextReplacementChanges, successorIn } from "../../src/client/administration/node-changes.ts";
 import { survivorsOf } from "../../src/cli/commands/recover.ts";
 import { recoveryOf } from "../../src/support/group-id.ts";
 import { movesOutOf } from "../../src/cli/commands/replace.ts";

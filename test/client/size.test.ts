@@ -11,7 +11,7 @@ const names = Object.keys(client).filter((name) => !["RaftAdmin", "kvNamespace",
 
 test.each([
   ["the whole client", 35, []],
-  ["the client without collections and initial watches", 30, ["./collection.ts", "./initial-watch.ts"]],
+  ["the client without collections and initial watches", 30, ["*/collection.ts", "*/initial-watch.ts"]],
 ])("%s has less than %d kB, compressed, and no dependency", async (part, maxKilobytes, external) => {
   const { outputFiles, metafile } = await build({
     absWorkingDir: projectPath,

@@ -1,7 +1,7 @@
 /** Tests how lists show the keys below `_raft/`. */
 
 import { expect, test } from "vitest";
-import { failedOutcome, outcomeOf } from "../../src/client/once-outcome.ts";
+import { failedOutcome, outcomeOf } from "../../src/client/coordination/once-outcome.ts";
 import { reservedKeyOf } from "../../src/console/data/reserved.ts";
 
 test.each([

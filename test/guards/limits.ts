@@ -31,7 +31,7 @@ export const guards: Readonly<Record<string, Guard>> = {
   "own reset": [memory, "known.sentMs <=", "Infinity <=", scenes, "reset or refund"],
   "ended uses": [memory, "leftMs > ageMs", "true", scenes, "stops no"],
   "digest of the whole name": [
-    "client/limit-name",
+    "client/base/limit-name",
     '"SHA-256", bytes',
     '"SHA-256", bytes.slice(0, 256)',
     scenes,

@@ -16,7 +16,7 @@ export const guards: Readonly<Record<string, Guard>> = {
     "a cached answer",
   ],
   "shared update passes its bookmark on": [
-    "client/update-queue",
+    "client/transactions/update-queue",
     "caller.update.api.follow(api)",
     "void caller",
     scenes,

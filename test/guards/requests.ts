@@ -2,12 +2,12 @@
 
 import type { Guard } from "../support/guard-mutants.ts";
 
-const [keys, limits] = ["world/numbered-keys", "client/platform-limits"];
+const [keys, limits] = ["world/numbered-keys", "client/transport/platform-limits"];
 
 export const guards: Readonly<Record<string, Guard>> = {
-  "one series of keys": ["client/numbered-keys", "allSeries.set(id, series)", "", keys, "each request"],
+  "one series of keys": ["client/transport/numbered-keys", "allSeries.set(id, series)", "", keys, "each request"],
   "number outside the hash": ["cluster/access/guard", "runKey.exec(name)", "null", keys, "four rows"],
   "run keys wait for the format": ["api/base-app", 'mayWrite(c.env, "0.5")', "true", keys, "reaches 0.4.0"],
-  "lasting refusal": ["client/errors", "!isLasting", "true", limits, "refused retry"],
-  "stream outlasts a quota": ["client/resume", "hasBegun = true", "", limits, "has begun"],
+  "lasting refusal": ["client/base/errors", "!isLasting", "true", limits, "refused retry"],
+  "stream outlasts a quota": ["client/transport/resume", "hasBegun = true", "", limits, "has begun"],
 };

@@ -43,7 +43,7 @@ export const guards: Readonly<Record<string, Guard>> = {
     "../store/store",
     "keyOfRead(once), { isLine: true }",
     "keyOfRead(once)",
-    "client/own-release",
+    "client/coordination/own-release",
     "retry",
   ],
   hearsay: ["leader-search", "!isLost", "true", "world/world", "resting group while"],

@@ -2,7 +2,7 @@
 
 import type { Guard } from "../support/guard-mutants.ts";
 
-export const folder = "client";
+export const folder = "client/transactions";
 
 const [queue, round] = ["update-queue", "update-round"];
 const [whole, hot] = ["world/transactions", "world/hot-key"];
@@ -22,7 +22,7 @@ export const guards: Readonly<Record<string, Guard>> = {
   "turn of a range": ["optimistic", ", ...run.listed.keys()", "", hot, "with a list"],
   "end of a turn": ["turns", "...lines, ...this.#ending()", "...lines, ...this.#ending().slice(1)", hot, "two calls"],
   "shared commits": [queue, "named.get(name) ?? ", "", hot, "two calls"],
-  "own rights": ["client", "server.token(), session", "session", hot, "different bindings"],
+  "own rights": ["../client", "server.token(), session", "session", hot, "different bindings"],
   "silent sender": [queue, "sinceMs > patienceMs", "sinceMs > 9000", hot, "sender's request"],
   "repeated round": [queue, "caller.sent = round", "caller.sent = undefined", hot, "sender's request"],
   "caller that has left": [queue, "left < 0 ?", "true ?", hot, "whose time ends"],

@@ -1,6 +1,6 @@
 /** A Worker written for Workers KV, which does the same with any namespace that is bound. */
 
-import { kvNamespace } from "../../src/client/kv-namespace.ts";
+import { kvNamespace } from "../../src/client/keys/kv-namespace.ts";
 
 /** All steps in order, with their results as comparable text. */
 type Step = readonly [name: string, run: (kv: KVNamespace) => unknown];

@@ -1,7 +1,7 @@
 /** A Worker whose requests all update one key, each with a function that uses the I/O objects of its own request. */
 
 import { connect } from "../../src/client/index.ts";
-import { platform } from "../../src/client/outlive.ts";
+import { platform } from "../../src/client/base/outlive.ts";
 
 export { KeyValueNode, Raft } from "../../src/index.ts";
 

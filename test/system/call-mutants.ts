@@ -1,8 +1,8 @@
 /** Deliberate bugs behind `update`, `transaction`, `limit`, `withLock`, `withPermit` and `once`, which nearly any seed shows. */
 
 import { equalBytes } from "../../src/bytes/compare.ts";
-import { Api } from "../../src/client/api.ts";
-import { RaftError } from "../../src/client/errors.ts";
+import { Api } from "../../src/client/transport/api.ts";
+import { RaftError } from "../../src/client/base/errors.ts";
 import { Place, type WaiterRequest } from "../../src/cluster/coordination/place.ts";
 import type { Standing } from "../../src/cluster/coordination/wait-queue.ts";
 import type { CommandBody, TxnOperation } from "../../src/kv/model.ts";

@@ -4,7 +4,7 @@ import { createHash, pbkdf2Sync } from "node:crypto";
 import { gunzipSync, gzipSync } from "node:zlib";
 import { jsonBody } from "../../src/api/respond.ts";
 import { concatenate } from "../../src/bytes/records.ts";
-import { allSeries } from "../../src/client/numbered-keys.ts";
+import { allSeries } from "../../src/client/transport/numbered-keys.ts";
 import { callContext } from "../../src/support/observed.ts";
 import { ObjectTimers } from "../../src/node/base/timers.ts";
 import { isolate, MemoryBudget } from "../../src/support/memory.ts";

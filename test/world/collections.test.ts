@@ -3,7 +3,7 @@
 import { expect, expectTypeOf, test } from "vitest";
 import { z } from "zod";
 import { RaftAdmin, watchResponse } from "../../src/client/index.ts";
-import { partitionName } from "../../src/client/partition-name.ts";
+import { partitionName } from "../../src/client/base/partition-name.ts";
 import { inScene } from "./calls-scene.ts";
 import { onStage } from "./stage.ts";
 

@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from "vitest";
 import { type RaftBinding, type RaftClient, remove, skip, type Transaction } from "../../src/client/index.ts";
-import { bindingUrl } from "../../src/client/http.ts";
+import { bindingUrl } from "../../src/client/transport/http.ts";
 import { extent } from "../support/extent.ts";
 import type { AppWorker } from "./app-worker.ts";
 import { inScene } from "./calls-scene.ts";

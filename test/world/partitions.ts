@@ -1,7 +1,7 @@
 /** Measures how the rate of writes grows with partitions, when each object has one thread. */
 
 import { connect, type Fetch, RaftAdmin } from "../../src/client/index.ts";
-import { partitionName } from "../../src/client/partition-name.ts";
+import { partitionName } from "../../src/client/base/partition-name.ts";
 import { internalPath } from "../../src/protocol/calls.ts";
 import type { Server } from "../system/exchange.ts";
 import type { StoredObject } from "../system/object.ts";

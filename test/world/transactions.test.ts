@@ -2,7 +2,7 @@
 
 import { describe, expect, test, vi } from "vitest";
 import { type RaftClient, remove, skip, type Transaction } from "../../src/client/index.ts";
-import { partitionName } from "../../src/client/partition-name.ts";
+import { partitionName } from "../../src/client/base/partition-name.ts";
 import { inScene, type Scene } from "./calls-scene.ts";
 import { adders } from "./hot-key.ts";
 import { onStage } from "./stage.ts";

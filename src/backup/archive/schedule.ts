@@ -1,6 +1,6 @@
 /** Backs up the groups of a deployment when the Worker's cron trigger fires. */
 
-import { groupsNamed } from "../../client/partition-name.ts";
+import { groupsNamed } from "../../client/base/partition-name.ts";
 import { isInMaintenance } from "../../cluster/access/maintenance.ts";
 import { ClusterClient } from "../../cluster/client/cluster-client.ts";
 import { ApiError, groupDeleted, ignoring } from "../../cluster/base/errors.ts";

@@ -7,7 +7,7 @@ import { pipeline } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { constants, createGzip, gunzipSync } from "node:zlib";
 import { type ImportOptions, RaftError } from "../../client/index.ts";
-import { parsePartition } from "../../client/partition-name.ts";
+import { parsePartition } from "../../client/base/partition-name.ts";
 import type { Context } from "../context.ts";
 import { CliError, exitCode } from "../exit.ts";
 import { isStandard, mayHaveKeys, statOf, writePath } from "../files/paths.ts";

@@ -2,7 +2,7 @@
 
 import type { Command } from "commander";
 import { RaftError } from "../../client/index.ts";
-import { groupsNamed, parsePartition } from "../../client/partition-name.ts";
+import { groupsNamed, parsePartition } from "../../client/base/partition-name.ts";
 import { type Context, contextOf, parseCount } from "../context.ts";
 import { CliError, exitCode } from "../exit.ts";
 import { listGroups } from "./each-group.ts";

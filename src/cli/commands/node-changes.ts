@@ -1,7 +1,7 @@
 /** The arguments and exit codes of the commands that replace or add nodes. */
 
 import type { Member } from "../../client/index.ts";
-import { changeInSteps, type NextChanges, NodeChangeError } from "../../client/node-changes.ts";
+import { changeInSteps, type NextChanges, NodeChangeError } from "../../client/administration/node-changes.ts";
 import { isRegion, regions } from "../../emulator/network/rules.ts";
 import type { Context } from "../context.ts";
 import { CliError, exitCode } from "../exit.ts";

@@ -1,8 +1,8 @@
 /** `--partitions`: runs a command of `group` for all partitions of a name. */
 
 import { RaftError } from "../../client/index.ts";
-import { partitionName } from "../../client/partition-name.ts";
-import { maxPartitions } from "../../client/partitions.ts";
+import { partitionName } from "../../client/base/partition-name.ts";
+import { maxPartitions } from "../../client/base/partitions.ts";
 import { CliError, exitCode, exitCodeOf, sentenceOf } from "../exit.ts";
 import { Progress } from "../terminal/progress.ts";
 

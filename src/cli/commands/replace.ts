@@ -2,7 +2,12 @@
 
 import type { Command } from "commander";
 import type { Member } from "../../client/index.ts";
-import { findSuccessor, nextReplacementChanges, type Successor, successorIn } from "../../client/node-changes.ts";
+import {
+  findSuccessor,
+  nextReplacementChanges,
+  type Successor,
+  successorIn,
+} from "../../client/administration/node-changes.ts";
 import type { Context } from "../context.ts";
 import { CliError, exitCode } from "../exit.ts";
 import { addGroupFlags, forEachGroup, type GroupFlags, reportStep, reportWarning, unknownNode } from "./each-group.ts";

@@ -1,7 +1,7 @@
 /** `txn`: changes several keys at once, if conditions hold. */
 
 import type { Command } from "commander";
-import { decoded, jsonWith } from "../../client/http.ts";
+import { decoded, jsonWith } from "../../client/transport/http.ts";
 import { type OperationResult, RaftError } from "../../client/index.ts";
 import { textOf } from "../bytes.ts";
 import { type Context, contextOf, mayBeAllKeys, reportChange, show } from "../context.ts";

@@ -13,7 +13,7 @@ import {
   type Txn,
   type TypedTxnResult,
 } from "../../client/index.ts";
-import { comparesOf } from "../../client/writing.ts";
+import { comparesOf } from "../../client/keys/writing.ts";
 import type {
   Candidacy,
   ClusterStatus,

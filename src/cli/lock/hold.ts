@@ -1,7 +1,7 @@
 /** Holds a lock or a leadership in either store, and signals its loss in time. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { isAccessLost, RaftError } from "../../client/errors.ts";
+import { isAccessLost, RaftError } from "../../client/base/errors.ts";
 import type { Candidacy, Store, Won } from "../store.ts";
 import { elapsedMs, now, type Term, tickMs, untilLossMs } from "./term.ts";
 

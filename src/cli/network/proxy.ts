@@ -1,7 +1,7 @@
 /** Chooses the proxy of an address by the variables that curl and etcdctl read. */
 
 import { BlockList, isIP } from "node:net";
-import { loopback, warn } from "../../client/arguments.ts";
+import { loopback, warn } from "../../client/base/arguments.ts";
 
 type Environment = Readonly<Record<string, string | undefined>>;
 

@@ -1,7 +1,7 @@
 /** Retries the requests of a restore, and says how to resume one that stops. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { isTransient } from "../../client/errors.ts";
+import { isTransient } from "../../client/base/errors.ts";
 import { RaftError } from "../../client/index.ts";
 import { type Context, untilInterrupted } from "../context.ts";
 import { PartlyDone, sentenceOf } from "../exit.ts";

@@ -1,7 +1,7 @@
 /** Splits the backup of a partitioned store, which is the exports of its partitions one after another. */
 
 import { createReadStream } from "node:fs";
-import { parsePartition } from "../../client/partition-name.ts";
+import { parsePartition } from "../../client/base/partition-name.ts";
 import { withCopy } from "../files/paths.ts";
 import { plainBytes } from "./file-bytes.ts";
 

@@ -1,6 +1,6 @@
 /** Sends requests to Cloudflare's REST API within its rate limits. */
 
-import { warnOfPlainText } from "../../client/arguments.ts";
+import { warnOfPlainText } from "../../client/base/arguments.ts";
 import { CliError, exitCode, sentenceOf } from "../exit.ts";
 import { networkFailure } from "../network/failure.ts";
 import { parseResponse } from "../raft-json.ts";

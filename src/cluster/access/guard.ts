@@ -2,7 +2,7 @@
 
 import { equalBytes } from "../../bytes/compare.ts";
 import { encodeHex, sha256 } from "../../bytes/digest.ts";
-import { runKey } from "../../client/numbered-keys.ts";
+import { runKey } from "../../client/transport/numbered-keys.ts";
 import { decodeCommand, encodeCommand } from "../../kv/command-codec.ts";
 import {
   type Command,

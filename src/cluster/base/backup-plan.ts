@@ -1,6 +1,6 @@
 /** Reads which groups and classes the Worker's triggers back up, and for how long. */
 
-import { groupsNamed } from "../../client/partition-name.ts";
+import { groupsNamed } from "../../client/base/partition-name.ts";
 import { listOf, readFields } from "../../settings/fields.ts";
 import { ApiError } from "./errors.ts";
 import { type Env, isIdentifier, systemGroup } from "../../env.ts";

@@ -1,6 +1,6 @@
 /** Records the outcome of each backup at the monitor, so that a report needs no list of the bucket. */
 
-import { groupsNamed } from "../../client/partition-name.ts";
+import { groupsNamed } from "../../client/base/partition-name.ts";
 import type { Env } from "../../env.ts";
 import { epochOf } from "../../protocol/membership.ts";
 import { formatDuration } from "../../support/format.ts";

@@ -1,6 +1,6 @@
 /** Refuses groups that the directory does not have, unless they are created by use. */
 
-import { parsePartition, type Partition, partitionMark, partitionName } from "../../client/partition-name.ts";
+import { parsePartition, type Partition, partitionMark, partitionName } from "../../client/base/partition-name.ts";
 import { listQuery } from "../../kv/operations.ts";
 import { decodeAnswer, encodeQuery } from "../../kv/query-codec.ts";
 import type { MemberSpecification } from "../../protocol/calls.ts";

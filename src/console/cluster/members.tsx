@@ -3,7 +3,7 @@
 import type { VNode } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import type { GroupState } from "../../client/index.ts";
-import { findSuccessor } from "../../client/node-changes.ts";
+import { findSuccessor } from "../../client/administration/node-changes.ts";
 import { plural } from "../../support/format.ts";
 import { Dialog, Field } from "../parts.tsx";
 import type { Session } from "../session.ts";

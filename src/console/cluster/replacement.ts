@@ -7,7 +7,7 @@ import {
   nextReplacementChanges,
   type Successor,
   successorIn,
-} from "../../client/node-changes.ts";
+} from "../../client/administration/node-changes.ts";
 
 export interface Replacement {
   readonly old: string;

@@ -1,6 +1,6 @@
 /** Keys in addresses and on the page, which can be any bytes. */
 
-import { toHex } from "../../client/bytes.ts";
+import { toHex } from "../../client/base/bytes.ts";
 
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 const encoder = new TextEncoder();

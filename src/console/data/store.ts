@@ -1,8 +1,8 @@
 /** Reads and writes keys of the group through the public API. */
 
-import { percent } from "../../client/bytes.ts";
+import { percent } from "../../client/base/bytes.ts";
 import { type CopyResult, type Entry, RaftError } from "../../client/index.ts";
-import { entryOf, type JsonObject } from "../../client/json.ts";
+import { entryOf, type JsonObject } from "../../client/base/json.ts";
 import { matchesFilter } from "../input.ts";
 import type { Session } from "../session.ts";
 import { bytesOfName, nameOf, shownName } from "./names.ts";

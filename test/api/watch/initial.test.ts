@@ -3,7 +3,7 @@
 import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { z } from "zod";
 import { connect, type InitialWatch, watchResponse, type WatchResponseOptions } from "../../../src/client/index.ts";
-import type { Span } from "../../../src/client/types.ts";
+import type { Span } from "../../../src/client/base/types.ts";
 import { EventReader, type ServerSentEvent } from "../../support/event-reader.ts";
 import { patience } from "../../support/patience.ts";
 import { StoreApp } from "../store-client.ts";

@@ -7,7 +7,7 @@ import manifest from "../../../package.json" with { type: "json" };
 import { consoleModule } from "../../../scripts/lib/console.ts";
 import { projectPath } from "../../support/source-tree.ts";
 
-const errorTypes = { "src/cluster/base/errors.ts": "ErrorCode", "src/client/errors.ts": "ClientCode" };
+const errorTypes = { "src/cluster/base/errors.ts": "ErrorCode", "src/client/base/errors.ts": "ClientCode" };
 
 export async function listDeclared(): Promise<string[]> {
   const api = new API({ cwd: projectPath });

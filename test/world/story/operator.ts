@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { partitionName } from "../../../src/client/partition-name.ts";
-import { partitionIndex } from "../../../src/client/partitions.ts";
+import { partitionName } from "../../../src/client/base/partition-name.ts";
+import { partitionIndex } from "../../../src/client/base/partitions.ts";
 import { fakeBucket } from "../../backup/fake-bucket.ts";
 import { Random } from "../../sim/random.ts";
 import { isLong } from "../../support/extent.ts";

@@ -5,7 +5,7 @@
  * directory, so one node can prove that a group was created. Only the absence of a name needs a majority.
  */
 
-import { groupsNamed, partitionMark } from "../../../client/partition-name.ts";
+import { groupsNamed, partitionMark } from "../../../client/base/partition-name.ts";
 import { isIdentifier } from "../../../env.ts";
 import type { Compare, Operation } from "../../../kv/model.ts";
 import { deleteOperation, keyHas, listQuery, oneKey, putOperation, single } from "../../../kv/operations.ts";

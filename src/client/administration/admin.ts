@@ -1,0 +1,394 @@
+/** Administers tokens, groups, members, backups and replicated objects over the HTTP API. */
+
+import type * as types from "./admin-types.ts";
+import { checkArguments, checked, invalid } from "../base/arguments.ts";
+import { fieldsOf } from "../base/bytes.ts";
+import type { RaftClient } from "../client.ts";
+import { endedError, errorOf, RaftError } from "../base/errors.ts";
+import { parseEvents } from "../transport/events.ts";
+import {
+  bodyText,
+  addressOf,
+  type CallOptions,
+  decoded,
+  fetchOnce,
+  jsonWith,
+  maxServerMs,
+  refusalIn,
+  type Server,
+  unexpected,
+  unreachable,
+} from "../transport/http.ts";
+import { isObject, type JsonObject, jsonText } from "../base/json.ts";
+import { Limit, timeoutOf } from "../base/limit.ts";
+
+/** The client waits this much longer than the server, whose error is more precise than a closed connection. */
+const graceMs = 5000;
+const recoveryConfirmation = "the majority is gone for good and committed writes may be lost";
+
+/**
+ * Uses the address, token and group of a client. Fields, options and results have the names of the HTTP API.
+ *
+ * All methods throw a `RaftError`. Each makes a single attempt, because the server does not deduplicate most of these
+ * changes.
+ */
+export class RaftAdmin {
+  private readonly server: Server;
+
+  constructor(client: RaftClient) {
+    // `api` is private to users of the package.
+    this.server = client["api"].server;
+  }
+
+  /** Returns the rights of the client's own token. */
+  async whoAmI(options: CallOptions = {}): Promise<types.Caller> {
+    return await this.call("GET", "/v1/token", "role", options);
+  }
+
+  async listTokens(options: types.PageOptions = {}): Promise<types.TokenPage> {
+    return await this.call("GET", "/v1/tokens", "tokens", options);
+  }
+
+  async getToken(id: string, options: CallOptions = {}): Promise<types.Token> {
+    return await this.call("GET", `/v1/tokens/${segment(id)}`, "role", options);
+  }
+
+  async createToken(token: types.NewToken, options: CallOptions = {}): Promise<types.TokenWithSecret> {
+    return await this.call("POST", "/v1/tokens", "token", options, token);
+  }
+
+  async updateToken(
+    id: string,
+    change: types.TokenChange,
+    options: types.DisconnectOptions = {},
+  ): Promise<types.Token> {
+    return await this.call("PATCH", `/v1/tokens/${segment(id)}`, "role", options, change);
+  }
+
+  /** Gives a token a new secret. */
+  async rotateToken(id: string, options: types.RotateOptions = {}): Promise<types.TokenWithSecret> {
+    const { overlap, ...rest } = checked(options);
+    return await this.call("POST", `/v1/tokens/${segment(id)}/rotate`, "token", rest, { overlap });
+  }
+
+  async revokeToken(id: string, options: types.DisconnectOptions = {}): Promise<types.Revocation> {
+    return await this.call("DELETE", `/v1/tokens/${segment(id)}`, "deleted", options);
+  }
+
+  /** Counts the keys in the client's group that a token may use. `tokenId` defaults to the client's own token. */
+  async usage(tokenId?: string, options: CallOptions = {}): Promise<types.Usage> {
+    return await this.call("GET", "usage", "quotas", { ...checked(options), token: tokenId });
+  }
+
+  async listGroups(options: types.GroupListOptions = {}): Promise<types.GroupPage> {
+    return await this.call("GET", "/v1/groups", "groups", options);
+  }
+
+  async getGroup(name: string, options: CallOptions = {}): Promise<types.Group> {
+    return await this.call("GET", `/v1/groups/${segment(name)}`, "group", options);
+  }
+
+  /** Creates a group, or changes its nodes and settings. `recreate` reuses the name of a deleted group. */
+  async putGroup(
+    name: string,
+    change: types.GroupChange = {},
+    options: {
+      readonly recreate?: boolean | undefined;
+      /** For the name of a partition: refuses it if partitions with another number exist. */
+      readonly partitioned?: boolean | undefined;
+    } & CallOptions = {},
+  ): Promise<types.Group> {
+    return await this.call("PUT", `/v1/groups/${segment(name)}`, "group", options, change);
+  }
+
+  /** Permanently deletes a group with all its data. */
+  async deleteGroup(name: string, options: types.GroupDeletionOptions = {}): Promise<types.GroupDeletion> {
+    return await this.call("DELETE", `/v1/groups/${segment(name)}`, "remaining", {
+      ...checked(options),
+      confirm: name,
+    });
+  }
+
+  /** Returns the state of each node. It does not wake an idle group. */
+  async status(options: CallOptions = {}): Promise<types.GroupState> {
+    return await this.call("GET", "cluster", "nodes", options);
+  }
+
+  /** Returns the health of all groups. It calls the nodes of an idle group once a day, or with `fresh`. */
+  async health(options: { readonly fresh?: boolean | undefined } & CallOptions = {}): Promise<types.DeploymentHealth> {
+    return await this.call("GET", "/v1/deployment/health", "findings", options);
+  }
+
+  /** Throws unless the leader serves a linearizable read. It wakes an idle group. */
+  async ready(options: CallOptions = {}): Promise<{ readonly group: string; readonly leader: string }> {
+    return await this.call("GET", "readyz", "leader", options);
+  }
+
+  /** Returns the metrics of all nodes in the text format of Prometheus. */
+  async metrics(options: CallOptions = {}): Promise<string> {
+    return (await this.read("metrics", requestOf("GET", options), false)).text;
+  }
+
+  async listMembers(options: CallOptions = {}): Promise<types.Members> {
+    return await this.call("GET", "cluster/members", "members", options);
+  }
+
+  async addMember(member: types.NewMember, options: types.ForceOptions = {}): Promise<types.Members> {
+    const result = await this.call<types.Members>("POST", "cluster/members", "members", options, member);
+    // A redirect can turn the request into a GET, whose response has the same form.
+    if (decoded(true, () => result.members.some(({ id }) => id === member.id))) return result;
+    throw unexpected(true);
+  }
+
+  async removeMember(id: string, options: types.ForceOptions = {}): Promise<types.Members> {
+    return await this.call("DELETE", `cluster/members/${segment(id)}`, "members", options);
+  }
+
+  /** Makes a learner a voter. */
+  async promoteMember(id: string, options: types.ForceOptions = {}): Promise<types.Members> {
+    return await this.call("POST", `cluster/members/${segment(id)}/promote`, "members", options);
+  }
+
+  /** Makes a voter a learner. */
+  async demoteMember(id: string, options: types.ForceOptions = {}): Promise<types.Members> {
+    return await this.call("POST", `cluster/members/${segment(id)}/demote`, "members", options);
+  }
+
+  /** `to` defaults to the most up-to-date voter. */
+  async transferLeadership(
+    to?: string,
+    options: CallOptions = {},
+  ): Promise<{ readonly group: string; readonly leader: string; readonly term: number }> {
+    return await this.call("POST", "cluster/transfer", "leader", options, to === undefined ? undefined : { to });
+  }
+
+  /** Restarts the group from one survivor after the permanent loss of its majority. Committed writes may be lost. */
+  async recover(node: string, options: types.ForceOptions = {}): Promise<types.Recovery> {
+    return await this.call("POST", "cluster/recover", "warning", options, { node, confirm: recoveryConfirmation });
+  }
+
+  /** Deletes the history before a revision. */
+  async compact(revision: number, options: CallOptions = {}): Promise<{ readonly compact_revision: number }> {
+    return await this.call("POST", "compact", "compact_revision", options, { revision });
+  }
+
+  async listLeases(options: CallOptions = {}): Promise<{ readonly leases: readonly { readonly id: string }[] }> {
+    return await this.call("GET", "leases", "leases", options);
+  }
+
+  /** Returns a lease with its keys. */
+  async getLease(id: string, options: CallOptions = {}): Promise<types.Lease> {
+    return await this.call("GET", `leases/${segment(id)}?keys=true`, "granted_ttl_ms", options);
+  }
+
+  /** Lists the backups in the bucket, newest first. `former` selects those of deleted groups that had this name. */
+  async listBackups(
+    options: { readonly former?: boolean | undefined } & CallOptions = {},
+  ): Promise<{ readonly backups: readonly types.Backup[] }> {
+    return await this.call("GET", "backups", "backups", options);
+  }
+
+  /** Backs the group up to the bucket. `timeoutMs` limits each step of the server. */
+  async createBackup(options: CallOptions = {}): Promise<types.Backup> {
+    const { text } = await this.read("backups", requestOf("POST", options), true);
+    return decoded(true, () => jsonWith<types.Backup>(text, "keys"));
+  }
+
+  /** Writes a backup of the client's group to the group `into`. `timeoutMs` limits each step of the server. */
+  async restore(options: types.RestoreOptions): Promise<types.ImportResult> {
+    const request = requestOf("POST", options);
+    // While it sends a stream, the server notices that the caller has left.
+    const headers = { ...request.headers, accept: "text/event-stream" };
+    const { text, type } = await this.read("restore", { ...request, headers }, true);
+    // Releases before 0.3.0 respond with JSON.
+    if (type !== "text/event-stream") return decoded(true, () => jsonWith<types.ImportResult>(text, "created"));
+    const [last] = decoded(true, () => parseEvents(text));
+    if (last === undefined) throw this.incomplete(true);
+    if (last.event !== "restored") throw errorOf(last.data as JsonObject, String);
+    return last.data as types.ImportResult;
+  }
+
+  /** Streams all keys at one revision as lines of JSON. The export is complete only if its last line has `end`. */
+  async exportKeys(options: types.ExportOptions = {}): Promise<Response> {
+    const response = await this.request("export", requestOf("GET", options));
+    if (/ndjson|gzip/.test(response.headers.get("content-type") ?? "")) return response;
+    await response.body?.cancel();
+    throw unexpected(false);
+  }
+
+  /** Writes the keys of an export, or of a dump of etcd, Consul or Workers KV. `timeoutMs` limits each step of the server. */
+  async importKeys(
+    body: string | Uint8Array | ReadableStream<Uint8Array>,
+    options: types.ImportOptions = {},
+  ): Promise<types.ImportResult> {
+    const { text } = await this.read("import", { ...requestOf("POST", options), body }, true);
+    return decoded(true, () => jsonWith<types.ImportResult>(text, "created"));
+  }
+
+  /** Lists the Worker's replicated classes by the names of their bindings, which the other calls for objects take. */
+  async listClasses(options: CallOptions = {}): Promise<types.ObjectClasses> {
+    return await this.call("GET", "/v1/objects", "classes", options);
+  }
+
+  /** Lists the objects that have registered in the bucket. It wakes none of them. */
+  async listObjects(className: string, options: types.ObjectListOptions = {}): Promise<types.ObjectPage> {
+    return await this.call("GET", `/v1/objects/${segment(className)}`, "objects", options);
+  }
+
+  /** Returns the nodes, the size and the backups of an object. An unknown name throws `not_found`, and creates nothing. */
+  async getObject(
+    className: string,
+    object: types.ObjectChoice,
+    options: CallOptions = {},
+  ): Promise<types.ObjectState> {
+    return await this.call("GET", objectPath(className, "object", object), "nodes", options);
+  }
+
+  /** Backs an object up to the bucket. `timeoutMs` limits each step of the server. */
+  async backUpObject(
+    className: string,
+    object: types.ObjectChoice,
+    options: CallOptions = {},
+  ): Promise<types.ObjectBackupResult> {
+    const { text } = await this.read(objectPath(className, "backups", object), requestOf("POST", options), true);
+    return decoded(true, () => jsonWith<types.ObjectBackupResult>(text, "backup"));
+  }
+
+  /** Replaces the data of an object with a backup, by default its last one. `timeoutMs` limits each step of the server. */
+  async restoreObject(
+    className: string,
+    object: types.ObjectChoice,
+    options: types.ObjectRestoreOptions = {},
+  ): Promise<types.ObjectRestoreResult> {
+    const { text } = await this.read(objectPath(className, "restore", object), requestOf("POST", options), true);
+    return decoded(true, () => jsonWith<types.ObjectRestoreResult>(text, "restored"));
+  }
+
+  /**
+   * Calls any route, and returns its response if the status is 2xx. `timeoutMs` limits the time until the headers arrive.
+   *
+   * @param path relative to the client's group, such as `txn`, or to its address if it begins with `/`
+   */
+  async request(path: string, options: types.RequestOptions = {}): Promise<Response> {
+    checked(options, ["method", "query", "headers", "body", "signal", "timeoutMs"], true);
+    const limit = new Limit(undefined, this.waitMs(options));
+    return await this.send(path, options, limit).finally(() => limit.release());
+  }
+
+  /** A proxy can also respond with status 200, so the result must have `field`. */
+  private async call<Result>(
+    method: string,
+    path: string,
+    field: keyof Result & string,
+    options: object,
+    json?: object,
+  ): Promise<Result> {
+    const body = json === undefined ? undefined : jsonText(json, wholeValue);
+    const { text } = await this.read(path, { ...requestOf(method, options), body }, false);
+    return decoded(method !== "GET", () => jsonWith<Result>(text, field));
+  }
+
+  /** @param isLong whether the duration depends on the amount of data, so that the client sets no time limit */
+  private async read(
+    path: string,
+    options: types.RequestOptions,
+    isLong: boolean,
+  ): Promise<{ readonly text: string; readonly type: string | null }> {
+    const limit = new Limit(undefined, isLong ? undefined : this.waitMs(options));
+    try {
+      const response = await this.send(path, options, limit);
+      const text = await bodyText(response).catch((error: unknown) => {
+        const writes = options.method !== "GET";
+        throw options.signal?.aborted === true ? endedError(options.signal, writes) : this.incomplete(writes, error);
+      });
+      return { text, type: response.headers.get("content-type") };
+    } finally {
+      limit.release();
+    }
+  }
+
+  private async send(path: string, options: types.RequestOptions, limit: Limit): Promise<Response> {
+    const { method = "GET", headers, body, signal } = options;
+    const writes = method !== "GET" && method !== "HEAD";
+    const address = this.addressOf(path, options);
+    if (signal?.aborted === true) throw endedError(signal, false);
+    const init = {
+      method,
+      signal: signal === undefined ? limit.signal : AbortSignal.any([signal, limit.signal]),
+      // `fetch` requires `duplex` for a stream.
+      ...(body !== undefined && { body: body as BodyInit, duplex: "half" }),
+    };
+    const response = await fetchOnce(this.server, address, init, { headers }).catch((error: unknown) => {
+      if (error instanceof RaftError) throw error;
+      throw signal?.aborted === true
+        ? endedError(signal, writes)
+        : unreachable(this.server, error, writes, limit.isOver);
+    });
+    if (response.ok) return response;
+    throw refusalIn(this.server, response, await response.text().catch(() => ""), writes, String);
+  }
+
+  private addressOf(path: string, { query = {}, timeoutMs }: types.RequestOptions): string {
+    const isOfGroup = !path.startsWith("/");
+    // Routes of the deployment keep the server's default, and `/v1/token` accepts no parameter.
+    const serverMs = isOfGroup ? (timeoutMs ?? this.server.timeoutMs) : path === "/v1/token" ? undefined : timeoutMs;
+    const timeout = serverMs === undefined ? undefined : `${Math.ceil(Math.min(serverMs, maxServerMs))}ms`;
+    const parameters = Object.entries({ timeout, ...fieldsOf(query) })
+      .filter(([, value]: [string, unknown]) => value !== undefined && value !== null && value !== false)
+      .map(([name, value]) => `${name}=${encodeURIComponent(String(value))}`);
+    const address = isOfGroup ? addressOf(this.server, `/${path}`) : `${this.server.url}${path}`;
+    return parameters.length === 0 ? address : `${address}${address.includes("?") ? "&" : "?"}${parameters.join("&")}`;
+  }
+
+  private waitMs(options: CallOptions): number {
+    return timeoutOf(options, this.server.timeoutMs) + graceMs;
+  }
+
+  private incomplete(ambiguous: boolean, cause?: unknown): RaftError {
+    return new RaftError("unreachable", `${this.server.url} did not send a complete response.`, { ambiguous, cause });
+  }
+}
+
+/** A replacer that keeps what JSON would lose. */
+function wholeValue(_: string, value: unknown): unknown {
+  if (isObject(value) && !Array.isArray(value)) return fieldsOf(value);
+  // JSON would have null for NaN and Infinity, and null resets a setting. The server refuses them as text.
+  return typeof value === "number" && !Number.isFinite(value) ? String(value) : value;
+}
+
+/** All other options become parameters, and the server refuses those that it does not know. */
+function requestOf(method: string, options: object): types.RequestOptions {
+  const { signal, timeoutMs, idempotencyKey, ...query } = checked(options) as types.ImportOptions;
+  for (const [name, value] of Object.entries(query)) checkParameter(name, value);
+  const headers = idempotencyKey === undefined ? {} : { "idempotency-key": idempotencyKey };
+  return { method, query, headers, signal, timeoutMs };
+}
+
+/** The options that are true or false. */
+const flags =
+  /^(?:accept_loss|allow_empty|compare|deleted|disconnect|dry_run|exact|force|former|if_absent|partitioned|recreate|status|summary)$/;
+
+/** A query omits null and false, and without its `only` or `dry_run` a restore changes more than it was asked to. */
+function checkParameter(name: string, value: unknown): void {
+  if (value === undefined || (value === null && name === "cursor")) return;
+  if (flags.test(name)) {
+    if (typeof value !== "boolean") throw invalid(`\`${name}\` must be true or false.`);
+  } else if (value !== true && typeof value !== "number" && (typeof value !== "string" || /\p{Cs}/u.test(value))) {
+    throw invalid(`\`${name}\` is unknown, or must be valid text or a number.`);
+  }
+}
+
+/** The name of an object can be any text, such as `..`, so it goes into the query. */
+function objectPath(className: string, route: string, object: unknown): string {
+  const [parameter, value] = isObject(object) ? ["group", (object as JsonObject)["group"]] : ["name", object];
+  if (typeof value !== "string") throw invalid("Select the object by its name, or by { group }.");
+  checkParameter(parameter, value);
+  return `/v1/objects/${segment(className)}/${route}?${parameter}=${encodeURIComponent(value)}`;
+}
+
+/** Encodes a name for a path. URLs resolve `.` and `..`, which would call another route. */
+function segment(name: string): string {
+  checkArguments({ name });
+  if (/^\.{0,2}$/.test(name)) throw new RaftError("not_found", `The name ${JSON.stringify(name)} is unknown.`);
+  return encodeURIComponent(name);
+}

@@ -1,0 +1,76 @@
+/** Applies the function of an update to the stored JSON, and changes only what the function has changed. */
+
+import { Origins, type Untouched } from "./collection-origins.ts";
+import { copyOf, differences, fieldAt, isEqual, lossyText, type Path, withFields } from "./collection-paths.ts";
+import type { KeySchema } from "./collection-schema.ts";
+import type { ClientEntry } from "../base/types.ts";
+import { remove, skip } from "../transactions/update.ts";
+
+/**
+ * Returns the new JSON, or the function's `skip`, `remove` or undefined.
+ *
+ * @param entry null for a missing key
+ */
+export async function updatedJson(
+  schema: KeySchema,
+  entry: ClientEntry | null,
+  modify: (value: never) => unknown,
+): Promise<unknown> {
+  const stored = entry === null ? undefined : schema.jsonIn(entry);
+  const before = stored === undefined ? undefined : await schema.decode(stored);
+  // The function may change its argument, and a second read would generate other defaults.
+  const [current, origins] = [copyOf(before), new Origins()];
+  origins.note(current, before, stored);
+  const next = await modify(current as never);
+  if (next === skip || next === remove || next === undefined) return next;
+  if (stored === undefined) return await schema.encode(next);
+  const after = await schema.parse(next);
+  const json = await schema.jsonOf(after);
+
+  // The schema may trim a changed field, or parse its text. It must not overwrite the change.
+  for (const path of differences(next, after)) {
+    const [old, wanted, found] = [before, next, after].map((value) => fieldAt(value, path));
+    if (wanted === undefined || found === undefined || isEqual(wanted, old)) continue;
+    // No schema of JSON accepts a symbol, unless it ignores the field.
+    const probe = withFields(json, [path], () => skip);
+    if ((await schema.misread(probe, after)).length === 0) {
+      const message = "The schema computes this field, so `update` can't set it. Change the fields that it comes from.";
+      throw schema.error({ issues: [{ path, message }] });
+    }
+  }
+  return await withStored(schema, json, after, origins.untouched(after, next, [before, stored]));
+}
+
+/**
+ * A reading can lose data: a schema strips fields, and replaces others by a fallback. So each untouched part gets its stored JSON
+ * back, provided that the value then reads as intended. That excludes a random default, a field that is computed from a changed
+ * one, and a field of an earlier format that would override the change.
+ */
+async function withStored(schema: KeySchema, plain: unknown, after: unknown, untouched: Untouched[]): Promise<unknown> {
+  let [json, output, wrong] = [plain, after, await schema.misread(plain, after)];
+  const keep = async (parts: Untouched[]): Promise<void> => {
+    if (parts.length === 0) return;
+    const byPath = new Map(parts.map((part) => [lossyText(part.path), part]));
+    const paths = parts.map(({ path }) => path);
+    const merged = withFields(json, paths, (path) => byPath.get(lossyText(path))?.stored);
+    const intended = withFields(output, paths, (path) => byPath.get(lossyText(path))?.read);
+    const [misread, known] = [await schema.misread(merged, intended), new Set(wrong.map(lossyText))];
+    const blamed = new Set(misread.filter((path) => !known.has(lossyText(path))).flatMap(ownersOf));
+    const isBlamed = ({ path }: Untouched): boolean => parts.length === 1 || blamed.has(lossyText(path));
+    if (blamed.size === 0) [json, output, wrong] = [merged, intended, misread];
+    else if (parts.some(isBlamed)) await keep(parts.flatMap((part) => (isBlamed(part) ? part.parts() : part)));
+    else {
+      // One of the parts affects another field, and halving finds it.
+      await keep(parts.splice(0, parts.length >> 1));
+      await keep(parts);
+    }
+  };
+  await keep(untouched);
+  schema.refuseMisread(wrong);
+  return json;
+}
+
+/** The texts of a path, and of all paths that lead to it. */
+function ownersOf(path: Path): string[] {
+  return [...path, ""].map((_, length) => lossyText(path.slice(0, length)));
+}

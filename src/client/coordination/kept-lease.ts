@@ -1,0 +1,298 @@
+/** Renews a lease until its work is done, and signals its loss in time. */
+
+import type { Api, Released } from "../transport/api.ts";
+import { checkArguments, checked } from "../base/arguments.ts";
+import { grantLease, holder, keepAlive, type QueueKind, renewWaiter, revokeOnce } from "./coordination.ts";
+import { isAccessLost, RaftError } from "../base/errors.ts";
+import type { CallOptions } from "../transport/http.ts";
+import { Limit, pause } from "../base/limit.ts";
+import { outlive } from "../base/outlive.ts";
+import { RaftWatch } from "../watches/watch.ts";
+import { transact } from "../keys/writing.ts";
+
+export interface KeepOptions {
+  /** How long the lease lives if this client fails. At least 1,000, default 60,000. */
+  readonly ttlMs?: number;
+  /** Ends the wait, and aborts the signal of the work. */
+  readonly signal?: AbortSignal;
+}
+
+export interface KeptLease {
+  readonly lease: string;
+  /** Aborted before the lease can end. */
+  readonly signal: AbortSignal;
+}
+
+export interface KeptPlace extends KeptLease {
+  /** The fencing token. Each later holder has a greater one. */
+  readonly token: number;
+  readonly key: string;
+}
+
+export const defaultTtlMs = 60_000;
+/**
+ * The client counts from before its request, and the store from after it. The remainder of the lease covers clock drift,
+ * and gives the work time to stop.
+ */
+const safeShare = 0.85;
+const renewedShare = 1 / 3;
+const ticks = 30;
+/** A revocation in the background keeps a program from exiting for at most this long. */
+export const maxRevokeMs = 2000;
+/** The result of the work waits no longer than this for the check that its place still exists. */
+const confirmMs = 2000;
+/** Work that is shorter than this does not pay for a watch. */
+const unwatchedMs = 100;
+
+export async function withLease<Result>(
+  api: Api,
+  options: KeepOptions,
+  work: (held: KeptLease) => Result | Promise<Result>,
+): Promise<Result> {
+  checkArguments({ work });
+  const kept = keeping(api, checked(options, ["ttlMs", "signal"]), "lease_not_found", async (keeper) => {
+    keeper.begin();
+    return await work({ lease: keeper.lease, signal: keeper.signal });
+  });
+  return await outlive(kept);
+}
+
+/** Grants a lease, and keeps it during the work. */
+export async function keeping<Result>(
+  api: Api,
+  { ttlMs = defaultTtlMs, signal }: KeepOptions,
+  lost: string,
+  work: (keeper: Keeper) => Promise<Result>,
+): Promise<Result> {
+  const clock = new Clock();
+  const { id } = await grantLease(api, ttlMs, { signal });
+  const keeper = new Keeper(api, { lease: id, ttlMs, lost }, clock, signal);
+  return await keeper.during(() => work(keeper));
+}
+
+interface Kept {
+  readonly lease: string;
+  readonly ttlMs: number;
+  /** The code of the error if the lease is lost. */
+  readonly lost: string;
+}
+
+interface Waiter {
+  readonly kind: QueueKind | "permits";
+  readonly name: string;
+  readonly token: number;
+  readonly key: string;
+}
+
+export class Keeper {
+  /** How the lease is revoked after the work. Without a revocation it expires. */
+  revocation: "awaited" | "background" | "none" = "awaited";
+  /** Set once the lock, leadership or permit is held. Another client can release it without revoking the lease. */
+  #waiter: Waiter | undefined;
+  #isWorking = false;
+  /** The calls with which this client has given up the lease or the place, while it still had them. */
+  readonly #releases: Promise<unknown>[] = [];
+  readonly #api: Api;
+  readonly #kept: Kept;
+  readonly #end: Limit;
+  readonly #stopped = new AbortController();
+  #lost: RaftError | undefined;
+  /** Since the last request that renewed the lease was sent. */
+  #renewed: Clock;
+
+  constructor(api: Api, kept: Kept, granted: Clock, outer: AbortSignal | undefined) {
+    this.#api = api;
+    this.#kept = kept;
+    this.#end = new Limit(outer);
+    this.#renewed = granted;
+    // No timer runs while the work blocks the event loop, so the signal reads the clock whenever it is asked.
+    const { signal } = this;
+    const isAborted = (): boolean => {
+      this.#readClock();
+      return signal.reason !== undefined;
+    };
+    const throwIfAborted = (): void => {
+      if (isAborted()) throw signal.reason;
+    };
+    Object.defineProperties(signal, { aborted: { get: isAborted }, throwIfAborted: { value: throwIfAborted } });
+    api.onRelease.add(this.#noteRelease);
+    void this.#keep();
+  }
+
+  readonly #noteRelease = ({ kind, name, lease, token }: Released, done: Promise<unknown>): void => {
+    const waiter = this.#waiter;
+    if (kind !== undefined && (kind !== waiter?.kind || name !== waiter.name)) return;
+    if (this.#isKept && [this.lease, waiter?.token].includes(token ?? lease)) this.#releases.push(done);
+  };
+
+  get lease(): string {
+    return this.#kept.lease;
+  }
+
+  get signal(): AbortSignal {
+    return this.#end.signal;
+  }
+
+  get #isKept(): boolean {
+    return !this.#stopped.signal.aborted && this.#lost === undefined;
+  }
+
+  /**
+   * Revokes the lease after the work. If the lease was lost earlier, throws an error with the code `lost`, even if the work
+   * continued: the caller has no other way to learn that the work was unprotected.
+   */
+  async during<Result>(work: () => Promise<Result>): Promise<Result> {
+    try {
+      return await work();
+    } finally {
+      // Its error replaces the outcome of the work.
+      await this.#release();
+    }
+  }
+
+  /** Call it before the work. Throws if the lease is lost. */
+  begin(waiter?: Waiter): void {
+    this.#waiter = waiter;
+    this.#check();
+    this.#isWorking = true;
+    if (waiter !== undefined) void this.#watch(waiter);
+  }
+
+  /** Throws if the lease is lost. */
+  #check(): void {
+    this.#readClock();
+    if (this.#lost !== undefined) throw this.#lost;
+  }
+
+  /** Revokes the lease. Throws if it, or its place, was lost before. A release by the work itself is no loss. */
+  async #release(): Promise<void> {
+    this.#readClock();
+    this.#stopped.abort();
+    this.#end.release();
+    const [api, waiter, lease] = [this.#api, this.#waiter, this.lease];
+    api.onRelease.delete(this.#noteRelease);
+    if (this.revocation === "none") return this.#check();
+    const key = api.nextKey();
+    if (this.revocation === "background") return void outlive(revokeOnce(api, lease, key, { timeoutMs: maxRevokeMs }));
+    const isRevoked = waiter !== undefined && this.#lost === undefined && (await this.#checkAndRevoke(waiter, key));
+    if (!isRevoked) {
+      const options = this.#lost === undefined ? {} : { timeoutMs: confirmMs };
+      // Without a response the lease ends by itself.
+      await revokeOnce(api, lease, key, options).catch((error: unknown) => {
+        if (this.#isEnd(error)) this.#loseIfEarly(error);
+      });
+    }
+    await Promise.any(this.#releases).catch(() => this.#check());
+  }
+
+  /** Checks that the waiter still exists. Returns false if the lease still has to be revoked, with the same idempotency key. */
+  async #checkAndRevoke(waiter: Waiter, key: string): Promise<boolean> {
+    const [api, options] = [this.#api, { timeoutMs: confirmMs }];
+    try {
+      if (!(await revokeOnce(api, this.lease, key, options, waiter))) this.#loseIfEarly();
+      return true;
+    } catch (error) {
+      // Without a response, the clock has decided.
+      if (error instanceof RaftError && error.ambiguous) return false;
+    }
+    // A store that is full, overloaded or older than 0.4.0 takes only the plain revocation.
+    const exists = await this.#exists(waiter, options).catch((error: unknown) => {
+      if (isAccessLost(error)) this.#loseIfEarly(error);
+    });
+    if (exists === false) this.#loseIfEarly();
+    return false;
+  }
+
+  async #exists({ kind, name, key, token }: Waiter, options: CallOptions): Promise<boolean> {
+    if (kind !== "permits") return (await holder(this.#api, kind, name, options))?.token === token;
+    return (await transact(this.#api, { if: [{ key, target: "createRevision", to: token }] }, options)).succeeded;
+  }
+
+  /** Later, the lease may have expired after the work. */
+  #loseIfEarly(cause?: RaftError): void {
+    if (this.#renewed.elapsedMs < this.#kept.ttlMs) this.#lose(cause);
+  }
+
+  #readClock(): void {
+    if (this.#isKept && this.#renewed.elapsedMs >= this.#kept.ttlMs * safeShare) this.#lose();
+  }
+
+  #isEnd(error: unknown): error is RaftError {
+    return error instanceof RaftError && (error.code === "lease_not_found" || error.code === this.#kept.lost);
+  }
+
+  async #keep(): Promise<void> {
+    const { ttlMs } = this.#kept;
+    let asked = this.#renewed;
+    while (this.#isKept) {
+      await pause(ttlMs / ticks, this.#stopped.signal);
+      this.#readClock();
+      if (asked.elapsedMs < ttlMs * renewedShare) continue;
+      asked = new Clock();
+      // A response may be slow, and the clock must be checked meanwhile.
+      void this.#renew(asked);
+    }
+  }
+
+  /** A renewal notices a release only after a part of the lifetime. It still does if this watch fails. */
+  async #watch(waiter: Waiter): Promise<void> {
+    const { signal } = this.#stopped;
+    await pause(unwatchedMs, signal);
+    while (this.#isKept) {
+      try {
+        const watch = await new RaftWatch(this.#api.server, { key: waiter.key, signal }).start();
+        // The place may have ended before the watch began.
+        void (waiter.kind === "permits" ? this.#checkPermit(waiter) : this.#renew(new Clock()));
+        for await (const message of watch) {
+          if (message.type === "changes" && message.changes.some(({ type }) => type === "delete")) this.#failed();
+        }
+      } catch (error) {
+        if (isAccessLost(error)) this.#failed(error);
+      }
+      await pause(this.#kept.ttlMs / ticks, signal);
+    }
+  }
+
+  /** After the work, `#release` decides. */
+  #failed(cause?: RaftError): void {
+    if (this.#isKept) this.#lose(cause);
+  }
+
+  /** The renewal of a lease does not show whether its key still exists. If this read fails, the next renewal repeats it. */
+  async #checkPermit(waiter: Waiter): Promise<void> {
+    if (!(await this.#exists(waiter, { signal: this.#stopped.signal }).catch(() => true))) this.#failed();
+  }
+
+  async #renew(sent: Clock): Promise<void> {
+    const [api, waiter, lease] = [this.#api, this.#waiter, this.lease];
+    const options = { timeoutMs: this.#kept.ttlMs * renewedShare, signal: this.#stopped.signal };
+    if (waiter?.kind === "permits") void this.#checkPermit(waiter);
+    try {
+      await (waiter && waiter.kind !== "permits"
+        ? renewWaiter(api, waiter.kind, waiter.name, waiter, options)
+        : keepAlive(api, lease, options));
+      // A late response proves only that the lease was alive when the request was sent.
+      if (sent.elapsedMs < this.#renewed.elapsedMs) this.#renewed = sent;
+    } catch (error) {
+      // While the caller waits in the queue, it gets such an error unchanged.
+      if (this.#isEnd(error) || (this.#isWorking && isAccessLost(error))) this.#failed(error);
+    }
+  }
+
+  #lose(cause?: RaftError): void {
+    if (this.#lost !== undefined) return;
+    const sentence = "The lease was lost before the work was done.";
+    this.#lost = new RaftError(this.#kept.lost, sentence, { ambiguous: true, cause });
+    this.#end.abort(this.#lost);
+  }
+}
+
+/** Measures time with two clocks, because one stops while the machine sleeps and the other can be set back. */
+export class Clock {
+  readonly #startMs = performance.now();
+  readonly #startDateMs = Date.now();
+
+  get elapsedMs(): number {
+    return Math.max(performance.now() - this.#startMs, Date.now() - this.#startDateMs);
+  }
+}

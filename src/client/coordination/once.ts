@@ -1,0 +1,138 @@
+/** Runs work for one of many callers, under a key that is empty and has a lease during the work, and then holds the outcome. */
+
+import type { Api } from "../transport/api.ts";
+import { checkArguments, checkCounts, checked, warn } from "../base/arguments.ts";
+import { textOf } from "../base/bytes.ts";
+import { prefixOf } from "./coordination.ts";
+import { isTransient, RaftError, sentenceOf } from "../base/errors.ts";
+import { jsonText } from "../base/json.ts";
+import { defaultTtlMs, type Keeper, type KeptPlace } from "./kept-lease.ts";
+import { pause } from "../base/limit.ts";
+import { failedOutcome, outcomeOf, resultIn } from "./once-outcome.ts";
+import { endOf, contend, type Work } from "./place.ts";
+import type { Entry, GetOperationResult } from "../base/types.ts";
+import { untilChanged } from "./waiting.ts";
+import { transact } from "../keys/writing.ts";
+
+export interface OnceOptions {
+  /** How long the result is kept after the work. Default: until its key is deleted. */
+  readonly ttlMs?: number | undefined;
+  /** How long others wait if the caller that runs the work dies. At least 1,000, default 60,000. */
+  readonly leaseTtlMs?: number;
+  /** How long to wait for the work of another caller. Default: without limit. */
+  readonly waitMs?: number;
+  /** Ends the wait, and aborts the signal of the work. */
+  readonly signal?: AbortSignal;
+}
+
+const retryMs = 2000;
+
+export async function once<Result>(api: Api, name: string, given: OnceOptions, work: Work<Result>): Promise<Result> {
+  const { waitMs, ...options } = checked(given, ["ttlMs", "leaseTtlMs", "waitMs", "signal"]);
+  checkArguments({ name, work });
+  if (options.ttlMs !== undefined) checkCounts({ ttlMs: options.ttlMs });
+  if (name === "") {
+    warn("`once` got an empty name, so all such callers share one result. Is an id or a header missing?");
+  }
+  const [key, endMs, { signal }] = [`${prefixOf(name)}once`, endOf(waitMs), options];
+  for (;;) {
+    const { results, revision } = await transact(api, { success: [{ get: { key } }] }, { signal });
+    const [entry] = (results[0] as GetOperationResult).entries;
+    let outcome = entry === undefined ? await run(api, name, options, work) : outcomeIn(entry);
+    if (entry !== undefined && outcome === "") {
+      if (Date.now() >= endMs) throw new RaftError("lock_held", "Another caller is running the work.");
+      // A result with a short TTL may be gone before another read.
+      await untilChanged(api, { key, from: revision + 1 }, { endMs, signal }, (change) => {
+        outcome = outcomeIn(change.entry);
+        return true;
+      });
+    }
+    if (outcome !== "") return resultIn(outcome) as Result;
+  }
+}
+
+/** Empty during the work, and for a deleted key. */
+function outcomeIn({ value, metadata }: Entry): string {
+  return (value ? textOf(value) : "") || (metadata === null ? "" : jsonText(metadata));
+}
+
+/** Returns the stored outcome. Empty if another caller has claimed the key first. */
+async function run(
+  api: Api,
+  name: string,
+  { ttlMs, leaseTtlMs = defaultTtlMs, ...options }: OnceOptions,
+  work: Work<unknown>,
+): Promise<string> {
+  let stored = "";
+  const held = async (claim: KeptPlace, keeper: Keeper): Promise<void> => {
+    // Only work that knows the lease can attach keys to it. Those must be deleted when the call returns.
+    let afterSuccess: Keeper["revocation"] = "background";
+    const result = await work({
+      ...claim,
+      get lease() {
+        afterSuccess = "awaited";
+        return claim.lease;
+      },
+    });
+    // If no outcome can be stored, the claim keeps other callers from repeating the work for as long as possible.
+    keeper.revocation = "none";
+    stored = await store(api, claim, outcomeOf(result), ttlMs, Math.max(leaseTtlMs, api.server.timeoutMs));
+    keeper.revocation = afterSuccess;
+  };
+  try {
+    await contend(api, { kind: "once", name, endMs: 0 }, { ...options, ttlMs: leaseTtlMs }, { held, refused() {} });
+  } catch (error) {
+    // A stored result proves that no other caller has taken over, whatever the clock says about the lease.
+    if (stored === "") throw error;
+  }
+  return stored;
+}
+
+/**
+ * Replaces the claim with the outcome, or with the code of its refusal, and returns what it has stored. The work is done, so
+ * an aborted signal does not end this.
+ */
+async function store(
+  api: Api,
+  { key, lease }: KeptPlace,
+  outcome: string,
+  ttlMs: number | undefined,
+  timeoutMs: number,
+): Promise<string> {
+  const endMs = Date.now() + timeoutMs;
+  const tryPut = async (content: { value: string; metadata?: { error: string } }): Promise<RaftError | undefined> => {
+    const put = { key, ...content, contentType: "application/json", ...(ttlMs !== undefined && { ttlMs }) };
+    try {
+      const saved = await transact(
+        api,
+        { if: [{ key, target: "lease", to: lease }], success: [{ put }] },
+        { timeoutMs },
+      );
+      if (saved.succeeded) return undefined;
+    } catch (error) {
+      if (error instanceof RaftError) return error;
+      throw error;
+    }
+    throw new RaftError("lock_not_held", "The lease was lost before the work was done.", { ambiguous: true });
+  };
+  for (;;) {
+    const error = await tryPut({ value: outcome });
+    if (error === undefined) return outcome;
+    const { code, facts } = error;
+    // A rate admits the whole result a moment later.
+    const isRate = facts["unit"] === "requests_per_second";
+    if (!isRate && !isTransient(error)) {
+      const value = failedOutcome(code);
+      if ((await tryPut({ value })) === undefined) return value;
+      // A quota may have no space even for the code. It does not count metadata, which clients before 0.5.0 don't read.
+      if (code === "quota_exceeded" && (await tryPut({ value: "", metadata: { error: code } })) === undefined) {
+        return value;
+      }
+    }
+    if (!(isRate || code === "store_full") || Date.now() >= endMs) {
+      const sentence = `The work has run, but that could not be recorded, so it may run again. ${sentenceOf(error)}`;
+      throw new RaftError(code, sentence, { ambiguous: true, facts, cause: error });
+    }
+    await pause(retryMs, undefined);
+  }
+}

@@ -1,0 +1,203 @@
+/** Runs work while the caller has a place: a lock, a leadership, a permit, or the claim of `once`. */
+
+import type { Api } from "../transport/api.ts";
+import { checkArguments, checkCounts, checked } from "../base/arguments.ts";
+import { bytesOf, percent, snapshot, toHex } from "../base/bytes.ts";
+import { checkName, eventIn, type QueueKind, revokeOnce, words } from "./coordination.ts";
+import { takeInSteps } from "./compat/earlier-places.ts";
+import { endedError, isTransient, RaftError } from "../base/errors.ts";
+import { type CallOptions, jsonWith } from "../transport/http.ts";
+import { Clock, defaultTtlMs, Keeper, keeping, type KeepOptions, type KeptPlace, maxRevokeMs } from "./kept-lease.ts";
+import { backoffMs, pause } from "../base/limit.ts";
+import { outlive, RequestHold } from "../base/outlive.ts";
+import type { Bytes } from "../base/types.ts";
+import { maxPollMs, type Standing, type Contender } from "./waiting.ts";
+
+export interface PlaceOptions extends KeepOptions {
+  /** How long to wait. Default: without limit. */
+  readonly waitMs?: number;
+  /** A value that other clients can read. */
+  readonly value?: Bytes;
+}
+
+export interface PermitOptions extends KeepOptions {
+  /** How many callers may work at a time. All callers of a name should pass the same number. */
+  readonly slots: number;
+  /** How long to wait. Default: without limit. */
+  readonly waitMs?: number;
+}
+
+export type Work<Result> = (held: KeptPlace) => Result | Promise<Result>;
+
+interface Outcomes<Result> {
+  held(place: KeptPlace, keeper: Keeper): Result | Promise<Result>;
+  refused(ahead: number | null): Result;
+}
+
+/** The server keeps the position of a disconnected waiter for a second, so the first retry comes early. */
+const firstRetryMs = 100;
+const maxRetryMs = 2000;
+
+/** Waits for the lock or the leadership, and gives it up after the work. */
+export async function whileHeld<Result>(
+  api: Api,
+  kind: QueueKind,
+  name: string,
+  given: PlaceOptions,
+  work: Work<Result>,
+): Promise<Result> {
+  checkArguments({ name, work });
+  const { waitMs, ...options } = snapshot(checked(given, ["ttlMs", "waitMs", "value", "signal"]));
+  checkName(name);
+  const outcomes = workOrThrow(work, words[kind].behind, "Another client is ahead.");
+  return await contend(api, { kind, name, value: options.value, endMs: endOf(waitMs) }, options, outcomes);
+}
+
+/** A fair semaphore: each caller queues a key with its lease, and the oldest keys hold the permits. */
+export async function withPermit<Result>(
+  api: Api,
+  name: string,
+  given: PermitOptions,
+  work: Work<Result>,
+): Promise<Result> {
+  const { slots, waitMs, ...options } = checked(given, ["slots", "waitMs", "ttlMs", "signal"]);
+  checkArguments({ name, work });
+  checkCounts({ slots });
+  const outcomes = workOrThrow(work, "lock_held", "All permits are in use.");
+  return await contend(api, { kind: "permits", name, slots, endMs: endOf(waitMs) }, options, outcomes);
+}
+
+/** The option may be text from a variable. */
+export function endOf(waitMs: unknown = Infinity): number {
+  return Date.now() + Number(waitMs);
+}
+
+function workOrThrow<Result>(work: Work<Result>, code: string, sentence: string): Outcomes<Result> {
+  return {
+    held: (place) => work(place),
+    refused(ahead) {
+      throw new RaftError(code, sentence, { facts: { ahead } });
+    },
+  };
+}
+
+/** Takes a place with a new lease, waits for its turn, and revokes the lease after the outcome. */
+export async function contend<Result>(
+  api: Api,
+  wanted: Contender,
+  options: KeepOptions,
+  outcomes: Outcomes<Result>,
+): Promise<Result> {
+  const { ttlMs = defaultTtlMs, signal } = options;
+  const lost = wanted.kind === "elections" ? "not_elected" : "lock_not_held";
+  const progress = { isDecided: false };
+  const conclude = async (keeper: Keeper, standing: Standing): Promise<Result> => {
+    progress.isDecided = true;
+    if (!standing.held) return outcomes.refused(standing.ahead);
+    const [{ kind, name }, { token, key }] = [wanted, standing.place];
+    // `once` checks its claim when it stores the result.
+    keeper.begin(kind === "once" ? undefined : { kind, name, token, key });
+    return await outcomes.held({ lease: keeper.lease, signal: keeper.signal, token, key }, keeper);
+  };
+  const [hold, clock, calls] = [new RequestHold(), new Clock(), new WaiterCalls(api, wanted)];
+  try {
+    const first = await calls.grantAndTake(ttlMs, signal);
+    const keeper = new Keeper(api, { lease: calls.lease, ttlMs, lost }, clock, signal);
+    return await keeper.during(
+      async () => await conclude(keeper, await calls.untilDecided(first, keeper.signal, hold)),
+    );
+  } catch (error) {
+    if (progress.isDecided || !isUnknownRoute(error)) throw error;
+    return await keeping(
+      api,
+      options,
+      lost,
+      async (keeper) => await conclude(keeper, await takeInSteps(api, wanted, keeper)),
+    );
+  } finally {
+    hold.end();
+  }
+}
+
+/** Servers before 0.5.0 have no routes for places. */
+function isUnknownRoute(error: unknown): error is RaftError {
+  return error instanceof RaftError && error.code === "not_found";
+}
+
+/** The requests for one place. */
+class WaiterCalls {
+  /** The client draws the id, so that it can revoke a lease whose grant got no response. Ids from 2^52 on are the store's. */
+  readonly lease = String(Number.parseInt(toHex(crypto.getRandomValues(new Uint8Array(7))).slice(1), 16) || 1);
+  readonly #api: Api;
+  readonly #wanted: Contender;
+
+  constructor(api: Api, wanted: Contender) {
+    this.#api = api;
+    this.#wanted = wanted;
+  }
+
+  async grantAndTake(ttlMs: number, signal: AbortSignal | undefined): Promise<Standing> {
+    const api = this.#api;
+    try {
+      return await api.inOrder({ writes: true, request: (left) => this.#take(left, ttlMs) }, { signal });
+    } catch (error) {
+      // The lease may exist even after a refusal, such as that of a key beyond a quota.
+      if (!isUnknownRoute(error) || error.ambiguous) {
+        void outlive(revokeOnce(api, this.lease, api.nextKey(), { timeoutMs: maxRevokeMs }));
+      }
+      throw error;
+    }
+  }
+
+  /** Waits until the place is admitted or given up. The wait outlasts an outage for as long as the lease does. */
+  async untilDecided(first: Standing, signal: AbortSignal, hold: RequestHold): Promise<Standing> {
+    let standing: Standing | undefined = first;
+    for (let failures = 0; ;) {
+      try {
+        // The server deletes the place of a wait that has lost its connection, unless the client takes it again.
+        standing ??= await this.#take({ signal });
+        if (standing.held || standing.place === null) return standing;
+        standing = await hold.except(this.#wait(standing.place, signal));
+        failures = 0;
+      } catch (error) {
+        if (!(error instanceof RaftError) || !isTransient(error) || signal.aborted) throw error;
+        if (Date.now() >= this.#wanted.endMs) return { held: false, ahead: null, place: null };
+        // If a proxy cuts every wait, the pauses must stay short enough to keep the position.
+        if (standing !== undefined && error.code === "unreachable") failures = Math.min(failures, 2);
+        standing = undefined;
+        failures += 1;
+        await pause(backoffMs(failures - 1, firstRetryMs, maxRetryMs), signal);
+      }
+    }
+  }
+
+  #take(options: CallOptions, ttlMs?: number): Promise<Standing> {
+    const { value = "", endMs } = this.#wanted;
+    const request = {
+      ...this.#request("", { ttl: ttlMs === undefined ? undefined : `${ttlMs}ms`, stay: Date.now() < endMs }),
+      headers: ttlMs === undefined ? {} : { "idempotency-key": this.#api.nextKey() },
+      body: bytesOf(value),
+    };
+    return this.#api.call(request, options, (text) => jsonWith<Standing>(text, "held", "place"));
+  }
+
+  async #wait({ token, mod_revision }: NonNullable<Standing["place"]>, signal: AbortSignal): Promise<Standing> {
+    const leftMs = Math.max(0, Math.floor(this.#wanted.endMs - Date.now()));
+    const waitMs = Math.min(leftMs, maxPollMs);
+    const query = { token, mod_revision, wait: `${waitMs}ms`, stay: waitMs < leftMs };
+    const request = { ...this.#request("/wait", query), waitMs, repeatable: false };
+    const standing = await this.#api.call(request, { signal }, (text) => eventIn(text, "standing") as Standing);
+    // The caller's own `fetch` may ignore the signal once the response has begun.
+    if (signal.aborted) throw endedError(signal, false);
+    // A stream has no bookmark, and the stale reads of the work must include the writes of the previous holder.
+    this.#api.needsBookmark = true;
+    return standing;
+  }
+
+  #request(end: string, more: object) {
+    const { kind, name, slots } = this.#wanted;
+    // oxlint-disable-next-line typescript/no-unnecessary-type-conversion -- A name may be a number.
+    const query = { kind, name: percent(String(name)), slots, ...more };
+    return { method: "POST", path: `/leases/${this.lease}/place${end}`, query } as const;
+  }
+}

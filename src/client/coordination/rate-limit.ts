@@ -1,0 +1,87 @@
+/** Calls the routes of rate limits. */
+
+import type { Api } from "../transport/api.ts";
+import { checkArguments, checkCounts, checked, invalid, writeOptions } from "../base/arguments.ts";
+import { pathOf } from "./coordination.ts";
+import { type CallOptions, jsonWith } from "../transport/http.ts";
+import { fittedName } from "../base/limit-name.ts";
+import type { WriteOptions } from "../base/types.ts";
+
+export interface LimitOptions extends WriteOptions, CallOptions {
+  /** The cost that one window admits, rounded down. 0 refuses all calls, and `Infinity` admits them without counting. */
+  readonly max: number;
+  /** Up to 366 days. Limits with one name and different windows count separately. */
+  readonly windowMs: number;
+  /** Default 1, rounded up. A cost above `max` is refused. With 0 the call only reports whether anything remains. */
+  readonly cost?: number | undefined;
+  /** Limits every period of `windowMs`. Default: a fixed window, which opens with its first call. */
+  readonly sliding?: boolean | undefined;
+}
+
+export interface LimitResult {
+  readonly allowed: boolean;
+  /** The cost that the window still admits. */
+  readonly remaining: number;
+  /** The time until a refused call can be admitted. 0 if it was admitted, and `windowMs` if it can never be. */
+  readonly retryAfterMs: number;
+  /** The time until `remaining` grows. */
+  readonly resetMs: number;
+}
+
+/** The options of the call to take back. `max` has no effect, except that nothing was counted under `Infinity`. */
+export type RefundOptions = Omit<LimitOptions, "max"> & { readonly max?: number };
+
+const limitOptions = ["max", "windowMs", "cost", "sliding", ...writeOptions];
+const unlimited = Number.MAX_SAFE_INTEGER;
+
+export async function limit(api: Api, name: string, given: LimitOptions): Promise<LimitResult> {
+  const options = checked(given, limitOptions);
+  const max = Math.floor(amountOf("max", options.max));
+  const query = { max, ...queryOf(options), new_key: options.idempotencyKey === undefined };
+  const path = await pathOfLimit(name);
+  if (max === unlimited) return { allowed: true, remaining: Infinity, retryAfterMs: 0, resetMs: 0 };
+  return await api.writeNow({ method: "POST", path, query }, options, (text) => {
+    const json = jsonWith(text, "allowed", "remaining", "retry_after_ms", "reset_ms");
+    return {
+      allowed: json["allowed"] === true,
+      remaining: Number(json["remaining"]),
+      retryAfterMs: Number(json["retry_after_ms"]),
+      resetMs: Number(json["reset_ms"]),
+    };
+  });
+}
+
+export async function refundLimit(api: Api, name: string, given: RefundOptions): Promise<void> {
+  const options = { ...checked(given, limitOptions) };
+  const [query, path] = [queryOf(options), `${await pathOfLimit(name)}/refund`];
+  if (Number(options.max) >= unlimited) return;
+  // The call itself may have used this key. The name of a limit and a key have the same maximum length.
+  options.idempotencyKey &&= await fittedName(`~refund~${options.idempotencyKey}`);
+  await api.writeNow({ method: "POST", path, query }, options, (text) => jsonWith(text, "refunded"));
+}
+
+export async function resetLimit(api: Api, name: string, given: WriteOptions & CallOptions): Promise<void> {
+  const options = checked(given, writeOptions);
+  await api.writeNow({ method: "DELETE", path: await pathOfLimit(name) }, options, (text) => jsonWith(text, "reset"));
+}
+
+async function pathOfLimit(name: string | number): Promise<string> {
+  checkArguments({ name });
+  return pathOf("limits", await fittedName(String(name)));
+}
+
+function queryOf({ windowMs, cost, sliding }: RefundOptions): {
+  window: string;
+  cost: number;
+  sliding: boolean | undefined;
+} {
+  checkCounts({ windowMs });
+  return { window: `${windowMs}ms`, cost: Math.ceil(amountOf("cost", cost ?? 1)), sliding };
+}
+
+/** It may be text from a variable or a header. */
+function amountOf(name: string, value: unknown): number {
+  const amount = Number(String(value).trim() || Number.NaN);
+  if (amount >= 0) return Math.min(amount, unlimited);
+  throw invalid(`\`${name}\` must be a number, 0 or more.`);
+}

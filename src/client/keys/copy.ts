@@ -1,0 +1,102 @@
+/** Copies and moves keys, a page at a time. */
+
+import type { Api } from "../transport/api.ts";
+import { checkArguments, checked, writeOptions } from "../base/arguments.ts";
+import { bytesOf, toBase64 } from "../base/bytes.ts";
+import { RaftError, sentenceOf } from "../base/errors.ts";
+import { type CallOptions, jsonWith } from "../transport/http.ts";
+import { isObject, jsonText } from "../base/json.ts";
+import type { Bytes, WriteOptions } from "../base/types.ts";
+
+/** One key, or all keys with a prefix. */
+export type CopySource = Bytes | { readonly prefix: Bytes };
+
+export interface MoveOptions extends WriteOptions, CallOptions {
+  /**
+   * The action if a new name already exists. By default the call throws `precondition_failed`, with the name in
+   * `facts.key`.
+   */
+  readonly existing?: "refuse" | "skip" | "replace" | undefined;
+  /** Called after each page, with the sums so far. `timeoutMs` limits each page. */
+  readonly onProgress?: (done: CopyResult) => void;
+}
+
+export interface CopyOptions extends MoveOptions {
+  /** The revision at which the keys are read. Default: the latest for each page. */
+  readonly revision?: number | undefined;
+}
+
+export interface CopyResult {
+  /** The keys that were written. */
+  readonly keys: number;
+  /** The keys whose new names were taken. */
+  readonly skipped: number;
+  /** The keys that were omitted, because the store no longer has their past lifetimes. */
+  readonly expired: number;
+  /** The revision of the store after the last page. */
+  readonly revision: number;
+  /** Says why the prefix's results of `once`, limits or receipts were not copied. */
+  readonly warning?: string;
+}
+
+type PageJson = CopyResult & { readonly cursor: string | null };
+
+export async function copy(
+  api: Api,
+  path: "/copy" | "/move",
+  from: CopySource,
+  to: Bytes,
+  options: CopyOptions,
+): Promise<CopyResult> {
+  const known = ["existing", "onProgress", ...(path === "/copy" ? ["revision"] : []), ...writeOptions];
+  const { existing, revision, onProgress, idempotencyKey, ...call } = checked(options, known, true);
+  const isPrefix = isObject(from) && bytesOf(from) === undefined;
+  const name = isPrefix ? checked(from as { readonly prefix: Bytes }, ["prefix"], true).prefix : from;
+  const names = { [isPrefix ? "prefix" : "key"]: encoded(name), to: encoded(to), key_encoding: "base64" };
+  // All pages take one place in the order of a stream.
+  const request = async (): Promise<CopyResult> => {
+    let done: CopyResult = { keys: 0, skipped: 0, expired: 0, revision: 0 };
+    for (let [cursor, count]: [string | null, number] = ["", 1]; cursor !== null; count += 1) {
+      // The revision is text, because JSON has null for NaN, and null means the latest.
+      const wanted = {
+        method: "POST",
+        path,
+        body: jsonText({ ...names, existing, revision: revision === undefined ? undefined : String(revision), cursor }),
+      } as const;
+      // oxlint-disable-next-line typescript/strict-boolean-expressions -- An empty key stays empty, so the server refuses it.
+      const once = { ...call, idempotencyKey: idempotencyKey && `${idempotencyKey}/${count}` } as CallOptions;
+      const page: PageJson = await api
+        .writeNow(wanted, once, (text) => jsonWith<PageJson>(text, "keys", "cursor", "revision"))
+        .catch(after(done.keys));
+      done = {
+        keys: done.keys + page.keys,
+        skipped: done.skipped + page.skipped,
+        expired: done.expired + page.expired,
+        revision: page.revision,
+        ...(page.warning !== undefined && { warning: page.warning }),
+      };
+      cursor = page.cursor;
+      onProgress?.(done);
+    }
+    return done;
+  };
+  return await api.inOrder({ writes: true, line: null, request }, call);
+}
+
+function encoded(key: unknown): string {
+  checkArguments({ key });
+  // The check has refused all other types.
+  return toBase64(bytesOf(key) as Uint8Array);
+}
+
+/** The error of a later page must not claim that the call had no effect. */
+function after(keys: number): (error: unknown) => never {
+  return (error) => {
+    if (keys === 0 || !(error instanceof RaftError)) throw error;
+    // A repetition would reach a successor of the group, or stop at the same key or revision.
+    const isFinal = ["group_deleted", "invalid_key", "compacted"].includes(error.code);
+    const advice = isFinal ? "" : " Retry the call to continue.";
+    const sentence = `${sentenceOf(error)} Keys done so far: ${keys}.${advice}`;
+    throw new RaftError(error.code, sentence, { ambiguous: true, facts: { ...error.facts, keys }, cause: error });
+  };
+}

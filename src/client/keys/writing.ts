@@ -1,0 +1,216 @@
+/** Sends writes, each of which takes effect once even if it is retried. */
+
+import type { Api } from "../transport/api.ts";
+import {
+  checkArguments,
+  checked,
+  conditionOptions,
+  invalid,
+  warnOfMissingBound,
+  warnOfMissingRevision,
+  writeOptions,
+} from "../base/arguments.ts";
+import { fieldsOf } from "../base/bytes.ts";
+import { RaftError, sentenceOf } from "../base/errors.ts";
+import { type CallOptions, jsonWith, lineError } from "../transport/http.ts";
+import {
+  isObject,
+  type JsonObject,
+  jsonText,
+  resultOf,
+  serializable,
+  toApi,
+  type TxnJson,
+  txnResultOf,
+} from "../base/json.ts";
+import type { Transports } from "../transport/pipeline.ts";
+import type {
+  Bytes,
+  ClientEntry,
+  Compare,
+  Conditions,
+  IncrementOptions,
+  Operation,
+  OperationResult,
+  Txn,
+  TxnResult,
+  WriteOptions,
+} from "../base/types.ts";
+
+/** The result of one operation of a batch, or its error. */
+export type BatchResult = (OperationResult<ClientEntry> & { readonly revision: number }) | RaftError;
+
+/** `then` and `else` are the names of the HTTP API. */
+const txnFields = ["if", "success", "failure", "then", "else"];
+
+export async function transact(
+  api: Api,
+  txn: Txn,
+  options: WriteOptions & CallOptions,
+): Promise<TxnResult<ClientEntry>> {
+  const { idempotencyKey } = checked(options, writeOptions);
+  const writes = hasWrites(checked(txn, txnFields, true));
+  // The request may wait for earlier calls, while the caller uses its arrays and buffers again.
+  const wanted = { method: "POST", path: "/txn", body: jsonText(toApi(txn)), writes } as const;
+  const request = async (left: CallOptions): Promise<TxnResult<ClientEntry>> => {
+    const decode = (text: string): TxnResult<ClientEntry> => {
+      const json = jsonWith<TxnJson & { readonly revision: number }>(text, "succeeded", "revision");
+      return { ...txnResultOf(json), revision: json.revision };
+    };
+    return await (writes ? api.writeNow(wanted, left, decode) : api.call(wanted, left, decode));
+  };
+  const line = api.pipeline === null || idempotencyKey !== undefined ? undefined : lineOf(api, txn, writes);
+  return await api.inOrder({ writes, line, request }, options);
+}
+
+/** The transaction as a command of a stream. A single operation is the shortest one. */
+function lineOf(api: Api, txn: Txn, writes: boolean): Transports<TxnResult<ClientEntry>>["line"] {
+  const { success = [], ...others } = fieldsOf(txn);
+  const isPlain = Object.values<readonly unknown[] | undefined>(others).every((list = []) => list.length === 0);
+  const [single] = isPlain && success.length === 1 ? success : [];
+  const decode = (reply: JsonObject): TxnResult<ClientEntry> => {
+    api.needsBookmark ||= writes;
+    const revision = Number(reply["revision"]);
+    if (single !== undefined) return { succeeded: true, results: [resultOf(reply)], revision };
+    return { ...txnResultOf(reply["txn"] as TxnJson), revision };
+  };
+  return { operation: toApi(single ?? { txn }), decode };
+}
+
+/** Writes one key, if the conditions hold. */
+export async function change<Result>(
+  api: Api,
+  kind: "put" | "delete" | "increment",
+  key: Bytes,
+  content: object,
+  options: WriteOptions & Conditions & CallOptions,
+): Promise<Result> {
+  const given = checked(options);
+  const { ifRevision, ifAbsent, ifPresent, idempotencyKey, signal, timeoutMs, ...rest } = given;
+  warnOfMissingRevision(given);
+  // Without a key, an option such as `prefix` would select the keys.
+  checkArguments({ key });
+  const twice = Object.keys(rest).find((name) => name === "key" || name in content);
+  if (twice !== undefined) throw invalid(`\`${twice}\` is an argument, not an option.`);
+  const compares = comparesOf(key, { ifRevision, ifAbsent, ifPresent });
+  const operation = { [kind]: { ...rest, ...content, key } } as unknown as Operation;
+  // Shows the key's revision if a condition does not hold.
+  const failure: Operation[] = compares.length === 0 ? [] : [{ get: { key, keysOnly: true } }];
+  const txn = { if: compares, success: [operation], failure };
+  const written = transact(api, txn, { idempotencyKey, signal, timeoutMs } as CallOptions).catch(withoutPath);
+  const { succeeded, results, revision } = await written;
+  if (!succeeded) throw preconditionFailed(results[0]);
+  const { kind: _, ...result } = results[0] as OperationResult<ClientEntry>;
+  return serializable({ revision, ...result }) as Result;
+}
+
+/** Adds the step and the bound to the refusal of an increment. They are text, as a sum is in JSON. */
+export function withBound(error: unknown, by: number | bigint, options: IncrementOptions): unknown {
+  if (!(error instanceof RaftError) || !/^number_(?:above|below)/.test(error.code)) return error;
+  const bound = error.code === "number_above_max" ? "max" : "min";
+  Object.assign(error.facts, { by: String(by), [bound]: options[bound]?.toString() });
+  return error;
+}
+
+/** The fields of an operation that are not options of its method. */
+const positionalFields = /^(?:key|keyEncoding|value|encoding|by|prefix|start|end|all)$/;
+
+/** The caller wrote no transaction, so the error must not name a path within one. */
+export function withoutPath(error: unknown): never {
+  if (!(error instanceof RaftError) || error.code !== "invalid_body") throw error;
+  const sentence = sentenceOf(error)
+    .replace(/^success\[0\]\.\w+ has an unknown field (.*): use (.*)\./, (_, name: string, fields: string) => {
+      const options = fields.split(/, | or /).filter((field) => !positionalFields.test(field));
+      return `Unknown option \`${name}\`. Use ${[...options, ...conditionOptions, ...writeOptions].join(", ")}.`;
+    })
+    .replace(/^success\[\d+\]\.\w+\.(\w+)/, "`$1`")
+    .replace(/^success\[0\]\./, "")
+    .replace(/^if\[0\]\.to/, "`ifRevision`");
+  throw new RaftError(error.code, sentence, error);
+}
+
+export async function batch(
+  api: Api,
+  operations: readonly Operation[],
+  options: WriteOptions & CallOptions,
+): Promise<BatchResult[]> {
+  const { idempotencyKey } = checked(options, writeOptions);
+  checkArguments({ operations });
+  for (const operation of operations) checkOperation(operation);
+  if (operations.length === 0) return [];
+  if (api.pipeline?.isStreaming === true && idempotencyKey === undefined) {
+    return await Promise.all(operations.map((operation) => streamOne(api, operation, options)));
+  }
+  return await sendBatch(api, operations, options);
+}
+
+/** @param firstSentMs when an earlier request with the same idempotency key was sent, if it may have taken effect */
+export async function sendBatch(
+  api: Api,
+  operations: readonly Operation[],
+  options: WriteOptions & CallOptions,
+  firstSentMs?: number,
+): Promise<BatchResult[]> {
+  const sent = operations.map((operation) => jsonText(toApi(operation)));
+  const headers = firstSentMs === undefined ? {} : { "x-raft-retry-ms": `${Math.max(0, Date.now() - firstSentMs)}` };
+  return await api.write(
+    { method: "POST", path: "/batch", body: sent.join("\n"), headers },
+    options,
+    (text, isRepeated) => {
+      const lines = text.trimEnd().split("\n");
+      if (lines.length !== sent.length) throw new TypeError("unknown result");
+      return lines.map((line) => batchResultOf(line, isRepeated || firstSentMs !== undefined));
+    },
+  );
+}
+
+async function streamOne(api: Api, operation: Operation, options: CallOptions): Promise<BatchResult> {
+  try {
+    const { results, revision } = await transact(api, { success: [operation] }, options);
+    return serializable({ ...(results[0] as OperationResult<ClientEntry>), revision });
+  } catch (error) {
+    if (error instanceof RaftError) return error;
+    throw error;
+  }
+}
+
+function batchResultOf(line: string, isRepeated: boolean): BatchResult {
+  const json = JSON.parse(line) as JsonObject;
+  if (isObject(json["error"])) return lineError(json["error"] as JsonObject, isRepeated);
+  return serializable({ ...resultOf(json), revision: Number(json["revision"]) });
+}
+
+export function comparesOf(
+  key: Bytes,
+  { ifRevision, ifAbsent, ifPresent }: { readonly [Name in keyof Conditions]?: Conditions[Name] | null | undefined },
+): Compare[] {
+  const conditions: Compare[] = [];
+  // A missing key has revision 0.
+  if (ifRevision !== undefined) conditions.push({ key, target: "modRevision", to: ifRevision ?? 0 });
+  if (ifPresent === true) conditions.push({ key, exists: true });
+  if (ifAbsent === true) conditions.push({ key, exists: false });
+  if (conditions.length <= 1) return conditions;
+  throw new RaftError("invalid_header", "Use only one of ifRevision, ifAbsent and ifPresent.");
+}
+
+function preconditionFailed(result: OperationResult<ClientEntry> | undefined): RaftError {
+  const [entry] = result?.kind === "get" ? result.entries : [];
+  const sentence = entry === undefined ? "There is no such key." : `The key's revision is ${entry.modRevision}.`;
+  return new RaftError("precondition_failed", sentence, { facts: { mod_revision: entry?.modRevision ?? null } });
+}
+
+/** Whether the transaction has a write, on either path. One that only reads needs no idempotency key. */
+function hasWrites(txn: Txn): boolean {
+  const operations = Object.entries(txn).flatMap(([name, list = []]) =>
+    name === "if" ? [] : (list as readonly Operation[]),
+  );
+  for (const operation of operations) checkOperation(operation);
+  return operations.some((one) => ("txn" in one ? hasWrites(checked(one.txn, txnFields, true)) : !("get" in one)));
+}
+
+function checkOperation(operation: unknown): void {
+  if (!isObject(operation)) throw invalid("An operation must be an object: {put:{key,value}}.");
+  const { start, end } = { start: "", end: "", ...fieldsOf((operation as { readonly delete: object }).delete) };
+  if ([start, end].includes(undefined as never)) warnOfMissingBound({ start, end });
+  else if ([start, end].some(Boolean)) checkArguments({ start, end });
+}

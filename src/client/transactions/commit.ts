@@ -1,0 +1,92 @@
+/** Sends the commits of transactions and updates until their outcome is known. */
+
+import type { Api } from "../transport/api.ts";
+import { endedError, isTransient, RaftError, withEarlier } from "../base/errors.ts";
+import { type CallOptions, withAmbiguity } from "../transport/http.ts";
+import { backoffMs, Limit, pause, timeoutOf } from "../base/limit.ts";
+import { outlive } from "../base/outlive.ts";
+import type { Txn } from "../base/types.ts";
+import { type BatchResult, sendBatch } from "../keys/writing.ts";
+
+const defaultTimeoutMs = 60_000;
+/** A request with less time than its round trip would report a healthy store as unavailable. The signal ends it instead. */
+const minRequestMs = 2000;
+
+/** The options of all requests of one call. The signal is aborted when its time is over, or the caller ends it. */
+export interface Call {
+  readonly signal: AbortSignal;
+  /** The time that the call has left. */
+  readonly timeoutMs: number;
+}
+
+/** Runs a call of several requests within its `timeoutMs`. In a Worker it goes on if the visitor leaves. */
+export async function inCall<Result>(options: CallOptions, run: (call: Call) => Promise<Result>): Promise<Result> {
+  const timeoutMs = timeoutOf(options, defaultTimeoutMs);
+  const [end, endMs] = [new Limit(options.signal, timeoutMs), Date.now() + timeoutMs];
+  const call = {
+    signal: end.signal,
+    get timeoutMs() {
+      return Math.max(minRequestMs, endMs - Date.now());
+    },
+  };
+  try {
+    return await outlive(run(call));
+  } catch (error) {
+    // The requests know only the signal, and so take the end of the time for an abort.
+    const isEnded = error instanceof RaftError && end.isOver;
+    const isVague =
+      isEnded && (error.code === "aborted" || (error.code === "timeout" && options.signal?.aborted === true));
+    throw isVague ? withEarlier(endedError(options.signal, error.ambiguous), error.facts["earlier"]) : error;
+  } finally {
+    end.release();
+  }
+}
+
+/**
+ * Transactions that go to the store together, each with a revision of its own.
+ *
+ * Even a single one is a line of a batch, because the store remembers a line whose compares have failed, and does not remember
+ * such a request of `/txn`. The compares may hold again later, when a turn has ended or a key has been deleted. A delayed copy
+ * of the request would then take effect beside the commit of the next run.
+ */
+export class Commit {
+  readonly #lines: readonly Txn[];
+  readonly #idempotencyKey: string;
+  readonly #startMs = Date.now();
+  /** The number of attempts that may have taken effect. */
+  #doubts = 0;
+  /** Why the store has not served the last attempt. */
+  #failure: string | undefined;
+
+  constructor(api: Api, lines: readonly Txn[]) {
+    this.#lines = lines;
+    this.#idempotencyKey = api.nextKey();
+  }
+
+  /** A client with the same rights may send it again, and gets the first results. */
+  async send(api: Api, call: Call): Promise<BatchResult[]> {
+    const operations = this.#lines.map((txn) => ({ txn }));
+    for (let attempt = 1; ; attempt += 1) {
+      const sinceMs = this.#doubts > 0 ? this.#startMs : undefined;
+      this.#doubts += 1;
+      const options = { ...call, idempotencyKey: this.#idempotencyKey };
+      const results = await sendBatch(api, operations, options, sinceMs).catch((error: unknown) => {
+        if (!(error instanceof RaftError)) throw error;
+        throw withAmbiguity(call.signal.aborted ? withEarlier(error, this.#failure) : error, sinceMs !== undefined);
+      });
+      const delayMs = backoffMs(attempt - 1, 50, 2000);
+      const open = results.find((result) => result instanceof RaftError && isTransient(result));
+      if (!(open instanceof RaftError)) return results;
+      if (results.every((result) => result instanceof RaftError && !result.ambiguous)) this.#doubts -= 1;
+      if (attempt >= api.server.attempts || delayMs >= call.timeoutMs) {
+        throw withAmbiguity(open, this.#doubts > 0);
+      }
+      this.#failure = open.message;
+      await pause(delayMs, call.signal);
+    }
+  }
+}
+
+export function hasSucceeded(result: BatchResult | undefined): boolean {
+  return result !== undefined && "succeeded" in result && result.succeeded;
+}

@@ -1,0 +1,92 @@
+/** The writes of a transaction or update before its commit, with the entries that its own reads see. */
+
+import { checked, invalid } from "../base/arguments.ts";
+import { bytesOf, textOf, toBase64 } from "../base/bytes.ts";
+import { RaftError } from "../base/errors.ts";
+import { entryOf, strictJsonText } from "../base/json.ts";
+import type { Bytes, ClientEntry, IncrementLimits, Lifetime, Operation, PutOptions } from "../base/types.ts";
+
+export type TransactionPutOptions = Lifetime & Pick<PutOptions, "contentType" | "metadata">;
+
+/** A put, or a deletion. */
+export interface Draft {
+  readonly operation: Operation;
+  readonly entry: ClientEntry | null;
+}
+
+/** An increment. Its entry depends on the stored one. */
+export interface Addition {
+  readonly operation: {
+    readonly increment: {
+      readonly key: Uint8Array;
+      readonly by: bigint;
+      readonly min?: bigint;
+      readonly max?: bigint;
+      readonly ttlMs?: number;
+    };
+  };
+}
+
+export function valueText(key: Uint8Array, value: unknown): string {
+  return strictJsonText(value, `The value of ${JSON.stringify(textOf(key))}`);
+}
+
+export function draftOf(key: Uint8Array, content: Bytes, options: TransactionPutOptions): Draft {
+  const value = bytesOf(content);
+  if (value === undefined) throw invalid("A value must be text or bytes. Use putJson for others.");
+  strictJsonText(options.metadata ?? null, "The metadata");
+  const stored = { key: toBase64(key), key_encoding: "base64", value_bytes: value.length, mod_revision: 0 };
+  const entry = Object.assign(entryOf({ ...options, ...stored, content_type: options.contentType }), {
+    value: value.slice(),
+  });
+  return { operation: { put: { ...options, key, value: typeof content === "string" ? content : value } }, entry };
+}
+
+export function additionOf(key: Uint8Array, by: number | bigint, given: IncrementLimits): Addition {
+  const { min, max, ...lifetime } = checked(given, ["min", "max", "ttlMs"], true);
+  const bounds = {
+    ...(min !== undefined && { min: integer("min", min) }),
+    ...(max !== undefined && { max: integer("max", max) }),
+  };
+  return { operation: { increment: { ...lifetime, ...bounds, key, by: integer("by", by) } } };
+}
+
+function integer(field: string, value: number | bigint): bigint {
+  if (typeof value === "number" ? Number.isSafeInteger(value) : /^-?\d+$/.test(String(value))) return BigInt(value);
+  throw new RaftError("invalid_parameter", `\`${field}\` of an increment must be an integer, but is ${value}.`, {
+    facts: { field },
+  });
+}
+
+/** A commit can write a key only once, so an increment becomes part of the earlier write of its key. */
+export function joined(earlier: Draft | Addition | undefined, addition: Addition): Draft | Addition {
+  if (earlier === undefined) return addition;
+  if ("entry" in earlier) {
+    return withSum(earlier.entry, addition, "put" in earlier.operation ? earlier.operation.put : undefined);
+  }
+  const [first, second] = [earlier.operation.increment, addition.operation.increment];
+  const increment = { ...second, ...first, by: first.by + second.by };
+  // The bounds of the first sum move with the second step, and the stricter ones hold.
+  for (const [name, sign] of [
+    ["min", 1n],
+    ["max", -1n],
+  ] as const) {
+    if (first[name] === undefined) continue;
+    const moved = first[name] + second.by;
+    increment[name] = second[name] !== undefined && sign * second[name] > sign * moved ? second[name] : moved;
+  }
+  return { operation: { increment } };
+}
+
+/** Adds as the store does. Returns the put of the sum. */
+export function withSum(entry: ClientEntry | null, { operation }: Addition, options?: TransactionPutOptions): Draft {
+  const { key, by, min, max, ...lifetime } = operation.increment;
+  const digits = entry?.text() ?? "0";
+  if (!/^-?\d{1,19}$/.test(digits)) throw new RaftError("not_a_number", "The value is not an integer.");
+  const sum = BigInt(digits) + by;
+  if (sum !== BigInt.asIntN(64, sum)) throw new RaftError("number_overflow", "The sum does not fit into 64 bits.");
+  if (sum < (min ?? sum)) throw new RaftError("number_below_min", "The sum would be below `min`.");
+  if (sum > (max ?? sum)) throw new RaftError("number_above_max", "The sum would be above `max`.");
+  const kept = entry === null ? lifetime : { contentType: entry.contentType, metadata: entry.metadata };
+  return draftOf(key, String(sum), options ?? kept);
+}

@@ -1,0 +1,131 @@
+/** Runs a transaction until it commits without a conflict. */
+
+import type { Api } from "../transport/api.ts";
+import { callOptions, checkArguments, checked } from "../base/arguments.ts";
+import { type Call, hasSucceeded, inCall } from "./commit.ts";
+import { endedError, RaftError } from "../base/errors.ts";
+import type { KeyId } from "../base/key-id.ts";
+import { Receipt, type ReceiptOptions, receiptOptions } from "./receipt.ts";
+import { maxOperations, type Transaction, TransactionRun } from "./transaction.ts";
+import { conflictTimeout, Turns } from "./turns.ts";
+import type { Compare, Operation, Txn } from "../base/types.ts";
+
+export interface TransactionOptions extends ReceiptOptions {
+  /** Ends the call. If the commit was already sent, the error is `ambiguous`. */
+  readonly signal?: AbortSignal | undefined;
+  /** How long the call may take, with all its retries, or `Infinity`. Default 60,000. */
+  readonly timeoutMs?: number | undefined;
+}
+
+type Work = (tx: Transaction) => unknown;
+
+interface Context {
+  readonly api: Api;
+  readonly call: Call;
+  readonly turns: Turns;
+  readonly receipt: Receipt | undefined;
+}
+
+/** A nested transaction may use the operations that the outer one leaves. */
+const chunkLength = maxOperations / 2;
+/** Their chunks and those of the turns and the writes fit into one outer transaction. */
+const maxCompares = 3000;
+const maxGuards = 2 * maxOperations;
+
+export async function transaction<Result>(
+  api: Api,
+  work: (tx: Transaction) => Result | Promise<Result>,
+  given: TransactionOptions,
+): Promise<Result> {
+  checkArguments({ work });
+  const options = checked(given, [...callOptions, ...receiptOptions], true);
+  const receipt = Receipt.of(options);
+  return (await inCall(options, (call) =>
+    untilCommitted({ api, call, receipt, turns: new Turns(api, call) }, work),
+  )) as Result;
+}
+
+async function untilCommitted(context: Context, work: Work): Promise<unknown> {
+  const { api, call, turns, receipt } = context;
+  const contested = new Set<KeyId>();
+  let run = new TransactionRun(api, call);
+  let previous = run;
+  try {
+    while (!call.signal.aborted) {
+      const outcome = (await receipt?.find(api, call)) ?? (await attempt(context, run, work));
+      if (outcome !== undefined) return outcome.result;
+      turns.release();
+      for (const id of run.contestedSince(previous)) contested.add(id);
+      const reads = await turns.afterLoss([...contested].toReversed(), run.smallReads());
+      [previous, run] = [run, new TransactionRun(api, call, reads)];
+    }
+    throw endedError(undefined, false);
+  } catch (error) {
+    const isLate = error instanceof RaftError && !error.ambiguous && ["aborted", "timeout"].includes(error.code);
+    throw isLate && call.signal.aborted && turns.losses > 0 ? conflictTimeout() : error;
+  } finally {
+    turns.release();
+  }
+}
+
+/** Runs the work, and commits its writes. Undefined after a conflict. */
+async function attempt(
+  context: Context,
+  run: TransactionRun,
+  work: Work,
+): Promise<{ readonly result?: unknown } | undefined> {
+  const { api, call, receipt } = context;
+  let result: unknown;
+  try {
+    result = await run.perform(work);
+  } catch (error) {
+    if (error instanceof RaftError && error.code === "compacted") return undefined;
+    // A concurrent call with the same key may have committed since the lookup, and the work may have failed on its writes.
+    const first = await receipt?.find(api, call).catch(() => undefined);
+    if (first === undefined) throw error;
+    return first;
+  }
+  const record = receipt?.record(result);
+  const isDone = (run.writes.size === 0 && record === undefined) || (await commit(context, run, record?.value));
+  return isDone ? (record ?? { result }) : undefined;
+}
+
+/**
+ * Returns false after a conflict.
+ *
+ * @param recorded the value of the receipt
+ */
+async function commit(context: Context, run: TransactionRun, recorded = ""): Promise<boolean> {
+  const { api, call, turns, receipt } = context;
+  const writes = [...[...run.writes.values()].map(({ operation }) => operation), ...(receipt?.writes(recorded) ?? [])];
+  if (run.compares.size > maxCompares) {
+    throw new RaftError(
+      "too_many_operations",
+      `A transaction that writes can read at most ${maxCompares} keys and ranges.`,
+    );
+  }
+  // The turn of a range has the name of its first key. It holds back the transactions that list the same range.
+  const guards = turns.guards([...run.writes.keys(), ...run.listed.keys()].slice(0, maxGuards));
+  const compares = [...run.compares.values(), ...guards, ...(receipt?.isAbsent ?? [])];
+  const [outcome] = await turns.commit([txnOf(compares, writes)]).send(api, call);
+  if (!(outcome instanceof RaftError)) return hasSucceeded(outcome);
+  if (outcome.code === "future_revision") return false;
+  if (outcome.code !== "forbidden" || outcome.ambiguous) throw outcome;
+  if (turns.areAllowed) turns.areAllowed = false;
+  else if (receipt?.share() !== true) throw outcome;
+  return await commit(context, run, recorded);
+}
+
+function txnOf(compares: readonly Compare[], writes: readonly Operation[]): Txn {
+  if (Math.max(compares.length, writes.length) < maxOperations) return { if: compares, success: writes };
+  // More compares fit only side by side. A chunk that fails reads a future revision, so the store refuses the whole commit.
+  const key = compares[0]?.key ?? compares[0]?.start ?? "";
+  const failure: Operation[] = [{ get: { key, revision: Number.MAX_SAFE_INTEGER } }];
+  const guards = chunksOf(compares).map((chunk) => ({ txn: { if: chunk, failure } }));
+  return { success: [...guards, ...chunksOf(writes).map((success) => ({ txn: { success } }))] };
+}
+
+function chunksOf<Item>(items: readonly Item[]): Item[][] {
+  const length = Math.ceil(items.length / chunkLength);
+  return Array.from({ length }, (_, at) => items.slice(at * chunkLength, (at + 1) * chunkLength));
+}

@@ -1,0 +1,142 @@
+/** The stored result of a transaction or update with an idempotency key. */
+
+import type { Api } from "../transport/api.ts";
+import { checkCounts, invalid } from "../base/arguments.ts";
+import { utf8 } from "../base/bytes.ts";
+import type { Call } from "./commit.ts";
+import { RaftError } from "../base/errors.ts";
+import { type CallOptions, jsonWith } from "../transport/http.ts";
+import { entryOf, strictJsonText, toApi } from "../base/json.ts";
+import { companionOf, idOf, type KeyId } from "../base/key-id.ts";
+import type { ClientEntry, Compare, Operation } from "../base/types.ts";
+
+export interface ReceiptOptions {
+  /** The call takes effect once. All calls with this key return the first result, as parsed JSON. */
+  readonly idempotencyKey?: string | undefined;
+  /** How long the result is kept for repetitions, or `Infinity`. Default: a day. */
+  readonly idempotencyTtlMs?: number | undefined;
+}
+
+export const receiptOptions = ["idempotencyKey", "idempotencyTtlMs"];
+
+interface FoundJson {
+  readonly items: readonly unknown[];
+  readonly receipt?: { readonly content_type: string; readonly item: unknown };
+}
+
+const dayMs = 86_400_000;
+const maxKeyLength = 256;
+const maxResultBytes = 1024 * 1024;
+
+/**
+ * A key that the commit writes with its other keys. The store's own idempotency keys can't serve here: they recognize the same
+ * request, but a second run reads other values and so sends another one.
+ */
+export class Receipt {
+  readonly #ttlMs: number;
+  readonly #name: string;
+  /** The shared key, which follows from the names alone. */
+  #key: Uint8Array;
+  /** Its entry at the last lookup. */
+  #shared: ClientEntry | null = null;
+  /** How the server wants the result to be stored, if it has said so. */
+  #own: { readonly key: Uint8Array; readonly contentType: string } | undefined;
+
+  /**
+   * Undefined without an idempotency key.
+   *
+   * @param updated the key of an update. Updates of different keys may have the same idempotency key
+   */
+  static of({ idempotencyKey, idempotencyTtlMs }: ReceiptOptions, updated?: KeyId): Receipt | undefined {
+    if (idempotencyKey === undefined) return undefined;
+    // oxlint-disable-next-line typescript/no-unnecessary-type-conversion -- The id of a message may be a number.
+    return new Receipt(String(idempotencyKey).trim(), idempotencyTtlMs ?? dayMs, updated);
+  }
+
+  private constructor(name: string, ttlMs: number, updated: KeyId | undefined) {
+    if (name === "" || name.length > maxKeyLength) {
+      throw invalid(`\`idempotencyKey\` must have 1 to ${maxKeyLength} characters.`);
+    }
+    if (ttlMs !== Infinity) checkCounts({ idempotencyTtlMs: ttlMs });
+    this.#name = name;
+    this.#ttlMs = ttlMs;
+    this.#key = updated === undefined ? companionOf(idOf(name), "result") : companionOf(updated, `updates/${name}`);
+  }
+
+  /** They hold for as long as `find` would find nothing. */
+  get isAbsent(): Compare[] {
+    const shared: Compare = { key: this.#key, target: "modRevision", to: this.#shared?.modRevision ?? 0 };
+    return this.#isApart ? [shared, { key: this.#own?.key ?? "", exists: false }] : [shared];
+  }
+
+  get lookup(): Operation {
+    return { get: { key: this.#key } };
+  }
+
+  get #isApart(): boolean {
+    return this.#own !== undefined && idOf(this.#own.key) !== idOf(this.#key);
+  }
+
+  /** Whether the shared key has no result of another caller. */
+  get #isSharedFree(): boolean {
+    return (this.#shared?.valueBytes ?? 0) === 0;
+  }
+
+  /** Undefined if no call with this key has committed. */
+  async find(api: Api, call: Call): Promise<{ readonly result?: unknown } | undefined> {
+    const entry = await this.#ask(api, call).catch((error: unknown) => {
+      // A token with prefixes may use only the names within them. The refusal has the first prefix.
+      const prefix = error instanceof RaftError ? error.facts["name_prefix"] : undefined;
+      if (typeof prefix !== "string") throw error;
+      this.#key = companionOf(idOf(prefix), `results/${this.#name}`);
+      return this.#ask(api, call);
+    });
+    if (entry?.valueBytes !== 0) return entry?.json();
+    throw new RaftError(
+      "result_forgotten",
+      "The transaction has committed, but a server before 0.6.0 can't read its result.",
+    );
+  }
+
+  /**
+   * Moves the receipt to the shared key after a commit was forbidden, because a server of 0.5.0 may have received it during a deploy.
+   * Returns false if that changes nothing.
+   */
+  share(): boolean {
+    if (!this.#isApart || !this.#isSharedFree) return false;
+    this.#own = undefined;
+    return true;
+  }
+
+  /** Returns the caller's receipt. The server knows the caller's rights, so it decides which one that is. */
+  async #ask(api: Api, call: Call): Promise<ClientEntry | null> {
+    const body = JSON.stringify({ keys: [toApi({ key: this.#key })] });
+    const wanted = { method: "POST", path: "/get", body, writes: false } as const;
+    const request = (left: CallOptions) => api.call(wanted, left, (text) => jsonWith<FoundJson>(text, "items"));
+    const {
+      items: [shared = null],
+      receipt,
+    } = await api.inOrder({ writes: false, line: null, request }, call);
+    this.#shared = shared === null ? null : entryOf(shared);
+    this.#own = receipt && { key: entryOf(receipt).keyBytes, contentType: receipt.content_type };
+    if (receipt === undefined) return this.#shared;
+    return receipt.item === null ? null : entryOf(receipt.item);
+  }
+
+  /** Returns the result as repetitions will get it, and the text to store. */
+  record(given: unknown): { readonly value: string; readonly result: unknown } {
+    const value = given === undefined ? "{}" : `{"result":${strictJsonText(given, "The result")}}`;
+    if (utf8(value).length > maxResultBytes) {
+      throw new RaftError("too_large", "With an idempotencyKey, the result must be JSON of less than 1 MiB.");
+    }
+    return { value, result: (JSON.parse(value) as { readonly result?: unknown }).result };
+  }
+
+  /** Clients and servers of 0.5.0 know only the shared key. An empty value there stops them from running the work again. */
+  writes(value: string): Operation[] {
+    const lifetime = this.#ttlMs === Infinity ? {} : { ttlMs: this.#ttlMs };
+    const put = { key: this.#key, contentType: "application/json", ...this.#own, value, ...lifetime };
+    const isMarked = this.#isApart && this.#isSharedFree;
+    return isMarked ? [{ put }, { put: { key: this.#key, value: "", ...lifetime } }] : [{ put }];
+  }
+}

@@ -1,0 +1,317 @@
+/** One run of a transaction: it reads one revision, buffers its writes, and records what must not change. */
+
+import type { Api } from "../transport/api.ts";
+import { checkCounts, checked, invalid, warn } from "../base/arguments.ts";
+import { toHex } from "../base/bytes.ts";
+import {
+  type Addition,
+  additionOf,
+  type Draft,
+  draftOf,
+  joined,
+  type TransactionPutOptions,
+  valueText,
+  withSum,
+} from "./drafts.ts";
+import { RaftError } from "../base/errors.ts";
+import type { CallOptions } from "../transport/http.ts";
+import { idOf, type KeyId, keyOf } from "../base/key-id.ts";
+import { list, readKeys, type Reads } from "../keys/reading.ts";
+import type { Bytes, Compare, ClientEntry, IncrementLimits, Json, ListOptions } from "../base/types.ts";
+
+export type TransactionListOptions = Pick<ListOptions, "prefix" | "start" | "end" | "reverse"> & {
+  /** The most entries to return. Default: all. */
+  readonly limit?: number;
+};
+
+/** Reads see one revision of the store, and the transaction's own writes. Those have 0 as their revisions. */
+export interface Transaction {
+  /** Null if the key does not exist. */
+  get(key: Bytes): Promise<ClientEntry | null>;
+  getText(key: Bytes): Promise<string | null>;
+  getJson<Value = Json>(key: Bytes): Promise<Value | null>;
+  /** The entries of a range in the order of their keys. Any change of the part that was read is a conflict. */
+  list(options?: TransactionListOptions): Promise<ClientEntry[]>;
+  /** Writes take effect together, after the callback has returned. */
+  put(key: Bytes, value: Bytes, options?: TransactionPutOptions): Promise<void>;
+  putJson(key: Bytes, value: unknown, options?: TransactionPutOptions): Promise<void>;
+  delete(key: Bytes): Promise<void>;
+  /**
+   * Adds `by` to a number at the commit, without a read and so without a conflict. A missing key counts as 0. A sum beyond `min`
+   * or `max` fails the whole transaction. For the sum, read the key afterwards.
+   */
+  increment(key: Bytes, by?: number | bigint, options?: IncrementLimits): Promise<void>;
+}
+
+/** The store's limit for each list of a transaction. */
+export const maxOperations = 128;
+const pageEntries = 1000;
+const putOptions = ["ttlMs", "expiresAt", "lease", "keepLease", "contentType", "metadata"];
+/** The store keeps the result of the entry that takes a turn, so that entry reads only this much. */
+const smallReads = { keys: 64, bytes: 64 * 1024 };
+/** More steps than a chain of async functions takes from one call of `tx` to the next, if it waits for nothing else. */
+const settlingTicks = 64;
+/** A shared read may get these because of its other keys. */
+const refusalsOfOthers = new Set(["answer_too_large", "too_large", "forbidden", "invalid_body"]);
+const notAwaited =
+  "The function of a transaction returned before its work had ended. Await each call of `tx`, and use `for…of` or `Promise.all` instead of `forEach`.";
+
+/** Sorts after every key. */
+const endOfKeys = "g";
+
+export class TransactionRun implements Transaction {
+  /** They all hold for as long as the reads would return the same. */
+  readonly compares = new Map<string, Compare>();
+  readonly writes = new Map<KeyId, Draft | Addition>();
+  /** For the first key of each range that was listed, a text that changes with the range. */
+  readonly listed = new Map<KeyId, string>();
+  readonly #api: Api;
+  readonly #options: CallOptions;
+  readonly #seen = new Map<KeyId, ClientEntry | null>();
+  readonly #given: Reads | undefined;
+  readonly #inFlight = new Set<Promise<unknown>>();
+  /** For each key, the last call of `inOrder` that has not ended. */
+  readonly #lastCalls = new Map<string, Promise<unknown>>();
+  #first: Promise<{ readonly revision: number }> | undefined;
+  /** The keys of the next request. */
+  #gathered: { readonly ids: KeyId[]; readonly reads: Promise<Reads> } | undefined;
+  #phase: "working" | "returned" | "accepted" = "working";
+  /** Fails the run even if the function does not notice. */
+  #failure: unknown;
+
+  /** @param given keys that were read for this run in advance */
+  constructor(api: Api, options: CallOptions, given?: Reads) {
+    this.#api = api;
+    this.#options = options;
+    this.#given = given;
+    this.#first = given && Promise.resolve(given);
+  }
+
+  /** Runs the function. Throws if it leaves work behind, because the writes so far may then be half of what it means. */
+  async perform(work: (tx: Transaction) => unknown): Promise<unknown> {
+    let result: unknown;
+    try {
+      result = await work(this);
+    } finally {
+      this.#phase = "returned";
+    }
+    do {
+      if (this.#inFlight.size > 0 && this.writes.size > 0) this.#failure ??= invalid(notAwaited);
+      await Promise.allSettled(this.#inFlight);
+      for (let tick = 0; tick < settlingTicks; tick += 1) await Promise.resolve();
+    } while (this.#inFlight.size > 0);
+    if (this.#failure !== undefined) throw this.#failure as Error;
+    this.#phase = "accepted";
+    return result;
+  }
+
+  /** The keys that this run both reads and writes, and then the keys and ranges that have changed since an earlier run. */
+  contestedSince(earlier: TransactionRun): KeyId[] {
+    const keys = [...this.#seen].filter(
+      ([id, entry]) => earlier.#seen.has(id) && earlier.#seen.get(id)?.modRevision !== entry?.modRevision,
+    );
+    const ranges = [...this.listed].filter(([id, state]) => earlier.listed.get(id) !== state);
+    return [...[...this.writes].filter(([id]) => this.#seen.has(id)), ...keys, ...ranges].map(([id]) => id);
+  }
+
+  /** The keys that are worth reading in advance for the next run. */
+  smallReads(): KeyId[] {
+    let bytes = 0;
+    const small = [...this.#seen].filter(([, entry]) => (bytes += entry?.valueBytes ?? 0) <= smallReads.bytes);
+    return small.slice(0, smallReads.keys).map(([id]) => id);
+  }
+
+  async get(name: Bytes): Promise<ClientEntry | null> {
+    const id = idOf(name);
+    const own = this.writes.get(id);
+    if (own !== undefined && "entry" in own) return own.entry;
+    let entry = this.#seen.has(id) ? this.#seen.get(id) : this.#given?.entries.get(id);
+    if (entry === undefined) entry = (await this.track(this.#fetch(id))).entries.get(id) ?? null;
+    this.#see(id, entry);
+    return own === undefined ? entry : withSum(entry, own).entry;
+  }
+
+  async getText(key: Bytes): Promise<string | null> {
+    return (await this.get(key))?.text() ?? null;
+  }
+
+  async getJson<Value = Json>(key: Bytes): Promise<Value | null> {
+    return (await this.get(key))?.json<Value>() ?? null;
+  }
+
+  async list(given: TransactionListOptions = {}): Promise<ClientEntry[]> {
+    const {
+      limit = Infinity,
+      reverse = false,
+      ...bounds
+    } = checked(given, ["prefix", "start", "end", "limit", "reverse"], true);
+    if (limit !== Infinity) checkCounts({ limit });
+    const [from, to] = rangeOf(bounds);
+    if (from >= to) return [];
+    const own = [...this.writes].filter(([id]) => id >= from && id < to);
+    // Each of its own writes may hide a stored key.
+    const stored = await this.track(this.#scan(from, to, reverse, limit + own.length));
+    this.listed.set(from, stored.map(({ modRevision }) => modRevision).join());
+    const found = new Map<KeyId, ClientEntry | null>(stored.map((entry) => [toHex(entry.keyBytes), entry]));
+    const entries = await Promise.all(
+      own.map(async ([id, write]) => ("entry" in write ? write.entry : await this.get(keyOf(id)))),
+    );
+    for (const [at, [id]] of own.entries()) found.set(id, entries[at] ?? null);
+    const ids = [...found.keys()].toSorted();
+    return (reverse ? ids.toReversed() : ids).flatMap((id) => found.get(id) ?? []).slice(0, limit);
+  }
+
+  put(name: Bytes, content: Bytes, options: TransactionPutOptions = {}): Promise<void> {
+    return this.write(name, (key) => draftOf(key, content, checked(options, putOptions, true)));
+  }
+
+  putJson(name: Bytes, value: unknown, options: TransactionPutOptions = {}): Promise<void> {
+    return this.write(name, (key) =>
+      draftOf(key, valueText(key, value), { contentType: "application/json", ...checked(options, putOptions, true) }),
+    );
+  }
+
+  delete(name: Bytes): Promise<void> {
+    return this.write(name, (key) => ({ operation: { delete: { key } }, entry: null }));
+  }
+
+  increment(name: Bytes, by: number | bigint = 1, options: IncrementLimits = {}): Promise<void> {
+    return this.write(name, (key) => joined(this.writes.get(idOf(key)), additionOf(key, by, options)));
+  }
+
+  /**
+   * Runs a write of a collection, which waits for its schema before it writes. It runs after the earlier writes of its key, and the
+   * transaction can't commit without it.
+   */
+  async inOrder<Result>(key: string, call: () => Promise<Result>): Promise<Result> {
+    const done = this.#lastCalls.get(key)?.then(call, call) ?? call();
+    this.#lastCalls.set(key, done);
+    try {
+      return await this.track(done);
+    } catch (error) {
+      if (error instanceof RaftError && error.code === "invalid_value") this.#failure ??= error;
+      throw error;
+    } finally {
+      if (this.#lastCalls.get(key) === done) this.#lastCalls.delete(key);
+    }
+  }
+
+  /** Throws at once, so that an invalid write fails the transaction even if it is not awaited. */
+  write(name: Bytes, make: (key: Uint8Array) => Draft | Addition): Promise<void> {
+    if (this.#phase === "accepted") {
+      // A Worker may not report the rejection of a promise that nothing awaits.
+      warn(notAwaited);
+      throw invalid(`The transaction has ended. ${notAwaited}`);
+    }
+    if (this.#phase === "returned") {
+      // The call fails. An error here would be unhandled as well, which ends a Node process.
+      this.#failure ??= invalid(notAwaited);
+      return Promise.resolve();
+    }
+    const id = idOf(name);
+    if (this.writes.size >= maxOperations && !this.writes.has(id)) {
+      throw new RaftError("too_many_operations", `A transaction can write at most ${maxOperations} keys.`);
+    }
+    try {
+      this.writes.set(id, make(keyOf(id)));
+    } catch (error) {
+      // An async helper that is not awaited, or `Promise.allSettled`, would hide a NaN, and the other writes would commit.
+      if (error instanceof RaftError && "field" in error.facts) this.#failure ??= error;
+      throw error;
+    }
+    return Promise.resolve();
+  }
+
+  /** If the function returns before this work has ended, the run notices. */
+  async track<Result>(read: Promise<Result>): Promise<Result> {
+    this.#inFlight.add(read);
+    try {
+      return await read;
+    } finally {
+      this.#inFlight.delete(read);
+    }
+  }
+
+  /** Reads that begin together share a request. */
+  async #fetch(id: KeyId): Promise<Reads> {
+    const read = (ids: readonly KeyId[]) => this.#read((at) => readKeys(this.#api, ids, this.#options, at));
+    if (this.#gathered === undefined || this.#gathered.ids.length === maxOperations) {
+      const ids: KeyId[] = [];
+      const reads = Promise.resolve().then(() => {
+        this.#gathered = undefined;
+        return read(ids);
+      });
+      this.#gathered = { ids, reads };
+    }
+    const { ids, reads } = this.#gathered;
+    ids.push(id);
+    try {
+      return await reads;
+    } catch (error) {
+      if (ids.length === 1 || !(error instanceof RaftError) || !refusalsOfOthers.has(error.code)) throw error;
+      return await read([id]);
+    }
+  }
+
+  /** The first read that succeeds selects the revision of all others. */
+  async #read<Result extends { readonly revision: number }>(
+    read: (at: { readonly revision?: number }) => Promise<Result>,
+  ): Promise<Result> {
+    while (this.#first !== undefined) {
+      const first = this.#first;
+      const revision = (await first.catch(() => undefined))?.revision;
+      if (revision !== undefined) return { ...(await read({ revision })), revision };
+      if (this.#first === first) this.#first = undefined;
+    }
+    return await (this.#first = read({}));
+  }
+
+  #see(id: KeyId, entry: ClientEntry | null): void {
+    this.#seen.set(id, entry);
+    this.compares.set(id, { key: keyOf(id), target: "modRevision", to: entry?.modRevision ?? 0 });
+  }
+
+  /** A compare of the range detects new keys. Only a compare of each key detects its deletion. */
+  async #scan(from: KeyId, to: KeyId, reverse: boolean, limit: number): Promise<ClientEntry[]> {
+    const entries: ClientEntry[] = [];
+    for (let cursor: string | null = null; ;) {
+      const wanted: ListOptions = {
+        ...spanOf(from, to),
+        reverse,
+        cursor,
+        limit: Math.min(pageEntries, limit - entries.length),
+      };
+      const page = await this.#read((at) => list(this.#api, { ...wanted, ...at, ...this.#options }));
+      for (const entry of page.entries) this.#see(toHex(entry.keyBytes), entry);
+      entries.push(...page.entries);
+      ({ cursor } = page);
+      if (cursor !== null && entries.length < limit) continue;
+      // Keys beyond the last one of a full list cannot change it. That key has its own compare.
+      const last = entries.length < limit ? undefined : toHex(entries.at(-1)?.keyBytes ?? []);
+      const [start, end] = reverse ? [last ?? from, to] : [from, last ?? to];
+      if (start < end) {
+        this.compares.set(`${start}-${end}`, {
+          ...spanOf(start, end),
+          target: "modRevision",
+          op: "<",
+          to: page.revision + 1,
+        });
+      }
+      return entries;
+    }
+  }
+}
+
+/** The keys with the prefix that lie between the bounds. The end is exclusive. */
+function rangeOf({ prefix = "", start = "", end = "" }: TransactionListOptions): [from: KeyId, to: KeyId] {
+  const bytes = keyOf(idOf(prefix));
+  const last = bytes.findLastIndex((byte) => byte < 255);
+  const afterPrefix = toHex(bytes.slice(0, last + 1).map((byte, at) => (at === last ? byte + 1 : byte)));
+  const [, from = ""] = [idOf(prefix), idOf(start) || "00"].toSorted();
+  const [to = ""] = [afterPrefix || endOfKeys, idOf(end) || endOfKeys].toSorted();
+  return [from, to];
+}
+
+function spanOf(from: KeyId, to: KeyId): { readonly start: Bytes; readonly end?: Bytes } {
+  return { start: keyOf(from), ...(to !== endOfKeys && { end: keyOf(to) }) };
+}

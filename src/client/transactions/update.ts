@@ -1,0 +1,87 @@
+/** Turns the function of an update into a step from one state of its key to the next. */
+
+import type { Api } from "../transport/api.ts";
+import { callOptions, checkArguments, checked, invalid } from "../base/arguments.ts";
+import { inCall } from "./commit.ts";
+import { idOf, keyOf } from "../base/key-id.ts";
+import type { TransactionOptions } from "./optimistic.ts";
+import { Receipt, receiptOptions } from "./receipt.ts";
+import { draftOf, type TransactionPutOptions, valueText } from "./drafts.ts";
+import type { Bytes, ClientEntry } from "../base/types.ts";
+import { inQueue, type Sharing } from "./update-queue.ts";
+import type { Step } from "./update-round.ts";
+
+/** Return it from the function of `update` to leave the key as it is. */
+export const skip: unique symbol = Symbol.for("durable-raft.skip");
+/** Return it from the function of `update` to delete the key. */
+export const remove: unique symbol = Symbol.for("durable-raft.remove");
+
+/** What the function of `update` may return. Undefined leaves a missing key missing. */
+export type Updated<Value> = Value | typeof skip | typeof remove | undefined;
+
+export type UpdatePutOptions = Pick<TransactionPutOptions, "ttlMs" | "expiresAt" | "lease" | "metadata">;
+
+/** Without these options, the key keeps its TTL or lease, and its metadata. */
+export type UpdateOptions = TransactionOptions & UpdatePutOptions;
+
+export const updatePutOptions = ["ttlMs", "expiresAt", "lease", "metadata"];
+const updateOptions = [...callOptions, ...receiptOptions, ...updatePutOptions];
+
+export async function update(
+  api: Api,
+  sharing: Sharing,
+  key: Bytes,
+  change: (value: never) => unknown,
+  given: UpdateOptions,
+): Promise<unknown> {
+  checkArguments({ work: change });
+  return await updateEntry(api, sharing, key, (entry) => change(entry?.json<never>() as never), given);
+}
+
+/** Like `update`, for a function that parses the entry itself. */
+export async function updateEntry(
+  api: Api,
+  sharing: Sharing,
+  key: Bytes,
+  change: (entry: ClientEntry | null) => unknown,
+  given: UpdateOptions,
+): Promise<unknown> {
+  const { signal, timeoutMs, idempotencyKey, idempotencyTtlMs, ...options } = checked(given, updateOptions, true);
+  const id = idOf(key);
+  const receipt = Receipt.of({ idempotencyKey, idempotencyTtlMs }, id);
+  const step = async (entry: ClientEntry | null): Promise<Step> => {
+    const made = stepTo(await change(entry), keyOf(id), entry, options);
+    if (receipt === undefined) return made;
+    const { value, result } = receipt.record(made.result);
+    return { ...made, writes: [...made.writes, ...receipt.writes(value)], result };
+  };
+  return await inCall({ signal, timeoutMs }, async (call) => {
+    const first = await receipt?.find(api, call);
+    if (first !== undefined) return first.result;
+    try {
+      return await inQueue({ api, call, id, step, receipt }, sharing);
+    } catch (error) {
+      // A concurrent call with the same key may have committed since the lookup, and the function may have failed on its value.
+      const other = await receipt?.find(api, call).catch(() => undefined);
+      if (other === undefined) throw error;
+      return other.result;
+    }
+  });
+}
+
+export function stepTo(value: unknown, key: Uint8Array, entry: ClientEntry | null, options: UpdatePutOptions): Step {
+  if (value === skip || (entry === null && (value === undefined || value === remove))) {
+    return { writes: [], entry, result: entry?.json() };
+  }
+  if (value === remove) return { writes: [{ delete: { key } }], entry: null, result: undefined };
+  if (value === undefined) throw invalid("The function of update must return the new value, `skip` or `remove`.");
+  const keepsLease = entry !== null && (options.ttlMs ?? options.expiresAt ?? options.lease) === undefined;
+  const { metadata = entry?.metadata ?? null } = options;
+  const draft = draftOf(key, valueText(key, value), {
+    ...options,
+    contentType: "application/json",
+    ...(metadata !== null && { metadata }),
+    ...(keepsLease && { keepLease: true }),
+  });
+  return { writes: [draft.operation], entry: draft.entry, result: value };
+}

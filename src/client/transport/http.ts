@@ -1,0 +1,335 @@
+/** Sends requests to the HTTP API, and retries them where that is safe. */
+
+import { invalid } from "../base/arguments.ts";
+import { endedError, errorOf, isTransient, isUnserved, RaftError, sentenceOf, withEarlier } from "../base/errors.ts";
+import { isObject, type JsonObject, parseJson } from "../base/json.ts";
+import { backoffMs, Limit, pause, timeoutOf } from "../base/limit.ts";
+import { fetchWithSameMethod } from "./redirect.ts";
+
+/** Options of every call. */
+export interface CallOptions {
+  /** Ends the call. A write may still take effect: the error is then `ambiguous`. */
+  readonly signal?: AbortSignal | undefined;
+  /** How long the call may take, with all its attempts, or `Infinity`. Default: that of the client. */
+  readonly timeoutMs?: number | undefined;
+}
+
+export type Fetch = (input: string, init: RequestInit) => Promise<Response>;
+
+export type CacheMode = "no-store" | "default" | "force-cache";
+
+export interface Server {
+  readonly url: string;
+  /** A function, so that a client that is printed does not show it. Empty for none. */
+  readonly token: () => string;
+  readonly group: string | undefined;
+  /** Whether the group is a partition, which a request must not create. */
+  readonly isPartition?: boolean;
+  readonly fetch: Fetch;
+  /** Whether the caller gave a `fetch`, which a WebSocket of the runtime would bypass. */
+  readonly hasOwnFetch: boolean;
+  /** Whether the caller gave no address, binding or `fetch`. */
+  readonly isDefault?: boolean;
+  readonly timeoutMs: number;
+  /** Whether the `timeoutMs` in a binding's props replaces that one. */
+  readonly usesBindingTimeout?: boolean;
+  /** The maximum number of attempts of a call. */
+  readonly attempts: number;
+  /** For reads. Missing: `no-store`. */
+  readonly cache?: CacheMode | undefined;
+}
+
+/** Text must be percent-encoded. Parameters that are undefined are not sent. */
+export type Query = Readonly<Record<string, string | number | boolean | undefined>>;
+
+export interface ApiRequest {
+  readonly method: "GET" | "POST" | "DELETE";
+  /** The path within the group, such as `/txn`. */
+  readonly path: string;
+  readonly query?: Query | undefined;
+  readonly headers?: Readonly<Record<string, string>> | undefined;
+  readonly body?: string | Uint8Array | undefined;
+  /** Whether the request changes something. */
+  readonly writes: boolean;
+  /** Whether several attempts have the effect of one. */
+  readonly repeatable: boolean;
+  /** Whether the client's `cache` applies. */
+  readonly isCacheable?: boolean;
+  /** How long the server waits on purpose. */
+  readonly waitMs?: number | undefined;
+}
+
+export interface ApiResponse {
+  readonly text: string;
+  readonly headers: Headers;
+  /** Whether an earlier attempt may have taken effect. */
+  readonly isRepeated: boolean;
+}
+
+/** The address of requests over the binding `Raft`. No request from the internet has this host (RFC 6761). */
+export const bindingUrl = "https://raft-binding.invalid";
+
+/** A client cannot read props. With this header it asks the binding to apply its `timeoutMs`, and to name it in a failure. */
+export const bindingTimeoutHeader = "x-raft-binding-timeout";
+
+const firstPauseMs = 50;
+const maxPauseMs = 2000;
+/** An attempt gets half of the remaining time, so that a retry is still possible, but at least this long. */
+const minAttemptMs = 2000;
+/**
+ * After an error of the server, a retry leaves this share of the call's time, up to `maxReturnMs`, for the trip there and back.
+ * A last attempt whose response can't arrive any more would only make the outcome of a write unknown.
+ */
+const returnShare = 0.03;
+const maxReturnMs = 300;
+
+/** Throws a `RaftError`. */
+export async function request(server: Server, wanted: ApiRequest, options: CallOptions): Promise<ApiResponse> {
+  const { signal } = options;
+  const startMs = Date.now();
+  let endMs = startMs + timeoutOf(options, server.timeoutMs + (wanted.waitMs ?? 0));
+  let ambiguous = false;
+  /** The error of the server that best explains why the call has not succeeded so far. */
+  let known: RaftError | undefined;
+  let returnMs = 0;
+  const asksBinding = server.usesBindingTimeout === true && options.timeoutMs === undefined;
+  let sent = asksBinding ? { ...wanted, headers: { ...wanted.headers, [bindingTimeoutHeader]: "true" } } : wanted;
+  for (let attempt = 1; ; attempt += 1) {
+    const isShort = endMs - Date.now() < minAttemptMs;
+    const outcome = await send(server, sent, signal, endMs, returnMs);
+    if (!("error" in outcome)) return { ...outcome, isRepeated: ambiguous };
+    const { error, waitMs, timeoutMs = 0 } = outcome;
+    if (timeoutMs > 0) endMs = startMs + timeoutMs + (wanted.waitMs ?? 0);
+    const mayRepeat = isTransient(error) && (wanted.repeatable || !error.ambiguous) && attempt < server.attempts;
+    const delayMs = backoffMs(attempt - 1, firstPauseMs, maxPauseMs, waitMs);
+    ambiguous ||= error.ambiguous;
+    if (signal?.aborted === true) throw withAmbiguity(withEarlier(error, known?.message), ambiguous);
+    // An attempt with little time reports that it has run out of it, whatever the cause is.
+    const isVague = isShort && isTransient(error) && ["timeout", "unavailable"].includes(error.code);
+    const reported = isVague ? (known ?? error) : error;
+    if (error.code !== "unreachable") {
+      known = reported;
+      returnMs = Math.min(maxReturnMs, returnShare * (endMs - startMs));
+    }
+    if (!mayRepeat || Date.now() >= endMs - delayMs - returnMs) throw withAmbiguity(reported, ambiguous);
+    await pause(delayMs, signal);
+    // With this header the server keeps the retry from a successor of its group.
+    if (ambiguous) sent = { ...sent, headers: { ...sent.headers, "x-raft-retry-ms": `${Date.now() - startMs}` } };
+    // A busy machine ends a pause late.
+    if (Date.now() >= endMs) throw withAmbiguity(reported, ambiguous);
+  }
+}
+
+/** Whether the time of a call has run out, or the caller has ended it. */
+function isOver(signal: AbortSignal | undefined, endMs: number): boolean {
+  return signal?.aborted === true || Date.now() >= endMs;
+}
+
+/** Marks an error as ambiguous if an earlier attempt may have taken effect. */
+export function withAmbiguity(error: RaftError, ambiguous: boolean): RaftError {
+  if (!ambiguous || error.ambiguous) return error;
+  return new RaftError(error.code, sentenceOf(error), { ambiguous: true, facts: error.facts, cause: error.cause });
+}
+
+/** If no store responds at the default address, names the likely cause: a binding or variable that is missing. */
+export async function withAdvice<Result>({ url, isDefault }: Server, call: () => Promise<Result>): Promise<Result> {
+  try {
+    return await call();
+  } catch (error) {
+    const isMissing = error instanceof RaftError && ["unreachable", "unexpected_response"].includes(error.code);
+    if (isDefault !== true || !isMissing) throw error;
+    const advice = `connect() got no binding or URL, so it uses ${url}. In a Worker, pass a configured binding, such as env.RAFT.`;
+    throw new RaftError(error.code, `${sentenceOf(error)} ${advice}`, error);
+  }
+}
+
+/** Reads the error of a line of a batch or a stream. A refusal before the log does not rule out an earlier attempt. */
+export function lineError(json: JsonObject, isRepeated: boolean): RaftError {
+  if (typeof json["code"] !== "string") throw new TypeError("unknown result");
+  const error = errorOf(json);
+  const isOfToken = error.code === "forbidden" || error.facts["unit"] === "requests_per_second";
+  return withAmbiguity(error, isRepeated && (isOfToken || isUnserved(error)));
+}
+
+interface Failed {
+  readonly error: RaftError;
+  /** The server's `Retry-After`. */
+  readonly waitMs?: number;
+  /** From the binding's props. 0 for none. */
+  readonly timeoutMs?: number;
+}
+
+async function send(
+  server: Server,
+  wanted: ApiRequest,
+  signal: AbortSignal | undefined,
+  endMs: number,
+  returnMs: number,
+): Promise<Omit<ApiResponse, "isRepeated"> | Failed> {
+  const { method, path, query, body, writes, waitMs = 0 } = wanted;
+  const leftMs = endMs - Date.now();
+  const attemptMs = wanted.repeatable
+    ? Math.max(waitMs + (leftMs - waitMs) / 2, Math.min(leftMs, minAttemptMs))
+    : leftMs;
+  // The server times out first, because its error is more precise than a closed connection.
+  const serverMs = Math.min(maxServerMs, (attemptMs - waitMs) * 0.9, attemptMs - waitMs - returnMs);
+  const timeoutMs = Math.max(1, Math.floor(serverMs));
+  const address = addressOf(server, path, { ...query, timeout: `${timeoutMs}ms` });
+  const attempt = new Limit(signal, attemptMs);
+  try {
+    if (isOver(signal, endMs)) return { error: endedError(signal, false) };
+    const init = { method, signal: attempt.signal, body: body as BodyInit };
+    const response = await fetchOnce(server, address, init, wanted);
+    const text = await bodyText(response);
+    if (response.ok) return { text, headers: response.headers };
+    return {
+      error: refusalIn(server, response, text, writes),
+      waitMs: Number(response.headers.get("retry-after")) * 1000 || 0,
+      timeoutMs: Number(response.headers.get(bindingTimeoutHeader)),
+    };
+  } catch (error) {
+    // Next.js ends the prerendering of a page with such an error, and must receive it.
+    if (isObject(error) && "digest" in error) throw error;
+    return {
+      error: isOver(signal, endMs) ? endedError(signal, writes) : unreachable(server, error, writes, attempt.isOver),
+    };
+  } finally {
+    attempt.release();
+  }
+}
+
+/** Sends one request with the client's token. */
+export async function fetchOnce(
+  server: Server,
+  address: string,
+  init: RequestInit,
+  wanted: Pick<ApiRequest, "headers" | "isCacheable">,
+): Promise<Response> {
+  const cache = cacheOf(wanted.isCacheable ? server.cache : undefined);
+  const whole = { ...init, headers: headersOf(server, wanted), ...cache };
+  if (server.url === bindingUrl) return await server.fetch(address, whole);
+  return await fetchWithSameMethod((sent) => server.fetch(address, sent), whole);
+}
+
+let takesCache: boolean | undefined;
+
+/**
+ * Next.js 14 keeps responses for a year, whatever their headers say, unless the request forbids it. A Worker with a
+ * compatibility date before 2024-11-11 throws for this option.
+ */
+function cacheOf(cache: CacheMode = "no-store"): object {
+  try {
+    takesCache ??= new Request("http://a", { cache: "no-store" }).url !== "";
+  } catch {
+    takesCache = false;
+  }
+  return takesCache ? { cache } : {};
+}
+
+/** Returns the result of `decode`. If it throws, the response is not from durable-raft. */
+export function decoded<Result>(writes: boolean, decode: () => Result): Result {
+  try {
+    return decode();
+  } catch (error) {
+    throw error instanceof RaftError ? error : unexpected(writes, error);
+  }
+}
+
+export function unexpected(writes: boolean, cause?: unknown): RaftError {
+  const sentence = "The response is not from durable-raft. Check the url.";
+  return new RaftError("unexpected_response", sentence, { ambiguous: writes, cause });
+}
+
+/** Parses an object that has these fields. Call it within `decoded`. */
+export function jsonWith<Json = JsonObject>(text: string, ...fields: readonly (keyof Json & string)[]): Json {
+  const json = parseJson(text);
+  if (!isObject(json) || !fields.every((name) => name in json)) {
+    throw new TypeError(text.slice(0, 80));
+  }
+  return json as Json;
+}
+
+/** The server's limit of `timeout`. */
+export const maxServerMs = 60_000;
+
+/** Throws a `RaftError` if the client's address or group is invalid. No retry can fix that. */
+export function addressOf({ url, group, isPartition }: Server, path: string, query: Query = {}): string {
+  if (!URL.canParse(url) || /[?#]/.test(url)) throw invalid(`The url ${JSON.stringify(url)} is not an address.`);
+  // These would be the path of another group.
+  if (/^\.{0,2}$/.test(group ?? "-")) throw new RaftError("invalid_group", "A group must not be empty, . or ..");
+  const given = Object.entries(query).flatMap(([name, value]) => (value === undefined ? [] : `${name}=${value}`));
+  if (isPartition === true) given.push("partitioned=true");
+  const scope = group === undefined ? "" : `/groups/${encodeURIComponent(group)}`;
+  return `${url}/v1${scope}${path}${given.length === 0 ? "" : `${path.includes("?") ? "&" : "?"}${given.join("&")}`}`;
+}
+
+export function headersOf({ token }: Server, { headers }: Pick<ApiRequest, "headers">): Record<string, string> {
+  return { ...headers, ...(token() && { authorization: `Bearer ${token()}` }) };
+}
+
+/** Whether the connection failed before anything was sent. Browsers do not report that. */
+function wasRefused(error: unknown): boolean {
+  const { code, cause } = error as { readonly code?: unknown; readonly cause?: { readonly code?: unknown } };
+  return /refused|ENOTFOUND|EAI_AGAIN/i.test([code, cause?.code].join());
+}
+
+export function unreachable({ url }: Server, cause: unknown, writes: boolean, isLate: boolean): RaftError {
+  // Cloudflare's error has no code (reports, 2026-12). It is thrown before the call leaves the Worker.
+  if (/too many (?:subrequests|API requests)/i.test(String(cause))) {
+    const sentence =
+      "Cloudflare refused the call, because this request has used up its subrequests. The Free plan allows 50. On Workers Paid, raise limits.subrequests.";
+    return new RaftError("unreachable", sentence, { facts: { platform: "subrequests" }, cause });
+  }
+  const reason = isLate ? "did not respond in time" : "could not be reached";
+  const advice = isLate
+    ? ""
+    : ` The store's Worker may not be running. ${startAdvice} Both need the same version of Wrangler.`;
+  return new RaftError("unreachable", url === bindingUrl ? `The binding ${reason}.${advice}` : `${url} ${reason}.`, {
+    ambiguous: writes && !wasRefused(cause),
+    cause,
+  });
+}
+
+/** Reads the error of the API, or of a proxy in front of it. `rename` is passed to `errorOf`. */
+export function refusalIn(
+  { url }: Server,
+  { status }: { readonly status: number },
+  text: string,
+  writes: boolean,
+  rename?: (message: string) => string,
+): RaftError {
+  const refusal = errorIn(text);
+  if (refusal !== undefined) return errorOf(refusal, rename);
+  if (status >= 300 && status < 400 && url !== bindingUrl) {
+    const sentence = `${url} redirects the request with status ${status}. Use the final URL, and check your sign-in.`;
+    // With 303, a proxy may point to the result of a request that it has passed on.
+    return new RaftError("unexpected_response", sentence, { ambiguous: writes && status === 303 });
+  }
+  const code = status === 429 || status >= 500 ? "unreachable" : "unexpected_response";
+  const advice = url === bindingUrl ? ` ${adviceOnBinding(status, text)}` : "";
+  const sentence = `The response is not from durable-raft: status ${status}.${advice}`;
+  return new RaftError(code, sentence, { ambiguous: writes && status >= 500 });
+}
+
+const startAdvice = "In development, `raftctl dev -- npm run dev` runs the store beside the application.";
+
+/** A dev server responds with 503 in place of a Worker that does not run, or runs in another version of it (2026-12). */
+function adviceOnBinding(status: number, text: string): string {
+  if (status !== 503) return 'Check that the entrypoint of the binding is "Raft".';
+  const said = /^[^<\n]{1,200}$/.test(text) ? ` (${text})` : "";
+  return `The store's Worker may not be running${said}. ${startAdvice}`;
+}
+
+function errorIn(text: string): JsonObject | undefined {
+  try {
+    const { error } = JSON.parse(text) as { readonly error?: JsonObject };
+    return typeof error?.["code"] === "string" && "ambiguous" in error ? error : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/** workerd prints a warning if `text()` reads a type that it does not know as text, such as NDJSON. */
+export async function bodyText(response: Response): Promise<string> {
+  return new TextDecoder().decode(await response.arrayBuffer());
+}

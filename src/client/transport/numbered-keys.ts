@@ -1,0 +1,41 @@
+/** Numbers the idempotency keys of all clients of a program, because the store keeps successive keys in one row. */
+
+import { toHex } from "../base/bytes.ts";
+import type { Server } from "./http.ts";
+
+/**
+ * The server hashes the keys of a named token, which hides their numbers. Since 0.5.0 it leaves the number of a key of this form
+ * outside the hash. A retry at an earlier release would miss such a key, and write again. So a client uses the form only
+ * after a response with `keyRunsHeader`, which the server sends once `RAFT_FORMAT` rules out those releases.
+ */
+export const runKey = /^([\da-f]{24}\.run)(-[1-9]\d{0,8})$/;
+export const keyRunsHeader = "x-raft-key-runs";
+
+/** The store reads no longer number. */
+const maxNumber = 999_999_999;
+const maxSeries = 1000;
+
+class KeySeries {
+  /** Whether the latest write was answered with `keyRunsHeader`. */
+  usesRunKeys = false;
+  #name = "";
+  #number = maxNumber;
+
+  next(): string {
+    if (this.#number === maxNumber) [this.#name, this.#number] = [toHex(crypto.getRandomValues(new Uint8Array(12))), 0];
+    this.#number += 1;
+    return `${this.#name}${this.usesRunKeys ? ".run" : ""}-${this.#number}`;
+  }
+}
+
+/** A Worker makes a client in each request, so a series must outlast its client. */
+export const allSeries = new Map<string, KeySeries>();
+
+/** Only the keys of one token in one group can share a row. The end of a token is enough to tell it from others. */
+export function seriesOf({ url, group, token }: Server): KeySeries {
+  const id = [url, group, token().slice(-8)].join(" ");
+  const series = allSeries.get(id) ?? new KeySeries();
+  if (allSeries.size === maxSeries && !allSeries.has(id)) allSeries.clear();
+  allSeries.set(id, series);
+  return series;
+}

@@ -1,0 +1,150 @@
+/** Opens a WebSocket wherever the client runs, and reads its messages one after the other. */
+
+import { addressOf, type ApiRequest, headersOf, type Server } from "./http.ts";
+import { Limit } from "../base/limit.ts";
+import { Pinger } from "./pinger.ts";
+
+/** The part of a WebSocket that all runtimes have. */
+interface PlainSocket {
+  send(text: string): void;
+  close(code?: number, reason?: string): void;
+  /** Starts the delivery of messages in Cloudflare's runtime. */
+  accept?(): void;
+  addEventListener(type: "open" | "close" | "error", listener: () => void): void;
+  addEventListener(type: "message", listener: (event: { readonly data: unknown }) => void): void;
+}
+
+const openMs = 15_000;
+
+/**
+ * Returns undefined if this runtime has no WebSocket that can carry the token, or if the server refuses it. A plain
+ * request then reports the cause.
+ */
+export async function openSocket(
+  server: Server,
+  { path, query }: Pick<ApiRequest, "path" | "query">,
+  signal: AbortSignal,
+  withinMs = openMs,
+): Promise<Socket | undefined> {
+  const address = addressOf(server, path, query);
+  if (!hasSockets(server) || signal.aborted) return undefined;
+  const opening = new Limit(signal, Math.min(openMs, withinMs));
+  try {
+    const open = isWorker() ? upgraded : dialed;
+    return await open(server, address, opening.signal, (socket) => new Socket(socket, signal));
+  } catch {
+    return undefined;
+  } finally {
+    opening.release();
+  }
+}
+
+/** Node 20 has no WebSocket, and that of other runtimes would bypass the caller's `fetch`. */
+export function hasSockets({ hasOwnFetch }: Server): boolean {
+  return isWorker() || ("WebSocket" in globalThis && !hasOwnFetch);
+}
+
+/** Cloudflare's runtime opens a WebSocket with `fetch`, also over a service binding. */
+function isWorker(): boolean {
+  return "WebSocketPair" in globalThis;
+}
+
+async function upgraded(
+  server: Server,
+  address: string,
+  signal: AbortSignal,
+  read: (socket: PlainSocket) => Socket,
+): Promise<Socket | undefined> {
+  const headers = headersOf(server, { headers: { upgrade: "websocket" } });
+  const response = await server.fetch(address, { headers, signal });
+  const { webSocket } = response as { readonly webSocket?: PlainSocket | null };
+  if (!webSocket) await response.body?.cancel();
+  return webSocket ? read(webSocket) : undefined;
+}
+
+type SocketClass = new (url: string, options?: { readonly headers: Record<string, string> }) => PlainSocket;
+
+/** Browsers have no WebSocket with headers: they take the options for a protocol, and throw. */
+async function dialed(
+  server: Server,
+  address: string,
+  signal: AbortSignal,
+  read: (socket: PlainSocket) => Socket,
+): Promise<Socket | undefined> {
+  const { WebSocket: Opened } = globalThis as unknown as { readonly WebSocket: SocketClass };
+  const url = address.replace(/^http/i, "ws");
+  const socket = server.token() ? new Opened(url, { headers: headersOf(server, {}) }) : new Opened(url);
+  return await new Promise((resolve, reject) => {
+    // At once: in Deno the first message can follow before anything that waits for this promise runs.
+    socket.addEventListener("open", () => resolve(read(socket)));
+    socket.addEventListener("error", reject);
+    signal.addEventListener("abort", () => {
+      socket.close();
+      reject(signal.reason as Error);
+    });
+  });
+}
+
+export class Socket {
+  hasEnded = false;
+  readonly #socket: PlainSocket;
+  readonly #signal: AbortSignal;
+  readonly #pinger: Pinger;
+  /** A `pong` stays in order with the messages, so that unread messages are not acknowledged. */
+  readonly #arrived: string[] = [];
+  #wake: () => void = () => {};
+
+  constructor(socket: PlainSocket, signal: AbortSignal) {
+    this.#socket = socket;
+    this.#signal = signal;
+    socket.addEventListener("message", ({ data }) => this.#take(String(data)));
+    socket.addEventListener("close", () => this.#end());
+    socket.addEventListener("error", () => this.#end());
+    signal.addEventListener("abort", this.close);
+    socket.accept?.();
+    this.#pinger = new Pinger((text) => this.send(text), this.close);
+  }
+
+  /** Waits for the next message. Undefined after the last. */
+  async next(): Promise<string | undefined> {
+    while (this.#arrived.length === 0 && !this.hasEnded) {
+      await new Promise<void>((resolve) => (this.#wake = resolve));
+    }
+    const text = this.#arrived.shift();
+    if (text !== undefined) this.#pinger.read(text);
+    this.#passPongs();
+    return text;
+  }
+
+  send(text: string): void {
+    try {
+      this.#socket.send(text);
+    } catch {
+      // Cloudflare's runtime throws once the connection has ended. An event reports that.
+    }
+  }
+
+  readonly close = (): void => {
+    if (this.hasEnded) return;
+    this.#end();
+    this.#socket.close(1000);
+  };
+
+  #take(text: string): void {
+    this.#pinger.arrived(text);
+    this.#arrived.push(text);
+    this.#passPongs();
+    this.#wake();
+  }
+
+  #passPongs(): void {
+    while (this.#arrived[0] === "pong") this.#pinger.read(this.#arrived.shift() as string);
+  }
+
+  #end(): void {
+    this.hasEnded = true;
+    this.#pinger.stop();
+    this.#signal.removeEventListener("abort", this.close);
+    this.#wake();
+  }
+}

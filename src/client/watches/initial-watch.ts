@@ -1,0 +1,202 @@
+/** A watch that begins with the current entries, and starts over when it can't continue without a gap. */
+
+import type { Api } from "../transport/api.ts";
+import { checked, invalid } from "../base/arguments.ts";
+import { snapshot, utf8 } from "../base/bytes.ts";
+import { RaftError } from "../base/errors.ts";
+import type { CallOptions } from "../transport/http.ts";
+import { idOf, type KeyId, keyOf } from "../base/key-id.ts";
+import { Limit, timeoutOf } from "../base/limit.ts";
+import { crc32 } from "../base/partitions.ts";
+import { getMany, list, readKeys } from "../keys/reading.ts";
+import { resume } from "../transport/resume.ts";
+import type { Change, ClientEntry, ListResult, WatchOptions } from "../base/types.ts";
+import { messagesOf, RaftWatch, watchOptions } from "./watch.ts";
+
+export interface InitialWatchOptions extends Omit<WatchOptions, "from" | "after">, CallOptions {
+  /** Reports the current entries as puts before the changes. */
+  readonly initial: true;
+  /**
+   * The last `id` of an earlier watch with `initial` and the same keys. Of the changes since then, only the latest one of
+   * each key is reported. With any other text, the watch starts over.
+   */
+  readonly after?: string | undefined;
+}
+
+export type InitialMessage<Changed = Change<ClientEntry>> =
+  /** All entries follow as puts, so the reader drops those that it has. */
+  | { readonly type: "reset" }
+  | { readonly type: "changes"; readonly changes: readonly Changed[] }
+  /** The end of the entries. */
+  | { readonly type: "current"; readonly revision: number; readonly id: string }
+  | { readonly type: "progress"; readonly revision: number; readonly id: string };
+
+type Feed = AsyncGenerator<InitialMessage | { readonly type: "created" }, void>;
+
+const pageEntries = 1000;
+/** Fewer than the operations that a transaction may have. */
+const checkedKeys = 100;
+/** Bounds the history that an id can make this watch read. A reader that has missed more gets the entries again. */
+const maxMissedChanges = 10_000;
+
+/** An id has the scope, the position in the history, and during the entries the last key. */
+const idPattern = /^(\w+):([1-9]\d{0,15}(?:\.[1-9]\d{0,8})?)(?::((?:[\da-f]{2}){1,2048}))?$/;
+
+export function isInitial(options: unknown): options is InitialWatchOptions {
+  return Boolean((Object(options) as Partial<InitialWatchOptions>).initial);
+}
+
+/** Declare it with `using`, or call `close`, or leave the loop over it. */
+export class InitialWatch implements AsyncIterable<InitialMessage> {
+  /** The store's revision when the watch last started. */
+  revision = 0;
+  private readonly api: Api;
+  private readonly options: WatchOptions & CallOptions;
+  private readonly end: Limit;
+  private readonly messages: Feed;
+  /** A checksum of the group and the keys. If a route chooses other keys after a reconnect, the reader must start over. */
+  private readonly scope: string;
+  /** The position of the reader, as the id of a plain watch. Undefined if it must start over. */
+  private after: string | undefined;
+  /** The last entry that the reader has. Empty before the first, and undefined after the last. */
+  private lastKey: KeyId | undefined;
+
+  constructor(api: Api, given: InitialWatchOptions) {
+    const { initial: _, after = "", ...options } = snapshot(checked(given, watchOptions));
+    this.api = api;
+    this.end = new Limit(options.signal);
+    this.options = { ...options, signal: this.end.signal };
+    const { key, prefix, start, end, events, from } = this.options;
+    if (from !== undefined) throw invalid("Use `initial` or `from`, not both.");
+    const span = [key, prefix, start, end].map((bound = "") => idOf(bound));
+    this.scope = crc32(utf8([api.server.group, events, ...span].join())).toString(36);
+    const [, scope, position, lastKey] = idPattern.exec(after) ?? [];
+    const isOurs = scope === this.scope && Number(position) < Number.MAX_SAFE_INTEGER;
+    if (isOurs && (lastKey === undefined || isInSpan(lastKey, span))) [this.after, this.lastKey] = [position, lastKey];
+    // The plain watch must time out first, because its error names the cause.
+    this.messages = resume(() => this.open(), this.end, timeoutOf(options, api.server.timeoutMs) + 100);
+  }
+
+  /** Waits until the watch has started. */
+  async start(): Promise<this> {
+    if ((await this.messages.next()).done === true) throw new RaftError("aborted", "The watch was closed.");
+    return this;
+  }
+
+  /** Waits for the next message. Returns null after `close`. */
+  async next(): Promise<InitialMessage | null> {
+    for (;;) {
+      const { value } = await this.messages.next();
+      if (value === undefined) return null;
+      if (value.type !== "created") return value;
+    }
+  }
+
+  close(): void {
+    this.end.abort();
+  }
+
+  [Symbol.asyncIterator](): AsyncGenerator<InitialMessage, void> {
+    return messagesOf(this);
+  }
+
+  [Symbol.dispose](): void {
+    this.close();
+  }
+
+  /**
+   * The plain watch opens first, and the entries are read at its revision, so no change falls between them. That watch
+   * outlasts outages by itself. So unless a read fails, this ends only when the reader has to start over.
+   */
+  private async *open(): Feed {
+    const { after } = this;
+    const watch = new RaftWatch(this.api.server, { ...this.options, ...(after !== undefined && { after }) });
+    try {
+      this.revision = (await watch.start()).revision;
+      yield { type: "created" };
+      if (after === undefined) {
+        [this.after, this.lastKey] = [String(this.revision), ""];
+        yield { type: "reset" };
+      }
+      // An id from the future is from another store.
+      if (Math.floor(Number(this.after)) <= this.revision) {
+        if (this.lastKey !== undefined) yield* this.entries(this.lastKey);
+        yield* this.changes(watch);
+      }
+    } catch (error) {
+      // With stale reads, the node of the list may be behind that of the watch.
+      if (!(error instanceof RaftError && ["compacted", "future_revision"].includes(error.code))) throw error;
+    } finally {
+      watch.close();
+    }
+    this.after = undefined;
+  }
+
+  private async *entries(known: KeyId): Feed {
+    const id = `${this.scope}:${this.after}`;
+    for await (const entries of this.pages(known)) {
+      const changes: Change<ClientEntry>[] = [];
+      for (const entry of entries) {
+        this.lastKey = idOf(entry.keyBytes);
+        if (this.lastKey !== known) changes.push({ type: "put", entry, previous: null, id: `${id}:${this.lastKey}` });
+      }
+      if (changes.length > 0) yield { type: "changes", changes };
+    }
+    this.lastKey = undefined;
+    yield { type: "current", revision: this.revision, id };
+  }
+
+  private async *pages(first: KeyId): AsyncGenerator<readonly ClientEntry[], void> {
+    const { key = "", all: _all, previous: _previous, events: _events, progressMs: _ms, ...rest } = this.options;
+    const read = { ...rest, revision: this.revision };
+    if (key !== "") {
+      yield (await getMany(this.api, [key], read)).filter((entry) => entry !== null);
+      return;
+    }
+    const wanted = { ...read, ...(first !== "" && { start: keyOf(first) }), limit: pageEntries };
+    for (let cursor: string | null = ""; cursor !== null;) {
+      const page: ListResult<ClientEntry> = await list(this.api, { ...wanted, cursor });
+      yield page.entries;
+      cursor = page.cursor;
+    }
+  }
+
+  private async *changes(watch: RaftWatch): Feed {
+    let missedCount = 0;
+    const scoped = <One extends { readonly id: string }>(one: One): One => ({ ...one, id: `${this.scope}:${one.id}` });
+    for await (const message of watch) {
+      if (message.type === "progress") yield scoped(message);
+      if (message.type !== "changes") continue;
+      const missed = message.changes.filter(({ entry }) => entry.modRevision <= this.revision);
+      missedCount += missed.length;
+      if (missedCount > maxMissedChanges) return;
+      const changes = [...(await this.latestOf(missed)), ...message.changes.slice(missed.length)].map(scoped);
+      this.after = message.changes.at(-1)?.id;
+      if (changes.length > 0) yield { type: "changes", changes };
+    }
+  }
+
+  /**
+   * An id may come from a reader that can put any revision into it. A plain replay would show it values that were
+   * replaced or deleted before it had access. So a missed change counts only if it still held when the watch started.
+   */
+  private async latestOf(missed: readonly Change<ClientEntry>[]): Promise<Change<ClientEntry>[]> {
+    const latest: Change<ClientEntry>[] = [];
+    const read = { revision: this.revision, keysOnly: true };
+    for (let at = 0; at < missed.length; at += checkedKeys) {
+      const part = missed.slice(at, at + checkedKeys);
+      const ids = part.map(({ entry }) => idOf(entry.keyBytes));
+      const { entries } = await readKeys(this.api, ids, { signal: this.end.signal }, read);
+      for (const change of part) {
+        const expected = change.type === "put" ? change.entry.modRevision : undefined;
+        if (entries.get(idOf(change.entry.keyBytes))?.modRevision === expected) latest.push(change);
+      }
+    }
+    return latest;
+  }
+}
+
+/** A bound that is not given is empty. */
+function isInSpan(id: KeyId, [key = "", prefix = "", start = "", end = ""]: readonly KeyId[]): boolean {
+  return (key === "" || id === key) && id.startsWith(prefix) && id >= start && (end === "" || id < end);
+}

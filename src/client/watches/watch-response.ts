@@ -1,0 +1,152 @@
+/** Sends a watch to a browser's `EventSource`, as server-sent events (HTML Standard, section 9.2). */
+
+import { invalid, warn } from "../base/arguments.ts";
+import { fieldsOf, toBase64, utf8 } from "../base/bytes.ts";
+import type { RaftClient } from "../client.ts";
+import type { Collection } from "../collections/collection.ts";
+import type { CollectionChange, CollectionWatchOptions } from "../collections/collection-types.ts";
+import { isUnserved, RaftError } from "../base/errors.ts";
+import type { CallOptions } from "../transport/http.ts";
+import type { InitialMessage, InitialWatchOptions } from "./initial-watch.ts";
+import { checkOpaque, isObject, jsonText } from "../base/json.ts";
+import { Limit } from "../base/limit.ts";
+import type { Change, ClientEntry } from "../base/types.ts";
+
+type Message<Value> = InitialMessage<Change<ClientEntry> | CollectionChange<Value>>;
+
+type BrowserRequest = Pick<Request, "method" | "headers" | "signal">;
+
+/** The options of a watch, except those of its start, which is always the current entries. */
+export type WatchResponseOptions<Value, Watched = InitialWatchOptions> = Omit<
+  Watched,
+  "initial" | "from" | "after" | "previous"
+> & {
+  /** Returns what the browser gets in place of a value, such as its public fields. */
+  readonly map?: (value: Value, key: string) => unknown;
+};
+
+/** Some proxies close a connection that is silent for 30 seconds. A write also reveals that the browser has left. */
+const keepAliveMs = 15_000;
+/** How long the browser waits before it reconnects. */
+const retryMs = 1000;
+const retryAfterFailureMs = 5000;
+
+const emptyPrefix =
+  "watchResponse got an empty prefix, and sends the whole collection to the browser. If you mean that, leave `prefix` out.";
+
+const headers = {
+  "content-type": "text/event-stream",
+  "cache-control": "no-store, no-transform",
+  "x-accel-buffering": "no",
+};
+
+/**
+ * Responds to an `EventSource` with the current entries and their changes, as the events `reset`, `put`, `delete` and
+ * `current`. The data of a change is `{key, value}`. Each connection begins with `reset`.
+ *
+ * Throws a `RaftError` if the store refuses the watch. An outage or a later error ends the response with the event `failure`.
+ */
+// oxlint-disable-next-line typescript/no-explicit-any -- As for `JSON.parse`: without a schema, the caller knows what it has stored.
+export function watchResponse<Value = any>(
+  request: BrowserRequest,
+  client: RaftClient,
+  options: WatchResponseOptions<Value>,
+): Promise<Response>;
+/** Sends a collection, a part of it, or one `key`. The browser gets checked values, and keys without the collection's prefix. */
+export function watchResponse<Value, Input>(
+  request: BrowserRequest,
+  collection: Collection<Value, Input>,
+  options?: WatchResponseOptions<Value, CollectionWatchOptions>,
+): Promise<Response>;
+export async function watchResponse<Value>(
+  request: BrowserRequest,
+  source: { watch(options: object): Promise<{ next(): Promise<unknown> }> },
+  options: WatchResponseOptions<Value, CallOptions> = {},
+): Promise<Response> {
+  // A key in place of the options must not select a whole collection. The watch checks their values.
+  if (!isObject(options)) throw invalid("The options must be an object, such as { key }.");
+  const { map = (value: Value) => value, signal, ...watched } = fieldsOf(options);
+  // Frameworks drop the body of such a response without canceling it.
+  if (request.method === "HEAD" || request.signal.aborted) return new Response(null, { headers });
+  const end = new Limit(signal);
+  request.signal.addEventListener("abort", end.abort);
+  try {
+    // A visitor can send any `Last-Event-ID`, and a replay from it would name keys that were deleted before the visit.
+    const watch = await source.watch({ ...watched, initial: true, after: undefined, signal: end.signal });
+    // The client has refused it by now, but a collection accepts it.
+    if ("prefix" in watched && watched.prefix === "") warn(emptyPrefix);
+    const next = async (): Promise<string | null> => {
+      const message = (await watch.next()) as Message<Value> | null;
+      return message === null ? null : await eventsOf(message, map);
+    };
+    return new Response(streamOf(next, end), { headers });
+  } catch (error) {
+    if (end.isOver) return new Response(null, { headers });
+    end.abort();
+    // An `EventSource` reconnects when a stream ends, but gives up after any status other than 200.
+    const mayPass = error instanceof RaftError && (isUnserved(error) || error.code === "quota_exceeded");
+    if (!mayPass) throw error;
+    return new Response(reportFailure(error), { headers });
+  }
+}
+
+/** Calls `next` only as fast as the browser reads. Aborts `end` when the stream ends. */
+function streamOf(next: () => Promise<string | null>, end: Limit): ReadableStream<Uint8Array> {
+  let isCanceled = false;
+  return new ReadableStream<Uint8Array>({
+    start: (controller) => controller.enqueue(utf8(`retry: ${retryMs}\n\n`)),
+    async pull(controller) {
+      const timer = setInterval(() => {
+        if (!isCanceled && controller.desiredSize === 1) controller.enqueue(utf8(":\n\n"));
+      }, keepAliveMs);
+      const text = await next().catch((error: unknown) => {
+        end.abort();
+        return reportFailure(error);
+      });
+      clearInterval(timer);
+      if (isCanceled) return;
+      if (text !== null) controller.enqueue(utf8(text));
+      if (text === null || end.isOver) controller.close();
+    },
+    cancel() {
+      isCanceled = true;
+      end.abort();
+    },
+  });
+}
+
+async function eventsOf<Value>(message: Message<Value>, map: (value: Value, key: string) => unknown): Promise<string> {
+  if (message.type !== "changes") return eventOf(message.type, {});
+  const events = message.changes.map(async (change) => {
+    const { key } = "key" in change ? change : change.entry;
+    if (change.type === "delete") return eventOf("delete", { key });
+    const shown = "key" in change ? { value: change.value } : shownValue(change.entry);
+    return eventOf("put", { key, ...shown, value: await map(shown.value as Value, key) });
+  });
+  return (await Promise.all(events)).join("");
+}
+
+/** Parsed JSON if the entry has that type, or else text. Other bytes are in base64. */
+function shownValue(entry: ClientEntry): { readonly value: unknown; readonly encoding?: "base64" } {
+  const bytes = entry.value ?? new Uint8Array();
+  let text: string | undefined;
+  try {
+    text = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes);
+    return { value: /[/+]json\s*(?:;|$)/i.test(entry.contentType) ? entry.json() : text };
+  } catch {
+    return text === undefined ? { value: toBase64(bytes), encoding: "base64" } : { value: text };
+  }
+}
+
+/** JSON has no line ends, so a key or a value can't begin another field. */
+function eventOf(event: string, data: object): string {
+  return `event: ${event}\ndata: ${jsonText(data, checkOpaque)}\n\n`;
+}
+
+/** Logs the error, and returns its event. A message may name addresses and values, so the browser gets only the code. */
+function reportFailure(error: unknown): string {
+  // oxlint-disable-next-line no-console -- The route has its response, so there is no other way to the programmer.
+  console.error("durable-raft: A watch for a browser has failed.", error);
+  const code = error instanceof RaftError ? error.code : "internal";
+  return `retry: ${retryAfterFailureMs}\nevent: failure\ndata: ${jsonText({ code })}\n\n`;
+}

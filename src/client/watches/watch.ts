@@ -1,0 +1,233 @@
+/** Resumes a watch after each outage, without lost or repeated changes. */
+
+import { readQuery } from "../transport/api.ts";
+import { checked, readOptions } from "../base/arguments.ts";
+import { percent } from "../base/bytes.ts";
+import { errorOf, RaftError } from "../base/errors.ts";
+import type { ServerEvent } from "../transport/events.ts";
+import { type CallOptions, type Query, type Server, unexpected } from "../transport/http.ts";
+import { entryOf, type JsonObject, parseJson } from "../base/json.ts";
+import { Limit } from "../base/limit.ts";
+import { firstTimeout, openEvents, resume } from "../transport/resume.ts";
+import { openSocket, type Socket } from "../transport/socket.ts";
+import type { Change, ClientEntry, WatchMessage, WatchOptions } from "../base/types.ts";
+
+type Created = { readonly type: "created"; readonly revision: number };
+type Feed = AsyncGenerator<Created | WatchMessage<ClientEntry>, void>;
+
+/** Changes of one revision that are passed on together. */
+const maxHeldChanges = 1000;
+
+const spanOptions = ["key", "prefix", "start", "end", "all"];
+const startOptions = ["initial", "from", "after"];
+export const watchOptions = [...spanOptions, ...startOptions, "previous", "events", "progressMs", ...readOptions];
+
+/** Declare it with `using`, or call `close`, or leave the loop over it. */
+export class RaftWatch implements AsyncIterable<WatchMessage<ClientEntry>> {
+  /** The store's revision at the start of the watch. Later changes are reported. */
+  revision = 0;
+  private readonly server: Server;
+  private readonly query: Query;
+  private readonly timeoutMs: number;
+  private readonly usesSocket: boolean;
+  private readonly end: Limit;
+  private readonly messages: Feed;
+  /** The position after the last message, as the id of its last change. Undefined before the first. */
+  private id: string | undefined;
+
+  constructor(server: Server, given: WatchOptions & CallOptions, { usesSocket = true } = {}) {
+    const { after, signal, timeoutMs, ...options } = checked(given, watchOptions);
+    this.timeoutMs = timeoutMs ?? server.timeoutMs;
+    this.server = server;
+    this.usesSocket = usesSocket;
+    this.query = queryOf(options);
+    this.id = after;
+    this.end = new Limit(signal);
+    this.messages = resume(() => this.open(), this.end, this.timeoutMs);
+  }
+
+  /** Waits until the watch has started. */
+  async start(): Promise<this> {
+    const { value } = await this.messages.next();
+    if (value === undefined) throw new RaftError("aborted", "The watch was closed.");
+    if (value.type !== "created" || Number.isNaN(value.revision)) {
+      this.close();
+      throw unexpected(false);
+    }
+    this.revision = value.revision;
+    return this;
+  }
+
+  /** Waits for the next message. Returns null after the last one: `compacted`, or the last before `close`. */
+  async next(): Promise<WatchMessage<ClientEntry> | null> {
+    try {
+      for (;;) {
+        const { value } = await this.messages.next();
+        if (value === undefined) return null;
+        // A new connection changes nothing for the reader.
+        if (value.type !== "created" && value.type !== "ended") return value;
+      }
+    } catch (error) {
+      // After the start, a compaction is reported as a message instead of an error.
+      if (!(error instanceof RaftError) || error.code !== "compacted") throw error;
+      return { type: "compacted", compactRevision: Number(error.facts["compact_revision"]) };
+    }
+  }
+
+  close(): void {
+    this.end.abort();
+  }
+
+  [Symbol.asyncIterator](): AsyncGenerator<WatchMessage<ClientEntry>, void> {
+    return messagesOf(this);
+  }
+
+  [Symbol.dispose](): void {
+    this.close();
+  }
+
+  /** An idle WebSocket costs nothing, and an idle stream keeps a node awake. */
+  private async *open(): Feed {
+    const { server, end, query, id } = this;
+    const start = id === undefined ? undefined : pointOf(id);
+    // If a proxy swallows WebSockets, half of the time is left for a stream.
+    const withinMs = this.revision === 0 ? this.timeoutMs / 2 : Infinity;
+    const request = { path: "/watch", query: { ...query, from: start?.revision ?? query["from"] } };
+    const socket = this.usesSocket ? await openSocket(server, request, end.signal, withinMs) : undefined;
+    const timeout = this.revision === 0 ? firstTimeout(this.timeoutMs) : {};
+    const feed =
+      socket === undefined
+        ? eventFeed(openEvents(server, "/watch", { ...query, ...timeout }, id, end.signal))
+        : socketFeed(socket, start ?? { revision: 0, changes: 0 });
+    for await (const message of feed) {
+      if (message.type === "created") {
+        this.id ??= String(query["from"] === undefined ? message.revision : Number(query["from"]) - 1);
+      }
+      if (message.type === "changes") this.id = message.changes.at(-1)?.id ?? this.id;
+      if (message.type === "progress") this.id = message.id;
+      yield message;
+    }
+  }
+}
+
+/** Yields the messages of a watch, and closes it when the loop ends. */
+export async function* messagesOf<Message>(watch: {
+  next(): Promise<Message | null>;
+  close(): void;
+}): AsyncGenerator<Message, void> {
+  try {
+    for (let message = await watch.next(); message !== null; message = await watch.next()) yield message;
+  } finally {
+    watch.close();
+  }
+}
+
+async function* eventFeed(stream: AsyncIterable<readonly ServerEvent[]>): Feed {
+  const held: Change<ClientEntry>[] = [];
+  for await (const events of stream) {
+    for (const event of events) {
+      if (event.event === "put" || event.event === "delete") {
+        held.push(changeOf(event.data as JsonObject, event.id ?? ""));
+        continue;
+      }
+      if (held.length > 0) yield { type: "changes", changes: held.splice(0) };
+      yield messageOf(event);
+    }
+    // Whole revisions, unless there are too many changes.
+    const whole = held.length > maxHeldChanges ? held.length : held.findLastIndex(({ id }) => !id.includes(".")) + 1;
+    if (whole > 0) yield { type: "changes", changes: held.splice(0, whole) };
+  }
+}
+
+/** The point after the first `changes` of a revision. */
+interface Point {
+  readonly revision: number;
+  readonly changes: number;
+}
+
+/** `7` is the end of revision 7, and `7.2` is after its second change. */
+function pointOf(id: string): Point {
+  const [revision = 0, changes] = id.split(".").map(Number);
+  return changes === undefined ? { revision: revision + 1, changes: 0 } : { revision, changes };
+}
+
+/** A WebSocket begins with a whole revision, of which the reader may know a part. */
+async function* socketFeed(socket: Socket, start: Point): Feed {
+  let { revision } = start;
+  let known = start.changes;
+  let seen = 0;
+  try {
+    for (let text = await socket.next(); text !== undefined; text = await socket.next()) {
+      const json = parseJson(text) as SocketMessage;
+      if (json.type === "canceled") continue;
+      if (json.type !== "events") {
+        yield messageOf({ event: json.type, id: String(json.revision), data: json });
+        continue;
+      }
+      const changes: Change<ClientEntry>[] = [];
+      for (const [at, event] of json.events.entries()) {
+        if (event.mod_revision !== revision) [revision, known, seen] = [event.mod_revision, 0, 0];
+        seen += 1;
+        const next = json.events[at + 1];
+        const isLast = next === undefined ? json.fragment !== true : next.mod_revision !== revision;
+        if (seen > known) changes.push(changeOf(event, isLast ? String(revision) : `${revision}.${seen}`));
+      }
+      if (changes.length > 0) yield { type: "changes", changes };
+    }
+  } finally {
+    socket.close();
+  }
+}
+
+interface SocketMessage {
+  /** `canceled` is an older form of the last message, which comes just before it. */
+  readonly type: string;
+  readonly revision: number;
+  readonly fragment?: boolean;
+  readonly events: readonly (JsonObject & { readonly mod_revision: number })[];
+}
+
+function changeOf(json: JsonObject, id: string): Change<ClientEntry> {
+  const { type, previous } = json;
+  return {
+    type: type === "delete" ? "delete" : "put",
+    entry: entryOf(json),
+    previous: previous === undefined ? null : entryOf(previous),
+    id,
+  };
+}
+
+function messageOf({ event, id = "", data }: ServerEvent): Created | WatchMessage<ClientEntry> {
+  const json = data as JsonObject;
+  const revision = Number(json["revision"]);
+  switch (event) {
+    case "created":
+      return { type: "created", revision };
+    case "progress":
+      return { type: "progress", revision, id };
+    case "compacted":
+      throw errorOf({ ...json, code: event, message: "The history was compacted." });
+    case "failure":
+      throw errorOf(json);
+    default:
+      return { type: "ended" };
+  }
+}
+
+function queryOf(options: WatchOptions): Query {
+  const { key, prefix, start, end, all, from, previous, events, progressMs, ...read } = options;
+  const span = { key, prefix, start, end };
+  const bounds = Object.entries(span).filter(([, value]) => value !== undefined && value !== "");
+  // An empty prefix may come from a variable that was never set.
+  if ((all === true) === bounds.length > 0) {
+    throw new RaftError("invalid_body", "Use one of key, prefix, start and end, or all.");
+  }
+  return {
+    ...Object.fromEntries(bounds.map(([name, value]) => [name, percent(value as string)])),
+    from,
+    prev: previous === true || undefined,
+    events,
+    progress: progressMs === undefined ? undefined : `${progressMs}ms`,
+    ...readQuery(read),
+  };
+}
