@@ -56,7 +56,7 @@ export class Room extends DurableObject {
   }
 
   huge(): string {
-    return "x".repeat(3_000_000);
+    return "x".repeat(33 * 2 ** 20);
   }
 
   callback(): object {
