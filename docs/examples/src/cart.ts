@@ -11,7 +11,6 @@ interface Item extends Record<string, string | number> {
 }
 
 export class Cart extends Replicated {
-  static override readonly setupRuns = "every-start";
   static override readonly reads = ["content"];
 
   protected override onCreate(): void {

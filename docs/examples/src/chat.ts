@@ -15,7 +15,6 @@ interface Line extends Record<string, string | number> {
 }
 
 export class ChatRoom extends Replicated {
-  static override readonly setupRuns = "every-start";
   static override readonly reads = ["recent"];
 
   protected override onCreate(): void {

@@ -4,7 +4,6 @@ import { type Connection, Replicated, replicas } from "durable-raft";
 import type { Env } from "./env.ts";
 
 export class Counter extends Replicated {
-  static override readonly setupRuns = "every-start";
   static override readonly reads = ["value"];
 
   protected override onCreate(): void {

@@ -10,8 +10,6 @@ const refillMs = 1000;
 type Bucket = { tokens: number; at: number };
 
 export class Limit extends Replicated {
-  static override readonly setupRuns = "every-start";
-
   protected override onCreate(): void {
     this.sql.exec("CREATE TABLE bucket (id INTEGER PRIMARY KEY, tokens REAL NOT NULL, at INTEGER NOT NULL)");
   }

@@ -11,8 +11,6 @@ interface Note extends Record<string, string | number> {
 export class Notes extends Replicated {
   /** Methods that only read. */
   static override readonly reads = ["all"];
-  /** When a callback runs that you pass to `blockConcurrencyWhile` in a constructor. */
-  static override readonly setupRuns = "every-start";
 
   protected override onCreate(): void {
     this.sql.exec("CREATE TABLE notes (id INTEGER PRIMARY KEY, text TEXT NOT NULL)");
