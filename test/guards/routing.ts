@@ -52,8 +52,8 @@ export const guards: Readonly<Record<string, Guard>> = {
   "look ahead": [rounds, "unasked.map", "[].map", "world/five-voters", "only once"],
   "proof of a leader": [
     rounds,
-    "remainingMs > 0) monitor",
-    "false) monitor",
+    "|| remainingMs <= 0) return",
+    "|| true) return",
     "world/later-members",
     "has grown to|near a learner",
   ],

@@ -5,11 +5,13 @@ import { unlessMalformed } from "../../bytes/records.ts";
 import { decodeOutcomes, maxBatchBytes, maxBatchCommands } from "../../protocol/batch.ts";
 import { type CallOutcome, internalPath, maxAttemptMs } from "../../protocol/calls.ts";
 import { Backoff, Deadline } from "../../support/time.ts";
+import type { Target } from "../access/target.ts";
 import { ApiError, notUnderstood } from "../base/errors.ts";
-import type { GroupView } from "../routing/group-view.ts";
+import type { NodeClient } from "../routing/node-client.ts";
 import { failureMessages, type FinalError, finalError, lastError, reasonOf } from "../routing/refusals.ts";
 import { type LeaderCall, leaderError } from "../routing/retry-loop.ts";
 import type { NodeAnswer, Position } from "../routing/transport/node-call.ts";
+import { askLeader } from "./ask-leader.ts";
 
 /** The result or the error of one command. */
 export type CommandAnswer = NodeAnswer | ApiError;
@@ -55,20 +57,18 @@ export async function sendInRounds(
   return answers.map((answer, index) => (round.has(index) ? (rounds.expire?.(answer) ?? answer) : answer));
 }
 
-type AskLeader = (call: LeaderCall, timeoutMs: number) => Promise<NodeAnswer>;
-
 /**
  * Replicates several commands in one call, and repeats those without a result.
  *
  * @param repetition each call is an attempt of the same request, even if it carries only some of the commands
  */
 export function sendBatch(
+  nodes: NodeClient,
+  target: Target,
   commands: readonly Uint8Array[],
-  timeoutMs: number,
   repetition: Pick<LeaderCall, "repeatable" | "areLines" | "omitsResults" | "attempts" | "trace">,
-  ask: AskLeader,
-  view: GroupView,
 ): Promise<CommandAnswer[]> {
+  const view = nodes.view(target);
   const size = commands.reduce((sum, command) => sum + command.length, 0);
   if (commands.length > maxBatchCommands || size > maxBatchBytes) {
     const limits = `${maxBatchCommands} commands with ${maxBatchBytes} bytes in total`;
@@ -121,7 +121,8 @@ export function sendBatch(
   const send = async (round: Round, remainingMs: number): Promise<CommandAnswer[]> => {
     open = new Map();
     try {
-      return take(round, await ask({ ...call, timeouts, body: encodeParts([...round.values()]) }, remainingMs));
+      const body = encodeParts([...round.values()]);
+      return take(round, await askLeader(nodes, { ...target, timeoutMs: remainingMs }, { ...call, timeouts, body }));
     } catch (error) {
       // A request beyond the caller's rate is refused as a whole.
       if (!(error instanceof ApiError) || error.code === "quota_exceeded") throw error;
@@ -133,7 +134,11 @@ export function sendBatch(
       return [...round.keys()].map((one) => (ambiguous.has(one) && !error.ambiguous ? errorOf(one, error) : error));
     }
   };
-  return sendInRounds(commands, timeoutMs, { send, next: () => open, wait: (deadline) => backoff.wait(deadline) });
+  return sendInRounds(commands, target.timeoutMs, {
+    send,
+    next: () => open,
+    wait: (deadline) => backoff.wait(deadline),
+  });
 }
 
 function isSilence({ code, position, facts }: ApiError): boolean {

@@ -1,19 +1,10 @@
-/** Client of Raft groups for the Worker: it authorizes each request, and repeats it until a node serves it. */
+/** Client of Raft groups for the Worker, which authorizes each request before it takes its way to the nodes. */
 
 import { encodeBase64Url } from "../../bytes/base64.ts";
-import { isUrgentCommand, isUrgentQuery } from "../../kv/urgent.ts";
-import {
-  type Consistency,
-  internalHeader,
-  internalPath,
-  type MemberSpecification,
-  type ReadBounds,
-} from "../../protocol/calls.ts";
+import { internalHeader, internalPath, type MemberSpecification, type ReadBounds } from "../../protocol/calls.ts";
 import { encodeJson } from "../../protocol/json.ts";
 import { endsAtHeader, limitedMark } from "../../protocol/stream.ts";
-import { routesWith } from "../../settings/timing.ts";
 import { readLocation } from "../../support/distances.ts";
-import { Deadline } from "../../support/time.ts";
 import { encodeLimitedStream } from "../access/access-codec.ts";
 import { type Access, authorized, callerHeaders, laterCheck, openingAgeMs, requireRole } from "../access/access.ts";
 import {
@@ -24,36 +15,18 @@ import {
   permitWhole,
   scopedName,
 } from "../access/guard.ts";
-import { ApiError, notUnderstood, sentenceOf } from "../base/errors.ts";
-import { KnownGroups } from "../members/known-groups.ts";
+import { countdown, defaultGroup, groupTarget, type Target } from "../access/target.ts";
+import { ApiError, notUnderstood } from "../base/errors.ts";
 import { askMonitor } from "../base/monitor.ts";
-import { Attempts } from "../routing/attempts.ts";
-import { askForLeader } from "../routing/health/discovery.ts";
 import { callMembers, findMember, noAnswer, withReportMemory } from "../members/all-members.ts";
-import { LeaderSearch, type SearchHost } from "../routing/leader-search.ts";
+import { KnownGroups } from "../members/known-groups.ts";
+import { askForLeader } from "../routing/health/discovery.ts";
+import { confirmLeader, LeaderSearch, readLeaderStatus } from "../routing/leader-search.ts";
 import { type NodeAttempt, nodeCall, NodeClient, regionalRecords, statusCall } from "../routing/node-client.ts";
-import { NodeRounds } from "../routing/node-rounds.ts";
-import { type BatchAnswer, type CommandAnswer, type Send, sendBatch } from "./batch-rounds.ts";
-import { QuorumRead } from "../routing/quorum-read.ts";
-import { type RecentQuery, RecentReads } from "../routing/recent-reads.ts";
-import { handlingOf, overloadError } from "../routing/refusals.ts";
-import { isFailure } from "../routing/request-log.ts";
-import { RequestTrace } from "../routing/request-trace.ts";
-import { type LeaderCall, RetryLoop } from "../routing/retry-loop.ts";
+import { mayAskMajority } from "../routing/quorum-read.ts";
+import { readCall, RetryLoop } from "../routing/retry-loop.ts";
 import { firstDiscoveryMs, maxDiscoveryMs } from "../routing/retry-policy.ts";
-import {
-  type CallResult,
-  type GroupStatus,
-  isBadRequest,
-  type NodeAnswer,
-  type NodeCall,
-  type Opened,
-  type Opening,
-  type Position,
-  statusIn,
-  type Unserved,
-} from "../routing/transport/node-call.ts";
-import { sendLines, sendWithOrigin } from "./compat/command-forms.ts";
+import type { CallResult, GroupStatus, NodeAnswer, NodeCall, Position } from "../routing/transport/node-call.ts";
 import { openNodeSocket, openNodeStream } from "../streams/node-stream.ts";
 import {
   AuthorizedStream,
@@ -63,24 +36,17 @@ import {
   type SubscribeOptions,
   type SubscribeRequest,
 } from "../streams/subscription.ts";
-import { countdown, defaultGroup, groupTarget, type Target } from "../access/target.ts";
+import { askLeader } from "./ask-leader.ts";
+import type { BatchAnswer, CommandAnswer } from "./batch-rounds.ts";
+import { openAtLeader, openAtNode } from "./openings.ts";
+import { askInTurn, askMajorityOrLeader, type NodeQuery } from "./reads.ts";
+import { type RecentQuery, RecentReads } from "./recent-reads.ts";
+import { sendWrite, sendWriteAs, type Write } from "./writes.ts";
 
+export type { NodeQuery } from "./reads.ts";
 export type { NodeAnswer } from "../routing/transport/node-call.ts";
 export type { BatchAnswer } from "./batch-rounds.ts";
 export type { MessageStream, SubscribeOptions, SubscribeRequest } from "../streams/subscription.ts";
-
-export interface NodeQuery {
-  readonly query: Uint8Array;
-  /** The nodes that may serve it. The nearest one is called first. By default the group's members, as they become known. */
-  readonly members?: readonly MemberSpecification[];
-  readonly consistency: Consistency;
-  readonly bounds?: ReadBounds;
-  /** Calls each node once, because the caller has another way if all fail. */
-  readonly once?: boolean;
-}
-
-/** `alone` is one command in a call of its own kind, `lines` a batch that is a sequence, and `messages` one without results. */
-type Travel = "alone" | "batch" | "lines" | "messages";
 
 /** Paths of the leader for changes of its group. */
 export type AdministrationPath = typeof internalPath.members | typeof internalPath.transfer;
@@ -100,11 +66,7 @@ function endOf({ expiresAtMs }: Access, maxMs: number): number {
 
 /** Each method that reaches a group refuses what the target's access does not allow. */
 export class ClusterClient {
-  private readonly nodes: NodeClient = new NodeClient((target) => this.outdateReport(target), askMonitor);
-  private readonly host: SearchHost = {
-    send: (leader, attempt) => this.nodes.call(leader, attempt),
-    leaderStatus: (target) => this.leaderStatus(target),
-  };
+  private readonly nodes = new NodeClient(askMonitor);
   private readonly recent = new RecentReads(this.nodes);
   readonly groups = new KnownGroups();
   private hasSearchedEarly = false;
@@ -152,31 +114,18 @@ export class ClusterClient {
     return this.authorized(target, () => findMember(this.nodes, target, id));
   }
 
-  /**
-   * The linearizable status of the group, with its members and its leader. A single node may be missing committed membership
-   * changes. So the leader first confirms that it leads and has applied all committed entries. Its status can only be newer.
-   */
+  /** The linearizable status of the group, with its members and its leader. A single node may be missing committed membership changes. */
   leaderStatus(target: Target): Promise<GroupStatus> {
-    return this.authorized(target, async (access) => {
-      const checkAgain = access && laterCheck(access, target.group);
-      for (const deadline = new Deadline(target.timeoutMs); ;) {
-        const left = { ...target, checkAgain, timeoutMs: deadline.remainingMs };
-        const { position } = await this.askLeader(left, readCall(internalPath.confirm, null));
-        const leader = this.members(target).find(({ id }) => id === position.node);
-        const result = leader && (await this.nodes.call(leader, statusCall(target, deadline.remainingMs)));
-        const status = result && statusIn(result);
-        if (result?.kind === "answer" && status !== undefined) return { status, position: result.position };
-        // That node has failed since, so another one leads or soon will.
-        this.nodes.view(target).forgetLeader(position.node);
-      }
-    });
+    return this.authorized(target, (access) =>
+      readLeaderStatus(this.nodes, { ...target, checkAgain: access && laterCheck(access, target.group) }),
+    );
   }
 
   /** Whether a method of a replicated class may be a read. The search for the leader tells, which a first call needs anyway. */
   async mayBeRead(target: Target, method: string): Promise<boolean> {
     const { nodes } = this;
     if (nodes.readMethods === undefined && nodes.view(target).position === undefined) {
-      const search = this.search(target, readCall(internalPath.query, null));
+      const search = new LeaderSearch(new RetryLoop(nodes, target, readCall(internalPath.query, null)));
       await search.discover();
       const waitMs = Math.min(firstDiscoveryMs, target.timeoutMs / 4);
       if (search.isBehindOthers) await nodes.view(target).searches.wait(target, waitMs);
@@ -192,8 +141,9 @@ export class ClusterClient {
       const left = countdown({ ...target, checkAgain: access && laterCheck(access, target.group) });
       // It can't be repeated, so it must not go to a leader that was lost unnoticed. Its own attempt reports what fails.
       const isUnheard = this.nodes.view(target).isUnheard(this.nodes.knownLeader(target)?.id ?? "");
-      if (isUnheard) await this.confirmLeader(target, Math.ceil(target.timeoutMs / 2)).catch(() => undefined);
-      return await this.askLeader(left(), { path, body, repeatable: false });
+      const half = { ...target, timeoutMs: Math.ceil(target.timeoutMs / 2) };
+      if (isUnheard) await confirmLeader(this.nodes, half).catch(() => undefined);
+      return await askLeader(this.nodes, left(), { path, body, repeatable: false });
     });
   }
 
@@ -213,7 +163,8 @@ export class ClusterClient {
 
   /** Replicates a command. Set `repeatable` if it has an idempotency key, and `name` to the key's `nameOfWrite`. */
   async propose(target: Target, command: Uint8Array, repeatable: boolean, name?: string): Promise<NodeAnswer> {
-    const [answer = notUnderstood()] = (await this.replicate(target, [command], "alone", repeatable, name)).answers;
+    const { answers } = await this.replicate(target, { commands: [command], travel: "alone", repeatable, name });
+    const [answer = notUnderstood()] = answers;
     if (answer instanceof ApiError) throw answer;
     return answer;
   }
@@ -230,7 +181,7 @@ export class ClusterClient {
     repeatable: boolean,
     name?: string,
   ): Promise<BatchAnswer> {
-    return this.replicate(target, commands, "batch", repeatable, name);
+    return this.replicate(target, { commands, travel: "batch", repeatable, name });
   }
 
   /**
@@ -238,51 +189,36 @@ export class ClusterClient {
    * one that is refused before the log has decided it, the later ones are refused too: a repetition would put it behind them.
    */
   proposeLines(target: Target, commands: readonly Uint8Array[], name: string): Promise<BatchAnswer> {
-    return this.replicate(target, commands, "lines", true, name);
+    return this.replicate(target, { commands, travel: "lines", repeatable: true, name });
   }
 
   /** The same order for repeatable commands of any state machine, without their results. Returns whether each has taken effect for certain. */
   async proposeInOrder(target: Target, commands: readonly Uint8Array[]): Promise<readonly boolean[]> {
-    const { answers } = await this.replicate(target, commands, "messages", true, undefined);
+    const { answers } = await this.replicate(target, { commands, travel: "messages", repeatable: true });
     return answers.map((answer) => !(answer instanceof ApiError));
   }
 
   /** A linearizable read at the leader. */
   query(target: Target, query: Uint8Array, bounds: ReadBounds = {}): Promise<NodeAnswer> {
-    return this.read(target, query, () => this.askLeader(target, readCall(internalPath.query, query, bounds)));
+    return this.read(target, query, () => askLeader(this.nodes, target, readCall(internalPath.query, query, bounds)));
   }
 
   /** A linearizable read that is cheap, and whose result follows from the log alone. With `quorumReads` it needs no leader. */
   queryQuorum(target: Target, query: Uint8Array, bounds: ReadBounds = {}): Promise<NodeAnswer> {
     if (!mayAskMajority(target)) return this.query(target, query, bounds);
-    return this.read(target, query, async () => {
-      const left = countdown(target);
-      const answer = await this.askMajority(target, query);
-      if (answer === undefined || Number(answer.position.index) < (bounds.minIndex ?? 0)) {
-        return await this.askLeader(left(), readCall(internalPath.query, query, bounds));
-      }
-      target.writes?.answered(target.group, answer.position.generation);
-      return answer;
-    });
+    return this.read(target, query, () => askMajorityOrLeader(this.nodes, target, query, bounds));
   }
 
   /** A read whose state has a maximum age. The isolate may answer it without a call. */
   queryRecent(target: Target, wanted: RecentQuery): Promise<NodeAnswer> {
-    const { query, minIndex } = wanted;
-    return this.read(target, query, () =>
-      this.recent.read(target, {
-        ...wanted,
-        isShort: wanted.isShort && mayAskMajority(target),
-        askMajority: (left) => this.askMajority(left, query),
-        askNearest: (left, maxStalenessMs) =>
-          this.askNearest(left, query, { maxStalenessMs, ...(minIndex !== undefined && { minIndex }) }),
-      }),
+    return this.read(target, wanted.query, () =>
+      this.recent.read(target, { ...wanted, isShort: wanted.isShort && mayAskMajority(target) }),
     );
   }
 
   /** Reads at the given nodes, and returns the first result. */
   queryNodes(target: Target, query: NodeQuery): Promise<NodeAnswer> {
-    return this.read(target, query.query, () => this.queryInTurn(target, query));
+    return this.read(target, query.query, () => askInTurn(this.nodes, target, query));
   }
 
   /**
@@ -296,7 +232,14 @@ export class ClusterClient {
         permitWatch(access, request);
         options.signal?.throwIfAborted();
         const headers = callerHeaders(target.access);
-        return this.openAtNode({ ...target, timeoutMs }, { ...options, request }, openNodeStream, headers, avoid);
+        return openAtNode(
+          this.nodes,
+          { ...target, timeoutMs },
+          { ...options, request },
+          openNodeStream,
+          headers,
+          avoid,
+        );
       });
     const first = await open(options.request, target.timeoutMs);
     if (target.access === undefined) return new ResumingStream(first, options, open);
@@ -311,7 +254,8 @@ export class ClusterClient {
     return this.authorizedAfresh(target, async (access) => {
       permitWatch(access, request.request);
       const ending = access === undefined ? {} : { [endsAtHeader]: String(endOf(access, maxWatchMs)) };
-      return (await this.openAtNode(target, request, openNodeSocket, { ...ending, ...callerHeaders(access) })).opened;
+      return (await openAtNode(this.nodes, target, request, openNodeSocket, { ...ending, ...callerHeaders(access) }))
+        .opened;
     });
   }
 
@@ -327,16 +271,7 @@ export class ClusterClient {
       const body = encoder.encode(limited ?? name);
       const subscription = (access === undefined ? "" : limitedMark) + encodeBase64Url(body);
       const headers = { [internalHeader.subscription]: subscription, ...callerHeaders(target.access) };
-      let opened: Response | undefined;
-      const call = readCall(internalPath.stream, body);
-      const { position } = await this.askLeader(target, call, async (member, attempt) => {
-        const opening = await this.nodes.open(target, member, attempt, (sent) => openNodeSocket(member, sent, headers));
-        if (opening.kind !== "open") return opening;
-        ({ opened } = opening);
-        return { kind: "answer", body: new Uint8Array(0), position: opening.position };
-      });
-      if (opened === undefined) throw notUnderstood({ position });
-      return opened;
+      return await openAtLeader(this.nodes, target, body, headers);
     });
   }
 
@@ -396,213 +331,17 @@ export class ClusterClient {
     };
   }
 
-  /** Every write passes here: it is checked against the caller's rights, gets its origin, and is then sent. */
-  private replicate(
-    target: Target,
-    commands: readonly Uint8Array[],
-    travel: Travel,
-    repeatable: boolean,
-    name: string | undefined,
-  ): Promise<BatchAnswer> {
+  /** Every write passes here: it is checked against the caller's rights, and what they permit is sent. */
+  private replicate(target: Target, write: Write): Promise<BatchAnswer> {
     return this.authorized(target, async (access) => {
-      if (access === undefined) {
-        return { answers: await this.sender(target, travel, repeatable, name)(commands, target.timeoutMs) };
-      }
-      const verdicts = await permitCommands(access, commands, this.leaseLookup(target), travel === "lines");
-      const permitted = verdicts.filter((verdict) => verdict instanceof Uint8Array);
-      const write = name === undefined ? name : await scopedName(access, name);
-      const send = this.sender({ ...target, checkAgain: laterCheck(access, target.group) }, travel, repeatable, write);
+      if (access === undefined) return { answers: await sendWrite(this.nodes, target, write) };
+      const verdicts = await permitCommands(access, write.commands, this.leaseLookup(target), write.travel === "lines");
+      const commands = verdicts.filter((verdict) => verdict instanceof Uint8Array);
+      const name = write.name === undefined ? undefined : await scopedName(access, write.name);
+      const checked = { ...target, checkAgain: laterCheck(access, target.group) };
       // There is one answer for each permitted command.
-      const sent = (await sendWithOrigin(access.origin, permitted, target.timeoutMs, send)).values();
+      const sent = (await sendWriteAs(this.nodes, checked, { ...write, commands, name }, access.origin)).values();
       return { answers: verdicts.map((one) => (one instanceof ApiError ? one : (sent.next().value as CommandAnswer))) };
     });
   }
-
-  private sender(target: Target, travel: Travel, repeatable: boolean, name: string | undefined): Send {
-    const ask = (call: LeaderCall, timeoutMs: number): Promise<NodeAnswer> =>
-      this.askLeader({ ...target, timeoutMs }, call);
-    const send: Send = async (commands, timeoutMs) => {
-      const omitsResults = travel === "messages";
-      const repetition = {
-        repeatable,
-        areLines: omitsResults || travel === "lines",
-        omitsResults,
-        attempts: new Attempts(name),
-      };
-      const [body = null] = commands;
-      if (travel === "alone") return [await ask({ path: internalPath.propose, body, ...repetition }, timeoutMs)];
-      const trace = new RequestTrace();
-      const answers = await sendBatch(commands, timeoutMs, { ...repetition, trace }, ask, this.nodes.view(target));
-      this.nodes.log.ended(target, "batch", trace, answers.find(isFailure));
-      return answers;
-    };
-    return travel === "lines" ? (commands, timeoutMs) => sendLines(commands, timeoutMs, send) : send;
-  }
-
-  /**
-   * Returns the leader's result, and finds the leader first if necessary. Throws an `ApiError` if there is no result within the
-   * target's time.
-   *
-   * @param send makes one call
-   */
-  private async askLeader(target: Target, call: LeaderCall, send?: SearchHost["send"]): Promise<NodeAnswer> {
-    const loop = new RetryLoop(this.nodes, target, call);
-    if (loop.view.isOverloaded(call.path) && isOrdinary(call)) {
-      const error = loop.error(overloadError.code, overloadError.message);
-      loop.end(error);
-      throw error;
-    }
-    const host = send === undefined ? this.host : { ...this.host, send };
-    const { body, position } = await loop.run<Exclude<CallResult, Unserved>>(new LeaderSearch(loop, host));
-    target.writes?.answered(target.group, position.generation);
-    return { body, position, ambiguous: loop.state.ambiguous };
-  }
-
-  private askMajority(target: Target, query: Uint8Array): Promise<NodeAnswer | undefined> {
-    const wake = (body?: Uint8Array) =>
-      this.confirmLeader({ ...target, memory: undefined, writes: undefined }, maxDiscoveryMs, body);
-    return new QuorumRead(this.nodes, target).run(query, wake);
-  }
-
-  private async askNearest(target: Target, query: Uint8Array, bounds: ReadBounds): Promise<NodeAnswer> {
-    const deadline = new Deadline(target.timeoutMs);
-    try {
-      return await this.queryInTurn(target, { query, consistency: "stale", bounds, once: true });
-    } catch (error) {
-      // No node is certain to be recent enough. The leader is, and it can be found or elected in the remaining time.
-      const timeoutMs = deadline.remainingMs;
-      if (timeoutMs <= 0 || (error instanceof ApiError && error.code === "future_index")) throw error;
-      return await this.askLeader({ ...target, timeoutMs }, readCall(internalPath.query, query, bounds));
-    }
-  }
-
-  private search(target: Target, call: LeaderCall): LeaderSearch {
-    return new LeaderSearch(new RetryLoop(this.nodes, target, call), this.host);
-  }
-
-  /** The monitor keeps its report on an idle group until a node wakes, and no node that is down does that. */
-  private outdateReport({ env, group, keepAlive, isMonitored = false }: Target): void {
-    if (keepAlive === undefined || !isMonitored || !this.nodes.view({ group }).may("announceFailure")) return;
-    keepAlive(askMonitor(env, { kind: "woke", group }));
-  }
-
-  /** A step beside or before the attempts of a request. It gets no log line, because that request may still succeed. */
-  private confirmLeader(target: Target, timeoutMs: number, body: Uint8Array | null = null): Promise<NodeAnswer> {
-    return this.askLeader(
-      { ...target, timeoutMs },
-      { ...readCall(internalPath.confirm, body), trace: new RequestTrace() },
-    );
-  }
-
-  /**
-   * Wakes the leader if a node has failed because it knows none. A node that starts while its group is quiescent hears of the
-   * leader only when that wakes up, and a learner cannot wake the group itself. If a node knows of a deletion, this finds out
-   * whether there is a new group of the same name. A follower may also have waited for a leader that calls but does not respond.
-   */
-  private async wakeLeader({ state, target, remainingMs }: RetryLoop, needsLeader: boolean): Promise<void> {
-    const { failure } = state;
-    const hasWaited = failure === "timeout" && needsLeader;
-    const isNeeded = failure === "no_leader" || failure === "group_deleted" || hasWaited;
-    if (isNeeded) await this.confirmLeader(target, remainingMs);
-  }
-
-  private async queryInTurn(
-    target: Target,
-    { query, members, consistency, bounds = {}, once = false }: NodeQuery,
-  ): Promise<NodeAnswer> {
-    const search = this.search(target, readCall(internalPath.query, query, bounds));
-    const known = (): readonly MemberSpecification[] => members ?? this.members(target);
-    const needsLeader = consistency === "linearizable" || bounds.maxStalenessMs !== undefined;
-    let waitedInVain = false;
-    const route = new NodeRounds<Exclude<CallResult, Unserved>>(search, {
-      needsLeader,
-      confirmLeader: (other) => this.confirmLeader(other, other.timeoutMs),
-      known,
-      members: () => this.nodes.forReading(target, known()),
-      call: async (member) => {
-        const startMs = Date.now();
-        // Only the leader knows whether the group has reached the index that this node has waited for.
-        const result = await this.nodes.call(member, search.loop.nextCall(waitedInVain ? "linearizable" : consistency));
-        if (result.kind === "answer" && known().length > 1) this.nodes.reconsider(target, member, Date.now() - startMs);
-        const isTimeout = result.kind === "refusal" && result.refusal.code === "timeout";
-        waitedInVain = bounds.minIndex !== undefined && !waitedInVain && isTimeout;
-        return result;
-      },
-      isLast: (failures) =>
-        once || failures.every((one) => one.kind === "refusal" && handlingOf(one.refusal.code).isLasting === true),
-      prepare: async () => {
-        // The group may have moved to nodes that only its records name.
-        if (members === undefined && search.loop.state.failure === "unavailable") await search.discover();
-        else await this.wakeLeader(search.loop, needsLeader);
-      },
-    });
-    const { body, position } = await search.loop.run(route);
-    return { body, position, ambiguous: false };
-  }
-
-  /** Near nodes are tried first, and the node `avoid` last. Of equally near ones the leader is last, because it has the most work. */
-  private async openAtNode<Stream>(
-    target: Target,
-    { request, node, consistency = "linearizable", bounds = {} }: SubscribeRequest,
-    open: (member: MemberSpecification, call: NodeCall, headers: Record<string, string>) => Promise<Opening<Stream>>,
-    headers: Record<string, string>,
-    avoid?: string,
-  ): Promise<Opened<Stream>> {
-    const { nodes } = this;
-    const search = this.search(target, readCall(internalPath.subscribe, request, bounds));
-    const needsLeader = consistency === "linearizable" || bounds.maxStalenessMs !== undefined;
-    // The discovery measures which nodes are near.
-    const isLeaderNeeded = node === undefined && consistency === "linearizable" && nodes.location === null;
-    if (isLeaderNeeded && nodes.knownLeader(target) === undefined) await search.discover();
-    const route = new NodeRounds<Opened<Stream>>(search, {
-      needsLeader,
-      confirmLeader: (other) => this.confirmLeader(other, other.timeoutMs),
-      known: () => nodes.members(target),
-      members: async () => {
-        if (node !== undefined) return [await findMember(nodes, target, node)];
-        const view = nodes.view(target);
-        const near = nodes.forReading(target, withLast(view.nearest(nodes.members(target)), view.leader));
-        return withLast(near, avoid);
-      },
-      call: async (member) => {
-        const attempt = search.loop.nextCall(consistency);
-        const opening = await nodes.open(target, member, attempt, (call) => open(member, call, headers));
-        // A request that one node cannot read is malformed for all nodes.
-        if (opening.kind === "refusal" && isBadRequest(opening)) {
-          throw search.loop.error("unavailable", sentenceOf(opening.refusal.message));
-        }
-        return opening;
-      },
-      prepare: async () => {
-        // A quiescent group that has lost its leader elects a new one only on request.
-        await search.discover();
-        // The discovery still names the last leader of a deleted group.
-        if (node !== undefined || search.loop.state.failure === "group_deleted") {
-          await this.wakeLeader(search.loop, needsLeader);
-        }
-      },
-    });
-    return await search.loop.run(route);
-  }
-}
-
-/** Only the leader sees all requests of a caller with a limited rate. */
-function mayAskMajority({ rate, env }: Target): boolean {
-  return rate === undefined && routesWith(env, "quorumReads");
-}
-
-/** Whether an overloaded leader refuses the call. */
-function isOrdinary({ path, body }: LeaderCall): boolean {
-  if (path === internalPath.query) return body === null || !isUrgentQuery(body);
-  if (path === internalPath.propose) return body === null || !isUrgentCommand(body);
-  return path === internalPath.proposeAll;
-}
-
-function withLast(members: readonly MemberSpecification[], last: string | null | undefined): MemberSpecification[] {
-  return members.toSorted((one, other) => Number(one.id === last) - Number(other.id === last));
-}
-
-/** A call that changes nothing, so it may be repeated. */
-function readCall(path: LeaderCall["path"], body: Uint8Array | null, bounds: ReadBounds = {}): LeaderCall {
-  return { path, body, repeatable: true, bounds };
 }

@@ -1,15 +1,17 @@
-/** The route of a request that only the leader can serve. */
+/** Takes a request to the leader of its group, wherever that is. */
 
 import { internalPath, type MemberSpecification } from "../../protocol/calls.ts";
 import { epochOf } from "../../protocol/membership.ts";
 import { isOwnLimit } from "../../protocol/platform-refusals.ts";
+import { Deadline } from "../../support/time.ts";
 import type { Target } from "../access/target.ts";
 import { askForLeader } from "./health/discovery.ts";
 import { maxSilenceMs } from "./health/node-health.ts";
 import { maySearch } from "./inquiries.ts";
-import { type OpenCalls, statusCall } from "./node-client.ts";
+import { type NodeClient, type OpenCalls, statusCall } from "./node-client.ts";
 import { failureMessages, overloadError } from "./refusals.ts";
-import { isProposal, type Pause, type RetryLoop, type Route, type RouteStep } from "./retry-loop.ts";
+import { RequestTrace } from "./request-trace.ts";
+import { isProposal, type Pause, readCall, RetryLoop, type Route, type RouteStep } from "./retry-loop.ts";
 import {
   afterDiscovery,
   afterLeaderAttempt,
@@ -27,24 +29,51 @@ import {
   isMember,
   isOverloaded,
   isTimeout,
+  type NodeAnswer,
   type NodeCall,
+  statusIn,
   type Unserved,
 } from "./transport/node-call.ts";
 
 type Answer = Exclude<CallResult, Unserved>;
 
-/** The owner of a search. */
-export interface SearchHost {
-  /** Makes one call. */
-  readonly send: (leader: MemberSpecification, attempt: NodeCall) => Promise<CallResult>;
-  readonly leaderStatus: (target: Target) => Promise<GroupStatus>;
+/** Makes one call. Only a request that opens a socket needs its own. */
+export type LeaderAttempt = (leader: MemberSpecification, call: NodeCall) => Promise<CallResult>;
+
+/** Returns the leader's result, and finds the leader first if necessary. Throws an `ApiError` if there is no result in time. */
+export async function runAtLeader(loop: RetryLoop, attempt?: LeaderAttempt): Promise<NodeAnswer> {
+  const { body, position } = await loop.run(new LeaderSearch(loop, attempt));
+  loop.target.writes?.answered(loop.target.group, position.generation);
+  return { body, position, ambiguous: loop.state.ambiguous };
 }
 
+/** A step beside or before the attempts of a request. It gets no log line, because that request may still succeed. */
+export function confirmLeader(nodes: NodeClient, target: Target, body: Uint8Array | null = null): Promise<NodeAnswer> {
+  return runAtLeader(
+    new RetryLoop(nodes, target, { ...readCall(internalPath.confirm, body), trace: new RequestTrace() }),
+  );
+}
+
+/** The leader first confirms that it leads and has applied all committed entries. Its status can only be newer. */
+export async function readLeaderStatus(nodes: NodeClient, target: Target): Promise<GroupStatus> {
+  for (const deadline = new Deadline(target.timeoutMs); ;) {
+    const left = { ...target, timeoutMs: deadline.remainingMs };
+    const { position } = await runAtLeader(new RetryLoop(nodes, left, readCall(internalPath.confirm, null)));
+    const leader = nodes.members(target).find(({ id }) => id === position.node);
+    const result = leader && (await nodes.call(leader, statusCall(target, deadline.remainingMs)));
+    const status = result && statusIn(result);
+    if (result?.kind === "answer" && status !== undefined) return { status, position: result.position };
+    // That node has failed since, so another one leads or soon will.
+    nodes.view(target).forgetLeader(position.node);
+  }
+}
+
+/** The route of a request that only the leader can serve. */
 export class LeaderSearch implements Route<Answer> {
   /** Whether other searches have kept this one from its last discovery. */
   isBehindOthers = false;
   readonly loop: RetryLoop;
-  private readonly host: SearchHost;
+  private readonly attempt: LeaderAttempt;
   private hasJustFailed = false;
   /** How many leaders were called without a pause. */
   private hops = 0;
@@ -54,9 +83,9 @@ export class LeaderSearch implements Route<Answer> {
   private witnesses: Discovered["answered"] | undefined;
   private ownCalls: OpenCalls | undefined;
 
-  constructor(loop: RetryLoop, host: SearchHost) {
+  constructor(loop: RetryLoop, attempt: LeaderAttempt = (leader, call) => loop.nodes.call(leader, call)) {
     this.loop = loop;
-    this.host = host;
+    this.attempt = attempt;
   }
 
   /** All searches of a node share these, because they share its calls. */
@@ -80,7 +109,7 @@ export class LeaderSearch implements Route<Answer> {
   send(leader: MemberSpecification): Promise<CallResult> {
     const { monitor, target, kind, call, view } = this.loop;
     this.isOnHearsay = view.leader !== leader.id;
-    const sent = monitor.watch(leader, this.loop.nextCall("linearizable"), kind, this.host.send);
+    const sent = monitor.watch(leader, this.loop.nextCall("linearizable"), kind, this.attempt);
     return target.writes?.track(call.path, sent) ?? sent;
   }
 
@@ -151,9 +180,11 @@ export class LeaderSearch implements Route<Answer> {
    * successor is above all generations of the deleted group.
    */
   private async refuseSuccessor(generation: number): Promise<void> {
-    const { target, remainingMs } = this.loop;
+    const { nodes, target, remainingMs } = this.loop;
     if (remainingMs <= 0) throw this.loop.exhausted();
-    const { status, position } = await this.host.leaderStatus({ ...target, timeoutMs: remainingMs });
+    // No caller gets this status, and the rights are checked again before the next attempt of the write.
+    const left = { ...target, checkAgain: undefined, timeoutMs: remainingMs };
+    const { status, position } = await readLeaderStatus(nodes, left);
     if (epochOf(status.groupId) > generation) throw this.loop.error("group_deleted", failureMessages.group_deleted);
     target.writes?.generations.set(target.group, position.generation);
   }

@@ -65,8 +65,7 @@ export class NodeClient {
   readonly turns = new Turns();
   readonly backlog = new Backlog();
   readonly log: RequestLog;
-  /** Called when a request has failed although its group should have served it. */
-  readonly onFailure: (target: Target) => void;
+  private readonly askMonitor: AskMonitor | undefined;
   private readonly views = new BoundedMap<string, GroupView>(maxGroups);
   /** The errors of stubs that this isolate has logged. */
   private readonly logged = new BoundedMap<string, true>(maxLoggedErrors);
@@ -77,9 +76,18 @@ export class NodeClient {
   /** From the last status. All groups of one client have the same class. */
   readMethods: readonly string[] | undefined;
 
-  constructor(onFailure: (target: Target) => void = () => {}, askMonitor?: AskMonitor) {
+  constructor(askMonitor?: AskMonitor) {
     this.log = new RequestLog((target, sinceMs) => this.silentMembers(target, sinceMs), askMonitor);
-    this.onFailure = onFailure;
+    this.askMonitor = askMonitor;
+  }
+
+  /**
+   * For a request that has failed although its group should have served it. The monitor keeps its report on an idle group
+   * until a node wakes, and no node that is down does that.
+   */
+  outdateReport({ env, group, keepAlive, isMonitored = false }: Target): void {
+    if (this.askMonitor === undefined || keepAlive === undefined || !isMonitored) return;
+    if (this.view({ group }).may("announceFailure")) keepAlive(this.askMonitor(env, { kind: "woke", group }));
   }
 
   view({ group }: Pick<Target, "group">): GroupView {

@@ -2,15 +2,14 @@
 
 import type { MemberSpecification } from "../../protocol/calls.ts";
 import { Deadline } from "../../support/time.ts";
-import type { Target } from "../access/target.ts";
 import { promptMs } from "./health/node-health.ts";
 import { maySearch } from "./inquiries.ts";
-import type { LeaderSearch } from "./leader-search.ts";
+import { confirmLeader, type LeaderSearch } from "./leader-search.ts";
 import { statusCall } from "./node-client.ts";
 import type { RetryLoop, Route, Served, RouteStep } from "./retry-loop.ts";
 import { afterNodeAttempt, afterRound, type RetryDecision, firstDiscoveryMs, maxDiscoveryMs } from "./retry-policy.ts";
 import { callerOf } from "./transport/caller.ts";
-import { isTimeout, type NodeAnswer, type Unserved } from "./transport/node-call.ts";
+import { isTimeout, type Unserved } from "./transport/node-call.ts";
 
 interface Rounds<Result> {
   /** Whether a node may have to hear from the leader before it serves the call. */
@@ -22,8 +21,6 @@ interface Rounds<Result> {
   call(member: MemberSpecification): Promise<Result | Unserved>;
   /** Whether no further round follows these failures. */
   isLast?(failures: readonly Unserved[]): boolean;
-  /** Lets the leader prove its majority, and gets it replaced if it can't. */
-  readonly confirmLeader: (target: Target) => Promise<NodeAnswer>;
   /** Runs between two rounds. */
   prepare(): Promise<void>;
 }
@@ -162,9 +159,19 @@ export class NodeRounds<Result extends Served> implements Route<Result> {
     return proof === this.outdatedProof ? undefined : proof?.leader;
   }
 
+  /**
+   * Begins to look for a leader with a majority, for calls that wait at other nodes. A quiescent group does not notice that its
+   * leader is lost, a learner can't wake it, and a leader that is cut off from its peers still returns its status. The search
+   * of a linearizable read handles all that.
+   */
   private beginProof(): void {
-    const { monitor, remainingMs } = this.loop;
-    if (this.provedLeader === undefined && remainingMs > 0) monitor.prove(this.rounds.confirmLeader, remainingMs);
+    const { nodes, target, view, remainingMs } = this.loop;
+    if (this.provedLeader !== undefined || remainingMs <= 0) return;
+    const timeoutMs = Math.min(remainingMs, 2 * maxDiscoveryMs);
+    const apart = { ...target, memory: undefined, writes: undefined, rate: undefined, timeoutMs };
+    // The attempts report what fails.
+    const proof = view.prove(async () => (await confirmLeader(nodes, apart).catch(() => undefined))?.position.node);
+    target.keepAlive?.(proof);
   }
 
   /** It leaves time for further nodes, which may be recent enough without a leader. */
@@ -176,6 +183,21 @@ export class NodeRounds<Result extends Served> implements Route<Result> {
       await view.searches.wait(target, Math.min(promptMs, deadline.timeoutMs));
     }
   }
+}
+
+/**
+ * Wakes the leader if a node has failed because it knows none. A node that starts while its group is quiescent hears of the
+ * leader only when that wakes up, and a learner cannot wake the group itself. If a node knows of a deletion, this finds out
+ * whether there is a new group of the same name. A follower may also have waited for a leader that calls but does not respond.
+ */
+export async function wakeLeader(
+  { nodes, state, target, remainingMs }: RetryLoop,
+  needsLeader: boolean,
+): Promise<void> {
+  const { failure } = state;
+  const hasWaited = failure === "timeout" && needsLeader;
+  const isNeeded = failure === "no_leader" || failure === "group_deleted" || hasWaited;
+  if (isNeeded) await confirmLeader(nodes, { ...target, timeoutMs: remainingMs });
 }
 
 function idsOf(members: readonly MemberSpecification[]): string {

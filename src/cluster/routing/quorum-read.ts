@@ -9,17 +9,24 @@
 import { equalBytes } from "../../bytes/compare.ts";
 import { internalPath } from "../../protocol/calls.ts";
 import { decodeVoterAnswer, type VoterAnswer, votersDiffer } from "../../protocol/quorum-read.ts";
+import { routesWith } from "../../settings/timing.ts";
 import type { Target } from "../access/target.ts";
 import { isVoter, walkMembers } from "./health/member-walk.ts";
 import { maySearch } from "./inquiries.ts";
+import { confirmLeader } from "./leader-search.ts";
 import { nodeCall, type NodeClient } from "./node-client.ts";
-import { firstDiscoveryMs } from "./retry-policy.ts";
+import { firstDiscoveryMs, maxDiscoveryMs } from "./retry-policy.ts";
 import type { CallResult, NodeAnswer } from "./transport/node-call.ts";
 
 /** A request may wait for six calls at once. */
 const maxVoters = 5;
 /** Only an active group compares its replicas, so some reads wake it all the same. */
 const wakingShare = 0.01;
+
+/** Only the leader sees all requests of a caller with a limited rate. */
+export function mayAskMajority({ rate, env }: Target): boolean {
+  return rate === undefined && routesWith(env, "quorumReads");
+}
 
 /**
  * A voter answers only if it has applied its whole log. If a majority answers at the same index, no later entry was committed
@@ -41,13 +48,8 @@ export class QuorumRead {
     this.target = target;
   }
 
-  /**
-   * Returns undefined if the leader has to serve the read.
-   *
-   * @param wake called if a voter stays out of the majority. Only an active group notices that a member is lost or behind.
-   *   It gets the body of the call to the leader
-   */
-  async run(query: Uint8Array, wake: (body?: Uint8Array) => Promise<unknown>): Promise<NodeAnswer | undefined> {
+  /** Returns undefined if the leader has to serve the read. */
+  async run(query: Uint8Array): Promise<NodeAnswer | undefined> {
     const { nodes, target } = this;
     const view = nodes.view(target);
     const knownVoters = (): string[] => nodes.members(target).flatMap((one) => (isVoter(one) ? one.id : []));
@@ -72,11 +74,17 @@ export class QuorumRead {
     const rest = all.then(async () => {
       const lacksVoter = answer !== undefined && !this.voters.every((id) => this.agreeing.has(id));
       if (lacksVoter) view.endQuorumRead(false);
-      if (this.hasDifference) await wake(votersDiffer).catch(() => undefined);
-      else if (lacksVoter || (answer !== undefined && Math.random() < wakingShare)) await wake().catch(() => undefined);
+      if (this.hasDifference) await this.wake(votersDiffer);
+      else if (lacksVoter || (answer !== undefined && Math.random() < wakingShare)) await this.wake();
     });
     target.keepAlive?.(rest);
     return answer;
+  }
+
+  /** Only an active group notices that a member is lost or behind. The read has its result, so a failure does not matter. */
+  private wake(body?: Uint8Array): Promise<unknown> {
+    const apart = { ...this.target, memory: undefined, writes: undefined, timeoutMs: maxDiscoveryMs };
+    return confirmLeader(this.nodes, apart, body).catch(() => undefined);
   }
 
   private take(voter: string, result: CallResult): void {

@@ -1,7 +1,7 @@
 /** Makes the attempts of one request, as the retry policy decides. */
 
 import { systemGroup } from "../../env.ts";
-import { type Consistency, internalPath, type MemberSpecification } from "../../protocol/calls.ts";
+import { type Consistency, internalPath, type MemberSpecification, type ReadBounds } from "../../protocol/calls.ts";
 import type { RequestLine } from "../../protocol/monitor.ts";
 import { routesWith } from "../../settings/timing.ts";
 import { Backoff, Deadline, pause } from "../../support/time.ts";
@@ -205,7 +205,7 @@ export class RetryLoop {
   /** The error of a request that ends without a result. */
   exhausted(): ApiError {
     const { failure, platform, reason = failureMessages[failure] } = this.state;
-    if (failure !== "group_deleted" && failure !== "overloaded") this.nodes.onFailure(this.target);
+    if (failure !== "group_deleted" && failure !== "overloaded") this.nodes.outdateReport(this.target);
     if (platform === undefined) this.monitor.reportLater();
     // The client may have named another group, which is healthy.
     const subject = this.target.group === systemGroup ? ` This concerns the system group, ${systemGroup}.` : "";
@@ -243,6 +243,11 @@ export class RetryLoop {
     const { ambiguous, position } = this.state;
     return leaderError(this.call, code, message, { ...details, ambiguous, position });
   }
+}
+
+/** A call that changes nothing, so it may be repeated. */
+export function readCall(path: LeaderCall["path"], body: Uint8Array | null, bounds: ReadBounds = {}): LeaderCall {
+  return { path, body, repeatable: true, bounds };
 }
 
 export function isProposal(path: LeaderCall["path"]): boolean {

@@ -21,9 +21,8 @@ test("nodes that hang take one of the six calls each, however often a request lo
   nodes.group().elect(null);
   for (const id of hanging) nodes.group().faults.set(id, faults.hanging);
   const call = { path: internalPath.propose, body: null, repeatable: true };
-  const unused = () => expect.unreachable();
   const loop = new RetryLoop(new NodeClient(), nodes.target(), call);
-  const search = new LeaderSearch(loop, { send: unused, leaderStatus: unused });
+  const search = new LeaderSearch(loop, () => expect.unreachable());
   const asked = (): string[] => nodes.calls.map(({ node }) => node).filter((id) => hanging.includes(id));
   for (let round = 0; round < 3; round += 1) await elapse(search.discover());
   expect(asked()).toEqual(hanging);

@@ -1,49 +1,52 @@
-/** Sends commands of the store with their origin (since 0.2.0) or as lines (since 0.3.0), unless a node is too old for that. */
+/** Sends commands again in an earlier form if the nodes do not know origins (since 0.2.0) or lines (since 0.3.0). */
 
-import { decodeCommand, withOrigin } from "../../../kv/command-codec.ts";
+import { decodeCommand } from "../../../kv/command-codec.ts";
 import type { Origin } from "../../../kv/model.ts";
-import { fitsSessionId } from "../../../kv/session-id.ts";
-import { withShare } from "../../../support/memory.ts";
-import { Backoff, Deadline } from "../../../support/time.ts";
-import { quotaBytesOf } from "../../access/access.ts";
-import { sessionOwnerOf } from "../../access/session-owner.ts";
+import { Backoff } from "../../../support/time.ts";
+import { opensSession } from "../../access/session-owner.ts";
 import { isUnsupportedCommand } from "../../base/compat/unsupported.ts";
 import { ApiError } from "../../base/errors.ts";
-import { type CommandAnswer, type Send, sendInRounds } from "../batch-rounds.ts";
-import { failureMessages } from "../../routing/refusals.ts";
 import { withoutLine } from "../../base/idempotency.ts";
+import { type CommandAnswer, type Send, sendInRounds } from "../batch-rounds.ts";
+
+/** Commands as they were before they got their origin. */
+interface Unnamed {
+  readonly commands: readonly Uint8Array[];
+  readonly origin: Origin;
+}
+
+export interface Forms {
+  /** In today's form. */
+  readonly commands: readonly Uint8Array[];
+  readonly areLines: boolean;
+  /** Missing if they have no origin. */
+  readonly unnamed?: Unnamed;
+}
+
+/** Calls `send` once with the commands as they are, unless the nodes refuse their form. */
+export function sendWithFallbacks(
+  { commands, areLines, unnamed }: Forms,
+  timeoutMs: number,
+  send: Send,
+): Promise<readonly CommandAnswer[]> {
+  const inOrder: Send = areLines ? (lines, leftMs) => sendLines(lines, leftMs, send) : send;
+  return unnamed === undefined ? inOrder(commands, timeoutMs) : sendNamed(commands, unnamed, timeoutMs, inOrder);
+}
 
 /**
  * Nodes of 0.1.0 know no origins. The leader accepts them after it has heard from every member that its code knows them: in a new group within
  * milliseconds, during a deploy later. Until then a command is sent without its origin. But one with a quota may not take
  * effect unchecked, and a new session belongs to its author. So these wait, and then fail as `unavailable`.
  */
-export async function sendWithOrigin(
-  origin: Origin,
-  commands: readonly Uint8Array[],
+function sendNamed(
+  named: readonly Uint8Array[],
+  { commands, origin }: Unnamed,
   timeoutMs: number,
   send: Send,
 ): Promise<CommandAnswer[]> {
-  // The request itself counts the first one.
-  const bytes = (commands.length - 1) * quotaBytesOf(origin);
-  if (bytes <= 0) return await sendNamed(origin, commands, timeoutMs, send);
-  const deadline = new Deadline(timeoutMs);
-  const refused = () => commands.map(() => new ApiError("overloaded", failureMessages.overloaded));
-  const claim = { bytes, waitMs: timeoutMs / 2, refused };
-  return await withShare("quotas", claim, () => sendNamed(origin, commands, deadline.timeoutMs, send));
-}
-
-async function sendNamed(
-  origin: Origin,
-  commands: readonly Uint8Array[],
-  timeoutMs: number,
-  send: Send,
-): Promise<CommandAnswer[]> {
-  const owner = fitsSessionId(origin.author) ? undefined : { ...origin, author: await sessionOwnerOf(origin) };
-  const named = commands.map((one) => withOrigin(one, owner !== undefined && opensSession(one) ? owner : origin));
   const backoff = new Backoff(50, 1000);
   let needsOrigin = false;
-  return await sendInRounds(named, timeoutMs, {
+  return sendInRounds(named, timeoutMs, {
     send: (round, remainingMs) => send([...round.values()], remainingMs),
     next: (answers, count) => {
       if (!answers.some(isUnknown) || (count > 1 && !needsOrigin) || commands.some(hasOtherWay)) return new Map();
@@ -63,10 +66,6 @@ function hasOtherWay(command: Uint8Array): boolean {
   );
 }
 
-function opensSession(command: Uint8Array): boolean {
-  return decodeCommand(command)?.body.kind === "sessionOpen";
-}
-
 const unknownOrigin =
   "Some nodes still run a version without tokens, so the group cannot accept this write from a token. Try again later.";
 
@@ -74,7 +73,7 @@ const unknownOrigin =
  * Until every member knows lines (`Command.isLine`, since 0.3.0), the store refuses them as `malformed`. They are then sent as ordinary
  * commands with the same keys, unless that would put them behind a later line that the store has decided.
  */
-export function sendLines(commands: readonly Uint8Array[], timeoutMs: number, send: Send): Promise<CommandAnswer[]> {
+function sendLines(commands: readonly Uint8Array[], timeoutMs: number, send: Send): Promise<CommandAnswer[]> {
   return sendInRounds(commands, timeoutMs, {
     send: (round, remainingMs) => send([...round.values()], remainingMs),
     next: (answers, count) => {

@@ -3,8 +3,8 @@
 import { expect, test } from "vitest";
 import { ApiError } from "../../../../src/cluster/base/errors.ts";
 import type { Send } from "../../../../src/cluster/client/batch-rounds.ts";
-import { sendWithOrigin } from "../../../../src/cluster/client/compat/command-forms.ts";
-import { decodeCommand, encodeCommand } from "../../../../src/kv/command-codec.ts";
+import { sendWithFallbacks } from "../../../../src/cluster/client/compat/command-forms.ts";
+import { decodeCommand, encodeCommand, withOrigin } from "../../../../src/kv/command-codec.ts";
 import type { Origin } from "../../../../src/kv/model.ts";
 import { encodeResult } from "../../../../src/kv/result-codec.ts";
 import { elapse, useVirtualTime } from "../../virtual-time.ts";
@@ -18,6 +18,15 @@ const commands = ["1", "2"].map((id) => {
 });
 const opening = encodeCommand({ body: { kind: "sessionOpen", ttlMs: 1000 }, idempotency: null });
 const position = { node: "n1", term: "1", index: "7", leader: "n1", generation: 0 };
+
+function sendWithOrigin(origin: Origin, plain: readonly Uint8Array[], timeoutMs: number, send: Send) {
+  const forms = {
+    commands: plain.map((one) => withOrigin(one, origin)),
+    areLines: false,
+    unnamed: { commands: plain, origin },
+  };
+  return sendWithFallbacks(forms, timeoutMs, send);
+}
 
 /** A group that knows origins from a certain time on. Returns the authors of the commands that took effect. */
 function groupFrom(knownAtMs: number): { send: Send; authors: (string | undefined)[] } {

@@ -1,7 +1,7 @@
 /** Tests the limits of the isolate's cache of reads. */
 
 import { expect, test } from "vitest";
-import { maxCacheBytes, maxCachedAnswerBytes, ReadCache } from "../../../src/cluster/routing/read-cache.ts";
+import { maxCacheBytes, maxCachedAnswerBytes, ReadCache } from "../../../src/cluster/client/read-cache.ts";
 
 const position = { node: "n1", term: "1", index: "1", leader: "n1", generation: 0 };
 const answerWith = (body: Uint8Array) => ({ body, position, ambiguous: false });

@@ -11,11 +11,13 @@ import { BoundedMap } from "../../support/bounded-map.ts";
 import { mayRememberData } from "../../support/known-data.ts";
 import { Deadline } from "../../support/time.ts";
 import { countdown, type Target, within } from "../access/target.ts";
-import type { NodeClient } from "./node-client.ts";
+import type { NodeClient } from "../routing/node-client.ts";
+import { QuorumRead } from "../routing/quorum-read.ts";
+import { firstDiscoveryMs } from "../routing/retry-policy.ts";
+import type { NodeAnswer } from "../routing/transport/node-call.ts";
+import { Waiters } from "../routing/waiters.ts";
 import { type CachedRead, copyOf, ReadCache } from "./read-cache.ts";
-import { firstDiscoveryMs } from "./retry-policy.ts";
-import type { NodeAnswer } from "./transport/node-call.ts";
-import { Waiters } from "./waiters.ts";
+import { askNearest } from "./reads.ts";
 
 export interface RecentQuery {
   readonly query: Uint8Array;
@@ -27,12 +29,6 @@ export interface RecentQuery {
   readonly isCacheable: boolean;
   /** Whether each voter may be asked. */
   readonly isShort: boolean;
-}
-
-interface RecentRead extends RecentQuery {
-  /** Returns undefined if no majority agrees. */
-  askMajority(target: Target): Promise<NodeAnswer | undefined>;
-  askNearest(target: Target, maxStalenessMs: number): Promise<NodeAnswer>;
 }
 
 /** So many misses within the time in which a group goes idle are worth keeping it awake. */
@@ -82,10 +78,10 @@ export class RecentReads {
   }
 
   /** All callers share the cache, so check the caller's rights first. */
-  async read(target: Target, read: RecentRead): Promise<NodeAnswer> {
+  async read(target: Target, read: RecentQuery): Promise<NodeAnswer> {
     // Only nodes count the requests of a caller with a limited rate.
     if (!read.isCacheable || target.rate !== undefined || !mayRememberData()) {
-      return await read.askNearest(target, read.maxStalenessMs);
+      return await this.askNode(target, read, read.maxStalenessMs);
     }
     const name = this.nameOf(target, read);
     const cached = this.find(target, name, read);
@@ -95,12 +91,12 @@ export class RecentReads {
   }
 
   /** A deletion makes the group's entries unreachable, and a token for its successor never reaches them. */
-  private nameOf(target: Target, { query }: RecentRead): string {
+  private nameOf(target: Target, { query }: RecentQuery): string {
     const { group, access } = target;
     return [group, this.nodes.view(target).deletions, access?.epochs?.get(group), encodeBase64Url(query)].join(" ");
   }
 
-  private find({ group }: Target, name: string, read: RecentRead): CachedRead | undefined {
+  private find({ group }: Target, name: string, read: RecentQuery): CachedRead | undefined {
     const cached = this.cache.get(name);
     if (cached === undefined) return undefined;
     const ageMs = Date.now() - cached.freshAtMs;
@@ -112,7 +108,7 @@ export class RecentReads {
   }
 
   /** An isolate makes one quorum read of a group at a time, so rare reads take turns. Reads of the same keys share one turn. */
-  private async miss(target: Target, name: string, read: RecentRead): Promise<NodeAnswer> {
+  private async miss(target: Target, name: string, read: RecentQuery): Promise<NodeAnswer> {
     const misses = this.missesOf(target);
     const left = countdown(target);
     const patience = new Deadline(Math.min(maxTurnWaitMs, target.timeoutMs / 4, read.maxStalenessMs));
@@ -127,7 +123,7 @@ export class RecentReads {
   }
 
   /** If the renewal fails, the entry expires, and the next read reports the error. */
-  private renewIfDue(target: Target, name: string, read: RecentRead, cached: CachedRead): void {
+  private renewIfDue(target: Target, name: string, read: RecentQuery, cached: CachedRead): void {
     const isDue = Date.now() - cached.freshAtMs > renewalShare * read.maxStalenessMs && cached.isRenewing !== true;
     if (!isDue || target.keepAlive === undefined || this.missesOf(target).running !== undefined) return;
     cached.isRenewing = true;
@@ -135,11 +131,11 @@ export class RecentReads {
     target.keepAlive(this.load(detached, name, read, read.isShort).catch(() => undefined));
   }
 
-  private async load(target: Target, name: string, read: RecentRead, asksMajority: boolean): Promise<NodeAnswer> {
+  private async load(target: Target, name: string, read: RecentQuery, asksMajority: boolean): Promise<NodeAnswer> {
     const left = countdown(target);
     if (asksMajority) {
       const sentAtMs = Date.now();
-      const ask = () => read.askMajority(within(target, Math.ceil(target.timeoutMs / 2)));
+      const ask = () => new QuorumRead(this.nodes, within(target, Math.ceil(target.timeoutMs / 2))).run(read.query);
       const answer = await this.missesOf(target).inTurn(name, ask);
       if (answer !== undefined && reachesBookmark(answer, read)) {
         this.cache.set(name, answer, sentAtMs);
@@ -148,9 +144,13 @@ export class RecentReads {
     }
     const ageAtNodeMs = Math.floor(read.maxStalenessMs / 2);
     const freshAtMs = Date.now() - ageAtNodeMs;
-    const answer = await read.askNearest(left(), ageAtNodeMs);
+    const answer = await this.askNode(left(), read, ageAtNodeMs);
     this.cache.set(name, answer, freshAtMs);
     return answer;
+  }
+
+  private askNode(target: Target, { query, minIndex }: RecentQuery, maxStalenessMs: number): Promise<NodeAnswer> {
+    return askNearest(this.nodes, target, query, { maxStalenessMs, ...(minIndex !== undefined && { minIndex }) });
   }
 
   private missesOf({ group }: Target): Misses {

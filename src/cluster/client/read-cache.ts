@@ -1,7 +1,7 @@
 /** Keeps the answers of reads in the isolate, within a limit of bytes. */
 
 import { isolate } from "../../support/memory.ts";
-import type { NodeAnswer } from "./transport/node-call.ts";
+import type { NodeAnswer } from "../routing/transport/node-call.ts";
 
 export interface CachedRead {
   readonly answer: NodeAnswer;

@@ -1,0 +1,83 @@
+/** Takes the permitted commands of a write to the leader, with their origin. */
+
+import { withOrigin } from "../../kv/command-codec.ts";
+import type { Origin } from "../../kv/model.ts";
+import { fitsSessionId } from "../../kv/session-id.ts";
+import { internalPath } from "../../protocol/calls.ts";
+import { withShare } from "../../support/memory.ts";
+import { Deadline } from "../../support/time.ts";
+import { quotaBytesOf } from "../access/access.ts";
+import { opensSession, sessionOwnerOf } from "../access/session-owner.ts";
+import type { Target } from "../access/target.ts";
+import { ApiError } from "../base/errors.ts";
+import { Attempts } from "../routing/attempts.ts";
+import type { NodeClient } from "../routing/node-client.ts";
+import { failureMessages } from "../routing/refusals.ts";
+import { isFailure } from "../routing/request-log.ts";
+import { RequestTrace } from "../routing/request-trace.ts";
+import { askLeader } from "./ask-leader.ts";
+import { type CommandAnswer, sendBatch } from "./batch-rounds.ts";
+import { type Forms, sendWithFallbacks } from "./compat/command-forms.ts";
+
+export interface Write {
+  readonly commands: readonly Uint8Array[];
+  /** `alone` is one command in a call of its own kind, `lines` a batch that is a sequence, and `messages` one without results. */
+  readonly travel: "alone" | "batch" | "lines" | "messages";
+  readonly repeatable: boolean;
+  /** The `nameOfWrite` of its idempotency key. */
+  readonly name?: string | undefined;
+}
+
+type Answers = Promise<readonly CommandAnswer[]>;
+
+/** For a caller with limited rights. The commands name it, and its quota counts towards the isolate's memory meanwhile. */
+export async function sendWriteAs(nodes: NodeClient, target: Target, write: Write, origin: Origin): Answers {
+  const { commands } = write;
+  if (commands.length === 0) return [];
+  const send = async (timeoutMs: number): Answers => {
+    const owner = fitsSessionId(origin.author) ? undefined : { ...origin, author: await sessionOwnerOf(origin) };
+    const named = commands.map((one) => withOrigin(one, owner !== undefined && opensSession(one) ? owner : origin));
+    return await sendWrite(nodes, target, { ...write, commands: named, unnamed: { commands, origin } }, timeoutMs);
+  };
+  // The request itself counts the first one.
+  const bytes = (commands.length - 1) * quotaBytesOf(origin);
+  if (bytes <= 0) return await send(target.timeoutMs);
+  const deadline = new Deadline(target.timeoutMs);
+  const refused = () => commands.map(() => new ApiError("overloaded", failureMessages.overloaded));
+  return await withShare("quotas", { bytes, waitMs: target.timeoutMs / 2, refused }, () => send(deadline.timeoutMs));
+}
+
+/** Returns an answer for each command. */
+export function sendWrite(
+  nodes: NodeClient,
+  target: Target,
+  write: Write & Pick<Forms, "unnamed">,
+  timeoutMs = target.timeoutMs,
+): Answers {
+  const forms = { ...write, areLines: write.travel === "lines" };
+  return sendWithFallbacks(forms, timeoutMs, (commands, leftMs) =>
+    propose(nodes, target, { ...write, commands }, leftMs),
+  );
+}
+
+async function propose(
+  nodes: NodeClient,
+  target: Target,
+  { commands, travel, repeatable, name }: Write,
+  timeoutMs: number,
+): Answers {
+  const omitsResults = travel === "messages";
+  const repetition = {
+    repeatable,
+    areLines: omitsResults || travel === "lines",
+    omitsResults,
+    attempts: new Attempts(name),
+  };
+  const left = { ...target, timeoutMs };
+  const [body = null] = commands;
+  if (travel === "alone") return [await askLeader(nodes, left, { path: internalPath.propose, body, ...repetition })];
+  const trace = new RequestTrace();
+  const answers = await sendBatch(nodes, left, commands, { ...repetition, trace });
+  nodes.log.ended(target, "batch", trace, answers.find(isFailure));
+  return answers;
+}
