@@ -2,13 +2,15 @@
 
 import { DurableObject } from "cloudflare:workers";
 import { newerRuntimeAdvice } from "../support/class-requirements.ts";
-import { log } from "../node/metrics/log-lines.ts";
-import { mayWrite } from "../settings/format.ts";
-import { waitingAdvice } from "./base/replicated-class.ts";
 import { ClassHost } from "./class-host.ts";
+import type { WrappedEngine } from "./engine.ts";
+import type { ClassDefinition } from "./instance/class-code.ts";
 import { isCallable } from "./instance/class-members.ts";
 import { Replicated } from "./replicated.ts";
 import { collectHeader } from "./codec/claim.ts";
+import { earlierEngine } from "./wrapped/compat/earlier-engine.ts";
+import { OpenCalls } from "./wrapped/open-calls.ts";
+import { canWait, waitingEngine } from "./wrapped/waiting-engine.ts";
 
 declare const plain: unique symbol;
 
@@ -16,7 +18,8 @@ declare const plain: unique symbol;
 export abstract class Wrapped<Plain = unknown> extends DurableObject<unknown> {
   /** Only a type, from which `replicas` takes the methods. */
   declare readonly [plain]: Plain;
-  readonly #host: ClassHost;
+  readonly #host: ClassHost<WrappedEngine>;
+  readonly #openCalls = new OpenCalls();
 
   constructor(ctx: DurableObjectState, env: unknown, Class: PlainClass<Plain & object>) {
     super(ctx, env);
@@ -26,7 +29,7 @@ export abstract class Wrapped<Plain = unknown> extends DurableObject<unknown> {
       throw new TypeError(`${Class.name} is replicated. Use replicas(binding) in place of its binding.${hint}`);
     }
     const sample = Object.create(Class.prototype as object) as object;
-    this.#host = new ClassHost(ctx, env as object, {
+    const definition: ClassDefinition = {
       isWrapped: true,
       sample,
       base: Object.prototype,
@@ -34,8 +37,10 @@ export abstract class Wrapped<Plain = unknown> extends DurableObject<unknown> {
       reads: [],
       deletes: new.target.deletes,
       construct: (own = ctx) => new Class(own as never, env as never),
-    });
-    if (!this.#host.awaits) warnOfEarlierMode(Class.name, ctx.id.name, env as object);
+    };
+    this.#host = new ClassHost(ctx, env as object, definition, (nodeEnv) =>
+      canWait(nodeEnv) ? waitingEngine(this.#openCalls) : earlierEngine(Class.name, env as object),
+    );
     const overridden = Object.getOwnPropertyNames(new.target.prototype).find((name) =>
       isCallable(sample, Object.prototype, name),
     );
@@ -49,10 +54,10 @@ export abstract class Wrapped<Plain = unknown> extends DurableObject<unknown> {
   static readonly deletes: readonly string[] = [];
 
   override async fetch(request: Request): Promise<Response> {
-    const { sockets } = this.#host;
-    if (sockets !== undefined && request.headers.has("upgrade")) return sockets.collect(request);
+    const upgraded = this.#host.engine.upgrade?.(request);
+    if (upgraded !== undefined) return upgraded;
     const claim = request.headers.get(collectHeader);
-    return claim === null ? await this.#host.node.fetch(request) : this.#host.openCalls.collect(claim, request);
+    return claim === null ? await this.#host.node.fetch(request) : this.#openCalls.collect(claim, request);
   }
 
   override async alarm(info?: AlarmInvocationInfo): Promise<void> {
@@ -60,38 +65,16 @@ export abstract class Wrapped<Plain = unknown> extends DurableObject<unknown> {
   }
 
   override async webSocketMessage(socket: WebSocket, message: string | ArrayBuffer): Promise<void> {
-    await (this.#host.sockets ?? this.#host.node).webSocketMessage(socket, message);
+    await this.#host.engine.webSocketMessage(socket, message);
   }
 
   override async webSocketClose(socket: WebSocket, code: number, reason: string, wasClean: boolean): Promise<void> {
-    if (this.#host.sockets !== undefined) return await this.#host.sockets.closed(socket, code, reason, wasClean);
-    const handled = this.#host.hibernation?.ended(socket, { close: [code, reason, wasClean] });
-    this.#host.node.webSocketClose(socket);
-    await handled;
+    await this.#host.engine.webSocketClose(socket, code, reason, wasClean);
   }
 
   override async webSocketError(socket: WebSocket, error: unknown): Promise<void> {
-    if (this.#host.sockets !== undefined) return await this.#host.sockets.failed(socket, error);
-    const handled = this.#host.hibernation?.ended(socket, { error: String(error) });
-    this.#host.node.webSocketError(socket);
-    await handled;
+    await this.#host.engine.webSocketError(socket, error);
   }
-}
-
-/** An isolate has one environment. */
-const warned = new WeakSet<object>();
-
-/** An earlier `RAFT_FORMAT` is a choice, as during an upgrade. A missing one, or missing Node.js compatibility, is an oversight. */
-function warnOfEarlierMode(className: string, objectName: string, env: object): void {
-  if (warned.has(env) || ("RAFT_FORMAT" in env && !mayWrite(env, "0.5"))) return;
-  warned.add(env);
-  const [group = "", node = ""] = objectName.split("/");
-  log({
-    event: "earlier_mode",
-    group,
-    node,
-    reason: `A call of ${className} can only await its storage. ${waitingAdvice}`,
-  });
 }
 
 export type PlainClass<Plain> = new (ctx: never, env: never) => Plain;

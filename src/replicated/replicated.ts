@@ -3,6 +3,7 @@
 import { DurableObject } from "cloudflare:workers";
 import { workerEnv } from "./base/runtime.ts";
 import { ClassHost } from "./class-host.ts";
+import { commandEngine } from "./instance/command-engine.ts";
 import type { Effect } from "./effects/effect.ts";
 import { keepHandler, taken } from "./instance/class-members.ts";
 import type { CommandContext } from "./base/parts.ts";
@@ -51,7 +52,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
     const { version, setupRuns, reads, deletes } = new.target;
     const construct = (): object => Reflect.construct(new.target, [ctx, env]) as object;
     const definition = { sample: this, base: Replicated.prototype, version, setupRuns, reads, deletes, construct };
-    this.#host = host ?? new ClassHost(ctx, env as object, definition);
+    this.#host = host ?? new ClassHost(ctx, env as object, definition, () => commandEngine);
     if (host === undefined) this.#takeEvents();
     else host.adopt(ctx);
     if (![undefined, "once-per-version", "every-start"].includes(setupRuns)) {
@@ -195,7 +196,7 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
             ? `Define alarm() as a method of ${this.constructor.name}. A field would take the alarm of the node.`
             : `Leave out ${name}() in ${this.constructor.name}, because the node needs it. Use ${taken[name]}.`,
         );
-      if (name !== "alarm" && host.code.defines(name)) host.mistake ??= mistake();
+      if (name !== "alarm" && host.engine.code.defines(name)) host.mistake ??= mistake();
       keepHandler(this, name, Reflect.get(Replicated.prototype, name), () => {
         host.mistake ??= mistake();
         // No call would reach the node.
@@ -220,6 +221,6 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
 
   #requireMethod(name: unknown): void {
     if (typeof name !== "string") throw new TypeError("The name of a method must be a string.");
-    if (!this.#host.code.isCallable(name)) throw new TypeError(`This class has no method ${name}().`);
+    if (!this.#host.engine.code.isCallable(name)) throw new TypeError(`This class has no method ${name}().`);
   }
 }

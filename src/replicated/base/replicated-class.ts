@@ -127,6 +127,8 @@ export interface ReplicatedClass extends Transactions {
   readonly isWrapped?: boolean;
   /** Whether it is wrapped, and its calls may wait for the outside. */
   readonly awaits?: boolean;
+  /** Returns the error of a run, with the remedy that fits this kind of class. */
+  readonly withAdvice?: (error: unknown) => unknown;
   /** Throws an error if its code needs a name that no caller has sent yet. */
   readonly requireName?: () => void;
   /** The version of its tables. */

@@ -2,7 +2,6 @@
 
 import { concatenate } from "../../bytes/records.ts";
 import type { Ticket } from "../compat/relay/ticket.ts";
-import { waitingAdvice, Unfinished } from "../base/replicated-class.ts";
 import { type BodySource, completeStream, sourceOf } from "./body.ts";
 
 /** The name by which `fetch` runs. No class can have a method of this name. */
@@ -10,18 +9,6 @@ export const fetchMethod = "#fetch";
 
 /** With its headers it fits into one command, and into the row of one result. */
 const maxBodyBytes = 1_048_576;
-/**
- * The node does nothing else while it reads a body. A complete one takes many events, and a busy machine can pause between any two.
- * So a body counts as a stream after `quiet` checks in a row without a chunk, or after `most` in all.
- */
-const bodyChecks = { everyMs: 25, quiet: 2, most: 20 };
-/** A leader that waits so long for one body after another misses its probes. So for a while after the first, it gives up sooner. */
-const afterEndless = { forMs: 10_000, most: 4 };
-
-/** When an object has last waited in vain for `bodyChecks.most`. */
-export interface EndlessBodies {
-  lastMs: number;
-}
 
 interface PackedMessage {
   readonly headers: [string, string][];
@@ -82,55 +69,12 @@ export function isEncoded({ headers }: Response): boolean {
   return ["gzip", "br"].includes(headers.get("content-encoding") ?? "");
 }
 
-/**
- * Call it within the run, so that the code behind a stream belongs to that.
- *
- * @param progress is called for each chunk
- * @param timeMs the time of the call
- */
-export function readResponse(
-  response: unknown,
-  progress: () => void,
-  ticket: () => Ticket,
-  endless: EndlessBodies,
-  timeMs: number,
-): PackedResponse | Unfinished {
-  const { head, source } = split(response);
-  if (head.status === 101) return { ...head, ticket: ticket() };
-  if (source === null) return head;
-  const checks = { quiet: 0, all: 0 };
-  const { most } = timeMs < endless.lastMs + afterEndless.forMs ? afterEndless : bodyChecks;
-  const reading = readBody(source, "response", () => {
-    checks.quiet = 0;
-    progress();
-  });
-  reading.catch(() => undefined);
-  return new Unfinished(async (): Promise<PackedResponse> => {
-    const late = Promise.withResolvers<never>();
-    const reason = `A replicated object can't stream its response. Return a complete body, or use a WebSocket. ${waitingAdvice}`;
-    const check = (): void => {
-      checks.quiet += 1;
-      checks.all += 1;
-      if (checks.all === bodyChecks.most) endless.lastMs = timeMs;
-      if (checks.quiet >= bodyChecks.quiet || checks.all >= most) late.reject(new TypeError(reason));
-      else timer = setTimeout(check, bodyChecks.everyMs);
-    };
-    let timer = setTimeout(check, bodyChecks.everyMs);
-    try {
-      return { ...head, body: await Promise.race([reading, late.promise]) };
-    } finally {
-      clearTimeout(timer);
-      source.cancel();
-    }
-  });
-}
-
 /** A short body that is complete before `late` travels in the head, unless the platform has to encode it. Any other is the rest. */
 export async function beginResponse(
   response: unknown,
   late: Promise<null>,
 ): Promise<{ readonly head: PackedResponse; readonly rest?: BodySource }> {
-  const { head, source } = split(response);
+  const { head, source } = splitResponse(response);
   if (source === null) return { head };
   if (isEncoded(response as Response)) return { head, rest: source };
   const chunks: Uint8Array[] = [];
@@ -147,7 +91,10 @@ export async function beginResponse(
   return { head, rest: { ...source, read: () => first.shift() ?? source.read() } };
 }
 
-function split(response: unknown): { readonly head: PackedResponse; readonly source: BodySource | null } {
+export function splitResponse(response: unknown): {
+  readonly head: PackedResponse;
+  readonly source: BodySource | null;
+} {
   if (!(response instanceof Response) || response.type === "error") {
     throw new TypeError("fetch() must return a Response.");
   }
@@ -156,7 +103,7 @@ function split(response: unknown): { readonly head: PackedResponse; readonly sou
   return { head: { status, statusText, headers: [...headers], body: null, length: source?.length }, source };
 }
 
-async function readBody(source: BodySource, of: string, progress?: () => void): Promise<Uint8Array> {
+export async function readBody(source: BodySource, of: string, progress?: () => void): Promise<Uint8Array> {
   const chunks: Uint8Array[] = [];
   for (let bytes = 0; bytes <= maxBodyBytes;) {
     const value = await source.read();

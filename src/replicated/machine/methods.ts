@@ -20,10 +20,10 @@ import {
 import { type Constructed, Construction, constructorName, type RunCode } from "../instance/construction.ts";
 import { Instance } from "../instance/instances.ts";
 import type { MethodsHost } from "./methods-host.ts";
-import { type Code, waitingAdvice, StorageFailure, Thrown } from "../base/replicated-class.ts";
+import { type Code, StorageFailure, Thrown } from "../base/replicated-class.ts";
 import { RunLock } from "../sandbox/run-lock.ts";
 import { Run, type RunOptions } from "./run.ts";
-import { type Moment, noWaiting } from "../sandbox/deterministic-globals.ts";
+import type { Moment } from "../sandbox/deterministic-globals.ts";
 import { alarmMethod } from "../effects/schedules.ts";
 import { SpaceCheck } from "./space-check.ts";
 import type { Statement } from "../tables/statement.ts";
@@ -447,8 +447,7 @@ export class Methods {
   }
 
   private withAdvice(error: unknown): unknown {
-    const { isWrapped, awaits } = this.host.object;
-    return isWrapped === true && awaits !== true ? withPlainAdvice(error) : error;
+    return this.host.object.withAdvice?.(error) ?? error;
   }
 
   private reside(change: ResidenceChange, command: CommandContext): Residence {
@@ -491,19 +490,6 @@ export class Methods {
     };
     return { run, isAsync: false };
   }
-}
-
-/** A wrapped class has neither `this.after` nor `this.schedule`. */
-function withPlainAdvice(error: unknown): unknown {
-  if (!(error instanceof Error)) return error;
-  if (error.message.endsWith("this.after().")) {
-    const advice = " Await other services in the calling Worker, or call their bindings without await.";
-    error.message = error.message.replace(/[^.]*this\.after\(\)\.$/, `${advice} ${waitingAdvice}`);
-  } else if (error.message.endsWith(`${noWaiting}.`)) error.message += ` Set an alarm instead. ${waitingAdvice}`;
-  else if (error.message.includes("can't be used in a replicated method:") && !error.message.endsWith(waitingAdvice)) {
-    error.message += ` ${waitingAdvice}`;
-  }
-  return error;
 }
 
 function withoutCode(): Constructed {

@@ -9,12 +9,12 @@ import { beginResponse, fetchMethod, type PackedRequest, unpackRequest } from ".
 import { retiredHandler } from "../compat/relay/retired-relay.ts";
 import { alarmMethod } from "../effects/schedules.ts";
 import type { Access } from "../instance/access.ts";
-import { ClassCode, type ClassDefinition } from "../instance/class-code.ts";
+import type { ClassDefinition } from "../instance/class-code.ts";
 import { type MethodRun, outsideRuns, presentRun } from "../sandbox/late-code.ts";
 import { Life, type LifeHost } from "./life.ts";
 import type { OpenCalls } from "./open-calls.ts";
 import { OpenFetch } from "./open-fetch.ts";
-import { isReachable } from "./plain-code.ts";
+import { WrappedCode } from "./wrapped-code.ts";
 import { socketMethod } from "../compat/relay/socket-rows.ts";
 import { lifeOf } from "../sandbox/life-of.ts";
 
@@ -48,8 +48,7 @@ const maxBodyMs = 2;
 /** Longer than a result waits for its caller. */
 const maxHeldMs = 60_000;
 
-export class WaitingCode extends ClassCode {
-  override readonly hasOnCreate = false;
+export class WaitingCode extends WrappedCode {
   private readonly host: WaitingHost;
 
   constructor(definition: ClassDefinition, access: Access, host: WaitingHost) {
@@ -69,16 +68,12 @@ export class WaitingCode extends ClassCode {
     return { run, isAsync: true };
   }
 
-  override get migratesAtOnce(): boolean {
-    return false;
-  }
-
   override methodOf(name: string): Code | undefined {
     if (name === fetchMethod) return this.event(name, (event, request) => this.fetch(event, request as PackedRequest));
     if (name === alarmMethod) return this.alarmCode;
     if (name === socketMethod) return retiredHandler;
     if (name.startsWith("#")) return super.methodOf(name);
-    return isReachable(this.definition, name) ? this.event(name, (_, ...args) => this.call(name, args)) : undefined;
+    return this.isReachable(name) ? this.event(name, (_, ...args) => this.call(name, args)) : undefined;
   }
 
   /** The retry is scheduled beforehand, and stays if the handler throws or its instance is lost. One handler runs at a time. */
@@ -127,12 +122,6 @@ export class WaitingCode extends ClassCode {
     if (rest === undefined) return head;
     const claim = this.host.openCalls.offerBody(life, ...open.body(response as Response, rest));
     return new Thrown(asError({ ...claim, head }));
-  }
-
-  /** A handler can also be a field. */
-  private handle(name: string, ...args: readonly unknown[]): unknown {
-    if (name in this.access.present().instance.object) return this.call(name, args);
-    throw new TypeError(`This class has no ${name}() handler.`);
   }
 
   private event(name: string, handler: Handler): Code {

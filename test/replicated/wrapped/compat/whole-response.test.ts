@@ -1,8 +1,8 @@
 /** Tests when the body of a class that can't wait counts as a stream. */
 
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import type { Unfinished } from "../../../src/replicated/base/replicated-class.ts";
-import { readResponse } from "../../../src/replicated/codec/http.ts";
+import type { Unfinished } from "../../../../src/replicated/base/replicated-class.ts";
+import { readResponse } from "../../../../src/replicated/wrapped/compat/whole-response.ts";
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());

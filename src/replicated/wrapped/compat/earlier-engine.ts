@@ -1,0 +1,94 @@
+/**
+ * The engine of a wrapped class below format 0.5, or without Node.js compatibility: a call is one command, and any node can relay
+ * a socket.
+ */
+
+import { groupTarget } from "../../../cluster/access/target.ts";
+import { log } from "../../../node/metrics/log-lines.ts";
+import { mayWrite } from "../../../settings/format.ts";
+import { waitingAdvice } from "../../base/replicated-class.ts";
+import { Hibernation } from "../../compat/relay/hibernation.ts";
+import type { EngineHost, EngineKind, WrappedEngine } from "../../engine.ts";
+import { noWaiting } from "../../sandbox/deterministic-globals.ts";
+import { presentRun } from "../../sandbox/late-code.ts";
+import { PlainCode } from "./plain-code.ts";
+
+/** @param env the environment that the platform has given to the object */
+export function earlierEngine(className: string, env: object): EngineKind<WrappedEngine> {
+  return {
+    start: (host) => {
+      warnOfEarlierMode(className, host.own.id.name ?? "", env);
+      return start(host);
+    },
+  };
+}
+
+function start(host: EngineHost): WrappedEngine {
+  const { access, node } = host;
+  const hibernation = createHibernation(host);
+  return {
+    code: new PlainCode(host.definition, access, hibernation),
+    traits: { hibernation, withAdvice: withPlainAdvice },
+    refused: (error) => access.scope?.refused(error),
+    committed: () => {
+      const { scope } = access;
+      // Code of an earlier call can resume during the present one, and commits nothing of that.
+      if ((presentRun() ?? scope?.run) === scope?.run) scope?.commits?.reached();
+    },
+    webSocketMessage: (socket, message) => node().webSocketMessage(socket, message),
+    webSocketClose: async (socket, code, reason, wasClean) => {
+      const handled = hibernation.ended(socket, { close: [code, reason, wasClean] });
+      node().webSocketClose(socket);
+      await handled;
+    },
+    webSocketError: async (socket, error) => {
+      const handled = hibernation.ended(socket, { error: String(error) });
+      node().webSocketError(socket);
+      await handled;
+    },
+  };
+}
+
+function createHibernation({ ctx, own, env, group, access, node, failed }: EngineHost): Hibernation {
+  const hibernation = new Hibernation({
+    access,
+    own,
+    hasLost: (peer) => node().hasLost(peer),
+    target: (timeoutMs) => ({
+      ...groupTarget({ ...env, RAFT_NODE: node().namespace }, group, timeoutMs),
+      hasFewCalls: true,
+    }),
+    failed: (error) => failed("a WebSocket handler", error),
+  });
+  Object.defineProperties(ctx, Object.getOwnPropertyDescriptors(hibernation.context));
+  return hibernation;
+}
+
+/** A wrapped class has neither `this.after` nor `this.schedule`. */
+function withPlainAdvice(error: unknown): unknown {
+  if (!(error instanceof Error)) return error;
+  if (error.message.endsWith("this.after().")) {
+    const advice = " Await other services in the calling Worker, or call their bindings without await.";
+    error.message = error.message.replace(/[^.]*this\.after\(\)\.$/, `${advice} ${waitingAdvice}`);
+  } else if (error.message.endsWith(`${noWaiting}.`)) error.message += ` Set an alarm instead. ${waitingAdvice}`;
+  else if (error.message.includes("can't be used in a replicated method:") && !error.message.endsWith(waitingAdvice)) {
+    error.message += ` ${waitingAdvice}`;
+  }
+  return error;
+}
+
+/** An isolate has one environment. */
+const warned = new WeakSet<object>();
+
+/** An earlier `RAFT_FORMAT` is a choice, as during an upgrade. A missing one, or missing Node.js compatibility, is an oversight. */
+function warnOfEarlierMode(className: string, objectName: string, env: object): void {
+  if (warned.has(env) || ("RAFT_FORMAT" in env && !mayWrite(env, "0.5"))) return;
+  warned.add(env);
+  const [group = "", node = ""] = objectName.split("/");
+  log({
+    event: "earlier_mode",
+    group,
+    node,
+    reason: `A call of ${className} can only await its storage. ${waitingAdvice}`,
+  });
+}

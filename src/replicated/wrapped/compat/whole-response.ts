@@ -1,0 +1,61 @@
+/** Reads the whole body of a response within its command, because the earlier engine can't stream. */
+
+import { Unfinished, waitingAdvice } from "../../base/replicated-class.ts";
+import { type PackedResponse, readBody, splitResponse } from "../../codec/http.ts";
+import type { Ticket } from "../../compat/relay/ticket.ts";
+
+/**
+ * The node does nothing else while it reads a body. A complete one takes many events, and a busy machine can pause between any two.
+ * So a body counts as a stream after `quiet` checks in a row without a chunk, or after `most` in all.
+ */
+const bodyChecks = { everyMs: 25, quiet: 2, most: 20 };
+/** A leader that waits so long for one body after another misses its probes. So for a while after the first, it gives up sooner. */
+const afterEndless = { forMs: 10_000, most: 4 };
+
+/** When an object has last waited in vain for `bodyChecks.most`. */
+export interface EndlessBodies {
+  lastMs: number;
+}
+
+/**
+ * Call it within the run, so that the code behind a stream belongs to that.
+ *
+ * @param progress is called for each chunk
+ * @param timeMs the time of the call
+ */
+export function readResponse(
+  response: unknown,
+  progress: () => void,
+  ticket: () => Ticket,
+  endless: EndlessBodies,
+  timeMs: number,
+): PackedResponse | Unfinished {
+  const { head, source } = splitResponse(response);
+  if (head.status === 101) return { ...head, ticket: ticket() };
+  if (source === null) return head;
+  const checks = { quiet: 0, all: 0 };
+  const { most } = timeMs < endless.lastMs + afterEndless.forMs ? afterEndless : bodyChecks;
+  const reading = readBody(source, "response", () => {
+    checks.quiet = 0;
+    progress();
+  });
+  reading.catch(() => undefined);
+  return new Unfinished(async (): Promise<PackedResponse> => {
+    const late = Promise.withResolvers<never>();
+    const reason = `A replicated object can't stream its response. Return a complete body, or use a WebSocket. ${waitingAdvice}`;
+    const check = (): void => {
+      checks.quiet += 1;
+      checks.all += 1;
+      if (checks.all === bodyChecks.most) endless.lastMs = timeMs;
+      if (checks.quiet >= bodyChecks.quiet || checks.all >= most) late.reject(new TypeError(reason));
+      else timer = setTimeout(check, bodyChecks.everyMs);
+    };
+    let timer = setTimeout(check, bodyChecks.everyMs);
+    try {
+      return { ...head, body: await Promise.race([reading, late.promise]) };
+    } finally {
+      clearTimeout(timer);
+      source.cancel();
+    }
+  });
+}

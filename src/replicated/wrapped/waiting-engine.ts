@@ -1,0 +1,89 @@
+/** The engine of a wrapped class: a call is a chain of turns, and the leader holds the sockets. */
+
+import type { Env } from "../../env.ts";
+import { resumeSockets } from "../../node/replicated-object.ts";
+import { mayWrite } from "../../settings/format.ts";
+import { nextEvent } from "../../support/observed.ts";
+import { thrownText } from "../base/thrown-text.ts";
+import { callIdBytes, encodeWrite } from "../codec/call-codec.ts";
+import { turnMethod } from "../codec/claim.ts";
+import { retiredRelay } from "../compat/relay/retired-relay.ts";
+import type { EngineHost, EngineKind, WrappedEngine } from "../engine.ts";
+import { HeldSockets } from "../held/held-sockets.ts";
+import { startMethod } from "../instance/class-code.ts";
+import { asyncStorage } from "../sandbox/late-code.ts";
+import { BetweenTurns } from "./between-turns.ts";
+import type { OpenCalls } from "./open-calls.ts";
+import { WaitingCode, type WaitingHost } from "./waiting-code.ts";
+import { waitingStorage } from "./waiting-storage.ts";
+
+/** Whether this engine can run. Only the async context tells the code of a dropped instance from that of the next one. */
+export function canWait(env: Env): boolean {
+  return mayWrite(env, "0.5") && asyncStorage() !== undefined;
+}
+
+export function waitingEngine(openCalls: OpenCalls): EngineKind<WrappedEngine> {
+  return { storage: waitingStorage, start: (host) => start(host, openCalls) };
+}
+
+function start(host: EngineHost, openCalls: OpenCalls): WrappedEngine {
+  const { access } = host;
+  const sockets = createSockets(host);
+  const betweenTurns = new BetweenTurns(host.isFree, () => nextEvent(host.own));
+  return {
+    code: new WaitingCode(host.definition, access, waitingHost(host, openCalls, sockets, betweenTurns)),
+    traits: { awaits: true, hibernation: retiredRelay(host.instances), needsLeader: sockets.needsLeader },
+    attach: (node) => void (node[resumeSockets] = (started) => sockets.watch(started)),
+    refused: (error) => access.life?.refuse(error),
+    committed: () => access.scope?.commits?.reached(),
+    freed: () => betweenTurns.freed(),
+    reset: () => sockets.reset(),
+    upgrade: (request) => (request.headers.has("upgrade") ? sockets.collect(request) : undefined),
+    webSocketMessage: (socket, message) => sockets.webSocketMessage(socket, message),
+    webSocketClose: (socket, code, reason, wasClean) => sockets.closed(socket, code, reason, wasClean),
+    webSocketError: (socket, error) => sockets.failed(socket, error),
+  };
+}
+
+function createSockets({ ctx, own, access, instances, node, failed }: EngineHost): HeldSockets {
+  const sockets = new HeldSockets({
+    instances,
+    own,
+    life: () => access.life,
+    node: () => node().start(),
+    construct: () => {
+      const id = crypto.getRandomValues(new Uint8Array(callIdBytes));
+      return node().proposeHere(encodeWrite({ method: startMethod, args: [], id, keptMs: 0 }));
+    },
+    failed: (error) => failed("a WebSocket handler", error),
+  });
+  Object.defineProperties(ctx, Object.getOwnPropertyDescriptors(sockets.context));
+  return sockets;
+}
+
+function waitingHost(
+  { own, access, instances, node, machine, isFree, failed }: EngineHost,
+  openCalls: OpenCalls,
+  sockets: HeldSockets,
+  betweenTurns: BetweenTurns,
+): WaitingHost {
+  const turn = encodeWrite({ method: turnMethod, args: [], id: new Uint8Array(callIdBytes), keptMs: 0 });
+  return {
+    node: own.id.name?.split("/")[1] ?? "",
+    openCalls,
+    journal: () => machine().methods.journal,
+    scope: () => access.scope,
+    clusterMs: () => node().clusterMs,
+    isFree,
+    betweenTurns: (work) => betweenTurns.add(work),
+    commit: () => node().proposeHere(turn),
+    confirm: () => node().confirmLead(),
+    make: (calls) => machine().release(calls),
+    keep: (claim, result) => machine().results.addLate(claim, result, access.present().clock?.timeMs ?? 0),
+    drop: (instance) => instances.drop("undone", instance),
+    warn: (error) => machine().refusals.warn("", thrownText(error)),
+    failed,
+    restart: (error) => node().restart(error),
+    offerSocket: (client, life) => sockets.clientEnds.offer(client, life),
+  };
+}
