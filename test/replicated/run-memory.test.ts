@@ -33,7 +33,7 @@ class Rows extends TestClass {
   read(count: number) {
     let sum = 0;
     for (let at = 0; at < count; at += 1) sum += this.sql.exec("SELECT id FROM t").toArray().length;
-    return [sum, (Reflect.get(this.sql, "cursors") as Set<unknown>).size];
+    return [sum, (Reflect.get(Reflect.get(this.sql, "cursors") as object, "open") as Set<unknown>).size];
   }
 }
 

@@ -67,7 +67,7 @@ export function dropErasedTables(host: MethodsHost): boolean {
 /** A wrapped class can change definitions in any call, so it needs no second step. @param sql that of the call */
 export function eraseAtOnce(host: MethodsHost, sql: ClassSql): void {
   if (host.capture.watch().entries.length > 0) {
-    sql.closeCursors();
+    sql.cursors.close();
     sql.hasDefined = true;
     dropTables(host);
   }

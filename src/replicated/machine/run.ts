@@ -207,7 +207,7 @@ export class Run {
       yield* life.transactions.steps({
         begin,
         mark: () => capture.mark,
-        beforeUndo: () => sql.readLasting(),
+        beforeUndo: () => sql.cursors.readLasting(),
         resume: (wake) => this.wake(wake),
       });
     } finally {

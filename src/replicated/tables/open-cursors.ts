@@ -1,0 +1,112 @@
+/** Keeps the cursors that the code of a class has opened during one call, so that none stays open after it. */
+
+import type { Sql, SqlRow } from "../../state-machine.ts";
+import type { Runner } from "../base/steps.ts";
+import { ReadCursor, tryClose, type UnreadRows } from "./read-cursor.ts";
+
+/** Without `close`, only the end of its rows or an error closes a cursor. One with more unread rows than these is made to fail. */
+const manyUnreadRows = 10_000;
+/** One that reads no table any more can't fail, and may have no end. */
+const maxUnreadRows = 1_000_000;
+
+/** The platform's cursors are faster, but do not show their end, so each is kept until the call is over. */
+const manyCursors = 1000;
+
+/** Each cursor with more rows halves it for the next ones, so all of them together hold twice as much. */
+const maxAheadBytes = 16_000_000;
+
+type Unfinished = Pick<ReadCursor<SqlRow>, "abandon" | "readAhead">;
+
+export class OpenCursors {
+  readonly unread: UnreadRows = { bytes: 0 };
+  private readonly open = new Set<Iterable<unknown>>();
+  /** The cursors that have read ahead, and have more rows. */
+  private readonly unfinished: Unfinished[] = [];
+  /** The other cursors with unread rows, if the class may wait. */
+  private readonly lasting = new Set<Unfinished>();
+  private hasUndoneAfterRead = false;
+  private readonly sql: Sql;
+  private readonly runner: Runner;
+
+  constructor(sql: Sql, runner: Runner) {
+    this.sql = sql;
+    this.runner = runner;
+  }
+
+  /**
+   * Returns the cursor that the class gets.
+   *
+   * @param readsAhead whether to read its rows at once, up to `maxAheadBytes`
+   * @param mayWait whether the class can read it after a wait
+   */
+  keep<Row extends SqlRow>(
+    cursor: SqlStorageCursor<Row>,
+    readsAhead: boolean,
+    mayWait: boolean,
+  ): SqlStorageCursor<Row> {
+    const ahead = readsAhead ? new ReadCursor(cursor, this.unread, maxAheadBytes / 2 ** this.unfinished.length) : null;
+    if (ahead?.rest === null) return ahead;
+    if (ahead !== null) this.unfinished.push(ahead);
+    this.open.add(cursor);
+    if (ahead === null && !mayWait && this.open.size <= manyCursors) return cursor;
+    const watched = ahead ?? new ReadCursor(cursor, this.unread, 0);
+    if (ahead === null && mayWait) this.lasting.add(watched);
+    watched.onEnd = () => [this.open.delete(cursor), this.lasting.delete(watched)];
+    return watched;
+  }
+
+  /** Call it before anything that can close the cursors of a class that may wait. */
+  readLasting(): void {
+    for (const cursor of this.lasting) {
+      try {
+        cursor.readAhead(maxAheadBytes);
+      } catch {
+        // The class may never ask for the row that failed.
+        cursor.abandon();
+      }
+    }
+  }
+
+  /** Call it when the class has undone a transaction. */
+  undone(): void {
+    this.hasUndoneAfterRead ||= this.open.size > 0;
+  }
+
+  /**
+   * After any definition in the platform's transaction, SQLite aborts all cursors when the class undoes one of its own. The node
+   * makes such definitions, as when it first leads, and the outcome of a call must not depend on that. The check consumes rows,
+   * so call it only when the code has ended.
+   */
+  areAborted(): boolean {
+    if (!this.hasUndoneAfterRead) return false;
+    this.hasUndoneAfterRead = false;
+    if ([...this.open].every((cursor) => endsWithin(cursor, 1) === true)) return false;
+    const probe = this.sql.exec("SELECT 1 FROM sqlite_schema");
+    this.runner.undone(() => undefined);
+    return endsWithin(probe, maxUnreadRows) === "failed";
+  }
+
+  /** An open cursor would keep the node from dropping tables, as snapshots and migrations do. */
+  close(): void {
+    for (const cursor of [...this.unfinished.splice(0), ...this.lasting]) cursor.abandon();
+    this.lasting.clear();
+    const long = [...this.open].filter((cursor) => !tryClose(cursor) && endsWithin(cursor, manyUnreadRows) === false);
+    this.open.clear();
+    if (long.length === 0) return;
+    // When SQLite undoes a definition, it aborts all statements that read tables.
+    this.runner.undone(() => this.sql.exec("CREATE VIEW raft_watch_abort AS SELECT 1"));
+    for (const cursor of long) endsWithin(cursor, maxUnreadRows);
+  }
+}
+
+/** Skips up to so many rows. */
+function endsWithin(cursor: Iterable<unknown>, most: number): boolean | "failed" {
+  try {
+    const rows = cursor[Symbol.iterator]();
+    for (let left = most; left > 0; left -= 1) if (rows.next().done === true) return true;
+    return false;
+  } catch {
+    // The class has not asked for the row that failed.
+    return "failed";
+  }
+}
