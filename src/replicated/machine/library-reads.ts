@@ -1,0 +1,42 @@
+/** Answers the reads that the library itself sends to an object, which run no code of the class. */
+
+import type { Sql } from "../../state-machine.ts";
+import { isHalfRestored } from "../base/marks.ts";
+import type { ReplicatedClass } from "../base/replicated-class.ts";
+import { findEntry, indexMethod } from "../calls/id-index.ts";
+import { type Call, encodeResult } from "../codec/call-codec.ts";
+import { type ChangeNotices, standingMethod } from "../transfer/change-notices.ts";
+import { cutMethod, type CutRequest, type ExportCut } from "../transfer/export-cut.ts";
+import { exportMethod, exportRanges, type ExportRequest } from "../transfer/table-export.ts";
+import { halfRestored } from "../transfer/table-import.ts";
+import type { PartTables } from "./part-tables.ts";
+
+interface LibraryHost {
+  readonly sql: Sql;
+  readonly object: Pick<ReplicatedClass, "isWrapped">;
+  readonly partTables: PartTables;
+  readonly notices: ChangeNotices;
+  readonly exportCut: ExportCut;
+}
+
+/** Returns the encoded result, or null if the call is meant for the class. */
+export function libraryRead(host: LibraryHost, { method, args }: Call): Uint8Array | null {
+  const [{ sql }, { isWrapped }] = [host, host.object];
+  const returned = (value: unknown): Uint8Array => encodeResult({ kind: "returned", value }, method);
+  switch (method) {
+    // The greeting of `forward`.
+    case "":
+      return isWrapped === true ? returned(undefined) : null;
+    case indexMethod:
+      return returned(findEntry(sql, String(args[0]), isWrapped === true));
+    case standingMethod:
+      return returned(host.notices.standing());
+    case cutMethod:
+      return encodeResult(host.exportCut.answer(args[0] as CutRequest, isWrapped), method);
+    case exportMethod:
+      if (isHalfRestored(host.partTables)) return encodeResult({ kind: "threw", error: halfRestored() }, method);
+      return returned(exportRanges(sql, args[0] as ExportRequest, isWrapped));
+    default:
+      return null;
+  }
+}
