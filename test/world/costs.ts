@@ -17,6 +17,8 @@ interface Use {
   readonly billed: number;
   /** So many calls come first, until the group deletes as much as it adds. */
   readonly ageing: number;
+  /** The TTL of the written keys, if the bill is to run until the last of them has expired. */
+  readonly ttlMs?: number;
   readonly idleWithLeases?: true;
   readonly format?: Format;
 }
@@ -47,6 +49,12 @@ async function fill(world: World, user: User, count: number, keys: number): Prom
   if (Number(revision) < count / 2) throw new Error("the batches were refused");
 }
 
+/** Reads the table, because a request would wake the group and let it catch up. */
+function checkExpired(world: World): void {
+  const leases = world.object("default/n1").sql.exec("SELECT * FROM kv_leases LIMIT 1").toArray();
+  if (leases.length > 0) throw new Error("the bill was read before the last key had expired");
+}
+
 function cost(
   name: string,
   use: Use,
@@ -63,14 +71,20 @@ function cost(
         world.timeline.isTracing = false;
         await begin(world);
         const user = await warm(world, "eu");
-        const call = await callOf(clientOf(user), user);
+        const raft = clientOf(user);
+        const call = await callOf(raft, user);
         const intervalMs = use.intervalOf(world);
-        const { ageing } = use;
-        await every(world, intervalMs, ageing, call);
+        const { ageing, ttlMs } = use;
+        const round = async (first: number, calls: number): Promise<void> => {
+          await every(world, intervalMs, calls, (number) => call(first + number));
+          if (ttlMs !== undefined) await world.sleep(ttlMs + restMs);
+        };
+        await round(0, ageing);
         for (const meter of world.meters()) meter.rowsByTable.clear();
         const [before, count] = [world.bill(), Math.ceil(use.count * conditions.scale)];
-        await every(world, intervalMs, count, (number) => call(ageing + number));
+        await round(ageing, count);
         const after = world.bill();
+        if (ttlMs !== undefined) checkExpired(world);
         const each = (item: keyof Bill): number => (after[item] - before[item]) / count;
         const [requests, rows, rowsRead, activeMs] = [
           each("requests"),
@@ -113,6 +127,12 @@ function writes(raft: RaftClient): Call {
 
 function expiring(ttlMs: number): (raft: RaftClient) => Call {
   return (raft) => () => raft.put(`session/${crypto.randomUUID()}`, value, { ttlMs });
+}
+
+/** Prices the whole life of a key. An earlier round has filled the history, so each revision replaces an old one. */
+function keysOfADay(rate: string, perSecond: number): Figure {
+  const use = { ...million(perSecond), ttlMs: 86_400_000 };
+  return cost(`a million keys with a TTL of a day, at ${rate}, aged`, use, expiring(use.ttlMs));
 }
 
 async function renewals(_: RaftClient, user: User): Promise<Call> {
@@ -198,6 +218,9 @@ export const costs: readonly Figure[] = [
   cost("the same with idleWithLeases", { ...monthly(3), idleWithLeases: true }, renewals, 4),
   cost("a million writes of the client, at 100 a second, aged", million(100), writes, 9),
   cost("a million writes of the client, at 1 a second, aged", million(1), writes, 25),
+  keysOfADay("100 a second", 100),
+  keysOfADay("1 a second", 1),
+  keysOfADay("1 a minute", 1 / 60),
   cost("a million in format 0.3, at 100 a second", { ...million(100), format: "0.3" }, writes),
   cost("a million in format 0.3, at 1 a second", { ...million(1), format: "0.3" }, writes),
   ...idleSocketCosts,
