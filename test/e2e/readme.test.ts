@@ -110,7 +110,9 @@ function describeSessions(name: string, sessions: readonly Session[], program?: 
 }
 
 /** Sessions in the form of examples, with more cases than a reader needs. */
-const transcripts = ["test/e2e/transcripts/http.md", "test/e2e/transcripts/raftctl.md"];
+const transcripts = ["http-basics", "http", "etcd", "raftctl-basics", "raftctl"].map(
+  (name) => `test/e2e/transcripts/${name}.md`,
+);
 
 for (const page of [...pages, ...transcripts]) {
   const blocks = readBlocks(page);
