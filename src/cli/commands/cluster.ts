@@ -1,6 +1,7 @@
 /** `members`, `transfer`, `recover` and `compaction`: administer a group. */
 
 import { type Command, Option } from "commander";
+import { repairWarning } from "../../client/administration/repair-warning.ts";
 import type { Members, RaftAdmin } from "../../client/index.ts";
 import { type Context, contextOf, parseCount, reportChange } from "../context.ts";
 import { showElapsed } from "../terminal/progress.ts";
@@ -35,7 +36,9 @@ export function addClusterCommands(program: Command): void {
     .action(async (id: string, { learner, region, force: isForced }: AddFlags) => {
       const role = learner === true ? ({ role: "learner" } as const) : {};
       const member = { id, ...role, ...(region !== undefined && { location_hint: region }) };
-      await change(contextOf(add), (admin) => admin.addMember(member, { force: isForced }));
+      const context = contextOf(add);
+      if (learner !== true) await warnOfRepair(context);
+      await change(context, (admin) => admin.addMember(member, { force: isForced }));
     });
   const remove = members
     .command("remove")
@@ -43,7 +46,9 @@ export function addClusterCommands(program: Command): void {
     .argument("<id>")
     .addOption(force())
     .action(async (id: string, { force: isForced }: AddFlags) => {
-      await change(contextOf(remove), (admin) => admin.removeMember(id, { force: isForced }));
+      const context = contextOf(remove);
+      await warnOfRepair(context);
+      await change(context, (admin) => admin.removeMember(id, { force: isForced }));
     });
   for (const [verb, description] of [
     ["promote", "make a learner a voter"],
@@ -86,6 +91,12 @@ export function addClusterCommands(program: Command): void {
       await context.connection.run((store) => store.compact(revision));
       await reportChange(context, { compact_revision: revision }, `compacted revision ${revision}`);
     });
+}
+
+/** It comes before the change, which fails if the repair has already replaced the node. */
+async function warnOfRepair({ connection, output }: Context): Promise<void> {
+  const warning = await connection.administer((admin) => repairWarning(admin, "`raftctl members replace ID`"));
+  if (warning !== null) output.note(warning, "yellow");
 }
 
 async function change(context: Context, action: (admin: RaftAdmin) => Promise<Members>): Promise<void> {

@@ -4,6 +4,7 @@ import type { VNode } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import type { GroupState } from "../../client/index.ts";
 import { findSuccessor } from "../../client/administration/node-changes.ts";
+import { repairWarning } from "../../client/administration/repair-warning.ts";
 import { plural } from "../../support/format.ts";
 import { Dialog, Field } from "../parts.tsx";
 import type { Session } from "../session.ts";
@@ -39,6 +40,11 @@ export function MemberDialog({ session, state, action, done, close }: Options): 
     typedId ??
     (action.kind === "replace" ? successorOf({ old: action.id, region }).id : nextNodeName(nodesAtStart, region));
   const warning = old === undefined ? null : regionWarning(nodesAtStart, { old: old.id, region });
+  const [ofRepair, setOfRepair] = useState<string | null>(null);
+  useEffect(() => {
+    if (action.kind === "add" || action.kind === "remove")
+      void repairWarning(session.admin, "Replace").then(setOfRepair);
+  }, []);
   const [progress, setProgress] = useState<string | null>(null);
   const [closing] = useState(() => new AbortController());
   useEffect(() => () => closing.abort(), []);
@@ -85,6 +91,7 @@ export function MemberDialog({ session, state, action, done, close }: Options): 
       )}
       <p>{costOf(state, action)}</p>
       {warning !== null && <p class="notice">{warning}</p>}
+      {ofRepair !== null && <p class="notice">{ofRepair}</p>}
       {progress !== null && (
         <p class="notice good" role="status">
           {progress}
