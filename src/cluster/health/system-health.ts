@@ -1,15 +1,14 @@
 /** Finds out whether the system group can serve, without keeping it awake. */
 
-import { internalPath, type NodeStatus, refusalStatus } from "../../protocol/calls.ts";
+import { internalPath, type NodeStatus } from "../../protocol/calls.ts";
 import type { ClusterClient } from "../client/cluster-client.ts";
 import { ApiError } from "../base/errors.ts";
 import { withReportMemory } from "../members/all-members.ts";
-import { type NodeCall, statusIn } from "../routing/transport/node-call.ts";
-import { fetchNode } from "../routing/transport/node-fetch.ts";
+import { statusIn } from "../routing/transport/node-call.ts";
 import { askUntil, idsOf, isMajority, maxStatusMs } from "../members/node-status.ts";
 import { StoreClient } from "../store/store.ts";
 import { type Target, within } from "../access/target.ts";
-import { withTimeout } from "../../support/time.ts";
+import { refusesGroupName } from "./compat/first-release.ts";
 
 /** Throws an `ApiError` that names the system group, unless it has a working majority. */
 export async function requireSystemGroup(cluster: ClusterClient, target: Target): Promise<void> {
@@ -57,20 +56,4 @@ export function hasWorkingMajority(statuses: readonly NodeStatus[]): boolean {
 export function isWorking(node: NodeStatus, other: NodeStatus): boolean {
   const isSound = node.paused === undefined && node.divergence === undefined && node.isEmptied !== true;
   return node.standing === "member" && node.groupId === other.groupId && isSound;
-}
-
-/**
- * Whether an object still runs 0.1.0, which refuses the name of the system group. That refusal names no node, so
- * `callNode` cannot tell it from an object that the platform does not reach.
- */
-async function refusesGroupName({ env, group, members, timeoutMs }: Target): Promise<boolean> {
-  const call: NodeCall = { env, group, path: internalPath.status, body: null, consistency: "stale", timeoutMs };
-  const asked = members.map((member) =>
-    withTimeout(timeoutMs, async (signal) => {
-      const response = await fetchNode(member, call, { signal });
-      const text = await response.text();
-      return response.status === refusalStatus && text.includes("A group's name is needed.");
-    }),
-  );
-  return (await Promise.allSettled(asked)).some((one) => one.status === "fulfilled" && one.value);
 }

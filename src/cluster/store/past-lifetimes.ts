@@ -1,20 +1,17 @@
 /** Finds out which lifetimes keys had at a revision. */
 
-import { type Item, type KeyAtRevision, type LeaseId, type LeaseTerms, noLease } from "../../kv/model.ts";
+import { type Item, type KeyAtRevision, type LeaseTerms, noLease } from "../../kv/model.ts";
 import { splitByCount } from "../../support/split.ts";
-import { mapInLanes } from "../../support/lanes.ts";
 import { tryQuery } from "../base/compat/unsupported.ts";
 import { hasCode } from "../base/errors.ts";
-import { type Ask, foundIn } from "../base/answers.ts";
+import type { Ask } from "../base/answers.ts";
+import { type FoundLease, readPresentTerms } from "./compat/present-leases.ts";
 import type { StoreClient } from "./store.ts";
 
-/** Nodes before 0.3.0 do not say whether a lease with one key is its own, or a granted one. */
-export type FoundLease = LeaseTerms & { readonly isGuessed?: boolean };
+export type { FoundLease };
 
 /** How many keys one query has. With the longest keys it stays below 1 MB. */
 const queryKeys = 250;
-/** How many leases are read at the same time from nodes before 0.3.0. */
-const together = 64;
 /** A key outlives its lease by less than this while the group has a leader. */
 const lateExpiryMs = 5000;
 
@@ -49,10 +46,7 @@ export async function readLeases(ask: Ask, items: readonly Item[], revision?: nu
   const past = await readPastLeases(ask, keys);
   const open = new Set(leased.flatMap(({ lease }, at) => ((past[at] ?? null) === null ? [lease] : [])));
   const nowMs = open.size === 0 ? 0 : await readTimeMs(ask, 0);
-  const present = new Map<LeaseId, FoundLease | null>();
-  await mapInLanes([...open], async (id) => present.set(id, await readPresentLease(ask, id, nowMs)), {
-    maxLanes: together,
-  });
+  const present = await readPresentTerms(ask, [...open], nowMs);
   let at = 0;
   return items.map(({ lease }) => (lease === noLease ? null : (past[at++] ?? present.get(lease) ?? null)));
 }
@@ -79,17 +73,5 @@ export async function mayJoin(store: StoreClient, { lease: id, modRevision }: It
   } catch (error) {
     if (hasCode(error, "forbidden", "answer_too_large")) return false;
     throw error;
-  }
-}
-
-async function readPresentLease(ask: Ask, id: LeaseId, nowMs: number, withKeys = true): Promise<FoundLease | null> {
-  try {
-    const { lease, keys } = foundIn("lease", await ask({ kind: "lease", id, withKeys }));
-    const isOwn = withKeys && keys.length === 1;
-    return lease && { ttlMs: lease.grantedTtlMs, expiresAtMs: nowMs + lease.remainingMs, isOwn, isGuessed: isOwn };
-  } catch (error) {
-    // The lease has too many keys for an answer, or some that the reader may not see.
-    if (!hasCode(error, "forbidden", "answer_too_large")) throw error;
-    return withKeys ? await readPresentLease(ask, id, nowMs, false) : null;
   }
 }
