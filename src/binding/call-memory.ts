@@ -5,7 +5,8 @@ import { bodyCopies, freeBodyBytes, outOfMemory, RequestMemory } from "../api/bo
 import { ApiError } from "../cluster/base/errors.ts";
 import { StoreClient } from "../cluster/store/store.ts";
 import { shownBytes } from "../kv/item-json.ts";
-import type { Item, OperationResult, WatchEvent } from "../kv/model.ts";
+import type { Item, OperationResult } from "../kv/model.ts";
+import type { WatchEvent } from "../kv/watch-model.ts";
 import { isolate, memoryLimitBytes, type Share, smallBytes, withShare } from "../support/memory.ts";
 import { maxArgument, measure, numberedListBytes, objectBytes } from "../support/size.ts";
 import { pause } from "../support/time.ts";

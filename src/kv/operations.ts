@@ -6,7 +6,6 @@ import {
   type Compare,
   type DeleteOperation,
   type KeySpan,
-  type ListQuery,
   noLease,
   type Operation,
   type OperationResult,
@@ -15,6 +14,7 @@ import {
   type TxnOperation,
   type Update,
 } from "./model.ts";
+import type { ListQuery } from "./query-model.ts";
 import { bytesFromLatin1, endOfKeys, latin1FromBytes, prefixEnd } from "./key-text.ts";
 
 /** The `rangeEnd` that means no end. */

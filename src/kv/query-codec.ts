@@ -29,10 +29,8 @@ import {
   writeTxn,
 } from "./codec.ts";
 import { maxGetKeys, maxKeyBytes, maxPageItems, maxQuotaPrefixes } from "./limits.ts";
+import type { CommandResult, Item, LeaseId } from "./model.ts";
 import type {
-  CommandResult,
-  Item,
-  LeaseId,
   LeaseStatus,
   LeaseTerms,
   ListQuery,
@@ -40,7 +38,7 @@ import type {
   QueryAnswer,
   ReadsQuery,
   RenewedLease,
-} from "./model.ts";
+} from "./query-model.ts";
 import {
   decodeResult,
   encodeResult,

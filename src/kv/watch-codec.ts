@@ -13,7 +13,7 @@ import {
   writeOptionalItem,
   writeSpan,
 } from "./codec.ts";
-import type { WatchEvent, WatchMessage, WatchRequest } from "./model.ts";
+import type { WatchEvent, WatchMessage, WatchRequest } from "./watch-model.ts";
 
 const flags = { json: 1, withPrevious: 2, noPut: 4, noDelete: 8, fragment: 16, withIndex: 32 } as const;
 const types = ["created", "events", "progress", "canceled"] as const satisfies readonly WatchMessage["type"][];

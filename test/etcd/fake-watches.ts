@@ -6,7 +6,8 @@ import type { Call } from "../../src/etcd/call.ts";
 import type { ClusterClient, MessageStream } from "../../src/cluster/client/cluster-client.ts";
 import type { StoreClient } from "../../src/cluster/store/store.ts";
 import type { SubscribeOptions } from "../../src/cluster/streams/subscription.ts";
-import type { Item, WatchEvent, WatchMessage, WatchRequest } from "../../src/kv/model.ts";
+import type { Item } from "../../src/kv/model.ts";
+import type { WatchEvent, WatchMessage, WatchRequest } from "../../src/kv/watch-model.ts";
 import { decodeWatchRequest, encodeWatchMessage } from "../../src/kv/watch-codec.ts";
 import { FakeNamespace } from "../cluster/fake-namespace.ts";
 

@@ -6,7 +6,7 @@ import { NodeStream } from "../../src/cluster/streams/node-stream.ts";
 import { ResumingStream, type SubscribeOptions } from "../../src/cluster/streams/subscription.ts";
 import type { StreamMethod } from "../../src/etcd/method.ts";
 import { methods } from "../../src/etcd/methods.ts";
-import type { WatchMessage } from "../../src/kv/model.ts";
+import type { WatchMessage } from "../../src/kv/watch-model.ts";
 import { encodeWatchMessage } from "../../src/kv/watch-codec.ts";
 import { patience } from "../support/patience.ts";
 import { useBudget } from "../support/use-budget.ts";

@@ -7,7 +7,7 @@ import { methods } from "../../src/etcd/methods.ts";
 import { maxHeldBytes } from "../../src/etcd/services/watch-session.ts";
 import type { StreamMethod } from "../../src/etcd/method.ts";
 import { maxRoundMs } from "../../src/etcd/services/watch-progress.ts";
-import type { WatchMessage } from "../../src/kv/model.ts";
+import type { WatchMessage } from "../../src/kv/watch-model.ts";
 import { promptProgressMs } from "../../src/kv/watch/watch-limits.ts";
 import { base64, EtcdApp, LineReader } from "./etcd-app.ts";
 import { deleteEvent, FakeStream, FakeWatches, putEvent } from "./fake-watches.ts";

@@ -14,18 +14,15 @@ import type {
   OperationResult,
   Origin,
   PutOperation,
-  Query,
-  QueryAnswer,
   Quota,
   RangeOperation,
   RangeResult,
   StoreRefusal,
   TxnOperation,
   TxnResult,
-  WatchEvent,
-  WatchMessage,
-  WatchRequest,
 } from "../../src/kv/model.ts";
+import type { Query, QueryAnswer } from "../../src/kv/query-model.ts";
+import type { WatchEvent, WatchMessage, WatchRequest } from "../../src/kv/watch-model.ts";
 
 const constant = <Value extends string | boolean>(value: Value): fc.Arbitrary<Value> => fc.constant(value);
 const whole = fc.oneof(fc.nat(9), fc.maxSafeNat());

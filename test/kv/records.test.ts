@@ -15,7 +15,8 @@ import {
   maxTxnDepth,
   maxStoredValueBytes,
 } from "../../src/kv/limits.ts";
-import type { CommandBody, Operation, PutOperation, Query, TxnOperation } from "../../src/kv/model.ts";
+import type { CommandBody, Operation, PutOperation, TxnOperation } from "../../src/kv/model.ts";
+import type { Query } from "../../src/kv/query-model.ts";
 import { putOperation, returnsMany, single } from "../../src/kv/operations.ts";
 import { decodeResult, encodeResult } from "../../src/kv/result-codec.ts";
 import {

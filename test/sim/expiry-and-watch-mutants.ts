@@ -3,7 +3,7 @@
 import type { CommittedCommand } from "../../src/state-machine.ts";
 import { KeyValueMachine } from "../../src/kv/machine.ts";
 import { decodeCommand, encodeCommand } from "../../src/kv/command-codec.ts";
-import type { QueryAnswer } from "../../src/kv/model.ts";
+import type { QueryAnswer } from "../../src/kv/query-model.ts";
 import { Leases } from "../../src/kv/store/lease/leases.ts";
 import type { Steps } from "../../src/kv/store/steps.ts";
 import { Queries } from "../../src/kv/store/queries.ts";

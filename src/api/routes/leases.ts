@@ -2,7 +2,8 @@
 
 import { keyJson } from "../../kv/item-json.ts";
 import { maxTtlMs } from "../../kv/limits.ts";
-import { type KeyAtRevision, type LeaseId, noLease } from "../../kv/model.ts";
+import { type LeaseId, noLease } from "../../kv/model.ts";
+import type { KeyAtRevision } from "../../kv/query-model.ts";
 import { keyHas } from "../../kv/operations.ts";
 import type { ApiContext, GroupRequest } from "../group-request.ts";
 import { ApiError, storeRefusal } from "../../cluster/base/errors.ts";

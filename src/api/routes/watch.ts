@@ -18,7 +18,8 @@ import { type Position, readPosition } from "../../cluster/routing/transport/nod
 import { openSocketWatch, openWatch, type StoreWatch, type WatchOptions } from "../../cluster/watch/store-watch.ts";
 import { parsePoint, seenBefore, type SeenMessage, type WatchPoint } from "../../cluster/watch/watch-cursor.ts";
 import { maxKeyBytes } from "../../kv/limits.ts";
-import type { Item, KeySpan, WatchEvent } from "../../kv/model.ts";
+import type { Item, KeySpan } from "../../kv/model.ts";
+import type { WatchEvent } from "../../kv/watch-model.ts";
 import { keysBetween, keysWithPrefix, oneKey } from "../../kv/operations.ts";
 import { eventJson, messageJson } from "../../kv/watch/messages.ts";
 import { streamResource } from "./resource.ts";

@@ -7,7 +7,8 @@ import { readLeases, readPastLeases } from "../../cluster/store/past-lifetimes.t
 import type { Target } from "../../cluster/access/target.ts";
 import { openWatch, type StoreWatch } from "../../cluster/watch/store-watch.ts";
 import { maxPageItems } from "../../kv/limits.ts";
-import type { Item, LeaseTerms } from "../../kv/model.ts";
+import type { Item } from "../../kv/model.ts";
+import type { LeaseTerms } from "../../kv/query-model.ts";
 import { allKeys } from "../../kv/operations.ts";
 import { type KeyText, latin1FromBytes } from "../../kv/key-text.ts";
 import type { Archive } from "./archive.ts";

@@ -3,7 +3,8 @@
 import { encodeBase64Url } from "../../bytes/base64.ts";
 import { tryQuery } from "../../cluster/base/compat/unsupported.ts";
 import type { Ask, Found } from "../../cluster/base/answers.ts";
-import type { LeaseId, RenewedLease } from "../../kv/model.ts";
+import type { LeaseId } from "../../kv/model.ts";
+import type { RenewedLease } from "../../kv/query-model.ts";
 import { parseJson } from "../../protocol/json.ts";
 import { type Archive, damaged } from "./archive.ts";
 import { type Backup, lagGrowthMs, lastOf, lastReading } from "./backup.ts";

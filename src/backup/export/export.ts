@@ -3,7 +3,8 @@
 import type { Position } from "../../cluster/routing/transport/node-call.ts";
 import { type Ask, type Found, foundIn } from "../../cluster/base/answers.ts";
 import { maxPageItems } from "../../kv/limits.ts";
-import { type Item, type LeaseTerms, type ListQuery, noLease, type Revisions } from "../../kv/model.ts";
+import { type Item, noLease, type Revisions } from "../../kv/model.ts";
+import type { LeaseTerms, ListQuery } from "../../kv/query-model.ts";
 import { listQuery } from "../../kv/operations.ts";
 import { encodeQuery } from "../../kv/query-codec.ts";
 import type { ClusterClient } from "../../cluster/client/cluster-client.ts";

@@ -15,7 +15,8 @@ import {
   maxTtlMs,
   maxValueBytes,
 } from "../../kv/limits.ts";
-import { type Item, type LeaseId, type LeaseTerms, noLease, type Revisions } from "../../kv/model.ts";
+import { type Item, type LeaseId, noLease, type Revisions } from "../../kv/model.ts";
+import type { LeaseTerms } from "../../kv/query-model.ts";
 import { Checksum } from "../../bytes/checksum.ts";
 
 export type Terms = Omit<LeaseTerms, "isOwn">;

@@ -1,6 +1,6 @@
 /** Decodes the results of queries. */
 
-import type { Query, QueryAnswer } from "../../kv/model.ts";
+import type { Query, QueryAnswer } from "../../kv/query-model.ts";
 import { decodeAnswer } from "../../kv/query-codec.ts";
 import { notUnderstood, storeRefusal } from "./errors.ts";
 import type { NodeAnswer, Position } from "../routing/transport/node-call.ts";

@@ -1,7 +1,8 @@
 /** Reports the first waiter of a queue, and each change of it or its value. */
 
 import { equalBytes } from "../../bytes/compare.ts";
-import type { Item, WatchEvent } from "../../kv/model.ts";
+import type { Item } from "../../kv/model.ts";
+import type { WatchEvent } from "../../kv/watch-model.ts";
 import { answerCopies, isolate } from "../../support/memory.ts";
 import { pause } from "../../support/time.ts";
 import { ApiError, hasCode } from "../base/errors.ts";

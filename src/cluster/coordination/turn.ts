@@ -1,7 +1,8 @@
 /** Waits for the turn of a waiter, by watching the deletions ahead of it. */
 
 import { equalBytes } from "../../bytes/compare.ts";
-import type { KeySpan, WatchEvent } from "../../kv/model.ts";
+import type { KeySpan } from "../../kv/model.ts";
+import type { WatchEvent } from "../../kv/watch-model.ts";
 import { oneKey } from "../../kv/operations.ts";
 import { pause } from "../../support/time.ts";
 import { ApiError, ignoring } from "../base/errors.ts";

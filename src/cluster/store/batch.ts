@@ -1,6 +1,7 @@
 /** Runs the lines of a batch, with the steps that streams share: writes through the log, and reads between them. */
 
-import type { CommandResult, ReadsQuery, TxnOperation } from "../../kv/model.ts";
+import type { CommandResult, TxnOperation } from "../../kv/model.ts";
+import type { ReadsQuery } from "../../kv/query-model.ts";
 import { hasWritten, onlyReads } from "../../kv/operations.ts";
 import { decodeAnswer, encodeQuery } from "../../kv/query-codec.ts";
 import { decodeResult } from "../../kv/result-codec.ts";

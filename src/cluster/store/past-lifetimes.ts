@@ -1,6 +1,7 @@
 /** Finds out which lifetimes keys had at a revision. */
 
-import { type Item, type KeyAtRevision, type LeaseTerms, noLease } from "../../kv/model.ts";
+import { type Item, noLease } from "../../kv/model.ts";
+import type { KeyAtRevision, LeaseTerms } from "../../kv/query-model.ts";
 import { splitByCount } from "../../support/split.ts";
 import { tryQuery } from "../base/compat/unsupported.ts";
 import { hasCode } from "../base/errors.ts";

@@ -13,12 +13,11 @@ import type {
   LeaseId,
   OperationResult,
   PutOperation,
-  Query,
-  QueryAnswer,
   RangeOperation,
   StoreRefusal,
   TxnOperation,
 } from "../../kv/model.ts";
+import type { Query, QueryAnswer } from "../../kv/query-model.ts";
 import { conditional, keyHas, onlyReads, returnsMany } from "../../kv/operations.ts";
 import { decodeResult } from "../../kv/result-codec.ts";
 import { shownTxn } from "../../kv/shown-results.ts";

@@ -1,6 +1,7 @@
 /** Estimates the memory that decoded events take in the Worker. */
 
-import type { Item, WatchEvent } from "../../kv/model.ts";
+import type { Item } from "../../kv/model.ts";
+import type { WatchEvent } from "../../kv/watch-model.ts";
 
 /** The heap of an event, and of its previous item, without their contents. Measured in Node 24. */
 const heapBytes = { event: 480, previous: 350 } as const;

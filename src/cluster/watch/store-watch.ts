@@ -1,7 +1,8 @@
 /** A watch on the store that continues at another node if its node fails. */
 
 import { equalBytes } from "../../bytes/compare.ts";
-import type { KeySpan, WatchMessage, WatchRequest } from "../../kv/model.ts";
+import type { KeySpan } from "../../kv/model.ts";
+import type { WatchMessage, WatchRequest } from "../../kv/watch-model.ts";
 import { decodeWatchMessage, encodeWatchRequest } from "../../kv/watch-codec.ts";
 import { promptProgressMs } from "../../kv/watch/watch-limits.ts";
 import { answerCopies, isolate, type Share, watchBytesFor } from "../../support/memory.ts";

@@ -1,6 +1,6 @@
 /** Tracks the position of a watch, so that it can continue at another node without lost or repeated events. */
 
-import type { WatchEvent, WatchMessage } from "../../kv/model.ts";
+import type { WatchEvent, WatchMessage } from "../../kv/watch-model.ts";
 
 /** The point after the first `events` events of `revision`. Filtered events do not count. */
 export interface WatchPoint {

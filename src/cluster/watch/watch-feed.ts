@@ -1,6 +1,6 @@
 /** Distributes the events of one wide watch among many narrow ones in the Worker. */
 
-import type { WatchEvent } from "../../kv/model.ts";
+import type { WatchEvent } from "../../kv/watch-model.ts";
 import { isWithin, type KeyRange, type KeyText, latin1FromBytes } from "../../kv/key-text.ts";
 import { RangeTree } from "../../kv/watch/range-tree.ts";
 import { isolate } from "../../support/memory.ts";

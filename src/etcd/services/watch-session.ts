@@ -2,7 +2,7 @@
 
 import type { Position } from "../../cluster/routing/transport/node-call.ts";
 import { maxKeyBytes } from "../../kv/limits.ts";
-import type { WatchEvent } from "../../kv/model.ts";
+import type { WatchEvent } from "../../kv/watch-model.ts";
 import { compareBytes } from "../../bytes/compare.ts";
 import { ApiError, returning } from "../../cluster/base/errors.ts";
 import type { WatchOptions } from "../../cluster/watch/store-watch.ts";

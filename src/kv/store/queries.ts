@@ -2,17 +2,8 @@
 
 import { lazyList } from "../../bytes/lazy-list.ts";
 import { maxResponseBytes } from "../limits.ts";
-import type {
-  Item,
-  KeyAtRevision,
-  LeaseId,
-  ListQuery,
-  Query,
-  QueryAnswer,
-  RankQuery,
-  StoreRefusal,
-  WithoutRevision,
-} from "../model.ts";
+import type { Item, LeaseId, StoreRefusal, WithoutRevision } from "../model.ts";
+import type { KeyAtRevision, ListQuery, Query, QueryAnswer, RankQuery } from "../query-model.ts";
 import { hashSteps } from "./read/hash.ts";
 import { itemFrameBytes, itemSteps } from "./mvcc/items.ts";
 import { KeyHistory } from "./read/key-history.ts";

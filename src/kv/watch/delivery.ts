@@ -1,6 +1,6 @@
 /** Delivers events to watches: new ones to all live watches together, and missed ones to each watch by itself. */
 
-import type { WatchRequest } from "../model.ts";
+import type { WatchRequest } from "../watch-model.ts";
 import type { Change, History } from "../store/mvcc/history.ts";
 import { exists } from "../store/mvcc/key-state.ts";
 import type { KeyRange, KeyText } from "../key-text.ts";

@@ -1,6 +1,7 @@
 /** Converts changes of keys to the events of a watch, in messages of limited size. */
 
-import { type Item, noLease, type WatchEvent, type WatchMessage, type WatchRequest } from "../model.ts";
+import { type Item, noLease } from "../model.ts";
+import type { WatchEvent, WatchMessage, WatchRequest } from "../watch-model.ts";
 import { isPrivate, isShown } from "../private-keys.ts";
 import type { Change, History } from "../store/mvcc/history.ts";
 import { knownBytes, readItems } from "../store/mvcc/items.ts";

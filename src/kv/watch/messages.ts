@@ -1,7 +1,7 @@
 /** Encodes the messages of a watch in the requested format. */
 
 import { itemJson, keyJson, shownBytes } from "../item-json.ts";
-import type { WatchEvent, WatchMessage, WatchRequest } from "../model.ts";
+import type { WatchEvent, WatchMessage, WatchRequest } from "../watch-model.ts";
 import { encodeWatchMessage } from "../watch-codec.ts";
 
 export function encodeMessage(message: WatchMessage, format: WatchRequest["format"]): Uint8Array | string {

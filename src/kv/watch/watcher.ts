@@ -1,7 +1,7 @@
 /** One watch: its request, its progress, and its connection. */
 
 import type { Sink } from "../../state-machine.ts";
-import type { WatchMessage, WatchRequest } from "../model.ts";
+import type { WatchMessage, WatchRequest } from "../watch-model.ts";
 import { keyRange, type KeyRange } from "../key-text.ts";
 import { encodeEnd, encodeMessage } from "./messages.ts";
 import type { HistoryPosition } from "./history-position.ts";

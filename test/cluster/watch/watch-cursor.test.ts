@@ -2,7 +2,8 @@
 
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import type { Item, WatchEvent, WatchMessage } from "../../../src/kv/model.ts";
+import type { Item } from "../../../src/kv/model.ts";
+import type { WatchEvent, WatchMessage } from "../../../src/kv/watch-model.ts";
 import { parsePoint, type SeenEvent, WatchCursor } from "../../../src/cluster/watch/watch-cursor.ts";
 
 /** The first byte of each value is the event's position in the history, so that a repetition or a loss shows. */

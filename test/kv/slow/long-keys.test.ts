@@ -3,7 +3,7 @@
 import { expect, test, vi } from "vitest";
 import { encodeQuery } from "../../../src/kv/query-codec.ts";
 import { maxKeyBytes } from "../../../src/kv/limits.ts";
-import type { Query } from "../../../src/kv/model.ts";
+import type { Query } from "../../../src/kv/query-model.ts";
 import { NodeSql } from "../../support/node-sql.ts";
 import { TestStore } from "../store/harness.ts";
 import { list, put, range, remove, txn } from "../store/requests.ts";

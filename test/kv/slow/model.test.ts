@@ -2,7 +2,8 @@
 
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import type { CommandResult, Query } from "../../../src/kv/model.ts";
+import type { CommandResult } from "../../../src/kv/model.ts";
+import type { Query } from "../../../src/kv/query-model.ts";
 import { indexLimits, log, type LogStep, query } from "../store/arbitraries.ts";
 import { type Applied, Expectations } from "../store/expectations.ts";
 import { TestStore } from "../store/harness.ts";

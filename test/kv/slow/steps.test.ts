@@ -2,7 +2,7 @@
 
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import type { Query, QueryAnswer } from "../../../src/kv/model.ts";
+import type { Query, QueryAnswer } from "../../../src/kv/query-model.ts";
 import { decodeAnswer, encodeQuery } from "../../../src/kv/query-codec.ts";
 import { log, query } from "../store/arbitraries.ts";
 import { Expectations } from "../store/expectations.ts";

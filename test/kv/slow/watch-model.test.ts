@@ -3,7 +3,7 @@
 import { isDeepStrictEqual } from "node:util";
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import type { WatchEvent, WatchMessage, WatchRequest } from "../../../src/kv/model.ts";
+import type { WatchEvent, WatchMessage, WatchRequest } from "../../../src/kv/watch-model.ts";
 import { defaultWatchLimits } from "../../../src/kv/watch/watch-limits.ts";
 import { log, span } from "../store/arbitraries.ts";
 import { Expectations } from "../store/expectations.ts";

@@ -8,10 +8,10 @@ import {
   type KeySpan,
   type Operation,
   type Origin,
-  type Query,
   type RangeOperation,
   type TxnOperation,
 } from "../../../src/kv/model.ts";
+import type { Query } from "../../../src/kv/query-model.ts";
 import type { IndexLimits } from "../../../src/kv/store/mvcc/key-index.ts";
 import { bytes, increment, list, onward, range, txn } from "./requests.ts";
 

@@ -5,14 +5,9 @@ import type {
   CommandResult,
   Compare,
   Item,
-  HistoryQuery,
   KeySpan,
-  ListQuery,
-  ReadsQuery,
   Operation,
   OperationResult,
-  Query,
-  QueryAnswer,
   RangeOperation,
   RangeResult,
   Quota,
@@ -20,9 +15,9 @@ import type {
   TxnOperation,
   TxnResult,
   Update,
-  WatchEvent,
-  WatchRequest,
 } from "../../../src/kv/model.ts";
+import type { HistoryQuery, ListQuery, ReadsQuery, Query, QueryAnswer } from "../../../src/kv/query-model.ts";
+import type { WatchEvent, WatchRequest } from "../../../src/kv/watch-model.ts";
 import { deleteOperation, oneKey, rangeOperation, single } from "../../../src/kv/operations.ts";
 import { fromHex, toHex as hex } from "../../node/hex.ts";
 import { referenceLimit } from "./reference-limit.ts";

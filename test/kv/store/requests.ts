@@ -6,13 +6,13 @@ import type {
   IncrementLimits,
   IncrementOperation,
   Item,
-  ListQuery,
   Operation,
   PutOperation,
   RangeOperation,
   TxnOperation,
-  WatchRequest,
 } from "../../../src/kv/model.ts";
+import type { ListQuery } from "../../../src/kv/query-model.ts";
+import type { WatchRequest } from "../../../src/kv/watch-model.ts";
 import { putOperation, rangeOperation } from "../../../src/kv/operations.ts";
 
 export function bytes(characters: string): Uint8Array {

@@ -2,7 +2,8 @@
 
 import { decodeAnswer, encodeQuery } from "../../../src/kv/query-codec.ts";
 import { encodeCommand } from "../../../src/kv/command-codec.ts";
-import type { Command, CommandBody, CommandResult, Idempotency, Query, QueryAnswer } from "../../../src/kv/model.ts";
+import type { Command, CommandBody, CommandResult, Idempotency } from "../../../src/kv/model.ts";
+import type { Query, QueryAnswer } from "../../../src/kv/query-model.ts";
 import { decodeResult } from "../../../src/kv/result-codec.ts";
 import type { CommittedCommand, FinishLater, Sql } from "../../../src/state-machine.ts";
 import { KeyValueMachine, type StoreOptions } from "../../../src/kv/machine.ts";

@@ -1,7 +1,7 @@
 /** Watches: starts, progress, compaction, slow readers and resumption. */
 
 import { describe, expect, test } from "vitest";
-import type { WatchRequest } from "../../../src/kv/model.ts";
+import type { WatchRequest } from "../../../src/kv/watch-model.ts";
 import { defaultWatchLimits } from "../../../src/kv/watch/watch-limits.ts";
 import { useBudget } from "../../support/use-budget.ts";
 import { TestStore, tinyIndex } from "../store/harness.ts";

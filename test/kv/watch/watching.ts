@@ -1,7 +1,8 @@
 /** A reader of a watch that takes messages on request, and can continue on another state machine. */
 
 import { text } from "../store/requests.ts";
-import type { Item, WatchEvent, WatchMessage, WatchRequest } from "../../../src/kv/model.ts";
+import type { Item } from "../../../src/kv/model.ts";
+import type { WatchEvent, WatchMessage, WatchRequest } from "../../../src/kv/watch-model.ts";
 import type { Sink, StateMachine, Subscription } from "../../../src/state-machine.ts";
 import { decodeWatchMessage, encodeWatchRequest } from "../../../src/kv/watch-codec.ts";
 

@@ -2,7 +2,9 @@
 
 import { decodeAnswer, encodeAnswer } from "../../../src/kv/query-codec.ts";
 import { decodeCommand } from "../../../src/kv/command-codec.ts";
-import type { CommandResult, Query, QueryAnswer, WatchEvent, WatchRequest } from "../../../src/kv/model.ts";
+import type { CommandResult } from "../../../src/kv/model.ts";
+import type { Query, QueryAnswer } from "../../../src/kv/query-model.ts";
+import type { WatchEvent, WatchRequest } from "../../../src/kv/watch-model.ts";
 import { originRules } from "../../../src/kv/rules.ts";
 import type { Retention } from "../../../src/kv/store/mvcc/compaction.ts";
 import { decodeResult, encodeResult } from "../../../src/kv/result-codec.ts";

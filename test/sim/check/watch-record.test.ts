@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { encodeCommand } from "../../../src/kv/command-codec.ts";
-import type { WatchEvent, WatchMessage } from "../../../src/kv/model.ts";
+import type { WatchEvent, WatchMessage } from "../../../src/kv/watch-model.ts";
 import { put, txn, watchOf } from "../../kv/store/requests.ts";
 import { StoreOracle } from "./store-oracle.ts";
 import { WatchRecord } from "./watch-record.ts";

@@ -1,6 +1,7 @@
 /** Draws the origins of commands, and queries about them, without an influence on other random choices. */
 
-import type { Origin, Query } from "../../../src/kv/model.ts";
+import type { Origin } from "../../../src/kv/model.ts";
+import type { Query } from "../../../src/kv/query-model.ts";
 import { bytes } from "../../kv/store/requests.ts";
 import { Random } from "../random.ts";
 import type { Settings } from "../settings.ts";

@@ -2,7 +2,8 @@
 
 import { decodeAnswer, encodeQuery } from "../../../src/kv/query-codec.ts";
 import { encodeCommand } from "../../../src/kv/command-codec.ts";
-import type { CommandResult, Item, Query } from "../../../src/kv/model.ts";
+import type { CommandResult, Item } from "../../../src/kv/model.ts";
+import type { Query } from "../../../src/kv/query-model.ts";
 import { decodeResult } from "../../../src/kv/result-codec.ts";
 import { text } from "../../kv/store/requests.ts";
 import { type Answer, Caller } from "../caller.ts";

@@ -1,6 +1,7 @@
 /** The history of the keys that only clients change, for the linearizability checker. */
 
-import type { CommandResult, Item, OperationResult, QueryAnswer, TxnResult } from "../../../src/kv/model.ts";
+import type { CommandResult, Item, OperationResult, TxnResult } from "../../../src/kv/model.ts";
+import type { QueryAnswer } from "../../../src/kv/query-model.ts";
 import { checkLinearizability } from "../../../src/linearizability/check.ts";
 import type { Operation } from "../../../src/linearizability/history.ts";
 import type { KeyValueAnswer, KeyValueCall, Seen } from "../../../src/linearizability/key-value-call.ts";

@@ -1,6 +1,6 @@
 /** A client that watches keys on a random node, and moves to another one when that fails. */
 
-import type { WatchRequest } from "../../../src/kv/model.ts";
+import type { WatchRequest } from "../../../src/kv/watch-model.ts";
 import { decodeWatchMessage, encodeWatchRequest } from "../../../src/kv/watch-codec.ts";
 import { watchOf } from "../../kv/store/requests.ts";
 import { demand } from "../check/violation.ts";

@@ -5,7 +5,8 @@
  * have its capability (`src/kv/rules.ts`).
  */
 
-import type { CommandResult, Query, QueryAnswer } from "../../../kv/model.ts";
+import type { CommandResult } from "../../../kv/model.ts";
+import type { Query, QueryAnswer } from "../../../kv/query-model.ts";
 import { decodeAnswer } from "../../../kv/query-codec.ts";
 import { decodeResult, refusalBytes } from "../../../kv/result-codec.ts";
 import { type Ask, type Found, foundIn } from "../answers.ts";

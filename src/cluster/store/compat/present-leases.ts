@@ -1,6 +1,7 @@
 /** Reads the present terms of leases in place of the past ones, which stores before 0.3.0 have not kept. */
 
-import type { LeaseId, LeaseTerms } from "../../../kv/model.ts";
+import type { LeaseId } from "../../../kv/model.ts";
+import type { LeaseTerms } from "../../../kv/query-model.ts";
 import { mapInLanes } from "../../../support/lanes.ts";
 import { type Ask, foundIn } from "../../base/answers.ts";
 import { hasCode } from "../../base/errors.ts";

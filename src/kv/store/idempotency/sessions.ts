@@ -3,7 +3,8 @@
 import { AppendedRows } from "../../../sql/insert-rows.ts";
 import type { Sql, SqlRow } from "../../../state-machine.ts";
 import { repetitionWindowMs } from "../../limits.ts";
-import type { Idempotency, SessionStatus } from "../../model.ts";
+import type { Idempotency } from "../../model.ts";
+import type { SessionStatus } from "../../query-model.ts";
 import { supports } from "../../rules.ts";
 import { equalBytes } from "../../../bytes/compare.ts";
 import { ownedBy } from "../../session-id.ts";

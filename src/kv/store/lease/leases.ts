@@ -1,7 +1,8 @@
 /** Stores leases and their keys. */
 
 import type { Sql, SqlRow } from "../../../state-machine.ts";
-import { type KeyBounds, type LeaseId, noLease, type RenewedLease } from "../../model.ts";
+import { type KeyBounds, type LeaseId, noLease } from "../../model.ts";
+import type { RenewedLease } from "../../query-model.ts";
 import { bytesPerKey, type KeyIndex } from "../mvcc/key-index.ts";
 import {
   bytesFromLatin1,

@@ -1,7 +1,8 @@
 /** Stores the lease of each row of the history that a later row has replaced. */
 
 import type { Sql, SqlRow } from "../../../state-machine.ts";
-import { type LeaseId, type LeaseTerms, noLease } from "../../model.ts";
+import { type LeaseId, noLease } from "../../model.ts";
+import type { LeaseTerms } from "../../query-model.ts";
 import type { KeyState } from "../mvcc/key-state.ts";
 import type { Lease, Leases } from "./leases.ts";
 import { pastLeasesVersion } from "../schema.ts";

@@ -2,7 +2,8 @@
 
 import type { Sql } from "../../../state-machine.ts";
 import { maxPageItems, maxPageValueBytes } from "../../limits.ts";
-import type { HistoryQuery, Item } from "../../model.ts";
+import type { Item } from "../../model.ts";
+import type { HistoryQuery } from "../../query-model.ts";
 import { stateColumns } from "../mvcc/history.ts";
 import { itemOf, itemSteps } from "../mvcc/items.ts";
 import { type KeyState, keyStateOf, type KeyStateRow, noContent } from "../mvcc/key-state.ts";

@@ -1,7 +1,7 @@
 /** Lists pages of keys, grouped by a delimiter. */
 
 import { maxPageItems, maxPageValueBytes } from "../../limits.ts";
-import type { ListQuery } from "../../model.ts";
+import type { ListQuery } from "../../query-model.ts";
 import { isShown } from "../../private-keys.ts";
 import type { KeyState, KeyView } from "../mvcc/key-state.ts";
 import {

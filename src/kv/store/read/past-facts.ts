@@ -1,6 +1,7 @@
 /** Reads when revisions were committed, and which leases keys had at them. */
 
-import { type KeyAtRevision, type LeaseTerms, noLease, type RevisionTime } from "../../model.ts";
+import { noLease } from "../../model.ts";
+import type { KeyAtRevision, LeaseTerms, RevisionTime } from "../../query-model.ts";
 import { windowMsOf } from "../../rate-window.ts";
 import { exists } from "../mvcc/key-state.ts";
 import { latin1FromBytes } from "../../key-text.ts";

@@ -1,6 +1,7 @@
 /** Evaluates transactions that only read. */
 
-import type { CommandResult, OperationResult, ReadsQuery, StoreRefusal, TxnOperation, TxnResult } from "../../model.ts";
+import type { CommandResult, OperationResult, StoreRefusal, TxnOperation, TxnResult } from "../../model.ts";
+import type { ReadsQuery } from "../../query-model.ts";
 import type { Held } from "../read/range.ts";
 import { shownRangeSteps } from "../read/shown-range.ts";
 import type { Reading } from "../read/reading.ts";

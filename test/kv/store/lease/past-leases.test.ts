@@ -2,7 +2,8 @@
 
 import { expect, test } from "vitest";
 import { decodeCommand } from "../../../../src/kv/command-codec.ts";
-import type { CommandBody, LeaseTerms } from "../../../../src/kv/model.ts";
+import type { CommandBody } from "../../../../src/kv/model.ts";
+import type { LeaseTerms } from "../../../../src/kv/query-model.ts";
 import { exactRules } from "../../../../src/kv/rules.ts";
 import { schemaVersion } from "../../../../src/kv/store/schema.ts";
 import { TestStore, tinyIndex } from "../harness.ts";

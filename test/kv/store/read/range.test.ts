@@ -1,7 +1,8 @@
 /** Ranges and lists: counts, filters, sorting and refusals. */
 
 import { describe, expect, test } from "vitest";
-import type { Query, QueryAnswer, RangeOperation } from "../../../../src/kv/model.ts";
+import type { RangeOperation } from "../../../../src/kv/model.ts";
+import type { Query, QueryAnswer } from "../../../../src/kv/query-model.ts";
 import { AppendedRows } from "../../../../src/sql/insert-rows.ts";
 import type { Sql, SqlCursor, SqlRow, SqlValue } from "../../../../src/state-machine.ts";
 import { History, historyColumns } from "../../../../src/kv/store/mvcc/history.ts";
