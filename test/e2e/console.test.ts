@@ -54,11 +54,12 @@ async function open(hash: string, options: Parameters<Browser["newPage"]>[0] = {
 }
 
 async function put(key: string, value: string): Promise<void> {
-  await fetch(new URL(`/v1/kv/${key}`, cluster.url), {
+  const response = await fetch(new URL(`/v1/kv/${key}`, cluster.url), {
     method: "PUT",
     body: value,
     headers: { "content-type": "text/plain" },
   });
+  if (!response.ok) throw new Error(`The put of ${key} has failed: ${await response.text()}`);
 }
 
 async function get(key: string): Promise<string> {
@@ -165,7 +166,10 @@ describe.skipIf(browserPath === undefined)("the console", () => {
 
   test("renames a folder with more keys than fit into one step", async () => {
     const keys = Array.from({ length: 260 }, (_, at) => `old/${at}`);
-    await Promise.all(keys.map((key) => put(key, `value of ${key}`)));
+    // On a slow machine, a node refuses some of so many requests at once.
+    for (const part of Map.groupBy(keys, (_, at) => at % 4).values()) {
+      await Promise.all(part.map((key) => put(key, `value of ${key}`)));
+    }
     const page = await open("#/data?prefix=old/");
     await page.getByRole("button", { name: "Rename all…" }).click();
     await page.getByRole("textbox", { name: "New prefix" }).fill("new/ü/");

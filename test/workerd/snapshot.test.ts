@@ -29,6 +29,8 @@ async function write(group: TestGroup, leader: string, prefix: string, count: nu
     const puts = numbers.map((number) => group.put(leader, `${prefix}${number % 50}`, `value ${number}`));
     expect((await Promise.all(puts)).filter((outcome) => "refused" in outcome)).toEqual([]);
   }
+  // The leader compacts its log only when it holds no commands. A read makes it apply them.
+  await group.get(leader, `${prefix}0`);
 }
 
 async function contentOf(group: TestGroup, id: string): Promise<string[]> {
