@@ -2,6 +2,10 @@
 
 import type { RaftAdmin } from "./admin.ts";
 
+interface Report {
+  readonly settings?: Readonly<Record<string, unknown>>;
+}
+
 /** A change of members must not wait long for its warning. */
 const timeoutMs = 3000;
 
@@ -14,7 +18,7 @@ const timeoutMs = 3000;
 export async function repairWarning(admin: Pick<RaftAdmin, "request">, replacement: string): Promise<string | null> {
   const report = await admin
     .request("/v1/deployment/report", { timeoutMs })
-    .then((response) => response.json() as Promise<{ readonly settings?: Record<string, unknown> } | null>)
+    .then((response): Promise<Report | null> => response.json())
     .catch(() => null);
   if (report?.settings?.["RAFT_REPAIR"] === undefined) return null;
   return `Automatic repair is on, so removing a node and adding it again can leave one voter too many. To replace a node, use ${replacement}.`;

@@ -42,8 +42,8 @@ export function MemberDialog({ session, state, action, done, close }: Options): 
   const warning = old === undefined ? null : regionWarning(nodesAtStart, { old: old.id, region });
   const [ofRepair, setOfRepair] = useState<string | null>(null);
   useEffect(() => {
-    if (action.kind === "add" || action.kind === "remove")
-      void repairWarning(session.admin, "Replace").then(setOfRepair);
+    if (action.kind !== "add" && action.kind !== "remove") return;
+    void repairWarning(session.admin, "Replace").then(setOfRepair);
   }, []);
   const [progress, setProgress] = useState<string | null>(null);
   const [closing] = useState(() => new AbortController());
