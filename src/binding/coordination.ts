@@ -1,14 +1,8 @@
 /** Leases, locks and elections for other Workers. */
 
 import { acquire } from "../cluster/coordination/acquire.ts";
-import {
-  checkedName,
-  storedName,
-  type Waiter,
-  type WaiterId,
-  type WaiterLease,
-  WaitQueue,
-} from "../cluster/coordination/wait-queue.ts";
+import type { WaiterLease } from "../cluster/coordination/place.ts";
+import { checkedName, storedName, type Waiter, type WaiterId, WaitQueue } from "../cluster/coordination/wait-queue.ts";
 import { ApiError, storeRefusal } from "../cluster/base/errors.ts";
 import { Fields } from "../api/body/json-fields.ts";
 import { parseLease, parseTtlMs } from "../api/parse.ts";

@@ -2,7 +2,7 @@
 
 import { afterEach, expect, test, vi } from "vitest";
 import { eventStreamResponse } from "../../src/api/event-stream.ts";
-import { WaitQueue } from "../../src/cluster/coordination/wait-queue.ts";
+import { Place } from "../../src/cluster/coordination/place.ts";
 import { ApiError } from "../../src/cluster/base/errors.ts";
 import { maxOpenRequests, maxWatchesBytes, requestBytes, watchBytes } from "../../src/support/memory.ts";
 import { patience } from "../support/patience.ts";
@@ -114,7 +114,7 @@ test.each([{}, headers])("with %o, a waiter counts as one watch, and no longer a
 
 test("a streamed request for a lock counts after its response has begun", async () => {
   const [{ requests }, app, entered] = [useBudget(), new StoreApp(), Promise.withResolvers<never>()];
-  const enter = vi.spyOn(WaitQueue.prototype, "enter").mockReturnValue(entered.promise);
+  const enter = vi.spyOn(Place.prototype, "enter").mockReturnValue(entered.promise);
   const response = await app.fetch("POST", "locks/a?wait=1m", { headers });
   enter.mockRestore();
   expect(requests.bytes).toBe(requestBytes);

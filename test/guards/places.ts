@@ -10,7 +10,7 @@ export const guards: Readonly<Record<string, Guard>> = {
   "first waiter stays": [queue, "operand: token - 1", "operand: token", requests, "at its deadline"],
   "one command gives up": [queue, "done = isAllowed", "done = false", requests, "refused caller"],
   "earlier formats give up": [queue, "earlier.length === slots", "false", requests, "refused caller"],
-  "departed waiter": [place, "!this.request.signal.aborted", "true", scenes, "0.5.*a waiter of withLock"],
+  "departed waiter": [place, "reconnects && signal.aborted", "false", scenes, "0.5.*a waiter of withLock"],
   "time to reconnect": [place, "reconnectMs = 1000", "reconnectMs = 0", requests, "connections break"],
   "place taken again": [place, '"mod", waiter.modRevision', '"create", waiter.token', requests, "connections break"],
   "work outlives": ["client/base/outlive", "platform.waitUntil?.(work)", "", scenes, "0.5.*work of once"],

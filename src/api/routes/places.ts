@@ -53,8 +53,9 @@ async function awaitTurn(call: GroupRequest): Promise<Response> {
   permitWaiting(call.store.target.access, wanted.queue.span);
   const required = (name: string): number => parameters.revision(name) || refuseParameter(name, "is required");
   const taken = { token: required("token"), modRevision: required("mod_revision") };
+  const waiter = { ...taken, key: wanted.key, lease: wanted.lease, value: new Uint8Array(0), metadata: "" };
   const waitMs = parameters.number("wait", parseDurationMs, 0, maxWaitMs, "must be a duration of at most 60s") ?? 0;
-  const waiting = outliving(call, new Place(wanted).wait(taken, waitMs));
+  const waiting = outliving(call, new Place(wanted).wait(waiter, waitMs));
   memoryOf(request).keepUntil(waiting);
   const outcome = async (): Promise<object> => {
     const standing = await waiting;
@@ -73,13 +74,13 @@ function outliving<Result>({ c }: GroupRequest, work: Promise<Result>): Promise<
   return work;
 }
 
-function waiterRequestOf(call: GroupRequest, signal: AbortSignal): WaiterRequest {
+function waiterRequestOf(call: GroupRequest, signal: AbortSignal): WaiterRequest & { readonly lease: LeaseId } {
   const lease = leaseInPath(call.c);
   const { name, ending, slots } = layoutOf(call, lease);
   const queue = new WaitQueue(call.store, name);
   const key = queue.keyOf(ending);
   if (key.length > maxKeyBytes) refuseParameter("name", `is too long for a key of ${maxKeyBytes} bytes`);
-  return { queue, key, lease, slots, stays: call.parameters.flag("stay"), signal };
+  return { queue, key, lease, slots, stays: call.parameters.flag("stay"), reconnects: true, signal };
 }
 
 /** etcd's clients, and ours before 0.5.0, write the same keys. */

@@ -2,12 +2,12 @@
 
 import { acquire, type Acquired, type AcquireRequest } from "../../cluster/coordination/acquire.ts";
 import { observe, type Observed } from "../../cluster/coordination/observe.ts";
+import type { WaiterLease } from "../../cluster/coordination/place.ts";
 import {
   checkedName,
   storedName,
   type Waiter,
   type WaiterId,
-  type WaiterLease,
   WaitQueue,
   type WaiterName,
 } from "../../cluster/coordination/wait-queue.ts";

@@ -1,33 +1,43 @@
 /**
- * Takes a place in a queue for a client that renews the lease itself.
+ * The way into a queue, for every API: a request enters, waits for its turn, and cleans up if its client has departed.
  *
  * The oldest `slots` places are admitted. No key can join ahead of an existing one, so an admitted place stays admitted.
- *
- * If a request ends before its client has learned the outcome, the place is deleted, unless its key has been put since. A
- * client that has only lost its connection must therefore call `take` again, which puts the key, before it relies on the place.
  */
 
+import { equalBytes } from "../../bytes/compare.ts";
 import type { Compare, LeaseId, Operation, TxnOperation } from "../../kv/model.ts";
 import { keyHas, oneKey, putOperation, rangeOperation } from "../../kv/operations.ts";
 import { decodeResult } from "../../kv/result-codec.ts";
+import type { Slot } from "../../support/slots.ts";
 import { pause } from "../../support/time.ts";
-import { ApiError, notUnderstood } from "../base/errors.ts";
+import { ApiError, hasCode, notUnderstood } from "../base/errors.ts";
 import { type IdempotencyKey, nameOfWrite } from "../base/idempotency.ts";
-import { encodeWrite, isRefusal, outcomeIn, type StoreOutcome } from "../store/store.ts";
+import { encodeWrite, isRefusal, outcomeIn, type Repetition, type StoreOutcome } from "../store/store.ts";
 import { enterWatch } from "../watch/store-watch.ts";
+import type { OwnLease } from "./own-lease.ts";
 import { isRankOf, untilAdmitted, untilFirst } from "./turn.ts";
 import { type QueueMoment, type Standing, type Waiter, waiterOf, type WaitQueue } from "./wait-queue.ts";
+
+/** An existing lease, or the TTL of one that the request creates for itself. A waiter lasts as long as its lease. */
+export type WaiterLease = LeaseId | { readonly ttlMs: number };
 
 export interface WaiterRequest {
   readonly queue: WaitQueue;
   readonly key: Uint8Array;
-  readonly lease: LeaseId;
+  readonly lease: WaiterLease;
   /** Infinite if all callers compete for the same key. */
   readonly slots: number;
   /** Whether the place stays in the queue if it is not admitted. */
   readonly stays: boolean;
+  /**
+   * Whether the client takes its place again after a broken connection, before it relies on it. Each entry then puts the key,
+   * and the place of a departed client is deleted unless its key has been put since.
+   */
+  readonly reconnects: boolean;
   /** Aborted when the client disconnects. */
   readonly signal: AbortSignal;
+  /** Keeps work alive that continues after the response. Without it, the response waits for that work. */
+  readonly background?: (work: Promise<unknown>) => void;
 }
 
 /** Grants the lease in the same call of the leader. */
@@ -36,8 +46,44 @@ interface Grant {
   readonly idempotencyKey: IdempotencyKey;
 }
 
+interface EnterOptions {
+  /** Whether the place is added only to an empty queue. */
+  readonly alone: boolean;
+  readonly repetition: Repetition;
+  readonly grant?: Grant | undefined;
+}
+
+/** The state of the queue after a request to join it. */
+export interface Entered extends QueueMoment {
+  /** Undefined if none was added, or the key is foreign. */
+  readonly waiter: Waiter | undefined;
+  /** How many waiters there are, including this one. */
+  readonly count: number;
+  /** Whether the waiter was added now, and so is the last one. */
+  readonly isNew: boolean;
+  /** Whether the key exists with another lease. */
+  readonly isForeign: boolean;
+  /** Whether this may be the remembered result of an attempt before a forced recovery, which gave the waiter another token. */
+  readonly mayBeOutdated: boolean;
+  /** Whether the store still has an earlier value than `waiter`. */
+  readonly hasOtherValue: boolean;
+}
+
+/** The wait of a request that has created the lease of its waiter. */
+export interface OwnWait {
+  readonly lease: OwnLease;
+  /** Aborted if the lease can no longer be renewed. The wait then throws the reason. */
+  readonly ended: AbortSignal;
+  /** The standing before the wait, which is also the outcome if the group is too busy for a last look. */
+  readonly entered: Standing;
+}
+
+type Turn = Standing & { readonly isFresh?: boolean };
+
 /** A client whose connection has broken has this long to take its place again, and so to keep its position. */
 const reconnectMs = 1000;
+
+class WaitTimeout extends Error {}
 
 export class Place {
   private readonly request: WaiterRequest;
@@ -46,84 +92,170 @@ export class Place {
     this.request = request;
   }
 
-  /** Adds the place, or puts the key of the existing one again. */
+  /** Enters and returns the standing, for a client that waits in a later request. */
   async take(value: Uint8Array, grant?: Grant): Promise<Standing> {
-    const { queue, lease, slots, stays } = this.request;
-    const entering = this.entering(value);
-    const entered = grant ? this.grantAndEnter(entering, grant) : queue.store.txn(entering, { harmless: true });
-    const { txn, revision, position } = await entered;
-    const [own, all] = txn.results.filter((result) => result.kind === "range");
-    const [waiter, count] = [own?.items.map(waiterOf)[0], all?.count ?? 1];
-    if (waiter?.lease !== lease) return { waiter: undefined, ahead: count, revision, position };
-    let standing: Standing = { waiter, ahead: count - 1, revision, position };
-    if (!txn.succeeded && count > slots) {
-      const rank = await queue.rank(waiter.token);
-      // Keys that a restore has written together share a token, so this waiter needs a new one.
-      if (rank.before[0]?.token === waiter.token) return await queue.leave(waiter).then(() => this.take(value));
-      standing = { ...rank, waiter: rank.waiter && waiter };
-    }
+    const { queue, slots, stays } = this.request;
+    const entered = await this.enter(value, { alone: slots === 1 && !stays, repetition: { harmless: true }, grant });
+    const { waiter } = entered;
+    let standing = await this.standingAfter(entered);
+    if (standing === undefined) return await this.take(value);
+    if (waiter === undefined) return standing;
     if (standing.ahead >= slots && !stays) standing = await queue.giveUp(waiter, slots);
     // A request that finds the key may be a delayed attempt, whose client already works.
-    if (txn.succeeded) await this.deleteIfDeparted(waiter);
+    if (entered.isNew) await this.finish(waiter, standing);
     return standing;
   }
 
+  /**
+   * Adds the place at the end, or finds it by its key, and counts the waiters in the same transaction. It does not look for the
+   * first waiter: every node would compare all waiters for each client that begins to wait.
+   */
+  async enter(value: Uint8Array, { alone, repetition, grant }: EnterOptions): Promise<Entered> {
+    const { queue, key, lease, reconnects } = this.request;
+    const entering = this.entering(value, alone);
+    const isOwn = typeof lease === "object";
+    const { txn, revision, position, ambiguous } = await (grant && !isOwn
+      ? this.grantAndEnter(entering, lease, grant)
+      : queue.store.txn(entering, repetition));
+    const [found, all] = txn.results.filter((result) => result.kind === "range");
+    const stored = found?.items.map(waiterOf)[0];
+    const isForeign = stored !== undefined && !isOwn && BigInt(stored.lease) !== BigInt(lease);
+    return {
+      // The stored key and value would keep the whole answer in memory during the wait.
+      waiter: stored === undefined || isForeign ? undefined : { ...stored, key, value },
+      count: all?.count ?? 1,
+      isNew: txn.succeeded,
+      isForeign,
+      mayBeOutdated: ambiguous && position.generation > 0,
+      hasOtherValue: stored !== undefined && !reconnects && !equalBytes(stored.value, value),
+      revision,
+      position,
+    };
+  }
+
+  /**
+   * Reads the rank if the count does not tell it. Keys that a restore has written together share a token, so such a waiter needs
+   * a new one. It then leaves, the result is undefined, and the caller must enter again.
+   */
+  async standingAfter({ waiter, count, isNew, revision, position }: Entered): Promise<Standing | undefined> {
+    const { queue, slots } = this.request;
+    if (waiter === undefined) return { waiter, ahead: count, revision, position };
+    if (isNew || count <= slots) return { waiter, ahead: count - 1, revision, position };
+    const rank = await queue.rank(waiter.token);
+    if (rank.before[0]?.token === waiter.token) return await queue.leave(waiter).then(() => undefined);
+    return { ...rank, waiter: isRankOf(rank, waiter) ? waiter : undefined };
+  }
+
   /** Waits until the place is admitted or the time is over. Returns undefined if the place no longer exists. */
-  async wait(taken: Pick<Waiter, "token" | "modRevision">, waitMs: number): Promise<Standing | undefined> {
-    const { queue, key, lease, slots, stays, signal } = this.request;
-    const waiter = { ...taken, key, lease, value: new Uint8Array(0), metadata: "" };
-    const slot = enterWatch(queue.store.target, queue.span);
+  async wait(waiter: Waiter, waitMs: number, own?: OwnWait): Promise<Standing | undefined> {
+    const { queue, signal } = this.request;
     const over = new AbortController();
-    const timer = setTimeout(() => over.abort(), waitMs);
+    const timer = setTimeout(() => over.abort(new WaitTimeout("the wait has timed out")), waitMs);
+    let slot: Slot | undefined;
+    let standing: Standing | undefined;
     try {
+      slot = enterWatch(queue.store.target, queue.span);
       queue.store.target.memory?.leaveRequests?.();
-      const turn = await this.turnOf(waiter, waitMs, AbortSignal.any([signal, over.signal]));
-      return turn && { ahead: 0, ...turn, waiter };
-    } catch (error) {
-      if (signal.aborted) return undefined;
-      if (!over.signal.aborted) throw error;
-      if (!stays) return await queue.giveUp(waiter, slots);
-      const rank = await queue.rank(waiter.token);
-      return isRankOf(rank, waiter) ? { ...rank, waiter } : undefined;
+      const ends = AbortSignal.any([over.signal, signal, ...(own ? [own.ended] : [])]);
+      const turn: Turn | undefined = await this.turnOf(waiter, waitMs, own?.lease, ends).catch((error: unknown) => {
+        if (!(error instanceof WaitTimeout) && !signal.aborted) throw error;
+        return this.lastLook(waiter, own);
+      });
+      // A new holder must have the whole TTL of the request's lease.
+      const hasEnded = this.isAdmitted(turn) && turn?.isFresh !== true && (await own?.lease.renew()) === false;
+      standing = hasEnded ? undefined : turn;
+      return standing;
     } finally {
       clearTimeout(timer);
-      await this.deleteIfDeparted(waiter);
-      slot.release();
+      own?.lease.stop();
+      await this.finish(waiter, standing, slot, own?.lease);
     }
   }
 
-  private turnOf(waiter: Waiter, waitMs: number, signal: AbortSignal): Promise<QueueMoment | undefined> {
-    const { queue, slots } = this.request;
-    const patient = queue.withTimeout(Math.max(queue.store.target.timeoutMs, waitMs));
-    return slots === 1 ? untilFirst(patient, waiter, undefined, signal) : untilAdmitted(patient, waiter, slots, signal);
+  /**
+   * Ends a request that has a place. `wait` and `take` do that themselves.
+   *
+   * @param standing undefined if the request has no outcome
+   */
+  async finish(waiter: Waiter, standing: Standing | undefined, slot?: Slot, own?: OwnLease): Promise<void> {
+    const steps = [this.isAdmitted(standing) ? own?.dropMargin() : undefined, this.deleteIfUnused(waiter, standing)];
+    const work = Promise.all(steps.filter((step) => step !== undefined)).finally(() => slot?.release());
+    if (this.request.background === undefined) await work;
+    else this.request.background(work);
   }
 
-  private async deleteIfDeparted(waiter: Waiter): Promise<void> {
-    if (!this.request.signal.aborted) return;
-    await pause(reconnectMs);
-    await this.request.queue.abandon(waiter, keyHas(waiter.key, "mod", waiter.modRevision));
+  private isAdmitted(standing: Standing | undefined): boolean {
+    return standing?.waiter !== undefined && standing.ahead < this.request.slots;
+  }
+
+  private async turnOf(
+    waiter: Waiter,
+    waitMs: number,
+    own: OwnLease | undefined,
+    signal: AbortSignal,
+  ): Promise<Turn | undefined> {
+    const { queue, slots } = this.request;
+    const patient = queue.withTimeout(Math.max(queue.store.target.timeoutMs, waitMs));
+    const turn = await (slots === 1
+      ? untilFirst(patient, waiter, own, signal)
+      : untilAdmitted(patient, waiter, slots, signal));
+    return turn && { ahead: 0, ...turn, waiter };
+  }
+
+  /** The place may have been admitted just before the wait ended. */
+  private async lastLook(waiter: Waiter, own: OwnWait | undefined): Promise<Standing | undefined> {
+    const { queue, slots, stays, reconnects, signal } = this.request;
+    if (signal.aborted && reconnects) return undefined;
+    try {
+      if (!stays && !signal.aborted) return await queue.giveUp(waiter, slots);
+      const rank = await queue.rank(waiter.token);
+      return isRankOf(rank, waiter) ? { ...rank, waiter } : undefined;
+    } catch (error) {
+      // The waiter leaves the queue in any case, and a busy group should not hear from its client again.
+      if (own !== undefined && hasCode(error, "overloaded")) return own.entered;
+      throw error;
+    }
+  }
+
+  /** If the client has given the lease and does not reconnect, the place stays until that lease ends. */
+  private async deleteIfUnused(waiter: Waiter, standing: Standing | undefined): Promise<void> {
+    const { queue, lease, reconnects, signal } = this.request;
+    if (typeof lease === "object") {
+      // Only this request knows the lease, and it hands the lease over only to a holder that is still connected.
+      const hasLeft = standing !== undefined && standing.waiter === undefined;
+      if (this.isAdmitted(standing) ? signal.aborted : !hasLeft) await queue.abandon(waiter);
+    } else if (reconnects && signal.aborted) {
+      await pause(reconnectMs);
+      await queue.abandon(waiter, keyHas(waiter.key, "mod", waiter.modRevision));
+    }
   }
 
   /** The transaction has `succeeded` if it has created the key. */
-  private entering(value: Uint8Array): TxnOperation {
-    const { queue, key, lease, slots, stays } = this.request;
-    const put = putOperation({ key, value, lease });
-    const reads = [rangeOperation({ ...oneKey(key), keysOnly: true })];
+  private entering(value: Uint8Array, alone: boolean): TxnOperation {
+    const { queue, key, lease, slots, reconnects } = this.request;
+    const put = putOperation({ key, value, ...(typeof lease === "object" ? lease : { lease }) });
+    const reads = [rangeOperation({ ...oneKey(key), keysOnly: reconnects })];
     if (Number.isFinite(slots)) reads.push(rangeOperation({ ...queue.span, countOnly: true }));
-    const isFree = { ...keyHas(key, "create", 0), ...(slots === 1 && !stays && queue.span) };
-    const isOwn: Compare = { ...oneKey(key), target: "lease", result: "equal", operand: lease };
-    const putAgain: Operation = { kind: "txn", compares: [isOwn], success: [put], failure: [] };
-    return { kind: "txn", compares: [isFree], success: [put, ...reads], failure: [putAgain, ...reads] };
+    const isFree = { ...keyHas(key, "create", 0), ...(alone && queue.span) };
+    const hasLease: Compare = { ...oneKey(key), target: "lease", result: "equal", operand: put.lease };
+    const putAgain: Operation[] = reconnects
+      ? [{ kind: "txn", compares: [hasLease], success: [put], failure: [] }]
+      : [];
+    return { kind: "txn", compares: [isFree], success: [put, ...reads], failure: [...putAgain, ...reads] };
   }
 
   /**
    * Only the grant has an idempotency key. A repetition must put the key again, and after the end of the lease that put is
    * refused.
    */
-  private async grantAndEnter(entering: TxnOperation, { ttlMs, idempotencyKey }: Grant): Promise<StoreOutcome<"txn">> {
+  private async grantAndEnter(
+    entering: TxnOperation,
+    id: LeaseId,
+    { ttlMs, idempotencyKey }: Grant,
+  ): Promise<StoreOutcome<"txn">> {
     const { cluster, target } = this.request.queue.store;
     const lines = [
-      await encodeWrite({ kind: "leaseGrant", id: this.request.lease, ttlMs }, idempotencyKey),
+      await encodeWrite({ kind: "leaseGrant", id, ttlMs }, idempotencyKey),
       await encodeWrite(entering, null),
     ];
     const { answers } = await cluster.proposeLines(target, lines, await nameOfWrite(idempotencyKey));

@@ -47,36 +47,10 @@ export type WaiterName = Pick<Waiter, "key" | "token" | "lease">;
 /** Selects a waiter by its token, or the first one with a lease. */
 export type WaiterId = { readonly token: number } | { readonly lease: LeaseId };
 
-/**
- * An existing lease, or the TTL of a new one. A waiter lasts as long as its lease. With an existing lease, a repeated request
- * finds the same waiter. A new lease is renewed meanwhile, and ends if the waiter does not become first in time.
- */
-export type WaiterLease = LeaseId | { readonly ttlMs: number };
-
-/** A request to join the queue. */
-export interface Contender {
-  readonly value: Uint8Array;
-  readonly lease: WaiterLease;
-}
-
 /** The store's revision when the queue was read or changed, and the node that responded. */
 export interface QueueMoment {
   readonly revision: number;
   readonly position: Position;
-}
-
-/** The state of the queue after a request to join it. */
-export interface EnterResult extends QueueMoment {
-  /** Undefined if none was added. */
-  readonly waiter: Waiter | undefined;
-  /** How many waiters there are, including this one. */
-  readonly count: number;
-  /** Whether the waiter was added now, and so is the last one. */
-  readonly isNew: boolean;
-  /** Whether this may be the remembered result of an attempt before a forced recovery, which gave the waiter another token. */
-  readonly mayBeOutdated: boolean;
-  /** Whether the store still has an earlier value than `waiter`. */
-  readonly hasOtherValue: boolean;
 }
 
 /** The rank of a waiter in the queue. */
@@ -145,31 +119,6 @@ export class WaitQueue {
   /** The key of a waiter. */
   keyOf(ending: string): Uint8Array {
     return joined(this.prefix, ending);
-  }
-
-  /**
-   * Adds a waiter at the end, with `alone` only to an empty queue, and counts the waiters in the same transaction. It does
-   * not look for the first waiter: every node would compare all waiters for each client that begins to wait. A repeated
-   * request with the same key finds the same waiter.
-   */
-  async enter(
-    key: Uint8Array,
-    { value, lease }: Contender,
-    alone: boolean,
-    repetition: Repetition,
-  ): Promise<EnterResult> {
-    const put = putOperation({ key, value, ...(typeof lease === "object" ? lease : { lease }) });
-    const reads = [rangeOperation(oneKey(key)), rangeOperation({ ...this.span, countOnly: true })];
-    const compares = [{ ...keyHas(key, "create", 0), ...(alone && this.span) }];
-    const entering = { kind: "txn", compares, success: [put, ...reads], failure: reads } as const;
-    const { txn, revision, position, ambiguous } = await this.store.txn(entering, repetition);
-    const [own, all] = txn.results.filter((result) => result.kind === "range");
-    const stored = own?.items.map(waiterOf)[0];
-    // The stored key and value would keep the whole answer in memory during the wait.
-    const waiter = stored && { ...stored, key, value };
-    const hasOtherValue = stored !== undefined && !equalBytes(stored.value, value);
-    const mayBeOutdated = ambiguous && position.generation > 0;
-    return { waiter, hasOtherValue, count: all?.count ?? 0, isNew: txn.succeeded, mayBeOutdated, revision, position };
   }
 
   /** The first waiter, if there is one. */
