@@ -2,7 +2,8 @@
 
 import { acquire } from "../cluster/coordination/acquire.ts";
 import type { WaiterLease } from "../cluster/coordination/place.ts";
-import { checkedName, storedName, type Waiter, type WaiterId, WaitQueue } from "../cluster/coordination/wait-queue.ts";
+import { checkedName, storedName, WaitQueue } from "../cluster/coordination/wait-queue.ts";
+import type { Waiter, WaiterId } from "../cluster/coordination/waiter.ts";
 import { ApiError, storeRefusal } from "../cluster/base/errors.ts";
 import { Fields } from "../api/body/json-fields.ts";
 import { parseLease, parseTtlMs } from "../api/parse.ts";

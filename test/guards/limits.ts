@@ -4,6 +4,7 @@ import type { Guard } from "../support/guard-mutants.ts";
 
 const [call, steps] = ["cluster/coordination/rate-limit", "cluster/coordination/compat/limit-steps"];
 const [memory, command] = ["cluster/coordination/full-windows", "kv/store/rate-limits"];
+const read = "cluster/coordination/stored-window";
 const [scenes, model] = ["world/limits", "kv/slow/model"];
 
 export const guards: Readonly<Record<string, Guard>> = {
@@ -14,7 +15,7 @@ export const guards: Readonly<Record<string, Guard>> = {
   "command waits for its rules": ["kv/machine", 'yield "rateLimits"', "return", scenes, "an earlier format"],
   "derived past lease": ["kv/store/read/past-facts", "ttlMs === undefined", "true", scenes, "past revision"],
   "recorded end": ["kv/rate-window", "Math.min(endMs, ", "Math.min(", scenes, "into a new group"],
-  "cluster time": [steps, "inClusterTime: true", "inClusterTime: false", scenes, "aged group"],
+  "cluster time": [read, "inClusterTime: true", "inClusterTime: false", scenes, "aged group"],
   "later commands": [
     steps,
     "...isSameTotal, hasNoLaterCommand(command, stored)",

@@ -3,13 +3,14 @@
 import type { Guard } from "../support/guard-mutants.ts";
 
 const [place, queue] = ["cluster/coordination/place", "cluster/coordination/wait-queue"];
+const steps = "cluster/coordination/compat/queue-steps";
 const [scenes, requests] = ["world/places", "world/place-requests"];
 
 export const guards: Readonly<Record<string, Guard>> = {
   "admitted waiter stays": ["kv/store/lease/waiters", "&& ahead < slots", "&& false", requests, "at its deadline"],
   "first waiter stays": [queue, "operand: token - 1", "operand: token", requests, "at its deadline"],
   "one command gives up": [queue, "done = isAllowed", "done = false", requests, "refused caller"],
-  "earlier formats give up": [queue, "earlier.length === slots", "false", requests, "refused caller"],
+  "earlier formats give up": [steps, "earlier.length === slots", "false", requests, "refused caller"],
   "departed waiter": [place, "reconnects && signal.aborted", "false", scenes, "0.5.*a waiter of withLock"],
   "time to reconnect": [place, "reconnectMs = 1000", "reconnectMs = 0", requests, "connections break"],
   "place taken again": [place, '"mod", waiter.modRevision', '"create", waiter.token', requests, "connections break"],

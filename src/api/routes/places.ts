@@ -3,7 +3,8 @@
 import { concatenate } from "../../bytes/records.ts";
 import { permitWaiting } from "../../cluster/access/guard.ts";
 import { Place, type WaiterRequest } from "../../cluster/coordination/place.ts";
-import { checkedName, type Standing, storedName, WaitQueue } from "../../cluster/coordination/wait-queue.ts";
+import { checkedName, storedName, WaitQueue } from "../../cluster/coordination/wait-queue.ts";
+import type { Standing } from "../../cluster/coordination/waiter.ts";
 import { ApiError, storeRefusal } from "../../cluster/base/errors.ts";
 import { keyJson } from "../../kv/item-json.ts";
 import { maxKeyBytes } from "../../kv/limits.ts";

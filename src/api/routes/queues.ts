@@ -3,14 +3,8 @@
 import { acquire, type Acquired, type AcquireRequest } from "../../cluster/coordination/acquire.ts";
 import { observe, type Observed } from "../../cluster/coordination/observe.ts";
 import type { WaiterLease } from "../../cluster/coordination/place.ts";
-import {
-  checkedName,
-  storedName,
-  type Waiter,
-  type WaiterId,
-  WaitQueue,
-  type WaiterName,
-} from "../../cluster/coordination/wait-queue.ts";
+import { checkedName, storedName, WaitQueue } from "../../cluster/coordination/wait-queue.ts";
+import type { Waiter, WaiterId, WaiterName } from "../../cluster/coordination/waiter.ts";
 import { ApiError, inDoubt } from "../../cluster/base/errors.ts";
 import type { StoreOutcome } from "../../cluster/store/store.ts";
 import { keyJson, valueJson } from "../../kv/item-json.ts";

@@ -8,7 +8,8 @@ import type { Position } from "../routing/transport/node-call.ts";
 import type { StoreClient } from "../store/store.ts";
 import { OwnLease } from "./own-lease.ts";
 import { type Entered, type OwnWait, Place, type WaiterLease } from "./place.ts";
-import type { Standing, Waiter, WaitQueue } from "./wait-queue.ts";
+import type { WaitQueue } from "./wait-queue.ts";
+import type { Standing, Waiter } from "./waiter.ts";
 
 export interface AcquireRequest {
   readonly value: Uint8Array;

@@ -8,7 +8,8 @@ import { pause } from "../../support/time.ts";
 import { ApiError, hasCode } from "../base/errors.ts";
 import { memoryOfEvents } from "../watch/event-memory.ts";
 import { enterWatch, openWatch, type StoreWatch } from "../watch/store-watch.ts";
-import { waiterOf, type QueueMoment, type Waiter, type WaitQueue } from "./wait-queue.ts";
+import type { WaitQueue } from "./wait-queue.ts";
+import { waiterOf, type QueueMoment, type Waiter } from "./waiter.ts";
 
 export interface Observed extends QueueMoment {
   /** Undefined if the queue is empty. */

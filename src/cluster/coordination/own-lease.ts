@@ -9,7 +9,8 @@ import { isolate } from "../../support/memory.ts";
 import { Deadline } from "../../support/time.ts";
 import { authorized } from "../access/access.ts";
 import { hasCode } from "../base/errors.ts";
-import type { Waiter, WaitQueue } from "./wait-queue.ts";
+import type { WaitQueue } from "./wait-queue.ts";
+import type { Waiter } from "./waiter.ts";
 
 /** How often a lease is renewed within its TTL. */
 const renewals = 3;

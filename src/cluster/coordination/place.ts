@@ -16,7 +16,8 @@ import { encodeWrite, isRefusal, outcomeIn, type Repetition, type StoreOutcome }
 import { enterWatch } from "../watch/store-watch.ts";
 import type { OwnLease } from "./own-lease.ts";
 import { isRankOf, untilAdmitted, untilFirst } from "./turn.ts";
-import { type QueueMoment, type Standing, type Waiter, waiterOf, type WaitQueue } from "./wait-queue.ts";
+import type { WaitQueue } from "./wait-queue.ts";
+import { type QueueMoment, type Standing, type Waiter, waiterOf } from "./waiter.ts";
 
 /** An existing lease, or the TTL of one that the request creates for itself. A waiter lasts as long as its lease. */
 export type WaiterLease = LeaseId | { readonly ttlMs: number };

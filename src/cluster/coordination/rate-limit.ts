@@ -1,22 +1,22 @@
-/** Decides calls of rate limits: from the isolate's memory, by one command, or in steps under earlier rules. */
+/** Decides calls of rate limits: from the isolate's memory, or by one command. */
 
 import { encodeCommand } from "../../kv/command-codec.ts";
-import type { LimitCommand, LimitCount, LimitUse, TxnOperation } from "../../kv/model.ts";
-import { deleteOperation, hasWritten, single } from "../../kv/operations.ts";
-import { costOf, keysOfLimit, windowKey } from "../../kv/rate-window.ts";
+import type { LimitCommand, LimitUse, TxnOperation } from "../../kv/model.ts";
+import { deleteOperation, single } from "../../kv/operations.ts";
+import { costOf, keysOfLimit } from "../../kv/rate-window.ts";
 import { decodeResult } from "../../kv/result-codec.ts";
 import { mayWrite } from "../../settings/format.ts";
 import { Deadline } from "../../support/time.ts";
 import { authorized } from "../access/access.ts";
 import { permitLimit } from "../access/guard.ts";
-import type { ClusterClient } from "../client/cluster-client.ts";
-import { isUnsupported } from "../base/compat/unsupported.ts";
+import type { ClusterClient, NodeAnswer } from "../client/cluster-client.ts";
 import { ApiError } from "../base/errors.ts";
 import type { Position } from "../routing/transport/node-call.ts";
-import { emptyTxn, fingerprintOf, type IdempotencyKey, nameOfWrite } from "../base/idempotency.ts";
-import { isRefusal, outcomeIn, type StoreClient, type StoreOutcome } from "../store/store.ts";
-import { FullWindows, type SeenWindow } from "./full-windows.ts";
-import { increment, readWindow, stepOf, usesAfter } from "./compat/limit-steps.ts";
+import { type IdempotencyKey, nameOfWrite } from "../base/idempotency.ts";
+import { outcomeIn, type StoreClient } from "../store/store.ts";
+import { countInSteps, fingerprintOfLimit, needsSteps } from "./compat/limit-steps.ts";
+import { FullWindows } from "./full-windows.ts";
+import { type Counted, fitsInto, readWindow } from "./stored-window.ts";
 
 export interface Decision {
   readonly allowed: boolean;
@@ -25,8 +25,6 @@ export interface Decision {
   readonly resetMs: number;
   readonly position: Position;
 }
-
-type Counted = LimitCount & SeenWindow;
 
 /** One call of a rate limit. A `take` with the cost 0 only reads. */
 export class LimitCall {
@@ -76,53 +74,37 @@ export class LimitCall {
 
   /** @param expectsRefusal whether to read first, because a refusal by a read writes no rows */
   private async count(expectsRefusal: boolean): Promise<Counted> {
-    if (!mayWrite(this.store.target.env, "0.5")) return await this.inSteps();
-    const seen = expectsRefusal ? await readWindow(this.inTime, this.command) : undefined;
-    if (seen !== undefined && !this.fits(seen)) return { ...seen, isCounted: false };
-    const written = await this.write(this.command).catch((error: unknown) => {
-      // A full store takes no entry, but a read can still refuse the call.
-      if (!(error instanceof ApiError) || error.code !== "store_full" || error.ambiguous) throw error;
+    const { command, store } = this;
+    const counted = mayWrite(store.target.env, "0.5") ? await this.byCommand(expectsRefusal) : undefined;
+    if (counted !== undefined) return counted;
+    return await countInSteps(command, {
+      read: () => readWindow(this.inTime, command),
+      propose: (txn) => this.propose(txn),
+      mayBeCounted: this.mayBeCounted,
     });
-    // The result is that of a transaction if an earlier attempt was counted before the format was raised.
-    return written?.status === "limit" ? written : await this.inSteps();
   }
 
-  private async inSteps(): Promise<Counted> {
-    const { command } = this;
-    for (;;) {
-      const stored = await readWindow(this.inTime, command);
-      const fits = this.fits(stored);
-      // An empty transaction returns the result of an earlier attempt, if there is one.
-      const written =
-        fits || this.mayBeCounted ? await this.write(fits ? stepOf(command, stored) : emptyTxn) : undefined;
-      if (written?.status === "limit") return written;
-      if (written !== undefined && hasWritten(written.txn)) {
-        return { isCounted: true, uses: usesAfter(command, stored, written.txn), position: written.position };
-      }
-      if (!fits) return { ...stored, isCounted: false };
+  /** Returns undefined if the command has not decided the call. */
+  private async byCommand(expectsRefusal: boolean): Promise<Counted | undefined> {
+    const seen = expectsRefusal ? await readWindow(this.inTime, this.command) : undefined;
+    if (seen !== undefined && !fitsInto(seen, this.command)) return { ...seen, isCounted: false };
+    try {
+      const answer = await this.propose(this.command);
+      const result = decodeResult(answer.body);
+      return needsSteps(result) ? undefined : outcomeIn("limit", result, answer);
+    } catch (error) {
+      // A full store takes no entry, but a read can still refuse the call.
+      if (!(error instanceof ApiError) || error.code !== "store_full" || error.ambiguous) throw error;
+      return undefined;
     }
   }
 
-  private fits({ uses }: SeenWindow): boolean {
-    const { action, cost, max } = this.command;
-    return action === "take" ? costOf(uses) + cost <= max : costOf(uses) > 0;
-  }
-
-  /** Undefined if the rules have no such command, or a transaction has met its bound. The store then keeps no idempotency key. */
-  private async write(body: LimitCommand | TxnOperation): Promise<StoreOutcome<"limit" | "txn"> | undefined> {
+  private async propose(body: LimitCommand | TxnOperation): Promise<NodeAnswer> {
     const { command, once } = this;
-    // Attempts can have different bodies, so the fingerprint is that of the request, in the form that 0.4.0 gives it.
-    const by = command.action === "take" ? command.cost : -command.cost;
-    const fingerprint = await fingerprintOf(
-      single(increment(windowKey(command, `/${command.sliding}`), by, 0, command.max)),
-    );
-    const bytes = encodeCommand({ body, idempotency: { ...once, fingerprint } });
+    const bytes = encodeCommand({ body, idempotency: { ...once, fingerprint: await fingerprintOfLimit(command) } });
     const answer = await this.store.cluster.propose(this.inTime.target, bytes, true, await nameOfWrite(once));
     this.mayBeCounted = true;
-    const result = decodeResult(answer.body);
-    const isOutdated = isRefusal(result, "number_above_max") || isRefusal(result, "number_below_min");
-    if (isOutdated || (body.kind === "limit" && isUnsupported(result))) return undefined;
-    return outcomeIn(result?.status === "limit" ? "limit" : "txn", result, answer);
+    return answer;
   }
 
   private get inTime(): StoreClient {

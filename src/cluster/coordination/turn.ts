@@ -8,7 +8,8 @@ import { pause } from "../../support/time.ts";
 import { ApiError, ignoring } from "../base/errors.ts";
 import { openWatch, type StoreWatch } from "../watch/store-watch.ts";
 import type { OwnLease } from "./own-lease.ts";
-import type { QueueMoment, Rank, Waiter, WaitQueue } from "./wait-queue.ts";
+import type { WaitQueue } from "./wait-queue.ts";
+import type { QueueMoment, Rank, Waiter } from "./waiter.ts";
 
 /** The pause after a watch has ended without an event. */
 const pauseMs = 100;

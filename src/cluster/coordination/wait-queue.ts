@@ -10,84 +10,26 @@ import { concatenate } from "../../bytes/records.ts";
 import { type Access, covers } from "../access/access.ts";
 import { tryQuery } from "../base/compat/unsupported.ts";
 import { ApiError, inDoubt } from "../base/errors.ts";
-import type {
-  Compare,
-  Item,
-  KeySpan,
-  LeaseId,
-  Operation,
-  RangeOperation,
-  TxnOperation,
-  WaiterCommand,
-} from "../../kv/model.ts";
-import { maxOperations } from "../../kv/limits.ts";
+import type { Compare, KeySpan, Operation, RangeOperation, TxnOperation, WaiterCommand } from "../../kv/model.ts";
 import { mayWrite } from "../../settings/format.ts";
-import { pause } from "../../support/time.ts";
 import { deleteOperation, keyHas, oneKey, putOperation, rangeOperation, single } from "../../kv/operations.ts";
-import type { Position } from "../routing/transport/node-call.ts";
 import { exactlyOnce, type Repetition, StoreClient, type StoreOutcome } from "../store/store.ts";
 import { defaultTimeoutMs } from "../access/target.ts";
-
-/** A waiter in the queue. The waiter with the lowest token is first: it holds the lock, or leads. */
-export interface Waiter {
-  readonly key: Uint8Array;
-  /** The fencing token: the store's revision when the waiter was added. Later waiters have greater ones. */
-  readonly token: number;
-  /** The waiter is deleted with its lease. */
-  readonly lease: LeaseId;
-  /** The store's revision when its value last changed. Equal to the token if it never did. */
-  readonly modRevision: number;
-  readonly value: Uint8Array;
-  /** JSON text that is stored with the value. */
-  readonly metadata: string;
-}
-
-export type WaiterName = Pick<Waiter, "key" | "token" | "lease">;
-
-/** Selects a waiter by its token, or the first one with a lease. */
-export type WaiterId = { readonly token: number } | { readonly lease: LeaseId };
-
-/** The store's revision when the queue was read or changed, and the node that responded. */
-export interface QueueMoment {
-  readonly revision: number;
-  readonly position: Position;
-}
-
-/** The rank of a waiter in the queue. */
-export interface Rank extends QueueMoment {
-  /** Without its value. Undefined if the waiter is gone. */
-  readonly waiter: Waiter | undefined;
-  /** Up to two of the earlier waiters, the last one first, without their values. */
-  readonly before: readonly Waiter[];
-  /** The number of earlier waiters. */
-  readonly ahead: number;
-}
-
-/** The position of a caller. */
-export interface Standing extends QueueMoment, Pick<Rank, "ahead"> {
-  /** Undefined if the caller is refused. */
-  readonly waiter: Waiter | undefined;
-}
-
-/** A waiter whose lease was renewed. */
-export interface Renewed extends QueueMoment, Pick<Rank, "ahead"> {
-  readonly waiter: WaiterName;
-  readonly ttlMs: number;
-}
-
-/** The waiters that one read has found. */
-export interface QueueRank extends QueueMoment {
-  readonly waiters: readonly Waiter[];
-  /** The number of matching waiters, including those beyond the limit. */
-  readonly count: number;
-}
+import { giveUpInSteps, rankByRange } from "./compat/queue-steps.ts";
+import {
+  type QueueMoment,
+  type QueueRank,
+  type Rank,
+  rankIn,
+  type Renewed,
+  type Standing,
+  type Waiter,
+  type WaiterId,
+  type WaiterName,
+  waiterOf,
+} from "./waiter.ts";
 
 const oldestFirst = { sortTarget: "create", sortOrder: "ascend" } as const;
-const newestFirst = { sortTarget: "create", sortOrder: "descend" } as const;
-/** How likely `giveUpInSteps` is to make another attempt. */
-const retryShare = 0.6;
-/** About as long as a distant caller takes to revoke its lease. */
-const lingerMs = 200;
 const nothing = new Uint8Array(0);
 const encoder = new TextEncoder();
 
@@ -134,16 +76,7 @@ export class WaitQueue {
   /** Reads a waiter and those before it in one read, because the queue could change between two. */
   async rank(token: number): Promise<Rank> {
     const ranked = await tryQuery(this.store.ask, { kind: "rank", ...this.span, createRevision: token });
-    // Nodes before 0.2.0 do not know this query.
-    const upToToken = rangeOperation({ ...this.span, ...newestFirst, maxCreateRevision: token, keysOnly: true });
-    const { range, revision, position } = ranked ?? (await this.store.range(upToToken));
-    const found = range.items.map(waiterOf);
-    const [newest, ...others] = found;
-    const waiter = newest?.token === token ? newest : undefined;
-    // Keys that were written together, as by a restore, have the same token. None of them is first.
-    const tied = Number(others[0]?.token === token);
-    const ahead = ranked !== null ? range.count + tied : range.items.length - (waiter === undefined ? 0 : 1);
-    return { waiter, before: (waiter === undefined ? found : others).slice(0, 2), ahead, revision, position };
+    return ranked === null ? await rankByRange(this, token) : rankIn(ranked, token);
   }
 
   /** The waiter of a key at a revision, 0 for the latest. */
@@ -208,7 +141,7 @@ export class WaitQueue {
     const command = { kind: "waiter", ...this.span, createRevision: waiter.token, action: "giveUp", slots } as const;
     const isAllowed = mayWrite(this.store.target.env, "0.5");
     const done = isAllowed ? await this.store.tryCommand("waiter", command, { harmless: true }) : undefined;
-    if (done === undefined) return await this.giveUpInSteps(waiter, slots);
+    if (done === undefined) return await giveUpInSteps(this, waiter, slots);
     return { ...done, waiter: done.ahead < slots && equalBytes(done.key, waiter.key) ? waiter : undefined };
   }
 
@@ -224,32 +157,6 @@ export class WaitQueue {
     ]);
     if (txn.succeeded && before[0]?.token !== token) return { waiter, ahead: 0, revision, position };
     return { waiter: undefined, ahead: Math.max(1, ahead), revision, position };
-  }
-
-  /**
-   * Before the rules of 0.5.0 no command counts the earlier keys, so the waiter is deleted only if all holders still exist. That
-   * fails if they change faster than a round trip, or are too many to compare. The waiter is then refused after a random number
-   * of attempts, and leaves with its lease. Because waiters don't leave in their order, a free slot soon reaches one that uses it.
-   */
-  private async giveUpInSteps(waiter: Waiter, slots: number): Promise<Standing> {
-    for (let isFirst = true; ; isFirst = false) {
-      const [rank, holders] = await Promise.all([
-        this.rank(waiter.token),
-        slots < maxOperations ? this.list(slots) : undefined,
-      ]);
-      const refused = { ...rank, waiter: undefined };
-      if (rank.waiter === undefined || !equalBytes(rank.waiter.key, waiter.key)) return refused;
-      if (rank.ahead < slots) return { ...rank, waiter };
-      const earlier = holders?.waiters.filter(({ token }) => token < waiter.token) ?? [];
-      // The last step before a refusal is a read, so that the decision is as recent as possible.
-      if (!isFirst && Math.random() >= retryShare) return refused;
-      if (earlier.length === slots) {
-        const compares = [waiter, ...earlier].map(({ key, token }) => keyHas(key, "create", token));
-        const deletion = { ...single(deleteOperation(oneKey(waiter.key))), compares };
-        if ((await this.store.txn(deletion, { harmless: true })).txn.succeeded) return refused;
-      }
-      if (holders === undefined) await pause(lingerMs);
-    }
   }
 
   /** Deletes the waiter with this token, or the first with this lease. Undefined if there is none. */
@@ -332,12 +239,6 @@ function changeOf({ key, token, metadata }: Waiter, value: Uint8Array): TxnOpera
 
 function ifExists({ key, token }: Pick<Waiter, "key" | "token">, operation: Operation): TxnOperation {
   return { ...single(operation), compares: [keyHas(key, "create", token)] };
-}
-
-/** The waiter that a key represents. */
-export function waiterOf(item: Item): Waiter {
-  const { key, createRevision: token, lease, modRevision, metadata } = item;
-  return { key, token, lease, modRevision, value: item.value ?? nothing, metadata };
 }
 
 function joined(first: Uint8Array, text: string): Uint8Array {

@@ -4,7 +4,8 @@ import type { Found } from "../../cluster/base/answers.ts";
 import type { Item } from "../../kv/model.ts";
 import { rangeOperation } from "../../kv/operations.ts";
 import { observe, type Observed } from "../../cluster/coordination/observe.ts";
-import { type Waiter, type QueueRank, WaitQueue } from "../../cluster/coordination/wait-queue.ts";
+import { WaitQueue } from "../../cluster/coordination/wait-queue.ts";
+import type { Waiter, QueueRank } from "../../cluster/coordination/waiter.ts";
 import { ApiError } from "../../cluster/base/errors.ts";
 import { type Call, header } from "../call.ts";
 import type {

@@ -1,5 +1,5 @@
 /**
- * Reads a rate limit, and changes it by transactions in a group whose rules have no command for it.
+ * Counts a call of a rate limit by transactions in a group whose rules have no command for it.
  *
  * A read decides a refusal, and a bounded increment decides an admission, so concurrent calls do not conflict.
  */
@@ -7,7 +7,7 @@
 import { compareBytes, equalBytes } from "../../../bytes/compare.ts";
 import { repetitionWindowMs } from "../../../kv/limits.ts";
 import {
-  type ClusterMs,
+  type CommandResult,
   type Compare,
   type Item,
   type LimitCommand,
@@ -20,12 +20,12 @@ import {
 } from "../../../kv/model.ts";
 import {
   deleteOperation,
+  hasWritten,
   keyHas,
   keysBetween,
   oneKey,
   putOperation,
-  rangeOperation,
-  stampOf,
+  single,
 } from "../../../kv/operations.ts";
 import {
   afterRefund,
@@ -33,47 +33,71 @@ import {
   contentOf,
   costOf,
   countIn,
-  keysOfWindow,
   sliceMsOf,
   type StoredUse,
-  usesIn,
   windowKey,
 } from "../../../kv/rate-window.ts";
-import type { Position } from "../../routing/transport/node-call.ts";
-import type { StoreClient } from "../../store/store.ts";
+import { decodeResult } from "../../../kv/result-codec.ts";
+import { isUnsupported } from "../../base/compat/unsupported.ts";
+import { emptyTxn, fingerprintOf } from "../../base/idempotency.ts";
+import type { NodeAnswer } from "../../client/cluster-client.ts";
+import { isRefusal, outcomeIn } from "../../store/store.ts";
+import { type Counted, fitsInto, type StoredWindow } from "../stored-window.ts";
 
-/** The keys of a window at one revision. */
-export interface StoredWindow {
-  readonly items: readonly Item[];
-  readonly uses: readonly StoredUse[];
-  readonly revision: number;
-  readonly nowMs: ClusterMs;
-  readonly position: Position;
+/** The ways of one call to the store. */
+interface Calls {
+  read(): Promise<StoredWindow>;
+  /** Proposes a transaction under the idempotency key of the call. */
+  propose(txn: TxnOperation): Promise<NodeAnswer>;
+  /** Whether the store may have counted the call already. Only the log can then refuse it. */
+  readonly mayBeCounted: boolean;
 }
 
-export async function readWindow(store: StoreClient, window: LimitWindow): Promise<StoredWindow> {
-  // A read of a single key would ask every voter. The time needs the leader anyway, and a span goes only there.
-  const span = window.sliding ? keysOfWindow(window) : keysBetween(windowKey(window), windowKey(window, "\0"));
-  const stamped = window.sliding && { withUpdates: true, inClusterTime: true };
-  const [{ range, revision, position }, times] = await Promise.all([
-    store.query("range", { ...rangeOperation(span), ...stamped }),
-    store.query("times", { kind: "times", first: 0, limit: 0 }),
-  ]);
-  const { items } = range;
-  // The keys may have been read later than the time.
-  const nowMs = items.reduce((latestMs, { update }) => Math.max(latestMs, update ? stampOf(update) : 0), times.nowMs);
-  const rows = items.map((item) => ({ ...item, writtenMs: item.update ? stampOf(item.update) : nowMs }));
-  return { items, uses: usesIn(window, rows, nowMs), revision, nowMs, position };
+export async function countInSteps(command: LimitCommand, calls: Calls): Promise<Counted> {
+  for (let { mayBeCounted } = calls; ; mayBeCounted = true) {
+    const stored = await calls.read();
+    const fits = fitsInto(stored, command);
+    if (fits || mayBeCounted) {
+      // An empty transaction returns the result of an earlier attempt, if there is one.
+      const answer = await calls.propose(fits ? stepOf(command, stored) : emptyTxn);
+      const result = decodeResult(answer.body);
+      if (result?.status === "limit") return outcomeIn("limit", result, answer);
+      const written = hasMetBound(result) ? undefined : outcomeIn("txn", result, answer);
+      if (written !== undefined && hasWritten(written.txn)) {
+        return { isCounted: true, uses: usesAfter(command, stored, written.txn), position: written.position };
+      }
+    }
+    if (!fits) return { ...stored, isCounted: false };
+  }
+}
+
+/**
+ * Whether the result of a `limit` command leaves the call to the steps: the rules have no such command, or an earlier attempt
+ * was a transaction, because the format had not been raised yet.
+ */
+export function needsSteps(result: CommandResult | undefined): boolean {
+  return isUnsupported(result) || result?.status === "txn" || hasMetBound(result);
+}
+
+/** Attempts can have different bodies, so the fingerprint is that of the request, in the form that 0.4.0 gives it. */
+export function fingerprintOfLimit(command: LimitCommand): ReturnType<typeof fingerprintOf> {
+  const by = command.action === "take" ? command.cost : -command.cost;
+  return fingerprintOf(single(increment(windowKey(command, `/${command.sliding}`), by, 0, command.max)));
+}
+
+/** The store keeps no idempotency key for such a refusal. */
+function hasMetBound(result: CommandResult | undefined): boolean {
+  return isRefusal(result, "number_above_max") || isRefusal(result, "number_below_min");
 }
 
 /** The transaction that stands for a command. It writes nothing if other calls have outdated the read. */
-export function stepOf(command: LimitCommand, stored: StoredWindow): TxnOperation {
+function stepOf(command: LimitCommand, stored: StoredWindow): TxnOperation {
   if (command.action === "refund") return refund(command, stored);
   return command.sliding ? slidingAdmission(command, stored) : fixedAdmission(command, stored);
 }
 
 /** The uses after an admission. The growth of the counter is the cost that was admitted since the read. */
-export function usesAfter(command: LimitCommand, stored: StoredWindow, result: OperationResult): LimitUse[] {
+function usesAfter(command: LimitCommand, stored: StoredWindow, result: OperationResult): LimitUse[] {
   const counted = command.sliding ? countIn(itemAt(stored, windowKey(command, "/total"))?.value) : costOf(stored.uses);
   const added = Math.max(0, (counterIn(result) ?? command.cost) - counted);
   return [...stored.uses, { cost: added, leftMs: command.windowMs }];
@@ -149,7 +173,7 @@ function counterIn(result: OperationResult | undefined): number | undefined {
   return result?.kind === "increment" ? Number(result.value) : undefined;
 }
 
-export function increment(key: Uint8Array, by: number, ttlMs: number, max = Number.MAX_SAFE_INTEGER): Operation {
+function increment(key: Uint8Array, by: number, ttlMs: number, max = Number.MAX_SAFE_INTEGER): Operation {
   return { kind: "increment", key, delta: `${by}`, limits: { ttlMs, min: "0", max: `${max}` } };
 }
 

@@ -1,0 +1,40 @@
+/** Reads the window of a rate limit. */
+
+import type { ClusterMs, Item, LimitCommand, LimitCount, LimitWindow } from "../../kv/model.ts";
+import { keysBetween, rangeOperation, stampOf } from "../../kv/operations.ts";
+import { costOf, keysOfWindow, type StoredUse, usesIn, windowKey } from "../../kv/rate-window.ts";
+import type { Position } from "../routing/transport/node-call.ts";
+import type { StoreClient } from "../store/store.ts";
+import type { SeenWindow } from "./full-windows.ts";
+
+/** The outcome of a call, and its window afterwards. */
+export type Counted = LimitCount & SeenWindow;
+
+/** The keys of a window at one revision. */
+export interface StoredWindow {
+  readonly items: readonly Item[];
+  readonly uses: readonly StoredUse[];
+  readonly revision: number;
+  readonly nowMs: ClusterMs;
+  readonly position: Position;
+}
+
+export async function readWindow(store: StoreClient, window: LimitWindow): Promise<StoredWindow> {
+  // A read of a single key would ask every voter. The time needs the leader anyway, and a span goes only there.
+  const span = window.sliding ? keysOfWindow(window) : keysBetween(windowKey(window), windowKey(window, "\0"));
+  const stamped = window.sliding && { withUpdates: true, inClusterTime: true };
+  const [{ range, revision, position }, times] = await Promise.all([
+    store.query("range", { ...rangeOperation(span), ...stamped }),
+    store.query("times", { kind: "times", first: 0, limit: 0 }),
+  ]);
+  const { items } = range;
+  // The keys may have been read later than the time.
+  const nowMs = items.reduce((latestMs, { update }) => Math.max(latestMs, update ? stampOf(update) : 0), times.nowMs);
+  const rows = items.map((item) => ({ ...item, writtenMs: item.update ? stampOf(item.update) : nowMs }));
+  return { items, uses: usesIn(window, rows, nowMs), revision, nowMs, position };
+}
+
+/** Whether the window has room for a `take`, or a use for a `refund`. */
+export function fitsInto({ uses }: SeenWindow, { action, cost, max }: LimitCommand): boolean {
+  return action === "take" ? costOf(uses) + cost <= max : costOf(uses) > 0;
+}
