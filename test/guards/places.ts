@@ -3,8 +3,8 @@
 import type { Guard } from "../support/guard-mutants.ts";
 
 const [place, queue] = ["cluster/coordination/place", "cluster/coordination/wait-queue"];
-const steps = "cluster/coordination/compat/queue-steps";
-const [scenes, requests] = ["world/places", "world/place-requests"];
+const [acquire, steps] = ["cluster/coordination/acquire", "cluster/coordination/compat/queue-steps"];
+const [scenes, requests, locks] = ["world/places", "world/place-requests", "api/slow/locks"];
 
 export const guards: Readonly<Record<string, Guard>> = {
   "admitted waiter stays": ["kv/store/lease/waiters", "&& ahead < slots", "&& false", requests, "at its deadline"],
@@ -14,6 +14,9 @@ export const guards: Readonly<Record<string, Guard>> = {
   "departed waiter": [place, "reconnects && signal.aborted", "false", scenes, "0.5.*a waiter of withLock"],
   "time to reconnect": [place, "reconnectMs = 1000", "reconnectMs = 0", requests, "connections break"],
   "place taken again": [place, '"mod", waiter.modRevision', '"create", waiter.token', requests, "connections break"],
+  "unused own lease": [place, "signal.aborted : !hasLeft", "signal.aborted : false", locks, "disconnects while"],
+  "given lease stays": [acquire, "stays: !isOwn", "stays: false", locks, "survives a timeout"],
+  "foreign key": [place, "BigInt(stored.lease) !== BigInt(lease)", "false", locks, "another lease"],
   "work outlives": ["client/base/outlive", "platform.waitUntil?.(work)", "", scenes, "0.5.*work of once"],
   "waiter does not outlive": [
     "client/base/outlive",

@@ -33,10 +33,10 @@ export const callMutants: readonly Mutant[] = [
     shape: times(3, "once"),
     withinSeeds: 2,
     install: () =>
-      patchMethod(Place.prototype, "entering", (_, inputs, original) => ({
-        ...(original(...inputs) as TxnOperation),
-        compares: [],
-      })),
+      patchMethod(Place.prototype, "entering", (self, inputs, original) => {
+        const entering = original(...inputs) as TxnOperation;
+        return Number.isFinite((self["request"] as WaiterRequest).slots) ? entering : { ...entering, compares: [] };
+      }),
   },
   {
     name: "the limit command admits a call beyond the maximum",
