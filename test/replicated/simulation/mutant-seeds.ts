@@ -7,4 +7,8 @@ export const mutantSeeds: Readonly<Record<string, number>> = {
   "only the leader's memory has the result of a call that has waited": 4,
   "an effect is made when a method asks for it, before its call has taken effect": 8,
   "code without an async context counts as code of the present instance": 2,
+  "an instance outlives a restore": 3,
+  "methods see the clock of their node alone, and not the object's time": 3,
+  "only the node's memory knows when a scheduled method is due": 2,
+  "a new leader leaves effects to the one before": 2,
 };
