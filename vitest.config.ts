@@ -122,7 +122,11 @@ export default defineConfig({
           // Otherwise the first test that calls an object would load the Worker, within its own time limit.
           setupFiles: ["test/workerd/held-logs.ts", "test/workerd/load-worker.ts"],
           // workerd does not see this process's environment.
-          env: { DEBUG: "durable-raft", DURABLE_RAFT_TESTS: process.env["DURABLE_RAFT_TESTS"] ?? "" },
+          env: {
+            DEBUG: "durable-raft",
+            DURABLE_RAFT_TESTS: process.env["DURABLE_RAFT_TESTS"] ?? "",
+            WORKERD_ALL_AUTOGATES: process.env["WORKERD_ALL_AUTOGATES"] ?? "",
+          },
           // Bounds for what hangs, not for what is slow on a busy machine.
           testTimeout: 120_000,
           hookTimeout: 120_000,

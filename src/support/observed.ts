@@ -49,17 +49,20 @@ export function isWorkerContext(context: unknown): boolean {
   return Object.prototype.toString.call(context) === "[object ExecutionContext]";
 }
 
+const lengthSymbol = Object.getOwnPropertySymbols(ReadableStream.prototype).find((one) => one.description === "length");
+
 /**
- * The length of a stream, or null if the runtime does not know it beforehand. workerd has it under a symbol, for `console.log` (2026-12).
- * Returns undefined without that. A long response of a wrapped class then arrives as a stream of unknown length.
+ * workerd has the length of a stream under a symbol, for `console.log`, but not with all autogates on (2026-12). Without it, a long
+ * response of a wrapped or movable class arrives as a stream of unknown length.
  */
+export const showsLengths = lengthSymbol !== undefined;
+
+/** The length of a stream, or null if the runtime does not know it beforehand. Undefined unless the runtime `showsLengths`. */
 export function knownLength(stream: ReadableStream): number | null | undefined {
   if (lengthSymbol === undefined) return undefined;
   const length: unknown = Reflect.get(stream, lengthSymbol);
   return typeof length === "bigint" ? Number(length) : null;
 }
-
-const lengthSymbol = Object.getOwnPropertySymbols(ReadableStream.prototype).find((one) => one.description === "length");
 
 const runtime = globalThis as { readonly Cloudflare?: { readonly compatibilityFlags?: Record<string, boolean> } };
 

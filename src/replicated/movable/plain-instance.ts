@@ -1,8 +1,9 @@
 /** Runs the class of a plain object that can move, and ends its calls and connections when it does. */
 
 import { Deadline, pause } from "../../support/time.ts";
-import { compressibleStream, sourceOf, streamOf, untilEnd } from "../codec/body.ts";
-import { isEncoded } from "../codec/http.ts";
+import { showsLengths } from "../../support/observed.ts";
+import { type BodySource, compressibleStream, sourceOf, streamOf, untilEnd } from "../codec/body.ts";
+import { beginResponse, isEncoded } from "../codec/http.ts";
 import { interrupted } from "../codec/claim.ts";
 import { type Closing, reconnect, relay, unlessClosed, vanished } from "../codec/lifeline.ts";
 import { watchingFetches } from "../sandbox/global-fetch.ts";
@@ -77,7 +78,12 @@ export class PlainInstance {
     if (response.webSocket) return this.withClosableSocket(response, response.webSocket);
     // A class can accept a socket and then refuse the request.
     if (!this.isBusy) this.unsent = Math.min(unsent, this.unsent);
-    return response.body === null ? response : new Response(this.watched(response.body, isEncoded(response)), response);
+    if (response.body === null) return response;
+    if (showsLengths) return this.watched(response, sourceOf(response.body));
+    // The runtime hides the length. A body that is complete at once keeps it as bytes.
+    const late = pause(pollMs).then(() => null);
+    const { head, rest } = await this.run(() => beginResponse(response, late));
+    return rest === undefined ? new Response(head.body, response) : this.watched(response, rest);
   }
 
   async alarm(info?: AlarmInvocationInfo): Promise<void> {
@@ -129,8 +135,7 @@ export class PlainInstance {
   }
 
   /** The class can still be producing any body, whatever its type, and can store something at its end. */
-  private watched(body: ReadableStream, isCompressed: boolean): ReadableStream {
-    const source = sourceOf(body);
+  private watched(response: Response, source: BodySource): Response {
     let interruption: Error | undefined;
     const fail = (error: Error): void => {
       interruption = error;
@@ -139,10 +144,8 @@ export class PlainInstance {
     const read = (): Promise<Uint8Array | undefined> =>
       source.read().then((chunk) => (interruption === undefined ? chunk : Promise.reject(interruption)));
     this.open.add(fail);
-    return (isCompressed ? compressibleStream : streamOf)(
-      untilEnd({ ...source, read }, () => this.open.delete(fail)),
-      aheadBytes,
-    );
+    const watched = untilEnd({ ...source, read }, () => this.open.delete(fail));
+    return new Response((isEncoded(response) ? compressibleStream : streamOf)(watched, aheadBytes), response);
   }
 }
 
