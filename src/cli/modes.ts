@@ -407,6 +407,7 @@ export const modes: Readonly<Record<string, readonly Mode[]>> = {
         "--separate",
         "--backups",
         "--console",
+        "--minify",
       ],
       oneOf: [["--regions", "--jurisdiction"]],
     },
