@@ -5,7 +5,7 @@
  * each module by itself, during the first call of a test, and hundreds of modules take longer than a test may.
  */
 
-import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
+import { appendFileSync, copyFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { buildSync } from "esbuild";
 import { projectPath } from "./lib/deployment.ts";
@@ -34,3 +34,4 @@ writeFileSync(withStore, readFileSync(withStore, "utf8").replace('"./index.js"',
 
 // Jest loads only CommonJS, unless it runs with an experimental flag.
 buildSync({ absWorkingDir: projectPath, entryPoints: ["dist/plain.js"], outfile: "dist/plain.cjs", format: "cjs" });
+copyFileSync(join(projectPath, "dist/plain.d.ts"), join(projectPath, "dist/plain.d.cts"));
