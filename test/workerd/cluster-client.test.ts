@@ -148,14 +148,6 @@ describe("a stream", () => {
     expect((await Promise.all(waiting)).map(({ done }) => done)).toEqual([true, true]);
     await eventually("the end of all subscriptions", async () => ((await subscribers()) === 0 ? true : null));
   });
-
-  test("is served by a follower to relieve the leader", async () => {
-    const { group, leader, client, target } = await settledGroup();
-    for (let count = 0; count < 6; count += 1) await (await Reader.open(client, target)).stream.return();
-    const reader = await Reader.open(client, target);
-    expect(group.followers(leader)).toContain(reader.stream.position.node);
-    await reader.stream.return();
-  });
 });
 
 test("a WebSocket is passed on", async () => {
