@@ -41,17 +41,17 @@ test("R2 takes a short response of a movable class, whether or not the runtime s
     return await bucket.put("short response", (await instance.fetch(new Request("https://site.test/"))).body);
   });
   await bucket.delete("short response");
-  expect(stored.size).toBe(3);
+  expect(stored?.size).toBe(3);
 });
 
 test("a move waits for a slow response of a movable class, whether or not the runtime shows lengths", async () => {
   const seen = await runInDurableObject(GATE.getByName("slow response"), async (_, ctx) => {
-    const { readable, writable } = new TransformStream<string, string>();
+    const { readable, writable } = new TransformStream<Uint8Array, Uint8Array>();
     const instance = new PlainInstance(ctx, () => ({ fetch: () => new Response(readable) }));
     const text = (await instance.fetch(new Request("https://site.test/"))).text();
     const wasBusy = instance.isBusy;
     const writer = writable.getWriter();
-    await writer.write("late").then(() => writer.close());
+    await writer.write(new TextEncoder().encode("late")).then(() => writer.close());
     return [wasBusy, await text, instance.isBusy];
   });
   expect(seen).toEqual([true, "late", false]);
