@@ -100,7 +100,13 @@ describe.each([
     const messages = [{ id: "question", role: "user", parts: [{ type: "text", text: `chat ${name}` }] }];
     const init = { method: "POST", body: JSON.stringify({ messages }) };
     model.stallOnce();
-    client.send(JSON.stringify({ type: "cf_agent_use_chat_request", id: "request", init }));
+    // On a busy machine, the first start of the class can cost an election. That closes the socket, and a message under way is lost.
+    const ask = (): void => {
+      if (client.readyState !== client.OPEN || model.callsWith(`chat ${name}`) > 0) return;
+      client.send(JSON.stringify({ type: "cf_agent_use_chat_request", id: "request", init }));
+    };
+    client.addEventListener("open", ask);
+    ask();
     await expect.poll(client.heardWords, patience).toBe(halfAnswer);
 
     await cause("CHAT", [name]);
