@@ -2,8 +2,11 @@
 
 import { reset } from "cloudflare:test";
 import { afterEach, expect, test } from "vitest";
+import { encodeCommand } from "../../src/kv/command-codec.ts";
+import { deleteOperation, keysWithPrefix, single } from "../../src/kv/operations.ts";
+import { decodeResult } from "../../src/kv/result-codec.ts";
 import { ApiClient } from "./api-client.ts";
-import { calm, TestGroup } from "./test-group.ts";
+import { bytes, calm, eventually, TestGroup, text } from "./test-group.ts";
 
 afterEach(async () => {
   await reset();
@@ -11,8 +14,7 @@ afterEach(async () => {
 
 const keys = 5000;
 
-async function filled(): Promise<ApiClient> {
-  const group = new TestGroup(calm);
+async function filled(group: TestGroup): Promise<ApiClient> {
   await group.leader();
   const client = new ApiClient(group);
   for (let from = 0; from < keys; from += 1000) {
@@ -22,19 +24,28 @@ async function filled(): Promise<ApiClient> {
   return client;
 }
 
-/** Deletes all keys, and returns the number of deleted items in the response. */
-async function deleteAll(client: ApiClient): Promise<unknown> {
-  const { status, body } = await client.call("POST", "txn", '{"then":[{"delete":{"prefix":"many/","previous":true}}]}');
-  const [result] = (body["results"] ?? []) as { delete: { previous: { key: string; value: string }[] } }[];
-  const items = result?.delete.previous ?? [];
-  return { status, correct: items.filter(({ key, value }) => key === `many/${value}`).length };
+/**
+ * Deletes all keys, and counts the correct items of the result. A Worker gives up on a former leader that is silent for a second,
+ * which a busy machine can cause. So this calls the node itself.
+ */
+async function deleteAll(group: TestGroup, node: string): Promise<unknown> {
+  const body = single(deleteOperation(keysWithPrefix(bytes("many/")), "values"));
+  const outcome = await group.propose(node, encodeCommand({ body, idempotency: null }));
+  const result = "done" in outcome ? decodeResult(outcome.done) : undefined;
+  const deletion = result?.status === "txn" ? result.txn.results[0] : undefined;
+  if (deletion?.kind !== "delete") return outcome;
+  return deletion.previous.filter(({ key, value }) => text(key) === `many/${text(value!)}`).length;
 }
 
 test("the result is complete if leadership is transferred and the keys are written again meanwhile", async () => {
-  const client = await filled();
-  const deleted = deleteAll(client);
-  const written = client.call("POST", "txn", '{"then":[{"put":{"key":"many/1","value":"new"}}]}');
-  const transferred = client.call("POST", "cluster/transfer", {});
-  expect(await deleted).toEqual({ status: 200, correct: keys });
-  expect([(await written).status, (await transferred).status]).toEqual([200, 200]);
+  const group = new TestGroup(calm);
+  const client = await filled(group);
+  const { id: node, log } = await group.leader();
+  const deleted = deleteAll(group, node);
+  await eventually("the deletion's entry", async () =>
+    (await group.status(node)).log.lastIndex > log.lastIndex ? true : null,
+  );
+  expect(await group.put(node, "many/1", "new")).toHaveProperty("done");
+  expect((await client.call("POST", "cluster/transfer", {})).status).toBe(200);
+  expect(await deleted).toBe(keys);
 });
