@@ -31,6 +31,10 @@ const native = {
     "--min-semi-space-size=64",
     "--max-semi-space-size=64",
     "--single-threaded-gc",
+    // A process serves many files, so a small heap would be marked again and again, and lose its compiled code each time.
+    "--initial-old-space-size=512",
+    "--no-incremental-marking",
+    "--no-flush-bytecode",
   ],
 };
 

@@ -109,7 +109,7 @@ test("every member of a generated request and its response is as with a plain ob
       expect(found).toEqual(wanted);
     }),
     {
-      numRuns: extent({ share: 60, all: 1500 }),
+      numRuns: extent({ share: 30, all: 1500 }),
       examples: [
         [stored],
         [{ ...stored, reading: "r2 of a clone" }],

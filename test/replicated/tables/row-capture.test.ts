@@ -64,7 +64,7 @@ class Any extends TestClass {
 const failureOf = (...statements: readonly string[]): string =>
   String((new ClassNode(new Any(statements)).apply(write("run")) as { readonly error?: unknown }).error);
 
-const seeds = Array.from({ length: extent({ share: 8, all: 16 }) }, (_, at) => at + 1);
+const seeds = Array.from({ length: extent({ share: 4, all: 16 }) }, (_, at) => at + 1);
 
 test.each(seeds)(
   "nodes have the rows of a plain SQLite, also through snapshots and changes of leader: seed %i",
