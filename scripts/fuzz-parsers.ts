@@ -5,9 +5,10 @@ import { parseArgs } from "node:util";
 import { startCappedCluster } from "../test/fuzz/capped-cluster.ts";
 import { drawInput, type InflatedInput } from "../test/fuzz/inflated-input.ts";
 
-const usage = `npm run fuzz:parsers -- [--inputs N] [--seed S]
-  --inputs  the number of inputs (500)
-  --seed    the seed of the first input (random); each further one has the next number`;
+const usage = `npm run fuzz:parsers -- [--inputs N] [--seed S] [--untimed]
+  --inputs   the number of inputs (500)
+  --seed     the seed of the first input (random); each further one has the next number
+  --untimed  print the slowest refusal, but do not fail for it: processor time depends on the machine`;
 
 /** The processor time that one refusal may take. */
 const maxRefusalMs = 500;
@@ -15,7 +16,12 @@ const maxRefusalMs = 500;
 const tickMs = 10;
 
 const print = (line: string): void => void process.stdout.write(`${line}\n`);
-const options = { inputs: { type: "string" }, seed: { type: "string" }, help: { type: "boolean" } } as const;
+const options = {
+  inputs: { type: "string" },
+  seed: { type: "string" },
+  untimed: { type: "boolean" },
+  help: { type: "boolean" },
+} as const;
 const { values } = parseArgs({ options });
 const [inputs, firstSeed] = [Number(values.inputs ?? 500), Number(values.seed ?? Math.floor(Math.random() * 2 ** 31))];
 if (values.help === true || !Number.isInteger(inputs) || !Number.isInteger(firstSeed)) {
@@ -40,6 +46,7 @@ for (let seed = firstSeed; seed < firstSeed + inputs; seed += 1) {
   const { tookMs } = first.tookMs > maxRefusalMs ? await measure(input) : first;
   refusals += 1;
   slowestMs = Math.max(slowestMs, tookMs);
+  if (values.untimed === true) continue;
   if (tookMs > maxRefusalMs) fail(seed, input, `${tookMs} ms of processor time for ${outcomes[0]}`);
 }
 await cluster.stop();
