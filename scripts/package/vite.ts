@@ -27,8 +27,10 @@ const files = {
     export default { plugins: [cloudflare({ inspectorPort: false, persistState: false })] };`,
   "vitest.config.js": `import { cloudflareTest } from "@cloudflare/vitest-plugin";
     export default { plugins: [cloudflareTest({ wrangler: { configPath: "wrangler.jsonc" } })] };`,
+  // As docs/start/testing.md says. Otherwise the Worker would load within the ten seconds of the client's first call.
   "worker.test.js": `import { connect } from "durable-raft/client";
     import { expect, test } from "vitest";
+    import "./worker.ts";
     test("counts", async () => expect((await connect().increment("n")).value).toBe(1n), 60_000);`,
 };
 
