@@ -35,6 +35,8 @@ const native = {
     "--initial-old-space-size=512",
     "--no-incremental-marking",
     "--no-flush-bytecode",
+    // V8 would otherwise mark the whole heap after each 64 MB of buffers, which takes most of the time of a test with large values.
+    "--external-memory-accounted-in-global-limit",
   ],
 };
 

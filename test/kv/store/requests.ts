@@ -16,7 +16,10 @@ import type { WatchRequest } from "../../../src/kv/watch-model.ts";
 import { putOperation, rangeOperation } from "../../../src/kv/operations.ts";
 
 export function bytes(characters: string): Uint8Array {
-  return Uint8Array.from(characters, (character) => character.charCodeAt(0));
+  // `Uint8Array.from` takes ten times as long, and tests fill stores with this.
+  const result = new Uint8Array(characters.length);
+  for (let at = 0; at < characters.length; at += 1) result[at] = characters.charCodeAt(at);
+  return result;
 }
 
 export function text(value: Uint8Array | null): string {
