@@ -139,18 +139,35 @@ async function readAtOnce(): Promise<number> {
   return mostBytes;
 }
 
-/** All requests start at once. One that fails ends the run, because refusing work would be an easy way to save memory. */
+/**
+ * All requests start at once, and each must succeed, because refusing work would be an easy way to save memory. The forced
+ * collections stop all nodes, which on a slow machine causes elections and overload. So writes have keys, with which the Worker
+ * repeats them, and a request that is told to try again later does so.
+ */
 async function mix(): Promise<number> {
   for (let key = 0; key < 4; key += 1) await call(`default/kv/r${key}`, { method: "PUT", body: value });
   await openUnreadWatches();
-  const send = (method: string, path: string, body: string) => call(`default/${path}?timeout=60s`, { method, body });
+  let repetitions = 0;
+  const send = async (path: string, init?: RequestInit): Promise<string> => {
+    const untilMs = performance.now() + 60_000;
+    for (; ; repetitions += 1) {
+      try {
+        return await call(`default/${path}`, init);
+      } catch (error) {
+        if ((error as Error).cause !== 429 || performance.now() > untilMs) throw error;
+        await sleep(1000);
+      }
+    }
+  };
+  const write = (method: string, path: string, body: string): Promise<string> =>
+    send(`${path}?timeout=60s`, { method, body, headers: { "idempotency-key": crypto.randomUUID() } });
   const requests = Array.from({ length: count }, (_, at) => [
-    send("PUT", "kv/k", value),
-    send("POST", "txn", '{"then":[{"get":{"prefix":"r"}}]}'),
-    send("POST", "import", JSON.stringify({ key: `i${at}`, value })),
-    call("default/export?prefix=r&timeout=60s"),
-    call("default/metrics?timeout=60s"),
-    ...Array.from({ length: 10 }, (__, key) => send("PUT", `kv/s${at}-${key}`, value.slice(0, 8000))),
+    write("PUT", "kv/k", value),
+    send("txn?timeout=60s", { method: "POST", body: '{"then":[{"get":{"prefix":"r"}}]}' }),
+    write("POST", "import", JSON.stringify({ key: `i${at}`, value })),
+    send("export?prefix=r&timeout=60s"),
+    send("metrics?timeout=60s"),
+    ...Array.from({ length: 10 }, (__, key) => write("PUT", `kv/s${at}-${key}`, value.slice(0, 8000))),
   ]).flat();
   const open = new Set(requests);
   for (const request of requests) void request.then(() => open.delete(request));
@@ -160,13 +177,14 @@ async function mix(): Promise<number> {
     mostBytes = Math.max(mostBytes, await measure(`with ${open.size} open requests`));
   }
   console.log(`All ${requests.length} requests have succeeded, with up to ${(mostBytes / 1e6).toFixed(1)} MB.`);
+  console.log(`${repetitions} attempts were refused as overload.`);
   return mostBytes;
 }
 
 async function call(path: string, init?: RequestInit): Promise<string> {
   const response = await fetch(new URL(`/v1/groups/${path}`, cluster.url), init);
   const answer = await response.text();
-  if (!response.ok) throw new Error(`${path}: ${response.status} ${answer}`);
+  if (!response.ok) throw new Error(`${path}: ${response.status} ${answer}`, { cause: response.status });
   return answer;
 }
 
