@@ -31,12 +31,19 @@ const platformLimits = {
   triggerDepth: 10,
 };
 
+interface Prepared {
+  /** It returns its rows as arrays, which Node builds twice as fast as objects. */
+  readonly statement: StatementSync;
+  /** Of the columns, once it has returned a row. */
+  names?: readonly string[];
+}
+
 /** A database in memory with the limits of `ctx.storage.sql`, which returns values like it: blobs as `ArrayBuffer`. */
 export class NodeSql implements Sql {
   private readonly connection = new DatabaseSync(":memory:", { limits: platformLimits });
   /** The compressed pages, while it is parked. */
   private image: Uint8Array | null = null;
-  private readonly statements = new Map<string, StatementSync>();
+  private readonly statements = new Map<string, Prepared>();
   /** Cursors with unread rows. workerd keeps their statements active until its garbage collection (2026-12). */
   readonly openCursors = new Set<object>();
 
@@ -93,8 +100,7 @@ export class NodeSql implements Sql {
 
   /** The size of all used pages, as `ctx.storage.sql.databaseSize`. */
   get databaseSize(): number {
-    const read = (name: string): number => Number(this.prepare(`PRAGMA ${name}`).get()?.[name]);
-    return (read("page_count") - read("freelist_count")) * pageBytes;
+    return (this.readNumber("PRAGMA page_count") - this.readNumber("PRAGMA freelist_count")) * pageBytes;
   }
 
   /** Writes fail beyond this size. */
@@ -118,7 +124,7 @@ export class NodeSql implements Sql {
 
   /** Replaces the pages by such a copy. */
   deserialize(pages: Uint8Array): void {
-    const maxPages = Number(this.prepare("PRAGMA max_page_count").get()?.["max_page_count"]);
+    const maxPages = this.readNumber("PRAGMA max_page_count");
     this.statements.clear();
     this.connection.close();
     this.connection.open();
@@ -143,11 +149,11 @@ export class NodeSql implements Sql {
   }
 
   private run<Row extends SqlRow>(text: string, bindings: readonly (SqlValue | Uint8Array)[]): SqlCursor<Row> {
-    const statement = this.prepare(text);
+    const prepared = this.prepare(text);
     const values = bindings.map((value) => (value instanceof ArrayBuffer ? new Uint8Array(value) : value));
     const isRead = text.startsWith("SELECT");
     const before = isRead ? 0 : this.totalChanges();
-    const rows = allRows(statement, values, isRead).map((row) => rowOf(row) as Row);
+    const rows = allRows(prepared.statement, values, isRead).map((row) => rowOf(prepared, row) as Row);
     return new Cursor(
       rows,
       isRead ? 0 : this.totalChanges() - before,
@@ -158,17 +164,21 @@ export class NodeSql implements Sql {
 
   /** Stands in for the open cursors, whose rows are already read: SQLite drops no table or index beside an active statement. */
   private beginRead(): Iterator<unknown> {
-    const rows = this.prepare("SELECT name FROM sqlite_schema").iterate();
+    const rows = this.prepare("SELECT name FROM sqlite_schema").statement.iterate();
     rows.next();
     return rows;
   }
 
   /** Counts changed rows of tables, without their indexes. */
   private totalChanges(): number {
-    return Number(this.prepare("SELECT total_changes() AS total").get()?.["total"]);
+    return this.readNumber("SELECT total_changes()");
   }
 
-  private prepare(text: string): StatementSync {
+  private readNumber(text: string): number {
+    return Number(this.prepare(text).statement.get()?.[0]);
+  }
+
+  private prepare(text: string): Prepared {
     const known = this.statements.get(text);
     if (known !== undefined) return known;
     // `prepare` would silently ignore all statements after the first. Statements inside a trigger are allowed.
@@ -176,10 +186,11 @@ export class NodeSql implements Sql {
     if (!isTrigger && /;\s*\S/.test(text.replaceAll(/'[^']*'|\/\*.*?\*\//g, ""))) {
       throw new Error(`only one statement at a time: ${text}`);
     }
-    const statement = this.database.prepare(text);
+    const prepared = { statement: this.database.prepare(text) };
+    prepared.statement.setReturnArrays(true);
     // After a change of the schema, Node 24.18 returns the former number of columns for a `*`.
-    if (!/(?:SELECT|RETURNING|DISTINCT|[,.])\s*\*/i.test(text)) this.statements.set(text, statement);
-    return statement;
+    if (!/(?:SELECT|RETURNING|DISTINCT|[,.])\s*\*/i.test(text)) this.statements.set(text, prepared);
+    return prepared;
   }
 }
 
@@ -248,14 +259,16 @@ function allRows(
   }
 }
 
-function rowOf(row: Record<string, unknown>): SqlRow {
+function rowOf(prepared: Prepared, row: Record<number, unknown>): SqlRow {
+  const names = (prepared.names ??= prepared.statement.columns().map(({ name }) => name));
   const converted: Record<string, SqlValue> = {};
-  for (const name of Object.keys(row)) converted[name] = valueOf(row[name]);
+  for (let at = 0; at < names.length; at += 1) converted[names[at]!] = valueOf(row[at]);
   return converted;
 }
 
 function valueOf(value: unknown): SqlValue {
-  if (value instanceof Uint8Array) return new Uint8Array(value).buffer;
+  // Node gives each blob a buffer of its own.
+  if (value instanceof Uint8Array) return value.buffer as ArrayBuffer;
   if (typeof value === "bigint") return Number(value);
   if (value === null || typeof value === "string" || typeof value === "number") return value;
   throw new Error(`not a value of SqlStorage: ${typeof value}`);
