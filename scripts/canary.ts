@@ -61,6 +61,6 @@ function install(version: string): string {
 async function runTests(words: readonly string[], variables: NodeJS.ProcessEnv): Promise<Tally> {
   const script = resolve(projectPath, "scripts/test.ts");
   return parseTally(
-    (await runNode(script, ["--project=workerd", "--project=e2e", ...words], undefined, variables)).output,
+    (await runNode(script, ["--project=workerd", "--project=e2e", "--maxWorkers=2", ...words], { variables })).output,
   );
 }

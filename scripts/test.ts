@@ -44,10 +44,10 @@ async function runQuick(): Promise<Tally> {
   return addTallies(...tallies);
 }
 
-/** The tests in virtual time use the pauses of those in real time. The many small unit tests come last, and keep all cores busy. */
+/** The tests in real time go first, because a starved cluster has elections. Those in virtual time use their pauses, and what is left. */
 async function runAll(): Promise<Tally> {
   const tallies = await Promise.all([
-    runLane({ simulated: Math.ceil(cores / 2) }),
+    runTests(["--project=simulated", `--maxWorkers=${cores}`], { isNice: true }),
     runLane({ workerd: cores + 1, e2e: cores, unit: cores }).then(async (tally) => addTallies(tally, await runSmoke())),
   ]);
   return addTallies(...tallies);
@@ -62,12 +62,13 @@ async function runLane(lane: Readonly<Record<string, number>>): Promise<Tally> {
   return addTallies(...tallies);
 }
 
-async function runTests(options: readonly string[]): Promise<Tally> {
+async function runTests(options: readonly string[], { isNice = false } = {}): Promise<Tally> {
   const folder = mkdtempSync(join(tmpdir(), "durable-raft-"));
   const reportPath = join(folder, "report.json");
   const reporters = ["--reporter=default", "--reporter=json", `--outputFile.json=${reportPath}`];
   const vitest = resolve(projectPath, "node_modules/vitest/vitest.mjs");
-  const { exitCode } = await runNode(vitest, ["run", ...reporters, ...options], noise, { TMPDIR: temporaryPath });
+  const variables = { TMPDIR: temporaryPath };
+  const { exitCode } = await runNode(vitest, ["run", ...reporters, ...options], { noise, variables, isNice });
   const { passed, failed, failures: found } = countTests(reportPath, exitCode, !given.includes("--no-skips"));
   failures.push(...found);
   rmSync(folder, { recursive: true });

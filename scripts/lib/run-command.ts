@@ -1,6 +1,7 @@
 /** Runs a command of this project with its output on the terminal. */
 
 import { spawn } from "node:child_process";
+import { getPriority, setPriority } from "node:os";
 import { createInterface } from "node:readline";
 import { projectPath } from "./deployment.ts";
 import { quietEnvironment } from "./quiet.ts";
@@ -11,18 +12,23 @@ export interface CommandResult {
   readonly output: string;
 }
 
-/** Runs the program at `path` with this version of Node.js, and hides lines that match `noise`. */
-export function runNode(
-  path: string,
-  words: readonly string[],
-  noise = /(?!)/,
-  variables: NodeJS.ProcessEnv = {},
-): Promise<CommandResult> {
+interface RunOptions {
+  /** The lines to hide. */
+  readonly noise?: RegExp;
+  readonly variables?: NodeJS.ProcessEnv;
+  /** Lets other processes go first, like `nice -n 5`. */
+  readonly isNice?: boolean;
+}
+
+/** Runs the program at `path` with this version of Node.js. */
+export function runNode(path: string, words: readonly string[], options: RunOptions = {}): Promise<CommandResult> {
+  const { noise = /(?!)/, variables = {}, isNice = false } = options;
   const child = spawn(process.execPath, [path, ...words], {
     cwd: projectPath,
     env: { ...process.env, ...quietEnvironment, ...variables, ...(process.stdout.isTTY && { FORCE_COLOR: "1" }) },
     stdio: ["ignore", "pipe", "pipe"],
   });
+  if (isNice && child.pid !== undefined) setPriority(child.pid, Math.min(getPriority() + 5, 19));
   let output = "";
   createInterface(child.stdout).on("line", (line) => {
     if (noise.test(line)) return;
