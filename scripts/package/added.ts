@@ -1,6 +1,7 @@
 /** The steps that all projects share which get the store by `raftctl add`. */
 
 import { readBlocks } from "../../test/support/examples.ts";
+import { projectPath } from "../lib/deployment.ts";
 import type { Project } from "./project.ts";
 import { type Check, expectText } from "./templates.ts";
 
@@ -13,15 +14,18 @@ export function manifestWith(devDependencies: Readonly<Record<string, string>>):
   return JSON.stringify({ type: "module", scripts: { start: "raftctl dev" }, devDependencies }, null, 2);
 }
 
-/** Writes the files, adds the store, and installs the packages. */
+/** Writes the files, adds the store, and installs the packages. With `byNpx` raftctl packs itself, and otherwise gets `--from`. */
 export async function addStore(
   project: Project,
   files: Readonly<Record<string, string>>,
   source: string,
-  { flags = "", install = "npm install --no-audit --no-fund" } = {},
+  { byNpx = false, flags = "", install = "npm install --no-audit --no-fund" } = {},
 ): Promise<void> {
   for (const [path, text] of Object.entries(files)) project.write(path, text);
-  await project.run(`npx --yes --package '${source}' raftctl add --yes ${flags} && ${install}`);
+  const add = byNpx
+    ? `npx --yes --package '${source}' raftctl add`
+    : `node '${projectPath}/dist/raftctl.cjs' add --from '${source}'`;
+  await project.run(`${add} --yes ${flags} && ${install}`);
 }
 
 /** Checks that a server counts its first visit, and stops it. */

@@ -13,10 +13,9 @@ const install = "npm install --no-audit --no-fund";
 /** @param open returns a project in a folder of this name */
 export async function tryTemplates(source: string, open: (name: string) => Project, check: Check): Promise<void> {
   const [store, notes] = [open("store"), open("notes")];
-  const init = (project: Project, flags: string, before = "true"): Promise<string> =>
-    project.run(`npx --yes --package '${source}' raftctl init . --yes ${flags} && ${before} && ${install}`);
+  const createStore = `npx --yes --package '${source}' raftctl init . --yes --jurisdiction eu`;
   console.log(`templates from ${source}`);
-  if (await check("the store is created and installed", () => init(store, "--jurisdiction eu"))) {
+  if (await check("the store is created and installed", () => store.run(`${createStore} && ${install}`))) {
     await check("has what its README links to", async () =>
       requireLinks(join(store.folder, "node_modules/durable-raft")),
     );
@@ -24,9 +23,12 @@ export async function tryTemplates(source: string, open: (name: string) => Proje
     await check("starts with a token, its console and its cron trigger", () => tryStore(store));
     await store.stop();
   }
+  const createNotes = `'${store.folder}/node_modules/.bin/raftctl' init . --yes --replicated --from '${store.folder}'/vendor/*.tgz`;
   // Both templates have the same tools, so npm only has to compare them.
   const takeTools = `mv '${store.folder}/node_modules' .`;
-  if (await check("the class is created and installed", () => init(notes, "--replicated", takeTools))) {
+  if (
+    await check("the class is created and installed", () => notes.run(`${createNotes} && ${takeTools} && ${install}`))
+  ) {
     await tryCommands(notes, check);
     await check("starts on the network with its page, and restarts after a change", () => tryNotes(notes));
     await notes.stop();

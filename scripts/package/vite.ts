@@ -35,7 +35,7 @@ const files = {
 };
 
 export async function tryVite(source: string, project: Project, check: Check): Promise<void> {
-  const options = { flags: "--jurisdiction eu", install: "npx --yes pnpm@12.31.0 install" };
+  const options = { byNpx: true, flags: "--jurisdiction eu", install: "npx --yes pnpm@12.31.0 install" };
   if (!(await check("the store is added with Vite and pnpm", () => addStore(project, files, source, options)))) return;
   const serves = (name: string, start: () => Promise<URL>): Promise<void> => checkVisit(project, check, name, start);
   await check("compiles the manual", () => compileManual(project, ["bundler"]));
