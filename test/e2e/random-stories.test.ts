@@ -1,11 +1,10 @@
 /** Tests that a wrapped object lives as a plain one does, on test/e2e/random-stories/worker.ts. */
 
 import { expect, test } from "vitest";
-import { isLong } from "../support/extent.ts";
+import { isLong, seeds } from "../support/extent.ts";
 import { type Setting, tellStories } from "./random-stories/tell.ts";
 
-const seeds =
-  process.env["STORY_SEEDS"]?.split(",").map(Number) ?? Array.from({ length: isLong ? 16 : 8 }, (_, at) => at + 1);
+const chosenSeeds = process.env["STORY_SEEDS"]?.split(",").map(Number);
 
 test.each<Setting>([
   { format: "0.4", sockets: "relayed" },
@@ -13,7 +12,8 @@ test.each<Setting>([
 ])(
   "clients and storage see the same in a plain object and its wrapped twin, under format $format",
   async (setting) => {
-    const differences = await tellStories(setting, seeds, isLong ? 6 : 2);
+    const usualSeeds = seeds({ share: setting.format === "0.5" ? 8 : 4, all: 16 });
+    const differences = await tellStories(setting, chosenSeeds ?? usualSeeds, isLong ? 6 : 2);
     expect(differences.join("\n\n")).toBe("");
   },
   isLong ? 900_000 : 300_000,

@@ -2,6 +2,7 @@
 
 import { expect, test } from "vitest";
 import { Random } from "../sim/random.ts";
+import { seeds } from "../support/extent.ts";
 import { Invocation } from "./invocation.ts";
 import { parsePlot, withQuotas } from "./plot.ts";
 import { drawPlotOf, run } from "./run.ts";
@@ -69,7 +70,7 @@ test("all promises hold while a quota refuses statements again and again", async
   let aborts = 0;
   const listener = (_atMs: number, _actor: string, what: string) => void (aborts += Number(what.includes('"abort"')));
   // At 403 one instance fails nine times.
-  for (const seed of [1, 2, 3, 4, 5, 6, 7, 8, 403]) {
+  for (const seed of [...seeds({ share: 3, all: 8 }), 403]) {
     const plot = withQuotas(drawPlotOf(seed, 1), new Random(seed, "quotas"));
     // The stories of distant groups demand that each write succeeds.
     if (plot.some(({ kind }) => kind.name === "far")) continue;

@@ -15,7 +15,7 @@ const seconds = isLong ? 60 : 6;
 const loads: Rush[] = [
   { slots: 3, waitMs: 0, perSecond: 25, seconds, workMs: 1000 },
   { slots: 1, waitMs: 1000, perSecond: 10, seconds, workMs: 1000 },
-  { slots: 2, waitMs: 2000, perSecond: 2, seconds: 60, workMs: 3000, leaving: 0.3 },
+  { slots: 2, waitMs: 2000, perSecond: 2, seconds: isLong ? 60 : 30, workMs: 3000, leaving: 0.3 },
   ...(isLong ? [{ slots: 130, waitMs: 0, perSecond: 100, seconds: 6, workMs: 2000 }] : []),
 ];
 
