@@ -16,6 +16,9 @@ test("a busy put in Paris takes at most 80 ms", () =>
 test("a read that follows a lone put does not wait for the disk", () =>
   onStage({}, async (stage) => {
     const read = () => stage.timed(() => stage.worker(0).request((raft) => raft.get("k", { consistency: "stale" })));
+    // The put that wakes a group is applied by the next heartbeat, however long the hold is.
+    await stage.worker(0).request((raft) => raft.put("k", "waking"));
+    await stage.sleep(1000);
     const quietMs = await read();
     await stage.worker(0).request((raft) => raft.put("k", "v"));
     await stage.sleep(100);
