@@ -22,23 +22,26 @@ export function possibleConfigurations(
 ): readonly Possible[] {
   const { committedLog } = checks;
   const none: ReadonlySet<NodeId> = new Set();
-  const inLogs = [...committedLog.configurationsInForce];
+  const uncommitted: Configuration[] = [];
   for (const node of nodes) {
     for (const entries of [durableEntries(node, committedLog.lastIndex), liveEntries(node, committedLog.lastIndex)]) {
       let configuration = committedLog.configuration;
       for (const { change } of entries) {
         if (change === undefined) continue;
         configuration = after(configuration, change);
-        inLogs.push(configuration);
+        uncommitted.push(configuration);
       }
     }
   }
-  const known = inLogs.flatMap((configuration) => [configuration, completed(configuration)]);
+  const known = [...committedLog.configurationsInForce, ...uncommitted].flatMap(withCompletion);
   const possible = known.map((configuration) => ({ configuration, newcomers: none }));
   if (asked.length === 0) return possible;
   const newcomers = new Set(asked.map(({ id }) => id));
   const change: ConfigurationChange = { changes: asked, transition: "auto" };
-  const changed = known.flatMap((before) => [after(before, change), completed(after(before, change))]);
+  // An earlier configuration may still decide an election. But a new entry can only be committed after all that are
+  // committed already, so the change never applies to that configuration.
+  const latest = [committedLog.configuration, ...uncommitted].flatMap(withCompletion);
+  const changed = latest.flatMap((before) => withCompletion(after(before, change)));
   return [...possible, ...changed.map((configuration) => ({ configuration, newcomers }))];
 }
 
@@ -78,6 +81,6 @@ function after(before: Configuration, change: ConfigurationChange): Configuratio
   return outcome.changed ? outcome.configuration : before;
 }
 
-function completed(configuration: Configuration): Configuration {
-  return isJoint(configuration) ? after(configuration, leaveJoint) : configuration;
+function withCompletion(configuration: Configuration): Configuration[] {
+  return isJoint(configuration) ? [configuration, after(configuration, leaveJoint)] : [configuration];
 }

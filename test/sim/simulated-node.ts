@@ -234,7 +234,7 @@ export class SimulatedNode {
     this.instance = null;
     this.engine.crash(this.image);
     // The preparation for membership is lost with the rest.
-    if (this.founding.joined && !this.engine.exists) this.found(this.firstFounding());
+    if (this.founding.joined && !this.engine.exists) this.found(this.foundingAnew());
   }
 
   private found(founding: Founding): void {

@@ -3,6 +3,7 @@
 import { expect, test } from "vitest";
 import type { RequestedChange } from "../../../src/protocol/membership.ts";
 import type { Ended } from "../../../src/node/membership/administration.ts";
+import { canDecide, possibleConfigurations } from "../possible-configurations.ts";
 import { Stage } from "../stage.ts";
 
 let stage: Stage;
@@ -106,5 +107,44 @@ test("hazard-51 nodes with another version are isolated until they have the same
   stage.node("n1").speak(1);
   await stage.runFor(2000);
   expect(new Set(stage.ids.map((id) => stage.node(id).image.digest)).size).toBe(1);
+  stage.close();
+});
+
+test("a pending removal is not applied to a configuration that a committed one has replaced", async () => {
+  stage = await Stage.with(3, "n3");
+  stage.node("n1").wipe();
+  const { committedLog } = stage.setup.checks;
+  stage.node("n3").instance?.place?.change({ changes: [{ action: "remove", id: "n1" }], force: true }, 1000, () => {});
+  await stage.until(() => !committedLog.configuration.voters.includes("n1"), 3000);
+  // n2 does not know the commit yet. Without n3, the former voters would need the lost n1.
+  expect(committedLog.configurationsInForce.map(({ voters }) => voters.join())).toEqual(["n1,n2,n3", "n2,n3"]);
+  const nodes = [...stage.nodes.values()];
+  const possible = possibleConfigurations(stage.setup, nodes, [{ type: "remove", id: "n3" }]);
+  expect(new Set(possible.map(({ configuration }) => configuration.voters.join()))).toEqual(
+    new Set(["n1,n2,n3", "n2,n3", "n2"]),
+  );
+  expect(canDecide(stage.setup, nodes, possible)).toBe(true);
+  stage.close();
+});
+
+test("the only founder begins no second group if it crashes before it has stored a request to join again", async () => {
+  stage = await Stage.with(1, "n1", { learners: ["n2"] });
+  await ask({ action: "promote", id: "n2" });
+  await stage.elect("n2");
+  await stage.runFor(500);
+  await ask({ action: "remove", id: "n1" });
+  await stage.runFor(500);
+  const founder = stage.node("n1");
+  const { storageId } = founder;
+  const addition = { action: "add", id: "n1", role: "learner", promote: false } as const;
+  stage.node("n2").instance?.place?.change({ changes: [addition], force: true }, 1000, () => {});
+  expect(await stage.until(() => founder.storageId !== storageId, 3000)).toBe(true);
+  founder.crash("before its first write", 0, 0);
+  stage.write("n1");
+  await stage.runFor(3000);
+  expect(founder.instance?.place?.standing).toBe("fenced");
+  await ask(addition);
+  await stage.runFor(1000);
+  expect([founder.instance?.place?.standing, stage.raft("n1").leader]).toEqual(["member", "n2"]);
   stage.close();
 });
