@@ -7,4 +7,12 @@ const [peers, findings, scenes] = ["cluster/health/unheard-peers", "cluster/heal
 export const guards: Readonly<Record<string, Guard>> = {
   "view of the leader": [findings, " || unheard.includes(node.id)", "", scenes, "reports node_cut_off"],
   "later look": [peers, "if (unheard.length === 0) break;", "break;", scenes, "while its group wakes"],
+  "leader that steps down": [peers, "return isStalled ? unheard : [];", "return [];", scenes, "hears no follower"],
+  "followers that campaign": [
+    peers,
+    "(isStalled || !campaigns(peer))",
+    "!campaigns(peer)",
+    scenes,
+    "hears no follower",
+  ],
 };

@@ -100,14 +100,14 @@ export function healthOf(
   const { nodes } = state;
   const voters = votersIn(state);
   const findings = [
-    ...availabilityIn(state),
+    ...availabilityIn(state, unheard),
     ...contactIn(state, unheard),
     ...nodes.flatMap(faultsOf),
     ...storageIn(nodes),
   ];
   const summary =
     nodes.length === 1 ? "1 node responds." : `All ${nodes.length} nodes respond. ${spare(voters.length, 0)}`;
-  const health = { level: "ok", available: isAvailable(state), summary, findings: [] } as const;
+  const health = { level: "ok", available: isAvailable(state, unheard), summary, findings: [] } as const;
   return withFindings(health, [...findings, ...setupIn(state), ...regionsIn(state, plan), ...more]);
 }
 
@@ -132,9 +132,12 @@ const isFenced = (node: NodeState): boolean => isLost(node) || node.standing ===
 const isCandidate = ({ role }: NodeState): boolean => role === "preCandidate" || role === "candidate";
 const isOut = (node: NodeState): boolean => !node.reachable || isFenced(node) || node.paused !== undefined;
 
-function hasMajority(state: GroupState): boolean {
-  const voters = votersIn(state);
-  return voters.filter(isOut).length <= toleranceOf(voters.length);
+/** The voters that do not count towards a majority. */
+const missingIn = (state: GroupState, unheard: readonly string[]): NodeState[] =>
+  votersIn(state).filter((node) => unheard.includes(node.id) || isOut(node));
+
+function hasMajority(state: GroupState, unheard: readonly string[] = []): boolean {
+  return missingIn(state, unheard).length <= toleranceOf(votersIn(state).length);
 }
 
 /** A node that is cut off from an idle majority stays awake. */
@@ -143,13 +146,13 @@ function isIdle(state: GroupState): boolean {
   return state.quiescent || 2 * voters.filter(({ quiescent }) => quiescent).length > voters.length;
 }
 
-function isAvailable(state: GroupState): boolean {
-  return hasMajority(state) && (state.leader !== null || isIdle(state));
+function isAvailable(state: GroupState, unheard: readonly string[]): boolean {
+  return hasMajority(state, unheard) && (state.leader !== null || isIdle(state));
 }
 
 const platformLimits = new Set(["spending_limit", "quota"]);
 
-function availabilityIn(state: GroupState): Finding[] {
+function availabilityIn(state: GroupState, unheard: readonly string[]): Finding[] {
   const { nodes } = state;
   // The usual advice, a recovery or a replacement, would lose data.
   const behind = nodes.filter(({ reason, paused }) => reason === "later_format" || isLaterFormat(paused?.reason));
@@ -159,21 +162,27 @@ function availabilityIn(state: GroupState): Finding[] {
   const voters = votersIn(state);
   const [silent, out] = [nodes.filter(isSilent), voters.filter(isOut)];
   const fenced = nodes.filter(isFenced);
-  const replaceable = isAvailable(state) && ({ replaceable: true } as const);
+  const replaceable = isAvailable(state, unheard) && ({ replaceable: true } as const);
   const found: Finding[] = [];
   if (!hasMajority(state)) {
     const fault = out.every(isSilent) ? doNot(out, "respond") : doNot(out, "take part");
     const advice =
       "The group resumes automatically as soon as a majority is back. If the majority is permanently lost, `raftctl recover` restarts the group from a survivor, which can lose the latest writes.";
     found.push(finding("no_majority", out, `${fault}, so there is no majority. Writes wait.`, advice));
-  } else if (!isAvailable(state)) {
+  } else if (!hasMajority(state, unheard)) {
+    const missing = missingIn(state, unheard);
+    const text = `${doNot(missing, `respond to ${state.leader}`)}, so it has no majority. Writes wait.`;
+    const advice =
+      "Clients reach a majority of the nodes, so do not recover the group. It resumes as soon as a majority can reach each other: see `peer` in the logs.";
+    found.push(finding("no_majority", missing, text, advice));
+  } else if (!isAvailable(state, unheard)) {
     const advice =
       "An election takes seconds. If this lasts, the nodes can't reach each other: see `peer` in the logs.";
     found.push(
       finding("no_leader", [], "The group has no leader at the moment. Writes wait for the election.", advice),
     );
   }
-  if (silent.length > 0 && hasMajority(state)) {
+  if (silent.length > 0 && hasMajority(state, unheard)) {
     const text = `${doNot(silent, "respond")}. ${spare(voters.length, out.length)}`;
     const advice =
       "A node that returns catches up automatically. `raftctl members replace` replaces one that is permanently lost.";
@@ -196,6 +205,8 @@ function availabilityIn(state: GroupState): Finding[] {
 
 /** A write waits for the fastest followers that form a majority with the leader. */
 function contactIn(state: GroupState, unheard: readonly string[]): Finding[] {
+  // The finding `no_majority` names these nodes already.
+  if (hasMajority(state) && !hasMajority(state, unheard)) return [];
   const { leader } = state;
   const voters = votersIn(state);
   const candidates = voters.filter((node) => !isOut(node) && isCandidate(node));

@@ -4,41 +4,61 @@ import type { NodeStatus } from "../../protocol/calls.ts";
 import { pause } from "../../support/time.ts";
 import type { Target } from "../access/target.ts";
 import type { ClusterClient } from "../client/cluster-client.ts";
-import { type GroupReport, reportGroup } from "../members/node-status.ts";
+import { type GroupReport, idsOf, isMajority, reportGroup } from "../members/node-status.ts";
 
 /** Most peers respond within the first pause. Both together exceed the round trip between any two regions. */
 const pausesMs = [250, 750];
+/** A healthy peer responds to each heartbeat. A leader counts as stalled if it has heard no majority for so many of them. */
+const missedHeartbeats = 2;
 
 /**
  * A follower that was cut off while idle has no timer, and one whose responses are lost still hears its leader. So only
  * the leader knows of these faults. But a leader that has just woken, or was just elected, has not heard from its healthy
  * peers either. So a peer counts only if the leader still misses it a second later.
+ *
+ * The silence of a minority delays no write, and counts after an election timeout. That of a majority counts sooner.
  */
 export async function findUnheardPeers(
   cluster: ClusterClient,
   target: Target,
-  { newest, statuses }: GroupReport,
+  { newest, statuses, nodes }: GroupReport,
 ): Promise<readonly string[]> {
-  if (newest === undefined) return [];
-  const { status: leader } = newest;
-  let unheard = statuses.filter((peer) => isMissedBy(leader, peer.id) && !showsFault(peer)).map(({ id }) => id);
+  const leader = newest?.status;
+  // A leader of an early release reports no timing.
+  if (leader?.timing === undefined) return [];
+  const overdueMs = missedHeartbeats * leader.timing.heartbeatMs;
+  const voters = idsOf(
+    nodes.map(({ member }) => member),
+    "voter",
+  );
+  const overdue = missedBy(leader, voters, overdueMs);
+  const heard = voters.filter((id) => !overdue.includes(id));
+  const isStalled = !isMajority(heard, voters);
+  let silenceMs = isStalled ? overdueMs : leader.timing.electionMaxMs;
+  // A node's own status can explain its silence, and the report then need not wait. But a campaign does not show whether
+  // the leader is left without a majority.
+  const suspects = statuses.filter((peer) => takesPart(peer) && (isStalled || !campaigns(peer))).map(({ id }) => id);
+  let unheard = missedBy(leader, suspects, silenceMs);
   for (const pauseMs of pausesMs) {
     if (unheard.length === 0) break;
     await pause(pauseMs);
-    const later = (await reportGroup(cluster, target)).newest?.status;
-    unheard = later?.term === leader.term ? unheard.filter((id) => isMissedBy(later, id)) : [];
+    silenceMs += pauseMs;
+    const report = await reportGroup(cluster, target);
+    const later = report.statuses.find(({ id }) => id === leader.id);
+    if (later === undefined || report.newest?.status.term !== leader.term) return [];
+    // A leader that hears no majority steps down, and then reports no peers.
+    if (later.role !== "leader") return isStalled ? unheard : [];
+    unheard = missedBy(later, unheard, silenceMs);
   }
   return unheard;
 }
 
-/** An idle leader expects no responses, and one of an early release reports no timing. */
-function isMissedBy({ peers, quiescent, timing }: NodeStatus, id: string): boolean {
-  const peer = peers?.find((one) => one.id === id);
-  if (peer === undefined || quiescent || (timing as typeof timing | undefined) === undefined) return false;
-  return peer.lastContactMs === null || peer.lastContactMs > timing.electionMaxMs;
+/** Those of the nodes that a leader has not heard for longer than `silenceMs`. An idle leader expects no responses. */
+function missedBy({ peers = [], quiescent }: NodeStatus, ids: readonly string[], silenceMs: number): string[] {
+  if (quiescent) return [];
+  const silent = peers.filter(({ lastContactMs }) => lastContactMs === null || lastContactMs > silenceMs);
+  return ids.filter((id) => silent.some((peer) => peer.id === id));
 }
 
-/** Whether a node's own status explains its silence, so that the report need not wait. */
-function showsFault({ standing, paused, role }: NodeStatus): boolean {
-  return standing !== "member" || paused !== undefined || role === "preCandidate" || role === "candidate";
-}
+const takesPart = ({ standing, paused }: NodeStatus): boolean => standing === "member" && paused === undefined;
+const campaigns = ({ role }: NodeStatus): boolean => role === "preCandidate" || role === "candidate";
