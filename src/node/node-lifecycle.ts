@@ -352,6 +352,7 @@ export class NodeLifecycle {
       clock: () => node.clockHeader,
       observeClock: (header) => node.observeClock(header),
       missed: (peer) => node.outages.reported(peer),
+      transferCause: () => node.events.causes.transferCause,
       takeReport: (peer) => node.outages.takeReport(peer),
       choice: node.leaderChoice,
       noteFor: (peer) => node.driver.replica.noteFor(peer),

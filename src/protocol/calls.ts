@@ -123,6 +123,8 @@ export const internalHeader = {
   lively: "x-raft-lively",
   /** Frame or response to a leader: a caller has told this follower that it can't reach the leader (`OutageReports`). */
   missed: "x-raft-missed",
+  /** Frame with `timeoutNow`: why the leader hands over (`TransferCause`). */
+  transferCause: "x-raft-transfer-cause",
   /** Request for a WebSocket: the subscription's request, or the name of a stream of commands, in base64url. */
   subscription: "x-raft-subscription",
   /** Request to `propose` and `proposeAll` that the caller may repeat. See `Attempt`. */
@@ -378,7 +380,12 @@ export interface NodeStatus {
    */
   readonly lastContactMs: number | null;
   /** The last election that this instance has won. */
-  readonly elected?: { readonly term: number; readonly cause: string; readonly ageMs: number };
+  readonly elected?: {
+    readonly term: number;
+    readonly cause: string;
+    readonly transferCause?: string;
+    readonly ageMs: number;
+  };
   /** The last transfer that this instance has started, as the leader of `term`. */
   readonly transfer?: { readonly term: number; readonly to: string; readonly cause: string };
   readonly members: readonly MemberStatus[];

@@ -37,6 +37,47 @@ test("the log and the status name an operator as the cause of a transfer, and th
   expect(describeLeaderChange(change)).toMatch(/^n2 was elected 2(\.\d+)? ?s ago: an operator asked for a transfer\.$/);
 });
 
+test("the status names the cause of a transfer after the former leader was removed", async () => {
+  const { change, state } = await after((project) => project.ask("enam", "DELETE", "cluster/members/n4"));
+  expect(state.nodes.map(({ id }) => id)).not.toContain("n4");
+  expect(change).toMatchObject({ cause: "transfer", transfer_cause: "membership" });
+});
+
+test("the status names an outage as the cause of a transfer, while callers can't reach the former leader", async () => {
+  const { change, state } = await after(async (project) => {
+    const deliver = project.network.deliveryOf.bind(project.network);
+    project.network.deliveryOf = (passage) => {
+      const ends = [passage.from, passage.to];
+      const isLost = ends.includes("default/n4") && !ends.every((end) => end.startsWith("default/"));
+      return isLost ? { kind: "lost", noticedAfterMs: null } : deliver(passage);
+    };
+    for (let left = 10; left > 0 && project.leader() === "n4"; left -= 1) await write(project);
+  });
+  expect(state.nodes.find(({ id }) => id === "n4")?.reachable).toBe(false);
+  expect(change).toMatchObject({ cause: "transfer", transfer_cause: "outage" });
+});
+
+test("the status keeps the cause of a transfer after the successor has tried one in vain", async () => {
+  const { change } = await after(async (project) => {
+    await transfer(project, "n2");
+    project.object("n4").suspend();
+    expect((await transfer(project, "n4")).status).not.toBe(200);
+  });
+  expect(change).toMatchObject({ leader: "n2", cause: "transfer", transfer_cause: "operator" });
+});
+
+test("a leader that has lost its storage is replaced as fast as one that is down", async () => {
+  const durationsMs: number[] = [];
+  for (const fault of ["suspend", "wipe"] as const) {
+    const { change } = await after(async (project) => {
+      project.object("n4")[fault]();
+      durationsMs.push(await project.timed(async () => expect((await write(project)).status).toBe(200)));
+    });
+    expect([fault, change.cause]).toEqual([fault, "leader_unreachable"]);
+  }
+  expect(durationsMs[1]).toBeLessThan(1.25 * durationsMs[0]!);
+});
+
 test("the election after a leader's restart has the cause restart", async () => {
   const { change, campaign } = await after((project) => {
     project.object("n4").crash();

@@ -61,15 +61,15 @@ export function groupStateOf({ nodes, statuses, newest, commitIndex }: GroupRepo
   };
 }
 
-/** The winner of a term knows why it campaigned, and its predecessor knows why it handed over. */
+/** The winner of a term knows why it campaigned. If it or its predecessor runs 0.7.0, only the predecessor knows why it handed over. */
 function leaderChangeOf(statuses: readonly NodeStatus[], term: number | undefined): Pick<GroupState, "leader_change"> {
   const winner = statuses.find(({ elected }) => elected?.term === term);
   if (winner?.elected === undefined) return {};
   const { id: leader, elected } = winner;
   const change = { leader, cause: elected.cause, age_ms: elected.ageMs };
   const transfer = statuses.map((one) => one.transfer).find((one) => one?.to === leader && one.term + 1 === term);
-  const isTransfer = elected.cause === "transfer" && transfer !== undefined;
-  return { leader_change: isTransfer ? { ...change, transfer_cause: transfer.cause } : change };
+  const cause = elected.cause === "transfer" ? (elected.transferCause ?? transfer?.cause) : undefined;
+  return { leader_change: cause === undefined ? change : { ...change, transfer_cause: cause } };
 }
 
 /** @param atLeader why the leader sends this node no snapshot */

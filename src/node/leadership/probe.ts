@@ -60,6 +60,14 @@ export class LeaderProbe {
     if (quiescent && leader !== null) void this.check(leader, false);
   }
 
+  /**
+   * Called for a peer that has called with an unknown storage. A leader that has lost its storage still responds to callers, so
+   * they do not report it. But it calls all its peers when it starts. A quiescent group elects when a request needs that.
+   */
+  checkStranger(peer: NodeId): void {
+    if (!this.host.driver.raft.quiescent) void this.check(peer);
+  }
+
   /** The caller's word is no evidence, because its own connection may be at fault. */
   async check(suspect: NodeId, isDoubted = true): Promise<void> {
     const { driver } = this.host;
@@ -101,7 +109,8 @@ export class LeaderProbe {
   private async responds(leader: NodeId, most: number): Promise<boolean> {
     for (let attempt = 0; attempt < most; attempt += 1) {
       const answer = await this.host.peers.probe(leader);
-      if (answer.result !== "unreachable" && answer.result !== "timeout") return true;
+      // An object that has lost its storage still responds, but with a refusal. It can't lead a node whose frames it refuses.
+      if (answer.result === "ok") return true;
       // The load would follow each successor. Such a leader hands over by `OutageReports`, or its heartbeats end.
       if (answer.isOverloaded === true) return true;
     }

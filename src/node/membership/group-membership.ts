@@ -261,7 +261,7 @@ export class FrameValidator {
       this.ahead.set(frame.from, frame.storageId);
     } else {
       const message = `${frame.from} is known by another storage: remove it from the group and add it again`;
-      throw refused({ code: "stranger", message });
+      throw new FrameRefusedError({ code: "stranger", message }, frame.from);
     }
   }
 

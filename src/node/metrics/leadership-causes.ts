@@ -4,24 +4,44 @@ import type { NodeStatus } from "../../protocol/calls.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { RoleChange, TransferCause } from "../base/role-change.ts";
 
+type Election = Omit<NonNullable<NodeStatus["elected"]>, "ageMs">;
+
 export class LeadershipCauses {
-  private elected: { readonly term: number; readonly cause: string; readonly atMs: number } | undefined;
+  private elected: { readonly election: Election; readonly atMs: number } | undefined;
   private transfer: NodeStatus["transfer"];
+  /** The last transfer to this node, by the leader of `term`. */
+  private received: { readonly term: number; readonly cause: string } | undefined;
+
+  /** The cause of the last transfer that this node has started. */
+  get transferCause(): string | undefined {
+    return this.transfer?.cause;
+  }
 
   roleChanged({ role, term, cause }: RoleChange, nowMs: number): void {
-    if (role === "leader" && cause !== undefined) this.elected = { term, cause, atMs: nowMs };
+    if (role !== "leader" || cause === undefined) return;
+    const { received } = this;
+    const isHandedOver = cause === "transfer" && received?.term === term - 1;
+    const election = { term, cause, ...(isHandedOver && { transferCause: received.cause }) };
+    this.elected = { election, atMs: nowMs };
   }
 
   transferStarted(to: NodeId, cause: TransferCause, term: number): void {
     this.transfer = { term, to, cause };
   }
 
+  /**
+   * After an outage or a removal, callers can't ask the former leader for its cause. So its successor reports it.
+   *
+   * @param cause null from a leader of 0.7.0 or earlier
+   */
+  transferReceived(term: number, cause: string | null): void {
+    if (cause !== null) this.received = { term, cause };
+  }
+
   status(nowMs: number): Pick<NodeStatus, "elected" | "transfer"> {
     const { elected, transfer } = this;
     return {
-      ...(elected && {
-        elected: { term: elected.term, cause: elected.cause, ageMs: Math.round(nowMs - elected.atMs) },
-      }),
+      ...(elected && { elected: { ...elected.election, ageMs: Math.round(nowMs - elected.atMs) } }),
       ...(transfer && { transfer }),
     };
   }

@@ -216,10 +216,13 @@ export type FrameRefusal = { readonly message: string } & (
 export class FrameRefusedError extends Error {
   override readonly name = "FrameRefusedError";
   readonly refusal: FrameRefusal;
+  /** The sender, if it is refused because its storage is not the known one. */
+  readonly stranger: NodeId | null;
 
-  constructor(refusal: FrameRefusal) {
+  constructor(refusal: FrameRefusal, stranger: NodeId | null = null) {
     super(refusal.message);
     this.refusal = refusal;
+    this.stranger = stranger;
   }
 }
 

@@ -42,6 +42,8 @@ export interface PeerNotes {
   /** See `internalHeader.missed`. */
   missed(peer: NodeId): void;
   takeReport(peer: NodeId): boolean;
+  /** See `internalHeader.transferCause`. */
+  transferCause(): string | undefined;
   readonly choice: Pick<LeaderChoice, "header" | "heard">;
   noteFor(peer: NodeId): string;
   /** @param note null if the response had none */
@@ -105,8 +107,11 @@ export class PeerCalls {
 
   /** Sends messages to a peer, and returns its replies. Never throws. */
   async call(to: NodeId, messages: readonly Message[]): Promise<CallAnswer> {
-    const body = (): BodyInit => encodeFrame(this.frame(to, messages));
-    return await this.exchange(to, internalPath.raft, body, (answer) => {
+    const cause = messages.some(({ type }) => type === "timeoutNow") ? this.notes?.transferCause() : undefined;
+    const headers = cause === undefined ? undefined : { [internalHeader.transferCause]: cause };
+    const send = (): Promise<ObjectResponse> =>
+      this.post(to, internalPath.raft, encodeFrame(this.frame(to, messages)), { headers });
+    return await this.exchange(to, send, (answer) => {
       const frame = this.accept(decode(answer, decodeFrame), to);
       return { result: "ok", messages: frame.messages };
     });
@@ -124,8 +129,9 @@ export class PeerCalls {
 
   /** Sends a page of a snapshot to a peer, and returns its answer. Never throws. */
   async sendPart(to: NodeId, part: SnapshotPage): Promise<PartOutcome> {
-    const body = (): BodyInit => encodeSnapshotPage(this.frame(to, [part.message]), part);
-    return await this.exchange(to, internalPath.snapshot, body, (bytes) => {
+    const send = (): Promise<ObjectResponse> =>
+      this.post(to, internalPath.snapshot, encodeSnapshotPage(this.frame(to, [part.message]), part));
+    return await this.exchange(to, send, (bytes) => {
       const { frame, answer } = decode(bytes, decodePageAnswer);
       this.accept(frame, to);
       return { result: "ok", answer };
@@ -134,7 +140,7 @@ export class PeerCalls {
 
   /** Asks an object to wait to become a member of this group. Throws if no node responds. */
   async join(to: NodeId, hint: string | undefined, request: JoinRequest): Promise<JoinAnswer | Refusal> {
-    const { status, by, body } = await this.post(to, internalPath.join, JSON.stringify(request), hint);
+    const { status, by, body } = await this.post(to, internalPath.join, JSON.stringify(request), { hint });
     if (by !== to) throw new Error(`HTTP ${status}`);
     // Only nodes set that header, and they answer this call in one of these two ways.
     return JSON.parse(new TextDecoder().decode(body)) as JoinAnswer | Refusal;
@@ -178,13 +184,14 @@ export class PeerCalls {
     return { groupId, from, to, storageId, incarnation, toStorageId, messages };
   }
 
-  private async post(to: NodeId, path: string, body: BodyInit, hint?: string): Promise<ObjectResponse> {
+  private async post(to: NodeId, path: string, body: BodyInit, extras: PostExtras = {}): Promise<ObjectResponse> {
     const { group } = this.stored.identity;
-    const callee = { group, node: to, hint: hint ?? this.membership.hintOf(to), budget: this.budget };
+    const callee = { group, node: to, hint: extras.hint ?? this.membership.hintOf(to), budget: this.budget };
     const store = this.storeHeader();
     const parts = requestParts(body, this.shortBodyReaders.includes(to));
     const choice = this.notes?.choice.header ?? null;
     const own = {
+      ...extras.headers,
       ...(choice !== null && { [internalHeader.choice]: choice }),
       ...(store !== null && { [internalHeader.store]: store }),
       // A quiescent leader makes no call whose response could carry it.
@@ -221,16 +228,15 @@ export class PeerCalls {
     this.sizes.failed(peer, Date.now());
   }
 
-  /** @param request can throw, because the first frame of an instance needs a write */
+  /** @param send can throw, because the first frame of an instance needs a write */
   private async exchange<Answer extends CallAnswer | PartOutcome>(
     to: NodeId,
-    path: string,
-    request: () => BodyInit,
+    send: () => Promise<ObjectResponse>,
     read: (answer: Uint8Array) => Answer,
   ): Promise<Answer | CallFailure> {
     let answered: { readonly answer: Answer; readonly headers: Headers };
     try {
-      const { status, by, headers, body } = await this.post(to, path, request());
+      const { status, by, headers, body } = await send();
       if (this.ended) return stopped;
       // A local cluster responds for an object that it can't find, and so may any proxy.
       if (by !== to) return { result: "unreachable", detail: `HTTP ${status}` };
@@ -266,6 +272,12 @@ export class PeerCalls {
     }
     return frame;
   }
+}
+
+interface PostExtras {
+  /** The region of a node that is not a member yet. */
+  readonly hint?: string | undefined;
+  readonly headers?: Readonly<Record<string, string>> | undefined;
 }
 
 interface ObjectResponse {
