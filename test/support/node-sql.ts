@@ -38,6 +38,16 @@ interface Prepared {
   names?: readonly string[];
 }
 
+/** Is told of all that happens to a database, so that it can repeat it on a copy. */
+export interface SqlObserver {
+  /** A statement or a transaction is about to begin. */
+  before(sql: NodeSql): void;
+  ran(sql: NodeSql, text: string, values: readonly (SqlValue | Uint8Array)[], returned: number): void;
+  marked(sql: NodeSql, mark: "begin" | "commit" | "undo"): void;
+  /** The database has been closed, or has got other pages. */
+  replaced(sql: NodeSql): void;
+}
+
 /** A database in memory with the limits of `ctx.storage.sql`, which returns values like it: blobs as `ArrayBuffer`. */
 export class NodeSql implements Sql {
   private readonly connection = new DatabaseSync(":memory:", { limits: platformLimits });
@@ -48,6 +58,7 @@ export class NodeSql implements Sql {
   private readonly starred = new Set<string>();
   /** Cursors with unread rows. workerd keeps their statements active until its garbage collection (2026-12). */
   readonly openCursors = new Set<object>();
+  observer: SqlObserver | null = null;
 
   exec<Row extends SqlRow>(text: string, ...bindings: (SqlValue | Uint8Array)[]): SqlCursor<Row> {
     const active = this.openCursors.size > 0 && /^\s*DROP\b/i.test(text) ? this.beginRead() : null;
@@ -94,13 +105,19 @@ export class NodeSql implements Sql {
     const [begin, commit, undo] = this.database.isTransaction
       ? ["SAVEPOINT nested", "RELEASE nested", "ROLLBACK TO nested; RELEASE nested"]
       : ["BEGIN", "COMMIT", "ROLLBACK"];
+    this.observer?.before(this);
     this.database.exec(begin);
+    this.observer?.marked(this, "begin");
     return {
-      commit: () => this.database.exec(commit),
+      commit: () => {
+        this.database.exec(commit);
+        this.observer?.marked(this, "commit");
+      },
       // SQLite itself undoes the whole transaction when the disk is full.
       undo: () => {
         this.forgetStarred();
         if (this.database.isTransaction) this.database.exec(undo);
+        this.observer?.marked(this, "undo");
       },
     };
   }
@@ -116,6 +133,7 @@ export class NodeSql implements Sql {
   }
 
   close(): void {
+    this.observer?.replaced(this);
     if (this.image === null) this.connection.close();
     this.image = null;
   }
@@ -132,6 +150,7 @@ export class NodeSql implements Sql {
   /** Replaces the pages by such a copy. */
   deserialize(pages: Uint8Array): void {
     const maxPages = this.readNumber("PRAGMA max_page_count");
+    this.observer?.replaced(this);
     this.statements.clear();
     this.connection.close();
     this.connection.open();
@@ -156,18 +175,15 @@ export class NodeSql implements Sql {
   }
 
   private run<Row extends SqlRow>(text: string, bindings: readonly (SqlValue | Uint8Array)[]): SqlCursor<Row> {
+    this.observer?.before(this);
     const prepared = this.prepare(text);
     const values = bindings.map((value) => (value instanceof ArrayBuffer ? new Uint8Array(value) : value));
     const isRead = text.startsWith("SELECT");
     if (!isRead && !/^(?:INSERT|UPDATE|DELETE)/.test(text)) this.forgetStarred();
     const before = isRead ? 0 : this.totalChanges();
     const rows = allRows(prepared.statement, values, isRead).map((row) => rowOf(prepared, row) as Row);
-    return new Cursor(
-      rows,
-      isRead ? 0 : this.totalChanges() - before,
-      this.openCursors,
-      text.includes("json_group_array"),
-    );
+    this.observer?.ran(this, text, bindings, rows.length);
+    return new Cursor(rows, isRead ? 0 : this.totalChanges() - before, this.openCursors);
   }
 
   /** Stands in for the open cursors, whose rows are already read: SQLite drops no table or index beside an active statement. */
@@ -208,31 +224,18 @@ export class NodeSql implements Sql {
   }
 }
 
+/** Its `rowsWritten` omits indexes, and it has no `rowsRead`. `RowMeter` counts both as the platform does. */
 class Cursor<Row extends SqlRow> implements SqlCursor<Row> {
   readonly rowsWritten: number;
   private readonly rows: Row[];
   private readonly open: Set<object>;
-  private readonly isAggregate: boolean;
   private position = 0;
 
-  constructor(rows: Row[], rowsWritten: number, open: Set<object>, isAggregate: boolean) {
-    this.isAggregate = isAggregate;
+  constructor(rows: Row[], rowsWritten: number, open: Set<object>) {
     this.rows = rows;
     this.rowsWritten = rowsWritten;
     this.open = open;
     if (rows.length > 0) open.add(this);
-  }
-
-  /**
-   * A lower bound, because Node.js does not count the rows that a statement visits: those that it has written or returned, also
-   * as the items of a JSON array.
-   */
-  get rowsRead(): number {
-    const [only = {}] = this.rows.length === 1 ? this.rows : [];
-    const list = this.isAggregate
-      ? Object.values(only).find((value) => typeof value === "string" && value.startsWith("["))
-      : null;
-    return this.rowsWritten + (typeof list === "string" ? (JSON.parse(list) as unknown[]).length : this.rows.length);
   }
 
   get columnNames(): string[] {

@@ -11,6 +11,7 @@ import { ReadIndexQueue } from "../../src/raft/read-index-queue.ts";
 import type { Sql } from "../../src/state-machine.ts";
 import { Backoff } from "../../src/support/time.ts";
 import { patchMethod, type Undo } from "../sim/patch.ts";
+import { RowCount, RowMeter } from "../support/row-meter.ts";
 import type { Passage } from "./network.ts";
 import { SmallGroup } from "./small-group.ts";
 import { begin } from "./steps/step-kind.ts";
@@ -91,17 +92,16 @@ export const countedMechanisms: readonly CountedMechanism[] = [
       await putKeys(group, 10_000);
       await group.system.pass(1000);
       const { timeline, leader } = group.system;
-      const rowsByEvent = new Map<number, number>();
-      const { sql } = group.object(leader ?? "");
-      const undo = patchMethod(Object.getPrototypeOf(sql) as object, "exec", (self, inputs, original) => {
-        if ((self as unknown) === sql && String(inputs[0]).trim().startsWith("SELECT")) {
-          const { length } = (original(...inputs) as ReturnType<Sql["exec"]>).toArray();
-          rowsByEvent.set(timeline.events, (rowsByEvent.get(timeline.events) ?? 0) + length);
-        }
-        return original(...inputs);
-      });
-      await group.txn([{ get: { prefix: "k" } }]).finally(undo);
-      return Math.max(...rowsByEvent.values());
+      const [object, meter, byEvent] = [group.object(leader ?? ""), new RowMeter(), new Map<number, RowCount>()];
+      meter.watch(object.sql);
+      object.onStatement = () => {
+        const count = byEvent.get(timeline.events) ?? new RowCount();
+        byEvent.set(timeline.events, count);
+        meter.charge(count);
+      };
+      await group.txn([{ get: { prefix: "k" } }]);
+      meter.settle();
+      return Math.max(...Array.from(byEvent.values(), ({ read }) => read));
     },
   },
   {

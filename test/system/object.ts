@@ -104,7 +104,7 @@ export class StoredObject implements Callee {
   env: Env;
   /** Is called before each new instance. */
   onStart = (): void => {};
-  onStatement = (_text: string, _cursor: SqlCursor<SqlRow> & { readonly rowsRead?: number }): void => {};
+  onStatement = (_text: string, _cursor: SqlCursor<SqlRow>): void => {};
   onAlarmSet = (): void => {};
   /** In the time of the run. */
   alarmAtMs: number | null = null;
@@ -234,8 +234,9 @@ export class StoredObject implements Callee {
   }
 
   private forget(): void {
+    const { observer } = this.sql;
     this.sql.close();
-    this.sql = new JournaledSql();
+    this.sql = Object.assign(new JournaledSql(), { observer });
     this.alarmAtMs = null;
   }
 

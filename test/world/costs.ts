@@ -80,7 +80,6 @@ function cost(
           if (ttlMs !== undefined) await world.sleep(ttlMs + restMs);
         };
         await round(0, ageing);
-        for (const meter of world.meters()) meter.rowsByTable.clear();
         const [before, count] = [world.bill(), Math.ceil(use.count * conditions.scale)];
         await round(ageing, count);
         const after = world.bill();
@@ -154,7 +153,7 @@ const coldRead: Figure = {
       await world.sleep(1000);
       return {
         values: [world.bill().rowsRead - before],
-        detail: "after 8,000 writes to 500 other keys; a lower bound",
+        detail: "after 8,000 writes to 500 other keys",
       };
     }),
 };

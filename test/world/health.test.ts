@@ -239,14 +239,14 @@ test("requests are counted by group, status and token, in few rows and a limited
       await user.ask("POST", "tokens", { body: '{"name":"shop app","role":"reader","groups":["default"]}' }),
     );
     const headers = { authorization: `Bearer ${token}` };
-    const rows = (): number =>
-      world.meters().reduce((sum, one) => sum + (one.rowsByTable.get("monitor_counts") ?? 0), 0);
-    const before = rows();
+    world.bill();
     for (let count = 0; count < 10; count += 1) {
       await user.get("", headers);
       await world.sleep(2000);
     }
-    expect(rows() - before).toBeLessThanOrEqual(1);
+    world.bill();
+    const rows = world.meters().reduce((sum, one) => sum + (one.rowsByTable.get("monitor_counts") ?? 0), 0);
+    expect(rows).toBeLessThanOrEqual(1);
     await user.put("k", headers);
     await user.ask("GET", "groups/foreign/kv/k", { headers });
     await user.get("", { authorization: `Bearer ${token.slice(0, -4)}AAAA` });

@@ -1,6 +1,7 @@
 /** Counts what the platform bills for an object. */
 
 import { prices } from "../../src/support/prices.ts";
+import { RowCount, type RowMeter } from "../support/row-meter.ts";
 import type { StoredObject } from "../system/object.ts";
 
 export interface Bill {
@@ -21,25 +22,45 @@ export function dollarsOf({ requests, rows, rowsRead, activeMs }: Bill): number 
   );
 }
 
-/** The platform also counts the row of an index, and these tables have one. */
-const indexedTables = /INTO\s+"?(?:replicated_calls|kv_leases|kv_remembered)\b/;
-
 export class Meter implements Bill {
-  rows = 0;
-  rowsRead = 0;
   activeMs = 0;
-  readonly rowsByTable = new Map<string, number>();
   readonly object: StoredObject;
+  private readonly count = new RowCount();
 
   constructor(object: StoredObject) {
     this.object = object;
-    object.onAlarmSet = () => this.count("alarm", 1);
-    object.onStatement = (text, { rowsRead = 0, rowsWritten }) => {
-      this.rowsRead += rowsRead;
-      if (rowsWritten === 0) return;
-      const table = /(?:INTO|UPDATE|DELETE FROM)\s+"?(\w+)/.exec(text)?.[1] ?? "other";
-      this.count(table, rowsWritten * (indexedTables.test(text) ? 2 : 1));
-    };
+  }
+
+  /** Counts rows from now on. They are complete whenever `rowMeter` has settled. */
+  countRows(rowMeter: RowMeter): void {
+    const { object, count } = this;
+    rowMeter.watch(object.sql);
+    object.onAlarmSet = () => count.add("alarm", { read: 0, written: 1 });
+    object.onStatement = () => rowMeter.charge(count);
+  }
+
+  stopCountingRows(): void {
+    const { object } = this;
+    object.sql.observer = null;
+    object.onAlarmSet = object.onStatement = () => {};
+  }
+
+  get rows(): number {
+    return this.count.written;
+  }
+
+  get rowsRead(): number {
+    return this.count.read;
+  }
+
+  /** The written rows of each table, with those of its indexes. */
+  get rowsByTable(): ReadonlyMap<string, number> {
+    const byTable = new Map<string, number>();
+    for (const [text, { written }] of this.count.byStatement) {
+      const table = /(?:^(?=alarm)|(?:INTO|UPDATE|DELETE FROM)\s+"?)(\w+)/.exec(text)?.[1] ?? "other";
+      if (written > 0) byTable.set(table, (byTable.get(table) ?? 0) + written);
+    }
+    return byTable;
   }
 
   get requests(): number {
@@ -50,10 +71,5 @@ export class Meter implements Bill {
   pass(fromMs: number, toMs: number): void {
     const { object } = this;
     this.activeMs += object.isBusy ? toMs - fromMs : Math.min(toMs - fromMs, object.gate.waitMs(fromMs));
-  }
-
-  private count(table: string, rows: number): void {
-    this.rows += rows;
-    this.rowsByTable.set(table, (this.rowsByTable.get(table) ?? 0) + rows);
   }
 }

@@ -29,7 +29,7 @@ class Production {
   /** Plays 24 hours, and returns what an operator would measure. */
   async day(incident?: () => Promise<void>) {
     const { project } = this;
-    const [startMs, dollarsBefore] = [project.nowMs, dollarsOf(project.bill())];
+    const startMs = project.nowMs;
     const at = <Value>(hours: number, act: () => Promise<Value>): Promise<Value> =>
       project.sleep(hours * hour).then(act);
     const [measured] = await Promise.all([
@@ -41,7 +41,13 @@ class Production {
       ...Array.from({ length: 24 }, (_, hours) => at(hours, async () => assert.isNull(await project.trigger()))),
     ]);
     await project.sleep(startMs + day - project.nowMs);
-    return { ...measured, dollars: dollarsOf(project.bill()) - dollarsBefore };
+    return measured;
+  }
+
+  async billedDay() {
+    const { result, ...bill } = await this.project.metered(1, () => this.day());
+    this.project.stopCountingRows();
+    return { ...result, dollars: dollarsOf(bill) };
   }
 
   /** A write and its read, each from a new isolate. */
@@ -106,7 +112,7 @@ test("after weeks of faults, the clock, the regions, the latency and the daily b
     project.onLog = ({ group, reason }) => (returns += Number(group === "default" && reason === "returning"));
     await production.visit();
     await project.trigger();
-    const first = await production.day();
+    const first = await production.billedDay();
     for (let count = 0; count < rounds * faults.length; count += 1) {
       const [region, { kind, forMs }] = [regions[count % regions.length]!, faults[count % faults.length]!];
       await production.day(async () => {
@@ -116,7 +122,7 @@ test("after weeks of faults, the clock, the regions, the latency and the daily b
       });
       await production.day();
     }
-    const last = await production.day();
+    const last = await production.billedDay();
     expect(returns).toBe(2 * rounds);
     expect(last.layout).toEqual(first.layout);
     expect(last.writeMs / first.writeMs).toBeCloseTo(1, 1);

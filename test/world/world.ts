@@ -9,6 +9,7 @@ import { profiles } from "../../src/settings/timing.ts";
 import { locationOf } from "../../src/support/distances.ts";
 import { fakeBucket } from "../backup/fake-bucket.ts";
 import { Random } from "../sim/random.ts";
+import { RowMeter } from "../support/row-meter.ts";
 import { Client, type Sent } from "../system/client.ts";
 import { Deployment } from "../system/deployment.ts";
 import { Invocation } from "../system/invocation.ts";
@@ -83,6 +84,8 @@ export class World extends Deployment<MapNetwork, TracedTimeline> {
   /** Only these can be billed for duration. A scene with many objects removes those that have left memory. */
   protected readonly started = new Set<Meter>();
   private readonly allMeters: Meter[] = [];
+  /** Null until the first bill, because few scenes need their rows counted. */
+  private rowMeter: RowMeter | null = null;
   private billedToMs = 0;
   private namedIsolates = 0;
 
@@ -282,12 +285,23 @@ export class World extends Deployment<MapNetwork, TracedTimeline> {
     return this.allMeters;
   }
 
-  /** Of all objects so far. */
+  /** Of all objects so far. Rows count from the first bill on, so subtract one bill from another. */
   bill(): Bill {
+    if (this.rowMeter === null) {
+      this.rowMeter = new RowMeter();
+      for (const meter of this.allMeters) meter.countRows(this.rowMeter);
+    }
+    this.rowMeter.settle();
     this.billDuration();
     const sumOf = (item: keyof Bill): number => this.allMeters.reduce((sum, meter) => sum + meter[item], 0);
     const requests = sumOf("requests") + this.messages / messagesPerRequest;
     return { requests, rows: sumOf("rows"), rowsRead: sumOf("rowsRead"), activeMs: sumOf("activeMs") };
+  }
+
+  /** Saves the time that counting takes, until the next bill. */
+  stopCountingRows(): void {
+    for (const meter of this.allMeters) meter.stopCountingRows();
+    this.rowMeter = null;
   }
 
   /** @param count the number of operations that `work` makes */
@@ -304,6 +318,7 @@ export class World extends Deployment<MapNetwork, TracedTimeline> {
     const object = super.create(name);
     const meter = new Meter(object);
     this.allMeters.push(meter);
+    if (this.rowMeter !== null) meter.countRows(this.rowMeter);
     object.onStart = () => this.start(meter);
     return object;
   }

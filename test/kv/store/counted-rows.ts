@@ -1,4 +1,8 @@
-/** A store that counts the rows which its statements return. */
+/**
+ * A store that counts the rows which its statements return, because each of those takes memory and time in JavaScript.
+ *
+ * The platform bills more: all rows that a statement passes. `countRows` in `test/support/row-meter.ts` counts those.
+ */
 
 import type { SqlCursor, SqlRow } from "../../../src/state-machine.ts";
 import { NodeSql } from "../../support/node-sql.ts";

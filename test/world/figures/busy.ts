@@ -111,7 +111,6 @@ function price(
         const [put, count] = [await prepare(stage), Math.ceil(2 * keys * conditions.scale)];
         // The compaction of a put deletes the row that it has replaced. So only after these does the group delete as much as it adds.
         await send(stage, put, perSecond, keys);
-        for (const meter of stage.meters()) meter.rowsByTable.clear();
         const { dollarsPerMillion, requests, rows } = await stage.metered(count, () =>
           send(stage, put, perSecond, count),
         );
