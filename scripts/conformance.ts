@@ -29,6 +29,10 @@ const intended = new Map([
   ["confchange_v2_add_single_auto.txt:17", countsAtOnce],
   ["confchange_v2_add_single_explicit.txt:17", countsAtOnce],
   [
+    "forget_leader_prevote_checkquorum.txt:214",
+    "a follower without a leader campaigns after it has denied a pre-vote for a shorter log; in etcd/raft it waits for its timer",
+  ],
+  [
     "snapshot_succeed_via_app_resp_behind.txt:120",
     "a snapshot counts as applied when the core accepts it, in etcd/raft when the host has applied it; both before any response",
   ],

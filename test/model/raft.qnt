@@ -73,6 +73,10 @@ module raft {
     // Fields of a candidate: the nodes that granted their votes, and those that refused.
     granted: Set[Node],
     refused: Set[Node],
+    // The voters that have replied to the pre-vote before this election.
+    responsive: Set[Node],
+    // A peer has granted its vote, or its own campaign can't get this node's.
+    isAwaited: bool,
     // This is the first pre-vote of a node that may have led until its restart.
     isComeback: bool,
     // A rival in this term goes first.
@@ -183,7 +187,7 @@ module raft {
     role: Follower, leader: noNode, sticky: false, resting: false, restingSince: 0, newestRound: 0, asked: Set(),
     granted: Set(), refused: Set(), matched: zeros, acked: zeros, active: Set(), round: 0, waiting: Set(), rounds: [],
     heartbeatDue: false, pendingChange: 0, departing: false, calm: 0, askedRest: 0, restingPeers: Set(), checks: 0,
-    isNew: false, isComeback: false, isOutranked: false,
+    isNew: false, isComeback: false, isOutranked: false, responsive: Set(), isAwaited: false,
   }
 
   pure def enterTerm(node: NodeState, term: int): NodeState =
@@ -198,21 +202,23 @@ module raft {
 
   // ── Elections ──────────────────────────────────────────────────────────────────────────────────────────────────────
 
-  pure def voteRequests(node: NodeState): Set[Message] = {
+  pure def voteRequestsTo(node: NodeState, voters: Set[Node]): Set[Message] = {
     val preVote = node.role == PreCandidate
-    membersOf(node).voters.exclude(Set(node.id)).map(peer => RequestVote({
+    voters.exclude(Set(node.id)).map(peer => RequestVote({
       from: node.id, to: peer, term: if (preVote) node.term + 1 else node.term, preVote: preVote,
       lastIndex: node.log.length(), lastTerm: lastTerm(node.log),
       commit: node.commit, commitTerm: termAt(node.log, node.commit),
     }))
   }
 
+  pure def voteRequests(node: NodeState): Set[Message] = voteRequestsTo(node, membersOf(node).voters)
+
   pure def runFor(node: NodeState, role: Role): NodeState = { ...fresh(node), role: role, granted: Set(node.id) }
 
   // Starts an election in the next term. The node votes for itself.
   pure def elect(node: NodeState): Turn = {
     val later = enterTerm(node, node.term + 1)
-    val candidate = runFor({ ...later, vote: node.id }, Candidate)
+    val candidate = { ...runFor({ ...later, vote: node.id }, Candidate), responsive: node.granted.union(node.refused) }
     { node: candidate, out: voteRequests(candidate) }
   }
 
@@ -221,6 +227,10 @@ module raft {
     val voters = membersOf(node).voters
     2 * (voters.size() - node.refused.intersect(voters).size()) <= voters.size()
   }
+
+  // A voter has refused, and only voters that may be down have not replied.
+  pure def isStalled(node: NodeState): bool =
+    node.refused.size() > 0 and node.responsive.subseteq(node.granted.union(node.refused))
 
   pure def mayHaveLed(node: NodeState): bool =
     node.isNew and not(node.resting) and node.leader == noNode and node.vote == node.id
@@ -233,11 +243,14 @@ module raft {
   pure def mayCampaign(node: NodeState): bool =
     isVoter(node) and entriesOf(node.log, node.applied + 1, node.commit).select(entry => isChange(entry)).length() == 0
 
-  // The best candidate tries again, because the votes may be split. So does a former leader to which a peer may have given way.
+  // The best candidate tries again, because the votes may be split. A former leader that a peer waits for asks those again that have refused.
   pure def lose(node: NodeState): Turn = {
     val follower = becomeFollower(node, node.term, noNode)
-    if (node.isComeback) { if (node.granted.size() > 1 and mayCampaign(node)) askPreVotes(node) else silent(node) }
-    else if (node.role == PreCandidate or node.isOutranked) silent(follower)
+    val again = node.refused.intersect(membersOf(node).voters)
+    if (node.isComeback and node.isAwaited)
+      { node: { ...node, refused: node.refused.exclude(again) }, out: voteRequestsTo(node, again) }
+    else if (node.isComeback) silent(node)
+    else if (node.role == PreCandidate or node.isOutranked) silent(if (hasLost(node)) follower else node)
     else if (mayCampaign(node)) askPreVotes({ ...follower, yields: 0 })
     else silent({ ...follower, yields: 0 })
   }
@@ -250,7 +263,7 @@ module raft {
       if (hasWon(elected.node)) { ...elected, node: lead(elected.node) } else elected
     }
     else if (node.role == Candidate and hasWon(node)) { ...turn, node: lead(node) }
-    else if ((node.role == PreCandidate or node.role == Candidate) and hasLost(node))
+    else if ((node.role == PreCandidate or node.role == Candidate) and (hasLost(node) or isStalled(node)))
       lose(node).alsoSaying(turn.out)
     else turn
   }
@@ -459,8 +472,11 @@ module raft {
       val seen = if (upToDate or deposed) now else missedBy(now, m.from)
       val awaitsLeader = now.role == Follower and now.leader == noNode and not(now.resting)
       val isAhead = m.lastIndex != now.log.length() or m.lastTerm != lastTerm(now.log)
-      if (m.preVote and m.term > now.term and not(upToDate) and awaitsLeader and mayCampaign(now))
+      val isNeeded = m.preVote and m.term > now.term and not(upToDate) and now.supported != m.term
+      if (isNeeded and awaitsLeader and mayCampaign(now))
         campaign(seen).alsoSaying(reply(seen, false, seen.term).out)
+      else if (isNeeded and now.isComeback)
+        settleElection(reply({ ...seen, isAwaited: true }, false, seen.term))
       else if (now.role == Candidate and not(m.preVote) and upToDate and (isAhead or positions.get(m.from) < positions.get(now.id)))
         reply({ ...seen, isOutranked: true }, false, seen.term)
       else if (not(free) or not(upToDate)) reply(seen, false, seen.term)
@@ -500,8 +516,9 @@ module raft {
         not(now.granted.contains(m.from)),
         not(now.refused.contains(m.from)),
       }
-      if (not(counts)) silent(now)
-      else if (m.granted) settleElection(silent({ ...now, granted: now.granted.union(Set(m.from)) }))
+      val isLate = m.preVote and now.role == Candidate
+      if (not(counts)) silent(if (isLate) { ...now, responsive: now.responsive.union(Set(m.from)) } else now)
+      else if (m.granted) settleElection(silent({ ...now, granted: now.granted.union(Set(m.from)), isAwaited: true }))
       else settleElection(silent({ ...now, refused: now.refused.union(Set(m.from)) }))
     }
   }
@@ -701,7 +718,7 @@ module raft {
     yields: 0, supported: 0, sticky: false, resting: false, restingSince: 0, newestRound: 0, asked: Set(), granted: Set(), refused: Set(),
     matched: zeros, acked: zeros, active: Set(), round: 0, waiting: Set(), rounds: [], heartbeatDue: false,
     pendingChange: 0, departing: false, calm: 0, askedRest: 0, restingPeers: Set(), checks: 0, isNew: true,
-    isComeback: false, isOutranked: false,
+    isComeback: false, isOutranked: false, responsive: Set(), isAwaited: false,
   }
 
   action init = all {

@@ -1,5 +1,6 @@
 /** Replays a trace of the model with the real core, and compares both after each step. */
 
+import { Candidate } from "../../src/raft/candidate.ts";
 import { members, simpleConfiguration } from "../../src/raft/configuration.ts";
 import type { Entry } from "../../src/raft/entry.ts";
 import type { AppendEntries, Message } from "../../src/raft/message.ts";
@@ -73,8 +74,9 @@ class Replay {
         // model covers both, because it may lose any message and campaign at any time.
         node.raft.voteHandler["campaigns"].clear();
         node.raft.elections["preVotedAtMs"] = Number.NEGATIVE_INFINITY;
-        // The model does not limit the retries after split votes.
+        // The model counts neither the retries after split votes, nor how often a voter was asked again.
         node.raft.elections["retries"] = 0;
+        if (node.raft.current instanceof Candidate) node.raft.current["repetitions"].clear();
         node.receive(this.find(event.value));
         return;
       }
