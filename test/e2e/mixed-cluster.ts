@@ -20,7 +20,12 @@ import { patience } from "./patience.ts";
 export type Release = "released" | "present";
 
 /** What a new project of a release has. Earlier releases have no such setting, which means "0.3". */
-const formatOf: Readonly<Record<string, Format>> = { d354855a: "0.4", "9f29c3bf": "0.5", e4259999: "0.5" };
+const formatOf: Readonly<Record<string, Format>> = {
+  d354855a: "0.4",
+  "9f29c3bf": "0.5",
+  e4259999: "0.5",
+  bcd86d5d: "0.5",
+};
 
 export class MixedNode {
   /** Where the Worker in front of this node takes requests, or took them last. */

@@ -14,7 +14,7 @@ import type { Replicated } from "../../src/replicated/replicated.ts";
 import { projectPath } from "../support/source-tree.ts";
 
 /** The commits that `make.sh` has stored here, the oldest first. */
-export const releases = ["1d6e049", "75fb1e0", "05641c9", "d354855a", "9f29c3bf", "e4259999"] as const;
+export const releases = ["1d6e049", "75fb1e0", "05641c9", "d354855a", "9f29c3bf", "e4259999", "bcd86d5d"] as const;
 
 export type Commit = (typeof releases)[number];
 
@@ -39,7 +39,7 @@ export async function loadReplicated(commit: Exclude<Commit, "1d6e049"> = "75fb1
   return (await load(`${commit}-replicated`)) as Awaited<ReturnType<typeof loadReplicated>>;
 }
 
-export async function loadClient(commit: "9f29c3bf" | "e4259999"): Promise<typeof Client> {
+export async function loadClient(commit: "9f29c3bf" | "e4259999" | "bcd86d5d"): Promise<typeof Client> {
   return (await load(`${commit}-client`)) as typeof Client;
 }
 
