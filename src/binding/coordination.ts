@@ -8,7 +8,7 @@ import { ApiError, storeRefusal } from "../cluster/base/errors.ts";
 import { Fields } from "../api/body/json-fields.ts";
 import { parseLease, parseTtlMs } from "../api/parse.ts";
 import type { StoreClient } from "../cluster/store/store.ts";
-import type { LeaseId } from "../kv/model.ts";
+import { type LeaseId, noLease } from "../kv/model.ts";
 import { maxTtlMs } from "../kv/limits.ts";
 import { textFromUtf8 } from "./entries.ts";
 import type { Bytes, Held, Holder, HoldOptions, PlaceName } from "./types.ts";
@@ -31,7 +31,7 @@ export async function grantLease(
   const fields = argumentFields(withOptions(options, { ttlMs }), ["id", "ttl"]);
   const chosen = leaseIn(fields, "id");
   const lifeMs = ttlIn(fields) ?? fields.refuse("ttl", "is required");
-  const granted = await (chosen === undefined ? store.grantNewLease(lifeMs) : store.grantLease(chosen, lifeMs));
+  const granted = await store.grantLease(chosen ?? noLease, lifeMs);
   return { id: granted.id, ttlMs: granted.ttlMs };
 }
 

@@ -29,11 +29,7 @@ export const leaseRoutes = [
 async function grantLease({ headers, store, parameters }: GroupRequest): Promise<Response> {
   const [ttlMs, id] = [leaseTtlMsOf(parameters), leaseIdOf(parameters, "id")];
   if (ttlMs === undefined) throw new ApiError("invalid_parameter", "ttl is required in the query, such as ?ttl=30s.");
-  const idempotencyKey = idempotencyKeyOf(headers);
-  const isPlain = id === undefined && idempotencyKey === null;
-  // A retry with the same Idempotency-Key must be the same request, so the store has to choose the id.
-  const granting = isPlain ? store.grantNewLease(ttlMs) : store.grantLease(id ?? noLease, ttlMs, { idempotencyKey });
-  const granted = await granting;
+  const granted = await store.grantLease(id ?? noLease, ttlMs, { idempotencyKey: idempotencyKeyOf(headers) });
   return jsonResponse(201, { id: granted.id, ttl_ms: granted.ttlMs, revision: granted.revision }, granted.position);
 }
 

@@ -3,19 +3,20 @@
 import { encodeCommand } from "../../kv/command-codec.ts";
 import { encodeQuery } from "../../kv/query-codec.ts";
 import { maxResponseBytes } from "../../kv/limits.ts";
-import type {
-  Command,
-  CommandBody,
-  CommandResult,
-  Compare,
-  DeleteOperation,
-  IncrementOperation,
-  LeaseId,
-  OperationResult,
-  PutOperation,
-  RangeOperation,
-  StoreRefusal,
-  TxnOperation,
+import {
+  type Command,
+  type CommandBody,
+  type CommandResult,
+  type Compare,
+  type DeleteOperation,
+  type IncrementOperation,
+  type LeaseId,
+  noLease,
+  type OperationResult,
+  type PutOperation,
+  type RangeOperation,
+  type StoreRefusal,
+  type TxnOperation,
 } from "../../kv/model.ts";
 import type { Query, QueryAnswer } from "../../kv/query-model.ts";
 import { conditional, keyHas, onlyReads, returnsMany } from "../../kv/operations.ts";
@@ -118,12 +119,19 @@ export class StoreClient {
     return { ...written, result: resultIfMatched(written, conditions) } as KeyWrite<Operation["kind"]>;
   }
 
-  grantLease(id: LeaseId, ttlMs: number, repetition: Repetition = {}): Promise<StoreOutcome<"lease">> {
-    return this.command("lease", { kind: "leaseGrant", id, ttlMs }, repetition);
+  /** For `noLease` it draws a random id. Before `liveRules`, the store would choose the same ids as all other groups. */
+  async grantLease(id: LeaseId, ttlMs: number, repetition: Repetition = {}): Promise<StoreOutcome<"lease">> {
+    const [asked, once] = [{ kind: "leaseGrant", id, ttlMs } as const, keyOf(repetition)];
+    if (id !== noLease) return await this.command("lease", asked, repetition);
+    if (once === null) return await this.grantNewLease(ttlMs);
+    // A retry draws another id, so the fingerprint leaves it out.
+    const idempotency = { ...once, fingerprint: await fingerprintOf(asked) };
+    const command = encodeCommand({ body: { ...asked, id: drawLeaseId() }, idempotency });
+    return outcomeOf("lease", await this.propose(command, once, false));
   }
 
   /** Grants a lease with a random id. If a repeated attempt finds the id in use, an earlier attempt has granted it. */
-  async grantNewLease(ttlMs: number): Promise<StoreOutcome<"lease">> {
+  private async grantNewLease(ttlMs: number): Promise<StoreOutcome<"lease">> {
     const id = drawLeaseId();
     try {
       return await this.grantLease(id, ttlMs, { harmless: true });
