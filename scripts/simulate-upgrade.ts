@@ -40,7 +40,11 @@ for (const commit of commits) {
   const { KeyValueNode: released } = await loadRelease(commit);
   let [requests, snapshots] = [0, 0];
   for (let seed = first; seed < first + count; seed += 1) {
-    const result = await upgrade(seed, released, { manyKeys: 2000, listener: values.trace ? note : undefined });
+    const result = await upgrade(seed, released, {
+      manyKeys: 2000,
+      listener: values.trace ? note : undefined,
+      raisesFormat: commit === releases.at(-1),
+    });
     requests += result.requests;
     snapshots += result.snapshots;
     if (result.failure === null) continue;

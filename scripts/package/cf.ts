@@ -39,7 +39,7 @@ const files = {
         observability: { enabled: true, logs: { invocationLogs: false } },
         triggers: [triggers.scheduled({ schedule: "0 * * * *" })],
         env: { LABEL: bindings.secret(), ASSETS: bindings.assets(), RAFT_BACKUPS: bindings.r2() },
-      }), { format: "0.5", jurisdiction: "eu" }),
+      }), { format: "0.8", jurisdiction: "eu" }),
     });`,
   ".dev.vars.staging": "LABEL=Secret\n",
   "failover.js": `import assert from "node:assert/strict";

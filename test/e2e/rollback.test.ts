@@ -103,8 +103,9 @@ test.each([
   ["4-upgrade", undefined, { RAFT_FORMAT: "0.4" }],
   ["5-rollback", "d354855a", { RAFT_FORMAT: "0.4" }],
   ["6-upgrade", undefined, { RAFT_FORMAT: "0.5" }],
-  ["7-rollback", "e4259999", { RAFT_FORMAT: "0.5" }],
+  ["7-rollback", "bcd86d5d", { RAFT_FORMAT: "0.5" }],
   ["8-rollback", "9f29c3bf", { RAFT_FORMAT: "0.5" }],
+  ["9-upgrade", undefined, { RAFT_FORMAT: "0.8" }],
 ])("the deploy %s has all that earlier ones wrote", async (name, commit, format) => {
   // A relative entry is bundled only once, however often it is deployed.
   const [statePath, entry] = [join(folder, "state"), relative(projectPath, writeApplication(commit, folder))];

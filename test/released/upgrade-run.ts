@@ -1,5 +1,6 @@
 /** One deploy in virtual time: nodes change between a release and today's code under load and faults. */
 
+import { formats, newestFormat } from "../../src/settings/format.ts";
 import { deployedProtocol } from "../../src/settings/timing.ts";
 import { KeyValueNode } from "../../src/kv-node.ts";
 import { Random } from "../sim/random.ts";
@@ -21,6 +22,8 @@ const stepKinds = [...keySteps, ...faultSteps.filter(({ name }) => plainFaults.h
   // In the first release, a batch in a session may take effect twice.
   ({ name }) => name !== "count-in-session",
 );
+
+const converted = "SELECT 1 FROM kv_conversion WHERE NOT EXISTS (SELECT 1 FROM kv_keys WHERE version = 0)";
 
 type NodeClass = typeof KeyValueNode;
 
@@ -58,6 +61,8 @@ export interface UpgradeOptions {
   /** The number of keys that a client deletes at once. */
   readonly manyKeys: number;
   readonly listener?: Listener | undefined;
+  /** The project has the previous format, and raises it in a further deploy. Otherwise it stays at that of 0.3.0. */
+  readonly raisesFormat?: boolean;
 }
 
 /** Every fifth seed has a timing without the protocol's flags, like the wrangler.toml of the first releases. */
@@ -77,7 +82,7 @@ export function drawUpgradeSettings(seed: number): Settings {
 export async function upgrade(
   seed: number,
   released: NodeClass,
-  { manyKeys, listener }: UpgradeOptions,
+  { manyKeys, listener, raisesFormat = false }: UpgradeOptions,
 ): Promise<UpgradeResult> {
   const random = new Random(seed, "upgrade");
   let snapshots = 0;
@@ -85,7 +90,7 @@ export async function upgrade(
     if (what.includes('"event":"snapshot"') && what.includes("installed")) snapshots += 1;
     listener?.(atMs, actor, what);
   });
-  const settings = drawUpgradeSettings(seed);
+  const settings = { ...drawUpgradeSettings(seed), ...(raisesFormat && { format: formats.at(-2)! }) };
   const system = new SimulatedSystem(settings, trace);
   /** A node may be away for so long that it needs a snapshot from a node of the other release. */
   const deploy = async (id: string, release: NodeClass): Promise<void> => {
@@ -115,10 +120,16 @@ export async function upgrade(
     ];
     for (const id of ids) system.deployment.object(id).nodeClass = released;
     for (const [id, release] of steps) await deploy(id, release);
+    for (const id of raisesFormat ? [...random.shuffle(ids), ...order.slice(0, 2)] : []) {
+      Object.assign(system.deployment.object(id)["env"], { RAFT_FORMAT: newestFormat });
+      await deploy(id, KeyValueNode);
+    }
     system.heal();
     await system.until(() => system.record.every(({ open }) => !open), 75_000);
     await system.pass(15_000);
     await checkPromises(system);
+    const isRaised = ids.every((id) => system.deployment.object(id).sql.exec(converted).toArray().length > 0);
+    if (isRaised !== raisesFormat) throw new Error("the group does not have the format that its setting allows");
     return { failure: null, requests: system.record.length, snapshots };
   } catch (error) {
     return {

@@ -10,7 +10,7 @@ test.each(releases)(
     const { KeyValueNode: released } = await loadRelease(commit);
     let snapshots = 0;
     for (let seed = 1; seed <= 2; seed += 1) {
-      const result = await upgrade(seed, released, { manyKeys: 40 });
+      const result = await upgrade(seed, released, { manyKeys: 40, raisesFormat: commit === releases.at(-1) });
       expect([seed, result.failure]).toEqual([seed, null]);
       snapshots += result.snapshots;
     }

@@ -11,7 +11,9 @@ test.each([
   [0.4, "0.4"],
   ["0.4.0", "0.4"],
   ["0.5", "0.5"],
-  ["0.10", "0.5"],
+  ["0.7", "0.5"],
+  ["0.8", "0.8"],
+  ["0.10", "0.8"],
 ])("%j gives the formats of %s", (given, format) => {
   const env = { RAFT_FORMAT: given };
   expect([readFormat(env), mayWrite(env, "0.4")]).toEqual([format, format !== "0.3"]);
@@ -22,10 +24,10 @@ test.each(["0.2", "4", "latest", "", true])("%j is named, and allows nothing new
   expect(mayWrite({ RAFT_FORMAT: given }, "0.4")).toBe(false);
 });
 
-test.each(["0.6", "0.40", "4.0"])("%j gets a warning, because it gives up the next rollback", (given) => {
+test.each(["0.9", "0.40", "4.0"])("%j gets a warning, because it gives up the next rollback", (given) => {
   expect(settingWarnings({ RAFT_FORMAT: given })).toEqual([expect.stringContaining("names a later release")]);
 });
 
-test.each(["0.3", "0.4", "0.4.1", "0.5"])("%j gets no warning", (given) => {
+test.each(["0.3", "0.4", "0.4.1", "0.5", "0.8"])("%j gets no warning", (given) => {
   expect(settingWarnings({ RAFT_FORMAT: given })).toEqual([]);
 });

@@ -63,6 +63,7 @@ export function withWholeStore(settings: Settings, random = new Random(settings.
     watchers: random.pick([0, 1, 3]),
     maxTtlMs: random.pick([1000, 3000]),
     compactionRate: random.pick([0, 0.02, 0.1]),
+    raisedAtMs: random.pick([0, 0, 0.3, 2]) * settings.faultyMs,
   };
   return { ...settings, storage: "sqlite", store };
 }

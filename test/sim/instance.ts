@@ -22,6 +22,7 @@ import type { OpenedNode } from "./disk/engine.ts";
 import { intercept, recordingStorage } from "./disk/recording-storage.ts";
 import { emptyRecord, type WriteRecord } from "./disk/write-record.ts";
 import { DurabilityGate, type OutputGate } from "./output-gate.ts";
+import { decisionRules, newestRules } from "../../src/kv/rules.ts";
 import { PlaceInGroup } from "./place-in-group.ts";
 import { Punctuality } from "./check/punctuality.ts";
 import type { SimulatedNode } from "./simulated-node.ts";
@@ -95,8 +96,9 @@ export class Instance {
       const driver = new Driver(node.setup.settings.options, stored, this.makeHost(), nowMs);
       driver.start(nowMs);
       this.running = driver;
-      // All nodes run the same code.
-      this.running.raft.commonRules = this.machine?.rules ?? 0;
+      // All nodes run the same code, but the operator may not have raised the format yet.
+      const isRaised = node.setup.world.nowMs >= (node.setup.settings.store?.raisedAtMs ?? 0);
+      this.running.raft.commonRules = Math.min(this.machine?.rules ?? 0, isRaised ? newestRules : decisionRules);
       this.inGroup.begin(this.running);
       this.isQuiescent = this.running.raft.quiescent;
       this.observe();

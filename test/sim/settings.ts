@@ -75,6 +75,8 @@ export interface StoreSettings {
   readonly folderRate?: number;
   /** The probability that a command has an origin. Drawn for each world if it is missing. */
   readonly originRate?: number;
+  /** Nodes that start before this time agree only to the rules of the previous format. Missing: none do. */
+  readonly raisedAtMs?: number;
 }
 
 export const faultKinds = [

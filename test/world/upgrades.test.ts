@@ -63,13 +63,14 @@ test("the format can be raised once no node runs the former release, and that is
       return await operator.health("?fresh=true");
     };
     expect((await healthWith(former.KeyValueNode)).format?.can_raise).toBe(false);
-    const format = { written: "0.3", stored: "0.3", newest: "0.5", can_raise: true };
+    const format = { written: "0.3", stored: "0.3", newest: "0.8", can_raise: true };
     expect(await healthWith(KeyValueNode)).toMatchObject({ level: "ok", format });
   }));
 
 test.each([
   ["0.4", (await loadRelease("d354855a")).KeyValueNode],
   ["0.5", KeyValueNode],
+  ["0.8", KeyValueNode],
 ])("health reports the format %s that a group has stored, after the setting is removed", (stored, Node) =>
   monitored(unraised, async (operator) => {
     class RaisedNode extends Node {

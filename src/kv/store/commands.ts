@@ -249,7 +249,7 @@ export class Commands {
   }
 
   /**
-   * Expires leases and sessions, and continues large deletions and the compaction, within limits that keep the turn
+   * Expires leases and sessions, and continues large deletions, the compaction and the conversion, within limits that keep the turn
    * short. The next timer command does the rest.
    */
   private timer(graceMs: number, at: CommandContext): CommandEffect {
@@ -271,7 +271,11 @@ export class Commands {
     const hasExpired = this.sessions.expire(timeMs, maxBytes);
     const hasDeleted = ended < maxKeys && keyBytes < maxDeletedKeyBytes && this.parts.largeDeletions.step(at.rules) > 0;
     const hasCompacted = !hasDeleted && this.compaction.step(isBounded(at));
-    return { result: { status: "timer" }, hasEffect: expired.length > 0 || hasExpired || hasDeleted || hasCompacted };
+    const { index, deletedRows } = this.parts;
+    const hasWritten = expired.length > 0 || hasDeleted || hasCompacted;
+    const converts = !hasWritten && index.tables.isConverting;
+    if (converts) index.convert({ rows: deletedRows, keyBytes: maxDeletedKeyBytes });
+    return { result: { status: "timer" }, hasEffect: hasWritten || hasExpired || converts };
   }
 
   private openSession(ttlMs: number, at: CommandContext): CommandEffect {

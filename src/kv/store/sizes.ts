@@ -26,6 +26,12 @@ export function detailBytesAt(sql: Sql, position: number): number {
   return sql.exec<{ bytes: number }>(statement, position).toArray()[0]?.bytes ?? 0;
 }
 
+/** The SQL for the bytes that a row of the history with this alias adds to the usage of its key. */
+export function usedBytesOf(row: string): string {
+  const details = `octet_length(${row}.content_type) + octet_length(${row}.metadata)`;
+  return `length(${row}.key) + length(${row}.value) + iif(${details} > ${maxFreeBytes}, ${details}, 0)`;
+}
+
 /** To read a row anywhere in the history takes as long as to pass over so many in the order of the index. */
 const passedPerRead = 4;
 

@@ -7,7 +7,8 @@ import type { Commands } from "./commands.ts";
 import type { Deduplicator } from "./idempotency/deduplicator.ts";
 import type { KeyText } from "../key-text.ts";
 import { fitsQuota } from "./space/quota.ts";
-import { noUsage, sum, type Usage, usageOfPut } from "./space/usage.ts";
+import type { Usage } from "./space/stored-usages.ts";
+import { noUsage, sum, usageOfPut } from "./space/usage.ts";
 import type { StoreParts } from "./store-parts.ts";
 
 interface SurePut {

@@ -3,6 +3,7 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { CommandBody } from "../../../src/kv/model.ts";
+import { liveVersion } from "../../../src/kv/store/schema.ts";
 import { log, type LogStep } from "../store/arbitraries.ts";
 import { Expectations } from "../store/expectations.ts";
 import { TestStore, tinyIndex } from "../store/harness.ts";
@@ -115,11 +116,11 @@ describe("a large deletion", () => {
   test("keeps code that does not know it from reading the tables", () => {
     const store = filled(50);
     const version = (): unknown => store.sql.exec("SELECT schema_version FROM kv_meta").toArray()[0];
-    expect(version()).toEqual({ schema_version: 2 });
+    expect(version()).toEqual({ schema_version: liveVersion + 2 });
     store.run(txn([everything]));
-    expect(version()).toEqual({ schema_version: 3 });
+    expect(version()).toEqual({ schema_version: liveVersion + 3 });
     finish(store);
-    expect(version()).toEqual({ schema_version: 2 });
+    expect(version()).toEqual({ schema_version: liveVersion + 2 });
   });
 
   test("is done at once by earlier rules", () => {

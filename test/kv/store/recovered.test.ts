@@ -3,6 +3,7 @@
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { maxRaisedRevision } from "../../../src/kv/limits.ts";
 import type { LeaseId } from "../../../src/kv/model.ts";
+import { decisionRules, liveRules } from "../../../src/kv/rules.ts";
 import { TestStore, tinyIndex } from "./harness.ts";
 import { bytes, put, range, remove, txn, watchOf } from "./requests.ts";
 import { Reader } from "../watch/watching.ts";
@@ -29,20 +30,25 @@ describe("a recovered store", () => {
     const lease = grant(store);
     recover(store);
     expect(store.run(txn([put("a", "2")])).revision).toBeGreaterThan(revision + many);
-    expect(Number(grant(store))).toBeGreaterThan(Number(lease) + many);
+    expect(Math.abs(Number(grant(store)) - Number(lease))).toBeGreaterThan(many);
   });
 
-  test("reuses no number of a group that was recovered from another survivor before", () => {
-    const recoverAt = (systemMs: number): readonly [number, number] => {
-      const store = new TestStore({ index: tinyIndex });
-      store.run(txn([put("a", "1")]));
-      vi.setSystemTime(systemMs);
-      recover(store);
-      return [store.run(txn([put("a", "2")])).revision, Number(grant(store))];
-    };
-    const [earlier, later] = [recoverAt(Date.UTC(2027, 0)), recoverAt(Date.UTC(2027, 0) + 1)];
-    for (const [at, number] of later.entries()) expect(number).toBeGreaterThan(earlier[at]! + 900);
-  });
+  test.each([decisionRules, liveRules])(
+    "reuses no number of a group that was recovered from another survivor before, under rules %i",
+    (rules) => {
+      const recoverAt = (systemMs: number): readonly [number, number] => {
+        const store = new TestStore({ index: tinyIndex });
+        store.rules = rules;
+        store.run(txn([put("a", "1")]));
+        vi.setSystemTime(systemMs);
+        recover(store);
+        return [store.run(txn([put("a", "2")])).revision, Number(grant(store))];
+      };
+      const [earlier, later] = [recoverAt(Date.UTC(2027, 0)), recoverAt(Date.UTC(2027, 0) + 1)];
+      expect(later[0]).toBeGreaterThan(earlier[0] + 900);
+      expect(Math.abs(later[1] - earlier[1])).toBeGreaterThan(900);
+    },
+  );
 
   test("keeps its keys, and deletes their history", () => {
     const store = new TestStore({ index: tinyIndex });

@@ -114,6 +114,11 @@ export class ReferenceStore {
     return [...this.state.leases.keys()];
   }
 
+  /** Continues the ids of leases at the position that a store has drawn. */
+  continueLeases(leaseSequence: number): void {
+    this.state = { ...this.state, leaseSequence };
+  }
+
   get sessionIds(): string[] {
     return [...this.sessions.keys()];
   }

@@ -2,7 +2,6 @@
 
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { KeyValueMachine } from "../../../src/kv/machine.ts";
 import { SqlSnapshots } from "../../../src/node/snapshot/sql-snapshots.ts";
 import { simpleConfiguration } from "../../../src/raft/configuration.ts";
 import type { Snapshot } from "../../../src/raft/message.ts";
@@ -35,7 +34,7 @@ test("a copy equals the store, and continues as the store did", () => {
       }
       copy.sql.transaction(() => {
         to.installStaging();
-        copy.machine = new KeyValueMachine(copy.sql, options);
+        copy.restart();
       });
       expect(copy.content()).toEqual(content);
       store.sql.transaction(() => from.closeCut());

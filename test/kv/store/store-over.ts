@@ -35,8 +35,8 @@ export class StoreOver {
 
   constructor(database: Database, options: StoreOptions) {
     this.database = database;
-    this.options = options;
-    this.machine = new KeyValueMachine(database.sql, options);
+    this.options = { drawsLeaseIds: false, ...options };
+    this.machine = new KeyValueMachine(database.sql, this.options);
   }
 
   /** Creates a new state machine over the tables. */

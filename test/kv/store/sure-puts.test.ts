@@ -53,6 +53,8 @@ test("puts of one key are predicted, whether it is new, present or deleted", () 
 test("puts with a TTL are predicted with their lease ids, also if they replace each other", () => {
   const puts = [5000, 0, 1, 5000, 5000, 0].map((ttlMs, at) => write(put(`k${at % 2}`, "v", { ttlMs })));
   const store = new TestStore();
+  // The first command of a store draws its lease ids.
+  store.run({ kind: "timer" });
   expect([inRow(store, puts).predicted, inRow(store, puts, 10_000).predicted]).toEqual([6, 6]);
 });
 

@@ -5,7 +5,8 @@ import { decodeCommand } from "../../../src/kv/command-codec.ts";
 import type { CommandResult } from "../../../src/kv/model.ts";
 import type { Query, QueryAnswer } from "../../../src/kv/query-model.ts";
 import type { WatchEvent, WatchRequest } from "../../../src/kv/watch-model.ts";
-import { originRules } from "../../../src/kv/rules.ts";
+import { drawLeaseSequence } from "../../../src/kv/store/lease/leases.ts";
+import { liveRules, originRules } from "../../../src/kv/rules.ts";
 import type { Retention } from "../../../src/kv/store/mvcc/compaction.ts";
 import { decodeResult, encodeResult } from "../../../src/kv/result-codec.ts";
 import { equalBytes } from "../../../src/bytes/compare.ts";
@@ -44,12 +45,15 @@ export class StoreOracle {
   /** The time of each revision, in cluster time. */
   private readonly madeAtMs = new Map<number, number>();
   private term = 0;
+  private hasDrawn = false;
   /**
    * The earliest expiry of a lease or session in the states that the leader may have known when it proposed a timer.
    */
   private earliestTimerMs = Number.POSITIVE_INFINITY;
   /** Timers write the rows of large deletions: at least one each. */
   private deletedKeys = 0;
+  /** Timers also move the deleted keys of earlier rules: each passes at least one row of the history. */
+  private unconverted = 0;
 
   /** @param retention the rule by which leaders compact the history */
   constructor(retention: Retention = { kind: "forever" }) {
@@ -81,6 +85,11 @@ export class StoreOracle {
     demand(wasAsked, "exactly once", () => `no client has requested the ${body.kind} at ${index}, or not that often`);
     if (body.kind === "timer") this.checkTimer(index, timeMs);
     if (body.kind === "compact" && !this.commands.wasBegun(data)) this.checkCompaction(body.revision, timeMs);
+    if (rules >= liveRules && !this.hasDrawn) {
+      this.hasDrawn = true;
+      this.unconverted = this.reference.revision > 1 ? this.reference.rows + 1 : 0;
+      this.reference.continueLeases(drawLeaseSequence(index, timeMs, data));
+    }
     const nextRevision = this.reference.revision + 1;
     const result = this.reference.apply(command, index, timeMs, rules < originRules);
     this.deletedKeys += this.reference.events(deletions, nextRevision).length;
@@ -197,8 +206,10 @@ export class StoreOracle {
 
   private checkTimer(index: number, timeMs: number): void {
     const isDue = this.earliestTimerMs <= timeMs || this.reference.rows > rowsAtOnce || this.deletedKeys > 0;
+    const converts = !isDue && this.unconverted > 0;
     this.deletedKeys = Math.max(0, this.deletedKeys - 1);
-    demand(isDue, "timers", () => `nothing was due when the timer at ${index} was proposed`);
+    this.unconverted -= Number(converts);
+    demand(isDue || converts, "timers", () => `nothing was due when the timer at ${index} was proposed`);
     // The proposer of the next timer knows the state after this one.
     this.earliestTimerMs = Number.POSITIVE_INFINITY;
   }

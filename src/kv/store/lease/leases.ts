@@ -1,5 +1,6 @@
 /** Stores leases and their keys. */
 
+import { RowHash } from "../../../sql/row-hash.ts";
 import type { Sql, SqlRow } from "../../../state-machine.ts";
 import { type KeyBounds, type LeaseId, noLease } from "../../model.ts";
 import type { RenewedLease } from "../../query-model.ts";
@@ -38,6 +39,8 @@ export const minTtlMs = 1000;
  * The first id that the store chooses. A number can hold these ids exactly, and clients are unlikely to choose them.
  */
 const firstChosenId = 2 ** 52;
+/** A group's sequence begins below this. The rest up to 2^53 is more than it can ever use. */
+const drawnSequences = 4e15;
 /** How many keys are read at a time. */
 const keySlice = 512;
 /** The same for ids. They are one text, which has 2 MB at most. */
@@ -52,8 +55,8 @@ const keysStatement = (condition: string): string => `SELECT json_group_array(le
 const isNotDeleted = (existing: string): string =>
   `AND NOT EXISTS (SELECT 1 FROM kv_keys AS k WHERE k.key = l.key AND k.version > 0 AND NOT (${existing}))`;
 /** The same for the ids of granted leases. */
-const idsStatement = `SELECT json_group_array(id) AS ids
-  FROM (SELECT id FROM kv_leases WHERE own_key IS NULL AND id > ? ORDER BY id LIMIT ${idSlice})`;
+const idsIn = (table: string): string => `SELECT json_group_array(id) AS ids
+  FROM (SELECT id FROM (${table}) WHERE id > ? ORDER BY id LIMIT ${idSlice})`;
 
 const columns = "id, ttl_ms, expires_at_ms, own_key";
 
@@ -212,8 +215,15 @@ export class Leases {
   /** The ids of all granted leases. */
   ids(): LeaseId[] {
     const ids: LeaseId[] = [];
+    // `kv_leases` also has a row for each key with a TTL. The owners have none, but lack the leases from before `exactRules`.
+    const [owned] = this.sql.exec<{ count: number }>("SELECT count(*) AS count FROM kv_lease_owners").toArray();
+    const statement = idsIn(
+      owned?.count === this.meta.leases
+        ? "SELECT lease AS id FROM kv_lease_owners"
+        : "SELECT id FROM kv_leases WHERE own_key IS NULL",
+    );
     for (let slice = idSlice; slice === idSlice;) {
-      const [row] = this.sql.exec<{ ids: string }>(idsStatement, ids.at(-1) ?? "").toArray();
+      const [row] = this.sql.exec<{ ids: string }>(statement, ids.at(-1) ?? "").toArray();
       const next = JSON.parse(row?.ids ?? "[]") as LeaseId[];
       for (const id of next) ids.push(id);
       slice = next.length;
@@ -264,6 +274,16 @@ export class Leases {
   private moved({ expiresAtMs }: Lease): void {
     if (expiresAtMs === this.earliest) this.earliest = undefined;
   }
+}
+
+/**
+ * Returns a position in the sequence of lease ids that follows from these values, and is as good as random. Clients keep an id when
+ * their keys move to another group. If that group had the same id, they would renew or revoke the lease of a neighbour.
+ */
+export function drawLeaseSequence(...values: readonly (number | Uint8Array)[]): number {
+  const hash = new RowHash();
+  for (const value of values) hash.add(typeof value === "number" ? value : value.slice().buffer);
+  return Number(BigInt(`0x${hash.value}`) % BigInt(drawnSequences));
 }
 
 function leaseOf({ id, ttl_ms: ttlMs, expires_at_ms: expiresAtMs, own_key: ownKey }: LeaseRow): Lease {

@@ -92,7 +92,7 @@ export class HistoryCompaction {
 
   /** Skips to a revision. If no row follows the compacted revision, the skipped positions count as compacted. */
   raise(revision: number): boolean {
-    const isRaised = raiseNumbers(this.parts.meta, revision);
+    const isRaised = raiseNumbers(this.parts.meta, revision, !this.parts.index.tables.isApart);
     this.lastCompacted = this.lastPosition();
     return isRaised;
   }

@@ -210,10 +210,10 @@ export class LargeDeletions {
    */
   begin(target: DeletionTarget, count: number, { revision, timeMs }: WriteContext): void {
     const { meta, index } = this;
+    this.usages.deleteMany(target, count);
     const firstPosition = meta.lastPosition + 1;
     meta.lastPosition += count;
     meta.keys -= count;
-    this.usages.changeMany(target.range);
     // Steps write to the table of keys directly, so none of the keys may be in memory.
     index.mergeAll();
     this.pending.add({ ...target, revision, timeMs, firstPosition, lastPosition: meta.lastPosition });

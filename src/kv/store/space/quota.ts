@@ -5,7 +5,8 @@ import type { Quota, StoreRefusal } from "../../model.ts";
 import { exists } from "../mvcc/key-state.ts";
 import { isWithin, keyRange, type KeyRange, type KeyText, latin1FromBytes, prefixEnd } from "../../key-text.ts";
 import type { TxnPlan } from "../txn/txn.ts";
-import { noUsage, sum, type Usage, type Usages, usageOfPut } from "./usage.ts";
+import type { Usage } from "./stored-usages.ts";
+import { noUsage, sum, type Usages, usageOfPut } from "./usage.ts";
 import type { Put } from "../mvcc/writer.ts";
 
 const units = ["keys", "bytes"] as const;
@@ -42,7 +43,7 @@ export function refuseAnother(unit: keyof typeof ofStore, used: number, { maxKey
 
 /** The usage of all keys that begin with one of the prefixes. */
 export function usageOf(usages: Usages, prefixes: readonly Uint8Array[]): Usage {
-  return outermost(prefixes.map(latin1FromBytes)).reduce((all, prefix) => sum(all, usages.ofPrefix(prefix)), noUsage);
+  return outermost(prefixes.map(latin1FromBytes)).reduce((all, prefix) => sum(all, usages.ofQuota(prefix)), noUsage);
 }
 
 /** The puts that no later deletion of the transaction undoes, and the deletions. */

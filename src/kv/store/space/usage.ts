@@ -3,15 +3,11 @@
 import type { Sql } from "../../../state-machine.ts";
 import { detailBytesAt, detailBytesIn, detailBytesOf } from "../sizes.ts";
 import { type Content, exists, type KeyState, valueBytesOf } from "../mvcc/key-state.ts";
-import type { KeyIndex } from "../mvcc/key-index.ts";
+import type { IndexLimits, KeyIndex } from "../mvcc/key-index.ts";
 import { bytesFromLatin1, firstKey, type KeyRange, type KeyText, prefixEnd } from "../../key-text.ts";
-import { isDisjoint } from "../mvcc/pending-deletions.ts";
-
-export interface Usage {
-  readonly keys: number;
-  /** Of keys and values, and of types and metadata that take more than `maxFreeBytes`. */
-  readonly bytes: number;
-}
+import type { Meta } from "../schema.ts";
+import { storedBytesOf, StoredUsages, type Usage } from "./stored-usages.ts";
+import { type DeletionTarget, isDisjoint } from "../mvcc/pending-deletions.ts";
 
 export const noUsage: Usage = { keys: 0, bytes: 0 };
 
@@ -21,10 +17,17 @@ const maxCounted = 8192;
 const maxKnown = 16_384;
 /** No prefix of a token is longer. With longer ones, ranges could fill a quarter of the memory. */
 const maxPrefixBytes = 256;
+/** The usage of fewer keys is counted again after a start. */
+const fewKeys = 64;
+/** A start reads two rows for each row of the history after the stored usages, and a written row costs as much as a thousand read ones. */
+const maxLaterRows = 128;
+/** The most that the stored usages take, which is enough for about 8,000 prefixes of twenty characters. */
+const maxStoredBytes = 512 * 1024;
 
 /**
  * The usage of a prefix follows from the stored keys. It is counted once, when a quota first needs it, and then kept up
- * to date in memory. So nodes agree on it, whichever prefixes each of them has in memory.
+ * to date in memory. So nodes agree on it, whichever prefixes each of them has in memory. From `liveRules` on, the usages of large
+ * quotas are also stored, and are read from there after a start.
  */
 export class Usages {
   cachedBytes = 0;
@@ -35,18 +38,66 @@ export class Usages {
   /** How many known prefixes have each length. */
   private readonly lengths = new Map<number, number>();
 
-  constructor(sql: Sql, index: KeyIndex) {
+  private readonly row: StoredUsages;
+  private readonly minStoredKeys: number;
+  /** The known prefixes that belong in the row, and what they take there. Null until it is read. */
+  private stored: { readonly prefixes: Set<KeyText>; bytes: number } | null = null;
+  /** Whether the row and the history after it no longer give the usages of these prefixes. */
+  private isOutdated = false;
+
+  constructor(sql: Sql, meta: Meta, index: KeyIndex, limits: IndexLimits) {
     this.sql = sql;
     this.index = index;
+    this.row = new StoredUsages(sql, meta, Math.min(maxLaterRows, limits.maxRecentRows));
+    this.minStoredKeys = Math.min(fewKeys, limits.mergedKeys);
+  }
+
+  /** Called before the keys change. Reads the stored usages, unless they are in memory. */
+  read(): { readonly prefixes: Set<KeyText>; bytes: number } {
+    if (this.stored !== null) return this.stored;
+    const usages = this.index.tables.isApart ? this.row.read() : new Map<KeyText, Usage>();
+    let bytes = 0;
+    for (const [prefix, usage] of usages) {
+      if (!this.known.has(prefix)) this.remember(prefix, usage);
+      bytes += storedBytesOf(prefix);
+    }
+    return (this.stored = { prefixes: new Set(usages.keys()), bytes });
+  }
+
+  /** Called after the keys have changed, in the same transaction. */
+  write(): void {
+    if (!this.index.tables.isApart || !(this.isOutdated || this.row.isDue)) return;
+    const { prefixes } = this.read();
+    for (const prefix of prefixes) {
+      if ((this.known.get(prefix)?.keys ?? 0) < this.minStoredKeys / 2) this.unstore(prefix);
+    }
+    this.row.write(Array.from(prefixes, (prefix) => [prefix, this.known.get(prefix) ?? noUsage]));
+    this.isOutdated = false;
+  }
+
+  /** The usage of all keys that begin with a prefix of a quota. */
+  ofQuota(prefix: KeyText): Usage {
+    const usage = this.ofPrefix(prefix);
+    const stored = this.read();
+    if (usage.keys < this.minStoredKeys || stored.prefixes.has(prefix)) return usage;
+    if (stored.bytes + storedBytesOf(prefix) > maxStoredBytes) return usage;
+    stored.prefixes.add(prefix);
+    stored.bytes += storedBytesOf(prefix);
+    this.isOutdated = true;
+    return usage;
   }
 
   /** The usage of all keys that begin with `prefix`. */
   ofPrefix(prefix: KeyText): Usage {
+    this.read();
     const usage = this.known.get(prefix) ?? this.ofRange(rangeOf(prefix));
     this.forget(prefix);
     this.remember(prefix, usage);
     const [oldest] = this.known.keys();
-    if (this.known.size > maxKnown && oldest !== undefined) this.forget(oldest);
+    if (this.known.size > maxKnown && oldest !== undefined) {
+      this.forget(oldest);
+      this.unstore(oldest);
+    }
     return usage;
   }
 
@@ -88,16 +139,37 @@ export class Usages {
     }
   }
 
-  /** Many keys of this range have changed at once, as in a large deletion. Their prefixes are counted again when next needed. */
-  changeMany(range: KeyRange): void {
-    for (const prefix of this.known.keys()) if (!isDisjoint(rangeOf(prefix), range)) this.forget(prefix);
+  /**
+   * Called before a large deletion of so many keys. If they are a small part of a prefix, it counts them. Otherwise the prefix is
+   * counted again when it is next needed.
+   */
+  deleteMany({ range, lease }: DeletionTarget, count: number): void {
+    let deleted: Usage | undefined;
+    for (const [prefix, usage] of this.known) {
+      const own = rangeOf(prefix);
+      if (isDisjoint(own, range)) continue;
+      this.isOutdated ||= this.read().prefixes.has(prefix);
+      const isSmallPart = lease === null && own.from <= range.from && range.to <= own.to && 2 * count < usage.keys;
+      if (isSmallPart) this.known.set(prefix, sum(usage, (deleted ??= this.ofRange(range)), -1));
+      else {
+        this.forget(prefix);
+        this.unstore(prefix);
+      }
+    }
   }
 
   trim(maxBytes: number): void {
     for (const oldest of this.known.keys()) {
       if (this.cachedBytes <= maxBytes) return;
       this.forget(oldest);
+      if (this.stored?.prefixes.has(oldest) === true) this.stored = null;
     }
+  }
+
+  private unstore(prefix: KeyText): void {
+    if (this.stored?.prefixes.delete(prefix) !== true) return;
+    this.stored.bytes -= storedBytesOf(prefix);
+    this.isOutdated = true;
   }
 
   private remember(prefix: KeyText, usage: Usage): void {

@@ -206,9 +206,8 @@ class Planner {
   }
 
   private viewAt(revision: number): DraftView | PastView {
-    const { meta, history, index } = this.parts;
     if (revision <= 0) return this.draft;
-    return revision === meta.revision ? new DraftView(this.parts) : new PastView(index, history, revision);
+    return revision === this.parts.meta.revision ? new DraftView(this.parts) : new PastView(this.parts, revision);
   }
 
   private put(operation: PutOperation): OperationResult {

@@ -5,7 +5,7 @@ import { decodeCommand } from "../../../../src/kv/command-codec.ts";
 import type { CommandBody } from "../../../../src/kv/model.ts";
 import type { LeaseTerms } from "../../../../src/kv/query-model.ts";
 import { exactRules } from "../../../../src/kv/rules.ts";
-import { schemaVersion } from "../../../../src/kv/store/schema.ts";
+import { liveVersion, schemaVersion } from "../../../../src/kv/store/schema.ts";
 import { TestStore, tinyIndex } from "../harness.ts";
 import { bytes, onward, put, remove, txn } from "../requests.ts";
 
@@ -52,7 +52,7 @@ test.each<[string, readonly CommandBody[]]>([
   settle(store);
   expect(store.rows("kv_past_leases")).toBe(0);
   expect(store.sql.exec("SELECT schema_version AS version FROM kv_meta").toArray()).toEqual([
-    { version: schemaVersion },
+    { version: schemaVersion + liveVersion },
   ]);
 });
 

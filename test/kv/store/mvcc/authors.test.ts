@@ -3,6 +3,7 @@
 import { describe, expect, test } from "vitest";
 import { decodeCommand } from "../../../../src/kv/command-codec.ts";
 import type { CommandBody, CommandResult, Item } from "../../../../src/kv/model.ts";
+import { liveVersion } from "../../../../src/kv/store/schema.ts";
 import { TestStore, tinyIndex } from "../harness.ts";
 import { bytes, put, range, remove, text, txn } from "../requests.ts";
 
@@ -28,7 +29,8 @@ const runs = (store: TestStore): unknown[] =>
     .exec<{ position: number; author: string }>("SELECT * FROM kv_authors")
     .toArray()
     .map(({ position, author }) => `${author}@${position}`);
-const version = (store: TestStore): unknown => store.sql.exec("SELECT schema_version AS v FROM kv_meta").toArray()[0];
+const version = (store: TestStore): unknown =>
+  store.sql.exec(`SELECT schema_version - ${liveVersion} AS v FROM kv_meta`).toArray()[0];
 
 /** The revisions of a key in lines, the newest first: `value@revision author`, or `-@revision author` for a delete. */
 function history(store: TestStore, key: string): string[] {

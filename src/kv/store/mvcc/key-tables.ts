@@ -1,0 +1,205 @@
+/** Keeps the rows of the index in two tables: one for the keys that exist, and one for the deleted ones. */
+
+import type { AppendedRows } from "../../../sql/insert-rows.ts";
+import { bytesFromLatin1, firstKey, type KeyText, latin1FromBytes } from "../../key-text.ts";
+import type { LeaseId } from "../../model.ts";
+import { keyTables, liveVersion, type Meta } from "../schema.ts";
+import { stateColumns } from "./history.ts";
+import { exists, type KeyState, keyStateOf, type KeyStateRow } from "./key-state.ts";
+import type { LeavingKey } from "./recent-keys.ts";
+import { hexList } from "./selection.ts";
+
+type Table = (typeof keyTables)[number];
+/** The row of a key: its index in a list, and the columns after the key. */
+type FoundRow = [number, number, number, number, number, number, LeaseId, number];
+
+export const keyColumns = "key, position, jump, create_revision, mod_revision, version, lease, value_bytes";
+/** The rows of both tables. SQLite merges them in the order of the keys. */
+export const bothTables = "(SELECT * FROM kv_keys UNION ALL SELECT * FROM kv_deleted)";
+
+/** The same with only those rows of `kv_deleted` whose keys were deleted from a position on. It finds them in the history. */
+export function keysFrom(position: number): string {
+  return `(SELECT * FROM kv_keys UNION ALL
+    SELECT d.* FROM kv_revisions AS h CROSS JOIN kv_deleted AS d ON d.key = +h.key AND d.position = +h.position
+      WHERE h.position >= ${position} AND h.version = 0)`;
+}
+
+const findStatement = `SELECT ${keyColumns} FROM ${bothTables} WHERE key = ? LIMIT 1`;
+/** Returns the index of each found key in the list, and its state. */
+const findManyIn = (table: Table): string => `SELECT json_group_array(json_array(e.key, k.position, k.jump,
+    k.create_revision, k.mod_revision, k.version, k.lease, k.value_bytes)) AS found
+  FROM json_each(?) AS e CROSS JOIN ${table} AS k ON k.key = unhex(e.value)`;
+/** The newest states of keys, sorted, so that neighbouring rows are written together. */
+const newestStates = `SELECT ${stateColumns} FROM kv_revisions AS r
+  WHERE r.position IN (SELECT value FROM json_each(?)) ORDER BY r.key`;
+/**
+ * SQLite prepares to undo a statement that may fail, and copies the pages before it changes them: the first 64 KiB into
+ * memory, the others into a temporary file. With `OR FAIL` it copies none.
+ */
+const addTo = (table: Table): string => `INSERT OR FAIL INTO ${table} (${keyColumns}) ${newestStates}`;
+const mergeInto = (table: Table): string => `INSERT INTO ${table} (${keyColumns}) ${newestStates}
+  ON CONFLICT (key) DO UPDATE SET position = excluded.position, jump = excluded.jump,
+    create_revision = excluded.create_revision, mod_revision = excluded.mod_revision, version = excluded.version,
+    lease = excluded.lease, value_bytes = excluded.value_bytes`;
+const removeFrom = (table: Table): string => `DELETE FROM ${table}
+  WHERE key IN (SELECT r.key FROM json_each(?) AS e CROSS JOIN kv_revisions AS r ON r.position = e.value)`;
+/** The positions among some whose rows are still the newest ones of their keys in `kv_keys`. */
+const unmovedStatement = `SELECT k.position FROM json_each(?) AS e CROSS JOIN kv_revisions AS r ON r.position = e.value
+  CROSS JOIN kv_keys AS k ON k.key = r.key AND k.position = r.position`;
+
+/** So few rows that the copies of their pages fit into memory. */
+const mergedTogether = 14;
+/** A step of the conversion looks at so many rows of the history for each one that it may move. */
+const checkedPerMoved = 4;
+
+/** How much one step of the conversion moves. */
+export interface MoveLimits {
+  readonly rows: number;
+  readonly keyBytes: number;
+}
+
+/**
+ * A deleted key keeps its row until the compaction removes it, because past reads find its history there. In `kv_keys`, every
+ * read of the present would have to pass that row. So from `liveRules` on it is in `kv_deleted`. A key has a row in at most one table.
+ *
+ * Earlier rules have left deleted keys in `kv_keys`, where they stay valid. Timer commands move them, from the end of the history
+ * back to its beginning. Nodes merge at different times, so they move different rows, but they reach the same position with the same command.
+ */
+export class KeyTables {
+  private readonly sql: AppendedRows;
+  private readonly meta: Meta;
+  /** Keys that were deleted up to this position can be in `kv_keys`. Null before `liveRules`, when all of them are. */
+  private unmoved: number | null;
+
+  constructor(sql: AppendedRows, meta: Meta) {
+    this.sql = sql;
+    this.meta = meta;
+    this.unmoved = sql.exec<{ position: number }>("SELECT position FROM kv_conversion").toArray()[0]?.position ?? null;
+  }
+
+  /** Whether deleted keys are written to `kv_deleted`. */
+  get isApart(): boolean {
+    return this.unmoved !== null;
+  }
+
+  /** Whether the conversion has begun, and has further steps. */
+  get isConverting(): boolean {
+    return this.unmoved !== null && this.unmoved > this.meta.forgottenPosition;
+  }
+
+  /** Whether `kv_keys` can have deleted keys. This follows from the log, so an outcome may depend on it. */
+  get isMixed(): boolean {
+    return !this.isApart || this.isConverting;
+  }
+
+  /** All nodes call it with the same command, because digests include the version of the tables. */
+  beginConversion(): void {
+    const { sql, meta } = this;
+    this.unmoved = meta.sizeBytes === 0 ? 0 : meta.lastPosition;
+    sql.exec("INSERT INTO kv_conversion (id, position) VALUES (1, ?)", this.unmoved);
+    sql.exec("UPDATE kv_meta SET schema_version = schema_version + ?", liveVersion);
+  }
+
+  /** Moves the next deleted keys that earlier rules have left in `kv_keys`. */
+  convert(most: MoveLimits): void {
+    const { sql, meta } = this;
+    const statement = `SELECT position, version, length(key) AS bytes FROM kv_revisions
+      WHERE position <= ? AND position > ? ORDER BY position DESC LIMIT ?`;
+    const limit = checkedPerMoved * most.rows;
+    const rows = sql
+      .exec<{ position: number; version: number; bytes: number }>(
+        statement,
+        this.unmoved,
+        meta.forgottenPosition,
+        limit,
+      )
+      .toArray();
+    const deletions: number[] = [];
+    let [keyBytes, next] = [0, rows.length < limit ? 0 : (rows.at(-1)?.position ?? 1) - 1];
+    for (const { position, version, bytes } of rows) {
+      if (version > 0) continue;
+      keyBytes += bytes;
+      if (deletions.length === most.rows || keyBytes > most.keyBytes) {
+        next = position;
+        break;
+      }
+      deletions.push(position);
+    }
+    const found = sql.exec<{ position: number }>(unmovedStatement, JSON.stringify(deletions)).toArray();
+    const positions = found.map(({ position }) => position);
+    this.replaceInParts("kv_deleted", positions);
+    this.unmoved = next;
+    sql.exec("UPDATE kv_conversion SET position = ?", next);
+  }
+
+  greatestKey(): KeyText {
+    const [last] = this.sql
+      .exec<{ key: ArrayBuffer }>(`SELECT key FROM ${bothTables} ORDER BY key DESC LIMIT 1`)
+      .toArray();
+    return last === undefined ? firstKey : latin1FromBytes(last.key);
+  }
+
+  find(key: KeyText): KeyState | undefined {
+    const [row] = this.sql.others.exec<KeyStateRow>(findStatement, bytesFromLatin1(key)).toArray();
+    return row && keyStateOf(row);
+  }
+
+  /** The states of those keys that have a row. */
+  findMany(keys: readonly KeyText[]): KeyState[] {
+    const found = this.findIn("kv_keys", keys);
+    if (!this.isApart || found.length === keys.length) return found;
+    const known = new Set(found.map(({ key }) => key));
+    const missing = keys.filter((key) => !known.has(key));
+    return [...found, ...this.findIn("kv_deleted", missing)];
+  }
+
+  /** Writes the states of keys that leave the memory. */
+  merge(keys: readonly LeavingKey[]): void {
+    for (const table of keyTables) {
+      const own = keys.filter(({ state }) => this.tableOf(exists(state)) === table);
+      const positionsOf = (isNew: boolean): number[] =>
+        own.filter((key) => key.isNew === isNew).map(({ state }) => state.position);
+      const added = positionsOf(true);
+      if (added.length > 0) this.sql.exec(addTo(table), JSON.stringify(added));
+      this.replaceInParts(table, positionsOf(false));
+    }
+  }
+
+  /** Writes the deletions in these rows of the history. */
+  writeDeletions(positions: readonly number[]): void {
+    this.replace(this.tableOf(false), positions);
+  }
+
+  /** Removes the row of a deleted key, unless the key has changed since the row at `position`. */
+  remove(key: KeyText, position: number): void {
+    const tables = keyTables.filter((table) => (table === "kv_keys" ? this.isMixed : this.isApart));
+    for (const table of tables) {
+      this.sql.exec(`DELETE FROM ${table} WHERE key = ? AND position = ?`, bytesFromLatin1(key), position);
+    }
+  }
+
+  private tableOf(doesExist: boolean): Table {
+    return doesExist || !this.isApart ? "kv_keys" : "kv_deleted";
+  }
+
+  private findIn(table: Table, keys: readonly KeyText[]): KeyState[] {
+    const [row] = this.sql.others.exec<{ found: string }>(findManyIn(table), hexList(keys)).toArray();
+    return (JSON.parse(row?.found ?? "[]") as FoundRow[]).map(([at, position, jump, ...others]) => {
+      const [createRevision, modRevision, version, lease, valueBytes] = others;
+      return { key: keys[at] ?? "", position, jump, createRevision, modRevision, version, lease, valueBytes };
+    });
+  }
+
+  private replaceInParts(table: Table, positions: readonly number[]): void {
+    for (let at = 0; at < positions.length; at += mergedTogether) {
+      this.replace(table, positions.slice(at, at + mergedTogether));
+    }
+  }
+
+  /** The former row of a key can be in either table. Removing it first lets the new one use its page. */
+  private replace(table: Table, positions: readonly number[]): void {
+    const list = JSON.stringify(positions);
+    if (this.isApart) this.sql.exec(removeFrom(table === "kv_keys" ? "kv_deleted" : "kv_keys"), list);
+    this.sql.exec(mergeInto(table), list);
+  }
+}
