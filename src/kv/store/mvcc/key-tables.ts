@@ -47,6 +47,8 @@ const removeFrom = (table: Table): string => `DELETE FROM ${table}
 const unmovedStatement = `SELECT k.position FROM json_each(?) AS e CROSS JOIN kv_revisions AS r ON r.position = e.value
   CROSS JOIN kv_keys AS k ON k.key = r.key AND k.position = r.position`;
 
+/** The most keys that one statement reads. The longest ones then take half of the 2 MB that a text may have. */
+const maxNamedKeys = 256;
 /** So few rows that the copies of their pages fit into memory. */
 const mergedTogether = 14;
 /** A step of the conversion looks at so many rows of the history for each one that it may move. */
@@ -183,11 +185,16 @@ export class KeyTables {
   }
 
   private findIn(table: Table, keys: readonly KeyText[]): KeyState[] {
-    const [row] = this.sql.others.exec<{ found: string }>(findManyIn(table), hexList(keys)).toArray();
-    return (JSON.parse(row?.found ?? "[]") as FoundRow[]).map(([at, position, jump, ...others]) => {
-      const [createRevision, modRevision, version, lease, valueBytes] = others;
-      return { key: keys[at] ?? "", position, jump, createRevision, modRevision, version, lease, valueBytes };
-    });
+    const states: KeyState[] = [];
+    for (let first = 0; first < keys.length; first += maxNamedKeys) {
+      const named = keys.slice(first, first + maxNamedKeys);
+      const [row] = this.sql.others.exec<{ found: string }>(findManyIn(table), hexList(named)).toArray();
+      for (const [at, position, jump, ...others] of JSON.parse(row?.found ?? "[]") as FoundRow[]) {
+        const [createRevision, modRevision, version, lease, valueBytes] = others;
+        states.push({ key: named[at] ?? "", position, jump, createRevision, modRevision, version, lease, valueBytes });
+      }
+    }
+    return states;
   }
 
   private replaceInParts(table: Table, positions: readonly number[]): void {
