@@ -14,14 +14,17 @@ type Table = (typeof keyTables)[number];
 type FoundRow = [number, number, number, number, number, number, LeaseId, number];
 
 export const keyColumns = "key, position, jump, create_revision, mod_revision, version, lease, value_bytes";
-/** The rows of both tables. SQLite merges them in the order of the keys. */
-export const bothTables = "(SELECT * FROM kv_keys UNION ALL SELECT * FROM kv_deleted)";
+export const bothTables = withKeys("kv_deleted");
 
-/** The same with only those rows of `kv_deleted` whose keys were deleted from a position on. It finds them in the history. */
-export function keysFrom(position: number): string {
-  return `(SELECT * FROM kv_keys UNION ALL
-    SELECT d.* FROM kv_revisions AS h CROSS JOIN kv_deleted AS d ON d.key = +h.key AND d.position = +h.position
-      WHERE h.position >= ${position} AND h.version = 0)`;
+/** The rows of `kv_keys` and of another table. SQLite merges them in the order of the keys. */
+export function withKeys(table: string): string {
+  return `(SELECT * FROM kv_keys UNION ALL SELECT * FROM ${table})`;
+}
+
+/** The rows of `kv_deleted` whose keys were deleted from a position on. It finds them in the history. */
+export function deletedSince(position: number): string {
+  return `(SELECT d.* FROM kv_revisions AS h CROSS JOIN kv_deleted AS d ON d.key = +h.key AND d.position = +h.position
+    WHERE h.position >= ${position} AND h.version = 0)`;
 }
 
 const findStatement = `SELECT ${keyColumns} FROM ${bothTables} WHERE key = ? LIMIT 1`;
