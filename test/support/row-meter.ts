@@ -51,14 +51,14 @@ interface Tape {
   readonly statements: Statement[];
 }
 
-/** A meter settles early if its tapes take more memory than this. */
-const maxTapeBytes = 64e6;
+/** Beyond these, a meter settles early to free its memory. The size of a copy can't count, because the next one would be as large. */
+const [maxStepBytes, maxTapes] = [64e6, 300];
 
 export class RowMeter implements SqlObserver {
   private readonly open = new Map<NodeSql, Tape>();
   private readonly ended: Tape[] = [];
   private last: Statement | undefined;
-  private tapeBytes = 0;
+  private stepBytes = 0;
 
   /** Call it outside a transaction. */
   watch(sql: NodeSql): void {
@@ -75,7 +75,7 @@ export class RowMeter implements SqlObserver {
   settle(): void {
     for (const sql of this.open.keys()) if (!sql.isInTransaction) this.replaced(sql);
     const tapes = this.ended.splice(0).filter(({ statements }) => statements.some(({ count }) => count !== null));
-    this.tapeBytes = 0;
+    this.stepBytes = 0;
     if (tapes.length === 0) return;
     for (const [at, results] of repeatInWorkerd(tapes).entries()) {
       for (const [position, { text, returned, count }] of tapes[at]!.statements.entries()) {
@@ -90,16 +90,13 @@ export class RowMeter implements SqlObserver {
   }
 
   before(sql: NodeSql): void {
-    if (this.tapeBytes > maxTapeBytes) this.settle();
-    if (this.open.has(sql)) return;
-    const image = sql.serialize();
-    this.tapeBytes += image.length;
-    this.open.set(sql, { image, steps: [], statements: [] });
+    if (this.stepBytes > maxStepBytes || this.open.size + this.ended.length > maxTapes) this.settle();
+    if (!this.open.has(sql)) this.open.set(sql, { image: sql.serialize(), steps: [], statements: [] });
   }
 
   ran(sql: NodeSql, text: string, values: readonly (SqlValue | Uint8Array)[], returned: number): void {
     const [tape, step] = [this.open.get(sql)!, JSON.stringify([text, ...values.map(jsonOf)])];
-    this.tapeBytes += step.length;
+    this.stepBytes += step.length;
     this.last = { text, returned, count: null };
     tape.steps.push(step);
     tape.statements.push(this.last);
