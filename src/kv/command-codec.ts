@@ -47,7 +47,7 @@ import { single } from "./operations.ts";
 const kinds = [
   ...(["operation", "txn", "compact", "leaseGrant", "leaseRevoke", "leaseKeepAlive"] as const),
   ...(["timer", "sessionOpen", "trimIdempotency", "trimSessions", "reclaim", "raise"] as const),
-  ...(["timerWithGrace", "sparingRevoke", "waiter", "limit"] as const),
+  ...(["timerWithGrace", "sparingRevoke", "waiter", "limit", "stopConversion"] as const),
 ];
 const waiterActions = ["leave", "renew", "renewOwn", "addMargin", "dropMargin", "giveUp"] as const;
 const limitActions = ["take", "refund"] as const;
@@ -180,6 +180,7 @@ function writeBody(writer: ByteWriter, body: CommandBody): void {
       break;
     case "trimIdempotency":
     case "reclaim":
+    case "stopConversion":
       break;
     case "trimSessions":
       writer.list(body.ids, (to, id) => to.text(id)).u53(body.upTo);
@@ -245,6 +246,7 @@ function readBody(reader: ByteReader, kind: Kind): CommandBody {
     case "timer":
     case "trimIdempotency":
     case "reclaim":
+    case "stopConversion":
       return { kind };
     case "limit":
       return readLimit(reader);

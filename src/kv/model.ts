@@ -221,7 +221,9 @@ export type CommandBody =
   | { readonly kind: "trimSessions"; readonly ids: readonly string[]; readonly upTo: number }
   /** Gives up all history, including the events of the newest revision. Only leaders propose it, for a full store. */
   | { readonly kind: "reclaim" }
-  /** Continues the revisions and the chosen lease ids above this number, unless they have passed it. For a restore. */
+  /** Leaves the remaining deleted keys of earlier rules to the compaction. Only leaders propose it, for a store that is short of space. */
+  | { readonly kind: "stopConversion" }
+  /** Continues the revisions above this number, unless they have passed it. Before rules 9 the lease ids do too. For a restore. */
   | { readonly kind: "raise"; readonly revision: number };
 
 /** The most that some keys may take up together. */

@@ -265,6 +265,7 @@ function permitBody(access: Access, { body, idempotency }: Command, leases: Used
     case "timer":
     case "trimIdempotency":
     case "reclaim":
+    case "stopConversion":
       requireRole(access, "admin", "delete history");
       return permitWhole(access);
   }

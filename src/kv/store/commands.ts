@@ -153,6 +153,9 @@ export class Commands {
         return { result: { status: "timer" }, hasEffect: true };
       case "raise":
         return { result: { status: "timer" }, hasEffect: this.compaction.raise(body.revision) };
+      case "stopConversion":
+        this.parts.index.tables.stopConversion();
+        return { result: { status: "timer" }, hasEffect: true };
       case "reclaim":
         this.compaction.reclaim();
         return { result: { status: "timer" }, hasEffect: true };
@@ -272,10 +275,10 @@ export class Commands {
     const hasDeleted = ended < maxKeys && keyBytes < maxDeletedKeyBytes && this.parts.largeDeletions.step(at.rules) > 0;
     const hasCompacted = !hasDeleted && this.compaction.step(isBounded(at));
     const { index, deletedRows } = this.parts;
-    const hasWritten = expired.length > 0 || hasDeleted || hasCompacted;
+    const hasWritten = expired.length > 0 || hasExpired || hasDeleted || hasCompacted;
     const converts = !hasWritten && index.tables.isConverting;
     if (converts) index.convert({ rows: deletedRows, keyBytes: maxDeletedKeyBytes });
-    return { result: { status: "timer" }, hasEffect: hasWritten || hasExpired || converts };
+    return { result: { status: "timer" }, hasEffect: hasWritten || converts };
   }
 
   private openSession(ttlMs: number, at: CommandContext): CommandEffect {

@@ -432,6 +432,7 @@ export class ReferenceStore {
       }
       case "trimSessions":
       case "reclaim":
+      case "stopConversion":
         throw new Error("the reference has no limit of room");
       case "trimIdempotency": {
         const firstKept = this.remembered.findIndex((entry) => timeMs - entry.timeMs < 2 * 60_000);

@@ -81,6 +81,8 @@ interface SiteSettings {
   readonly usage: Usage;
   readonly isClosed: boolean;
   readonly layout?: Layout;
+  /** Default: that of a new project. */
+  readonly format?: string;
 }
 
 const url = "http://localhost";
@@ -109,13 +111,14 @@ export class Site extends World {
   private readonly office = new Actor("@weur.office");
   private serving: { readonly isolate: Isolate; readonly env: Env };
 
-  constructor({ seed, name, code, bucket, usage, isClosed, layout = presets.europe }: SiteSettings) {
+  constructor({ seed, name, code, bucket, usage, isClosed, format, layout = presets.europe }: SiteSettings) {
     const plan = { groups: ["*"], classes: bindings };
     const vars = {
       API_TOKEN: rootToken,
       RAFT_BACKUPS: bucket,
       RAFT_BACKUP_PLAN: plan,
       ...(isClosed && { RAFT_MAINTENANCE: "all" }),
+      ...(format !== undefined && { RAFT_FORMAT: format }),
     };
     super({ ...usualSettings, seed, layout, vars });
     this.timeline.isTracing = false;

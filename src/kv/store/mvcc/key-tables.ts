@@ -75,11 +75,14 @@ export class KeyTables {
   private readonly meta: Meta;
   /** Keys that were deleted up to this position can be in `kv_keys`. Null before `liveRules`, when all of them are. */
   private unmoved: number | null;
+  private isStopped: boolean;
 
   constructor(sql: AppendedRows, meta: Meta) {
     this.sql = sql;
     this.meta = meta;
-    this.unmoved = sql.exec<{ position: number }>("SELECT position FROM kv_conversion").toArray()[0]?.position ?? null;
+    const [row] = sql.exec<{ position: number; is_stopped: number }>("SELECT * FROM kv_conversion").toArray();
+    this.unmoved = row?.position ?? null;
+    this.isStopped = row?.is_stopped === 1;
   }
 
   /** Whether deleted keys are written to `kv_deleted`. */
@@ -89,20 +92,26 @@ export class KeyTables {
 
   /** Whether the conversion has begun, and has further steps. */
   get isConverting(): boolean {
-    return this.unmoved !== null && this.unmoved > this.meta.forgottenPosition;
+    return this.isApart && this.isMixed && !this.isStopped;
   }
 
   /** Whether `kv_keys` can have deleted keys. This follows from the log, so an outcome may depend on it. */
   get isMixed(): boolean {
-    return !this.isApart || this.isConverting;
+    return this.unmoved === null || this.unmoved > this.meta.forgottenPosition;
   }
 
   /** All nodes call it with the same command, because digests include the version of the tables. */
   beginConversion(): void {
     const { sql, meta } = this;
     this.unmoved = meta.sizeBytes === 0 ? 0 : meta.lastPosition;
-    sql.exec("INSERT INTO kv_conversion (id, position) VALUES (1, ?)", this.unmoved);
+    sql.exec("INSERT INTO kv_conversion (id, position, is_stopped) VALUES (1, ?, 0)", this.unmoved);
     sql.exec("UPDATE kv_meta SET schema_version = schema_version + ?", liveVersion);
+  }
+
+  /** A row that moves rarely frees its page, so the conversion can enlarge a store of short values by a third. */
+  stopConversion(): void {
+    this.isStopped = true;
+    this.sql.exec("UPDATE kv_conversion SET is_stopped = 1");
   }
 
   /** Moves the next deleted keys that earlier rules have left in `kv_keys`. */

@@ -55,14 +55,14 @@ export class SpareData {
     return this.compaction.canReclaim ? { kind: "reclaim" } : this.ofSessions(timeMs);
   }
 
-  /** Whether a full store has to free rows before a timer command writes those of many deletions, or moves those of deleted keys. */
+  /** Whether a full store has to free rows before a timer command writes those of many deletions. */
   comesBeforeTimer({ timeMs, rules }: LeaderView): boolean {
     const { compaction } = this;
-    const { pending, leases, index } = this.parts;
+    const { pending, leases } = this.parts;
     if (!supports(rules, "reclaim") || !(compaction.hasRows || compaction.canReclaim)) return false;
     const keysOfEnded = (): number =>
       leases.expired(timeMs, fewKeys).reduce((sum, lease) => sum + leases.countUpTo(lease, fewKeys), 0);
-    return !pending.isEmpty || index.tables.isConverting || keysOfEnded() >= fewKeys;
+    return !pending.isEmpty || keysOfEnded() >= fewKeys;
   }
 
   /** Results go first. Unused sessions end only if their keys alone take much space. */

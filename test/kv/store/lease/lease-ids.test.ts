@@ -15,7 +15,7 @@ function idsOf(name: string, isRecreated: boolean, events: readonly string[]): L
   if (isRecreated) store.machine.recreated(1.7e15);
   return ["put", ...events].flatMap((kind, at) => {
     const once = { key: `${name} ${at}`, session: "", fingerprint: new Uint8Array(fingerprintBytes) };
-    if (kind === "raise") store.run({ kind, revision: 1.9e15 + at * 1e6 });
+    if (kind === "raise") expect(store.run({ kind, revision: 3.9e15 + at * 1e6 }).status).toBe("timer");
     if (kind === "recover") store.database.transaction(() => store.machine.recovered());
     if (kind === "recover" || kind === "restart") store.restart();
     if (kind !== "grant" && kind !== "put") return [];
@@ -44,8 +44,7 @@ test("a lease of earlier rules stays valid, and the first new id is not predicte
   store.rules = decisionRules;
   expect(store.run(grant)).toMatchObject({ id: "4503599627370496" });
   store.rules = liveRules;
-  const puts = ["a", "b"].map((key) => ({ body: txn([put(key, "", { ttlMs: 5000 })]), idempotency: null }));
-  const [first] = store.apply(puts.map((command) => ({ command, timeMs: store.nowMs })));
+  const first = store.run(txn([put("a", "", { ttlMs: 5000 })]));
   expect(first).not.toMatchObject({ txn: { results: [{ lease: "4503599627370497" }] } });
   expect(store.run({ kind: "leaseKeepAlive", ids: ["4503599627370496"] })).toMatchObject({ ttlsMs: [5000] });
 });
