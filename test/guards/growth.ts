@@ -23,13 +23,7 @@ export const guards: Readonly<Record<string, Guard>> = {
     conversion,
     agree,
   ],
-  "past reads find recent deletions": [
-    tables,
-    "h.position >= ${position}",
-    "h.position > ${position}",
-    conversion,
-    agree,
-  ],
+  "past reads find recent deletions": [tables, "h.position >= ", "h.position > ", conversion, agree],
   "steps of the conversion": [tables, "next = position;", "", conversion, "bounded steps"],
   "limits during the conversion": [
     "store/mvcc/key-index",

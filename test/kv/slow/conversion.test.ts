@@ -13,7 +13,7 @@ import { bytes, list, put, range, remove, txn } from "../store/requests.ts";
 
 const timer = { body: { kind: "timer" }, idempotency: null, origin: null, passedMs: 0 } as const;
 
-const keyOf = fc.constantFrom(..."abcdefgh");
+const keyOf = fc.constantFrom(...Array.from("abcdefgh"));
 /** Keys come and go, as those of a queue do. */
 const churn: fc.Arbitrary<LogStep[]> = fc.array(
   fc
