@@ -30,6 +30,7 @@ export const guards: Readonly<Record<string, Guard>> = {
   "blocking attempts": [policy, "attempt.isBlocking", "false", "routing/retry-policy", "abandoned"],
   "freed call": [monitor, "call.controller?.abort", "void ", "world/shared-search", "free their calls"],
   "check of a late leader": [monitor, "if (isDue)", "if (false)", "world/hangs", "an earlier one"],
+  "look for a successor": [monitor, "this.findSuccessor(dueMs);", ";", "world/successor", "the looks end"],
   "new members": [monitor, "await this.nodes.askRecorded", "void ", "world/hangs", "have joined since"],
   "check of a suspect": [monitor, "if (!needsCheck)", "if (true)", "world/short-timeouts", "one failed write"],
   "further chances": [monitor, "if (getsChance)", "if (false)", "health/leader-monitor", "active leader"],
