@@ -1,6 +1,6 @@
 /** How long the callers of a busy group wait during a deploy, or after the loss of the leader. */
 
-import { presets } from "../../../src/config/defaults.ts";
+import { type Layout, presets } from "../../../src/config/defaults.ts";
 import { type Place, placesOf } from "../map.ts";
 import { atRandom, begin, type Conditions, type Figure, homeOfLeader, quantile, repeat, served } from "../scenes.ts";
 import { overHttp } from "../transports.ts";
@@ -135,33 +135,34 @@ function playSeed(conditions: Conditions, event: Event, isNear: boolean, seed: n
   });
 }
 
-/** A new project with the preset `world`. Each voter leads in turn, and the seeds alternate between 10 and 40 writes a second. */
-function playFiveVoters({ commitMs }: Conditions, event: Event, isNear: boolean, seed: number): Promise<Outcome> {
-  const { regions } = presets.world;
-  const at = seed % regions.length;
-  return inProject({ layout: presets.world, commitMs, seed }, async (project) => {
-    const [home, to] = [regions[at]!, `n${at + 1}`];
-    await writerIn(project, home)(0);
-    await project.sleep(1000);
-    await project.ask(home, "POST", "cluster/transfer", { body: JSON.stringify({ to }) });
-    await project.sleep(9000);
-    if (project.leader() !== to) throw new Error(`${to} does not lead`);
-    const callers = (isNear ? [home] : regions).map((region) => () => writerIn(project, region));
-    return play(project, event, callers, seed % 4 >= 2, writesPerSecond * (seed % 2 === 0 ? 1 : 4));
-  });
+/** A new project with these regions. Each voter leads in turn, and the seeds alternate between 10 and 40 writes a second. */
+function playRegions(layout: Layout): typeof playSeed {
+  const { regions } = layout;
+  return ({ commitMs }, event, isNear, seed) =>
+    inProject({ layout, commitMs, seed }, async (project) => {
+      const at = seed % regions.length;
+      const [home, to] = [regions[at]!, `n${at + 1}`];
+      await writerIn(project, home)(0);
+      await project.sleep(1000);
+      await project.ask(home, "POST", "cluster/transfer", { body: JSON.stringify({ to }) });
+      await project.sleep(9000);
+      if (project.leader() !== to) throw new Error(`${to} does not lead`);
+      const callers = (isNear ? [home] : regions).map((region) => () => writerIn(project, region));
+      return play(project, event, callers, seed % 4 >= 2, writesPerSecond * (seed % 2 === 0 ? 1 : 4));
+    });
 }
 
 /** The figures for callers next to the leader, and for callers in all places. A failed write counts as an endless one. */
 function failover(
   name: string,
   event: Event,
-  bounds: Record<"near" | "far", readonly number[]>,
+  bounds: Partial<Record<"near" | "far", readonly [worstMs: number, medianMs: number]>>,
   playOne = playSeed,
 ): Figure[] {
-  return (["near", "far"] as const).map((callers) => ({
+  return Object.entries(bounds).map(([callers, targets]) => ({
     name: `failover, ${name}, ${callers} callers: worst, median`,
     unit: "ms",
-    targets: bounds[callers],
+    targets,
     measure: async (conditions) => {
       const runs = await repeat(events * conditions.scale, (seed) =>
         playOne(conditions, event, callers === "near", seed),
@@ -177,13 +178,21 @@ function failover(
   }));
 }
 
+const threeVoters = playRegions(presets.europe);
+const fiveVoters = playRegions(presets.world);
+const sevenVoters = playRegions({ regions: [...presets.world.regions, "apac-ne", "oc"] });
+const [down, hangs] = [lossOfRegion("dark"), lossOfRegion("hanging")];
+
+/** In the order of the manual's table. */
 export const figures: readonly Figure[] = [
-  ...failover("a deploy", deploy, { near: [1100, 500], far: [1100] }),
-  ...failover("the leader restarts twice", twoRestarts, { near: [600], far: [1100] }),
-  ...failover("the leader is down", lossOfRegion("dark"), { near: [1800], far: [1800] }),
-  ...failover("the leader hangs", lossOfRegion("hanging"), { near: [2800], far: [2800] }),
-  ...failover("five voters, a deploy", deploy, { near: [2000], far: [] }, playFiveVoters),
-  ...failover("five voters, the leader restarts", restart, { near: [2000], far: [] }, playFiveVoters),
-  ...failover("five voters, the leader is down", lossOfRegion("dark"), { near: [], far: [] }, playFiveVoters),
-  ...failover("five voters, the leader hangs", lossOfRegion("hanging"), { near: [], far: [] }, playFiveVoters),
+  ...failover("a deploy", deploy, { near: [670, 345], far: [1360, 690] }),
+  ...failover("the leader restarts twice", twoRestarts, { near: [525, 365], far: [1150, 720] }),
+  ...failover("the leader is down", down, { near: [1425, 795], far: [1445, 1060] }),
+  ...failover("the leader hangs", hangs, { near: [2520, 1520], far: [2800, 2160] }),
+  ...failover("five voters, a deploy", deploy, { near: [2000, 1070], far: [2590, 1320] }, fiveVoters),
+  ...failover("five voters, the leader restarts", restart, { near: [1960, 995], far: [2330, 1375] }, fiveVoters),
+  ...failover("five voters, the leader is down", down, { near: [2215, 1520], far: [2380, 1690] }, fiveVoters),
+  ...failover("five voters, the leader hangs", hangs, { near: [2500, 1900], far: [2530, 2080] }, fiveVoters),
+  ...failover("three voters in turn, the leader hangs", hangs, { near: [2000, 1500] }, threeVoters),
+  ...failover("seven voters, the leader hangs", hangs, { near: [3000, 2200] }, sevenVoters),
 ];
