@@ -29,6 +29,7 @@ export const guards: Readonly<Record<string, Guard>> = {
   "wait for a responsive voter": ["candidate", "this.responsive.add(from);", ";", lost, "waits after a refusal"],
   "retries without a known rival": ["elections", "maxRetries : maxBlindRetries", "maxRetries : 4", search, "distant"],
   "retry for a known rival": ["elections", "this.challenged = current;", "", lost, "only twice"],
+  "wait for a rival": ["elections", "current.responsive.add(request.from);", "", lost, "about to win"],
   "awaited former leader": ["elections", "comeback.isAwaited = true;", "", search, "its young leader"],
   "first cause of an election": ["elections", "transfer || !this.hasCampaigned", "true", lost, "the first cause"],
 };

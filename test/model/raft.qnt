@@ -73,7 +73,7 @@ module raft {
     // Fields of a candidate: the nodes that granted their votes, and those that refused.
     granted: Set[Node],
     refused: Set[Node],
-    // The voters that have replied to the pre-vote before this election.
+    // Its rivals, and the voters that have replied to the pre-vote before this election.
     responsive: Set[Node],
     // A peer has granted its vote, or its own campaign can't get this node's.
     isAwaited: bool,
@@ -477,8 +477,11 @@ module raft {
         campaign(seen).alsoSaying(reply(seen, false, seen.term).out)
       else if (isNeeded and now.isComeback)
         settleElection(reply({ ...seen, isAwaited: true }, false, seen.term))
-      else if (now.role == Candidate and not(m.preVote) and upToDate and (isAhead or positions.get(m.from) < positions.get(now.id)))
-        reply({ ...seen, isOutranked: true }, false, seen.term)
+      else if (now.role == Candidate and not(m.preVote)) {
+        val goesFirst = upToDate and (isAhead or positions.get(m.from) < positions.get(now.id))
+        val responsive = now.responsive.union(Set(m.from))
+        settleElection(reply({ ...seen, responsive: responsive, isOutranked: now.isOutranked or goesFirst }, false, seen.term))
+      }
       else if (not(free) or not(upToDate)) reply(seen, false, seen.term)
       else if (m.preVote and m.term == now.term) reply({ ...seen, supported: m.term }, true, m.term)
       else if (m.preVote) reply(yieldTo({ ...seen, supported: m.term }, m.from, isAhead), true, m.term)

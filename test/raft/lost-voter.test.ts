@@ -68,9 +68,17 @@ describe("a candidate of five voters", () => {
     expect(node.raft.role).toBe("preCandidate");
   });
 
+  test("waits for the reply of a rival, which may be about to win", () => {
+    const node = preCandidate();
+    expect(split(node, "n5")).toBe("candidate");
+    vote(node, "n5", false);
+    expect(node.raft.role).toBe("preCandidate");
+  });
+
   test("leaves the retry to a rival that goes first, and can still win", () => {
     const node = preCandidate();
     expect(split(node, "n1")).toBe("candidate");
+    vote(node, "n1", false);
     vote(node, "n5", true);
     expect(node.raft.role).toBe("leader");
   });
