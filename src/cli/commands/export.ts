@@ -1,6 +1,7 @@
 /** `export`: writes keys to a file. */
 
 import { type Command, Option } from "commander";
+import { isPrivate } from "../../kv/private-keys.ts";
 import { dumpedValue, jsonOf, toBytes } from "../bytes.ts";
 import { type Context, contextOf, parseCount, show } from "../context.ts";
 import { CliError, exitCode } from "../exit.ts";
@@ -19,6 +20,7 @@ interface ExportFlags {
   readonly prefix: string;
   readonly revision?: number;
   readonly allowEmpty?: boolean;
+  readonly skipPrivate?: boolean;
   readonly yes?: boolean;
 }
 
@@ -35,6 +37,10 @@ export function addExportCommand(program: Command): void {
       ]),
     )
     .option("--prefix <text>", "only keys with this prefix, and their private keys", "")
+    .option(
+      "--skip-private",
+      "leave out private keys: results of once, receipts of transactions, and counts of rate limits",
+    )
     .option("--revision <number>", "the state at this revision", parseCount)
     .option("-y, --yes", "with a file: do not ask")
     .option("--allow-empty", "if the export has no keys, replace the file without a question or a copy");
@@ -66,6 +72,7 @@ async function exportTo(
   }
   let keys = 0;
   let unknown = 0;
+  let privateKeys = 0;
   // Private keys outlive a deletion of their prefix, and must not hide that the export is otherwise empty.
   let hasOwnKeys = false;
   const span = prefix === "" ? { all: true as const } : { prefix: toBytes(prefix) };
@@ -85,6 +92,10 @@ async function exportTo(
   async function* chunks(): AsyncGenerator<string, void> {
     yield writer.start;
     for await (const copy of copies()) {
+      if (isPrivate(copy.keyBytes)) {
+        if (flags.skipPrivate === true) continue;
+        privateKeys += 1;
+      }
       if (copy.isRounded === true) {
         const sentence = `The metadata of ${show(copy.keyBytes, "text")} has a number beyond 2^53.`;
         throw new CliError(sentence, exitCode.refused, "`raftctl backup` keeps its digits.");
@@ -105,7 +116,15 @@ async function exportTo(
   await writePath(path, chunks()).finally(() => progress.end());
   const [first] = sources;
   // etcd has neither groups nor receipts.
-  if (prefix !== "" && first?.connection.group !== undefined) await warnOfReceipts(first, "export");
+  if (prefix !== "" && first?.connection.group !== undefined && flags.skipPrivate !== true)
+    await warnOfReceipts(first, "export");
+  if (privateKeys > 0) {
+    const content = "which hold results of once and of transactions, and the names of rate limits";
+    output.note(
+      `The export includes ${plural(privateKeys, "private key")}, ${content}. --skip-private leaves them out.`,
+      "yellow",
+    );
+  }
   if (unknown > 0) {
     output.note(`${plural(unknown, "key")} without ttl_ms had a lease whose TTL is no longer known.`, "yellow");
   }
