@@ -2,7 +2,7 @@
 
 import { setMaxListeners } from "node:events";
 import { sentenceOf } from "../client/base/errors.ts";
-import { connect, type ConnectOptions, RaftAdmin, RaftError } from "../client/index.ts";
+import { connect, type ConnectOptions, RaftAdmin, type RaftClient, RaftError } from "../client/index.ts";
 import { parseJsonWith } from "../client/base/json.ts";
 import { EtcdStore } from "./etcd/etcd-store.ts";
 import { CliError, exitCode } from "./exit.ts";
@@ -87,6 +87,11 @@ export class Connection {
     } catch (error) {
       throw this.explain(error);
     }
+  }
+
+  /** Runs `action` with a client, and leaves its errors as they are. */
+  withClient<Result>(action: (raft: RaftClient) => Promise<Result>): Promise<Result> {
+    return action(connect({ ...this.options, fetch: (input, init) => this.fetch(input, init) }));
   }
 
   private get options(): ConnectOptions {
@@ -266,6 +271,7 @@ export function inOwnWords(message: string): string {
     .replace("GET /cluster", "`raftctl status`")
     .replace("former=true", "--former")
     .replace("into itself with time=", "into itself with --time ")
+    .replaceAll("repeat with revision=", "repeat with --revision ")
     .replace("allow_empty=true", "--allow-empty")
     .replace("use another Idempotency-Key", "leave out --continue")
     .replace("with its epoch,", "with --epoch")

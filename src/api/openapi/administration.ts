@@ -142,6 +142,7 @@ const backup = {
   revision: whole,
   until: text,
   until_revision: whole,
+  written_revision: whole,
   until_keys: nullable(whole),
   keys: whole,
   content: text,

@@ -65,6 +65,8 @@ export interface Changes {
   readonly stampMs: number | null;
   /** The number of keys that they change. 0 if it is unknown. */
   readonly changedKeys: number;
+  /** The last revision among them that is no expiry, or 0. If that is unknown, `revision`. */
+  readonly written: number;
 }
 
 /** The state of the copy at the end of a part, from the metadata of that part. */
@@ -148,11 +150,13 @@ export function writeChanges({
   stampMs,
   keys,
   changedKeys,
+  written,
 }: Omit<Changes, "name">): Record<string, string> {
   const counts = { changed: String(changedKeys), ...(keys !== null && { keys: String(keys) }) };
   return {
     since: String(since),
     until: String(revision),
+    written: String(written),
     time: String(timeMs),
     ...counts,
     ...writeClock(lagMs, stampMs),
@@ -185,7 +189,7 @@ export function readRenewalTimes(name: string, { from, to, at, time, lag }: Reco
 /** Null for an object without changes. */
 export function readChanges(
   name: string,
-  { since, until, time, lag, stamp, keys, changed }: Record<string, string>,
+  { since, until, time, lag, stamp, keys, changed, written }: Record<string, string>,
 ): Changes | null {
   if (since === undefined || until === undefined) return null;
   const counts = { keys: keys === undefined ? null : Number(keys), changedKeys: Number(changed ?? 0) };
@@ -193,6 +197,7 @@ export function readChanges(
     name,
     since: Number(since),
     revision: Number(until),
+    written: Number(written ?? until),
     timeMs: Number(time),
     lagMs: readMs(lag),
     stampMs: readMs(stamp),

@@ -71,6 +71,8 @@ class Recorder {
   private hasTimes = true;
   /** The cluster time of the last change that was added. */
   private lastChangeMs = 0;
+  /** See `Changes.written`. */
+  private written = 0;
 
   constructor(reader: RevisionReader, group: string, archive: Archive, backup: Backup, present: Present) {
     this.reader = reader;
@@ -98,7 +100,7 @@ class Recorder {
       const partial = { keys: null, stampMs: null, timeMs: Math.max(before.timeMs + 1, this.lastChangeMs + lagMs) };
       const end = revision === last ? this.present : partial;
       const state = { revision, timeMs: end.timeMs, stampMs: end.stampMs, keys: end.keys };
-      const changes = { since, ...state, lagMs, changedKeys: changed.size };
+      const changes = { since, ...state, lagMs, changedKeys: changed.size, written: this.written };
       await this.archive.putChanges(this.backup.id, await part.finish(), changes);
       since = revision;
     }
@@ -128,6 +130,8 @@ class Recorder {
       this.lastChangeMs = timeMs;
       const entry = entryOf(item, lifetimeOf(item, leases[at] ?? null, timeMs));
       const replacedTerms = replaced.get(item) ?? null;
+      if (item.version > 0 || replacedTerms === null || replacedTerms.expiresAtMs > timeMs)
+        this.written = item.modRevision;
       await part.add({ ...entry, timeMs, ...(replacedTerms && { replacedTerms }) }, item);
     }
   }

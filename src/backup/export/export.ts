@@ -103,14 +103,15 @@ export function pageOf(
   return listQuery({ prefix, after, limit, revision });
 }
 
-/** Each page shows the present, because a short history may not keep one revision for as long as all pages take. */
-export async function* pagesOf(store: StoreClient, prefix: Uint8Array): AsyncGenerator<readonly Item[], void> {
+/** By default each page shows the present, because a short history may not keep one revision for as long as all pages take. */
+export async function* pagesOf(
+  store: StoreClient,
+  prefix: Uint8Array,
+  more: Partial<ListQuery> = {},
+): AsyncGenerator<readonly Item[], void> {
   let after: Uint8Array | null = null;
   do {
-    const page: { items: readonly Item[]; next: Uint8Array | null } = await store.query(
-      "list",
-      pageOf(prefix, 0, after),
-    );
+    const page: Found<"list"> = await store.query("list", { ...pageOf(prefix, 0, after), ...more });
     yield page.items;
     after = page.next;
   } while (after !== null);

@@ -58,7 +58,14 @@ export async function deriveMetadata(
   }
   const revision = cut?.revision ?? state.revision;
   const end = revision < state.revision && { revision, timeMs: cut?.timeMs ?? state.timeMs };
-  const changes = { ...state, ...end, since: header.since ?? Number(number), keys: null, changedKeys: keys };
+  const changes = {
+    ...state,
+    ...end,
+    since: header.since ?? Number(number),
+    keys: null,
+    changedKeys: keys,
+    written: revision,
+  };
   return { ...writeChanges(changes), group: header.group };
 }
 

@@ -29,6 +29,7 @@ import {
   refuseRevision,
   selectGroups,
 } from "./named-groups.ts";
+import { warnOfLeftReceipts } from "../restore/left-receipts.ts";
 import { partitionNames } from "./partitions.ts";
 
 /** ssh and CI give each command a pipe, which may stay open without data. */
@@ -36,7 +37,7 @@ const inputWaitMs = 1000;
 
 const tenantHint = "To move a tenant, restore it from the bucket with --tenant and --only.";
 const moveHint =
-  "Writes of the other deployment after these revisions are missing. If it still runs, close it, run `raftctl backup --all-groups --json` there, and restore again if an until_revision is higher.";
+  "Writes of the other deployment after these revisions are missing. If it still runs, close it, run `raftctl backup --all-groups --json` there, and restore again if a written_revision is higher.";
 const unraisedHint =
   "With --prefix, the target of a file keeps its own revisions, so fencing tokens, ETags and watch ids of the source are not valid there. A restore from the bucket keeps them safe.";
 const renameHint =
@@ -162,6 +163,7 @@ async function restoreBucket(command: Command, id: string, flags: RestoreFlags):
     return await restorePartitions(command, id, flags, sources, targets);
   }
   if (!isInPlace) await warnOfPartitions(target);
+  if (!isInPlace && only !== undefined && flags.former !== true) await warnOfLeftReceipts(only, source);
   await confirmPreview(flags, target, (own) => restoreFromBucket(id, own, source));
   await reportRestore(await restoreFromBucket(id, flags, source), flags, target);
 }
@@ -194,6 +196,7 @@ async function restoreTenant(
     }
     if (hasOwn) source.output.note(`The source is the ordinary group ${from.connection.group}. ${hint}`, "yellow");
   }
+  if (from.connection.group !== to.connection.group) await warnOfLeftReceipts(flags.only ?? "", from);
   await confirmPreview(flags, to, restore);
   await reportRestore(await restore(flags), flags, to);
   to.output.note(`into ${targets.length > 0 ? "the partition" : "the group"} ${to.connection.group}`);

@@ -220,7 +220,7 @@ describe("a backup whose last revision has no time to compare", () => {
   const path = "/v1/groups/shop";
 
   async function raise(client: BackupClient): Promise<void> {
-    await client.imported("[]", "?source_revision=6", {}, "shop");
+    await client.imported("[]", "?source_revision=3000000000000000", {}, "shop");
   }
 
   /** Lists the objects as an earlier release has stored them. */

@@ -255,9 +255,10 @@ describe("a restore", () => {
     await client.post("/v1/groups/copy/backups");
     for (let at = 0; at < 9; at += 1) await client.put("/v1/kv/a/1", "later");
     client.runClock("copy");
+    const byClock = Date.now() * 1000;
     await client.post("/v1/restore?into=copy");
     const revisions = (await client.entries("copy", "?prefix=a/")).map((entry) => entry["create_revision"]);
-    expect(revisions).toEqual([client.group.revision + 1, client.group.revision + 1]);
+    expect(revisions.map((revision) => Number(revision) > byClock)).toEqual([true, true]);
     expect(await client.entries("copy", "?revision=2")).toMatchObject([{ key: "own" }]);
     expect(await client.post("/v1/groups/copy/backups")).toMatchObject({ keys: 1, until_keys: 4 });
     await client.imported(await client.export(), "", {}, "file");
@@ -462,6 +463,7 @@ test("exact refuses a prefix that was meant to select keys", async () => {
 test("an empty backup empties a group only on request", async () => {
   const { client } = await backedUp();
   await client.post("/v1/groups/typo/backups");
+  client.runClock("default");
   const path = "/v1/groups/typo/restore?into=default&exact=true";
   expect(await client.post(path)).toMatchObject({ error: { code: "not_confirmed" } });
   expect(await client.pairs()).toHaveLength(3);

@@ -1,5 +1,6 @@
 /** Tests that a move keeps the numbers of clients safe, and takes private keys along. */
 
+import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import type { RaftClient, RaftError } from "../../../src/client/index.ts";
 import { Random } from "../../sim/random.ts";
@@ -104,7 +105,11 @@ test("a move says that its source has changed after each kind of change of the t
   atSite(async (site) => {
     const source = await newGroup(site, "old");
     for (const key of ["acme/a", "acme/b"]) await source.put(key, "1");
+    await source.put("acme/code", "1", { ttlMs: 30_000 });
+    await source.put("acme/session", "1", { ttlMs: 3_600_000 });
     const changes = [
+      [false, () => site.sleep(60_000)],
+      [true, () => source.delete("acme/session")],
       [false, () => source.put("beta/a", "1")],
       [true, () => source.put("acme/a", "2")],
       [true, () => source.delete("acme/b")],
@@ -119,6 +124,66 @@ test("a move says that its source has changed after each kind of change of the t
         isOfTenant,
       ]);
     }
+  }));
+
+test("a backup names its last write, which stays the same while keys expire", () =>
+  atSite(async (site) => {
+    const raft = await newGroup(site, "shop");
+    await site.raftctl("--group shop backup");
+    await raft.put("first", "", { ttlMs: 30_000 });
+    const { revision } = await raft.put("second", "", { ttlMs: 90_000 });
+    const backUp = async () => (await site.ask("weur", "POST", "groups/shop/backups")).json;
+    for (let expired = 0; expired < 3; expired += 1) {
+      expect(await backUp()).toMatchObject({ until_revision: revision + expired, written_revision: revision });
+      await site.sleep(60_000);
+    }
+    await raft.put("third", "", { ttlMs: 90_000 });
+    await backUp();
+    expect(await backUp()).toMatchObject({ written_revision: revision + 3 });
+    await raft.delete("third");
+    expect(await backUp()).toMatchObject({ written_revision: revision + 4 });
+  }));
+
+test.each([
+  ["evt_81", true],
+  ["stripe/evt_81", true],
+  ["acme/evt_81", false],
+  ["beta/evt_81", false],
+])("a move warns of the receipt %s: %s", (idempotencyKey, isLeft) =>
+  atSite(async (site) => {
+    const source = await newGroup(site, "old");
+    await source.put("beta/plan", "free");
+    await source.limit("ip/1", { max: 1, windowMs: 60_000 });
+    await source.transaction((tx) => tx.increment("acme/credits", 500), { idempotencyKey });
+    await site.raftctl("--group old backup");
+    expect((await site.raftctl(move)).includes(`such as "${idempotencyKey}". They stay behind`)).toBe(isLeft);
+  }),
+);
+
+test("a read at a revision of the source gets compacted, and one at a revision of the target's own keys does not", () =>
+  atSite(async (site) => {
+    const [source, target] = [await newGroup(site, "old"), await newGroup(site, "new")];
+    const own = [await target.put("beta/a", "1"), await target.put("beta/a", "2"), await target.put("acme/own", "1")];
+    const states = await churn(source, "acme/", 8, new Random(1, "pages"));
+    for (const line of ways.bucket()) await site.raftctl(line);
+    const shared = own.at(-1)!.revision;
+    for (const { revision } of states.filter((state) => state.revision !== shared)) {
+      await expect(target.list({ prefix: "acme/", revision })).rejects.toHaveProperty("code", "compacted");
+      await expect(target.get("acme/1", { revision })).rejects.toHaveProperty("code", "compacted");
+    }
+    expect((await target.list({ prefix: "acme/", revision: shared })).entries).toHaveLength(1);
+    expect(await target.getText("beta/a", { revision: own[0]!.revision })).toBe("1");
+  }));
+
+test("an export counts its private keys on standard error, and can leave them out", () =>
+  atSite(async (site, folder) => {
+    const raft = await newGroup(site, "shop");
+    await raft.put("site/title", "Hello");
+    await raft.once("site/reset-link", () => "code=81");
+    const line = `--group shop export ${folder}/f.ndjson --prefix site/`;
+    expect(await site.raftctl(line)).toContain("includes 1 private key");
+    expect(await site.raftctl(`${line} --skip-private`)).not.toContain("private key");
+    expect(readFileSync(`${folder}/f.ndjson`, "utf8")).toBe('{"key":"site/title","value":"Hello"}\n');
   }));
 
 test.each([

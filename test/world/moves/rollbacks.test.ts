@@ -101,22 +101,74 @@ async function interrupt(site: Site, query: string): Promise<RaftClient> {
 const statusOf = (site: Site): Promise<string> => site.raftctl("status --all").catch(String);
 
 test.each([
-  ["", ""],
-  [" --only acme/ --exact --yes", "&only=acme/&exact=true"],
-])("status names an unfinished restore%s for weeks, until a repetition has restored all keys", (flags, query) =>
-  atSite(async (site) => {
-    const raft = await interrupt(site, query);
-    for (const hours of [25, 32 * 24]) {
-      await site.sleep(hours * hour);
-      await raft.put("other", "");
-      expect(await site.trigger()).toBeNull();
-      expect(await statusOf(site)).toContain("has not finished");
-    }
-    expect(await site.raftctl(restore + flags)).toContain("takes the same state");
-    expect((await contentOf(raft, "acme/")).size).toBe(12);
-    expect(await statusOf(site)).not.toContain("has not finished");
-  }),
+  ["", "", true],
+  [" --only acme/ --exact --yes", "&only=acme/&exact=true", false],
+])(
+  "status names an unfinished restore%s for weeks, until a repetition has restored all keys",
+  (flags, query, hasLaterWrites) =>
+    atSite(async (site) => {
+      const raft = await interrupt(site, query);
+      for (const hours of [25, 32 * 24]) {
+        await site.sleep(hours * hour);
+        await raft.put("other", "");
+        expect(await site.trigger()).toBeNull();
+        expect(await statusOf(site)).toContain("has not finished");
+      }
+      // The key `other` is among the restored ones only without `--only`. Then the command can mean either state.
+      const said = await site.raftctl(restore + flags).catch(String);
+      expect(said).toMatch(
+        hasLaterWrites ? /repeat with --revision 2\..*repeat with --revision 6\./ : /takes the same state/,
+      );
+      expect((await contentOf(raft, "acme/")).size).toBe(hasLaterWrites ? 5 : 12);
+      if (hasLaterWrites) await site.raftctl(`${restore} --revision 2`);
+      expect((await contentOf(raft, "acme/")).size).toBe(12);
+      expect(await statusOf(site)).not.toContain("has not finished");
+    }),
 );
+
+test("a half-done restore that is repeated at once takes its first state, although its part has been backed up", () =>
+  atSite(async (site) => {
+    const raft = await interrupt(site, "");
+    expect(await site.raftctl(restore)).toContain("takes the same state");
+    expect((await contentOf(raft, "acme/")).size).toBe(12);
+  }));
+
+test("a restore that wrote nothing does not make a later one take the old backup", () =>
+  atSite(async (site) => {
+    const raft = await newGroup(site, "shop");
+    const putAll = (value: string) =>
+      raft.txn({ success: ["a", "b", "balance"].map((key) => ({ put: { key, value } })) });
+    await putAll("100");
+    await site.raftctl("--group shop backup");
+    await raft.deleteMany({ start: "a", end: "ba" });
+    const [, token] = /"token":\s*"([^"]+)"/.exec(
+      await site.raftctl("token create small --role admin --max-keys 1 --json"),
+    )!;
+    const headers = { authorization: `Bearer ${token}` };
+    const refused = await site.fetch("http://localhost/v1/groups/shop/restore?into=shop", { method: "POST", headers });
+    expect(await refused.text()).toContain("quota_exceeded");
+    expect(await statusOf(site)).not.toContain("has not finished");
+    await putAll("900");
+    await site.raftctl("--group shop backup");
+    await raft.delete("a");
+    await site.raftctl(restore);
+    expect([...(await contentOf(raft, "")).values()]).toEqual(["900", "900", "900"]);
+  }));
+
+test("six rollbacks at once all keep their records, so no retry reports an undone write", () =>
+  atSite(async (site) => {
+    const [raft, tenants] = [await newGroup(site, "shop"), Array.from("abcdef")];
+    const { revision } = await raft.txn({
+      success: tenants.map((name) => ({ put: { key: `${name}/n`, value: "100" } })),
+    });
+    await site.raftctl("--group shop backup");
+    const add = (name: string) => raft.increment(`${name}/n`, 30, { idempotencyKey: `${name}/i` });
+    for (const name of tenants) await add(name);
+    await site.raftctl("--group shop backup");
+    const query = `into=shop&revision=${revision}&exact=true`;
+    await Promise.all(tenants.map((name) => site.ask("weur", "POST", `groups/shop/restore?${query}&only=${name}/`)));
+    for (const name of tenants) await expect(add(name)).rejects.toHaveProperty("code", "result_forgotten");
+  }));
 
 test("status names neither an abandoned restore nor a refused one", () =>
   atSite(async (site) => {

@@ -10,6 +10,8 @@ export interface Backup {
   readonly keys: number;
   readonly until: string;
   readonly until_revision: number;
+  /** The last of these revisions that is not known to be an expiry. Missing before 0.8.0. */
+  readonly written_revision?: number;
   /** Null if 0.2.0 made the backup. */
   readonly until_keys: number | null;
   /** The digest of the keys. */
