@@ -130,8 +130,7 @@ class Recorder {
       this.lastChangeMs = timeMs;
       const entry = entryOf(item, lifetimeOf(item, leases[at] ?? null, timeMs));
       const replacedTerms = replaced.get(item) ?? null;
-      if (item.version > 0 || replacedTerms === null || replacedTerms.expiresAtMs > timeMs)
-        this.written = item.modRevision;
+      if (item.version > 0 || (replacedTerms?.expiresAtMs ?? Infinity) > timeMs) this.written = item.modRevision;
       await part.add({ ...entry, timeMs, ...(replacedTerms && { replacedTerms }) }, item);
     }
   }

@@ -116,8 +116,9 @@ async function exportTo(
   await writePath(path, chunks()).finally(() => progress.end());
   const [first] = sources;
   // etcd has neither groups nor receipts.
-  if (prefix !== "" && first?.connection.group !== undefined && flags.skipPrivate !== true)
+  if (prefix !== "" && first?.connection.group !== undefined && flags.skipPrivate !== true) {
     await warnOfReceipts(first, "export");
+  }
   if (privateKeys > 0) {
     const content = "which hold results of once and of transactions, and the names of rate limits";
     output.note(

@@ -132,7 +132,7 @@ test("a backup names its last write, which stays the same while keys expire", ()
     await site.raftctl("--group shop backup");
     await raft.put("first", "", { ttlMs: 30_000 });
     const { revision } = await raft.put("second", "", { ttlMs: 90_000 });
-    const backUp = async () => (await site.ask("weur", "POST", "groups/shop/backups")).json;
+    const backUp = async (): Promise<unknown> => (await site.ask("weur", "POST", "groups/shop/backups")).json;
     for (let expired = 0; expired < 3; expired += 1) {
       expect(await backUp()).toMatchObject({ until_revision: revision + expired, written_revision: revision });
       await site.sleep(60_000);
