@@ -17,6 +17,7 @@ const usage = `npm run conformance:grpc -- [etcd3] [etcdctl] [outage] [kube-apis
   Runs the named suites, or all whose clients are installed. All servers listen on 127.0.0.1.
 
   --network       follow the rules of Cloudflare's network, as npm start -- --network does
+  --restored      first restore keys of another group, which raises the revisions to 16 digits
   --speed         measure the proxy beside the JSON API and etcd instead; takes a quiet machine
   --raftctl FILE  the program under test (dist/raftctl.cjs)
 
@@ -34,6 +35,7 @@ const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
     network: { type: "boolean", default: false },
+    restored: { type: "boolean", default: false },
     speed: { type: "boolean", default: false },
     raftctl: { type: "string", default: resolve(projectPath, "dist/raftctl.cjs") },
     help: { type: "boolean", default: false },
@@ -57,7 +59,10 @@ console.log(formatTally(tally));
 process.exit(tally.failed > 0 ? 1 : tally.passed > 0 ? 0 : skippedExitCode);
 
 async function runSuite(name: string, suite: Suite): Promise<void> {
-  started ??= await Stage.start(resolve(values.raftctl), values.network);
+  if (started === undefined) {
+    started = await Stage.start(resolve(values.raftctl), values.network);
+    if (values.restored) await started.restoreFromOtherGroup();
+  }
   const check: Check = async (title, action) => {
     const startMs = performance.now();
     const failure = await action().then(() => undefined, String);

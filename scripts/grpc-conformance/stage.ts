@@ -59,6 +59,18 @@ export class Stage {
     return new Program(process.execPath, [this.raftctlPath, ...words], variables);
   }
 
+  /** Moves a tenant into the group while it is in use. */
+  async restoreFromOtherGroup(): Promise<void> {
+    const file = join(this.folder, "moved.ndjson");
+    const lines = ["put own 1", "group put other", "--group other put moved/a 1"].map((line) => line.split(" "));
+    const moving = [
+      ["--group", "other", "backup", file, "--prefix", "moved/"],
+      ["restore", file, "--into", "default"],
+    ];
+    for (const words of [...lines, ...moving, ["del", "moved/a"]]) await this.raftctl(words).finish();
+    assert.match(await this.raftctl(["del", "own", "--json"]).finish(), /"revision":\s*\d{16}\b/);
+  }
+
   async startProxy(words: readonly string[] = [], hasToken = true): Promise<RunningProxy> {
     const serving = / on (https?:\/\/(\S+))\n/;
     let program = this.raftctl(["grpc-proxy", "--listen", "127.0.0.1:0", ...words], hasToken);

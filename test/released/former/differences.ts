@@ -78,4 +78,16 @@ export const differences: readonly Difference[] = [
     failure: /^test\/e2e\/mount\S+ > the console works below the path: locator\.waitFor/,
     unpromised: "the console's tile of the cost, whose place the group has taken",
   },
+
+  // Since 0.8.0.
+  {
+    failure:
+      /^test\/backup\/\S+ > .*(?:continue above the source at a restore with|raises the revisions of its target|similar group after a raise)/,
+    step: "always raises the target to a revision with 16 digits",
+  },
+  {
+    failure: /^test\/backup\/\S+ > an empty backup empties a group only on request: .*timed out/,
+    unpromised:
+      "that a restore needs no clock in the test's fake group, whose backup after a raise awaits a progress message",
+  },
 ];
