@@ -132,20 +132,20 @@ async function show(call: RouteCall): Promise<Response> {
   const { found, target, object } = await objectOf(call, admit(call));
   const isAbsent = object.state === "absent";
   const report = isAbsent ? undefined : await reportGroup(clientOf(target), target).catch(ignoring("group_deleted"));
-  const [read, failures, unheard] = await Promise.all([
+  const [read, failures, contacts] = await Promise.all([
     report?.newest && readStanding(within(target, 2 * maxStatusMs), "stale").catch(returning()),
     found.registry.failures(1, object.group),
     report && findUnheardPeers(clientOf(target), target, report),
   ]);
   const standing = read instanceof ApiError ? undefined : read;
   const state = report === undefined && !isAbsent ? "deleted" : (standing?.state ?? object.state);
-  const group = report && groupStateOf(report);
+  const group = contacts && groupStateOf(contacts.report);
   const findings = failures.map(({ reason }) =>
     finding("backup_failed", [], `The last backup failed: ${reason}`, "Back the object up again."),
   );
   const isHalfRestored = standing?.isHalfRestored === true;
   const health =
-    group && forObject(healthOf(group, isHalfRestored ? [halfRestored()] : findings, target.members, unheard));
+    group && forObject(healthOf(group, isHalfRestored ? [halfRestored()] : findings, target.members, contacts.unheard));
   const body = {
     class: found.name,
     ...entryJson(found, { ...object, state }),
@@ -153,7 +153,7 @@ async function show(call: RouteCall): Promise<Response> {
     changed: state === "present" && (standing?.isChanged !== false || failures.length > 0),
     leader: group?.leader ?? null,
     quiescent: group?.quiescent ?? false,
-    size_bytes: report?.newest?.status.store?.bytes ?? null,
+    size_bytes: contacts?.report.newest?.status.store?.bytes ?? null,
     nodes: group?.nodes ?? [],
     health: health === undefined ? null : { ...health, available: health.available && !isHalfRestored },
     backups: object.backups.map((one) => backupJson(found, one)),

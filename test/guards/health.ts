@@ -5,9 +5,28 @@ import type { Guard } from "../support/guard-mutants.ts";
 const [peers, findings, scenes] = ["cluster/health/unheard-peers", "cluster/health/findings", "world/findings"];
 
 export const guards: Readonly<Record<string, Guard>> = {
-  "view of the leader": [findings, " || unheard.includes(node.id)", "", scenes, "reports node_cut_off"],
-  "later look": [peers, "if (unheard.length === 0) break;", "break;", scenes, "while its group wakes"],
-  "leader that steps down": [peers, "return isStalled ? unheard : [];", "return [];", scenes, "hears no follower"],
+  "view of the leader": [
+    findings,
+    " || (unheard.includes(node.id) && !isOut(node))",
+    "",
+    scenes,
+    "reports node_cut_off",
+  ],
+  "later look": [peers, "await pause(pauseMs);", "break;", scenes, "while its group wakes"],
+  "leader that steps down": [
+    peers,
+    "return { report, unheard: [] };",
+    "return { report: first, unheard: [] };",
+    scenes,
+    "hears no follower",
+  ],
+  "voters that neither side reaches": [
+    peers,
+    "[...voters, ...suspects]",
+    "suspects",
+    scenes,
+    "a voter that is down leaves",
+  ],
   "followers that campaign": [
     peers,
     "(isStalled || !campaigns(peer))",

@@ -89,7 +89,7 @@ export function worstLevel(all: readonly { readonly level: HealthLevel }[]): Hea
 /**
  * @param more findings that do not come from the nodes
  * @param plan the members with which the deployment begins a group
- * @param unheard the result of `findUnheardPeers`
+ * @param unheard from `findUnheardPeers`
  */
 export function healthOf(
   state: GroupState,
@@ -132,12 +132,11 @@ const isFenced = (node: NodeState): boolean => isLost(node) || node.standing ===
 const isCandidate = ({ role }: NodeState): boolean => role === "preCandidate" || role === "candidate";
 const isOut = (node: NodeState): boolean => !node.reachable || isFenced(node) || node.paused !== undefined;
 
-/** The voters that do not count towards a majority. */
-const missingIn = (state: GroupState, unheard: readonly string[]): NodeState[] =>
-  votersIn(state).filter((node) => unheard.includes(node.id) || isOut(node));
-
+/** Callers and the leader each need a majority, but not the same one. So the voters that they miss are not added up. */
 function hasMajority(state: GroupState, unheard: readonly string[] = []): boolean {
-  return missingIn(state, unheard).length <= toleranceOf(votersIn(state).length);
+  const voters = votersIn(state);
+  const missing = [voters.filter(isOut), voters.filter(({ id }) => unheard.includes(id))];
+  return missing.every(({ length }) => length <= toleranceOf(voters.length));
 }
 
 /** A node that is cut off from an idle majority stays awake. */
@@ -170,7 +169,7 @@ function availabilityIn(state: GroupState, unheard: readonly string[]): Finding[
       "The group resumes automatically as soon as a majority is back. If the majority is permanently lost, `raftctl recover` restarts the group from a survivor, which can lose the latest writes.";
     found.push(finding("no_majority", out, `${fault}, so there is no majority. Writes wait.`, advice));
   } else if (!hasMajority(state, unheard)) {
-    const missing = missingIn(state, unheard);
+    const missing = voters.filter(({ id }) => unheard.includes(id));
     const text = `${doNot(missing, `respond to ${state.leader}`)}, so it has no majority. Writes wait.`;
     const advice =
       "Clients reach a majority of the nodes, so do not recover the group. It resumes as soon as a majority can reach each other: see `peer` in the logs.";
@@ -225,7 +224,7 @@ function contactIn(state: GroupState, unheard: readonly string[]): Finding[] {
   const leading = voters.find(({ id }) => id === leader);
   const slow = working.filter((node) => isSlow(node, leading));
   const found: Finding[] = [];
-  const cutOff = state.nodes.filter((node) => apart.includes(node) || unheard.includes(node.id));
+  const cutOff = state.nodes.filter((node) => apart.includes(node) || (unheard.includes(node.id) && !isOut(node)));
   if (cutOff.length > 0) {
     const fault = cutOff.length > apart.length ? `respond to ${leader}` : `hear from ${leader}`;
     const failed = out + working.filter((node) => cutOff.includes(node)).length;

@@ -213,7 +213,7 @@ async function ask(
   stamp: string | null,
   { visit }: SurveyOptions,
 ): Promise<Report> {
-  const report = await reportAfterFirstElection(cluster, target);
+  const { report, unheard } = await findUnheardPeers(cluster, target, await reportAfterFirstElection(cluster, target));
   const state = groupStateOf(report);
   const { quiescent, leader } = state;
   if (!quiescent && report.statuses.length > 0) await visit?.(target);
@@ -225,7 +225,7 @@ async function ask(
   const facts = {
     quiescent,
     leader,
-    health: healthOf(state, [], target.members, await findUnheardPeers(cluster, target, report)),
+    health: healthOf(state, [], target.members, unheard),
     nodes,
     usage: usageOf(report.statuses),
     storedRules: report.statuses.flatMap(({ storedRules }) => storedRules ?? []),

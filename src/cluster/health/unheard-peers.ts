@@ -11,6 +11,12 @@ const pausesMs = [250, 750];
 /** A healthy peer responds to each heartbeat. A leader counts as stalled if it has heard no majority for so many of them. */
 const missedHeartbeats = 2;
 
+interface Contacts {
+  /** The given report, or a later one if the group has lost its leader meanwhile. */
+  readonly report: GroupReport;
+  readonly unheard: readonly string[];
+}
+
 /**
  * A follower that was cut off while idle has no timer, and one whose responses are lost still hears its leader. So only
  * the leader knows of these faults. But a leader that has just woken, or was just elected, has not heard from its healthy
@@ -18,14 +24,11 @@ const missedHeartbeats = 2;
  *
  * The silence of a minority delays no write, and counts after an election timeout. That of a majority counts sooner.
  */
-export async function findUnheardPeers(
-  cluster: ClusterClient,
-  target: Target,
-  { newest, statuses, nodes }: GroupReport,
-): Promise<readonly string[]> {
+export async function findUnheardPeers(cluster: ClusterClient, target: Target, first: GroupReport): Promise<Contacts> {
+  const { newest, statuses, nodes } = first;
   const leader = newest?.status;
   // A leader of an early release reports no timing.
-  if (leader?.timing === undefined) return [];
+  if (leader?.timing === undefined) return { report: first, unheard: [] };
   const overdueMs = missedHeartbeats * leader.timing.heartbeatMs;
   const voters = idsOf(
     nodes.map(({ member }) => member),
@@ -38,19 +41,19 @@ export async function findUnheardPeers(
   // A node's own status can explain its silence, and the report then need not wait. But a campaign does not show whether
   // the leader is left without a majority.
   const suspects = statuses.filter((peer) => takesPart(peer) && (isStalled || !campaigns(peer))).map(({ id }) => id);
-  let unheard = missedBy(leader, suspects, silenceMs);
+  // A stalled leader also misses voters that the caller can't ask. They count against its majority, but are no reason to wait.
+  let unheard = missedBy(leader, isStalled ? [...new Set([...voters, ...suspects])] : suspects, silenceMs);
   for (const pauseMs of pausesMs) {
-    if (unheard.length === 0) break;
+    if (!unheard.some((id) => suspects.includes(id))) return { report: first, unheard: [] };
     await pause(pauseMs);
     silenceMs += pauseMs;
     const report = await reportGroup(cluster, target);
-    const later = report.statuses.find(({ id }) => id === leader.id);
-    if (later === undefined || report.newest?.status.term !== leader.term) return [];
-    // A leader that hears no majority steps down, and then reports no peers.
-    if (later.role !== "leader") return isStalled ? unheard : [];
-    unheard = missedBy(later, unheard, silenceMs);
+    const later = report.newest?.status;
+    // A leader that hears no majority steps down, and a healthy one may restart. Either way, the first report is outdated.
+    if (later?.role !== "leader") return { report, unheard: [] };
+    unheard = later.term === leader.term ? missedBy(later, unheard, silenceMs) : [];
   }
-  return unheard;
+  return { report: first, unheard };
 }
 
 /** Those of the nodes that a leader has not heard for longer than `silenceMs`. An idle leader expects no responses. */
