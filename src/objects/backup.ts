@@ -1,6 +1,7 @@
 /** Backs up one replicated object. */
 
 import { readBackupPlan } from "../cluster/base/backup-plan.ts";
+import { ignoringLock, isLocked } from "../cluster/base/bucket.ts";
 import { ApiError, ignoring } from "../cluster/base/errors.ts";
 import type { Notice, ObjectBackup, Registry } from "../cluster/objects/registry.ts";
 import type { Target } from "../cluster/access/target.ts";
@@ -12,6 +13,7 @@ import { decodeResult } from "../replicated/codec/call-codec.ts";
 import { plainGroupOf } from "../replicated/calls/object-names.ts";
 import { putStream } from "../replicated/transfer/bucket.ts";
 import { encodeBackupBegin } from "../replicated/transfer/change-notices.ts";
+import { otherExportText } from "../replicated/transfer/export-cut.ts";
 import { exportStream } from "../replicated/transfer/export-stream.ts";
 import { readStanding } from "../replicated/transfer/registration.ts";
 
@@ -21,6 +23,8 @@ export interface BackupJob {
   readonly reason: ObjectBackup["reason"];
   /** Those of the object that were in the bucket before the job began. */
   readonly notices: readonly Notice[];
+  /** Whether a failure in the bucket names a lock already. Notices then stay although their backups were made. */
+  readonly meetsLock?: boolean;
   /** Runs the export of an object of this size when there is memory for it. */
   readonly admit?: <Result>(bytes: number, work: () => Promise<Result>) => Promise<Result>;
 }
@@ -32,40 +36,68 @@ const maxExpired = 500;
 /**
  * Returns null for an object that its group does not hold. Returns the error of a failed backup, which then has replaced the
  * notices in the bucket. Throws if that has failed too, and leaves them.
+ *
+ * A bucket lock takes the new file, but can refuse the entry and keep the notices. The backup restores all the same, so it is
+ * returned, and a failure reports the lock.
  */
 export async function backUpObject(job: BackupJob): Promise<ObjectBackup | Error | null> {
   const { registry, target } = job;
   const { group } = target;
   const done = job.notices.map(({ key }) => key);
-  let outcome: ObjectBackup | Error | null = null;
+  let backup: ObjectBackup | null = null;
   try {
-    const standing = await begin(job, done).catch(ignoring("group_deleted"));
+    const before = await readStanding(target).catch(ignoring("group_deleted"));
+    const made = await alreadyMade(job, before);
+    const standing = made ? before : before && (await begin(job, before, done).catch(ignoring("group_deleted")));
     if (standing?.state === "present") {
-      outcome = await (job.admit?.(standing.bytes, () => save(job, standing)) ?? save(job, standing));
+      backup = made ?? (await (job.admit?.(standing.bytes, () => save(job)) ?? save(job)));
+      await list(job, standing, backup);
     } else if (standing?.state !== "absent") {
       await registry.register({ group, name: plainGroupOf(group), state: standing?.state ?? "deleted" });
     }
+    await registry.delete(done);
+    return backup;
   } catch (error) {
-    outcome = error instanceof Error ? error : new Error(thrownText(error));
-    await registry.addFailure(group, outcome.message);
+    const failure = error instanceof Error ? error : new Error(thrownText(error));
+    // The notices stay. If that export is a backup, it deletes those that it covers.
+    if (failure.message === otherExportText) return failure;
+    if (isLocked(failure)) {
+      if (job.meetsLock !== true) await registry.addFailure(group, failure.message);
+      return backup ?? failure;
+    }
+    await registry.addFailure(group, failure.message);
+    await registry.delete(done).catch(ignoringLock);
+    return failure;
   }
-  await registry.delete(done);
-  return outcome;
 }
 
-async function save(
+/** Returns the backup that has answered notices which a lock has kept. Otherwise each trigger would store the same state again. */
+async function alreadyMade(
+  { registry, target, notices, meetsLock }: BackupJob,
+  standing: BackupStanding | undefined,
+): Promise<ObjectBackup | undefined> {
+  if (meetsLock !== true || standing?.isChanged !== false) return undefined;
+  const [newest] = await registry.backups(target.group);
+  const asking = notices.filter((notice) => !("reason" in notice && isLocked(notice.reason)));
+  return newest !== undefined && asking.every(({ timeMs }) => timeMs < newest.timeMs) ? newest : undefined;
+}
+
+async function save({ registry, target, reason }: BackupJob): Promise<ObjectBackup> {
+  const begun = registry.newBackup(reason);
+  const key = registry.backupKey(target.group, begun);
+  const { size } = await putStream(registry.bucket, key, () => exportStream(target));
+  return { ...begun, bytes: size };
+}
+
+async function list(
   { registry, target, reason }: BackupJob,
   { name, isWrapped, round }: BackupStanding,
-): Promise<ObjectBackup> {
-  const { group } = target;
-  const begun = registry.newBackup(reason);
-  const { size } = await putStream(registry.bucket, registry.backupKey(group, begun), () => exportStream(target));
-  const backup = { ...begun, bytes: size };
+  lastBackup: ObjectBackup,
+): Promise<void> {
   const id = isWrapped && name !== null && !isUnique(name) && { id: String(idOf(target.env.RAFT_NODE, name)) };
-  await registry.register({ group, name, ...id, state: "present", lastBackup: backup, round });
-  // A restore is about to read one of the others.
-  if (reason !== "before_restore") await deleteExpired(registry, target);
-  return backup;
+  await registry.register({ group: target.group, name, ...id, state: "present", lastBackup, round });
+  // A restore is about to read one of the others. Locked backups expire after their lock.
+  if (reason !== "before_restore") await deleteExpired(registry, target).catch(ignoringLock);
 }
 
 /**
@@ -73,8 +105,7 @@ async function save(
  *
  * @param done receives the key of the object's own last notice
  */
-async function begin({ registry, target }: BackupJob, done: string[]): Promise<BackupStanding> {
-  const before = await readStanding(target);
+async function begin({ registry, target }: BackupJob, before: BackupStanding, done: string[]): Promise<BackupStanding> {
   if (before.state === "absent") return before;
   const { noticeMs, round } = before;
   if (noticeMs !== null) done.push(registry.noticeOf(target.group, noticeMs, round).key);

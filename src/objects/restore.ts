@@ -1,5 +1,6 @@
 /** Restores one replicated object from its backups. */
 
+import { ignoringLock } from "../cluster/base/bucket.ts";
 import { ApiError, ignoring } from "../cluster/base/errors.ts";
 import { type ObjectClass, publishClass } from "../cluster/objects/classes.ts";
 import { type ObjectBackup, Registry } from "../cluster/objects/registry.ts";
@@ -120,16 +121,14 @@ async function inherit(
     if (id !== undefined && name !== null) await leaveName({ ...target, group: id }, name);
   }
   // A list merges the entries of deployments by their names, and the object may have registered with only the hash of its own.
-  await registry.register({ group, name, state: "present" });
-  await registry.putInherited(group, backup);
+  await registry.register({ group, name, state: "present" }).catch(ignoringLock);
+  await registry.putInherited(group, backup).catch(ignoringLock);
 }
 
 async function hasDataOf({ registry }: ObjectClass, target: Target, backup: ObjectBackup): Promise<boolean> {
   try {
-    const stored = await registry.bucket.get(registry.backupKey(target.group, backup));
-    return (
-      stored !== null && (await haveSamePages(stored.body as ReadableStream<Uint8Array>, await exportStream(target)))
-    );
+    const stored = await getStream(registry.bucket, registry.backupKey(target.group, backup));
+    return await haveSamePages(stored, await exportStream(target));
   } catch {
     // Another backup is always safe, and it or the restore reports a fault that lasts.
     return false;

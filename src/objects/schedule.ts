@@ -2,11 +2,13 @@
 
 import { backupTimeoutMs } from "../backup/archive/schedule.ts";
 import { readBackupPlan } from "../cluster/base/backup-plan.ts";
+import { isLocked } from "../cluster/base/bucket.ts";
 import { missingForObjects } from "../cluster/health/class-findings.ts";
 import { boundClasses, type ObjectClass, publishClass } from "../cluster/objects/classes.ts";
 import type { Notice } from "../cluster/objects/registry.ts";
 import { groupTarget } from "../cluster/access/target.ts";
 import type { Env } from "../env.ts";
+import { otherExportText } from "../replicated/transfer/export-cut.ts";
 import { plural } from "../support/format.ts";
 import { type BackupJob, backUpObject } from "./backup.ts";
 
@@ -20,6 +22,8 @@ const reportEveryMs = 20_000;
 const abandonedMs = 90_000;
 /** The export of a larger object holds several parts of 5 MiB, so these take turns. */
 const largeBytes = 2_000_000;
+/** Each trigger looks for lost backups in one page of the list, and stops after so many that are still there. */
+const [pageEntries, maxIntact] = [1000, 8];
 
 /**
  * What a trigger leaves undone stays in the bucket, and the next one begins with it. Throws an `Error` if a backup has failed, so that
@@ -78,6 +82,9 @@ class ClassRun {
   /** The last notice of a full page. */
   private cursor: Notice | undefined;
   private loading: Promise<void> | undefined;
+  private checkedTo: string | undefined;
+  private publishedAs: string | undefined;
+  private meetsLock = false;
   private reportedMs = 0;
   private saved = 0;
   private failed = 0;
@@ -97,34 +104,63 @@ class ClassRun {
     const { registry } = this.found;
     const last = await registry.lastRun();
     if (last?.hasEnded === false && Date.now() - last.timeMs < abandonedMs) return false;
-    this.retries = Map.groupBy(await registry.failures(maxFailures), ({ group }) => group);
+    const failures = await registry.failures(maxFailures);
+    this.retries = Map.groupBy(failures, ({ group }) => group);
+    this.meetsLock = failures.some(({ reason }) => isLocked(reason));
+    [this.checkedTo, this.publishedAs] = [last?.checkedTo, last?.publishedAs];
     await this.load();
+    if (this.cursor === undefined) await this.findLost();
     this.reportedMs = Date.now();
-    if (this.changed.size + this.retries.size > 0) await publishClass(this.found);
+    if (this.changed.size + this.retries.size > 0) await this.publish();
     return true;
   }
 
   /** Returns false if no object is left. */
   async backUpNext(prefersRetry: boolean, admit: NonNullable<BackupJob["admit"]>): Promise<boolean> {
     while (this.changed.size === 0 && this.cursor !== undefined) await (this.loading ??= this.load());
-    const { changed, retries, found } = this;
+    const { changed, retries, found, meetsLock } = this;
     const [group] = ((prefersRetry && retries.size > 0) || changed.size === 0 ? retries : changed).keys();
     if (group === undefined) return false;
     const notices = [changed, retries].flatMap((queue) => queue.get(group) ?? []);
     for (const queue of [changed, retries]) queue.delete(group);
     const target = groupTarget(found.env, group, backupTimeoutMs);
-    const outcome = await backUpObject({ registry: found.registry, target, reason: "plan", notices, admit });
-    if (outcome instanceof Error) {
+    const outcome = await backUpObject({ registry: found.registry, target, reason: "plan", notices, meetsLock, admit });
+    if (!(outcome instanceof Error)) this.saved += outcome === null ? 0 : 1;
+    else if (outcome.message !== otherExportText) {
       this.failed += 1;
       this.lastFailure = `${group}: ${outcome.message}`;
-    } else if (outcome !== null) this.saved += 1;
+    }
     if (Date.now() - this.reportedMs >= reportEveryMs) await this.report(false);
     return true;
   }
 
   report(hasEnded: boolean): Promise<void> {
     this.reportedMs = Date.now();
-    return this.found.registry.putRun({ timeMs: this.reportedMs, saved: this.saved, hasEnded });
+    const { reportedMs: timeMs, saved, checkedTo, publishedAs } = this;
+    return this.found.registry.putRun({ timeMs, saved, hasEnded, checkedTo, publishedAs });
+  }
+
+  /** The record of the class is its oldest key, so a lifecycle rule deletes it no later than the entry of an idle object. */
+  private async publish(): Promise<void> {
+    const { name, registry } = this.found;
+    if (!(await publishClass(this.found)) && this.publishedAs === name) await registry.addLoss();
+    this.publishedAs = name;
+  }
+
+  /** Adds the objects whose last backup is gone, although they sent no notice. A lifecycle rule deletes the oldest files first. */
+  private async findLost(): Promise<void> {
+    const { registry } = this.found;
+    const page = await registry.entries(pageEntries, "", this.checkedTo);
+    this.checkedTo = page.length === pageEntries ? page.at(-1)?.[0] : undefined;
+    const entries = page
+      .map(([, entry]) => entry)
+      .filter(({ group, state }) => state === "present" && !this.changed.has(group) && !this.retries.has(group))
+      .toSorted((one, other) => (one.lastBackup?.timeMs ?? 0) - (other.lastBackup?.timeMs ?? 0));
+    let intact = 0;
+    for (const entry of entries) {
+      if (!(await registry.hasLastBackup(entry))) this.changed.set(entry.group, []);
+      else if ((intact += 1) === maxIntact) return;
+    }
   }
 
   private async load(): Promise<void> {

@@ -18,7 +18,7 @@ import {
   writeProgress,
   writeRenewalTimes,
 } from "./backup.ts";
-import { bucketFailed, callBucket } from "../../cluster/base/bucket.ts";
+import { bucketAttempts, bucketFailed, callBucket, ignoringLock, listBucket } from "../../cluster/base/bucket.ts";
 import { type DumpedEntry, DumpReader } from "../format/dump.ts";
 import { deriveMetadata, type Metadata, metadataIn, withMetadata } from "../format/file-metadata.ts";
 import type { ImportCounts } from "../import/import-chunks.ts";
@@ -80,6 +80,7 @@ export interface Owner {
 
 type Listed = Pick<R2Object, "key" | "size" | "customMetadata">;
 
+export const otherBackupText = "Another backup of this group is in progress.";
 const httpMetadata = { contentType: "application/gzip" };
 
 export class Archive {
@@ -225,7 +226,7 @@ export class Archive {
   private async described(): Promise<readonly Listed[]> {
     if (this.listing !== null) return this.listing;
     const all = new Map<string, Listed>();
-    for await (const object of this.objects(this.folder)) {
+    for (const object of await this.objects(this.folder)) {
       all.set(object.key, lacksMetadata(object) ? await this.recoverMetadata(object, all) : object);
     }
     return [...all.values()];
@@ -294,10 +295,11 @@ export class Archive {
     return await this.json<GroupSetup>(`${id}/settings.json`);
   }
 
-  async putSetup(id: string, setup: GroupSetup): Promise<void> {
-    const text = JSON.stringify(setup);
+  /** Returns false if a lock keeps the former ones. */
+  async putSetup(id: string, setup: GroupSetup): Promise<boolean> {
+    const [name, text] = [`${this.folder}${id}/settings.json`, JSON.stringify(setup)];
     const saved = await this.setup(id).catch(ignoring("invalid_body"));
-    if (text !== JSON.stringify(saved)) await this.put(`${this.folder}${id}/settings.json`, text);
+    return text === JSON.stringify(saved) || Boolean(await this.put(name, text).catch(ignoringLock));
   }
 
   /** Identifies the state of the group whose keys last matched those of a backup. Null if there was no comparison. */
@@ -331,7 +333,7 @@ export class Archive {
   /** The ids of the backups that restores have used since a time. */
   async restoredSince(sinceMs: number): Promise<ReadonlySet<string>> {
     const ids = new Set<string>();
-    for await (const { key, uploaded } of this.objects(`${this.folder}restores/`)) {
+    for (const { key, uploaded } of await this.objects(`${this.folder}restores/`)) {
       if (uploaded.getTime() < sinceMs) continue;
       const restored = await this.json<Restored>(key.slice(this.folder.length)).catch(ignoring("invalid_body"));
       if (restored) ids.add(restored.id);
@@ -342,22 +344,16 @@ export class Archive {
   /** Deletes the records of restores that began before a time. */
   async forgetRestores(beforeMs: number): Promise<void> {
     if (this.listing?.some(({ key }) => key.startsWith(`${this.folder}restores/`)) === false) return;
-    const names: string[] = [];
-    for await (const { key, uploaded } of this.objects(`${this.folder}restores/`)) {
-      if (uploaded.getTime() < beforeMs) names.push(key);
-    }
-    await this.deleteAll(names);
+    const all = await this.objects(`${this.folder}restores/`);
+    await this.deleteAll(all.filter(({ uploaded }) => uploaded.getTime() < beforeMs).map(({ key }) => key));
   }
 
   /** Keeps a backup that may be one of a deleted group. */
   async delete(id: string): Promise<void> {
     if (!this.isCertain) return;
-    const names: string[] = [];
-    for await (const object of this.objects(`${this.folder}${id}/`)) {
-      if (!this.isOfOtherGroup(object)) names.push(object.key);
-    }
+    const own = (await this.objects(`${this.folder}${id}/`)).filter((object) => !this.isOfOtherGroup(object));
     // The first part last, so that an interrupted deletion is found again.
-    await this.deleteAll(names.reverse());
+    await this.deleteAll(own.map(({ key }) => key).reverse());
   }
 
   /** Null if the object is missing. Throws an `ApiError` if it is damaged. */
@@ -393,9 +389,9 @@ export class Archive {
 
   private async putUnlessTaken(name: string, bytes: Uint8Array, customMetadata: Metadata): Promise<void> {
     const putIf = async (onlyIf: R2Conditional): Promise<boolean> =>
-      (await this.put(name, bytes, { onlyIf, customMetadata, httpMetadata })) !== null;
+      Boolean(await this.put(name, bytes, { onlyIf, customMetadata, httpMetadata }).catch(ignoringLock));
     if (await putIf({ etagDoesNotMatch: "*" })) return;
-    for await (const object of this.objects(name)) {
+    for (const object of await this.objects(name)) {
       // An attempt that has reported an error may have stored it.
       const isEqual = Object.entries(customMetadata).every(([field, text]) => object.customMetadata?.[field] === text);
       if (isEqual && object.size === bytes.length) return;
@@ -403,29 +399,25 @@ export class Archive {
       const isUnusable = lacksMetadata(object) || this.isOfOtherGroup(object);
       if (isUnusable && (await putIf({ etagMatches: object.etag }))) return;
     }
-    throw new ApiError("overloaded", "Another backup of this group is in progress.");
+    throw new ApiError("overloaded", otherBackupText);
   }
 
   private put(name: string, value: Uint8Array | string, options?: R2PutOptions): Promise<R2Object | null> {
-    return callBucket(() => this.bucket.put(name, value, options));
+    return callBucket(() => this.bucket.put(name, value, options), bucketAttempts[options ? "large" : "small"]);
   }
 
+  /** Locked objects stay until a later backup finds them unlocked. */
   private async deleteAll(names: readonly string[]): Promise<void> {
     for (let from = 0; from < names.length; from += maxDeleted) {
-      await callBucket(() => this.bucket.delete(names.slice(from, from + maxDeleted)));
+      await callBucket(() => this.bucket.delete(names.slice(from, from + maxDeleted))).catch(ignoringLock);
     }
     this.listing &&= this.listing.filter(({ key }) => !names.includes(key));
   }
 
   /** Skips foreign objects, so that they are neither used nor deleted. */
-  private async *objects(prefix: string): AsyncGenerator<R2Object, void> {
-    let cursor: string | undefined;
-    do {
-      const options: R2ListOptions = { prefix, include: ["customMetadata"], ...(cursor !== undefined && { cursor }) };
-      const page = await callBucket(() => this.bucket.list(options));
-      yield* page.objects.filter(({ key }) => ownName.test(key.slice(this.folder.length)));
-      cursor = page.truncated ? page.cursor : undefined;
-    } while (cursor !== undefined);
+  private async objects(prefix: string): Promise<readonly R2Object[]> {
+    const all = await listBucket(this.bucket, { prefix, include: ["customMetadata"] }, Infinity);
+    return all.filter(({ key }) => ownName.test(key.slice(this.folder.length)));
   }
 }
 

@@ -14,7 +14,7 @@ import { idempotencyWindowMs } from "../../kv/limits.ts";
 import { recordsIn } from "../../kv/restore-records.ts";
 import { encodeQuery } from "../../kv/query-codec.ts";
 import type { MemberSpecification } from "../../protocol/calls.ts";
-import { Archive, isWhole } from "./archive.ts";
+import { Archive, isWhole, otherBackupText } from "./archive.ts";
 import { awaitedRestore, noteAwaitedRestores } from "./awaited-restores.ts";
 import { type Backup, hasPresentFormat, hasState, lastOf } from "./backup.ts";
 import { completeCopy, newCopy } from "./copy.ts";
@@ -81,6 +81,8 @@ export async function runBackups(env: Env): Promise<void> {
           group === systemGroup ? systemTarget(env, backupTimeoutMs) : groupTarget(env, group, backupTimeoutMs);
         outcomes.push(await backUpIfChanged(cluster, { ...target, directoryError }, bucket, plan));
       } catch (error) {
+        // Of two backups that overlap, the one that is ahead goes on, and notes the outcome.
+        if (error instanceof ApiError && error.message === otherBackupText) continue;
         fail(group, error);
         outcomes.push({ group, backupFailed: true });
       }
@@ -227,7 +229,9 @@ export async function backUp(
   const backups = await archive.list();
   const newest = backups.find(({ after }) => after === null) as Backup;
   const { status } = await cluster.leaderStatus(target);
-  await archive.putSetup(newest.id, setupOf(status));
+  // Only a new copy can hold other settings than those that a bucket lock keeps.
+  const hasSetup = await archive.putSetup(newest.id, setupOf(status));
+  if (!hasSetup && copyEveryDays > 0) return await backUp(cluster, target, archive, { copyEveryDays: 0, keepDays });
   await markSaved(cluster, target, status.settings ?? {}, lastOf(newest).revision);
   const horizonMs = Date.now() - keepDays * dayMs;
   const own = backups.filter((backup) => !isOfOtherDeployment(backup, target.env));

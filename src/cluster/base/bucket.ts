@@ -4,36 +4,55 @@ import { logAccess } from "./log.ts";
 import { ApiError } from "./errors.ts";
 import { Backoff } from "../../support/time.ts";
 
-const maxAttempts = 4;
+/** An incident can fail four in ten large writes while small calls pass, and a backup needs all of its parts. */
+export const bucketAttempts = { small: 4, large: 10 } as const;
 const maxPageKeys = 1000;
-/** `InternalError` and `ServiceUnavailable` (R2 docs, "Error codes"), and a lost connection. The binding has only messages. */
-const temporary = /\b(?:10001|10043)\b|connection lost/i;
+/**
+ * `InternalError`, `ServiceUnavailable` and a second write of a key within a second (R2 docs, "Error codes"), a failed response
+ * without R2's error header, and a lost connection. The binding has only messages.
+ */
+const temporary = /\b(?:10001|10043|10058)\b|unspecified error \(0\)|connection lost/i;
 const tooFrequent = /\b10058\b/;
+const locked = /\b10069\b/;
 
-/** Throws `unavailable`. A failed attempt may have taken effect, so `call` must be idempotent. */
-export async function callBucket<Result>(call: () => Promise<Result>, isShared = false): Promise<Result> {
+/** Throws the last error of R2. A failed attempt may have taken effect, so `call` must be idempotent. */
+export async function retryBucket<Result>(
+  call: () => Promise<Result>,
+  maxAttempts: number = bucketAttempts.small,
+): Promise<Result> {
   const backoff = new Backoff(500, 2000);
   for (let attempt = 1; ; attempt += 1) {
     try {
       return await call();
     } catch (error) {
-      // The attempt before may count as the object's write of this second.
-      const isTemporary =
-        temporary.test(String(error)) || ((isShared || attempt > 1) && tooFrequent.test(String(error)));
-      if (!isTemporary || attempt === maxAttempts) bucketFailed(error);
+      if (!temporary.test(String(error)) || attempt === maxAttempts) throw error;
     }
     await backoff.wait();
   }
 }
 
-/** Writes a key that another caller may have written within the last second. */
-export async function putShared(
+/** Like `retryBucket`, but throws `unavailable`. */
+export function callBucket<Result>(call: () => Promise<Result>, maxAttempts?: number): Promise<Result> {
+  return retryBucket(call, maxAttempts).catch(bucketFailed);
+}
+
+/** Whether a bucket lock has refused to overwrite or delete a key. Takes an error of R2 or of `callBucket`, or its message. */
+export function isLocked(error: unknown): boolean {
+  return locked.test(String(error));
+}
+
+/** For `catch`: returns undefined for the refusal of a bucket lock, and throws any other error. */
+export function ignoringLock(error: unknown): undefined {
+  if (!isLocked(error)) throw error;
+}
+
+export async function putText(
   bucket: R2Bucket,
   key: string,
   text: string,
   customMetadata: Record<string, string> = {},
 ): Promise<void> {
-  await callBucket(() => bucket.put(key, text, { customMetadata }), true);
+  await callBucket(() => bucket.put(key, text, { customMetadata }));
 }
 
 /** R2 may return fewer keys than were asked for, so this follows its cursors up to the limit. */
@@ -51,6 +70,10 @@ export async function listBucket(bucket: R2Bucket, options: R2ListOptions, limit
 /** The client gets no details of the platform, so the log has them. */
 export function bucketFailed(error: unknown): never {
   logAccess({ event: "bucket_failed", reason: String(error) });
+  if (isLocked(error)) {
+    const cause = "A bucket lock keeps a key of the backups from being overwritten or deleted (R2's error 10069).";
+    throw new ApiError("unavailable", `${cause} Lock only the prefixes that docs/operate/bucket.md names.`);
+  }
   const cause = tooFrequent.test(String(error)) ? ": R2 takes one write a second to each object" : "";
   throw new ApiError("unavailable", `The bucket of the backups failed${cause}. Retry the request.`);
 }

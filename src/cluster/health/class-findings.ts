@@ -4,9 +4,11 @@ import { type Env, hasStore } from "../../env.ts";
 import { mayWrite } from "../../settings/format.ts";
 import { formatDuration, plural } from "../../support/format.ts";
 import { isPlanned, readBackupPlan } from "../base/backup-plan.ts";
+import { isLocked } from "../base/bucket.ts";
 import { ApiError, returning } from "../base/errors.ts";
 import { boundClasses, hasObjects, type ObjectClass } from "../objects/classes.ts";
 import { leftBehind } from "../objects/predecessors.ts";
+import { objectsFolder } from "../objects/registry.ts";
 import { maxBackupAgeMs } from "./backup-age.ts";
 import { type Finding, finding } from "./findings.ts";
 
@@ -49,11 +51,12 @@ function unmatched(text: string): Finding {
 
 async function findingsOf(one: ObjectClass): Promise<readonly Finding[]> {
   const { name, registry } = one;
-  const [isUsed, left, failures, [oldest]] = await Promise.all([
+  const [isUsed, left, all, [oldest], loss] = await Promise.all([
     hasObjects(one),
     leftBehind(one),
     registry.failures(maxCounted),
     registry.notices(1),
+    registry.loss(),
   ]);
   const found: Finding[] = [];
   const missing = left.filter(({ reason }) => reason === "missing").length;
@@ -62,15 +65,28 @@ async function findingsOf(one: ObjectClass): Promise<readonly Finding[]> {
     const advice = "`raftctl objects` names them. During a move, run `raftctl restore --all-groups`.";
     found.push(finding("awaits_restore", [], text, advice));
   } else if (!isUsed) return [unmatched(`No replicated object of ${name} has registered for backups yet.`)];
-  const last = failures.at(-1);
-  if (last !== undefined) {
+  if (loss !== undefined) {
+    const [time, end] = [loss.timeMs, loss.endMs].map((timeMs) => new Date(timeMs).toISOString());
+    const text = `The bucket has lost keys of ${name}, which was noticed at ${time}. Idle objects may have no backup.`;
+    const advice = `Remove any lifecycle rule for ${objectsFolder}, and call each object once. This finding ends at ${end}, or when you delete the key ${loss.key}.`;
+    found.push(finding("backup_failed", [], text, advice));
+  }
+  const failures = all.filter(({ reason }) => !isLocked(reason));
+  const hasLock = failures.length < all.length;
+  if (hasLock) {
+    const text = `A bucket lock keeps the list of the objects of ${name} from being updated, so each trigger visits all that have changed since.`;
+    const advice = `Below ${objectsFolder}, lock only the prefix ${objectsFolder}${registry.id}/backups/.`;
+    found.push(finding("backup_failed", [], text, advice));
+  }
+  if (failures.length > 0) {
     const objects = plural(new Set(failures.map(({ group }) => group)).size, "object");
-    const count = failures.length < maxCounted ? objects : `at least ${objects}`;
+    const count = all.length < maxCounted ? objects : `at least ${objects}`;
     const advice = "Each trigger tries again. `raftctl objects` shows the reasons.";
     found.push(finding("backup_failed", [], `The last backup failed for ${count} of ${name}.`, advice));
   }
   const ageMs = Date.now() - (oldest?.timeMs ?? Infinity);
-  if (ageMs > maxBackupAgeMs) {
+  // A lock also keeps the notices of backups that were made.
+  if (ageMs > maxBackupAgeMs && !hasLock) {
     const text = `An object of ${name} has waited ${formatDuration(ageMs)} for its backup.`;
     const advice = "Check that the Worker exports `scheduled`, and that its cron trigger fires often enough.";
     found.push(finding("backup_old", [], text, advice));

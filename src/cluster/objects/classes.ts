@@ -1,7 +1,7 @@
 /** Finds the replicated classes of a Worker by the names of their bindings. */
 
 import { type Env, isNamespace } from "../../env.ts";
-import { listBucket, putShared } from "../base/bucket.ts";
+import { ignoringLock, listBucket, putText } from "../base/bucket.ts";
 import { objectsFolder, Registry } from "./registry.ts";
 
 export interface ObjectClass {
@@ -52,11 +52,13 @@ export async function relativesOf(found: ObjectClass): Promise<readonly Relative
   );
 }
 
-/** Lets a later deployment find the backups of this one. */
-export async function publishClass(found: ObjectClass): Promise<void> {
+/** Lets a later deployment find the backups of this one. Returns whether the bucket had that record already. */
+export async function publishClass(found: ObjectClass): Promise<boolean> {
   const { bucket, id } = found.registry;
   const ids = await registriesOf(found, Infinity);
-  if (!ids.includes(id)) await putShared(bucket, `${folderOf(found)}${new Date().toISOString()}/${id}`, "");
+  if (ids.includes(id)) return true;
+  await putText(bucket, `${folderOf(found)}${new Date().toISOString()}/${id}`, "").catch(ignoringLock);
+  return false;
 }
 
 /** Undefined until this deployment has backed up an object of the class. */

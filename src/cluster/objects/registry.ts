@@ -1,6 +1,6 @@
 /** The keys by which the bucket of the backups knows the objects of one replicated class (docs/internals/object-backups.md). */
 
-import { callBucket, listBucket, putShared } from "../base/bucket.ts";
+import { callBucket, ignoringLock, listBucket, putText } from "../base/bucket.ts";
 
 export const objectsFolder = "_objects/";
 export const backupReasons = ["plan", "manual", "before_restore"] as const;
@@ -48,12 +48,17 @@ export interface Run {
   readonly timeMs: number;
   readonly saved: number;
   readonly hasEnded: boolean;
+  /** The position after which the next trigger looks for lost backups. Missing at the start of the list. */
+  readonly checkedTo?: string | undefined;
+  /** The name of the binding under which a trigger has last published the class. */
+  readonly publishedAs?: string | undefined;
 }
 
 /** A list returns the metadata of its keys, which can have 8 kB each (R2 docs, "Limits"). A longer name is only in the body. */
 const maxListedLength = 4000;
 const maxReasonLength = 300;
 const maxBackups = 20_000;
+const lossShownMs = 7 * 86_400_000;
 const noticeForm = /\/(\d{13})-(\w+)\/([^/]+)$/;
 const backupForm = new RegExp(`^(\\d{13})-(${backupReasons.join("|")})-\\w+$`);
 
@@ -91,20 +96,23 @@ export class Registry {
     return await this.read(`names/${position ?? group}`);
   }
 
-  /** Keeps a known name and the last backup, unless they are given. */
-  async register(given: ObjectEntry): Promise<void> {
+  /** Keeps a known name and the last backup, unless they are given. Returns whether the object had an entry. */
+  async register(given: ObjectEntry): Promise<boolean> {
     const known = await this.entry(given.group);
     const entry = { ...known, ...given, name: given.name ?? known?.name ?? null };
+    if (JSON.stringify(entry) !== JSON.stringify(known)) await this.putEntry(entry, known?.name !== entry.name);
+    return known !== undefined;
+  }
+
+  private async putEntry(entry: ObjectEntry, hasNewName: boolean): Promise<void> {
     const text = JSON.stringify(entry);
-    if (text === JSON.stringify(known)) return;
     const listed = encodeURI(text).length <= maxListedLength ? text : JSON.stringify({ ...entry, name: null });
     const position = positionOf(entry);
-    await putShared(this.bucket, `${this.folder}names/${position}`, text, { entry: encodeURI(listed) });
+    await putText(this.bucket, `${this.folder}names/${position}`, text, { entry: encodeURI(listed) });
     if (position === entry.group) return;
+    if (hasNewName) await putText(this.bucket, `${this.folder}hashes/${entry.group}`, JSON.stringify(position));
     // A former leader's entry without the name can arrive after this one's first read. So each update removes it.
     await this.delete([`${this.folder}names/${entry.group}`]);
-    if (known?.name === entry.name) return;
-    await putShared(this.bucket, `${this.folder}hashes/${entry.group}`, JSON.stringify(position));
   }
 
   /** Returns them by their positions, in order. `prefix` is that of names, and `after` a position. */
@@ -124,8 +132,32 @@ export class Registry {
     return { key: `${this.folder}changed/${stampOf(timeMs)}-${round}/${group}`, group, timeMs };
   }
 
+  /** A lock refuses only a notice that is there already. */
   async addNotice({ key }: Notice): Promise<void> {
-    await putShared(this.bucket, key, "");
+    await putText(this.bucket, key, "").catch(ignoringLock);
+  }
+
+  async has(key: string): Promise<boolean> {
+    return (await callBucket(() => this.bucket.head(key))) !== null;
+  }
+
+  /** Whether the bucket still has the file of an object's last backup. A lock can have kept that backup out of its entry. */
+  async hasLastBackup({ group, lastBackup }: ObjectEntry): Promise<boolean> {
+    if (lastBackup === undefined) return (await this.backups(group, 1)).length > 0;
+    return await this.has(this.backupKey(group, lastBackup));
+  }
+
+  /** Records that a key has disappeared. So may the entries of idle objects, which nothing else lists. */
+  async addLoss(): Promise<void> {
+    // After a loss, many objects find it out at once.
+    if ((await this.loss()) === undefined) await putText(this.bucket, `${this.folder}lost`, "").catch(ignoringLock);
+  }
+
+  /** Undefined if no loss was found in the last days. Nothing shows when all objects are back, so the record expires. */
+  async loss(): Promise<{ readonly key: string; readonly timeMs: number; readonly endMs: number } | undefined> {
+    const key = `${this.folder}lost`;
+    const timeMs = (await callBucket(() => this.bucket.head(key)))?.uploaded.getTime() ?? -Infinity;
+    return Date.now() < timeMs + lossShownMs ? { key, timeMs, endMs: timeMs + lossShownMs } : undefined;
   }
 
   /** The oldest first. */
@@ -140,7 +172,7 @@ export class Registry {
   /** Each has a key of its own, so a slow backup that began earlier can't delete it. */
   async addFailure(group: string, reason: string): Promise<void> {
     const metadata = { reason: encodeURI(reason.slice(0, maxReasonLength).toWellFormed()) };
-    await putShared(this.bucket, `${this.folder}failed/${group}/${randomTag()}`, "", metadata);
+    await putText(this.bucket, `${this.folder}failed/${group}/${randomTag()}`, "", metadata);
   }
 
   /** The longest untried first. */
@@ -192,7 +224,7 @@ export class Registry {
   }
 
   putInherited(group: string, { id, timeMs }: ObjectBackup): Promise<void> {
-    return putShared(this.bucket, `${this.folder}inherited/${group}`, JSON.stringify(id), { time: String(timeMs) });
+    return putText(this.bucket, `${this.folder}inherited/${group}`, JSON.stringify(id), { time: String(timeMs) });
   }
 
   /** Takes up to 1,000 keys. */
@@ -204,8 +236,9 @@ export class Registry {
     return this.read("run");
   }
 
+  /** No backup depends on it, so a lock may refuse it. */
   putRun(run: Run): Promise<void> {
-    return putShared(this.bucket, `${this.folder}run`, JSON.stringify(run));
+    return putText(this.bucket, `${this.folder}run`, JSON.stringify(run)).catch(ignoringLock);
   }
 
   /** What the webhook was last told, in a Worker that has no store and so no monitor. */
@@ -214,7 +247,7 @@ export class Registry {
   }
 
   putAnnounced(findings: string): Promise<void> {
-    return putShared(this.bucket, `${this.folder}announced`, JSON.stringify(findings));
+    return putText(this.bucket, `${this.folder}announced`, JSON.stringify(findings));
   }
 
   private read<Value>(name: string): Promise<Value | undefined> {

@@ -122,6 +122,14 @@ export interface BackupStanding {
   readonly bytes: number;
 }
 
+/** The calls of an object to the bucket of the backups. Each returns false if it fails. `wasSaved`: a backup has begun before. */
+export interface Registrar {
+  /** Notifies the bucket of a change, and then proposes the confirmation. */
+  notify(standing: BackupStanding, wasSaved: boolean, noticeMs: number, confirmation: Uint8Array): Promise<boolean>;
+  /** Asks for a backup if the bucket has lost the object's entry, its notice or its last backup. */
+  verify(standing: BackupStanding, wasSaved: boolean): Promise<boolean>;
+}
+
 /** The object whose methods are called. */
 export interface ReplicatedClass extends Transactions {
   /** Whether it comes from `replicate()`. Then it has no migrations, any call can change its tables, and each refusal fails its call. */
@@ -141,10 +149,8 @@ export interface ReplicatedClass extends Transactions {
   readonly deletes: readonly string[];
   /** The size of the database, with the writes of an open transaction. */
   storedBytes(): number;
-  /** Notifies the bucket of a change, and then proposes the confirmation. Returns false if either fails. Missing without a bucket. */
-  readonly registrar?:
-    | ((standing: BackupStanding, noticeMs: number, confirmation: Uint8Array) => Promise<boolean>)
-    | undefined;
+  /** Missing without a bucket. */
+  readonly registrar?: Registrar | undefined;
   /** The code that brings the tables from this version to the next one, and creates them from 0. */
   migration(from: number): Code;
   /** Whether its migration may go past the next version, as a migrator does. */

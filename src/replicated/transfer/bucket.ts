@@ -1,37 +1,44 @@
 /** Keeps exports in R2, whose `put` takes no stream of unknown length. */
 
 import { concatenate } from "../../bytes/records.ts";
+import { bucketAttempts, retryBucket } from "../../cluster/base/bucket.ts";
 
 /** All parts but the last must have one size of at least 5 MiB, and there can be 10,000 (R2 docs, 2026-12). */
 const partBytes = 5 * 1024 * 1024;
 
-/** The key keeps its former content until the stream is complete. */
+/** The key keeps its former content until the stream is complete. Throws the errors of R2, because the bucket may be the caller's own. */
 export async function putStream(
   bucket: R2Bucket,
   key: string,
   open: () => Promise<ReadableStream<Uint8Array>>,
 ): Promise<R2Object> {
   requireBucket(bucket, key);
+  const send = <Result>(call: () => Promise<Result>): Promise<Result> => retryBucket(call, bucketAttempts.large);
+  const tag = crypto.randomUUID();
   let upload: R2MultipartUpload | undefined;
   const parts: R2UploadedPart[] = [];
   try {
     for await (const part of inParts(await open())) {
       // One billed operation instead of three.
-      if (upload === undefined && part.length < partBytes) return await bucket.put(key, part, {});
-      upload ??= await bucket.createMultipartUpload(key);
-      parts.push(await upload.uploadPart(parts.length + 1, part));
+      if (upload === undefined && part.length < partBytes) return await send(() => bucket.put(key, part, {}));
+      const begun = (upload ??= await send(() => bucket.createMultipartUpload(key, { customMetadata: { tag } })));
+      parts.push(await send(() => begun.uploadPart(parts.length + 1, part)));
     }
-    return await (upload?.complete(parts) ?? bucket.put(key, null, {}));
+    return await send(() => upload?.complete(parts) ?? bucket.put(key, null, {}));
   } catch (error) {
+    if (upload === undefined) throw error;
+    // If an attempt to complete the upload has taken effect, the next one finds no upload.
+    const stored = await retryBucket(() => bucket.head(key)).catch(() => null);
+    if (stored?.customMetadata?.["tag"] === tag) return stored;
     // R2 also aborts it after a week.
-    await upload?.abort().catch(() => undefined);
+    await upload.abort().catch(() => undefined);
     throw error;
   }
 }
 
 export async function getStream(bucket: R2Bucket, key: string): Promise<ReadableStream<Uint8Array>> {
   requireBucket(bucket, key);
-  const found = await bucket.get(key);
+  const found = await retryBucket(() => bucket.get(key));
   if (found === null) throw new Error(`The bucket has no export with the key ${JSON.stringify(key)}.`);
   return found.body as ReadableStream<Uint8Array>;
 }

@@ -11,7 +11,7 @@ import type { Effects } from "../effects/effects.ts";
 import { wakeMark } from "../effects/held-work.ts";
 import type { Change } from "../tables/recorder.ts";
 import { decodeValue } from "../codec/values.ts";
-import { blankMark, bringsObject, occupancyOf } from "./occupancy.ts";
+import { blankMark, bringsObject, isUse, occupancyOf } from "./occupancy.ts";
 
 /** The read that returns the `BackupStanding`. No class can have a method of this name. */
 export const standingMethod = "#backup";
@@ -35,8 +35,8 @@ const marks = {
 const kinds = ["begin", "confirm", "name"] as const;
 const firstPauseMs = 20_000;
 const maxPauseMs = 3_600_000;
-/** A write repeats a notice of this age, because an operator can have emptied or replaced the bucket. */
-const repeatAfterMs = 86_400_000;
+/** An object in use verifies its keys so often, because a lifecycle rule or an operator can have deleted them. */
+const verifyEveryMs = 600_000;
 const ofMarks = /^(?:INSERT OR REPLACE INTO|DELETE FROM) replicated_marks /;
 /** Changes of these tables are in no export. */
 const unexported =
@@ -89,6 +89,11 @@ export class ChangeNotices implements Part {
   private isSending = false;
   /** Limits the attempts of a busy object while the bucket fails. In cluster time. */
   private quietUntilMs = 0;
+  /** Whether this instance has seen `marks.saved`, which proves that the object has had an entry. */
+  private wasSaved = false;
+  /** Whether the application has sent a command since the last `verifyIfUsed`. */
+  private isUsed = false;
+  private verifyAtMs = 0;
 
   constructor(host: NoticeHost) {
     this.host = host;
@@ -102,6 +107,7 @@ export class ChangeNotices implements Part {
     const saved = readMark(sql, marks.saved);
     this.hasBegun = false;
     this.applied = { saved };
+    this.wasSaved ||= saved !== undefined;
     this.isAbsent = occupancyOf(sql, this.host.version()) === "absent";
     if (object.registrar === undefined) return;
     const residence = residenceIn(sql);
@@ -112,17 +118,32 @@ export class ChangeNotices implements Part {
   }
 
   /** Adds to the record of a command that the object needs another backup, so the write and that fact commit together. */
-  record(command: Command, changes: readonly Change[], timeMs: number): void {
+  record(command: Command, changes: readonly Change[]): void {
     const arrives = this.isAbsent && bringsObject(this.host.sql, command, () => changes.some(changesData));
     if (arrives && readMark(this.host.sql, blankMark) !== undefined) deleteMarks(this.host.sql, blankMark);
-    const { saved, confirmed = Infinity } = this.applied;
-    const isOld = timeMs - confirmed > repeatAfterMs;
-    if (saved === undefined && !this.hasBegun && !isOld) return;
     // The export of a backup follows its first command, and so has the copies of effects that this has written.
     if (command.kind === "part" && command.part === partNumbers.notices) return;
-    if (!changes.some(needsBackup)) return;
-    deleteMarks(this.host.sql, marks.saved);
-    if (isOld) deleteMarks(this.host.sql, marks.confirmed);
+    this.isUsed ||= isUse(command) || changes.some(changesData);
+    if (this.applied.saved === undefined && !this.hasBegun) return;
+    if (changes.some(needsBackup)) deleteMarks(this.host.sql, marks.saved);
+  }
+
+  /** Call it after a turn. */
+  verifyIfUsed(): void {
+    if (this.isUsed) this.verify();
+    this.isUsed = false;
+  }
+
+  /** Call it for a read of the application. It changes no mark, so any node can do it, and an idle group stays idle. */
+  verify(): void {
+    const { registrar } = this.host.object;
+    if (registrar === undefined || Date.now() < this.verifyAtMs || this.owesNotice) return;
+    const standing = this.standing();
+    if (standing.state !== "present") return;
+    this.verifyAtMs = Date.now() + verifyEveryMs;
+    void registrar.verify(standing, this.wasSaved).then((isDone) => {
+      if (!isDone) this.verifyAtMs = Date.now() + firstPauseMs;
+    });
   }
 
   standing(): BackupStanding {
@@ -184,9 +205,10 @@ export class ChangeNotices implements Part {
       writer.u53(standing.round).u53(noticeMs).u53(residenceIn(this.host.sql)),
     );
     this.isSending = true;
-    void this.host.object.registrar?.(standing, noticeMs, confirmation).then((isSent) => {
+    void this.host.object.registrar?.notify(standing, this.wasSaved, noticeMs, confirmation).then((isSent) => {
       this.isSending = false;
-      if (!isSent) this.quietUntilMs = this.appliedMs + firstPauseMs;
+      if (isSent) this.verifyAtMs = Date.now() + verifyEveryMs;
+      else this.quietUntilMs = this.appliedMs + firstPauseMs;
     });
   }
 

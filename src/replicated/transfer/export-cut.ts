@@ -49,6 +49,7 @@ const stateTable = `${exportPrefix}state`;
 const answerBudget: Readonly<Budget> = { bytes: 2_000_000, rows: 20_000 };
 /** An export that has not read for so long gives way to another one. */
 const yieldAfterMs = 30_000;
+export const otherExportText = `Another export of this object is under way. Call again when it has ended, or has not been read for ${yieldAfterMs / 1000} s.`;
 /** After so long it is abandoned, and writes stop saving rows for it. */
 const maxPauseMs = 600_000;
 
@@ -118,9 +119,7 @@ export class ExportCut {
     const { sql } = this;
     const other = this.state();
     if (other !== undefined && other.owner !== owner && Date.now() < other.read_ms + yieldAfterMs) {
-      throw new Error(
-        `Another export of this object is under way. Call again when it has ended, or has not been read for ${yieldAfterMs / 1000} s.`,
-      );
+      throw new Error(otherExportText);
     }
     this.drop();
     // The triggers of the cut read it.

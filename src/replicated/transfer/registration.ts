@@ -1,5 +1,6 @@
 /** Keeps an object's entry in the registry of its class up to date. */
 
+import { ignoringLock, isLocked } from "../../cluster/base/bucket.ts";
 import { ApiError } from "../../cluster/base/errors.ts";
 import { Registry } from "../../cluster/objects/registry.ts";
 import { callerOf } from "../../cluster/routing/transport/caller.ts";
@@ -9,7 +10,7 @@ import type { CallBudget } from "../../node/transport/call-budget.ts";
 import { mayWrite } from "../../settings/format.ts";
 import { BoundedMap } from "../../support/bounded-map.ts";
 import { withTimeout } from "../../support/time.ts";
-import type { BackupStanding, ReplicatedClass } from "../base/replicated-class.ts";
+import type { BackupStanding, Registrar } from "../base/replicated-class.ts";
 import { namespaceOf } from "../calls/fan-out.ts";
 import { propose, read } from "../calls/object-calls.ts";
 import { plainGroupOf } from "../calls/object-names.ts";
@@ -32,29 +33,48 @@ export function registrarOf(
   env: Env,
   group: string,
   node: { readonly budget: CallBudget; proposeHere(command: Uint8Array): Promise<boolean> },
-): ReplicatedClass["registrar"] {
+): Registrar | undefined {
   const bucket = bucketOf(env);
   if (bucket === undefined || isIndexGroup(group)) return undefined;
-  return async ({ name, state, round }, noticeMs, confirmation) => {
-    if (state === "absent") return false;
-    const send = async (): Promise<void> => {
-      const registry = Registry.of(bucket, env.RAFT_NODE);
-      await registry.register({ group, name: plainGroupOf(group) ?? name, state });
-      await registry.addNotice(registry.noticeOf(group, noticeMs, round));
-    };
-    const sendUntil = (signal: AbortSignal): Promise<void> =>
+  /** The log has the bucket's error, and the object tries again. */
+  const attempt = (work: (registry: Registry) => Promise<void>): Promise<boolean> => {
+    const workUntil = (signal: AbortSignal): Promise<void> =>
       new Promise((resolve, reject) => {
         signal.addEventListener("abort", reject);
-        send().then(resolve, reject);
+        work(Registry.of(bucket, env.RAFT_NODE)).then(resolve, reject);
       });
-    try {
-      await node.budget.run("", () => withTimeout(bucketTimeoutMs, sendUntil));
-      return await node.proposeHere(confirmation);
-    } catch {
-      // The log has the bucket's error, and the notice is still owed.
-      return false;
-    }
+    return node.budget
+      .run("", () => withTimeout(bucketTimeoutMs, workUntil))
+      .then(
+        () => true,
+        () => false,
+      );
   };
+  return {
+    notify: async (standing, wasSaved, noticeMs, confirmation) =>
+      (await attempt((registry) => notify(registry, group, { ...standing, noticeMs }, wasSaved))) &&
+      (await node.proposeHere(confirmation).catch(() => false)),
+    verify: (standing, wasSaved) =>
+      attempt(async (registry) => {
+        if (!(await isCovered(registry, group, standing))) await notify(registry, group, standing, wasSaved);
+      }),
+  };
+}
+
+async function notify(registry: Registry, group: string, standing: BackupStanding, wasSaved: boolean): Promise<void> {
+  const { name, state, round, noticeMs } = standing;
+  if (state === "absent") return;
+  // The backup that follows the notice updates the entry too, and reports a lock.
+  const wasKnown = await registry.register({ group, name: plainGroupOf(group) ?? name, state }).catch(ignoringLock);
+  await registry.addNotice(registry.noticeOf(group, noticeMs ?? Math.floor(Date.now()), round));
+  if (wasSaved && wasKnown === false) await registry.addLoss();
+}
+
+/** Whether the bucket has the object's last backup, or the notice that leads to its next one. */
+async function isCovered(registry: Registry, group: string, { noticeMs, round }: BackupStanding): Promise<boolean> {
+  if (noticeMs !== null) return await registry.has(registry.noticeOf(group, noticeMs, round).key);
+  const entry = await registry.entry(group);
+  return entry !== undefined && (await registry.hasLastBackup(entry));
 }
 
 export async function readStanding(
@@ -89,11 +109,12 @@ export function offerName(target: Target, name: string): void {
 export async function registerDeletion(target: Target): Promise<void> {
   const bucket = bucketOf(target.env);
   if (bucket === undefined) return;
+  const registry = Registry.of(bucket, namespaceOf(target));
   try {
-    const registry = Registry.of(bucket, namespaceOf(target));
     const known = await registry.entry(target.group);
     if (known !== undefined) await registry.register({ ...known, state: "deleted" });
-  } catch {
-    // The log has the bucket's error.
+  } catch (error) {
+    // Each trigger then tries again. The log has any other error of the bucket.
+    if (isLocked(error)) await registry.addFailure(target.group, (error as Error).message).catch(() => undefined);
   }
 }

@@ -1,6 +1,7 @@
 /** Adds groups to the directory after their first use by this isolate. */
 
 import { BoundedMap } from "../../../support/bounded-map.ts";
+import { callBucket, ignoringLock, listBucket, putText } from "../../base/bucket.ts";
 import { logAccess } from "../../base/log.ts";
 import { ClusterClient } from "../../client/cluster-client.ts";
 import { type Env, systemGroup } from "../../../env.ts";
@@ -61,7 +62,7 @@ export class GroupRegistrar {
       // No request depends on the directory, but the backups do, and this isolate may end before the next attempt.
       if (first === null) return;
       logAccess({ event: "group_not_listed", group: first });
-      await env.RAFT_BACKUPS?.put(unlisted + first, "").catch(() => null);
+      if (env.RAFT_BACKUPS !== undefined) await putText(env.RAFT_BACKUPS, unlisted + first, "").catch(() => null);
     }
   }
 }
@@ -69,11 +70,12 @@ export class GroupRegistrar {
 /** Registers the groups that isolates have noted in the bucket. */
 export async function registerUnlisted(env: Env): Promise<void> {
   const bucket = env.RAFT_BACKUPS;
+  if (bucket === undefined) return;
   const directory = new GroupDirectory(new ClusterClient(), { env, timeoutMs });
-  for (;;) {
-    const names = (await bucket?.list({ prefix: unlisted, limit: batchGroups }))?.objects.map(({ key }) => key) ?? [];
-    if (names.length === 0) return;
+  const all = (await listBucket(bucket, { prefix: unlisted }, Infinity)).map(({ key }) => key);
+  for (let from = 0; from < all.length; from += batchGroups) {
+    const names = all.slice(from, from + batchGroups);
     await directory.register(names.map((name) => name.slice(unlisted.length)));
-    await bucket?.delete(names);
+    await callBucket(() => bucket.delete(names)).catch(ignoringLock);
   }
 }
