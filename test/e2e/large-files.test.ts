@@ -22,7 +22,7 @@ export default {
   async fetch(request, given, ctx) {
     const env = { ...given, FILES: given.RAFT_BACKUPS };
     const [, route] = new URL(request.url).pathname.split("/");
-    if (route === "cron") return Response.json(await worker.scheduled({ scheduledTime: Date.now() }, env, ctx) ?? "done");
+    if (route === "cron") return Response.json(await worker.scheduled({ cron: "0 * * * *", scheduledTime: Date.now() }, env, ctx) ?? "done");
     if (route !== "refusals") return await worker.fetch(request, env, ctx);
     const value = new Uint8Array(${mebibyte + 1});
     const puts = {

@@ -170,7 +170,7 @@ test("the programs of all pages compile", () => {
 
 test("the Workers and recipes of the manual compile in a new project", async () => {
   // The Workers of these pages need the packages of `cf` or a framework, or span several blocks.
-  const ordinary = pages.filter((page) => !/(?:cf|frameworks|large-files)\.md$/.test(page));
+  const ordinary = pages.filter((page) => !/(?:cf|frameworks|job-queue|large-files)\.md$/.test(page));
   const blocks = [...ordinary, "docs/template/store/README.md"].flatMap((page) =>
     readBlocks(page)
       .filter(({ language }) => /^(?:ts|typescript)$/.test(language))
