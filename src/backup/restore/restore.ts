@@ -112,8 +112,9 @@ export class Restore {
   async run(begun: Restored, beforeWrites: () => Promise<unknown>): Promise<RestoreResult> {
     this.beforeWrites = beforeWrites;
     const { importer, options } = this;
-    // A key that has expired since an earlier attempt is missing, like one that was deleted since.
-    const comparison = new Comparison(Date.now());
+    // A key that has expired since an earlier attempt is missing, like one that was deleted since. In a rollback a key can keep
+    // its lease, whose time runs from the restored state.
+    const comparison = new Comparison((begun.raisedTo ?? 0) > 0 ? Date.now() : begun.timeMs);
     this.targetRevision = begun.targetRevision;
     Object.assign(importer.counts, begun.counts);
     if (this.nestsAllKeys) await this.check();
