@@ -3,9 +3,13 @@
  *
  * Exports leave effects out, because an open object makes them itself. A closed one may never open again. So it copies each effect
  * into a due row of its schedules, which exports do carry. The object that opens with those rows turns them into effects again.
+ *
+ * A later restore of that backup brings the rows once more. So each copy names its origin, and an object has a mark for each origin
+ * whose effects it has had. A restore leaves marks as they are.
  */
 
 import type { Sql } from "../../state-machine.ts";
+import { readMark, writeMark } from "../base/marks.ts";
 import type { Clock } from "../base/parts.ts";
 
 /** The id of a copy is this plus the number of its effect, and so above those of schedules. */
@@ -19,9 +23,15 @@ const prefix = "#effect ";
 const backdatedMs = 3_600_000;
 const maxBytesPerCommand = 32_000_000;
 const uncopied = `replicated_effects WHERE ${firstId} + number NOT IN (SELECT id FROM replicated_schedules)`;
+/** The number that stands for this object in its copies. */
+const originMark = "effects origin";
+/** The number of the last effect of an origin that this object has had. Effects are copied and taken in the order of their numbers. */
+const lastMark = (origin: number): string => `effects of ${origin}`;
 
 export interface EffectCopy {
   readonly scheduleId: number;
+  /** Missing in a copy by 0.7.0. */
+  readonly origin: number | undefined;
   /** In the object that has made the copy. */
   readonly number: number;
   readonly target: string;
@@ -33,25 +43,47 @@ export interface EffectCopy {
 
 /** Copies the oldest effects that have no copy yet. Writes nothing if there are none, because a write needs another backup. */
 export function copyEffects(sql: Sql, { clusterMs, timeMs }: Clock): void {
-  const select = `SELECT number, length(effect) AS bytes FROM ${uncopied} ORDER BY number`;
-  const rows = sql.exec<{ number: number; bytes: number }>(select).toArray();
+  const select = `SELECT number, id, length(effect) AS bytes FROM ${uncopied} ORDER BY number`;
+  const rows = sql.exec<{ number: number; id: string; bytes: number }>(select).toArray();
   let total = 0;
   const last = rows.filter(({ bytes }) => (total += bytes) <= maxBytesPerCommand).at(-1);
   if (last === undefined) return;
+  // The id of an effect is a random UUID.
+  const origin = readMark(sql, originMark) ?? Number.parseInt(last.id.slice(-12), 16);
+  writeMark(sql, originMark, origin);
+  noteEffect(sql, { origin, number: last.number });
   const insert = `INSERT INTO replicated_schedules SELECT ${firstId} + number, ?, ?,
-    ? || json_array(target, id, ends_ms, method), effect FROM ${uncopied} AND number <= ?`;
-  sql.exec(insert, clusterMs, timeMs - backdatedMs, prefix, last.number);
+    ? || json_array(target, id, ends_ms, method, CAST(? AS INTEGER)), effect FROM ${uncopied} AND number <= ?`;
+  sql.exec(insert, clusterMs, timeMs - backdatedMs, prefix, origin, last.number);
+}
+
+/** Notes that this object has had the effects of an origin up to this one. Returns false if that was known. */
+export function noteEffect(sql: Sql, { origin, number }: Pick<EffectCopy, "origin" | "number">): boolean {
+  if (origin === undefined) return true;
+  if (number <= (readMark(sql, lastMark(origin)) ?? 0)) return false;
+  writeMark(sql, lastMark(origin), number);
+  return true;
 }
 
 export function firstEffectCopy(sql: Sql): EffectCopy | null {
   const select = "SELECT id, method, args FROM replicated_schedules WHERE id > ? AND method LIKE ? ORDER BY id LIMIT 1";
   const [row] = sql.exec<{ id: number; method: string; args: ArrayBuffer }>(select, firstId, `${prefix}%`).toArray();
   if (row === undefined) return null;
-  const [target, id, endsMs, method] = JSON.parse(row.method.slice(prefix.length)) as [
+  const [target, id, endsMs, method, origin] = JSON.parse(row.method.slice(prefix.length)) as [
     string,
     string,
     number,
     string | null,
+    number?,
   ];
-  return { scheduleId: row.id, number: row.id - firstId, target, id, endsMs, method, effect: new Uint8Array(row.args) };
+  return {
+    scheduleId: row.id,
+    origin,
+    number: row.id - firstId,
+    target,
+    id,
+    endsMs,
+    method,
+    effect: new Uint8Array(row.args),
+  };
 }

@@ -3,7 +3,7 @@
 import { type ByteReader, ByteWriter, MalformedError } from "../../bytes/records.ts";
 import type { Sql } from "../../state-machine.ts";
 import { type Effect, type EffectResult, targetOf } from "./effect.ts";
-import { copyEffects, firstEffectCopy } from "./effect-copies.ts";
+import { copyEffects, firstEffectCopy, noteEffect } from "./effect-copies.ts";
 import { isHalfRestored } from "../base/marks.ts";
 import type { Clock, CommandContext, Part } from "../base/parts.ts";
 import type { Schedules } from "./schedules.ts";
@@ -216,13 +216,13 @@ export class Effects implements Part, EffectQueue {
     copyEffects(this.sql, clock);
   }
 
-  /** Deletes the copies from `hold`, and adds the effects that only a backup has brought here. Returns false if copies remain. */
+  /** Deletes the copies from `hold`, and adds the effects that this object has never had. Returns false if copies remain. */
   private takeCopies(command: CommandContext): boolean {
     for (let copy = firstEffectCopy(this.sql); copy !== null; copy = firstEffectCopy(this.sql)) {
       if (command.isFull) return false;
       const { target, number, id } = copy;
       this.schedules.remove(copy.scheduleId);
-      if (this.next(target, number - 1)?.id === id) continue;
+      if (!noteEffect(this.sql, copy) || this.next(target, number - 1)?.id === id) continue;
       this.count(target, command);
       this.sql.exec(insertion, target, command.nextNumber(), id, copy.endsMs, copy.method, copy.effect);
     }
