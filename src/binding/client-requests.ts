@@ -8,7 +8,7 @@ import { storeRoutes } from "../api/routes/store.ts";
 import { bindingTimeoutHeader, bindingUrl } from "../client/transport/http.ts";
 import { parsePartition, partitionMark } from "../client/base/partition-name.ts";
 import type { Access } from "../cluster/access/access.ts";
-import { refuseInMaintenance } from "../cluster/access/maintenance.ts";
+import { refuseRequestInMaintenance } from "../cluster/access/maintenance.ts";
 import { ApiError, bindingTerms } from "../cluster/base/errors.ts";
 import { defaultGroup } from "../cluster/access/target.ts";
 import { TokenDirectory } from "../cluster/system/tokens/token-directory.ts";
@@ -73,7 +73,7 @@ function authorize({ req, env, executionCtx }: ApiContext): Access | undefined {
   if (!req.url.startsWith(`${bindingUrl}/`)) {
     throw new ApiError("forbidden", "The binding serves only connect(env.RAFT). createApp() serves the HTTP API.");
   }
-  refuseInMaintenance(env);
+  refuseRequestInMaintenance(env, req.raw);
   const { group: own, isPinned, access } = readProps(executionCtx);
   const { group, rest } = splitPath(req.path);
   if (group === systemGroup) throw new ApiError("invalid_group", "A binding can't use the system group.");

@@ -2,7 +2,7 @@
 
 import { type Access, hasGroup } from "../../cluster/access/access.ts";
 import { authorOf, logAccess } from "../../cluster/base/log.ts";
-import { refuseInMaintenance } from "../../cluster/access/maintenance.ts";
+import { refuseRequestInMaintenance } from "../../cluster/access/maintenance.ts";
 import { ApiError } from "../../cluster/base/errors.ts";
 import { SentWrites } from "../../cluster/client/sent-writes.ts";
 import { type Env, systemGroup } from "../../env.ts";
@@ -11,9 +11,9 @@ import { memoryOf } from "../body/request-memory.ts";
 /** Undefined for a caller that may do everything. */
 const callers = new WeakMap<Request, Access | undefined>();
 
-/** Every authenticated request passes here. During maintenance, it throws for all callers but the holder of `API_TOKEN`. */
+/** Every authenticated request passes here. During maintenance, only the holder of `API_TOKEN` passes freely. */
 export function setCaller(request: Request, env: Env, access: Access | undefined): void {
-  if (access !== undefined) refuseInMaintenance(env);
+  if (access !== undefined) refuseRequestInMaintenance(env, request);
   callers.set(request, access);
   if (access !== undefined) memoryOf(request).caller = access;
   // Other callers are refused the system group, and that is logged.

@@ -6,7 +6,9 @@ import { type LeaseId, noLease } from "../../kv/model.ts";
 import type { KeyAtRevision } from "../../kv/query-model.ts";
 import { keyHas } from "../../kv/operations.ts";
 import type { ApiContext, GroupRequest } from "../group-request.ts";
+import { closedStoreError, isLimitedToOnce } from "../../cluster/access/maintenance.ts";
 import { ApiError, storeRefusal } from "../../cluster/base/errors.ts";
+import { holdsClaim } from "../../cluster/coordination/running-once.ts";
 import { readPastLeases, readTimeMs } from "../../cluster/store/past-lifetimes.ts";
 import type { StoreClient } from "../../cluster/store/store.ts";
 import { idempotencyKeyOf, idempotencyOf } from "../headers.ts";
@@ -76,8 +78,9 @@ async function pastLease(
 }
 
 /** Renews a lease. */
-async function keepAlive({ c, store }: GroupRequest): Promise<Response> {
+async function keepAlive({ c, request, store }: GroupRequest): Promise<Response> {
   const id = leaseInPath(c);
+  if (isLimitedToOnce(request) && !(await holdsClaim(store, id))) throw closedStoreError();
   const { ttlsMs, position } = await store.keepAlive([id]);
   const [ttlMs] = ttlsMs;
   if (ttlMs === undefined || ttlMs === null) throw storeRefusal({ reason: "lease_not_found" }, { position });

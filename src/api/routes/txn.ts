@@ -1,8 +1,10 @@
 /** `/txn`, `/compact` and `/sessions`: single commands with a JSON body, and the sessions that keep their idempotency keys. */
 
+import { closedStoreError, isLimitedToOnce } from "../../cluster/access/maintenance.ts";
 import { sessionOwnerOf } from "../../cluster/access/session-owner.ts";
 import { ApiError } from "../../cluster/base/errors.ts";
 import type { Found } from "../../cluster/base/answers.ts";
+import { storesResult } from "../../cluster/coordination/running-once.ts";
 import type { StoreClient } from "../../cluster/store/store.ts";
 import { maxSessionTtlMs } from "../../kv/limits.ts";
 import type { GroupRequest } from "../group-request.ts";
@@ -27,6 +29,7 @@ async function transact({ request, headers, store }: GroupRequest): Promise<Resp
   const idempotencyKey = idempotencyOf(headers);
   const body = await readJsonBody(request);
   const build = (nowMs: number) => new OperationReader(nowMs).txn(body, "");
+  if (isLimitedToOnce(request) && !storesResult(build(0))) throw closedStoreError();
   const { txn, revision, position } = await store.command("txn", build, { idempotencyKey });
   return jsonResponse(200, { ...txnJson(txn, build(0)), revision }, position);
 }

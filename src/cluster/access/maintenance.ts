@@ -22,8 +22,25 @@ export function maintenanceOf(env: Variables): "store" | "all" | null {
 
 /** Reads are refused too, because an application would act on the missing keys of a group that is not restored yet. */
 export function refuseInMaintenance(env: Variables): void {
+  if (isInMaintenance(env)) throw closedStoreError();
+}
+
+export function closedStoreError(): ApiError {
+  return new ApiError("unavailable", `The store is ${closed} set.`);
+}
+
+const pathsOfOnce = /^\/v1\/(?:groups\/[^/]+\/)?(?:txn|leases\/[^/]+\/keepalive)$/;
+const limited = new WeakSet<Request>();
+
+/** The same for a request. One that may belong to a running `once` goes on to its route, which must ask `isLimitedToOnce`. */
+export function refuseRequestInMaintenance(env: Variables, request: Request): void {
   if (!isInMaintenance(env)) return;
-  throw new ApiError("unavailable", `The store is ${closed} set.`);
+  if (request.method !== "POST" || !pathsOfOnce.test(new URL(request.url).pathname)) throw closedStoreError();
+  limited.add(request);
+}
+
+export function isLimitedToOnce(request: Request): boolean {
+  return limited.has(request);
 }
 
 export function areObjectsClosed(env: Variables): boolean {
